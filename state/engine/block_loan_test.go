@@ -27,7 +27,7 @@ func lentOut(c *blockCache) (held, pins int) {
 func fullBucket(t *testing.T, values, size int) (*frameBucket, [][]byte) {
 	t.Helper()
 	b, _ := sparseBucket(t, frameBlock)
-	rows, err := openRows(filepath.Join(t.TempDir(), rowsName), true, badgerLogger{fence: func(err error) { t.Error(err) }})
+	rows, err := openRows(filepath.Join(t.TempDir(), rowsName), true, strictBucket(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,6 +25,7 @@ type diskVolume struct {
 	o     Options
 	fence func(error)
 	spare func() int64 // see frameFile
+	sound func() bool  // see bucketOptions
 
 	relaxed bool // groups may be written that are not durable
 
@@ -65,7 +66,7 @@ func (v *diskVolume) open(id bucketID, writable bool) (bucket, error) {
 
 func (v *diskVolume) bucketOptions() bucketOptions {
 	return bucketOptions{log: v.logger(), noSync: v.o.Faults.NoSync, relaxed: v.relaxed, noted: v.noted(), maxWrite: v.o.MaxWriteBytes,
-		spare: v.spare, blocks: v.blocks, past: v.past, checked: &v.checked}
+		spare: v.spare, sound: v.sound, blocks: v.blocks, past: v.past, checked: &v.checked}
 }
 
 // noted is the sequence of the newest group that the sidecar knows as durable.

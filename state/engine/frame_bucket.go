@@ -43,6 +43,7 @@ type bucketOptions struct {
 	noted    uint64 // groups of the class up to this sequence have been durable
 	maxWrite int64
 	spare    func() int64 // see frameFile
+	sound    func() bool  // whether the disk works and has room; nil: it does
 	blocks   *blockCache  // nil: everything is read by itself
 	checked  *checkedRows // nil: none were
 	past     *pastCache
@@ -62,7 +63,7 @@ func createBucket(dir string, o bucketOptions) (*frameBucket, error) {
 	if err := f.resume(frameBlock, 0); err != nil {
 		return nil, errors.Join(err, b.close())
 	}
-	if b.rows, err = openRows(b.rowsDir(), true, o.log); err != nil {
+	if b.rows, err = openRows(b.rowsDir(), true, o); err != nil {
 		return nil, errors.Join(err, f.closeFiles())
 	}
 	if err := syncDir(dir); err != nil {
@@ -110,7 +111,7 @@ func openBucket(dir string, writable bool, o bucketOptions) (*frameBucket, error
 	if err != nil {
 		return nil, errors.Join(err, f.closeFiles())
 	}
-	if b.rows, err = openRows(b.rowsDir(), writable, o.log); err != nil {
+	if b.rows, err = openRows(b.rowsDir(), writable, o); err != nil {
 		return nil, errors.Join(err, f.closeFiles())
 	}
 	return b, b.countFiles()
@@ -134,7 +135,7 @@ func (b *frameBucket) rebuild(o bucketOptions) (bucketSum, error) {
 	if err := errors.Join(removeSum(b.dir), os.RemoveAll(b.rowsDir())); err != nil {
 		return bucketSum{}, fmt.Errorf("remove rows: %w", err)
 	}
-	rows, err := openRows(b.rowsDir(), true, o.log)
+	rows, err := openRows(b.rowsDir(), true, o)
 	if err != nil {
 		return bucketSum{}, err
 	}

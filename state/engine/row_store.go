@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
+	"sync"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -36,7 +38,13 @@ const pointerBytes = 12
 // rowStore is the index of a bucket: its rows by key, in a Badger of its own. It has nothing that the frame
 // file does not have, so it is never synced while it is written to, and made again where it cannot be trusted.
 type rowStore struct {
-	db        *badger.DB
+	// mu is held for reading by who is inside db, who may come in again: so it is only tried for writing, but by close.
+	mu         sync.RWMutex
+	db         *badger.DB
+	closed     error // why db cannot be used any more
+	compactors compactors
+
+	options   badger.Options
 	batchRows int64 // one transaction takes
 	batchSize int64
 }
@@ -60,19 +68,47 @@ func rowOptions(dir string, log badger.Logger) badger.Options {
 		WithMetricsEnabled(false)
 }
 
-func openRows(dir string, writable bool, log badger.Logger) (*rowStore, error) {
-	var db *badger.DB
-	err := interrupt.Repeat(func() (err error) {
-		db, err = badger.OpenManaged(rowOptions(dir, log).WithReadOnly(!writable))
-		return err
-	})
-	if err != nil {
+func openRows(dir string, writable bool, o bucketOptions) (*rowStore, error) {
+	s := &rowStore{options: rowOptions(dir, o.log).WithReadOnly(!writable)}
+	s.compactors.may = o.sound
+	if err := s.open(false); err != nil {
 		return nil, fmt.Errorf("open rows %s: %w", dir, err)
 	}
-	return &rowStore{db: db, batchRows: db.MaxBatchCount() - txnSlackRows, batchSize: db.MaxBatchSize() - txnSlackBytes}, nil
+	s.batchRows, s.batchSize = s.db.MaxBatchCount()-txnSlackRows, s.db.MaxBatchSize()-txnSlackBytes
+	if writable && s.needsCompaction() && s.compactors.mayChange() { // each earlier life has left a table
+		if err := s.startCompactors(); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
 }
 
-// rowBatch puts rows, in as many transactions as that takes.
+// open opens Badger, with or without its compactors.
+func (s *rowStore) open(compact bool) error {
+	o := s.options
+	if !compact {
+		o = o.WithNumCompactors(0).WithNumLevelZeroTablesStall(math.MaxInt32) // nobody would end a stall
+	}
+	s.compactors.running = compact
+	return interrupt.Repeat(func() (err error) {
+		s.db, err = badger.OpenManaged(o)
+		return err
+	})
+}
+
+// enter keeps Badger open until leave, unless it returns an error.
+func (s *rowStore) enter() error {
+	s.mu.RLock()
+	err := s.closed
+	if err != nil {
+		s.mu.RUnlock()
+	}
+	return err
+}
+
+func (s *rowStore) leave() { s.mu.RUnlock() }
+
+// rowBatch puts rows, in as many transactions as that takes. Each is inside the index until it is waited for.
 type rowBatch struct {
 	s     *rowStore
 	txn   *badger.Txn // nil: none is begun
@@ -102,7 +138,9 @@ func (b *rowBatch) put(r frameRow) error {
 		}
 	}
 	if b.txn == nil {
-		b.txn, b.rows, b.bytes = b.s.db.NewTransactionAt(oneTimestamp, true), 0, 0
+		if err := b.begin(); err != nil {
+			return err
+		}
 	}
 	b.rows++
 	b.bytes += bytes
@@ -112,27 +150,45 @@ func (b *rowBatch) put(r frameRow) error {
 	return nil
 }
 
+// begin begins a transaction. Where the compactors are to be started, the batch leaves the index first.
+func (b *rowBatch) begin() error {
+	if b.s.lacksCompactors() {
+		if err := errors.Join(b.wait(), b.s.startCompactors()); err != nil {
+			return err
+		}
+	}
+	if err := b.s.enter(); err != nil {
+		return err
+	}
+	b.txn, b.rows, b.bytes = b.s.db.NewTransactionAt(oneTimestamp, true), 0, 0
+	return nil
+}
+
 // send lets Badger's own goroutine take the rows.
 func (b *rowBatch) send() error {
 	if b.txn == nil {
 		return nil
 	}
+	var err error
 	if b.sent == batchesSent {
-		if err := b.waitOne(); err != nil {
-			return err
-		}
+		err = b.waitOne()
 	}
-	err := b.txn.CommitAt(oneTimestamp, func(err error) { b.done <- err })
+	if err == nil {
+		err = b.txn.CommitAt(oneTimestamp, func(err error) { b.done <- err })
+	}
 	b.txn.Discard()
 	b.txn = nil
 	if err != nil {
+		b.s.leave()
 		return fmt.Errorf("put %d rows: %w", b.rows, err)
 	}
+	b.s.compactors.put.Add(b.bytes)
 	b.sent++
 	return nil
 }
 
 func (b *rowBatch) waitOne() error {
+	defer b.s.leave()
 	b.sent--
 	if err := <-b.done; err != nil {
 		return fmt.Errorf("put rows: %w", err)
@@ -178,6 +234,10 @@ func readItem(item *badger.Item, fn func(stored) error) error {
 
 // get calls fn with the row under key, or returns errNoRow.
 func (s *rowStore) get(key []byte, fn func(stored) error) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
 	txn := s.db.NewTransactionAt(oneTimestamp, false)
 	defer txn.Discard()
 	item, err := txn.Get(key)
@@ -243,6 +303,10 @@ func (s *rowStore) replicas(kd kind, fn func(stored) error) error {
 }
 
 func (s *rowStore) iterate(prefix []byte, reverse bool, fn func(*badger.Iterator) error) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
 	txn := s.db.NewTransactionAt(oneTimestamp, false)
 	defer txn.Discard()
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix, Reverse: reverse})
@@ -250,7 +314,17 @@ func (s *rowStore) iterate(prefix []byte, reverse bool, fn func(*badger.Iterator
 	return fn(it)
 }
 
+// close closes the index. Nobody is inside.
 func (s *rowStore) close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed != nil {
+		return s.closed
+	}
+	s.closed = errClosing()
+	if s.compactors.linger != nil {
+		s.compactors.linger.Stop()
+	}
 	if err := s.db.Close(); err != nil {
 		return fmt.Errorf("close rows: %w", err)
 	}

@@ -116,7 +116,7 @@ func Open(o Options) (*Store, error) {
 	for id := range state.ClassCount {
 		v := &diskVolume{
 			dir: filepath.Join(o.Dir, id.String()), o: o, fence: func(err error) { s.fence(err) },
-			spare: s.space.left, blocks: s.blocks, relaxed: id == state.ClassRelaxed, past: past,
+			spare: s.space.left, sound: s.sound, blocks: s.blocks, relaxed: id == state.ClassRelaxed, past: past,
 		}
 		s.classes[id] = newClass(s, id, v)
 	}
@@ -374,3 +374,6 @@ func (s *Store) fencedErr() error {
 	}
 	return nil
 }
+
+// sound reports whether the disk works and has room.
+func (s *Store) sound() bool { return s.fencedErr() == nil && s.space.left() > 0 }
