@@ -16,7 +16,7 @@ import (
 
 type settings struct {
 	measure.Settings
-	rounds int           // of each client and blow
+	rounds int           // of each client and blow; a part of them where a blow is slow
 	idle   time.Duration // how long the members are left alone
 
 	binary string
@@ -25,7 +25,7 @@ type settings struct {
 func main() {
 	var c settings
 	c.Register(flag.CommandLine)
-	flag.IntVar(&c.rounds, "rounds", 50, "how often each client loses its leader in each way")
+	flag.IntVar(&c.rounds, "rounds", 50, "how often each client loses its leader in each way; a fifth as often to a freeze")
 	flag.DurationVar(&c.idle, "idle", 30*time.Second, "how long the members are left alone")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
@@ -87,10 +87,12 @@ func (c settings) measure(ctx context.Context, out *measure.Results, t *trio) er
 		name string
 		load.Door
 	}{{"millstream", load.GRPC{Address: strings.Join(t.grpc, ",")}}, {"franz-go", kafka}}
-	all := doors
 	for _, b := range blows {
-		if doors = all; c.Quick && b.name == "frozen" {
-			doors = all[:1] // franz-go waits for many seconds
+		doors, rounds := doors, c.rounds
+		if b.name == "frozen" { // franz-go waits for many seconds
+			if rounds = (rounds + 4) / 5; c.Quick {
+				doors = doors[:1]
+			}
 		}
 		took := make([][]time.Duration, len(doors))
 		clients := make([]load.Writer, len(doors)) // they stay: a new one pauses for longer
@@ -102,7 +104,7 @@ func (c settings) measure(ctx context.Context, out *measure.Results, t *trio) er
 			defer to.Close()
 			clients[i] = to
 		}
-		for n := range c.rounds {
+		for n := range rounds {
 			for i, d := range doors {
 				stood, err := t.round(ctx, b, clients[i])
 				if err != nil {

@@ -123,7 +123,7 @@ func (t *trio) idle(long time.Duration) (map[string]float64, error) {
 
 // figures are those of one subject; one repetition is all rounds.
 func figures(took []time.Duration) map[string]float64 {
-	f := map[string]float64{}
+	f := map[string]float64{"rounds": float64(len(took))}
 	measure.Latencies(f, took)
 	f["most_ms"] = measure.Quantile(took, 1)
 	delete(f, "p999_ms")
