@@ -7,35 +7,51 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/controller"
-	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 // leastSkew is by how much clocks may differ before anybody minds: the way of a message is in it, also between busy members.
 const leastSkew = 5 * time.Second
 
-// clocks is how far this member's clock is ahead of the middle one of all that it hears.
+// clocks is how far this member's clock is ahead of the middle one of all that it hears. Whatever is stored with a time, or
+// judged by its age, goes by the middle one; deadlines and pauses go by the member's own.
 type clocks struct{ now atomic.Pointer[heardClocks] }
 
 // heardClocks is immutable.
 type heardClocks struct {
+	at    time.Time                         // when it was so
 	skews map[record.MemberID]time.Duration // of others, less ours
 	ahead time.Duration
 }
 
-func (c *clocks) aheadMs() int64 {
+// ahead is how far our clock is ahead when it says now. That it was set counts at once, and not with the next beat: the
+// time of a log never goes back, so one append by a wrong clock would make all records before it old.
+func (c *clocks) ahead(now time.Time) time.Duration {
 	if h := c.now.Load(); h != nil {
-		return h.ahead.Milliseconds()
+		return h.ahead + setBetween(h.at, now)
 	}
 	return 0
 }
 
-// heard takes in clocks of other members, and reports whether ours counts differently now.
-func (c *clocks) heard(skews map[record.MemberID]time.Duration) bool {
+// middle is the time by the middle clock when ours says now.
+func (c *clocks) middle(now time.Time) time.Time { return now.Add(-c.ahead(now)) }
+
+// setBetween is by how much the clock was set between two of its readings: what it has gained on the monotonic one.
+func setBetween(from, to time.Time) time.Duration {
+	if set := to.Round(0).Sub(from.Round(0)) - to.Sub(from); set.Abs() >= leastSkew {
+		return set.Round(time.Millisecond)
+	}
+	return 0
+}
+
+// heard takes in how clocks of other members stood to ours at a time, and reports whether ours counts differently now.
+func (c *clocks) heard(at time.Time, skews map[record.MemberID]time.Duration) bool {
 	for {
-		old, now := c.now.Load(), &heardClocks{skews: map[record.MemberID]time.Duration{}}
+		old, now := c.now.Load(), &heardClocks{at: at, skews: map[record.MemberID]time.Duration{}}
 		if old != nil {
-			maps.Copy(now.skews, old.skews)
+			for id, skew := range old.skews {
+				now.skews[id] = skew - setBetween(old.at, at)
+			}
 			now.ahead = old.ahead
 		}
 		maps.Copy(now.skews, skews)
@@ -77,25 +93,15 @@ func skewsOf(self record.MemberID, heard []controller.MemberState) map[record.Me
 	return skews
 }
 
-// hearClocks tells all replicas here what time it is for most members, where that has changed.
-func (p *peers) hearClocks(skews map[record.MemberID]time.Duration) {
-	if !p.clocks.heard(skews) {
+// hearClocks takes in clocks of other members, and says so where ours counts differently now.
+func (m *Member) hearClocks(at time.Time, skews map[record.MemberID]time.Duration) {
+	if !m.clocks.heard(at, skews) {
 		return
 	}
-	for told := int64(-1); told != p.clocks.aheadMs(); { // others may hear clocks, too
-		told = p.clocks.aheadMs()
-		if told == 0 {
-			p.m.config.Logger.Info("the clock of this member agrees with the others again", "node", uint64(p.m.id.member))
-		} else {
-			p.m.config.Logger.Warn("clocks of members differ: ages of records are judged by the middle one",
-				"node", uint64(p.m.id.member), "ahead_ms", told)
-		}
-		if here := p.m.directory.here.Load(); here != nil {
-			for _, r := range here.byID {
-				if ref := r.ref.Load(); ref != nil {
-					ref.Tell(partition.Clock{AheadMs: told})
-				}
-			}
-		}
+	if ahead := m.clocks.ahead(at); ahead == 0 {
+		m.config.Logger.Info("the clock of this member agrees with the others again", "node", uint64(m.id.member))
+	} else {
+		m.config.Logger.Warn("clocks of members differ: ages of records are judged by the middle one",
+			"node", uint64(m.id.member), "ahead_ms", ahead.Milliseconds())
 	}
 }

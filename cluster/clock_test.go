@@ -10,7 +10,7 @@ import (
 
 // Goal: one wrong clock of three is outvoted, wherever it is, and of two the earlier counts. Method: what each of them thinks.
 func TestClocks(t *testing.T) {
-	const day = 24 * time.Hour
+	now := time.Now()
 	for name, c := range map[string]struct {
 		others []time.Duration // less ours
 		ahead  time.Duration
@@ -26,9 +26,9 @@ func TestClocks(t *testing.T) {
 	} {
 		var k clocks
 		for i, s := range c.others {
-			k.heard(map[record.MemberID]time.Duration{record.MemberID(i + 2): s})
+			k.heard(now, map[record.MemberID]time.Duration{record.MemberID(i + 2): s})
 		}
-		if got := time.Duration(k.aheadMs()) * time.Millisecond; got != c.ahead {
+		if got := k.ahead(now); got != c.ahead {
 			t.Errorf("%s: ahead by %v, want %v", name, got, c.ahead)
 		}
 	}
@@ -37,7 +37,7 @@ func TestClocks(t *testing.T) {
 // Goal: a clock that is set while members run counts from the next beat on, and small differences between beats are no news.
 // Method: what the controller hears of three members, the first of which is this one; its clock is set a day ahead, then back.
 func TestClockIsSet(t *testing.T) {
-	const day = 24 * time.Hour
+	now := time.Now()
 	var k clocks
 	for i, beat := range []struct {
 		ours, second, third time.Duration // as the controller hears them
@@ -50,14 +50,34 @@ func TestClockIsSet(t *testing.T) {
 		{day, 0, day, true, 0}, // the third as well: now the second is wrong
 		{-time.Second, 0, 0, false, 0},
 	} {
-		news := k.heard(skewsOf(1, []controller.MemberState{
+		news := k.heard(now, skewsOf(1, []controller.MemberState{
 			{Member: 1, Ahead: beat.ours}, {Member: 2, Ahead: beat.second}, {Member: 3, Ahead: beat.third},
 		}))
-		if ahead := time.Duration(k.aheadMs()) * time.Millisecond; news != beat.news || ahead != beat.ahead {
+		if ahead := k.ahead(now); news != beat.news || ahead != beat.ahead {
 			t.Errorf("beat %d: ahead by %v, news: %v", i, ahead, news)
 		}
 	}
-	if k.heard(skewsOf(1, []controller.MemberState{{Member: 2, Ahead: day}})) {
+	if k.heard(now, skewsOf(1, []controller.MemberState{{Member: 2, Ahead: day}})) {
 		t.Error("the clocks were compared with one that nobody has heard")
+	}
+}
+
+// Goal: our clock is not believed from the moment at which it is set, until most others are set too. Method: set it, and
+// hear the others one by one, first as they were and then set.
+func TestOwnClockIsSet(t *testing.T) {
+	for _, by := range []time.Duration{day, -day} {
+		var k clocks
+		k.heard(time.Now(), map[record.MemberID]time.Duration{2: 0, 3: 0})
+		now := setBy(t, time.Now(), by)
+		expect := func(when string, want time.Duration) {
+			if ahead := k.ahead(now); (ahead - want).Abs() >= leastSkew {
+				t.Errorf("set by %v, %s: ahead by %v", by, when, ahead)
+			}
+		}
+		expect("before a beat", by)
+		k.heard(now, map[record.MemberID]time.Duration{2: -by})
+		expect("with the third member away", by)
+		k.heard(now, map[record.MemberID]time.Duration{2: 0})
+		expect("with the second set too", 0)
 	}
 }

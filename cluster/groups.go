@@ -139,6 +139,7 @@ func (h *groupHost) ports(id actors.Identity) groupactor.Ports {
 	ref := *p.ref.Load()
 	return groupactor.Ports{
 		Settings: h.m.config.groupSettings(),
+		Ahead:    h.m.clocks.ahead,
 		NewID:    rand.Text,
 		Noted: func(e group.Entry) {
 			h.m.config.Logger.Info("group membership", "group", id.Name, "generation", e.Generation, "member", e.Member, "reason", e.What)
@@ -251,9 +252,10 @@ func (h *groupHost) aged(now time.Time, done func([]string)) {
 			refs = append(refs, *p.ref.Load())
 		}
 	}
+	middle := h.m.clocks.middle(now)
 	q := partition.Query{
 		Question: group.Aged{
-			BeforeMs: now.Add(-h.m.config.OffsetsRetention).UnixMilli(), NowMs: now.UnixMilli(), Limit: sweepGroups,
+			BeforeMs: middle.Add(-h.m.config.OffsetsRetention).UnixMilli(), NowMs: middle.UnixMilli(), Limit: sweepGroups,
 		},
 		Deadline: now.Add(sweepEvery),
 	}
@@ -287,7 +289,7 @@ func (h *groupHost) changedTopics(now *placement.Table, deleted []*placement.Top
 	}
 	for _, p := range h.m.directory.here.Load().byID {
 		if ref := p.ref.Load(); p.topic != nil && p.topic.Name == config.OffsetsTopic && ref != nil {
-			h.forgetTopics(*ref, h.m.config.Now(), func(topic string) bool { return names[topic] })
+			h.forgetTopics(*ref, h.m.clocks.middle(h.m.config.Now()), func(topic string) bool { return names[topic] })
 		}
 	}
 }
@@ -299,7 +301,7 @@ const youngPositions = time.Minute
 // forgetGone makes groups forget their positions in topics that do not exist. What this member does not know may have been
 // made elsewhere, so it has to know all first.
 func (h *groupHost) forgetGone(ref actors.Ref) {
-	before := h.m.config.Now()
+	before := h.m.clocks.middle(h.m.config.Now())
 	if h.m.peers != nil {
 		before = before.Add(-youngPositions)
 	}

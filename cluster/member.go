@@ -52,6 +52,7 @@ type Member struct {
 	states        *statedb.States // the rows of stream tasks
 	system        *actors.System
 	peers         *peers // nil: nobody can join
+	clocks        clocks
 	directory     *directory
 	apps          *host.Host
 	table         atomic.Pointer[placement.Table]

@@ -27,14 +27,13 @@ const arrivalPatience = time.Minute
 
 // peers leads to the other members, and takes what they send. A member that nobody can join has none: it is nil.
 type peers struct {
-	m      *Member
-	link   link.Link
-	leads  actors.Ref // tells and knows who leads
-	told   atomic.Pointer[leaders.Known]
-	known  map[record.MemberID]string // addresses, before the table names them; immutable
-	clocks clocks
-	noted  []membership.Neighbour                               // in the member file; of follow
-	heard  atomic.Pointer[map[record.ReplicaID]record.MemberID] // who sent what of the metadata log; immutable
+	m     *Member
+	link  link.Link
+	leads actors.Ref // tells and knows who leads
+	told  atomic.Pointer[leaders.Known]
+	known map[record.MemberID]string                           // addresses, before the table names them; immutable
+	noted []membership.Neighbour                               // in the member file; of follow
+	heard atomic.Pointer[map[record.ReplicaID]record.MemberID] // who sent what of the metadata log; immutable
 }
 
 // openPeers connects the member with the others. It needs the actors, and nothing that lives on them.
@@ -279,7 +278,7 @@ func (p *peers) ports(to *replica.Ports, tp record.TopicPartition) {
 		}
 		p.leads.Tell(leaders.Local{Lead: l})
 	}
-	to.Config.AheadMs = p.clocks.aheadMs()
+	to.Ahead = p.m.clocks.ahead
 	to.Dismiss = func(id record.ReplicaID) {
 		if on, ok := p.on(tp, id); ok {
 			p.m.system.On(on, replica.KindName, replica.Name(id), actors.AnyEpoch).Tell(partition.Dismissed{})
@@ -309,7 +308,7 @@ func (p *peers) lost(l link.Lost) {
 }
 
 func (p *peers) came(is link.Peer) {
-	p.hearClocks(map[record.MemberID]time.Duration{is.Member: is.Skew})
+	p.m.hearClocks(p.m.config.Now(), map[record.MemberID]time.Duration{is.Member: is.Skew})
 	p.leads.Tell(leaders.Came{Member: is.Member})
 }
 

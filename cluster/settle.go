@@ -173,7 +173,7 @@ func (m *Member) startPresence() error {
 				}
 				broker.AskController(m.directory, here.Deadline, here, func(heard controller.MembersListed, err error) {
 					if err == nil {
-						m.peers.hearClocks(skewsOf(m.id.member, heard.Members))
+						m.hearClocks(now, skewsOf(m.id.member, heard.Members))
 						m.peers.leaveToOthers(here.FreeBytes, heard.Members)
 					}
 					done(err)

@@ -63,14 +63,17 @@ type trio struct {
 	doors   map[string]*pipeListener
 	members map[int]*Member
 	dirs    map[int]string
+	adjust  []func(n int, c *Config)
 }
 
 func newTrio(t *testing.T) *trio { return newMembers(t, 3, 1) }
 
-// newMembers starts so many members; the seed decides what the faults of the network do.
-func newMembers(t *testing.T, size int, seed uint64) *trio {
+// newMembers starts so many members; the seed decides what the faults of the network do. adjust may change what
+// each is told.
+func newMembers(t *testing.T, size int, seed uint64, adjust ...func(n int, c *Config)) *trio {
 	w := &trio{
 		t: t, size: size, net: mem.New(seed), doors: map[string]*pipeListener{}, members: map[int]*Member{}, dirs: map[int]string{},
+		adjust: adjust,
 	}
 	for n := 1; n <= size; n++ {
 		w.start(n)
@@ -123,7 +126,7 @@ func (w *trio) start(n int) {
 	w.mu.Lock()
 	w.doors[address] = door
 	w.mu.Unlock()
-	m, err := Start(context.Background(), Config{
+	c := Config{
 		DataDir: w.dirs[n], KafkaListener: door, AdvertisedKafka: address, AdvertisedLink: fmt.Sprintf("m%d:7080", n),
 		network: network{
 			settle: w.settle,
@@ -132,7 +135,11 @@ func (w *trio) start(n int) {
 				return w.net.Open(o)
 			},
 		},
-	})
+	}
+	for _, adjust := range w.adjust {
+		adjust(n, &c)
+	}
+	m, err := Start(context.Background(), c)
 	if err != nil {
 		w.t.Fatal(err)
 	}

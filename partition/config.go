@@ -48,8 +48,6 @@ type Config struct {
 	Observer    Observer
 	Logger      *slog.Logger // may be nil: nothing is logged
 
-	AheadMs int64 // see Clock
-
 	TickInterval   time.Duration // default 100 ms
 	ElectionTicks  int           // default 10
 	HeartbeatTicks int           // default 1

@@ -158,10 +158,6 @@ type Tick struct{}
 // Configure replaces the settings that came from the topic's configuration.
 type Configure struct{ Settings Settings }
 
-// Clock says by how much the clock of this member is ahead of what most members say, in ms. Ages of records are judged by
-// theirs: one wrong clock must not let retention take what is young.
-type Clock struct{ AheadMs int64 }
-
 // Settings are the parts of a topic's configuration that the core obeys.
 type Settings struct {
 	Class         state.Class // the retention class of new entries
@@ -205,7 +201,6 @@ func (Damaged) input()        {}
 func (Received) input()       {}
 func (Tick) input()           {}
 func (Configure) input()      {}
-func (Clock) input()          {}
 func (TransferLeader) input() {}
 func (ChangeMembers) input()  {}
 func (Dismissed) input()      {}

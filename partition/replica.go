@@ -43,6 +43,7 @@ type Replica struct {
 	heir    heir
 	follow  follow
 	quiet   quiet
+	aheadMs int64              // see SetClock
 	voters  []record.ReplicaID // of conf, for views
 	members members
 	trim    trimming
@@ -161,8 +162,6 @@ func (r *Replica) Step(now time.Time, in Input) Effects {
 		r.onTick()
 	case Configure:
 		r.onConfigure(in)
-	case Clock:
-		r.cfg.AheadMs = in.AheadMs
 	default:
 		must(false, "unknown input %T", in)
 	}
@@ -267,8 +266,12 @@ func (r *Replica) next(every time.Duration) time.Time {
 	return r.now.Add(every - time.Duration(r.now.UnixNano()%int64(every)))
 }
 
+// SetClock says how far the time of the next Steps is ahead of what most members say. Records get their append time and
+// their age by that: one wrong clock must not let retention take what is young.
+func (r *Replica) SetClock(ahead time.Duration) { r.aheadMs = ahead.Milliseconds() }
+
 // wallMs is what time it is, in ms since 1970, by the clocks of all members and not by that of this one alone.
-func (r *Replica) wallMs() int64 { return r.now.UnixMilli() - r.cfg.AheadMs }
+func (r *Replica) wallMs() int64 { return r.now.UnixMilli() - r.aheadMs }
 
 // due notes the deadline of a request.
 func (r *Replica) due(at time.Time) {

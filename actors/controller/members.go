@@ -21,13 +21,22 @@ type look struct{}
 // tending is what the controller does by itself in a cluster that others can join. It is nil where nobody can.
 type tending struct {
 	leases *placement.Leases
-	states map[record.MemberID]MemberState // what each said last
-	busy   bool                            // changes of its own are on their way
-	seen   *placement.Table                // the table that moving was read from
+	states map[record.MemberID]lastBeat // what each said last
+	busy   bool                         // changes of its own are on their way
+	seen   *placement.Table             // the table that moving was read from
 	moving []record.TopicPartition
 	asks   asks
 	raised *placement.Table // nothing in it lacks replicas
 }
+
+// lastBeat is what a member said, and when.
+type lastBeat struct {
+	Here
+	at time.Time
+}
+
+// clock is what the member's clock says by now. It goes by the time that has passed: the clock here may have been set.
+func (b lastBeat) clock(now time.Time) time.Time { return time.UnixMilli(b.ClockMs).Add(now.Sub(b.at)) }
 
 func (s *shell) join(c actors.Context, m JoinCluster) {
 	asker := c.Asker()
@@ -66,9 +75,7 @@ func (s *shell) here(c actors.Context, m Here) {
 	}
 	if s.watch(c); s.tending != nil {
 		s.tending.leases.Heard(c.Now(), m.Member)
-		s.tending.states[m.Member] = MemberState{
-			Member: m.Member, FreeBytes: m.FreeBytes, Ahead: time.UnixMilli(m.ClockMs).Sub(c.Now()),
-		}
+		s.tending.states[m.Member] = lastBeat{m, c.Now()}
 	}
 	s.listMembers(c)
 }
@@ -78,9 +85,10 @@ func (s *shell) listMembers(c actors.Context) {
 	var listed MembersListed
 	if d := s.tending; d != nil {
 		for _, id := range slices.Sorted(maps.Keys(d.states)) {
-			state := d.states[id]
-			state.Silent = d.leases.Silent(c.Now(), id)
-			listed.Members = append(listed.Members, state)
+			last, now := d.states[id], c.Now()
+			listed.Members = append(listed.Members, MemberState{
+				Member: id, FreeBytes: last.FreeBytes, Ahead: last.clock(now).Sub(now), Silent: d.leases.Silent(now, id),
+			})
 		}
 	}
 	c.Reply(listed)
@@ -89,7 +97,7 @@ func (s *shell) listMembers(c actors.Context) {
 // watch begins to tend the cluster once others can join it.
 func (s *shell) watch(c actors.Context) {
 	if s.tending == nil && s.table().Joinable() {
-		s.tending = &tending{leases: placement.NewLeases(c.Now()), states: map[record.MemberID]MemberState{}, asks: asks{}}
+		s.tending = &tending{leases: placement.NewLeases(c.Now()), states: map[record.MemberID]lastBeat{}, asks: asks{}}
 		c.After(placement.Beat, look{})
 	}
 }

@@ -43,6 +43,8 @@ type Ports struct {
 	// Append adds rows to the log in the order of the calls, if the leader's term is still the activation's
 	// epoch. It owns the frame.
 	Append func(frame []byte, deadline time.Time, done func(error))
+	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
+	Ahead func(now time.Time) time.Duration
 	// NewID makes what tells member ids apart.
 	NewID func() string
 	// Noted is told what happened to the members, for the log.
@@ -174,7 +176,11 @@ func (s *shell) step(c actors.Context, in group.Input) {
 	if s.core == nil {
 		return
 	}
-	e := s.core.Step(c.Now(), in)
+	now := c.Now()
+	if s.p.Ahead != nil {
+		s.core.SetClock(s.p.Ahead(now))
+	}
+	e := s.core.Step(now, in)
 	for _, a := range e.Appends {
 		s.append(c, a)
 	}

@@ -52,6 +52,9 @@ type Ports struct {
 	// replica has none. It runs in Receive and must not block.
 	Stands func(*segment.View)
 
+	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
+	Ahead func(now time.Time) time.Duration
+
 	// Keys lends memory for the keys of a pass of log compaction, in bytes, or refuses: then the pass comes
 	// later. release is called once, on any goroutine. nil: all replicas of the Kind share DefaultKeyBytes.
 	Keys func(bytes int) (release func(), ok bool)
@@ -150,9 +153,6 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.step(c, m)
 	case partition.Configure:
 		s.configure(c, m)
-	case partition.Clock:
-		s.p.Config.AheadMs = m.AheadMs
-		s.step(c, m)
 	case actors.Stopping:
 		s.stop()
 	default:
@@ -291,7 +291,11 @@ func (s *shell) step(c actors.Context, in partition.Input) {
 	if s.core == nil {
 		return
 	}
-	e := s.core.Step(c.Now(), in)
+	now := c.Now()
+	if s.p.Ahead != nil {
+		s.core.SetClock(s.p.Ahead(now))
+	}
+	e := s.core.Step(now, in)
 	for _, p := range e.Persist {
 		s.persist(p)
 	}

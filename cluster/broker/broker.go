@@ -43,6 +43,9 @@ type Config struct {
 	Logger    *slog.Logger // says when the disk is full, and when it is not any more
 	Apps      Applications // this member's
 
+	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
+	Ahead func(now time.Time) time.Duration
+
 	Damage func() DamageReport // must not block
 
 	// Settle runs done when the table has what the controller has just answered, or time is up. It must not block. Nil:
@@ -78,6 +81,15 @@ var _ Port = (*Broker)(nil)
 // New makes a Broker.
 func New(c Config) *Broker {
 	return &Broker{Applications: c.Apps, Catalog: NewCatalog(c.Self, c.Table), c: c}
+}
+
+// clocksMs is what time it is for this member and for most members, in ms since 1970.
+func (b *Broker) clocksMs() (own, middle int64) {
+	now := b.c.Now()
+	if b.c.Ahead == nil {
+		return now.UnixMilli(), now.UnixMilli()
+	}
+	return now.UnixMilli(), now.Add(-b.c.Ahead(now)).UnixMilli()
 }
 
 // AutoCreate implements Port.

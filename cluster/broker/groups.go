@@ -179,6 +179,10 @@ func (b *Broker) LeaveGroup(l LeaveGroup, done func([]error, error)) {
 func (b *Broker) CommitGroup(c CommitGroup, done func([]error)) {
 	errs := make([]error, len(c.Offsets))
 	m := group.CommitOffsets{Who: c.Member, Generation: c.Generation, ExpiresMs: c.ExpiresMs}
+	if m.ExpiresMs > 0 { // the door has counted from this member's clock
+		own, middle := b.clocksMs()
+		m.ExpiresMs += middle - own
+	}
 	for i, o := range c.Offsets {
 		if errs[i] = b.checkOffset(o); errs[i] != nil {
 			continue

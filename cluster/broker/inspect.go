@@ -53,7 +53,8 @@ func (b *Broker) admitRecords(t *placement.Topic, batch record.Batch) error {
 	if err != nil {
 		return unreadable(t, err)
 	}
-	in := inspection{topic: t, nowMs: b.c.Now().UnixMilli(), stamps: !c.LogAppendTime}
+	own, middle := b.clocksMs()
+	in := inspection{topic: t, earlyMs: min(own, middle), lateMs: max(own, middle), stamps: !c.LogAppendTime}
 	if c.Compact && has.Keyless || in.stamps && (in.tooLate(has.NewestMs) || in.tooEarly(has.OldestMs)) {
 		return b.inspector.refuse(&in, batch)
 	}
@@ -95,8 +96,10 @@ func unreadable(t *placement.Topic, err error) error {
 // inspection collects what is wrong with the records of a batch.
 type inspection struct {
 	topic  *placement.Topic
-	nowMs  int64
 	stamps bool // timestamps are the producer's
+
+	// The time by this member's clock and by the middle one. Either will do: a producer may be in this process or elsewhere.
+	earlyMs, lateMs int64
 
 	count int // bad records
 	code  fault.Code
@@ -110,10 +113,10 @@ func (in *inspection) look(index int32, r *record.Record) {
 		in.found(fault.InvalidRecord, index, "it has no key, and cleanup.policy=compact keeps records by key")
 	case in.stamps && in.tooLate(r.TimestampMs):
 		in.found(fault.InvalidTimestamp, index, fmt.Sprintf("its timestamp %d is more than %s=%d ahead of the clock, %d",
-			r.TimestampMs, config.KeyTimestampAfter, c.TimestampAfterMs, in.nowMs))
+			r.TimestampMs, config.KeyTimestampAfter, c.TimestampAfterMs, in.lateMs))
 	case in.stamps && in.tooEarly(r.TimestampMs):
 		in.found(fault.InvalidTimestamp, index, fmt.Sprintf("its timestamp %d is more than %s=%d behind the clock, %d",
-			r.TimestampMs, config.KeyTimestampBefore, c.TimestampBeforeMs, in.nowMs))
+			r.TimestampMs, config.KeyTimestampBefore, c.TimestampBeforeMs, in.earlyMs))
 	}
 }
 
@@ -127,13 +130,13 @@ func (in *inspection) found(code fault.Code, index int32, why string) {
 }
 
 func (in *inspection) tooLate(ms int64) bool {
-	return ms > in.nowMs && ms-in.nowMs > in.topic.Config.TimestampAfterMs
+	return ms > in.lateMs && ms-in.lateMs > in.topic.Config.TimestampAfterMs
 }
 
 func (in *inspection) tooEarly(ms int64) bool {
 	bound := in.topic.Config.TimestampBeforeMs
-	return bound != config.Unbounded && ms != record.NoTimestamp && ms < in.nowMs &&
-		uint64(in.nowMs)-uint64(ms) > uint64(bound)
+	return bound != config.Unbounded && ms != record.NoTimestamp && ms < in.earlyMs &&
+		uint64(in.earlyMs)-uint64(ms) > uint64(bound)
 }
 
 // refusal is nil where no record is bad.

@@ -21,8 +21,9 @@ func (b *Broker) Commit(c Commit, done func(error)) {
 			Offset:         o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
 		}
 	}
+	_, nowMs := b.clocksMs()
 	frame, err := group.Frame(group.Commit{
-		Group: c.Group, Generation: c.Generation, TimeMs: b.c.Now().UnixMilli(), Positions: positions,
+		Group: c.Group, Generation: c.Generation, TimeMs: nowMs, Positions: positions,
 	})
 	if err != nil {
 		done(err)

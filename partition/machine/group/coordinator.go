@@ -110,7 +110,8 @@ type Coordinator struct {
 	token   uint64
 	journal journal
 	now     time.Time
-	wakeAt  time.Time // no deadline is earlier; zero where there is none
+	ahead   time.Duration // see SetClock
+	wakeAt  time.Time     // no deadline is earlier; zero where there is none
 	eff     Effects
 }
 
@@ -210,6 +211,13 @@ func (g *Coordinator) Step(now time.Time, in Input) Effects {
 	eff.Idle = len(g.members)+len(g.pending)+len(g.appends) == 0
 	return eff
 }
+
+// SetClock says how far the time of the next Steps is ahead of what most members say. Positions get their time and their
+// age by that: the next coordinator may be on another member.
+func (g *Coordinator) SetClock(ahead time.Duration) { g.ahead = ahead }
+
+// wall is the time by the clocks of all members, as it is stored.
+func (g *Coordinator) wall() time.Time { return g.now.Add(-g.ahead).Round(0) }
 
 func (g *Coordinator) reply(req ReqID, answer any) {
 	g.eff.Replies = append(g.eff.Replies, Reply{Req: req, Answer: answer})

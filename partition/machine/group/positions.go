@@ -17,7 +17,7 @@ func (g *Coordinator) onCommit(in CommitOffsets) {
 		g.refuse(in.Req, err)
 		return
 	}
-	at := g.now.UnixMilli()
+	at := g.wall().UnixMilli()
 	frame, err := Frame(Commit{
 		Group: g.name, Generation: NoGeneration, TimeMs: at, ExpiresMs: in.ExpiresMs, Positions: in.Positions,
 	})
@@ -158,8 +158,8 @@ func (g *Coordinator) onExpire() {
 	if len(g.members)+len(g.pending)+len(g.appends) > 0 {
 		return
 	}
-	before := g.now.Add(-g.set.Retention)
-	a := age{g.now.UnixMilli(), before.UnixMilli(), g.stored && !g.since.Before(before)}
+	before := g.wall().Add(-g.set.Retention)
+	a := age{g.wall().UnixMilli(), before.UnixMilli(), g.stored && !g.since.Before(before)}
 	var old []TopicPartition
 	for _, p := range slices.SortedFunc(maps.Keys(g.rows), compare) {
 		if a.over(g.rows[p]) {
@@ -249,13 +249,13 @@ func (g *Coordinator) deletions(gone []TopicPartition, all bool) (frames [][]byt
 		}
 	}
 	for _, p := range gone {
-		add(&b, record.Record{TimestampMs: g.now.UnixMilli(), Key: appendKey(nil, g.name, p)})
+		add(&b, record.Record{TimestampMs: g.wall().UnixMilli(), Key: appendKey(nil, g.name, p)})
 		if b.Size() >= forgetBytes {
 			flush()
 		}
 	}
 	if all {
-		add(&b, record.Record{TimestampMs: g.now.UnixMilli(), Key: appendMetadataKey(nil, g.name)})
+		add(&b, record.Record{TimestampMs: g.wall().UnixMilli(), Key: appendMetadataKey(nil, g.name)})
 	}
 	flush()
 	return frames

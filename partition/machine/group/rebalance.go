@@ -126,7 +126,7 @@ func (g *Coordinator) begin() {
 // empty is the generation of a group without members. Its row is not waited for: without it the next
 // coordinator meets the last members and expels them when their sessions end.
 func (g *Coordinator) empty() {
-	g.state, g.protocol, g.leader, g.since = Empty, "", "", g.now
+	g.state, g.protocol, g.leader, g.since = Empty, "", "", g.wall()
 	g.note("", "no members are left")
 	g.append(g.frame(g.metadata()), func(err error) { g.stored = g.stored || err == nil })
 }
@@ -158,7 +158,7 @@ func (g *Coordinator) everybody() []JoinedMember {
 func (g *Coordinator) metadata() *Metadata {
 	about := &Metadata{
 		ProtocolType: g.protocolType, Generation: g.generation, Protocol: g.protocol, Leader: g.leader,
-		SinceMs: g.now.UnixMilli(),
+		SinceMs: g.wall().UnixMilli(),
 	}
 	for _, m := range g.members {
 		assignment := m.assignment
@@ -178,7 +178,7 @@ func (g *Coordinator) metadata() *Metadata {
 func (g *Coordinator) frame(about *Metadata) []byte {
 	var b record.Builder
 	row := record.Record{
-		TimestampMs: g.now.UnixMilli(), Key: appendMetadataKey(nil, g.name), Value: appendMetadata(nil, about),
+		TimestampMs: g.wall().UnixMilli(), Key: appendMetadataKey(nil, g.name), Value: appendMetadata(nil, about),
 	}
 	add(&b, row)
 	return build(&b)
