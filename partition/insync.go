@@ -14,7 +14,7 @@ type follow struct {
 	inSync []record.ReplicaID // as the last view told
 	marks  [2]uint64          // the commit index when the last two periods began
 	left   int                // ticks of this period
-	quiet  map[uint64]int     // ticks since raft called them active: it forgets all answers at each election timeout
+	silent map[uint64]int     // ticks since raft called them active: it forgets all answers at each election timeout
 }
 
 // countInSync tells readers which replicas keep up. It runs at each tick of a leader.
@@ -27,18 +27,18 @@ func (r *Replica) countInSync() {
 	if f.left--; f.left < 0 {
 		f.marks, f.left = [2]uint64{f.marks[1], r.commit}, r.cfg.ElectionTicks
 	}
-	if f.quiet == nil {
-		f.quiet = map[uint64]int{}
+	if f.silent == nil {
+		f.silent = map[uint64]int{}
 	}
 	now := make([]record.ReplicaID, 0, len(r.conf.Voters))
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if !slices.Contains(r.conf.Voters, id) {
 			return
 		}
-		if f.quiet[id]++; p.RecentActive {
-			f.quiet[id] = 0
+		if f.silent[id]++; p.RecentActive {
+			f.silent[id] = 0
 		}
-		answers := p.RecentActive || f.quiet[id] < r.cfg.ElectionTicks/2 && slices.Contains(f.inSync, record.ReplicaID(id))
+		answers := p.RecentActive || f.silent[id] < r.cfg.ElectionTicks/2 && slices.Contains(f.inSync, record.ReplicaID(id))
 		if id == uint64(r.cfg.ID) || answers && p.Match > 0 && p.Match >= f.marks[0] {
 			now = append(now, record.ReplicaID(id))
 		}
