@@ -186,6 +186,9 @@ func (m *Member) populate(ctx context.Context, kafka string) (grpc net.Listener,
 	if err := m.startPresence(); err != nil {
 		return nil, err
 	}
+	if err := m.awaitFounders(ctx); err != nil {
+		return nil, err
+	}
 	m.reached("reading the partitions")
 	if err := m.awaitReplicas(ctx); err != nil {
 		return nil, err

@@ -55,6 +55,8 @@ type Standing struct {
 	Neighbours []Neighbour // the other members, as far as they are known before any metadata is read
 	// Contact answers newcomers from now on: it is for link.Options.Contact.
 	Contact peerv1.ContactServer
+	// Met is how many members were there at one time, of Options.Join and this one; 0 where nobody was asked.
+	Met int
 }
 
 // Settle returns the place of a directory in its cluster. One that belongs to a cluster has it, and one that is told to
@@ -67,18 +69,19 @@ func Settle(ctx context.Context, o Options) (Standing, error) {
 		return Standing{}, err
 	}
 	c := &contact{d: o.Directory, join: join, versions: o.Versions, letIn: o.LetIn}
+	met := 0
 	if o.Directory.Identity().Cluster == "" {
 		if len(join) == 0 {
 			err = o.Directory.Found()
 		} else {
-			err = settle(ctx, o, c)
+			met, err = settle(ctx, o, c)
 		}
 	}
 	if err != nil {
 		return Standing{}, err
 	}
 	c.settled.Store(true)
-	return Standing{o.Directory.Identity(), o.Directory.Neighbours(), c}, nil
+	return Standing{o.Directory.Identity(), o.Directory.Neighbours(), c, met}, nil
 }
 
 // listOf brings a list into the form that all members compare.
@@ -101,13 +104,14 @@ type newcomer struct {
 	o     Options
 	c     *contact
 	porch *link.Porch
+	met   int // see Standing
 
 	told, before, logged string
 }
 
-func settle(ctx context.Context, o Options, c *contact) error {
+func settle(ctx context.Context, o Options, c *contact) (met int, err error) {
 	if o.Listener == nil || o.Address == "" {
-		return errors.New("join a cluster: the member has no link that others could reach")
+		return 0, errors.New("join a cluster: the member has no link that others could reach")
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -119,15 +123,16 @@ func settle(ctx context.Context, o Options, c *contact) error {
 		o.Timeout = DefaultTimeout
 	}
 	if err := o.Directory.keep(); err != nil { // a directory that forgets its number would be let in twice
-		return err
+		return 0, err
 	}
 	porch, err := link.OpenPorch(link.PorchOptions{Listener: o.Listener, Secret: o.Secret, Contact: c, Logger: o.Logger})
 	if err != nil {
-		return err
+		return 0, err
 	}
 	n := &newcomer{o: o, c: c, porch: porch}
 	n.tell("asking " + strings.Join(c.join, ",") + " for a cluster")
-	return errors.Join(n.settle(ctx), porch.Close())
+	err = errors.Join(n.settle(ctx), porch.Close())
+	return n.met, err
 }
 
 // settle goes round until the directory belongs to a cluster.
@@ -137,6 +142,7 @@ func (n *newcomer) settle(ctx context.Context) error {
 		d := founding.Decide(n.o.Directory.ID(), answers)
 		sees := founding.Sees(answers)
 		n.c.sees.Store(&sees)
+		n.met = max(n.met, countMet(n.o.Directory.ID(), sees))
 		if ctx.Err() == nil {
 			switch d.Do {
 			case founding.Found:
@@ -163,6 +169,12 @@ func (n *newcomer) settle(ctx context.Context) error {
 			return fmt.Errorf("join a cluster: %w while %s", context.Cause(ctx), n.told)
 		}
 	}
+}
+
+// countMet counts this member and who has answered. Two addresses may lead to one member.
+func countMet(self uint64, sees []uint64) int {
+	met := slices.Compact(slices.Sorted(slices.Values(append([]uint64{self}, sees...))))
+	return len(slices.DeleteFunc(met, func(directory uint64) bool { return directory == 0 }))
 }
 
 // tell says for whom the member waits. What passes at once is not worth a line in the log.

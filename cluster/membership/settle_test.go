@@ -159,6 +159,9 @@ func TestFoundTogether(t *testing.T) {
 	for i, m := range all {
 		is := m.settled()
 		ids[is.Member] = true
+		if is.Met != 3 {
+			t.Errorf("member %d has met %d", i, is.Met)
+		}
 		if is.Cluster != all[0].is.Cluster || is.Cluster == "" || (i == 0) != (is.Member == 1) || len(is.Neighbours) != int(is.Member)-1 {
 			t.Errorf("member %d: %+v", i, is)
 		}
@@ -172,7 +175,7 @@ func TestFoundTogether(t *testing.T) {
 	empty := newMember(t)
 	empty.o.Join, empty.o.Secret = []string{all[1].o.Address}, all[1].o.Secret
 	empty.start(t.Context())
-	if is := empty.settled(); is.Member != 4 || is.Cluster != all[0].is.Cluster {
+	if is := empty.settled(); is.Member != 4 || is.Met != 2 || is.Cluster != all[0].is.Cluster {
 		t.Errorf("who is sent on joins as %+v", is)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -20,6 +20,9 @@ type Cluster struct {
 	Options []string    // that all members get beside those
 	Through [3][]string // the program that runs a member, with its words before those of the member; none: it runs by itself
 	Servers [3]*Server
+
+	// Program embeds the numbered member, as TryProgram wants it; nil: it is `millstream server`.
+	Program func(i int, dir string) *exec.Cmd
 }
 
 // StartCluster starts three members and waits until all of them keep the metadata. They are killed when the test ends.
@@ -40,11 +43,10 @@ func NewCluster(t testing.TB) *Cluster {
 	return c
 }
 
-// Found is the first start of all members. It waits until all of them keep the metadata.
+// Found is the first start of all members. They are ready when all of them keep the metadata.
 func (c *Cluster) Found() {
 	c.t.Helper()
 	c.Start(0, 1, 2)
-	Await(c.t, startLimit, c.threeKeepMetadata, "three members that keep the metadata")
 }
 
 // Start starts members side by side, also those that were killed or stopped: a cluster is founded when all of them are there.
@@ -65,6 +67,9 @@ func (c *Cluster) Start(which ...int) {
 
 // TryMember runs a member with the addresses of the numbered one on any directory.
 func (c *Cluster) TryMember(i int, dir string) (*Server, error) {
+	if c.Program != nil {
+		return TryProgram(c.t, c.Program(i, dir))
+	}
 	options := append([]string{
 		"--join", strings.Join(c.Link[:], ","), "--link-listen", c.Link[i], "--kafka-listen", c.Kafka[i],
 	}, c.Options...)
@@ -80,18 +85,6 @@ func (c *Cluster) Stop() {
 
 // Brokers are the addresses of the Kafka doors, with commas between them.
 func (c *Cluster) Brokers() string { return strings.Join(c.Kafka[:], ",") }
-
-var threeVoters = regexp.MustCompile(`"replicas changed","partition":"the metadata log".*"voters":\[\d+,\d+,\d+\],"outgoing":(null|\[\])`)
-
-// threeKeepMetadata is false in the first moments of a cluster, when its founder alone keeps the metadata and must not die.
-func (c *Cluster) threeKeepMetadata() bool {
-	for _, s := range c.Servers {
-		if threeVoters.MatchString(s.Log()) {
-			return true
-		}
-	}
-	return false
-}
 
 // FreeAddress is one that nobody listens on. Its port is below those that systems give to outgoing connections: one of these
 // could have it while a member is down.

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,9 +19,7 @@ import (
 // trio is three members that are one cluster.
 type trio [3]*member
 
-var threeVoters = regexp.MustCompile(`"replicas changed","partition":"the metadata log".*"voters":\[\d+,\d+,\d+\],"outgoing":(null|\[\])`)
-
-// startTrio starts a cluster and waits until all of it keeps the metadata: before, its founder must not die.
+// startTrio starts a cluster and waits until all of it is ready.
 func startTrio(t *testing.T) (c trio) {
 	t.Helper()
 	var links []string
@@ -38,9 +35,6 @@ func startTrio(t *testing.T) (c trio) {
 	for _, m := range c {
 		m.awaitReady()
 	}
-	await(t, func() bool {
-		return slices.ContainsFunc(c[:], func(m *member) bool { return threeVoters.MatchString(m.said()) })
-	}, "three members that keep the metadata")
 	return c
 }
 

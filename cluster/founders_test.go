@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/millstream-io/millstream/actors/link/mem"
+	"github.com/millstream-io/millstream/cluster/membership"
+)
+
+// Goal: a founder whose fellows have answered and never come does not serve alone, and says for whom it waits. Method: a
+// start that has met three, in fake time.
+func TestFounderWaitsForTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		m, err := Start(ctx, Config{
+			DataDir: t.TempDir(), AdvertisedLink: "a:7080", Join: []string{"a:7080", "b:7080", "c:7080"},
+			network: network{open: mem.New(1).Open, settle: func(_ context.Context, o membership.Options) (membership.Standing, error) {
+				err := o.Directory.Found()
+				return membership.Standing{Identity: o.Directory.Identity(), Met: 3}, err
+			}},
+		})
+		if err == nil {
+			t.Fatal("it is ready alone", m.Close())
+		}
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "b:7080") {
+			t.Error(err)
+		}
+	})
+}
