@@ -18,6 +18,7 @@ type at struct {
 type journal struct {
 	mu     sync.Mutex
 	values map[at]uint32
+	twice  []at // acknowledged for two records: the first was lost, and the log does not show it
 }
 
 func (j *journal) add(where at, sum uint32) {
@@ -25,6 +26,9 @@ func (j *journal) add(where at, sum uint32) {
 	defer j.mu.Unlock()
 	if j.values == nil {
 		j.values = map[at]uint32{}
+	}
+	if first, ok := j.values[where]; ok && first != sum {
+		j.twice = append(j.twice, where)
 	}
 	j.values[where] = sum
 }
@@ -75,6 +79,9 @@ func (j *journal) awaitQuiet(t *testing.T, s *harness.Server) {
 func (j *journal) compare(found map[at]uint32) (faults []error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	for _, where := range j.twice {
+		faults = append(faults, fmt.Errorf("%d@%d was acknowledged for two records", where.partition, where.offset))
+	}
 	for where, sum := range j.values {
 		switch got, ok := found[where]; {
 		case !ok:
@@ -84,4 +91,14 @@ func (j *journal) compare(found map[at]uint32) (faults []error) {
 		}
 	}
 	return faults
+}
+
+// Goal: a lost record is found when another one has taken its offset. Method: acknowledge both; the log has the second.
+func TestJournalFindsOffsetGivenTwice(t *testing.T) {
+	var acked journal
+	acked.add(at{0, 0}, 1)
+	acked.add(at{0, 0}, 2)
+	if faults := acked.compare(map[at]uint32{{0, 0}: 2}); len(faults) != 1 {
+		t.Errorf("faults: %v", faults)
+	}
 }
