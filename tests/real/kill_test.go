@@ -45,6 +45,10 @@ const (
 	partitions = 3
 )
 
+// readsBack reports whether the whole log is read after a round. It grows with each, so long runs read it less often: what is
+// lost stays lost.
+func readsBack(round int) bool { return round < 20 || round%20 == 19 || round == *kills-1 }
+
 // Goal: kill -9 under synced load loses and tears nothing that was acknowledged, and offsets stay dense.
 // Method: an idempotent producer writes checksummed values with acks=all; the process is killed at a random
 // time and started again on the same directory; then everything is read back and compared with what was
@@ -62,6 +66,9 @@ func TestKillUnderLoad(t *testing.T) {
 		acked.awaitQuiet(t, s)
 		stop()
 		s = harness.StartServer(t, dir, "--storage-bucket-bytes", "4194304")
+		if !readsBack(round) {
+			continue
+		}
 		if faults := check(t, s.Kafka(), &acked); len(faults) > 0 {
 			t.Fatalf("round %d: %d faults, the first ones %v", round, len(faults), faults[:min(5, len(faults))])
 		}
