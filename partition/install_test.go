@@ -6,6 +6,7 @@ import (
 	"errors"
 	"reflect"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -112,6 +113,26 @@ func TestTrimPayload(t *testing.T) {
 	for _, b := range [][]byte{nil, make([]byte, trimSize), make([]byte, trimSize+1), {1, 2}} {
 		if _, err := trimOf(b); !errors.Is(err, fault.CorruptRecord) {
 			t.Errorf("%x: %v", b, err)
+		}
+	}
+}
+
+// Goal: a replica that gets everything with a log start knows that the voters are settled, although no entry follows; not
+// so while they change. Method: the view of one that joins, after such a snapshot.
+func TestVotersSettledByLogStart(t *testing.T) {
+	for _, outgoing := range [][]uint64{nil, {1}} {
+		r, err := New(Config{ID: 4, Join: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		now := time.Unix(1, 0)
+		r.Step(now, Tick{})
+		conf := raftpb.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: outgoing, Learners: []uint64{4}}
+		v := r.Step(now, Received{Message: raftpb.Message{Type: raftpb.MsgSnap, From: 1, To: 4, Term: 3, Snapshot: &raftpb.Snapshot{
+			Data: someStart(false).encode(), Metadata: raftpb.SnapshotMetadata{Index: 10, Term: 3, ConfState: conf},
+		}}}).View
+		if v == nil || len(v.Voters) != 3 || v.VotersSettled != (outgoing == nil) {
+			t.Errorf("with %v going out: %+v", outgoing, v)
 		}
 	}
 }

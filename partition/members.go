@@ -229,6 +229,12 @@ func (r *Replica) applyMembers(e state.Entry) {
 		"outgoing", conf.VotersOutgoing, "learners", conf.Learners)
 }
 
+// votersSettled reports whether the voters need nobody who decided before them. A leader is the first to know that a change
+// is over, and others do once an entry behind it is committed.
+func (r *Replica) votersSettled() bool {
+	return len(r.conf.VotersOutgoing) == 0 && (!r.leading || r.applied > r.members.index)
+}
+
 // left reports whether this replica knows itself to be no member any more.
 func (r *Replica) left() bool { return len(r.conf.Voters) > 0 && !r.member(uint64(r.cfg.ID)) }
 

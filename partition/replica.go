@@ -355,7 +355,7 @@ func (r *Replica) publish() {
 		r.view = segment.New(segment.View{
 			Replica: r.cfg.ID, Leader: r.leading, Ready: r.ready, Epoch: record.Epoch(r.term),
 			LeaderReplica: record.ReplicaID(r.lead), Voters: r.voters, InSync: r.follow.inSync, LogStart: start,
-			VotersSettled: len(r.conf.VotersOutgoing) == 0 && r.applied > r.members.index,
+			VotersSettled: r.votersSettled(),
 			HighWatermark: highWatermark, LastStable: highWatermark, LogEnd: end, Epochs: r.epochs,
 		}, r.commit, r.shown())
 		r.eff.View = r.view

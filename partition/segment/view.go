@@ -21,7 +21,7 @@ type View struct {
 	Epoch         record.Epoch // the leader epoch (raft term) as this replica knows it
 	LeaderReplica record.ReplicaID
 	Voters        []record.ReplicaID // who decides about the log, as this replica has applied it; immutable
-	VotersSettled bool               // they need nobody who decided before them: an entry behind the last change is applied
+	VotersSettled bool               // they need nobody who decided before them
 	InSync        []record.ReplicaID // that hold what the leader has committed; told by a leader that is not alone; immutable
 	LogStart      record.Offset
 	HighWatermark record.Offset // first offset that readers may not see
