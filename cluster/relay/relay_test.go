@@ -139,6 +139,7 @@ func TestLimits(t *testing.T) {
 				func(a broker.Produced) { done <- a.Err })
 			return done
 		}
+		w.net.Set(2, 1, mem.Faults{Delay: time.Millisecond}) // fake time stands still until both are asked
 		first, second := produce(1, "aaaa"), produce(1, "bbbb")
 		if err := <-second; fault.CodeOf(err) != fault.ThrottlingQuotaExceeded {
 			t.Errorf("beyond the limit: %v", err)
