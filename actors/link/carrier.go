@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"errors"
 
 	"google.golang.org/grpc/mem"
 
@@ -44,3 +45,6 @@ func (in Inbound) Greet(g *Greeting, from string) (*Visit, *Greeting, error) {
 func (in Inbound) Refused(from string, why error) {
 	in.h.said.warn(in.h.o.Logger, "link refused", from, why)
 }
+
+// ErrNobodyListens is in the error of a Dial that has reached the machine of a member, and found no process there.
+var ErrNobodyListens = errors.New("nobody listens")

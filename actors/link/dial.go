@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	rpc "google.golang.org/grpc"
@@ -41,7 +43,12 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 	if err != nil {
 		return nil, nil, fmt.Errorf("find member %d: %w", to, err)
 	}
-	client, err := t.client(addresses[0], func(ctx context.Context) (net.Conn, error) { return t.reach(ctx, addresses) })
+	var refused atomic.Bool // gRPC hands on only the words of an error
+	client, err := t.client(addresses[0], func(ctx context.Context) (net.Conn, error) {
+		conn, err := t.reach(ctx, addresses)
+		refused.Store(errors.Is(err, syscall.ECONNREFUSED))
+		return conn, err
+	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("dial member %d: %w", to, err)
 	}
@@ -55,6 +62,9 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 	if err != nil {
 		late()
 		c.Close()
+		if refused.Load() {
+			err = fmt.Errorf("%w: %w", ErrNobodyListens, err)
+		}
 		return nil, nil, fmt.Errorf("dial member %d at %v: %w", to, addresses, err)
 	}
 	return c, theirs, nil

@@ -65,6 +65,8 @@ type Options struct {
 	Admit func(Peer) error
 	// Refused hears that another member does not admit this one, and why, after each try. It must not block. May be nil.
 	Refused func(by record.MemberID, why error)
+	// Down hears that nothing listens where a member did, after each try: its process is gone. It must not block. May be nil.
+	Down func(id record.MemberID)
 	// Contact answers those who belong to no cluster yet, on the same port and with the same secret. Only Open serves it.
 	// May be nil.
 	Contact peerv1.ContactServer
@@ -139,6 +141,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Admit == nil {
 		o.Admit = func(Peer) error { return nil }
+	}
+	if o.Down == nil {
+		o.Down = func(record.MemberID) {}
 	}
 	if o.Refused == nil {
 		o.Refused = func(record.MemberID, error) {}

@@ -89,6 +89,9 @@ func (p *peer) dial() (Conn, *Peer, error) {
 		if errors.As(err, new(notAdmitted)) {
 			p.h.o.Refused(p.id, err)
 		}
+		if errors.Is(err, ErrNobodyListens) {
+			p.h.o.Down(p.id)
+		}
 		return nil, nil, err
 	}
 	if err = sane(g); err == nil {

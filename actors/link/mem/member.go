@@ -70,7 +70,7 @@ func (m *member) Dial(ctx context.Context, to record.MemberID, mine *link.Greeti
 		}
 		return c, theirs, nil
 	}
-	return nil, nil, fmt.Errorf("dial member %d at %v: nobody listens", to, addresses)
+	return nil, nil, fmt.Errorf("dial member %d at %v: %w", to, addresses, link.ErrNobodyListens)
 }
 
 // connect greets on each lane and has the connection carry.
@@ -85,7 +85,7 @@ func (m *member) connect(other *member, mine *link.Greeting) (*conn, *link.Greet
 	other.mu.Lock()
 	defer other.mu.Unlock()
 	if !other.serves {
-		return nil, nil, errors.New("nobody listens")
+		return nil, nil, link.ErrNobodyListens
 	}
 	if m.secret != other.secret {
 		err := errors.New("the other side has another cluster secret")
