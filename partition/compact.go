@@ -247,6 +247,7 @@ func (r *Replica) applyClean(e state.Entry) error {
 		return err
 	}
 	if r.clean.marks != before {
+		r.viewStale = true
 		r.carryClean()
 		r.reread()
 	}

@@ -49,6 +49,7 @@ type Watch struct {
 	From     record.Offset
 	MinBytes int
 	Deadline time.Time
+	Near     bool // a follower waits too; else it answers at once
 }
 
 // Cancel forgets a Watch whose asker has gone. There is no reply.

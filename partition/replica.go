@@ -355,7 +355,7 @@ func (r *Replica) publish() {
 		r.view = segment.New(segment.View{
 			Replica: r.cfg.ID, Leader: r.leading, Ready: r.ready, Epoch: record.Epoch(r.term),
 			LeaderReplica: record.ReplicaID(r.lead), Voters: r.voters, InSync: r.follow.inSync, LogStart: start,
-			VotersSettled: r.votersSettled(),
+			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones,
 			HighWatermark: highWatermark, LastStable: highWatermark, LogEnd: end, Epochs: r.epochs,
 		}, r.commit, r.shown())
 		r.eff.View = r.view

@@ -30,7 +30,7 @@ func (r *Replica) onWatch(in Watch) {
 		for i := len(tail) - 1; i >= 0 && tail[i].Last >= in.From && w.have < in.MinBytes; i-- {
 			w.count(tail[i])
 		}
-		if r.leading && w.have < in.MinBytes && r.now.Before(in.Deadline) && len(r.watches) < maxWatches {
+		if (r.leading || in.Near) && w.have < in.MinBytes && r.now.Before(in.Deadline) && len(r.watches) < maxWatches {
 			r.watches = append(r.watches, w)
 			r.due(in.Deadline)
 			return

@@ -241,7 +241,7 @@ func (s *shell) request(c actors.Context, r request) {
 		s.step(c, m)
 	case Watch:
 		s.watches[m.ID], s.watchOf[s.lastReq] = s.lastReq, m.ID
-		s.step(c, partition.Watch{Req: s.lastReq, From: m.From, MinBytes: m.MinBytes, Deadline: m.Deadline})
+		s.step(c, partition.Watch{Req: s.lastReq, From: m.From, MinBytes: m.MinBytes, Deadline: m.Deadline, Near: m.Near})
 	}
 }
 

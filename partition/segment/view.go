@@ -28,6 +28,7 @@ type View struct {
 	LastStable    record.Offset
 	LogEnd        record.Offset
 	Epochs        []EpochStart // ascending; immutable
+	Tombstones    uint64       // the index through which compaction may have taken them
 
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed

@@ -1,0 +1,26 @@
+package segment
+
+import (
+	"errors"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// TombstonesFrom is the offset from which on the log has every deletion that counts. Who has read up to a lower one may
+// hold keys of which the log no longer says that they were deleted. It blocks on the disk, unless Tombstones is 0. Errors:
+// those of the store.
+func (v *View) TombstonesFrom(store state.LogStore) (record.Offset, error) {
+	if v.Tombstones == 0 {
+		return v.LogStart, nil
+	}
+	entries, err := store.Entries(v.Replica, v.Tombstones, v.Tombstones+1, 1, nil)
+	if errors.Is(err, fault.OffsetOutOfRange) { // the log begins behind it
+		return v.LogStart, nil
+	}
+	if err := v.loaded(v.Tombstones, len(entries), err); err != nil {
+		return 0, err
+	}
+	return entries[0].Next(), nil
+}
