@@ -21,6 +21,7 @@ type Builder struct {
 	onError    plan.OnError
 	maxAhead   time.Duration // 0: not bounded
 	idleAfter  time.Duration // 0: stream time stands still without records
+	standbys   int           // as plan.Graph has it
 	json       bool          // see StructsAsJSON
 	at         callSite
 	nodes      []*node

@@ -11,7 +11,7 @@ import (
 // graph cuts the nodes into sub-topologies: parts that hang together by edges or by stores. A part is
 // numbered by its first node.
 func (b *Builder) graph() *plan.Graph {
-	g := &plan.Graph{App: b.app, DeadLetter: b.deadLetter, IdleAfter: b.idleAfter, JSON: b.json}
+	g := &plan.Graph{App: b.app, DeadLetter: b.deadLetter, IdleAfter: b.idleAfter, JSON: b.json, Standbys: b.standbys}
 	parts := b.connected()
 	subs := map[int]*plan.Sub{}
 	for _, n := range b.nodes {

@@ -16,6 +16,9 @@ type Graph struct {
 	// IdleAfter is how long nothing has to come to a task before its stream time goes on with the clock; 0: it does not.
 	IdleAfter time.Duration
 
+	// Standbys is how many each task with changelogs is to have; 0: what the cluster gives, below 0: none.
+	Standbys int
+
 	Nodes []*Node // by ID
 	Subs  []*Sub  // by ID
 

@@ -26,6 +26,9 @@ type Config struct {
 	// is called within a Step and must not block.
 	Publish func(*View)
 
+	// Shared says that the task may have lived elsewhere since its rows here were written.
+	Shared bool
+
 	// Paused begins the task paused; see Pause.
 	Paused bool
 
@@ -59,6 +62,8 @@ type Config struct {
 	// to be there. With MaxTaskIdle they wait that much longer for records that are not there yet; a negative one
 	// waits for nothing at all.
 	MaxTaskIdle time.Duration
+
+	warm *Warm // see Warm.Into
 }
 
 // The defaults of Config.

@@ -29,6 +29,7 @@ type Core struct {
 	trimDue    time.Time
 
 	phase   phase
+	standby bool // it never gets beyond restoring, and has no operators
 	paused  bool // no record is taken and none is asked for
 	now     time.Time
 	step    bool  // a Step runs, or one panicked

@@ -12,7 +12,8 @@
 // Where each step of a commit is cut off:
 //   - before all outputs and changelog records are acknowledged: what was processed since the last commit is
 //     done again, on stores that may have it already;
-//   - between the database and the commit: nothing is done again, input goes on at the later of mark and commit;
+//   - between the database and the commit: nothing is done again, input goes on at the later of mark and commit
+//     (at the commit, where the task may have lived elsewhere);
 //   - where the database is lost or does not fit its changelogs: it is wiped, and comes back from them.
 //
 // Where nothing comes and Graph.IdleAfter is set, stream time goes on with the clock, as far as something waits for it and

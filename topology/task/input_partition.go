@@ -84,6 +84,11 @@ func (c *Core) takeLocated(a Located) error {
 		return nil
 	}
 	c.located = pause{}
+	if c.phase == phaseLocating && c.cfg.Shared {
+		if err := c.distrustMark(a.Positions); err != nil {
+			return err
+		}
+	}
 	if c.phase == phaseLocating {
 		c.resumeTime(a.Positions)
 	}

@@ -18,11 +18,12 @@ type mark struct {
 	streamTime time.Time                // zero: no record yet
 	inputs     map[string]record.Offset // by topic, the first offset that is not in the rows
 	changelogs []record.Offset          // by Number of the store, the same of its changelog
+	ids        map[string][]byte        // of the changelogs, by topic
 }
 
 // encodeMark writes what the rows of the database will be at after the next Apply.
 func (c *Core) encodeMark(streamTime time.Time, position func(input int) (record.Offset, bool)) []byte {
-	m := &diskv1.TaskMark{Version: diskv1.TaskMarkVersion, Epoch: int64(c.cfg.Epoch)}
+	m := &diskv1.TaskMark{Version: diskv1.TaskMarkVersion, Epoch: int64(c.cfg.Epoch), ChangelogIds: c.changelogs.ids()}
 	if !streamTime.IsZero() {
 		m.StreamTimeMs = proto.Int64(streamTime.UnixMilli())
 	}
@@ -65,7 +66,7 @@ func decodeMark(b []byte, stores []*plan.Store) (mark, error) {
 	if d.Version != diskv1.TaskMarkVersion {
 		return mark{}, fmt.Errorf("the mark has version %d, this build knows %d", d.Version, diskv1.TaskMarkVersion)
 	}
-	m := mark{inputs: map[string]record.Offset{}, changelogs: make([]record.Offset, len(stores))}
+	m := mark{inputs: map[string]record.Offset{}, changelogs: make([]record.Offset, len(stores)), ids: d.ChangelogIds}
 	if d.StreamTimeMs != nil {
 		m.streamTime = time.UnixMilli(*d.StreamTimeMs)
 	}

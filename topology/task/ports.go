@@ -63,6 +63,7 @@ type Fence struct {
 	Topic     string
 	Partition record.Partition
 	Epoch     record.Epoch // of this life of the task
+	OnlyLook  bool         // shut nobody out: a standby asks
 }
 
 // Trim names the first offset of a repartition topic that is still needed.
@@ -93,6 +94,7 @@ type Fetch struct {
 	Partition record.Partition
 	From      record.Offset
 	MaxBytes  int
+	Changelog bool // it is one: see Fetched.Tombstones
 }
 
 // Send is one batch for one output partition. The port owns Frame.
@@ -135,6 +137,9 @@ type Fenced struct {
 	Start record.Offset // the oldest offset that is there
 	End   record.Offset // the offset behind the newest record of any earlier life
 	Err   error
+
+	Tombstones record.Offset  // below it compaction may have taken deletions
+	ID         record.TopicID // zero: not known
 }
 
 // Located answers Locate. A topic that has no such partition is left out. An error that is retryable is tried
@@ -171,6 +176,9 @@ type Fetched struct {
 	End     record.Offset // the offset behind the newest visible record
 	Release func()
 	Err     error
+
+	// Tombstones is as in Fenced, where compaction has left gaps in what was read of a changelog; else 0.
+	Tombstones record.Offset
 }
 
 // Sent answers Send.

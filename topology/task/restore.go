@@ -20,6 +20,9 @@ type changelog struct {
 	end   record.Offset // of what earlier lives wrote
 	next  record.Offset // the first record that is not restored; behind the newest acknowledged one later on
 
+	id         record.TopicID // zero: not known
+	tombstones record.Offset  // below it deletions were gone when reading began
+
 	known   bool // start and end are
 	asked   bool // a Fence or a Fetch is on its way
 	pause   pause
@@ -59,6 +62,9 @@ func (ls changelogs) every(so func(*changelog) bool) bool {
 	return !slices.ContainsFunc(ls, func(l *changelog) bool { return l != nil && !so(l) })
 }
 
+// read reports whether the rows have all that is known to be in the changelogs.
+func (ls changelogs) read() bool { return ls.every(func(l *changelog) bool { return l.next >= l.end }) }
+
 // RestartError says that a life of a task cannot go on, and that another one can: its rows on disk were lost,
 // or could not be written.
 type RestartError struct{ Err error }
@@ -84,7 +90,7 @@ func (c *Core) prepare() error {
 		}
 	}
 	if c.phase == phaseRestoring {
-		if c.changelogs.every(func(l *changelog) bool { return l.next >= l.end }) {
+		if !c.standby && c.changelogs.read() {
 			for _, l := range c.changelogs {
 				if l != nil {
 					l.keys, l.changes = nil, nil
@@ -106,7 +112,7 @@ func (c *Core) fence() {
 		}
 		l.asked, l.pause.until = true, time.Time{}
 		c.effects.Fence = append(c.effects.Fence, Fence{
-			Topic: l.topic(), Partition: c.cfg.ID.Partition, Epoch: c.cfg.Epoch,
+			Topic: l.topic(), Partition: c.cfg.ID.Partition, Epoch: c.cfg.Epoch, OnlyLook: c.standby,
 		})
 	}
 }
@@ -124,7 +130,7 @@ func (c *Core) takeFenced(a Fenced) error {
 		return nil
 	}
 	l.pause = pause{}
-	l.known, l.start, l.end = true, a.Start, a.End
+	l.known, l.start, l.end, l.id, l.tombstones = true, a.Start, a.End, a.ID, a.Tombstones
 	return nil
 }
 
@@ -138,6 +144,7 @@ func (c *Core) openStores() error {
 	}
 	if slices.ContainsFunc(c.stores.all, func(r *storeRows) bool { return r.plan.InMemory }) {
 		c.stores.memory = mem.New()
+		c.takeWarm()
 	}
 	if c.cfg.needsStates() {
 		again, err := c.openDisk()
@@ -182,7 +189,7 @@ func (c *Core) openDisk() (again bool, err error) {
 	}
 	m, err := decodeMark(db.Mark(), c.sub.Stores)
 	if err == nil {
-		err = c.changelogs.fit(m)
+		err = c.changelogs.fit(m, false)
 	}
 	if err == nil {
 		c.useMark(m)
@@ -200,19 +207,6 @@ func (c *Core) openDisk() (again bool, err error) {
 		return false, &RestartError{fmt.Errorf("open the rows of task %s again: %w", task, err)}
 	}
 	return false, nil
-}
-
-// fit says why the rows cannot be brought up to date from the changelogs, or nil.
-func (ls changelogs) fit(m mark) error {
-	for i, l := range ls {
-		if l == nil || l.rows.plan.InMemory {
-			continue
-		}
-		if at := m.changelogs[i]; at < l.start || at > l.end {
-			return fmt.Errorf("the rows stand at offset %d of %s, which has %d to %d", at, l.topic(), l.start, l.end)
-		}
-	}
-	return nil
 }
 
 func (c *Core) useMark(m mark) {
@@ -251,12 +245,12 @@ func (c *Core) loseStores(err error) error {
 
 func (c *Core) fetchChangelogs() {
 	for _, l := range c.changelogs {
-		if l == nil || l.asked || l.next >= l.end || !l.pause.over(c.now) {
+		if l == nil || l.asked || l.next >= l.end && !c.standby || !l.pause.over(c.now) {
 			continue
 		}
 		l.asked, l.pause.until = true, time.Time{}
 		c.effects.Fetch = append(c.effects.Fetch, Fetch{
-			Topic: l.topic(), Partition: c.cfg.ID.Partition, From: l.next, MaxBytes: c.cfg.MaxFetchBytes,
+			Topic: l.topic(), Partition: c.cfg.ID.Partition, From: l.next, MaxBytes: c.cfg.MaxFetchBytes, Changelog: true,
 		})
 	}
 }
@@ -282,6 +276,15 @@ func (c *Core) takeRestored(l *changelog, a Fetched) error {
 		c.cfg.Observer.Retried(c.cfg.ID, "restore", a.Err)
 		l.pause.begin(c.now)
 		return nil
+	}
+	if a.Tombstones > max(l.next, l.tombstones) {
+		return &RestartError{fmt.Errorf("compaction has taken deletions from changelog %s up to offset %d, and task %s is at %d",
+			a.Topic, a.Tombstones, c.cfg.ID, l.next)}
+	}
+	if c.standby {
+		if l.end = max(l.end, a.End); len(a.Batches) == 0 && l.next >= l.end {
+			return nil // nothing new: the database may rest
+		}
 	}
 	before := *l
 	rows, err := c.restoredRows(l, a)

@@ -35,7 +35,10 @@ type TaskMark struct {
 	// restored from nothing.
 	Inputs []*TaskPosition `protobuf:"bytes,4,rep,name=inputs,proto3" json:"inputs,omitempty"`
 	// The stores that have rows in the database, ascending by number.
-	Stores        []*TaskStore `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty"`
+	Stores []*TaskStore `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty"`
+	// The topic id of each changelog, by its name: one that was deleted and made again has the same offsets. Absent where it
+	// is not known.
+	ChangelogIds  map[string][]byte `protobuf:"bytes,6,rep,name=changelog_ids,json=changelogIds,proto3" json:"changelog_ids,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,6 +104,13 @@ func (x *TaskMark) GetInputs() []*TaskPosition {
 func (x *TaskMark) GetStores() []*TaskStore {
 	if x != nil {
 		return x.Stores
+	}
+	return nil
+}
+
+func (x *TaskMark) GetChangelogIds() map[string][]byte {
+	if x != nil {
+		return x.ChangelogIds
 	}
 	return nil
 }
@@ -243,13 +253,17 @@ var File_proto_disk_v1_task_proto protoreflect.FileDescriptor
 
 const file_proto_disk_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x18proto/disk/v1/task.proto\x12\x12millstream.disk.v1\"\xe9\x01\n" +
+	"\x18proto/disk/v1/task.proto\x12\x12millstream.disk.v1\"\xff\x02\n" +
 	"\bTaskMark\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\x12)\n" +
 	"\x0estream_time_ms\x18\x03 \x01(\x03H\x00R\fstreamTimeMs\x88\x01\x01\x128\n" +
 	"\x06inputs\x18\x04 \x03(\v2 .millstream.disk.v1.TaskPositionR\x06inputs\x125\n" +
-	"\x06stores\x18\x05 \x03(\v2\x1d.millstream.disk.v1.TaskStoreR\x06storesB\x11\n" +
+	"\x06stores\x18\x05 \x03(\v2\x1d.millstream.disk.v1.TaskStoreR\x06stores\x12S\n" +
+	"\rchangelog_ids\x18\x06 \x03(\v2..millstream.disk.v1.TaskMark.ChangelogIdsEntryR\fchangelogIds\x1a?\n" +
+	"\x11ChangelogIdsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x11\n" +
 	"\x0f_stream_time_ms\"8\n" +
 	"\fTaskPosition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
@@ -273,20 +287,22 @@ func file_proto_disk_v1_task_proto_rawDescGZIP() []byte {
 	return file_proto_disk_v1_task_proto_rawDescData
 }
 
-var file_proto_disk_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_proto_disk_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_proto_disk_v1_task_proto_goTypes = []any{
 	(*TaskMark)(nil),     // 0: millstream.disk.v1.TaskMark
 	(*TaskPosition)(nil), // 1: millstream.disk.v1.TaskPosition
 	(*TaskStore)(nil),    // 2: millstream.disk.v1.TaskStore
+	nil,                  // 3: millstream.disk.v1.TaskMark.ChangelogIdsEntry
 }
 var file_proto_disk_v1_task_proto_depIdxs = []int32{
 	1, // 0: millstream.disk.v1.TaskMark.inputs:type_name -> millstream.disk.v1.TaskPosition
 	2, // 1: millstream.disk.v1.TaskMark.stores:type_name -> millstream.disk.v1.TaskStore
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 2: millstream.disk.v1.TaskMark.changelog_ids:type_name -> millstream.disk.v1.TaskMark.ChangelogIdsEntry
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_proto_disk_v1_task_proto_init() }
@@ -301,7 +317,7 @@ func file_proto_disk_v1_task_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_disk_v1_task_proto_rawDesc), len(file_proto_disk_v1_task_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

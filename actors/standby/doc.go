@@ -1,0 +1,9 @@
+// Package standby is the shell of a standby: it keeps the rows of a task up to date that runs on another member.
+//
+//	Fenced, Fetched, Tick → queue → one job at a time: task.Standby.Step → effects → ports
+//
+// Invariants: the core is touched by one job at a time; a life that ends by Halt or by an error has closed its rows when its
+// end is reported, so that its task can open them.
+//
+// It must not write to a log, call user code, or block.
+package standby

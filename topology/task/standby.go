@@ -1,0 +1,85 @@
+package task
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// Standby keeps the rows of a task up to date that runs elsewhere: a restore without an end. It calls no user code, shuts
+// nobody out and writes to no log. One goroutine at a time.
+type Standby struct{ c *Core }
+
+// NewStandby makes one; it begins with Step(Open{}).
+func NewStandby(cfg Config) (*Standby, error) {
+	if err := cfg.validate(); err != nil {
+		return nil, fmt.Errorf("make a standby of task %s: %w", cfg.ID, err)
+	}
+	c := &Core{cfg: cfg.withDefaults(), sub: cfg.Graph.Subs[cfg.ID.Sub], standby: true}
+	c.out, c.stores = newOutbox(c.cfg), newStores(c.sub, c.cfg.MaxDirtyBytes)
+	c.changelogs = newChangelogs(c.stores)
+	return &Standby{c}, nil
+}
+
+// Step takes Open, Fenced, Fetched or Tick, and may block on the disk. After an error only Close is left.
+func (s *Standby) Step(now time.Time, in Input) (Effects, error) {
+	c := s.c
+	c.now, c.effects = now, Effects{}
+	if c.failure = c.take(in); c.failure == nil {
+		c.failure = c.prepare()
+	}
+	if c.failure != nil {
+		return Effects{}, c.failure
+	}
+	c.wake()
+	return c.effects, nil
+}
+
+// CaughtUp reports whether the rows have all that the changelogs had when they were read last.
+func (s *Standby) CaughtUp() bool { return s.c.phase == phaseRestoring && s.c.changelogs.read() }
+
+// Close closes the rows on disk, which may block, and returns those in memory; nil where there are none. It is idempotent.
+func (s *Standby) Close() (*Warm, error) {
+	c := s.c
+	var w *Warm
+	if c.stores.memory != nil && c.failure == nil {
+		w = &Warm{rows: c.stores.memory, restoredMs: c.restoredMs}
+		w.mark = mark{ids: c.changelogs.ids(), changelogs: make([]record.Offset, len(c.changelogs))}
+		for i, l := range c.changelogs {
+			if l != nil {
+				w.mark.changelogs[i] = l.next
+			}
+		}
+		c.stores.memory = nil
+	}
+	return w, c.stores.close()
+}
+
+// Warm is the rows that a standby had in memory. One life of its task may take them over.
+type Warm struct {
+	rows       state.StateDB
+	mark       mark
+	restoredMs int64
+}
+
+// Into returns cfg with these rows to begin with. w may be nil.
+func (w *Warm) Into(cfg Config) Config {
+	cfg.warm = w
+	return cfg
+}
+
+// takeWarm begins the stores in memory where a standby has left them, if that still fits the changelogs.
+func (c *Core) takeWarm() {
+	w := c.cfg.warm
+	if w == nil || c.changelogs.fit(w.mark, true) != nil {
+		return
+	}
+	c.stores.memory, c.restoredMs = w.rows, w.restoredMs
+	for i, l := range c.changelogs {
+		if l != nil && l.rows.plan.InMemory {
+			l.next = w.mark.changelogs[i]
+		}
+	}
+}
