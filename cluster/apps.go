@@ -26,6 +26,7 @@ const (
 	TaskRunning    = app.TaskRunning
 	TaskPaused     = app.TaskPaused
 	TaskRestarting = app.TaskRestarting
+	TaskMoving     = app.TaskMoving
 	TaskFailed     = app.TaskFailed
 	TaskStopped    = app.TaskStopped
 )
@@ -42,9 +43,13 @@ var ErrClosed = host.ErrClosed
 // reasons when all of them are, or at the end. Where an input gets more partitions, so that stores do not fit it any
 // more, the application is paused and Run goes on; the next Run is refused until the application is reset. A second Run
 // of the same application is refused while the first one lasts.
+//
+// Members of a cluster that run the same application share its tasks, and take over from each other. A topology whose inputs
+// or stores differ from those of the one that runs is refused with fault.PolicyViolation.
 func (m *Member) Run(ctx context.Context, t *topology.Topology) error { return m.apps.Run(ctx, t) }
 
-// AppReports tells of the applications that this member runs now, by name. It does not block.
+// AppReports tells of the applications that this member runs now, by name, with the tasks that live here.
+// It does not block.
 func (m *Member) AppReports() []AppReport { return m.apps.Apps(localWho) }
 
 // AppReport tells of one application that this member runs. It does not block. Error: fault.UnknownApp where it runs
@@ -67,10 +72,10 @@ func (m *Member) ListApps() []app.Listing { return m.apps.ListApps(localWho) }
 // Graph is the plan of an application that this member runs. It is immutable. Error: fault.UnknownApp.
 func (m *Member) Graph(name string) (*plan.Graph, error) { return m.apps.Graph(name) }
 
-// DrawApp draws the topology of an application that this member runs: as text, ascii, mermaid, dot or json. Errors:
+// DrawApp draws the topology of an application that runs: as text, ascii, mermaid, dot or json. Errors:
 // fault.UnknownApp, fault.InvalidRequest for another form.
 func (m *Member) DrawApp(name, form string) (string, error) {
-	return m.apps.DrawApp(localWho, name, form)
+	return m.cluster.DrawApp(localWho, name, form)
 }
 
 // DescribeApp tells all about an application that runs: its sub-topologies, stores, tasks, and how far
@@ -83,8 +88,8 @@ func (m *Member) DescribeApp(ctx context.Context, name string, countRows bool) (
 
 // PauseApp has the tasks of an application take no more records and run no punctuations; see ResumeApp. It returns
 // when every task has stopped doing so, or with the end of ctx: they stop nevertheless, as soon as the record that they
-// are at is done. What was processed before is committed, and the stores can be read. A pause lasts as long as this
-// Run of the application, also over crashes of tasks; the next Run begins unpaused. Error: fault.UnknownApp.
+// are at is done. What was processed before is committed, and the stores can be read. A pause lasts as long as any
+// member runs the application, also over crashes and moves of tasks. Error: fault.UnknownApp.
 func (m *Member) PauseApp(ctx context.Context, name string) error {
 	return m.cluster.PauseApp(ctx, localWho, name, true)
 }
@@ -95,7 +100,7 @@ func (m *Member) ResumeApp(ctx context.Context, name string) error {
 }
 
 // ResetApp gives up all that an application has kept: its repartition topics and changelogs, the rows of its tasks on
-// this member, and its committed positions. Its next Run begins like the first one. Output topics stay as they are. The
+// all members, and its committed positions. Its next Run begins like the first one. Output topics stay as they are. The
 // application must not run; it cannot be run until ResetApp returns. Without execute it only says what would be given
 // up. Topics are found by their names, "<app>-…-changelog" and "<app>-…-repartition", but for those of other
 // applications whose names begin with this one's, as far as the member knows these. An error may leave a part undone:

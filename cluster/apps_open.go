@@ -3,7 +3,6 @@ package cluster
 import (
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -12,29 +11,11 @@ func (m *Member) newApps(port *broker.HostPort) *host.Host {
 	return host.New(host.Config{
 		Port: port, System: m.system, States: m.states, Now: m.config.Now, Logger: m.config.Logger,
 		CommitInterval: m.config.CommitInterval, RequestTime: localTimeout, OnlyKnownTopics: m.config.OnlyKnownTopics,
+		Self: m.id.member, Shared: port.Shared, Workers: m.config.TaskWorkers, CleanupDelay: m.config.StateCleanupDelay,
 		TaskPorts: m.config.taskPorts,
 		Observer: host.Observer{
 			Task:       func(id task.ID, next task.Observer) task.Observer { return m.metrics.Task(id, next) },
-			QueriedRow: m.metrics.QueriedRow, QueriedPage: m.metrics.QueriedPage,
+			QueriedRow: m.metrics.QueriedRow, QueriedPage: m.metrics.QueriedPage, Moved: m.metrics.TaskMoved, Fenced: m.metrics.TaskFenced,
 		},
 	})
-}
-
-// tellApps tells the host which tasks a new table places here, and which it does not any more.
-func (d *directory) tellApps(c placement.Change) {
-	var start, stop []host.Placed
-	again := map[[2]string]bool{}
-	for _, t := range c.StartTasks {
-		start, again[[2]string{t.App, t.Task}] = append(start, placedTask(t)), true
-	}
-	for _, t := range c.StopTasks {
-		if !again[[2]string{t.App, t.Task}] {
-			stop = append(stop, placedTask(t))
-		}
-	}
-	d.apps.Changed(start, stop)
-}
-
-func placedTask(t placement.HostedTask) host.Placed {
-	return host.Placed{App: t.App, Task: t.Task, Epoch: t.Epoch, Producer: host.Producer(t.Producer)}
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/millstream-io/millstream/partition"
 )
 
-// registerCodecs names the messages that actors of two members exchange. A number stands for one type for ever.
+// registerCodecs names the messages that actors of two members exchange. A number stands for one type for ever: 23 and
+// 24 are used up.
 func (m *Member) registerCodecs() {
 	now := m.config.Now
 	for _, c := range append(relay.Codecs(now), []actors.Codec{
@@ -33,8 +34,6 @@ func (m *Member) registerCodecs() {
 		plain.Message[controller.TopicsAltered](20, now),
 		plain.Message[controller.AllocateProducerID](21, now),
 		plain.Message[controller.ProducerIDAllocated](22, now),
-		plain.Message[controller.OfferTasks](23, now),
-		plain.Message[controller.WithdrawTasks](24, now),
 		plain.Message[controller.RemoveTasks](25, now),
 		plain.Message[controller.JoinCluster](26, now),
 		plain.Message[controller.Joined](27, now),
@@ -45,6 +44,10 @@ func (m *Member) registerCodecs() {
 		plain.Message[controller.ReplicasAltered](32, now),
 		plain.Message[controller.RenewReplica](33, now),
 		plain.Message[controller.ReplaceMember](34, now),
+		plain.Message[controller.OfferTasks](35, now),
+		plain.Message[controller.OfferHeard](36, now),
+		plain.Message[controller.PauseApp](37, now),
+		plain.Message[controller.HoldApp](38, now),
 	}...) {
 		m.system.RegisterCodec(c)
 	}

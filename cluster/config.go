@@ -8,7 +8,10 @@ import (
 	"net"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/actors/link"
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
@@ -71,6 +74,10 @@ type Config struct {
 	// has it, or none.
 	ClusterSecret string
 
+	// Rack names what fails together with this member, a rack or a zone. Replicas and standbys are spread over them. Empty
+	// means that it shares nothing with others.
+	Rack string
+
 	// Insecure allows doors on other addresses than loopback. This version has neither TLS nor
 	// authentication, so whoever reaches such a door may read and write everything.
 	Insecure bool
@@ -96,6 +103,10 @@ type Config struct {
 	// StateBytes is the memory for the stores of all stream tasks together, in bytes: what was written last, and
 	// caches of what is read. What tasks have changed and not committed yet comes on top of it.
 	StateBytes int64
+
+	// StateCleanupDelay is how long the rows of a task stay on the disk once it lives on another member. A task that comes
+	// back within that time reads only what it has missed. It is a second at least.
+	StateCleanupDelay time.Duration
 
 	// BucketBytes is the size at which a log bucket is closed and the next one begun, in bytes. On a small volume it is
 	// less: at most a sixteenth of what may be written there.
@@ -143,6 +154,7 @@ const DefaultLink = "127.0.0.1:7080"
 // Bounds of the options.
 const (
 	maxPartitions  = 10_000
+	maxRackBytes   = 255
 	maxReplicas    = 99
 	minBucketBytes = 1 << 20
 	maxBucketBytes = 16 << 30
@@ -165,6 +177,7 @@ func Defaults() Config {
 		RequestBytes:      requestBytes(),
 		TailCacheBytes:    32 << 20,
 		StateBytes:        128 << 20,
+		StateCleanupDelay: 10 * time.Minute,
 		Now:               time.Now,
 		Logger:            slog.New(slog.DiscardHandler),
 	}
@@ -181,6 +194,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.TaskWorkers == 0 {
 		c.TaskWorkers = d.TaskWorkers
+	}
+	if c.StateCleanupDelay == 0 {
+		c.StateCleanupDelay = d.StateCleanupDelay
 	}
 	if c.BucketBytes == 0 {
 		c.BucketBytes = d.BucketBytes
@@ -269,6 +285,9 @@ func (c Config) Validate() error {
 	if c.OffsetsRetention < time.Minute {
 		bad("OffsetsRetention", "%s is less than a minute", c.OffsetsRetention)
 	}
+	if c.StateCleanupDelay < time.Second {
+		bad("StateCleanupDelay", "%s is less than a second", c.StateCleanupDelay)
+	}
 	if c.CommitInterval < 0 {
 		bad("CommitInterval", "%s is negative", c.CommitInterval)
 	}
@@ -277,6 +296,9 @@ func (c Config) Validate() error {
 
 // validateLink reports what is wrong with the way to other members.
 func (c Config) validateLink(bad func(field, format string, args ...any)) {
+	if len(c.Rack) > maxRackBytes || !utf8.ValidString(c.Rack) || strings.ContainsFunc(c.Rack, unicode.IsControl) {
+		bad("Rack", "%.40q is not one line of UTF-8 of at most %d bytes", c.Rack, maxRackBytes)
+	}
 	if c.Link != "" {
 		if _, err := listener.Resolve(c.Link, true); err != nil {
 			bad("Link", "%v", err)

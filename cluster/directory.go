@@ -132,7 +132,7 @@ func (d *directory) changed(old, now *placement.Table) {
 	for _, h := range c.Reconfigure {
 		d.reconfigure(h)
 	}
-	d.tellApps(c)
+	d.apps.Changed()
 	d.groups.changedTopics(now, c.Deleted)
 }
 

@@ -45,9 +45,12 @@ func place(t *testing.T, m *Member) placement.TaskProducer {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), groupLimit)
 	defer cancel()
-	one := []string{"0_0"}
+	one := placement.Offer{
+		App: "app", Member: m.id.member, Subs: []placement.Sub{{Tasks: 1}},
+		Lives: map[string]placement.Life{"0_0": {Epoch: m.table.Load().App("app").Tasks["0_0"].Epoch, Again: true}},
+	}
 	if err := m.askController(ctx, func(d time.Time) any {
-		return controller.OfferTasks{App: "app", Member: m.id.member, Tasks: one, Again: one, Deadline: d}
+		return controller.RunAlone{Offer: one, Deadline: d}
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,9 @@ func (l local) QueryPage(ctx context.Context, s query.Scan) (query.Page, error) 
 }
 
 // ListApps implements client.Transport.
-func (l local) ListApps(context.Context) ([]app.Listing, error) { return l.m.ListApps(), nil }
+func (l local) ListApps(context.Context) ([]app.Listing, error) {
+	return l.m.cluster.ListApps(localWho), nil
+}
 
 // DescribeApp implements client.Transport.
 func (l local) DescribeApp(ctx context.Context, name string, countRows bool) (app.Description, error) {

@@ -49,6 +49,7 @@ type Member struct {
 	raftLog       raftLog
 	jobs          *pool.Pool
 	workers       *pool.Pool      // of stream tasks: user code runs there, and nothing else
+	standbys      *pool.Pool      // of theirs, which wait neither for user code nor for readers; nil: nobody can join
 	states        *statedb.States // the rows of stream tasks
 	system        *actors.System
 	peers         *peers // nil: nobody can join
@@ -282,6 +283,9 @@ func (m *Member) shutdown() error {
 	}
 	if m.workers != nil {
 		m.workers.Close() // user code that does not come back is waited for
+	}
+	if m.standbys != nil {
+		m.standbys.Close()
 	}
 	if m.states != nil {
 		faults = append(faults, m.states.Close())

@@ -14,6 +14,7 @@ import (
 	groupactor "github.com/millstream-io/millstream/actors/group"
 	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/actors/replica"
+	"github.com/millstream-io/millstream/actors/standby"
 	"github.com/millstream-io/millstream/actors/supervise"
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -91,18 +92,7 @@ func (m *Member) judgeDamage() error {
 // openActors starts the runtime and the metadata replica, and returns when the metadata has been read. The controller
 // is there then: it begins before the leader of its log answers.
 func (m *Member) openActors(ctx context.Context) error {
-	m.jobs = pool.New(pool.Options{
-		Size: max(4, 2*m.config.TaskWorkers),
-		OnPanic: func(reason any, stack []byte) {
-			m.config.Logger.Error("disk job panicked", "err", fmt.Sprint(reason), "stack", string(stack))
-		},
-	})
-	m.workers = pool.New(pool.Options{
-		Size: m.config.TaskWorkers,
-		OnPanic: func(reason any, stack []byte) {
-			m.config.Logger.Error("task job panicked", "err", fmt.Sprint(reason), "stack", string(stack))
-		},
-	})
+	m.jobs, m.workers = m.newPool("disk", max(4, 2*m.config.TaskWorkers)), m.newPool("task", m.config.TaskWorkers)
 	m.raftLog = newRaftLog(m.config.Logger.Handler())
 	m.system = actors.New(actors.Options{
 		Logger: m.config.Logger, Now: m.config.Now, PoolSize: max(4, m.config.TaskWorkers),
@@ -111,7 +101,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		},
 		OnStopped: m.stopped, Observer: m.metrics.Actors(), Member: m.id.member,
 	})
-	port := &broker.HostPort{}
+	port := &broker.HostPort{Shared: m.config.linked()}
 	m.apps = m.newApps(port)
 	groups, err := newGroupHost(m)
 	if err != nil {
@@ -138,6 +128,10 @@ func (m *Member) openActors(ctx context.Context) error {
 	m.system.Register(controller.Kind(m.controllerPorts, supervise.Replica()))
 	m.memberships = subscription.NewHost(m.system, m.config.Now)
 	m.system.Register(taskactor.Kind(m.apps.Open, m.workers.Submit))
+	if port.Shared {
+		m.standbys = m.newPool("standby", m.config.TaskWorkers)
+		m.system.Register(standby.Kind(m.apps.OpenStandby, m.standbys.Submit))
+	}
 	if err := m.apps.Start(); err != nil {
 		return fmt.Errorf("start the host of applications: %w", err)
 	}
@@ -153,6 +147,12 @@ func (m *Member) openActors(ctx context.Context) error {
 	}
 	m.client = client.New(local{m})
 	return nil
+}
+
+func (m *Member) newPool(name string, size int) *pool.Pool {
+	return pool.New(pool.Options{Size: size, OnPanic: func(reason any, stack []byte) {
+		m.config.Logger.Error("job panicked", "pool", name, "err", fmt.Sprint(reason), "stack", string(stack))
+	}})
 }
 
 // register names a new cluster, and tells it where this member's door is.
@@ -289,7 +289,7 @@ func (m *Member) stopped(id actors.Identity, err error) {
 		m.forget(id, err)
 	case readOnlyKind:
 		m.forget(id, err)
-	case taskactor.KindName:
+	case taskactor.KindName, standby.KindName:
 		m.apps.Stopped(id, err)
 	case groupactor.KindName:
 		m.directory.groups.stopped(id, err)
@@ -415,7 +415,7 @@ func (m *Member) controllerPorts(id actors.Identity) controller.Ports {
 		},
 	}
 	if m.peers != nil {
-		ports.ChangeReplicas, ports.MetadataVoters = m.peers.changeReplicas, m.peers.metadataVoters
+		ports.ChangeReplicas, ports.MetadataVoters, ports.Down = m.peers.changeReplicas, m.peers.metadataVoters, m.peers.isDown
 	}
 	return ports
 }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/actors/leaders"
 	"github.com/millstream-io/millstream/actors/link"
 	"github.com/millstream-io/millstream/actors/replica"
@@ -34,6 +36,7 @@ type peers struct {
 	known map[record.MemberID]string                           // addresses, before the table names them; immutable
 	noted []membership.Neighbour                               // in the member file; of follow
 	heard atomic.Pointer[map[record.ReplicaID]record.MemberID] // who sent what of the metadata log; immutable
+	dead  sync.Map                                             // members at whose address nobody has listened since they were last connected
 }
 
 // openPeers connects the member with the others. It needs the actors, and nothing that lives on them.
@@ -54,7 +57,7 @@ func (m *Member) openPeers() error {
 	l, err := open(link.Options{
 		Cluster: m.id.cluster, Member: m.id.member, Start: m.started, Life: m.life, Versions: versions(),
 		Secret: []byte(m.config.ClusterSecret), Listener: m.linkDoor, Contact: m.standing.Contact,
-		Admit: p.admit, Refused: p.refused,
+		Admit: p.admit, Refused: p.refused, Down: p.down,
 		Addresses: p.addresses, Receive: p.receive, Letter: m.system.Letter, Lost: p.lost, Came: p.came, Gone: p.gone,
 		Logger: m.config.Logger, Now: m.config.Now,
 	})
@@ -307,7 +310,22 @@ func (p *peers) lost(l link.Lost) {
 	}
 }
 
+// down hears that the process of a member is gone: its tasks need not wait for its lease.
+func (p *peers) down(id record.MemberID) {
+	p.dead.Store(id, true)
+	if ref, here := p.m.system.Lookup(controller.KindName, controllerName); here {
+		ref.Tell(controller.MemberDown{})
+	}
+}
+
+// isDown implements controller.Ports.
+func (p *peers) isDown(id record.MemberID) bool {
+	_, dead := p.dead.Load(id)
+	return dead
+}
+
 func (p *peers) came(is link.Peer) {
+	p.dead.Delete(is.Member)
 	p.m.hearClocks(p.m.config.Now(), map[record.MemberID]time.Duration{is.Member: is.Skew})
 	p.leads.Tell(leaders.Came{Member: is.Member})
 }

@@ -107,7 +107,7 @@ func (m *Member) LinkAddr() net.Addr {
 
 // registration is what the controller is to know of this member. Alone, it says nothing that older builds do not know.
 func (m *Member) registration(kafka string, deadline time.Time) controller.RegisterMember {
-	r := controller.RegisterMember{ID: m.id.member, Address: kafka, Deadline: deadline}
+	r := controller.RegisterMember{ID: m.id.member, Address: kafka, Rack: m.config.Rack, Deadline: deadline}
 	if m.peers != nil {
 		if is := m.table.Load().Members[m.id.member]; is == nil || is.Link == "" {
 			m.config.Logger.Info("other members can join from now on: builds that know no others cannot open this directory any more",

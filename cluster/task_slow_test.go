@@ -57,7 +57,7 @@ func TestSlowUserCode(t *testing.T) {
 		}
 		within("the stop", 20*time.Second, func() {
 			slow.stop()
-			if err := slow.wait(t); err == nil || !strings.Contains(err.Error(), "[0_0] did not stop within") {
+			if err := slow.wait(t); err == nil || !strings.Contains(err.Error(), "slow/0_0 did not stop within") {
 				t.Errorf("Run ended with %v", err)
 			}
 		})

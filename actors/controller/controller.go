@@ -42,9 +42,8 @@ type Ports struct {
 	// MetadataVoters tells which replicas vote about the metadata log, as its leader here has applied it; none where it
 	// does not lead any more. nil leaves the replicas of that log as they are.
 	MetadataVoters func() []record.ReplicaID
-	// SeveralHosts lets the members that offer an application share its tasks. Otherwise the first of them has all of them,
-	// as long as it is there.
-	SeveralHosts bool
+	// Down reports whether the address of a member refuses connections: its process is gone. nil: that is never known.
+	Down func(record.MemberID) bool
 }
 
 // Kind makes the kind; ports is asked once a life for what the controller works with.
@@ -53,7 +52,7 @@ func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Ki
 		Name:    KindName,
 		Restart: restart,
 		New: func(id actors.Identity) actors.Actor {
-			return &shell{p: ports(id), jobs: map[uint64]*job{}, hosts: hosts{}}
+			return &shell{p: ports(id), jobs: map[uint64]*job{}, apps: map[string]*hosted{}}
 		},
 	}
 }
@@ -66,7 +65,8 @@ type shell struct {
 	open    int // changes on their way
 	adding  int // partitions that they add
 	block   producerBlock
-	hosts   hosts
+	apps    map[string]*hosted // that several members may host
+	plans   bool               // a planAgain is due
 	tending *tending
 	lastAsk uint64 // for other replicas
 }
@@ -113,14 +113,13 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.initCluster(c, m)
 	case RegisterMember:
 		s.register(c, m)
-	case OfferTasks:
-		s.offer(c, m)
-	case WithdrawTasks:
-		s.withdraw(c, m)
+	case RunAlone:
+		s.runAlone(c, m)
 	case RemoveTasks:
 		s.single(c, m.Deadline)(s.p.Policy.RemoveTasks(m.App, m.Tasks))
 	case actors.Started:
 		s.watch(c)
+		s.planAll(c)
 	case actors.Stopping:
 	default:
 		s.receiveOfSeveral(c, m)
@@ -142,6 +141,17 @@ func (s *shell) receiveOfSeveral(c actors.Context, m any) {
 		s.single(c, m.Deadline)(s.p.Policy.RenewReplica(s.table(), m.Partition, m.Replica), nil)
 	case ReplaceMember:
 		s.replaceMember(c, m)
+	case OfferTasks:
+		s.offer(c, m)
+	case PauseApp:
+		s.single(c, m.Deadline)(s.p.Policy.PauseApp(m.App, m.Paused))
+	case HoldApp:
+		s.hold(c, m)
+	case MemberDown:
+		s.planAll(c)
+	case planAgain:
+		s.plans = false
+		s.planAll(c)
 	case look:
 		s.look(c)
 	case asked:

@@ -26,8 +26,7 @@ const limit = time.Minute
 // fakeLog stands for the metadata replica: it applies what is proposed, in order, and publishes the table
 // before done. While it is held it only queues.
 type fakeLog struct {
-	several bool // members share the tasks of an application
-	table   atomic.Pointer[placement.Table]
+	table atomic.Pointer[placement.Table]
 
 	mu      sync.Mutex
 	machine *meta.Machine
@@ -113,7 +112,7 @@ func (l *fakeLog) await(t *testing.T, n int) {
 
 func (l *fakeLog) ports(actors.Identity) Ports {
 	return Ports{
-		Table: l.table.Load, Propose: l.propose, SeveralHosts: l.several,
+		Table: l.table.Load, Propose: l.propose,
 		Policy: meta.Policy{Defaults: placement.Defaults{Partitions: 2, Replicas: 1}},
 	}
 }
@@ -210,9 +209,11 @@ func TestRequestsEndInTheTable(t *testing.T) {
 		fault.CodeOf(gone[1].Err) != fault.InvalidTopic {
 		t.Errorf("%+v", gone)
 	}
-	two := []string{"0_0", "0_1"}
-	get[Done](t, ref, OfferTasks{App: "app", Member: 1, Tasks: two, Again: two})
-	get[Done](t, ref, OfferTasks{App: "app", Member: 1, Tasks: two, Again: two[1:]})
+	two := placement.Offer{App: "app", Member: 1, Subs: []placement.Sub{{Tasks: 2}}}
+	get[Done](t, ref, RunAlone{Offer: two})
+	two.Lives = map[string]placement.Life{"0_1": {Epoch: 1, Again: true}}
+	get[Done](t, ref, RunAlone{Offer: two})
+	get[Done](t, ref, RunAlone{Offer: two})
 	if tasks := l.table.Load().Apps["app"].Tasks; tasks["0_0"].Epoch != 1 || tasks["0_1"].Epoch != 2 {
 		t.Errorf("%+v", tasks)
 	}
@@ -351,7 +352,7 @@ func TestFailuresAndLimits(t *testing.T) {
 			t.Errorf("%T: %v", m, a.err)
 		}
 	}
-	for _, m := range []any{RegisterMember{}, RemoveTasks{}, OfferTasks{Member: 1, Tasks: []string{"0_0"}}, InitCluster{}, "nonsense"} {
+	for _, m := range []any{RegisterMember{}, RemoveTasks{}, OfferTasks{}, InitCluster{}, "nonsense"} {
 		if a := <-ask(ref, m); fault.CodeOf(a.err) != fault.InvalidRequest {
 			t.Errorf("%T: %v", m, a.err)
 		}

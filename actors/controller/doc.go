@@ -13,6 +13,7 @@
 //
 //	Here, each second → leases → MarkMember, when somebody goes or comes
 //	table, members → ChangeReplicas → the leader of that log → ReplicasMoved
+//	OfferTasks, twice a second → placement.Hosting → placement.PlanTasks → ChangeApp
 //
 // All that it does by itself follows from the table and from what members say, so the next controller goes on where this
 // one ended. A member that nobody can join has no beat.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -171,24 +172,37 @@ type AllocateProducerID struct{ Deadline time.Time }
 // ProducerIDAllocated answers AllocateProducerID.
 type ProducerIDAllocated struct{ ID record.ProducerID }
 
-// OfferTasks says that a member hosts an application, which has Tasks now; answered by Done. The controller decides which
-// of them live there, over all hosts of the application. Those of Again need a new life where they are. What is placed
-// gets the application's next epoch. Whose a task is, and under which epoch, says the table alone.
-type OfferTasks struct {
-	App      string
-	Member   record.MemberID
-	Tasks    []string
-	Again    []string
+// RunAlone is the offer of a member that nobody can join; answered by Done when the table has what follows from it. Such a
+// member has no lease, and its table stays one that earlier builds read.
+type RunAlone struct {
+	Offer    placement.Offer
 	Deadline time.Time
 }
 
-// WithdrawTasks says that a member hosts an application no more; answered by Done. Its tasks go to the other hosts, and off
-// the table where there are none.
-type WithdrawTasks struct {
+// OfferTasks says that a member hosts an application, and renews its lease; answered by OfferHeard at once. Whose a task is,
+// and under which epoch, says the table alone. Errors: those of meta.CheckOffer and placement.Hosting.Hear.
+type OfferTasks struct{ Offer placement.Offer }
+
+// OfferHeard answers OfferTasks. The lease is for the tasks that the member has in this revision of the application, or in a
+// later one.
+type OfferHeard struct{ Revision uint64 }
+
+// PauseApp has all hosts of an application take no records, or go on; answered by Done. Error: fault.UnknownApp.
+type PauseApp struct {
 	App      string
-	Member   record.MemberID
+	Paused   bool
 	Deadline time.Time
 }
+
+// HoldApp keeps an application from being run until a time, as long as this controller lives; answered by Done. The zero time
+// lets it go. Error: fault.NonEmptyGroup where it runs.
+type HoldApp struct {
+	App   string
+	Until time.Time
+}
+
+// MemberDown says that Ports.Down has news. It has no answer.
+type MemberDown struct{}
 
 // RemoveTasks takes tasks of an application away, all of them where Tasks is empty; answered by Done.
 type RemoveTasks struct {

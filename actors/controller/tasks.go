@@ -5,98 +5,102 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// hosts are the members that offered to run an application, by its name. A new life of the controller knows those that the
-// table has tasks on, and hears of the others when they offer again, which they do whenever the table changes.
-type hosts map[string]map[record.MemberID]bool
+// planAgain looks for leases and pauses that are over. It comes only while there are applications.
+type planAgain struct{}
 
-// of returns the hosts of an application, ascending.
-func (h hosts) of(name string, a *placement.App) []record.MemberID {
-	all := maps.Clone(h[name])
-	if all == nil {
-		all = map[record.MemberID]bool{}
-	}
-	if a != nil {
-		for _, t := range a.Tasks {
-			all[t.Member] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(all))
+// hosted is an application that several members may host.
+type hosted struct {
+	*placement.Hosting
+	busy bool // a plan is on its way to the table, and the next one builds on it
 }
 
-func (h hosts) add(name string, m record.MemberID) {
-	if h[name] == nil {
-		h[name] = map[record.MemberID]bool{}
-	}
-	h[name][m] = true
-}
-
-func (h hosts) remove(name string, m record.MemberID) {
-	if delete(h[name], m); len(h[name]) == 0 {
-		delete(h, name)
+func (s *shell) runAlone(c actors.Context, m RunAlone) {
+	t, o := s.table(), m.Offer
+	switch begin := placement.PlanAlone(t.App(o.App), o); {
+	case o.Gone:
+		s.single(c, m.Deadline)(s.p.Policy.RemoveTasks(o.App, nil))
+	case len(begin) > 0:
+		s.single(c, m.Deadline)(s.p.Policy.PlaceTasks(t, o.App, begin))
+	default:
+		c.Reply(Done{})
 	}
 }
 
-// offer places what has no home yet, and what is to begin again.
+// hosted returns what is known of an application, and sees to it that it is looked at again.
+func (s *shell) hosted(c actors.Context, name string) *hosted {
+	if s.apps[name] == nil {
+		s.apps[name] = &hosted{Hosting: placement.NewHosting(c.Now(), name)}
+	}
+	if !s.plans {
+		s.plans = true
+		c.After(placement.HostBeat/2, planAgain{})
+	}
+	return s.apps[name]
+}
+
 func (s *shell) offer(c actors.Context, m OfferTasks) {
-	app := s.table().Apps[m.App]
-	if !s.p.SeveralHosts {
-		for _, h := range s.hosts.of(m.App, app) {
-			if h != m.Member && s.there(h) {
-				c.Reply(fault.New(fault.PolicyViolation, "application %s runs on member %d", m.App, h).
-					WithHint("an application runs on one member at a time: end it there first"))
-				return
-			}
-			s.hosts.remove(m.App, h)
+	t, o := s.table(), m.Offer
+	news, err := false, meta.CheckOffer(t, o)
+	if err == nil {
+		news, err = s.hosted(c, o.App).Hear(c.Now(), t, o)
+	}
+	if err != nil {
+		c.Reply(err)
+		return
+	}
+	c.Reply(OfferHeard{Revision: t.App(o.App).Revision})
+	if news {
+		s.plan(c, o.App)
+	}
+}
+
+func (s *shell) hold(c actors.Context, m HoldApp) {
+	if err := s.hosted(c, m.App).Hold(s.table(), m.Until); err != nil {
+		c.Reply(err)
+		return
+	}
+	c.Reply(Done{})
+}
+
+func (s *shell) planAll(c actors.Context) {
+	t := s.table()
+	if !t.Joinable() {
+		return
+	}
+	for name, a := range t.Apps {
+		if len(a.Hosts) > 0 {
+			s.hosted(c, name)
 		}
 	}
-	s.hosts.add(m.App, m.Member)
-	hosts := s.hosts.of(m.App, app)
-	if !s.p.SeveralHosts {
-		hosts = []record.MemberID{m.Member} // what is left of others has gone with them
+	for _, name := range slices.Sorted(maps.Keys(s.apps)) {
+		if a := s.apps[name]; !a.busy && a.Idle(c.Now(), t) {
+			delete(s.apps, name)
+		} else {
+			s.plan(c, name)
+		}
 	}
-	moves := placement.PlanTasks(app, m.Tasks, hosts, onMember(app, m.Again, m.Member))
-	if len(moves) == 0 {
-		c.Reply(Done{})
+}
+
+// plan takes an application one step further.
+func (s *shell) plan(c actors.Context, name string) {
+	a, t := s.hosted(c, name), s.table()
+	heard := a.Heard(c.Now(), t, func(m record.MemberID) bool { return s.p.Down != nil && s.p.Down(m) })
+	if a.busy {
 		return
 	}
-	s.single(c, m.Deadline)(s.p.Policy.PlaceTasks(s.table(), m.App, moves))
-}
-
-// there reports whether a member was heard of lately.
-func (s *shell) there(m record.MemberID) bool {
-	is := s.table().Members[m]
-	return is != nil && !is.Away
-}
-
-// onMember leaves out the tasks that live on another member: they are not for this one to begin again.
-func onMember(a *placement.App, tasks []string, m record.MemberID) []string {
-	return slices.DeleteFunc(slices.Clone(tasks), func(name string) bool {
-		return a == nil || a.Tasks[name].Member != m
+	command := s.p.Policy.ChangeApp(t, placement.PlanTasks(t, name, heard))
+	if command.IsZero() {
+		return
+	}
+	a.busy = true
+	s.propose(c, []step{{command: command}}, c.Now().Add(tendWithin), func(c actors.Context, steps []step) {
+		if a.busy = false; steps[0].err == nil { // what was refused waits for planAgain
+			s.plan(c, name)
+		}
 	})
-}
-
-// withdraw gives the tasks of a host to the others.
-func (s *shell) withdraw(c actors.Context, m WithdrawTasks) {
-	s.hosts.remove(m.App, m.Member)
-	app := s.table().Apps[m.App]
-	if app == nil {
-		c.Reply(Done{})
-		return
-	}
-	others := slices.DeleteFunc(s.hosts.of(m.App, app), func(h record.MemberID) bool { return h == m.Member })
-	if len(others) == 0 {
-		s.single(c, m.Deadline)(s.p.Policy.RemoveTasks(m.App, nil))
-		return
-	}
-	moves := placement.PlanTasks(app, slices.Sorted(maps.Keys(app.Tasks)), others, nil)
-	if len(moves) == 0 {
-		c.Reply(Done{})
-		return
-	}
-	s.single(c, m.Deadline)(s.p.Policy.PlaceTasks(s.table(), m.App, moves))
 }

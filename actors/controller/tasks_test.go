@@ -1,73 +1,49 @@
 package controller
 
 import (
-	"maps"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: the controller shares tasks out over all who host an application, and the first one that ends takes only its own
-// away. Method: two members offer the same application, also after the controller began anew; then one after the other
-// withdraws.
-func TestTasksOfTwoHosts(t *testing.T) {
-	l := newLog()
-	l.several = true
-	_, ref := start(t, l)
-	for id := range record.MemberID(2) {
-		get[Done](t, ref, RegisterMember{ID: id + 1})
-	}
-	tasks := []string{"0_0", "0_1", "0_2", "0_3"}
-	get[Done](t, ref, OfferTasks{App: "app", Member: 1, Tasks: tasks, Again: tasks})
-	get[Done](t, ref, OfferTasks{App: "app", Member: 2, Tasks: tasks, Again: tasks})
-	want := map[string]record.MemberID{"0_0": 1, "0_1": 1, "0_2": 2, "0_3": 2}
-	if got := homes(l); !maps.Equal(got, want) {
-		t.Fatalf("two hosts have %v, want %v", got, want)
-	}
-	epoch := l.table.Load().Apps["app"].Tasks["0_0"].Epoch
-	get[Done](t, ref, OfferTasks{App: "app", Member: 2, Tasks: tasks, Again: tasks})
-	if got := l.table.Load().Apps["app"].Tasks["0_0"].Epoch; got != epoch || !maps.Equal(homes(l), want) {
-		t.Errorf("another host began a task again: %v, epoch %d", homes(l), got)
-	}
-	_, ref = start(t, l) // which knows the hosts by the table alone
-	get[Done](t, ref, WithdrawTasks{App: "app", Member: 1})
-	want = map[string]record.MemberID{"0_0": 2, "0_1": 2, "0_2": 2, "0_3": 2}
-	if got := homes(l); !maps.Equal(got, want) {
-		t.Errorf("the host that is left has %v, want %v", got, want)
-	}
-	for range 2 {
-		get[Done](t, ref, WithdrawTasks{App: "app", Member: 2})
-		if app := l.table.Load().Apps["app"]; app != nil {
-			t.Errorf("without a host there are %v", app.Tasks)
+// Goal: a new controller takes no task from a host before it has listened for a whole lease, and then only those of who is
+// silent; without applications it plans no more. Method: two hosts, one of which falls silent at an election.
+func TestLeasesOfHosts(t *testing.T) {
+	inWorld(t, "a:1", func(w *world) {
+		w.join(7)
+		beat := func(long time.Duration, members ...record.MemberID) *placement.App {
+			for range long / placement.HostBeat {
+				for _, m := range members {
+					o := placement.Offer{App: "app", Member: m, Host: placement.Host{Run: 1}, Subs: []placement.Sub{{Tasks: 1}}}
+					get[OfferHeard](w.t, w.ref, OfferTasks{o})
+				}
+				<-time.After(placement.HostBeat)
+			}
+			synctest.Wait()
+			return w.table().App("app")
 		}
-	}
-}
-
-// Goal: an application runs on one member; a second one that offers it is refused as long as the first is there, and has all
-// tasks afterwards. Method: two members offer the same application, and the first withdraws.
-func TestTasksOfOneHost(t *testing.T) {
-	l := newLog()
-	_, ref := start(t, l)
-	for id := range record.MemberID(2) {
-		get[Done](t, ref, RegisterMember{ID: id + 1})
-	}
-	tasks := []string{"0_0", "0_1"}
-	get[Done](t, ref, OfferTasks{App: "app", Member: 1, Tasks: tasks, Again: tasks})
-	if a := <-ask(ref, OfferTasks{App: "app", Member: 2, Tasks: tasks, Again: tasks}); fault.CodeOf(a.err) != fault.PolicyViolation {
-		t.Errorf("a second host got %v, %v", a.m, a.err)
-	}
-	get[Done](t, ref, WithdrawTasks{App: "app", Member: 1})
-	get[Done](t, ref, OfferTasks{App: "app", Member: 2, Tasks: tasks, Again: tasks})
-	if got, want := homes(l), map[string]record.MemberID{"0_0": 2, "0_1": 2}; !maps.Equal(got, want) {
-		t.Errorf("the second host has %v, want %v", got, want)
-	}
-}
-
-func homes(l *fakeLog) map[string]record.MemberID {
-	at := map[string]record.MemberID{}
-	for name, t := range l.table.Load().Apps["app"].Tasks {
-		at[name] = t.Member
-	}
-	return at
+		before := beat(time.Second, 1, 2)
+		beat(2*time.Second, 2)
+		w.elect()
+		if a := beat(placement.HostLease-placement.HostBeat, 2); a != before || a.Tasks["0_0"].Member != 1 {
+			w.t.Errorf("within the lease %+v becomes %+v", before, a)
+		}
+		if at := beat(time.Second, 2).Tasks["0_0"]; at.Member != 2 || at.Why != placement.LeaseOver {
+			w.t.Errorf("after the lease: %+v", at)
+		}
+		if a := <-ask(w.ref, HoldApp{App: "app"}); fault.CodeOf(a.err) != fault.NonEmptyGroup {
+			w.t.Errorf("an application that runs is held: %v", a.err)
+		}
+		if beat(time.Minute); len(w.table().Apps) != 0 {
+			w.t.Errorf("without a host there is %+v", w.table().App("app"))
+		}
+		n := w.messages()
+		if beat(10 * placement.Beat); w.messages()-n > 10 {
+			w.t.Errorf("%d messages in ten beats without an application", w.messages()-n)
+		}
+	})
 }

@@ -58,6 +58,12 @@ func (h *History) Crash(p Policy, now time.Time, rng *rand.Rand) (pause time.Dur
 // Crashes returns the number of restarts that the budget has paid for within the window.
 func (h *History) Crashes() int { return len(h.crashes) }
 
+// Recent is Crashes once those have been forgotten that the window has passed by now.
+func (h *History) Recent(p Policy, now time.Time) int {
+	h.forget(p, now)
+	return len(h.crashes)
+}
+
 func (h *History) forget(p Policy, now time.Time) {
 	if p.Within <= 0 {
 		return

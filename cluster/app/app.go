@@ -12,6 +12,7 @@ const (
 	TaskRunning    TaskState = "running"    // it processes records
 	TaskPaused     TaskState = "paused"     // it takes no records; its stores can be read
 	TaskRestarting TaskState = "restarting" // it has crashed, and begins again in a while
+	TaskMoving     TaskState = "moving"     // it has ended on one member, and is about to begin on another
 	TaskFailed     TaskState = "failed"     // it has crashed too often, or met an error that does not pass
 	TaskStopped    TaskState = "stopped"    // it was told to
 )
@@ -22,7 +23,7 @@ const (
 	Paused  = "paused"
 )
 
-// Report is what a member tells of an application that it runs.
+// Report is what is told of an application that runs.
 type Report struct {
 	Name   string `json:"name"`
 	Paused bool   `json:"paused"`
@@ -48,6 +49,11 @@ type Task struct {
 	Skipped int64    `json:"skipped"`
 	Passed  []Passed `json:"passed,omitempty"`
 	Clock   *Clock   `json:"clock,omitempty"` // nil: no record has come yet
+
+	// Where it lives, where it is about to move, and who follows its changelogs. All are zero on a member that nobody can join.
+	Member   record.MemberID   `json:"member,omitempty"`
+	MovesTo  record.MemberID   `json:"moves_to,omitempty"`
+	Standbys []record.MemberID `json:"standbys,omitempty"`
 }
 
 // Passed is how many records an operator has let pass for one reason.
@@ -94,7 +100,7 @@ type Listing struct {
 	Failed  int    `json:"failed"`
 }
 
-// Description is all that a member tells of an application that it runs.
+// Description is all that is told of an application that runs.
 type Description struct {
 	Name        string       `json:"name"`
 	State       string       `json:"state"`       // Running or Paused
@@ -103,6 +109,16 @@ type Description struct {
 	Stores      []Store      `json:"stores"`
 	Tasks       []TaskDetail `json:"tasks"`
 	RowsCounted bool         `json:"rows_counted"`
+	Hosts       []Host       `json:"hosts,omitempty"` // by member; none on a member that nobody can join
+}
+
+// Host is a member that runs an application.
+type Host struct {
+	Member      record.MemberID `json:"member"`
+	Workers     int             `json:"workers"`
+	Fingerprint string          `json:"fingerprint"`         // of its topology: they differ while a new one is rolled out
+	CaughtUp    []string        `json:"caught_up,omitempty"` // tasks that it stands by for and has caught up with
+	Error       string          `json:"error,omitempty"`     // why it has told nothing
 }
 
 // Sub is one sub-topology. Its lists are sorted and never null.

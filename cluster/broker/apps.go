@@ -8,13 +8,14 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// Applications is the part of Port that tells of the applications of this member and steers them. Unlike the rest
-// of Port, calls with a context may block, on the disk and on other parts of the member, and end with it at the latest.
+// Applications is the part of Port that tells of applications and steers them: a broker speaks for those of its member, a
+// relay for all. Unlike the rest of Port its calls may block, on the disk and on other members. Those with a context end
+// with it at the latest, the others within seconds.
 // Where an application is not known the error is fault.UnknownApp.
 type Applications interface {
-	// ListApps lists the applications that run here, by name. It does not block.
+	// ListApps lists the applications that run, by name.
 	ListApps(who Who) []app.Listing
-	// Apps tells of the applications that run here and of their tasks, by name; never nil. It does not block.
+	// Apps tells of the applications that run and of their tasks, by name; never nil.
 	Apps(who Who) []app.Report
 	// App is Apps for one of them.
 	App(who Who, name string) (app.Report, error)
@@ -27,6 +28,8 @@ type Applications interface {
 	// ResetApp takes away what an application has kept. Without execute it only says what that is. Error for one that
 	// runs: fault.NonEmptyGroup.
 	ResetApp(ctx context.Context, who Who, name string, execute bool) (app.Reset, error)
+	// WipeRows is the part of a reset that each member does for itself. It names the tasks that had rows.
+	WipeRows(who Who, name string, execute bool) ([]string, error)
 	// SkipRecord has an application pass a record that it cannot get over. Without execute it only says what would be
 	// passed. Errors: fault.UnknownTopicOrPartition, fault.InvalidRequest, fault.OffsetOutOfRange.
 	SkipRecord(

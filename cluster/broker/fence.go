@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -17,13 +18,17 @@ type Fence struct {
 	Producer  record.ProducerID
 	Epoch     record.ProducerEpoch
 	Deadline  time.Time
+	OnlyLook  bool // shut nobody out, and answer as if
 }
 
 // Fenced answers Fence. End is the end of the log at the fence: what older epochs have written lies below it, and
 // nothing of theirs comes behind it. It is -1 with an error.
 type Fenced struct {
-	End record.Offset
-	Err error
+	End        record.Offset
+	Start      record.Offset
+	Tombstones record.Offset // below it compaction may have taken deletions
+	Topic      record.TopicID
+	Err        error
 }
 
 // Fence shuts out older epochs of a producer. It is no intent of clients, so no door offers it. It returns at once;
@@ -40,6 +45,10 @@ func (b *Broker) Fence(f Fence, done func(Fenced)) {
 		done(Fenced{End: -1, Err: err})
 		return
 	}
+	if f.OnlyLook {
+		b.survey(t, r, -1, done)
+		return
+	}
 	m := partition.Fence{Producer: f.Producer, Epoch: f.Epoch, Deadline: f.Deadline}
 	r.Ref.Ask(f.Deadline, m, func(answer any, err error) {
 		a, err := replyOf(answer, err)
@@ -47,6 +56,31 @@ func (b *Broker) Fence(f Fence, done func(Fenced)) {
 			done(Fenced{End: -1, Err: err})
 			return
 		}
-		done(Fenced{End: a.Base})
+		b.survey(t, r, a.Base, done)
 	})
+}
+
+// survey tells what a log has up to end; -1 stands for the high watermark, which only a leader knows.
+func (b *Broker) survey(t *placement.Topic, r Replica, end record.Offset, done func(Fenced)) {
+	v := r.View.Load()
+	if v == nil || end < 0 && !v.Ready {
+		done(Fenced{End: -1, Err: fault.New(fault.NotLeader, "this member does not lead that partition of %q", t.Name).
+			WithHint("ask the leader")})
+		return
+	}
+	if end < 0 {
+		end = v.HighWatermark
+	}
+	answer := func() {
+		a := Fenced{End: end, Start: v.LogStart, Topic: t.ID}
+		if a.Tombstones, a.Err = v.TombstonesFrom(b.c.Store); a.Err != nil {
+			a.End = -1
+		}
+		done(a)
+	}
+	if v.Tombstones == 0 {
+		answer()
+	} else if err := b.c.Submit(answer); err != nil {
+		done(Fenced{End: -1, Err: busy(err)})
+	}
 }

@@ -59,7 +59,7 @@ func (r *read) attempt() {
 		v, at, err := r.b.view(p.Topic, p.TopicID, p.Partition, p.Epoch)
 		replicas[i] = at
 		if err == nil {
-			err = inRange(v, p)
+			err = inRange(v, p, r.f.Near)
 		}
 		out[i] = answer(v, p, err)
 		if err != nil {
@@ -243,7 +243,7 @@ func (r *read) wait(views []*segment.View, replicas []Replica, got int) {
 			break
 		}
 		m := replica.Watch{
-			ID: w.watches[i].id, From: max(p.From, w.watches[i].from), MinBytes: need, Deadline: r.f.Deadline,
+			ID: w.watches[i].id, From: max(p.From, w.watches[i].from), MinBytes: need, Deadline: r.f.Deadline, Near: r.f.Near,
 		}
 		w.watches[i].at.Ref.Ask(r.f.Deadline, m, func(answer any, err error) {
 			_, err = replyOf(answer, err)
@@ -320,8 +320,8 @@ func answer(v *segment.View, p FetchPartition, err error) FetchedPartition {
 
 // inRange refuses an offset that the log does not have. Behind the watermark but within the log a reader
 // waits: an out-of-range answer would make it start over.
-func inRange(v *segment.View, p FetchPartition) error {
-	if !v.Leader && v.LeaderReplica != v.Replica && p.From >= v.HighWatermark {
+func inRange(v *segment.View, p FetchPartition, near bool) error {
+	if !v.Leader && v.LeaderReplica != v.Replica && p.From >= v.HighWatermark && (!near || p.From > v.LogEnd) {
 		// It may lag behind, and nobody knows for how long: who waits, waits at the leader.
 		return fault.New(fault.NotLeader, "this member does not lead partition %d, and has nothing from offset %d on", p.Partition,
 			p.From).WithHint("refresh the metadata and ask the leader")

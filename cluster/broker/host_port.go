@@ -9,14 +9,16 @@ import (
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// HostPort is the cluster as a host of applications on this member sees it. Both fields are set before the first call:
+// HostPort is the cluster as a host of applications on this member sees it. Its fields are set before the first call:
 // Broker is this member's, and Cluster leads to the records and groups of all members.
 type HostPort struct {
 	Broker  *Broker
 	Cluster Inner
+	Shared  bool // others can join
 }
 
 var _ host.Port = (*HostPort)(nil)
@@ -89,7 +91,7 @@ func (p *HostPort) Fetch(who Who, f host.Fetch, deadline time.Time, done func(ho
 	}
 	p.Cluster.Fetch(Fetch{
 		Who: who, Partitions: []FetchPartition{part}, MinBytes: 1, MaxBytes: f.MaxBytes, Deadline: deadline,
-		ReadCommitted: f.Committed,
+		ReadCommitted: f.Committed, Near: true,
 	}, func(a Fetched) {
 		got := a.Partitions[0]
 		done(host.Fetched{
@@ -108,8 +110,10 @@ func (p *HostPort) Produce(who Who, b host.Produce, deadline time.Time, done fun
 // Fence implements host.Port.
 func (p *HostPort) Fence(who Who, f host.Fence, deadline time.Time, done func(host.Fenced)) {
 	p.Cluster.Fence(Fence{
-		Who: who, Topic: f.Topic, Partition: f.Number, Producer: f.Producer, Epoch: f.Epoch, Deadline: deadline,
-	}, func(a Fenced) { done(host.Fenced{End: a.End, Err: a.Err}) })
+		Who: who, Topic: f.Topic, Partition: f.Number, Producer: f.Producer, Epoch: f.Epoch, Deadline: deadline, OnlyLook: f.OnlyLook,
+	}, func(a Fenced) {
+		done(host.Fenced{Start: a.Start, End: a.End, Tombstones: a.Tombstones, Topic: a.Topic, Err: a.Err})
+	})
 }
 
 // Bounds implements host.Port.
@@ -188,16 +192,28 @@ func (p *HostPort) Groups(who Who, deadline time.Time, done func(host.Groups)) {
 	})
 }
 
+// App implements host.Port.
+func (p *HostPort) App(name string) *placement.App { return p.Broker.Table().App(name) }
+
 // Offer implements host.Port.
-func (p *HostPort) Offer(_ Who, o host.Offer, deadline time.Time, done func(error)) {
-	p.control(deadline, controller.OfferTasks{
-		App: o.App, Member: p.Broker.c.Self, Tasks: o.Tasks, Again: o.Again, Deadline: deadline,
-	}, done)
+func (p *HostPort) Offer(_ Who, o placement.Offer, deadline time.Time, done func(uint64, error)) {
+	if !p.Shared {
+		p.control(deadline, controller.RunAlone{Offer: o, Deadline: deadline}, func(err error) { done(0, err) })
+		return
+	}
+	AskController(p.Broker.c.Directory, deadline, controller.OfferTasks{Offer: o}, func(a controller.OfferHeard, err error) {
+		done(a.Revision, err)
+	})
 }
 
-// Withdraw implements host.Port.
-func (p *HostPort) Withdraw(_ Who, app string, deadline time.Time, done func(error)) {
-	p.control(deadline, controller.WithdrawTasks{App: app, Member: p.Broker.c.Self, Deadline: deadline}, done)
+// Pause implements host.Port.
+func (p *HostPort) Pause(_ Who, app string, paused bool, deadline time.Time, done func(error)) {
+	p.control(deadline, controller.PauseApp{App: app, Paused: paused, Deadline: deadline}, done)
+}
+
+// Hold implements host.Port.
+func (p *HostPort) Hold(_ Who, app string, until, deadline time.Time, done func(error)) {
+	p.control(deadline, controller.HoldApp{App: app, Until: until}, done)
 }
 
 // Clear implements host.Port.

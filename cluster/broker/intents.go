@@ -73,6 +73,10 @@ type Fetch struct {
 	// Borrow says that the caller only writes the batches to a client and gives them back right then: they may be
 	// memory of the store, which has little of it to lend.
 	Borrow bool
+
+	// Near has a reader of one partition wait at a follower here: the records come to this member anyway. One that lags holds it up
+	// until the deadline, once.
+	Near bool
 }
 
 // FetchedPartition is the answer for one partition: whole batches, ascending, the first of which holds the

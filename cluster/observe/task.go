@@ -23,6 +23,8 @@ type tasksMeter struct {
 	subs    *bounded[subtopology, subMeter]
 	retried *prometheus.CounterVec
 	skipped *prometheus.CounterVec
+	moved   *prometheus.CounterVec
+	fenced  *prometheus.CounterVec
 	whats   *bounded[string, string]
 }
 
@@ -53,6 +55,9 @@ func newTasksMeter(r *prometheus.Registry) *tasksMeter {
 			"Records that an operator had no use for, by why.", append(labels, "why")...),
 		retried: counters(r, "millstream_task_retries_total", "Calls that failed and were tried again.",
 			append(labels, "call")...),
+		moved: counters(r, "millstream_task_moves_total", "Tasks that came from another member.", labels...),
+		fenced: counters(r, "millstream_task_fenced_total", "Writes and commits that were refused because their task had moved on.",
+			append(labels, "call")...),
 		whats: newBounded(maxWhats, func(what string, other bool) *string {
 			if other {
 				what = otherValue
@@ -77,6 +82,18 @@ func newTasksMeter(r *prometheus.Registry) *tasksMeter {
 }
 
 func (t *tasksMeter) of(id task.ID) *subMeter { return t.subs.of(subtopology{id.App, id.Sub}) }
+
+// TaskMoved counts a task that has come from another member.
+func (m *Metrics) TaskMoved(id task.ID) {
+	s := m.tasks.of(id)
+	m.tasks.moved.WithLabelValues(s.app, s.sub).Inc()
+}
+
+// TaskFenced counts a call that was refused because a newer life of its task has begun. call is one of few constants.
+func (m *Metrics) TaskFenced(id task.ID, call string) {
+	s := m.tasks.of(id)
+	m.tasks.fenced.WithLabelValues(s.app, s.sub, call).Inc()
+}
 
 // taskObserver counts and passes on.
 type taskObserver struct {

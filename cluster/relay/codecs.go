@@ -12,7 +12,7 @@ import (
 )
 
 // Codecs says how the messages between relays travel; now is the member's clock. Their numbers begin with 100, and each
-// stands for one type for ever.
+// stands for one type for ever: 160, 161 and 167 are used up.
 func Codecs(now func() time.Time) []actors.Codec {
 	return []actors.Codec{
 		{Number: 100, Type: produce{}, Encode: encodeProduce(now), Decode: decodeProduce(now), Bulk: true},
@@ -20,6 +20,8 @@ func Codecs(now func() time.Time) []actors.Codec {
 		{Number: 102, Type: fetch{}, Encode: encodeFetch(now), Decode: decodeFetch(now)},
 		{Number: 103, Type: broker.Fetched{}, Encode: encodeFetched, Decode: decodeFetched, Bulk: true},
 		{Number: 104, Type: heartbeat{}, Encode: encodeHeartbeat(now), Decode: decodeHeartbeat(now)},
+		{Number: 105, Type: queryRow{}, Encode: encodeQueryRow(now), Decode: decodeQueryRow(now)},
+		{Number: 106, Type: query.Got{}, Encode: encodeGot, Decode: decodeGot, Bulk: true},
 
 		plain.Message[giveUp](110, now),
 		plain.Message[listOffsets](111, now),
@@ -53,16 +55,28 @@ func Codecs(now func() time.Time) []actors.Codec {
 		plain.Message[listGroups](144, now),
 		plain.Message[answers[broker.ListedGroup]](145, now),
 
-		plain.Message[queryRow](160, now),
-		large(plain.Message[query.Got](161, now)),
 		plain.Message[queryPage](162, now),
 		large(plain.Message[query.Page](163, now)),
 		plain.Message[describeApp](164, now),
 		plain.Message[app.Description](165, now),
 		plain.Message[pauseApp](166, now),
-		plain.Message[resetApp](167, now),
 		plain.Message[app.Reset](168, now),
 		plain.Message[skipRecord](169, now),
 		plain.Message[app.Skip](170, now),
+		plain.Message[wipeRows](171, now),
+		plain.Message[reportApps](172, now),
+		large(plain.Message[answers[app.Report]](173, now)),
+		plain.Message[drawApp](174, now),
+		plain.Message[drawing](175, now),
 	}
+}
+
+// large has the messages of a codec travel by the bulk lane.
+func large(c actors.Codec) actors.Codec {
+	encode := c.Encode
+	c.Bulk, c.Encode = true, func(m any) ([]byte, error) {
+		b, err := encode(m)
+		return append(make([]byte, actors.LetterRoom, actors.LetterRoom+len(b)), b...), err
+	}
+	return c
 }

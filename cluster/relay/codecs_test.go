@@ -11,6 +11,8 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/query"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -41,6 +43,12 @@ func messages() []any {
 			{Batches: [][]byte{[]byte("three")}},
 		}},
 		heartbeat{who, "g", noon.Add(time.Minute), group.Heartbeat{Who: group.Identity{ID: "m", Instance: "i"}, Generation: 8}},
+		queryRow{who, query.Get{
+			Target: query.Target{App: "a", Store: "s", Kind: plan.StoreWindow, KeyFormat: "string", ValueFormat: "json"},
+			Row:    []byte("row\xff"), Owner: []byte("key"), Partition: query.AnyPartition,
+		}, noon.Add(time.Second)},
+		query.Got{Value: []byte("value"), Found: true, Partition: 2, Window: time.Hour},
+		query.Got{Partition: 1},
 	}
 }
 

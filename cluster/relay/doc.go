@@ -13,7 +13,7 @@
 // tasks try again by themselves. And members of a group hear at once that their coordinator has moved, because they have
 // to tell the next one more than the last question.
 //
-// Invariants: every done runs exactly once; only calls with a context block; nothing is asked of another member that this one
+// Invariants: every done runs exactly once; only calls about applications block; nothing is asked of another member that this one
 // can tell by itself. A record is copied once on each side.
 //
 // It must not decide anything, and it keeps nothing: who leads is known to the broker.

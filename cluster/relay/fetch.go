@@ -25,7 +25,7 @@ func (q fetch) put(p broker.Inner, answer func(any)) func() {
 }
 
 // Fetch implements broker.Port. What a replica of this member has is read here, whoever leads; the leaders are asked for the
-// rest, and wait for what is not there yet. MinBytes is meant for each of them.
+// rest, and wait for what is not there yet, unless the reader is Near. MinBytes is meant for each of them.
 func (r *Relay) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
 	g := &fetching{r: r, f: f, done: done, pause: firstPause}
 	if g.begin(); len(g.far) == 0 {
@@ -76,7 +76,9 @@ func (g *fetching) attempt() {
 		return
 	}
 	now := g.part(g.near, g.f.MaxBytes)
-	now.Deadline, now.MinBytes = time.Time{}, 0
+	if !now.Near {
+		now.Deadline, now.MinBytes = time.Time{}, 0
+	}
 	g.r.Inner.Fetch(now, func(a broker.Fetched) {
 		g.frees = append(g.frees, a.Release)
 		found := map[int]bool{}

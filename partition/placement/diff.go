@@ -25,16 +25,13 @@ type HostedTask struct {
 	Producer TaskProducer
 }
 
-// Change is what a member does when a new table replaces an old one. A task that gets a new epoch on the
-// same member is in StopTasks with the old and in StartTasks with the new one.
+// Change is what a member does when a new table replaces an old one.
 type Change struct {
 	Stop, Start       []Hosted // ascending by replica id
 	Reconfigure       []Hosted // replicas that stay, of topics whose configuration or replicas changed
-	StopTasks         []HostedTask
-	StartTasks        []HostedTask // both ascending by application and task
-	Created, Deleted  []*Topic     // in the whole cluster, ascending by name; a topic made again is in both
-	PartitionsAddedTo []*Topic     // as they are now
-	MembersChanged    bool         // members came, went, or changed their address
+	Created, Deleted  []*Topic // in the whole cluster, ascending by name; a topic made again is in both
+	PartitionsAddedTo []*Topic // as they are now
+	MembersChanged    bool     // members came, went, or changed their address
 }
 
 // ReplicasOf lists the replicas that live on a member, ascending by replica id.
@@ -69,13 +66,10 @@ func Diff(old, new *Table, m record.MemberID) Change {
 	}
 	var c Change
 	diffTopics(&c, old, new, m)
-	diffTasks(&c, old, new, m)
 	c.MembersChanged = !maps.EqualFunc(old.Members, new.Members, func(a, b *Member) bool { return *a == *b })
 	byReplica(c.Stop)
 	byReplica(c.Start)
 	byReplica(c.Reconfigure)
-	byTask(c.StopTasks)
-	byTask(c.StartTasks)
 	for _, topics := range [][]*Topic{c.Created, c.Deleted, c.PartitionsAddedTo} {
 		slices.SortFunc(topics, func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
 	}
@@ -124,30 +118,6 @@ func diffReplicas(c *Change, was, is []Hosted) {
 			c.Stop = append(c.Stop, h)
 		}
 	}
-}
-
-func diffTasks(c *Change, old, new *Table, m record.MemberID) {
-	for name, was := range old.Apps {
-		if is := new.Apps[name]; is != was {
-			c.StopTasks = append(c.StopTasks, missing(was, is, m)...)
-		}
-	}
-	for name, is := range new.Apps {
-		if was := old.Apps[name]; is != was {
-			c.StartTasks = append(c.StartTasks, missing(is, was, m)...)
-		}
-	}
-}
-
-// missing lists the tasks of a on member m that b, which may be nil, does not hold there with the same epoch.
-func missing(a, b *App, m record.MemberID) []HostedTask {
-	var tasks []HostedTask
-	for _, t := range a.appendHosted(nil, m) {
-		if b == nil || b.Tasks[t.Task] != a.Tasks[t.Task] {
-			tasks = append(tasks, t)
-		}
-	}
-	return tasks
 }
 
 func (t *Topic) appendHosted(to []Hosted, m record.MemberID) []Hosted {

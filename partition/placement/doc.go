@@ -4,6 +4,7 @@
 //	controller: Assign(table, …) → command → metadata log → machine → new Table
 //	directory: Diff(old, new, member) → start, stop
 //	controller: Leases → who is away; MetadataReplicas, Raise, Resize → who gets which log
+//	controller: Offer → Hosting → PlanTasks → who runs which task, and who stands by
 //
 // How many replicas a partition has:
 //   - What somebody names: 1, 3 or more. Two would stop when either is away.

@@ -186,26 +186,22 @@ func TestDiff(t *testing.T) {
 	if got := replicas(c.Reconfigure); !reflect.DeepEqual(got, []record.ReplicaID{1}) {
 		t.Errorf("reconfigure %v", got)
 	}
-	if want := []HostedTask{{App: "app", Task: "0_0", Epoch: 1, Producer: TaskProducer{ID: 7}}}; !reflect.DeepEqual(c.StopTasks, want) {
-		t.Errorf("stop tasks %v", c.StopTasks)
-	}
 	want := []HostedTask{{App: "app", Task: "0_0", Epoch: 2, Producer: next}, {App: "app", Task: "0_1", Epoch: 2}}
-	if !reflect.DeepEqual(c.StartTasks, want) {
-		t.Errorf("start tasks %v", c.StartTasks)
+	if got := TasksOf(new, 1); len(got) < 2 || !reflect.DeepEqual(got[:2], want) {
+		t.Errorf("tasks %v", got)
 	}
 	if len(c.Created) != 1 || len(c.Deleted) != 1 || c.Created[0] != again || c.Deleted[0] != old.Topics["t1"] ||
 		len(c.PartitionsAddedTo) != 1 || c.MembersChanged {
 		t.Errorf("%+v", c)
 	}
-	if c := Diff(old, new, 2); len(c.Start)+len(c.Stop) != 0 || len(c.StopTasks) != 1 || len(c.StartTasks) != 0 {
+	if c := Diff(old, new, 2); len(c.Start)+len(c.Stop) != 0 {
 		t.Errorf("member 2: %+v", c)
 	}
 	if c := Diff(new, new, 1); !reflect.DeepEqual(c, Change{}) {
 		t.Errorf("no change: %+v", c)
 	}
 	first := Diff(nil, new, 1)
-	if !reflect.DeepEqual(first.Start, ReplicasOf(new, 1)) || !first.MembersChanged ||
-		!reflect.DeepEqual(first.StartTasks, TasksOf(new, 1)) {
+	if !reflect.DeepEqual(first.Start, ReplicasOf(new, 1)) || !first.MembersChanged {
 		t.Errorf("first table: %+v", first)
 	}
 }

@@ -2,93 +2,172 @@ package placement
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// PlanTasks says where tasks of an application are to live: those that have no home among the members that host it, and,
-// with their present home, those of again. The others stay where they are, but for what it takes that no host has two tasks
-// more than another. It returns only what has to be placed. hosts and tasks may come in any order; equal questions get
-// equal answers.
-func PlanTasks(now *App, tasks []string, hosts []record.MemberID, again []string) map[string]record.MemberID {
-	if len(hosts) == 0 {
-		return nil
-	}
-	p := taskPlan{of: map[record.MemberID][]string{}, moves: map[string]record.MemberID{}}
-	for _, m := range hosts {
-		p.of[m] = nil
-	}
-	anew := make(map[string]bool, len(again))
-	for _, t := range again {
-		anew[t] = true
-	}
-	var homeless []string
-	for _, t := range slices.Compact(slices.Sorted(slices.Values(tasks))) {
-		home, ok := homeOf(now, t)
-		if _, hosted := p.of[home]; !ok || !hosted {
-			homeless = append(homeless, t)
-			continue
-		}
-		p.of[home] = append(p.of[home], t)
-		if anew[t] {
-			p.moves[t] = home
-		}
-	}
-	for _, t := range homeless {
-		p.give(t)
-	}
-	p.balance()
-	return p.moves
+// Heard is what a plan goes by beside the table.
+type Heard struct {
+	Offers  map[record.MemberID]Offer  // the newest of each host; one that has said nothing yet stays as it is
+	Lost    map[record.MemberID]Reason // who counts as a host no more
+	Resting map[string]bool            // tasks that have moved a moment ago
 }
 
-func homeOf(a *App, task string) (record.MemberID, bool) {
-	if a == nil {
-		return 0, false
+// PlanTasks says what an application is to look like next. Tasks that are to begin a life have no epoch in it: the metadata
+// log gives those. Equal questions get equal answers.
+//
+// A move for balance takes three plans, and the task works until the last: Next has the new host follow its changelogs;
+// Release asks the old one to finish when that has caught up; the new life begins when the old one is over.
+func PlanTasks(t *Table, app string, heard Heard) *App {
+	p := &taskPlan{Heard: heard, table: t, was: t.App(app), is: &App{
+		Name: app, Tasks: map[string]Task{}, Hosts: map[record.MemberID]Host{}, Standbys: map[string][]record.MemberID{},
+	}}
+	p.takeHosts()
+	p.slots = slotsOf(p.is.Subs)
+	var homeless []slot
+	for _, s := range p.slots {
+		if !p.carryOn(s) {
+			homeless = append(homeless, s)
+		}
 	}
-	t, ok := a.Tasks[task]
-	return t.Member, ok
+	if len(p.takers) > 0 {
+		p.shareOut()
+		p.house(homeless)
+		p.placeStandbys(p.balance())
+	}
+	return p.is
 }
 
-// taskPlan is who has which tasks, in the order in which they came.
+// taskPlan is a plan that is being made.
 type taskPlan struct {
-	of    map[record.MemberID][]string
-	moves map[string]record.MemberID
+	Heard
+	table   *Table
+	was, is *App
+	goesOn  bool // a host of before is still there
+	slots   []slot
+	takers  []record.MemberID             // hosts that are not leaving, ascending
+	loads   map[record.MemberID]*hostLoad // of these
 }
 
-// give places a task on the host that has the fewest.
-func (p *taskPlan) give(task string) {
-	few, _ := p.ends()
-	p.of[few] = append(p.of[few], task)
-	p.moves[task] = few
-}
-
-// balance moves tasks as long as a host has two more than another: the newest of them, which is cheap to move.
-func (p *taskPlan) balance() {
-	for {
-		few, many := p.ends()
-		n := len(p.of[many])
-		if n-len(p.of[few]) < 2 {
-			return
+// takeHosts decides who hosts the application, and which tasks it has. They never become fewer while it runs.
+func (p *taskPlan) takeHosts() {
+	maps.Copy(p.is.Hosts, p.was.Hosts)
+	for m, o := range p.Offers {
+		p.is.Hosts[m] = o.Host
+	}
+	maps.DeleteFunc(p.is.Hosts, func(m record.MemberID, _ Host) bool {
+		return p.Offers[m].Gone || p.Offers[m].Preparing || p.Lost[m] != ""
+	})
+	hosts := slices.Sorted(maps.Keys(p.is.Hosts))
+	if p.goesOn = slices.ContainsFunc(hosts, p.stays); p.goesOn {
+		p.is.Subs, p.is.Paused = slices.Clone(p.was.Subs), p.was.Paused
+	}
+	for _, m := range hosts {
+		o := p.Offers[m]
+		if p.is.Subs == nil {
+			p.is.Subs, p.is.Paused = slices.Clone(o.Subs), o.Paused
 		}
-		t := p.of[many][n-1]
-		p.of[many] = p.of[many][:n-1]
-		p.give(t)
+		for n := range min(len(o.Subs), len(p.is.Subs)) {
+			p.is.Subs[n].Tasks = max(p.is.Subs[n].Tasks, o.Subs[n].Tasks)
+		}
+		if !p.is.Hosts[m].Leaving {
+			p.takers = append(p.takers, m)
+		}
 	}
 }
 
-// ends returns the hosts with the fewest and the most tasks; of equals, those with the lowest ids.
-func (p *taskPlan) ends() (few, many record.MemberID) {
-	first := true
-	for m, tasks := range p.of {
-		n := len(tasks)
-		if first || cmp.Or(cmp.Compare(n, len(p.of[few])), cmp.Compare(m, few)) < 0 {
-			few = m
-		}
-		if first || cmp.Or(cmp.Compare(len(p.of[many]), n), cmp.Compare(m, many)) < 0 {
-			many = m
-		}
-		first = false
+// stays reports whether a member is the host that it was.
+func (p *taskPlan) stays(m record.MemberID) bool {
+	is, ok := p.is.Hosts[m]
+	return ok && is.Run == p.was.Hosts[m].Run
+}
+
+func (p *taskPlan) takes(m record.MemberID) bool { return slices.Contains(p.takers, m) }
+
+// last is a task as it was, and what its host says of that very life.
+func (p *taskPlan) last(s slot) (Task, Life) {
+	t := p.was.Tasks[s.name]
+	l, said := p.Offers[t.Member].Lives[s.name]
+	if !said || l.Epoch != t.Epoch {
+		l = Life{Crashes: t.Crashes}
 	}
-	return few, many
+	if t.Crashes = l.Crashes; !p.goesOn {
+		t.Crashes = 0
+	}
+	return t, l
+}
+
+// carryOn takes a task over into the plan, one step further if it moves; false: it needs a home.
+func (p *taskPlan) carryOn(s slot) bool {
+	t, life := p.last(s)
+	if !p.takes(t.Next) || t.Crashes > 0 && !t.Release {
+		t.Next = 0
+	}
+	switch {
+	case !p.stays(t.Member), life.Released && !p.takes(t.Member) && len(p.takers) > 0:
+		return false
+	case !p.takes(t.Member):
+	case t.Release && life.Released:
+		t = t.beginOn(cmp.Or(t.Next, t.Member), Balance)
+	case !t.Release && life.Again:
+		t.Epoch = 0
+	case t.Next != 0 && p.rows(t.Next, s) == CurrentRows:
+		t.Release = true
+	}
+	p.is.Tasks[s.name] = t
+	return true
+}
+
+// beginOn is the next life of a task.
+func (t Task) beginOn(m record.MemberID, why Reason) Task {
+	if t.Member != m && t.Member != 0 {
+		t.From, t.Why = t.Member, why
+	}
+	return Task{Member: m, From: t.From, Why: t.Why, Crashes: t.Crashes}
+}
+
+// rows is what a host has of a task. A new controller does not wait to be told that standbys do their work.
+func (p *taskPlan) rows(m record.MemberID, s slot) Rows {
+	o, heard := p.Offers[m]
+	if !heard && slices.Contains(p.was.Standbys[s.name], m) {
+		return CurrentRows
+	}
+	return o.Rows[s.name]
+}
+
+// leads reports whether a member is the preferred leader of an input of a task.
+func (p *taskPlan) leads(m record.MemberID, s slot) bool {
+	return slices.ContainsFunc(p.is.Subs[s.sub].Inputs, func(name string) bool {
+		t, ok := p.table.Topic(name)
+		return ok && int(s.partition) < len(t.Partitions) && t.Partitions[s.partition].Wished()[0].Member == m
+	})
+}
+
+// house places the tasks that have no home, those first that have a good reason for one. A standby takes over even beyond
+// its share: that is evened out later, while the task works.
+func (p *taskPlan) house(homeless []slot) {
+	for _, suits := range []func(record.MemberID, slot) bool{
+		func(m record.MemberID, s slot) bool { return p.rows(m, s) == CurrentRows },
+		func(m record.MemberID, s slot) bool { return p.loads[m].room() > 0 && p.rows(m, s) == OldRows },
+		func(m record.MemberID, s slot) bool {
+			return p.loads[m].room() > 0 && p.roomFor(m, s) > 0 && p.leads(m, s)
+		},
+		func(m record.MemberID, _ slot) bool { return p.loads[m].room() > 0 },
+	} {
+		var left []slot
+		for _, s := range homeless {
+			suited := slices.DeleteFunc(slices.Clone(p.takers), func(m record.MemberID) bool { return !suits(m, s) })
+			if len(suited) == 0 {
+				left = append(left, s)
+				continue
+			}
+			to := slices.MaxFunc(suited, func(a, b record.MemberID) int { return cmp.Compare(p.roomFor(a, s), p.roomFor(b, s)) })
+			t, _ := p.last(s)
+			p.is.Tasks[s.name] = t.beginOn(to, cmp.Or(p.Lost[t.Member], HostLeft))
+			p.loads[to].add(s, 1)
+		}
+		homeless = left
+	}
 }

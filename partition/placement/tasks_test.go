@@ -1,91 +1,214 @@
 package placement
 
 import (
-	"fmt"
-	"maps"
+	"cmp"
+	"errors"
+	"math/rand/v2"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
-	"pgregory.net/rapid"
-
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: where tasks live is fair, whole and steady, whoever joins and leaves. Method: random hosts come and go; after each
-// plan every task has a home among the hosts, no host has two tasks more than another, what was to begin again was placed,
-// and a second plan changes nothing.
-func TestPlanTasks(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
-		app := &App{Name: "app", Tasks: map[string]Task{}}
-		for range rapid.IntRange(1, 6).Draw(r, "rounds") {
-			hosts := rapid.SliceOfNDistinct(rapid.Uint64Range(1, 5), 1, 5, rapid.ID).Draw(r, "hosts")
-			members := make([]record.MemberID, len(hosts))
-			for i, h := range hosts {
-				members[i] = record.MemberID(h)
+// troupe is hosts that do at once what plans ask of them.
+type troupe struct {
+	t     *testing.T
+	table *Table
+	subs  []Sub
+	heard Heard
+	epoch uint64
+	moves int
+}
+
+func newTroupe(t *testing.T, members int, subs ...Sub) *troupe {
+	return &troupe{t: t, table: cluster(members), subs: subs, heard: Heard{
+		Offers: map[record.MemberID]Offer{}, Lost: map[record.MemberID]Reason{}, Resting: map[string]bool{},
+	}}
+}
+
+func logged(tasks int) Sub { return Sub{Tasks: tasks, Stores: []Store{{Name: "s", Logged: true}}} }
+
+func (w *troupe) app() *App { return w.table.App("a") }
+
+func (w *troupe) come(m record.MemberID, h Host) {
+	w.epoch++
+	h.Run = w.epoch
+	delete(w.heard.Lost, m)
+	w.heard.Offers[m] = Offer{Member: m, Host: h, Subs: w.subs, Lives: map[string]Life{}, Rows: map[string]Rows{}}
+}
+
+func (w *troupe) die(m record.MemberID) {
+	delete(w.heard.Offers, m)
+	w.heard.Lost[m] = HostDown
+}
+
+// plan makes one plan, checks what holds for all, and reports whether it changes something.
+func (w *troupe) plan() bool {
+	w.t.Helper()
+	was, is := w.app(), PlanTasks(w.table, "a", w.heard)
+	if again := PlanTasks(w.table, "a", w.heard); !reflect.DeepEqual(is, again) {
+		w.t.Fatalf("two plans:\n%+v\n%+v", is, again)
+	}
+	w.epoch++
+	moving := 0
+	for name, at := range is.Tasks {
+		if old := was.Tasks[name]; old.Member != 0 && old.Member != at.Member {
+			w.moves++
+			if o := w.heard.Offers[old.Member]; o.Host.Run == was.Hosts[old.Member].Run && o.Lives[name].Epoch != old.Epoch {
+				w.t.Fatalf("%s moves while it works: %+v, %+v", name, old, at)
 			}
-			tasks := make([]string, rapid.IntRange(1, 12).Draw(r, "tasks"))
-			for i := range tasks {
-				tasks[i] = fmt.Sprintf("0_%d", i)
+		}
+		if moving += oneIf(at.Next != 0); moving > MaxTaskMoves || slices.Contains(is.Standbys[name], at.Member) {
+			w.t.Fatalf("too many move, or %s stands by for itself: %+v", name, is)
+		}
+		at.Epoch = cmp.Or(at.Epoch, w.epoch)
+		is.Tasks[name] = at
+	}
+	w.table.Apps = map[string]*App{"a": is}
+	return !reflect.DeepEqual(was, is)
+}
+
+func (w *troupe) obey() {
+	for m, o := range w.heard.Offers {
+		for name, at := range w.app().Tasks {
+			if o.Rows[name] = min(o.Rows[name], OldRows); w.app().Follows(m, name) {
+				o.Rows[name] = CurrentRows
 			}
-			again := tasks[:rapid.IntRange(0, len(tasks)).Draw(r, "again")]
-			moves := PlanTasks(app, tasks, members, again)
-			for _, name := range again {
-				if _, ok := moves[name]; !ok {
-					r.Fatalf("task %s is not placed again: %v", name, moves)
+			if at.Member == m && at.Release {
+				o.Lives[name] = Life{Epoch: at.Epoch, Released: true}
+			}
+		}
+	}
+}
+
+// settle plans until nothing changes, and counts the tasks of each member.
+func (w *troupe) settle() map[record.MemberID]int {
+	w.t.Helper()
+	w.moves = 0
+	for n := 0; w.plan(); n++ {
+		if w.obey(); n > 200 {
+			w.t.Fatalf("plans do not end: %+v", w.app())
+		}
+	}
+	has := map[record.MemberID]int{}
+	for _, at := range w.app().Tasks {
+		has[at.Member]++
+	}
+	return has
+}
+
+// Goal: whoever comes and goes, plans come to rest with every task placed, balanced by workers and with its standbys, and a
+// newcomer costs no more moves than it gets tasks. Method: random hosts in random racks, some of which die amid moves.
+func TestPlansSettle(t *testing.T) {
+	for seed := range uint64(300) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		w, standbys := newTroupe(t, 5, logged(1+rng.IntN(20)), Sub{Tasks: rng.IntN(20)}), 1+rng.IntN(2)
+		for _, m := range w.table.MembersByID() {
+			m.Rack = []string{"", "x", "y"}[rng.IntN(3)]
+		}
+		for range 10 {
+			m, other := record.MemberID(1+rng.IntN(5)), record.MemberID(1+rng.IntN(10))
+			_, disturbed := w.heard.Offers[m]
+			if w.come(m, Host{Workers: 1 + rng.IntN(4), Standbys: standbys}); other != m && other <= 5 {
+				w.plan()
+				w.obey()
+				w.die(other)
+				disturbed = true
+			}
+			has, a := w.settle(), w.app()
+			if len(a.Tasks) != len(slotsOf(w.subs)) || !disturbed && w.moves > has[m] {
+				t.Fatalf("seed %d: %d moves to %v for member %d", seed, w.moves, has, m)
+			}
+			for x, hx := range a.Hosts {
+				for y, hy := range a.Hosts {
+					if (has[y]+1)*hx.Workers < has[x]*hy.Workers {
+						t.Fatalf("seed %d: %v on %+v", seed, has, a.Hosts)
+					}
 				}
 			}
-			app = carry(app, tasks, moves)
-			checkFair(r, app, tasks, members)
-			if more := PlanTasks(app, tasks, members, nil); len(more) > 0 {
-				r.Fatalf("a second plan moves %v", more)
+			if len(a.Standbys["0_0"]) != min(standbys, len(a.Hosts)-1) || len(a.Standbys["1_0"]) != 0 {
+				t.Fatalf("seed %d: standbys %v on %+v", seed, a.Standbys, a.Hosts)
 			}
 		}
-	})
+	}
 }
 
-// carry is the application as it is after a plan. Tasks that are gone are taken off.
-func carry(a *App, tasks []string, moves map[string]record.MemberID) *App {
-	next := &App{Name: a.Name, Tasks: maps.Clone(a.Tasks)}
-	maps.DeleteFunc(next.Tasks, func(name string, _ Task) bool { return !slices.Contains(tasks, name) })
-	for name, m := range moves {
-		next.Tasks[name] = Task{Member: m}
+// Goal: a task goes where its rows are, else to the leader of its input; its standby is in another rack, and takes over.
+// Method: three tasks on three members.
+func TestWhereTasksGo(t *testing.T) {
+	sub := logged(3)
+	sub.Inputs = []string{"t0"}
+	w := newTroupe(t, 3, sub)
+	w.table = cluster(3, []record.MemberID{3, 2, 1})
+	for m, rack := range map[record.MemberID]string{1: "x", 2: "x", 3: "y"} {
+		w.table.Members[m].Rack = rack
+		w.come(m, Host{})
 	}
-	return next
+	w.heard.Offers[2].Rows["0_2"] = OldRows
+	w.settle()
+	if a := w.app(); a.Tasks["0_2"].Member != 2 || a.Tasks["0_0"].Member != 3 || a.Standbys["0_2"][0] != 3 || a.Standbys["0_1"][0] != 3 {
+		t.Fatalf("%+v", a)
+	}
+	w.die(2)
+	clear(w.heard.Offers) // the controller has died with it
+	if w.plan(); w.app().Tasks["0_2"].Member != 3 || w.app().Tasks["0_2"].Why != HostDown {
+		t.Errorf("%+v", w.app())
+	}
 }
 
-func checkFair(r *rapid.T, a *App, tasks []string, hosts []record.MemberID) {
-	n := map[record.MemberID]int{}
-	for _, h := range hosts {
-		n[h] = 0
+// Goal: a task is not moved for balance while it rests or crashes, nor released before its rows are at the new host. Method:
+// two tasks and a second host.
+func TestWhatHoldsMovesBack(t *testing.T) {
+	w := newTroupe(t, 2, logged(2))
+	w.come(1, Host{})
+	w.settle()
+	w.come(2, Host{})
+	w.heard.Resting["0_1"] = true
+	w.heard.Offers[1].Lives["0_0"] = Life{Epoch: w.app().Tasks["0_0"].Epoch, Crashes: 3}
+	if has := w.settle(); has[1] != 2 || len(w.app().Standbys) != 0 {
+		t.Fatalf("%+v", w.app())
 	}
-	for _, name := range tasks {
-		home, ok := a.Tasks[name]
-		if _, hosted := n[home.Member]; !ok || !hosted {
-			r.Fatalf("task %s lives on %d, the hosts are %v", name, home.Member, hosts)
+	clear(w.heard.Resting)
+	w.plan()
+	if w.plan() || w.app().Tasks["0_1"].Next != 2 || w.app().Tasks["0_1"].Release {
+		t.Errorf("before its rows are there: %+v", w.app())
+	}
+	w.die(1)
+	if w.settle(); w.app().Tasks["0_0"].Crashes != 3 {
+		t.Errorf("crashes stay behind: %+v", w.app())
+	}
+}
+
+// Goal: another topology is refused for good only by a host that is heard, and a reset holds all back. Method: offers to a new
+// controller.
+func TestAdmission(t *testing.T) {
+	w, now := newTroupe(t, 2, logged(2)), time.Unix(1000, 0)
+	other := Offer{Member: 2, Subs: []Sub{{Inputs: []string{"x"}}}}
+	h := NewHosting(now, "a")
+	refused := func(o Offer, want fault.Code, says string) {
+		t.Helper()
+		if _, err := h.Hear(now, w.table, o); !errors.Is(err, want) || !strings.Contains(err.Error(), says) {
+			t.Errorf("%v, want %v with %q", err, want, says)
 		}
-		n[home.Member]++
 	}
-	counts := slices.Sorted(maps.Values(n))
-	if counts[len(counts)-1]-counts[0] > 1 {
-		r.Fatalf("tasks are spread as %v", n)
+	if err := h.Hold(w.table, now.Add(time.Second)); err != nil {
+		t.Fatal(err)
 	}
-}
-
-// Goal: a plan moves no more than it must. Method: a second host joins one that has four tasks, and gets two; the first one
-// leaves, and its two go to the other.
-func TestPlanTasksMovesLittle(t *testing.T) {
-	tasks := []string{"0_0", "0_1", "0_2", "0_3"}
-	app := carry(&App{Tasks: map[string]Task{}}, tasks, PlanTasks(nil, tasks, []record.MemberID{1}, nil))
-	moves := PlanTasks(app, tasks, []record.MemberID{1, 2}, nil)
-	if want := map[string]record.MemberID{"0_2": 2, "0_3": 2}; !maps.Equal(moves, want) {
-		t.Errorf("a second host gets %v, want %v", moves, want)
+	refused(other, fault.RebalanceInProgress, "being reset")
+	now = now.Add(time.Second)
+	w.come(1, Host{})
+	w.settle()
+	refused(other, fault.RebalanceInProgress, "member 1 may still")
+	if news, err := h.Hear(now, w.table, w.heard.Offers[1]); !news || err != nil {
+		t.Fatal(news, err)
 	}
-	app = carry(app, tasks, moves)
-	moves = PlanTasks(app, tasks, []record.MemberID{2}, nil)
-	if want := map[string]record.MemberID{"0_0": 2, "0_1": 2}; !maps.Equal(moves, want) {
-		t.Errorf("when the first host leaves, %v is placed, want %v", moves, want)
-	}
-	if moves = PlanTasks(app, tasks, nil, nil); moves != nil {
-		t.Errorf("without a host %v is placed", moves)
+	refused(other, fault.PolicyViolation, "store s is missing")
+	refused(other, fault.PolicyViolation, "to (reads x)")
+	if lost := h.Heard(now.Add(time.Minute), w.table, func(record.MemberID) bool { return false }).Lost; len(lost) > 0 {
+		t.Errorf("a controller that stood still loses %v", lost)
 	}
 }

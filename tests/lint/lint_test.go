@@ -94,7 +94,8 @@ var linkRules = []linkRule{
 		module + "/state/engine", module + "/partition/machine", module + "/actors"}, "a client is small"},
 	{"topology", []string{"github.com/dgraph-io/badger", "go.etcd.io/raft", "github.com/asynkron/protoactor-go",
 		module + "/state/engine", module + "/actors", module + "/cluster"}, "a topology is a value"},
-	{"cluster/app/host", []string{"github.com/dgraph-io/badger", "go.etcd.io/raft", module + "/state/engine", module + "/partition",
+	{"cluster/app/host", []string{"github.com/dgraph-io/badger", "go.etcd.io/raft", module + "/state/engine",
+		module + "/partition/machine", module + "/partition/segment", module + "/partition/compaction", module + "/partition/producer",
 		module + "/cluster/broker"}, "a program without a log can host applications"},
 	{"proto/fault", []string{module + "/proto/record", module + "/state"}, "the error table knows nobody"},
 }

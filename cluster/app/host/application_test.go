@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"maps"
@@ -12,6 +13,7 @@ import (
 
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
@@ -29,13 +31,21 @@ type driver struct {
 	wake  time.Time
 	over  bool
 	stops []string
+
+	offer  *placement.Offer // that waits for its answer
+	starts []Placed
 }
 
 func newDriver(t *testing.T, read map[string]int) *driver {
-	v := newView(inside, &plan.Graph{App: "shop"})
+	return drive(t, read, false)
+}
+
+func drive(t *testing.T, read map[string]int, shared bool) *driver {
+	v := newView(inside, &plan.Graph{App: "shop", Subs: []*plan.Sub{{}}})
+	v.self, v.shared = 1, shared
 	t.Cleanup(v.revoke)
 	d := &driver{t: t, now: time.Unix(1000, 0), read: read}
-	d.a = newApplication(v, slog.New(slog.DiscardHandler), rand.New(rand.NewPCG(1, 1)))
+	d.a = newApplication(v, &placement.App{}, 1, slog.New(slog.DiscardHandler), rand.New(rand.NewPCG(1, 1)))
 	d.step(begun{})
 	return d
 }
@@ -46,44 +56,43 @@ func (d *driver) step(in any) {
 		w.done(w.err)
 	}
 	d.told, d.stops, d.wake, d.over = append(d.told, e.tell...), append(d.stops, e.stop...), e.wake, d.over || e.over
+	d.offer, d.starts = cmp.Or(e.offer, d.offer), append(d.starts, e.start...)
 	if e.job != nil {
 		d.jobs = append(d.jobs, e.job)
 	}
 }
 
-// work does the job that waits, as the goroutine of Run would: all tasks that are offered are placed here.
-func (d *driver) work() job {
-	d.t.Helper()
-	if len(d.jobs) != 1 {
-		d.t.Fatalf("%d jobs wait, want one", len(d.jobs))
-	}
-	j := d.jobs[0]
-	d.jobs = nil
-	switch j := j.(type) {
-	case prepare:
-		d.step(prepared{inputs: maps.Clone(d.read)})
-	case offer:
+// place answers the offer that waits as the controller of a single member does, and names the tasks that get a life.
+func (d *driver) place() []string {
+	begin := sortedKeys(placement.PlanAlone(d.a.table, *d.offer))
+	d.offer = nil
+	if len(begin) > 0 {
 		d.epoch++
-		var placed []Placed
-		for _, name := range j.Again {
-			placed = append(placed, Placed{App: "shop", Task: name, Epoch: d.epoch})
+		is := &placement.App{Tasks: map[string]placement.Task{}}
+		maps.Copy(is.Tasks, d.a.table.Tasks)
+		for _, name := range begin {
+			is.Tasks[name] = placement.Task{Member: 1, Epoch: d.epoch}
 		}
-		d.step(placedHere{placed})
-		d.step(offered{})
-	case withdraw:
-		d.step(withdrawn{})
+		d.step(tabled{is})
 	}
-	return j
+	d.step(offered{})
+	return begin
 }
 
-// settle works until there is nothing to do.
-func (d *driver) settle() {
-	for len(d.jobs) > 0 {
-		if _, last := d.jobs[0].(finish); last {
-			return
+// settle works until there is nothing to do, and names the tasks that have got a life.
+func (d *driver) settle() (begun []string) {
+	for !d.over {
+		switch {
+		case len(d.jobs) > 0:
+			d.jobs = d.jobs[1:]
+			d.step(prepared{inputs: maps.Clone(d.read)})
+		case d.offer != nil && !d.a.view.shared:
+			begun = append(begun, d.place()...)
+		default:
+			return begun
 		}
-		d.work()
 	}
+	return begun
 }
 
 // end is what Run returns.
@@ -106,8 +115,7 @@ func (d *driver) crash(name string) {
 // read, and ends in order. Method: play all of that, and look at what is offered when.
 func TestLivesOfTasks(t *testing.T) {
 	d := newDriver(t, map[string]int{"0_0": 1, "0_1": 1})
-	d.work()
-	if o := d.work().(offer); !slices.Equal(o.Again, []string{"0_0", "0_1"}) {
+	if o := d.settle(); !slices.Equal(o, []string{"0_0", "0_1"}) {
 		t.Fatalf("offered %+v", o)
 	}
 	d.step(told{"0_0", 1, nowRunning{}})
@@ -121,8 +129,7 @@ func TestLivesOfTasks(t *testing.T) {
 	}
 	d.now = d.wake
 	d.step(rang{})
-	d.work()
-	if o := d.work().(offer); !slices.Equal(o.Again, []string{"0_1"}) || !slices.Equal(o.Tasks, []string{"0_0", "0_1"}) {
+	if o := d.settle(); !slices.Equal(o, []string{"0_1"}) {
 		t.Errorf("after the pause %+v is offered", o)
 	}
 	d.step(told{"0_1", 1, nowRunning{}}) // of the life before

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,6 +61,9 @@ func (h *Host) DescribeApp(ctx context.Context, who caller.Who, name string, cou
 		Name: name, State: stateOf(r.Paused), Subs: []app.Sub{}, Stores: []app.Store{}, Tasks: []app.TaskDetail{},
 		RowsCounted: countRows,
 	}
+	if v.shared {
+		d.Hosts = []app.Host{{Member: v.self, CaughtUp: slices.Clone(*v.caughtUp.Load())}}
+	}
 	for _, sub := range v.graph.Subs {
 		s := app.Sub{ID: sub.ID, Inputs: orEmpty(sub.SourceTopics()), Outputs: orEmpty(sub.SinkTopics()), Stores: []string{}}
 		for _, store := range sub.Stores {
@@ -105,8 +109,8 @@ func describeStore(s *plan.Store) app.Store {
 
 // countRows counts the committed rows of a store in all tasks that run, and the bytes of their keys and values.
 func (v *view) countRows(ctx context.Context, s *plan.Store) (rows, size int64, err error) {
-	for _, name := range sortedKeys(*v.tasks.Load()) {
-		committed := v.task(name).rows()
+	for name, t := range v.each {
+		committed := t.rows()
 		if committed == nil || !strings.HasPrefix(name, fmt.Sprintf("%d_", s.Sub)) {
 			continue
 		}

@@ -1,14 +1,15 @@
 // Package host runs applications, that is topologies, over a small port of a cluster.
 //
-//	Run → host actor: is it free? → application.Step → jobs for Run's goroutine: make topics, offer tasks
-//	table places tasks here → Placed → application.Step → lives of tasks begin → they run over the port
-//	a life ends → application.Step → it is offered again, later each time, or the application ends
+//	Run → host actor: is it free? → application.Step → a job for Run's goroutine: make topics → offer
+//	the table changes → application.Step → lives of tasks and standbys begin or end → they run over the port
+//	a life ends → application.Step → the next offer releases it or asks for another, or the application ends
 //
 // application is a pure core and decides; the host's actor carries out what does not wait, and the goroutine that called
 // Run what does. Who asks for a report or for rows reads what the core has published, and waits for nobody.
 //
 // Invariants: where a task lives is decided by whoever is behind Port, never here; every life of a task has an epoch of its
-// own, and what an older one still says changes nothing; Run returns when no task of the application is left here.
+// own, and what an older one still says changes nothing; Run returns when no task of the application is left here; a
+// placement that was told as released never works again; a host without a lease takes no records and answers no query.
 //
-// It must not know how a log works, or who else hosts the same application: a program without a log can be a host.
+// It must not know how a log works, or speak with other hosts: a program without a log can be a host.
 package host

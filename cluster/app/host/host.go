@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
@@ -20,8 +21,13 @@ import (
 // Config is what a Host works with.
 type Config struct {
 	Port   Port
-	System *actors.System // has the kind of tasks, with Host.Open, and tells Host.Stopped how they end
+	System *actors.System // has the kinds of tasks and standbys, with Host.Open and OpenStandby, and tells Host.Stopped
 	States state.States   // the rows of tasks
+
+	Self         record.MemberID
+	Shared       bool          // others may host the same applications
+	Workers      int           // that run tasks
+	CleanupDelay time.Duration // how long rows are kept of tasks that live elsewhere
 
 	Now             func() time.Time
 	Logger          *slog.Logger
@@ -48,6 +54,10 @@ type Observer struct {
 	// QueriedRow and QueriedPage are called after each query.
 	QueriedRow  func(app string, found bool, err error)
 	QueriedPage func(app string, rows int, err error)
+	// Moved is called when a task has come from another host, and Fenced when a "write" or a "commit" was refused because a newer
+	// life of its task has begun.
+	Moved  func(id task.ID)
+	Fenced func(id task.ID, what string)
 }
 
 func (o Observer) task(id task.ID, next task.Observer) task.Observer {

@@ -2,11 +2,12 @@ package host
 
 import (
 	"context"
-	"fmt"
 	"sync/atomic"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/standby"
 	taskactor "github.com/millstream-io/millstream/actors/task"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/topology/task"
@@ -15,7 +16,8 @@ import (
 // life is one life of a task. Its Steps alone change what is behind the pointers.
 type life struct {
 	Placed
-	paused bool // when it began
+	paused bool       // when it began
+	warm   *task.Warm // of the standby before it
 	ctx    context.Context
 	end    context.CancelFunc
 
@@ -46,11 +48,25 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	o := taskObserver{h: h, view: v, task: part, epoch: id.Epoch, life: l, passed: newPassedNow()}
 	return taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)),
-		Config: task.Config{
+		Config: l.warm.Into(task.Config{
 			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States,
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom,
-			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store,
-		},
+			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared,
+		}),
+	}
+}
+
+// OpenStandby gives a life of a standby what it works with; it is for their kind.
+func (h *Host) OpenStandby(id actors.Identity) standby.Ports {
+	tid, err := task.ParseID(id.Name)
+	must(err == nil, "standby actor named %q", id.Name)
+	v, part := h.find(tid.App), taskPart(tid)
+	must(v != nil, "standby %s has outlived its application", id.Name)
+	return standby.Ports{
+		Ports:    h.c.tasks(h.Ports(v.ctx, Placed{App: tid.App, Task: part})),
+		Config:   task.Config{ID: tid, Graph: v.graph, States: h.c.States, Observer: standbyObserver{log: h.c.Logger}},
+		CaughtUp: func() { h.tell(v, stoodBy{part, caughtUp{}}) },
+		Leaves:   func(w *task.Warm) { h.tell(v, stoodBy{part, w}) },
 	}
 }
 
@@ -60,14 +76,18 @@ func overtaken(v *view) *life {
 	return l
 }
 
-// Stopped hears of a life of a task that is over; it is for the system's OnStopped.
+// Stopped hears of a life of a task or a standby that is over; it is for the system's OnStopped.
 func (h *Host) Stopped(id actors.Identity, err error) {
 	tid, parseErr := task.ParseID(id.Name)
 	must(parseErr == nil, "task actor named %q", id.Name)
-	if v := h.find(tid.App); v != nil {
+	switch v := h.find(tid.App); {
+	case v == nil:
+	case id.Kind == standby.KindName:
+		h.tell(v, stoodBy{taskPart(tid), stoodDown{err}})
+	default:
 		h.tell(v, ended{taskPart(tid), id.Epoch, err})
 	}
 }
 
 // taskPart is the name of a task within its application: "<sub>_<partition>".
-func taskPart(id task.ID) string { return fmt.Sprintf("%d_%d", id.Sub, id.Partition) }
+func taskPart(id task.ID) string { return placement.TaskName(id.Sub, id.Partition) }

@@ -1,6 +1,8 @@
 package host
 
 import (
+	"log/slog"
+
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -71,4 +73,20 @@ func (o taskObserver) Paused(_ task.ID, paused bool) { o.tell(nowPaused(paused))
 // Wiped implements task.Observer.
 func (o taskObserver) Wiped(id task.ID, why error) {
 	o.h.c.Logger.Warn("state given up: it is restored from the changelogs", "task", id.String(), "err", why)
+}
+
+// standbyObserver puts what a standby meets into the log.
+type standbyObserver struct {
+	task.Nobody
+	log *slog.Logger
+}
+
+// Retried implements task.Observer.
+func (o standbyObserver) Retried(id task.ID, what string, err error) {
+	o.log.Warn("standby tries again", "task", id.String(), "what", what, "err", err)
+}
+
+// Wiped implements task.Observer.
+func (o standbyObserver) Wiped(id task.ID, why error) {
+	o.log.Warn("state of a standby given up: it is restored from the changelogs", "task", id.String(), "err", why)
 }

@@ -24,7 +24,7 @@ func newOutput(p Producer) *output {
 
 // Send implements task.Ports. The batch is stamped with the task's producer, so that trying again cannot write it
 // twice.
-func (p *taskPorts) Send(_ task.ID, s task.Send, done func(task.Sent)) {
+func (p *taskPorts) Send(id task.ID, s task.Send, done func(task.Sent)) {
 	to := Partition{s.Topic, s.Partition}
 	next := p.out.next[to]
 	if next == nil {
@@ -32,7 +32,7 @@ func (p *taskPorts) Send(_ task.ID, s task.Send, done func(task.Sent)) {
 		p.out.next[to] = next
 	}
 	t := &sending{
-		p: p, to: to, next: next, s: s, until: p.h.c.Now().Add(taskSendTime), pause: firstSendPause, done: done,
+		p: p, id: id, to: to, next: next, s: s, until: p.h.c.Now().Add(taskSendTime), pause: firstSendPause, done: done,
 	}
 	t.stamp()
 	t.try()
@@ -41,6 +41,7 @@ func (p *taskPorts) Send(_ task.ID, s task.Send, done func(task.Sent)) {
 // sending is one batch on its way.
 type sending struct {
 	p     *taskPorts
+	id    task.ID
 	to    Partition
 	next  *record.Sequence
 	s     task.Send
@@ -89,6 +90,7 @@ func outOfSequence(c fault.Code) bool {
 // again repeats what may help later, and gives up otherwise, when time is over, or when the life of the task is.
 func (t *sending) again(err error) {
 	if !t.worthwhile(err) {
+		t.p.countFenced(t.id, "write", err)
 		t.done(task.Sent{Seq: t.s.Seq, Err: err})
 		return
 	}

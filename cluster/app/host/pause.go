@@ -10,13 +10,18 @@ import (
 )
 
 // PauseApp has the tasks of an application take no more records and run no punctuations, or go on with that. It returns
-// when every task does so, or with the end of ctx: they do nevertheless, as soon as the record that they are at is done.
-// What was processed before is committed, and the stores can be read. A pause lasts as long as this Run of the
-// application, also over crashes of tasks; the next Run begins unpaused. Error: fault.UnknownApp.
-func (h *Host) PauseApp(ctx context.Context, _ caller.Who, name string, paused bool) error {
+// when every task here does so, or with the end of ctx: they do nevertheless, as soon as the record that they are at is done.
+// What was processed before is committed, and the stores can be read. A pause lasts as long as anybody runs the
+// application, also over crashes and moves of tasks. Error: fault.UnknownApp.
+func (h *Host) PauseApp(ctx context.Context, who caller.Who, name string, paused bool) error {
 	v, err := h.running(name)
 	if err != nil {
 		return err
+	}
+	if v.shared {
+		if err := wait(ctx, func(done func(error)) { h.c.Port.Pause(who, name, paused, h.by(ctx), done) }); err != nil {
+			return err
+		}
 	}
 	err = wait(ctx, func(done func(error)) { h.tell(v, setPaused{paused, done}) })
 	if err == nil || ctx.Err() == nil {
@@ -28,8 +33,8 @@ func (h *Host) PauseApp(ctx context.Context, _ caller.Who, name string, paused b
 
 // unsettled names the tasks that run and have not paused, or resumed, as they should.
 func (v *view) unsettled(paused bool) (names []string) {
-	for _, name := range sortedKeys(*v.tasks.Load()) {
-		if v.task(name).unsettled(paused) {
+	for name, t := range v.each {
+		if t.unsettled(paused) {
 			names = append(names, name)
 		}
 	}
@@ -46,21 +51,32 @@ func (a *application) pause(p setPaused) {
 		a.out.answer = append(a.out.answer, answer{p.done, a.blocked})
 		return
 	}
-	a.turn(p.paused)
+	if !a.view.shared { // else the table has said it
+		a.wish(p.paused)
+	}
 	a.waiters = append(a.waiters, p)
 }
 
-// turn tells all tasks to pause, or to go on, also those that only begin.
-func (a *application) turn(paused bool) {
+func (a *application) wish(paused bool) {
 	if a.paused != paused {
 		a.log.Info("application told to pause or resume", "app", a.view.graph.App, "paused", paused)
 	}
 	a.paused = paused
+}
+
+// rest tells all tasks to take no records, or to go on, when that changes; also those that only begin. A host that is not heard
+// rests and does not end its tasks: mostly only the controller has changed, and they stay its own.
+func (a *application) rest() {
+	paused, unheard := a.paused || a.blocked != nil, a.unheard()
 	a.view.paused.Store(paused)
+	if a.resting == (paused || unheard) {
+		return
+	}
+	if a.resting = !a.resting; unheard && len(a.tasks) > 0 {
+		a.log.Warn("tasks take no records until the controller hears this member", "app", a.view.graph.App)
+	}
 	for _, name := range a.alive() {
-		if t := a.tasks[name]; t.state != app.TaskRunning || t.paused != paused {
-			a.out.tell = append(a.out.tell, order{name, task.Pause{Paused: paused}})
-		}
+		a.out.tell = append(a.out.tell, order{name, task.Pause{Paused: a.resting}})
 	}
 }
 
@@ -71,7 +87,7 @@ func (a *application) settlePause() {
 	}
 	settled := true
 	for _, t := range a.tasks {
-		settled = settled && !t.unsettled(a.paused)
+		settled = settled && !t.unsettled(a.resting)
 	}
 	var left []setPaused
 	for _, w := range a.waiters {
@@ -94,7 +110,7 @@ func changedInputs(err error) bool { return fault.CodeOf(err) == fault.InvalidRe
 func (a *application) block(why error) {
 	first := a.blocked == nil
 	if first {
-		a.blocked, a.held = why, a.paused
+		a.blocked = why
 	}
 	for _, t := range a.tasks {
 		t.last = a.blocked
@@ -103,7 +119,6 @@ func (a *application) block(why error) {
 	if first {
 		a.log.Error("application paused: the partitions of its inputs have been changed", "app", a.view.graph.App,
 			"err", why, "hint", "stop it and reset it, or run it under another id")
-		a.turn(true)
 	}
 }
 
@@ -121,5 +136,4 @@ func (a *application) unblock() {
 		}
 	}
 	a.log.Info("the inputs of an application fit again", "app", a.view.graph.App)
-	a.turn(a.held)
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -108,12 +109,15 @@ type Fence struct {
 	Partition
 	Producer record.ProducerID
 	Epoch    record.ProducerEpoch
+	OnlyLook bool // shut nobody out, and answer as if
 }
 
 // Fenced answers Fence: End is behind all that an older epoch has written.
 type Fenced struct {
-	End record.Offset
-	Err error
+	Start, End record.Offset
+	Tombstones record.Offset // below it compaction may have taken deletions
+	Topic      record.TopicID
+	Err        error
 }
 
 // Bounds are the offsets at which a partition begins and ends.
@@ -163,20 +167,16 @@ type Groups struct {
 // Placement is where tasks live. Whoever is behind it decides, over all hosts of an application; the host hears of it by
 // Host.Changed.
 type Placement interface {
-	// Offer offers to run an application. done is called when what was decided holds, behind the Changed that tells it.
-	Offer(who caller.Who, o Offer, deadline time.Time, done func(error))
-	// Withdraw takes an offer back: the tasks go to other hosts, or off the table.
-	Withdraw(who caller.Who, app string, deadline time.Time, done func(error))
+	// App is what the table says of an application; the same pointer until that changes.
+	App(name string) *placement.App
+	// Offer says all that this host has to say of an application. done gets the revision that a lease begins with.
+	Offer(who caller.Who, o placement.Offer, deadline time.Time, done func(revision uint64, err error))
+	// Pause has all hosts of an application take no records, or go on. App tells it when done is called.
+	Pause(who caller.Who, app string, paused bool, deadline time.Time, done func(error))
+	// Hold keeps all hosts from running an application until a time. Error where one does: fault.NonEmptyGroup.
+	Hold(who caller.Who, app string, until, deadline time.Time, done func(error))
 	// Clear takes all tasks of an application off the table.
 	Clear(who caller.Who, app string, deadline time.Time, done func(error))
-}
-
-// Offer names all tasks of an application, "<sub>_<partition>", and those that need a new life where they are placed on
-// this host: they have ended, or have more to read.
-type Offer struct {
-	App   string
-	Tasks []string
-	Again []string
 }
 
 // Placed is a life of a task that the table has placed on this host.

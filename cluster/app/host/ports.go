@@ -26,45 +26,18 @@ type taskPorts struct {
 	who  caller.Who
 	life context.Context
 	out  *output
+
+	generation int32 // of its commits
 }
 
 var _ task.Ports = (*taskPorts)(nil)
 
 // Ports is what one life of a task works with. When life ends, what it still sends is given up.
 func (h *Host) Ports(life context.Context, p Placed) task.Ports {
-	return &taskPorts{h: h, port: h.c.Port, who: caller.Local(p.App), life: life, out: newOutput(p.Producer)}
+	return &taskPorts{h: h, port: h.c.Port, who: caller.Local(p.App), life: life, out: newOutput(p.Producer), generation: int32(p.Epoch)}
 }
 
 func (p *taskPorts) deadline() time.Time { return p.h.c.Now().Add(taskRequestTime) }
-
-// Fence implements task.Ports: it shuts out the former lives' epochs of the task's producer, and a former producer
-// altogether, then looks where the log begins.
-func (p *taskPorts) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
-	producer := p.out.producer
-	at := Partition{f.Topic, f.Partition}
-	own := func() {
-		p.port.Fence(p.who, Fence{at, producer.ID, producer.Epoch}, p.deadline(), func(a Fenced) {
-			if a.Err != nil {
-				done(task.Fenced{Topic: f.Topic, Err: a.Err})
-				return
-			}
-			p.port.Bounds(p.who, []Partition{at}, p.deadline(), func(b []Bounds) {
-				done(task.Fenced{Topic: f.Topic, Start: b[0].Start, End: a.End, Err: b[0].Err})
-			})
-		})
-	}
-	if producer.Former == 0 {
-		own()
-		return
-	}
-	p.port.Fence(p.who, Fence{at, producer.Former, record.RetiredEpoch}, p.deadline(), func(a Fenced) {
-		if a.Err != nil {
-			done(task.Fenced{Topic: f.Topic, Err: a.Err})
-			return
-		}
-		own()
-	})
-}
 
 // Trim implements task.Ports. What a trim does not take off, the next one does.
 func (p *taskPorts) Trim(_ task.ID, t task.Trim) {
@@ -93,7 +66,13 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 			done(task.Located{Err: c.Err})
 			return
 		}
-		p.port.Bounds(p.who, parts, p.deadline(), func(b []Bounds) { done(located(c.Positions, b)) })
+		p.claim(id, c.Positions, func(err error) {
+			if err != nil {
+				done(task.Located{Err: err})
+				return
+			}
+			p.port.Bounds(p.who, parts, p.deadline(), func(b []Bounds) { done(located(c.Positions, b)) })
+		})
 	})
 }
 
@@ -135,8 +114,30 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 	p.port.Fetch(p.who, Fetch{
 		Partition: Partition{f.Topic, f.Partition}, From: f.From, MaxBytes: f.MaxBytes, Committed: true,
 	}, p.h.c.Now().Add(taskFetchWait), func(a Fetched) {
-		done(task.Fetched{Topic: f.Topic, Batches: a.Batches, End: a.LastStable, Release: a.Release, Err: a.Err})
+		got := task.Fetched{Topic: f.Topic, Batches: a.Batches, End: a.LastStable, Release: a.Release, Err: a.Err}
+		if !f.Changelog || a.Err != nil || gapless(f.From, a) {
+			done(got)
+			return
+		}
+		p.port.Fence(p.who, Fence{Partition: Partition{f.Topic, f.Partition}, OnlyLook: true}, p.deadline(), func(is Fenced) {
+			got.Tombstones, got.Err = is.Tombstones, is.Err
+			done(got)
+		})
 	})
+}
+
+// gapless reports whether every offset from one on has its record in what was fetched: compaction has not been there.
+func gapless(from record.Offset, a Fetched) bool {
+	for _, chunk := range a.Batches {
+		for len(chunk) > 0 {
+			b, rest, err := record.Next(chunk)
+			if err != nil || b.BaseOffset() > from || record.Offset(b.Count()) != b.LastOffset()+1-b.BaseOffset() {
+				return false
+			}
+			chunk, from = rest, b.LastOffset()+1
+		}
+	}
+	return len(a.Batches) > 0 || from >= a.LastStable
 }
 
 // Commit implements task.Ports.
@@ -147,5 +148,8 @@ func (p *taskPorts) Commit(id task.ID, c task.Commit, done func(task.Committed))
 			Partition: Partition{o.Topic, o.Partition}, Offset: o.Next, LeaderEpoch: record.NoEpoch, Note: o.Note,
 		})
 	}
-	p.port.Commit(p.who, commit, p.deadline(), func(err error) { done(task.Committed{Err: err}) })
+	p.port.Commit(p.who, commit, p.deadline(), func(err error) {
+		p.countFenced(id, "commit", err)
+		done(task.Committed{Err: err})
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -64,6 +65,10 @@ func (h *Host) queried(ctx context.Context, want query.Target) (*queried, error)
 	t := &queried{app: v, store: v.graph.Stores[at]}
 	if err := fits(t.store, want); err != nil {
 		return nil, err
+	}
+	if v.shared && !h.c.Now().Before(*v.lease.Load()) {
+		return nil, fault.New(fault.TaskNotRunning, "member %d has no lease for the tasks of %q: others may have newer rows", v.self, want.App).
+			WithHint("ask again in a moment, or ask another member")
 	}
 	sub := v.graph.Subs[t.store.Sub]
 	for _, n := range sub.Sources {
@@ -150,7 +155,7 @@ func (t *queried) view(p record.Partition) (*task.View, error) {
 		return nil, fault.New(fault.InvalidRequest, "store %q of %q has no partition %d, it has %d",
 			t.store.Name, t.app.graph.App, p, t.tasks).WithHint("partitions count from 0")
 	}
-	name := fmt.Sprintf("%d_%d", t.store.Sub, p)
+	name := placement.TaskName(t.store.Sub, p)
 	s := t.app.task(name)
 	if rows := s.rows(); rows != nil {
 		return rows, nil
@@ -173,6 +178,19 @@ func (v *view) notRunning(name string, t *shown) error {
 		state = t.state
 	}
 	var far strings.Builder
+	switch at := v.table.Load().Tasks[name]; {
+	case !v.shared:
+	case v.elsewhere(name) != 0:
+		state = app.TaskMoving
+		fmt.Fprintf(&far, " to member %d", at.Member)
+	case at.Release && at.Next != 0:
+		state = app.TaskMoving
+		fmt.Fprintf(&far, " to member %d", at.Next)
+	case state == app.TaskMoving:
+		fmt.Fprintf(&far, " away from member %d", v.self)
+	default:
+		fmt.Fprintf(&far, " on member %d", v.self)
+	}
 	switch state {
 	case app.TaskRestoring:
 		for _, r := range t.report(name).Restoring {
@@ -194,7 +212,7 @@ func (t *queried) failed(p record.Partition, err error) error {
 
 // notRunning says why the task of a partition could not be read just now.
 func (t *queried) notRunning(p record.Partition) error {
-	name := fmt.Sprintf("%d_%d", t.store.Sub, p)
+	name := placement.TaskName(t.store.Sub, p)
 	s := t.app.task(name)
 	if s.rows() != nil { // the next life is there already
 		s = nil

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/query"
@@ -56,6 +57,10 @@ func (t *queried) page(ctx context.Context, s query.Scan) (query.Page, error) {
 		first = at
 	}
 	for at := first; at <= last; at++ {
+		if at > first && t.app.elsewhere(placement.TaskName(t.store.Sub, at)) != 0 { // the next page is another member's
+			p.page.More, p.page.Next = true, query.Cursor{Partition: at}
+			break
+		}
 		after := s.From.After
 		if at != s.From.Partition {
 			after = nil

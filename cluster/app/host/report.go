@@ -3,10 +3,12 @@ package host
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -30,9 +32,12 @@ func (h *Host) App(_ caller.Who, name string) (app.Report, error) {
 }
 
 // ListApps lists the applications that run here, by name. It does not block.
-func (h *Host) ListApps(who caller.Who) []app.Listing {
+func (h *Host) ListApps(who caller.Who) []app.Listing { return Listings(h.Apps(who)) }
+
+// Listings sums reports up.
+func Listings(reports []app.Report) []app.Listing {
 	out := []app.Listing{}
-	for _, r := range h.Apps(who) {
+	for _, r := range reports {
 		l := app.Listing{Name: r.Name, State: stateOf(r.Paused), Tasks: len(r.Tasks)}
 		for _, t := range r.Tasks {
 			switch t.State {
@@ -56,10 +61,18 @@ func stateOf(paused bool) string {
 
 func (v *view) report() app.Report {
 	r := app.Report{Name: v.graph.App, Paused: v.paused.Load(), Tasks: []app.Task{}}
-	for _, name := range sortedKeys(*v.tasks.Load()) {
-		r.Tasks = append(r.Tasks, v.task(name).report(name))
+	for name, t := range v.each {
+		r.Tasks = append(r.Tasks, Located(t.report(name), v.table.Load()))
 	}
 	return r
+}
+
+// Located adds where the table has a task, if several members may host it.
+func Located(t app.Task, a *placement.App) app.Task {
+	if at := a.Tasks[t.Task]; len(a.Hosts) > 0 {
+		t.Member, t.MovesTo, t.Standbys = at.Member, at.Next, slices.Clone(a.Standbys[t.Task])
+	}
+	return t
 }
 
 func (t *shown) report(name string) app.Task {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -30,6 +31,10 @@ func (h *Host) ResetApp(ctx context.Context, who caller.Who, name string, execut
 		return app.Reset{}, err
 	}
 	defer h.ref.Tell(endReset{name})
+	if err := h.hold(ctx, who, name, h.by(ctx)); err != nil {
+		return app.Reset{}, err
+	}
+	defer func() { _ = h.hold(ctx, who, name, time.Time{}) }() // else it ends by itself
 	r, positions, err := h.resetPlan(ctx, who, name)
 	if err != nil {
 		return app.Reset{}, fmt.Errorf("reset application %s: %w", name, err)
@@ -49,20 +54,23 @@ func (h *Host) ResetApp(ctx context.Context, who caller.Who, name string, execut
 	return r, nil
 }
 
+// hold keeps other hosts from running an application until a time.
+func (h *Host) hold(ctx context.Context, who caller.Who, name string, until time.Time) error {
+	if !h.c.Shared {
+		return nil
+	}
+	return wait(ctx, func(done func(error)) { h.c.Port.Hold(who, name, until, h.by(ctx), done) })
+}
+
 // resetPlan finds what an application has kept.
 func (h *Host) resetPlan(ctx context.Context, who caller.Who, name string) (app.Reset, []Position, error) {
 	r := app.Reset{App: name, Topics: []string{}, States: []string{}, Offsets: []app.Offset{}}
 	if name == "" {
 		return r, nil, fault.New(fault.InvalidRequest, "no application is named")
 	}
-	states, err := h.c.States.List()
-	if err != nil {
+	var err error
+	if r.States, err = h.WipeRows(who, name, false); err != nil {
 		return r, nil, err
-	}
-	for _, s := range states {
-		if strings.HasPrefix(s.Task, name+"/") {
-			r.States = append(r.States, s.Task)
-		}
 	}
 	others, err := h.otherApps(ctx, who, name)
 	if err != nil {
@@ -124,10 +132,8 @@ func (h *Host) reset(ctx context.Context, who caller.Who, r app.Reset, positions
 	if err := wait(ctx, func(done func(error)) { h.c.Port.Clear(who, r.App, h.by(ctx), done) }); err != nil {
 		return fmt.Errorf("take its tasks off the table: %w", err)
 	}
-	for _, s := range r.States {
-		if err := h.c.States.Wipe(s); err != nil {
-			return err
-		}
+	if _, err := h.WipeRows(who, r.App, true); err != nil {
+		return err
 	}
 	if len(r.Topics) > 0 {
 		errs, err := caller.Await(ctx, func(done func([]error)) { h.c.Port.DeleteTopics(who, r.Topics, h.by(ctx), done) })

@@ -22,6 +22,7 @@ var ErrClosed = errors.New("the member was closed")
 // while the first one lasts.
 func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	v := newView(caller.Local(t.App()), t.Graph())
+	v.self, v.shared = h.c.Self, h.c.Shared
 	defer v.revoke()
 	if err := h.ask(add{v}); err != nil {
 		return err
@@ -56,6 +57,7 @@ type prepare struct{ first bool }
 
 type prepared struct {
 	inputs map[string]int // by task, how many partitions it reads
+	rows   []string       // tasks that have rows here; only the first one looks
 	err    error
 	over   bool // Run is to end, and err says nothing else
 }
@@ -68,7 +70,11 @@ func (p prepare) do(ctx context.Context, h *Host, v *view) any {
 	if err == nil {
 		err = h.ensureInternal(ctx, v)
 	}
-	return prepared{inputs: h.inputs(v), err: err, over: err != nil && over(ctx)}
+	var rows []string
+	if err == nil && p.first && v.shared {
+		rows, err = h.rowsOf(v.graph.App)
+	}
+	return prepared{inputs: h.inputs(v), rows: rows, err: err, over: err != nil && over(ctx)}
 }
 
 // inputs names the tasks that an application has with the partitions that its topics have now, and how many partitions
@@ -83,40 +89,6 @@ func (h *Host) inputs(v *view) map[string]int {
 		}
 	}
 	return n
-}
-
-// offer offers tasks to whoever places them.
-type offer struct{ Offer }
-
-type offered struct {
-	err  error
-	over bool
-}
-
-func (o offer) do(ctx context.Context, h *Host, v *view) any {
-	// The answer is waited for even if ctx ends: what was started has to be stopped in order.
-	err := wait(context.WithoutCancel(ctx), func(done func(error)) {
-		h.c.Port.Offer(v.who, o.Offer, h.by(ctx), done)
-	})
-	return offered{err: err, over: err != nil && over(ctx)}
-}
-
-// withdraw takes the offer back.
-type withdraw struct{}
-
-type withdrawn struct{}
-
-func (withdraw) do(_ context.Context, h *Host, v *view) any {
-	if h.closing() {
-		return withdrawn{} // what is left in the table is placed anew by a later Run
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-	defer cancel()
-	// This comes behind an offer whose answer got lost: what that may have started stops here.
-	if err := wait(ctx, func(done func(error)) { h.c.Port.Withdraw(v.who, v.graph.App, h.by(ctx), done) }); err != nil {
-		h.c.Logger.Warn("tasks stay in the table until the next run", "app", v.graph.App, "err", err)
-	}
-	return withdrawn{}
 }
 
 // finish has Run return.

@@ -6,8 +6,10 @@ import (
 	"math/rand/v2"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/standby"
 	"github.com/millstream-io/millstream/actors/supervise"
 	taskactor "github.com/millstream-io/millstream/actors/task"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -24,7 +26,7 @@ type (
 		view *view
 		in   any
 	}
-	changed    struct{ start, stop []Placed }
+	changed    struct{}             // the table has
 	beginReset struct{ app string } // keep an application from running; answered
 	endReset   struct{ app string }
 	closing    struct{} // take no application in; answered when the last one is gone
@@ -43,6 +45,8 @@ type shell struct {
 	resets map[string]bool // applications that are being reset: they may not run
 	closed bool
 	waits  actors.Asker // for the last application to be gone
+
+	standbys uint64 // how many have begun: the epoch of the last
 }
 
 // hosted is an application with its timer.
@@ -59,7 +63,13 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case toApp:
 		s.step(c, m.view, m.in)
 	case changed:
-		s.change(c, m)
+		for _, v := range s.h.all() {
+			s.step(c, v, lookAgain{})
+		}
+	case sweep:
+		c.Go(func() any { return s.h.sweep(m) })
+	case swept:
+		c.After(s.h.c.CleanupDelay/sweepsPerDelay, sweep(m))
 	case beginReset:
 		c.Reply(s.beginReset(m.app))
 	case endReset:
@@ -67,7 +77,11 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case closing:
 		s.closed, s.waits = true, c.Asker()
 		s.tellEmpty(c)
-	case actors.Started, actors.Stopping:
+	case actors.Started:
+		if s.h.c.Shared {
+			c.Self().Tell(swept{})
+		}
+	case actors.Stopping:
 	default:
 		c.Unknown(m)
 	}
@@ -87,7 +101,7 @@ func (s *shell) add(c actors.Context, v *view) {
 		c.Reply(fmt.Errorf("application %q is being reset: run it when that is done", name))
 		return
 	}
-	s.hosted[v] = &hosted{core: newApplication(v, s.h.c.Logger, s.rng)}
+	s.hosted[v] = &hosted{core: newApplication(v, s.h.c.Port.App(name), s.h.c.Workers, s.h.c.Logger, s.rng)}
 	s.publish(func(r *roster) { r.running[name] = v })
 	c.Reply(nil)
 	s.step(c, v, begun{})
@@ -101,8 +115,16 @@ func (s *shell) publish(change func(*roster)) {
 	s.h.roster.Store(now)
 }
 
-// step tells the core of an application and does what it wants.
+// step tells the core of an application, and first what is new in the table: an answer may overtake Changed.
 func (s *shell) step(c actors.Context, v *view, in any) {
+	if t := s.h.c.Port.App(v.graph.App); t != v.table.Load() {
+		s.feed(c, v, tabled{t})
+	}
+	s.feed(c, v, in)
+}
+
+// feed gives the core of an application one input, and does what it wants.
+func (s *shell) feed(c actors.Context, v *view, in any) {
 	a := s.hosted[v]
 	if a == nil {
 		return // it is gone
@@ -114,14 +136,23 @@ func (s *shell) step(c actors.Context, v *view, in any) {
 	for _, w := range e.answer {
 		w.done(w.err)
 	}
-	if e.revoke || e.over {
+	s.carryTasks(v, e)
+	s.carryStandbys(v, e)
+	if e.offer != nil {
+		s.offer(c, v, *e.offer)
+	}
+	a.alarm.Set(c, e.wake, toApp{v, rang{}})
+	if e.over {
 		v.revoke()
+		s.remove(c, v)
 	}
-	for _, p := range e.start {
-		if _, err := s.h.c.System.Activate(taskactor.KindName, p.App+"/"+p.Task, p.Epoch); err != nil {
-			s.h.tell(v, ended{p.Task, p.Epoch, err})
-		}
+	if e.job != nil {
+		v.jobs <- e.job // there is room: see view.jobs
 	}
+}
+
+// carryTasks begins lives last: what is told or stopped in the same Step is meant for those before.
+func (s *shell) carryTasks(v *view, e effects) {
 	for _, o := range e.tell {
 		if ref, ok := s.h.c.System.Lookup(taskactor.KindName, v.graph.App+"/"+o.task); ok { // else it is stopping by itself
 			ref.Tell(o.what)
@@ -130,13 +161,39 @@ func (s *shell) step(c actors.Context, v *view, in any) {
 	for _, t := range e.stop {
 		s.h.c.System.Stop(taskactor.KindName, v.graph.App+"/"+t)
 	}
-	a.alarm.Set(c, e.wake, toApp{v, rang{}})
-	if e.over {
-		s.remove(c, v)
+	for _, p := range e.start {
+		if _, err := s.h.c.System.Activate(taskactor.KindName, p.App+"/"+p.Task, p.Epoch); err != nil {
+			s.h.tell(v, ended{p.Task, p.Epoch, err})
+		}
 	}
-	if e.job != nil {
-		v.jobs <- e.job // there is room: see view.jobs
+	for _, t := range e.moved {
+		if moved := s.h.c.Observer.Moved; moved != nil {
+			moved(v.id(t))
+		}
 	}
+}
+
+func (s *shell) carryStandbys(v *view, e effects) {
+	for _, t := range e.standDown {
+		if ref, ok := s.h.c.System.Lookup(standby.KindName, v.graph.App+"/"+t); ok {
+			ref.Tell(standby.Halt{})
+		}
+	}
+	for _, t := range e.standBy {
+		s.standbys++
+		if _, err := s.h.c.System.Activate(standby.KindName, v.graph.App+"/"+t, s.standbys); err != nil {
+			s.h.tell(v, stoodBy{t, stoodDown{err}})
+		}
+	}
+}
+
+// offer sends an offer. One that gets lost has to leave time for another within the lease.
+func (s *shell) offer(c actors.Context, v *view, o placement.Offer) {
+	within := stopTimeout
+	if v.shared {
+		within = placement.HostTrust / 2
+	}
+	s.h.c.Port.Offer(v.who, o, c.Now().Add(within), func(revision uint64, err error) { s.h.tell(v, offered{revision, err}) })
 }
 
 // remove forgets an application whose tasks have ended.
@@ -158,26 +215,6 @@ func (s *shell) tellEmpty(c actors.Context) {
 	}
 }
 
-// change makes tasks follow the table. A task that was placed anew is activated with its higher epoch, which replaces the
-// older life.
-func (s *shell) change(c actors.Context, m changed) {
-	for _, t := range m.stop {
-		s.h.c.System.Stop(taskactor.KindName, t.App+"/"+t.Task)
-	}
-	here := map[*view][]Placed{}
-	for _, t := range m.start {
-		if v := s.h.find(t.App); v != nil { // else left over from a former life: nobody has asked to run it now
-			here[v] = append(here[v], t)
-		}
-	}
-	for _, v := range s.h.all() {
-		if len(here[v]) > 0 {
-			s.step(c, v, placedHere{here[v]})
-		}
-		s.step(c, v, lookAgain{})
-	}
-}
-
 // beginReset keeps an application from being run.
 func (s *shell) beginReset(name string) any {
 	switch {
@@ -192,6 +229,5 @@ func (s *shell) beginReset(name string) any {
 	return nil
 }
 
-// Changed tells of the tasks that the table newly places on this host, and of those that it does not any more, each at
-// most once: one that is placed anew is in start alone. It returns at once, and keeps the order of its calls.
-func (h *Host) Changed(start, stop []Placed) { h.ref.Tell(changed{start, stop}) }
+// Changed tells that topics or placements are not what they were. It returns at once.
+func (h *Host) Changed() { h.ref.Tell(changed{}) }

@@ -185,6 +185,9 @@ func (k *skipper) note(ctx context.Context) error {
 	span := task.Span{From: s.From, To: s.To}
 	for {
 		life := k.newest()
+		if on := k.h.c.Port.App(s.App).Tasks[k.task].Member; on != 0 && on != k.h.c.Self {
+			return fault.New(fault.TaskNotRunning, "task %s has moved to member %d", k.task, on).WithHint("ask again")
+		}
 		stands, err := k.committed(ctx)
 		if err != nil || stands.Offset >= s.To {
 			return err

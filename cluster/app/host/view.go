@@ -4,9 +4,11 @@ import (
 	"context"
 	"maps"
 	"sync/atomic"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
@@ -21,8 +23,14 @@ type view struct {
 	revoke context.CancelFunc
 	jobs   chan job // for the goroutine of Run, which has one at a time, and then the last one
 
-	paused atomic.Bool
-	tasks  atomic.Pointer[map[string]*atomic.Pointer[shown]]
+	self   record.MemberID
+	shared bool // others may host it too
+
+	table    atomic.Pointer[placement.App]
+	lease    atomic.Pointer[time.Time] // until then its tasks here are nobody else's, where it is shared
+	caughtUp atomic.Pointer[[]string]  // the standbys that have
+	paused   atomic.Bool
+	tasks    atomic.Pointer[map[string]*atomic.Pointer[shown]]
 }
 
 // shown is what is known of a task.
@@ -45,10 +53,38 @@ func newView(who caller.Who, g *plan.Graph) *view {
 	v := &view{graph: g, who: who, jobs: make(chan job, 2)}
 	v.ctx, v.revoke = context.WithCancel(context.Background())
 	v.tasks.Store(&map[string]*atomic.Pointer[shown]{})
+	v.table.Store(&placement.App{})
+	v.lease.Store(&time.Time{})
+	v.caughtUp.Store(new([]string))
 	return v
 }
 
-// task tells of a task; nil: it was never placed here.
+// id is the whole name of a task.
+func (v *view) id(name string) task.ID {
+	id, err := task.ParseID(v.graph.App + "/" + name)
+	must(err == nil, "task %s of %s has no id", name, v.graph.App)
+	return id
+}
+
+// elsewhere is the other member that a task lives on; 0: there is none.
+func (v *view) elsewhere(name string) record.MemberID {
+	if on := v.table.Load().Tasks[name].Member; on != v.self {
+		return on
+	}
+	return 0
+}
+
+// each goes over the tasks here, by name.
+func (v *view) each(yield func(string, *shown) bool) {
+	tasks := *v.tasks.Load()
+	for _, name := range sortedKeys(tasks) {
+		if !yield(name, tasks[name].Load()) {
+			return
+		}
+	}
+}
+
+// task tells of a task; nil: it is not here.
 func (v *view) task(name string) *shown {
 	if t := (*v.tasks.Load())[name]; t != nil {
 		return t.Load()
@@ -62,11 +98,8 @@ func (t *hostedTask) show() {
 	t.seen.Store(&s)
 }
 
-// showTasks lets others see tasks that are new.
+// showTasks lets others see which tasks are here.
 func (a *application) showTasks() {
-	if len(a.tasks) == len(*a.view.tasks.Load()) {
-		return
-	}
 	tasks := make(map[string]*atomic.Pointer[shown], len(a.tasks))
 	for name, t := range a.tasks {
 		tasks[name] = t.seen

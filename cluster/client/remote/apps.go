@@ -30,8 +30,14 @@ func (t *transport) DescribeApp(ctx context.Context, name string, countRows bool
 	if err != nil {
 		return app.Description{}, t.refusal(ctx, err)
 	}
+	var hosts []app.Host
+	for _, h := range a.Hosts {
+		hosts = append(hosts, app.Host{
+			Member: record.MemberID(h.MemberId), Workers: int(h.Workers), Fingerprint: h.Fingerprint, CaughtUp: h.CaughtUp, Error: h.Error,
+		})
+	}
 	return app.Description{
-		Name: a.Name, State: a.State, LagRecords: a.LagRecords, RowsCounted: a.RowsCounted,
+		Name: a.Name, State: a.State, LagRecords: a.LagRecords, RowsCounted: a.RowsCounted, Hosts: hosts,
 		Subs: convert(a.Subtopologies, func(s *apiv1.AppSub) app.Sub {
 			return app.Sub{
 				ID: int(s.Id), Inputs: names(s.Inputs), Outputs: names(s.Outputs), Stores: names(s.Stores), Tasks: int(s.Tasks),
@@ -62,6 +68,7 @@ func taskDetail(t *apiv1.AppTask) app.TaskDetail {
 			Task: t.Task, State: app.TaskState(t.State), Epoch: t.Epoch, Restarts: int(t.Restarts), Error: t.Error,
 			Topic: t.Topic, Partition: record.Partition(t.Partition), Offset: record.Offset(t.Offset),
 			Late: t.Late, Skipped: t.Skipped, Clock: clockOf(t.Clock),
+			Member: record.MemberID(t.MemberId), MovesTo: record.MemberID(t.MovesTo),
 		},
 		LagRecords: t.LagRecords, StateBytes: t.StateBytes,
 		Inputs: convert(t.Inputs, func(in *apiv1.AppInput) app.Input {
@@ -70,6 +77,9 @@ func taskDetail(t *apiv1.AppTask) app.TaskDetail {
 				End: record.Offset(in.End), LagRecords: in.LagRecords,
 			}
 		}),
+	}
+	for _, m := range t.Standbys {
+		d.Standbys = append(d.Standbys, record.MemberID(m))
 	}
 	for _, p := range t.Passed {
 		d.Passed = append(d.Passed, app.Passed{Node: p.Node, Place: p.Place, Why: p.Why, Records: p.Records})

@@ -56,6 +56,11 @@ func (s *apps) DescribeApp(ctx context.Context, r *apiv1.DescribeAppRequest) (*a
 			Rows: st.Rows, Bytes: st.Bytes, Calendar: st.Calendar,
 		})
 	}
+	for _, h := range d.Hosts {
+		out.Hosts = append(out.Hosts, &apiv1.AppHost{
+			MemberId: uint64(h.Member), Workers: int32(h.Workers), Fingerprint: h.Fingerprint, CaughtUp: h.CaughtUp, Error: h.Error,
+		})
+	}
 	for _, t := range d.Tasks {
 		out.Tasks = append(out.Tasks, appTask(t))
 	}
@@ -67,6 +72,10 @@ func appTask(t app.TaskDetail) *apiv1.AppTask {
 		Task: t.Task.Task, State: string(t.State), Epoch: t.Epoch, Restarts: int32(t.Restarts), Error: t.Error,
 		Topic: t.Topic, Partition: int32(t.Partition), Offset: int64(t.Offset), LagRecords: t.LagRecords,
 		StateBytes: t.StateBytes, Late: t.Late, Skipped: t.Skipped, Clock: appClock(t.Clock),
+		MemberId: uint64(t.Member), MovesTo: uint64(t.MovesTo),
+	}
+	for _, m := range t.Standbys {
+		out.Standbys = append(out.Standbys, uint64(m))
 	}
 	for _, p := range t.Passed {
 		out.Passed = append(out.Passed, &apiv1.AppPassed{Node: p.Node, Place: p.Place, Why: p.Why, Records: p.Records})

@@ -13,7 +13,7 @@ import (
 
 func (s *shell) appCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "app", Usage: "look into the applications that a member runs, pause and reset them, skip a record, query their stores",
+		Name: "app", Usage: "look into the applications that members run, pause and reset them, skip a record, query their stores",
 		Description: "An application is a topology that a program runs. Its member is asked at its gRPC door.",
 		Subcommands: []*urfave.Command{
 			s.appListCommand(), s.appDescribeCommand(), s.appTopologyCommand(), s.appTasksCommand(),

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -74,7 +75,7 @@ func (s *shell) showApp(d app.Description) error {
 	_, err := fmt.Fprintf(s.Stdout,
 		"application %s\nstate       %s\ntasks       %d\nlag         %s\nlate        %s\nskipped     %s\n",
 		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "record"), count(late, "record"), count(skipped, "record"))
-	for _, l := range []listing{subs, storesListing(d), tasksListing(d.Tasks), timesListing(d.Tasks)} {
+	for _, l := range []listing{hostsListing(d), subs, storesListing(d), tasksListing(d.Tasks), timesListing(d.Tasks)} {
 		if err != nil {
 			return err
 		}
@@ -162,12 +163,43 @@ func tasksListing(tasks []app.TaskDetail) listing {
 			strconv.FormatInt(t.Late, 10), strconv.FormatInt(t.Skipped, 10), orDash(whyOf(t.Task)),
 		})
 	}
+	if slices.ContainsFunc(tasks, func(t app.TaskDetail) bool { return t.Member != 0 }) {
+		l.columns = slices.Insert(l.columns, 2, "member", "standbys")
+		for i, t := range tasks {
+			var standbys []string
+			for _, m := range t.Standbys {
+				standbys = append(standbys, fmt.Sprint(m))
+			}
+			l.rows[i] = slices.Insert(l.rows[i], 2, fmt.Sprint(t.Member), orDash(strings.Join(standbys, ",")))
+		}
+	}
+	return l
+}
+
+// hostsListing shows the members that run an application.
+func hostsListing(d app.Description) listing {
+	l := listing{columns: []string{"member", "workers", "tasks", "standbys-caught-up", "topology", "why"}}
+	for _, h := range d.Hosts {
+		tasks := 0
+		for _, t := range d.Tasks {
+			if t.Member == h.Member {
+				tasks++
+			}
+		}
+		l.rows = append(l.rows, []string{
+			fmt.Sprint(h.Member), strconv.Itoa(h.Workers), strconv.Itoa(tasks), strconv.Itoa(len(h.CaughtUp)), h.Fingerprint,
+			orDash(oneLine(h.Error)),
+		})
+	}
 	return l
 }
 
 // whyOf says how far a task is restored, or at which record its last life ended and why.
 func whyOf(t app.Task) string {
 	var parts []string
+	if t.MovesTo != 0 {
+		parts = append(parts, fmt.Sprint("moves to member ", t.MovesTo))
+	}
 	for _, r := range t.Restoring {
 		parts = append(parts, fmt.Sprintf("store %s is at offset %d of %d", r.Store, r.Next, r.End))
 	}

@@ -91,6 +91,11 @@ var settings = []setting{
 			c.member.ClusterSecret = v
 			return nil
 		}},
+	{"rack", "", "what fails together with this member, a rack or a zone; replicas and standbys are spread over them",
+		func(c *serverConfig, v string) error {
+			c.member.Rack = v
+			return nil
+		}},
 	{"topics.auto_create", "false", "make a topic when it is first used",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.AutoCreateTopics, v) }},
 	{"topics.default_partitions", "1", "partitions of a topic whose maker names none",

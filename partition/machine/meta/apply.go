@@ -52,6 +52,10 @@ func (m *Machine) apply(c *diskv1.MetadataCommand) error {
 		return m.moveReplicas(c.MoveReplicas)
 	case *diskv1.MetadataCommand_ReplicasMoved:
 		return m.replicasMoved(c.ReplicasMoved)
+	case *diskv1.MetadataCommand_ChangeApp:
+		return m.changeApp(c.ChangeApp)
+	case *diskv1.MetadataCommand_PauseApp:
+		return m.pauseApp(c.PauseApp)
 	default:
 		must(false, "command %T was decoded but is not applied", c)
 		return nil

@@ -109,6 +109,7 @@ const (
 	versionOfTaskProducers = 4
 	versionOfRelaxed       = 4
 	versionOfSeveral       = 5 // what only clusters of several members have
+	versionOfHosts         = 6 // applications that several members host
 )
 
 func command(c *diskv1.MetadataCommand) Command {
@@ -155,6 +156,7 @@ func decode(payload []byte) (*diskv1.MetadataCommand, error) {
 }
 
 func wellFormed(c *diskv1.MetadataCommand) bool {
+	version := c.Version
 	switch c := c.Change.(type) {
 	case *diskv1.MetadataCommand_InitCluster:
 		return c.InitCluster.GetClusterId() != "" && c.InitCluster.GetMetadataReplicaId() != 0
@@ -183,6 +185,10 @@ func wellFormed(c *diskv1.MetadataCommand) bool {
 		return len(c.MoveReplicas.GetTopicId()) == len(record.TopicID{}) && wellFormedMoves(c.MoveReplicas.GetMoves())
 	case *diskv1.MetadataCommand_ReplicasMoved:
 		return len(c.ReplicasMoved.GetTopicId()) == len(record.TopicID{}) && len(c.ReplicasMoved.GetReplicas()) > 0
+	case *diskv1.MetadataCommand_ChangeApp:
+		return version >= versionOfHosts && wellFormedApp(c.ChangeApp)
+	case *diskv1.MetadataCommand_PauseApp:
+		return version >= versionOfHosts && c.PauseApp.GetApp() != ""
 	default:
 		return false
 	}

@@ -50,9 +50,9 @@ func (p Policy) JoinMember(t *placement.Table, directory uint64, link string, ne
 	case there >= 0:
 		return Command{}, fault.New(fault.InvalidRequest, "%s is the address of member %d, which is there", link, others[there].ID).
 			WithHint("give each member an address of its own; one that takes the place of another waits until that has gone")
-	case newest < versionOfSeveral:
+	case newest < readByAll(t):
 		return Command{}, fault.New(fault.UnsupportedVersion,
-			"the member at %s reads metadata up to version %d, the cluster writes version %d", link, newest, versionOfSeveral).
+			"the member at %s reads metadata up to version %d, the cluster writes version %d", link, newest, readByAll(t)).
 			WithHint("start it with the build of the other members")
 	}
 	return several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_JoinMember{

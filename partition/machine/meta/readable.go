@@ -7,7 +7,7 @@ import (
 )
 
 // Newest is the newest version of a command that this build reads: what it says of itself when it registers.
-const Newest = versionOfSeveral
+const Newest = versionOfHosts
 
 // Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
 // that says nothing of its build is taken to read what a single member writes. Error: fault.UnsupportedVersion.
@@ -24,4 +24,13 @@ func Readable(t *placement.Table, c Command) error {
 		}
 	}
 	return nil
+}
+
+// readByAll is the newest version that the log of a cluster may hold, where others can join it.
+func readByAll(t *placement.Table) uint32 {
+	version := uint32(Newest)
+	for _, m := range t.Members {
+		version = min(version, m.Newest)
+	}
+	return max(version, versionOfSeveral)
 }

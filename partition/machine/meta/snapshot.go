@@ -14,14 +14,15 @@ import (
 )
 
 // The oldest versions that know a snapshot: what began with the format, one with a topic that compacts, one
-// with the producer of a task or with a topic that is not durable before it is acknowledged, and one with what only
-// clusters of several members have.
+// with the producer of a task or with a topic that is not durable before it is acknowledged, one with what only
+// clusters of several members have, and one with the hosts of an application.
 const (
 	snapshotOfMost          = 1
 	snapshotOfCompaction    = 2
 	snapshotOfTaskProducers = 3
 	snapshotOfRelaxed       = 3
 	snapshotOfSeveral       = 4
+	snapshotOfHosts         = 5
 )
 
 // Snapshot returns the whole state, encoded. Equal states give equal bytes within one build.
@@ -54,6 +55,9 @@ func (m *Machine) Snapshot() []byte {
 		app := storedApp(name, m.epochs[name], m.table.Apps[name], m.producers[name])
 		if s.Apps = append(s.Apps, app); len(app.Producers) > 0 {
 			s.Version = max(s.Version, snapshotOfTaskProducers)
+		}
+		if app.Hosting != nil {
+			s.Version = snapshotOfHosts
 		}
 	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
@@ -158,17 +162,17 @@ func (m *Machine) restoreApp(s *diskv1.StoredApp) error {
 		return damaged("application %q stands in it twice or has no name", s.GetName())
 	}
 	m.epochs[s.Name] = s.GetEpoch()
-	if err := m.restoreProducers(s); err != nil || len(s.GetTasks()) == 0 {
+	if err := m.restoreProducers(s); err != nil || len(s.GetTasks())+len(s.GetHosting().GetHosts()) == 0 {
 		return err
 	}
-	app := &placement.App{Name: s.Name, Tasks: make(map[string]placement.Task, len(s.Tasks))}
+	app := hostedApp(s.Name, s.Epoch, s.Hosting)
 	for _, t := range s.Tasks {
 		on := record.MemberID(t.GetMemberId())
 		if _, ok := m.table.Members[on]; !ok || t.GetName() == "" || t.GetEpoch() > s.GetEpoch() {
 			return damaged("application %s has task %q of epoch %d on member %d",
 				s.Name, t.GetName(), t.GetEpoch(), on)
 		}
-		app.Tasks[t.Name] = placement.Task{Member: on, Epoch: t.Epoch, Producer: m.producers[s.Name][t.Name]}
+		m.putTask(app, t, t.Epoch)
 	}
 	m.table.Apps[s.Name] = app
 	return nil
@@ -252,9 +256,9 @@ func storedApp(
 	if app == nil {
 		return s
 	}
+	s.Hosting = storedHosting(app)
 	for _, task := range slices.Sorted(maps.Keys(app.Tasks)) {
-		t := app.Tasks[task]
-		s.Tasks = append(s.Tasks, &diskv1.StoredTask{Name: task, MemberId: uint64(t.Member), Epoch: t.Epoch})
+		s.Tasks = append(s.Tasks, storedTask(app, task))
 	}
 	return s
 }

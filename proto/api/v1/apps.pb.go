@@ -242,6 +242,8 @@ type DescribeAppResponse struct {
 	Stores        []*AppStore `protobuf:"bytes,5,rep,name=stores,proto3" json:"stores,omitempty"`
 	Tasks         []*AppTask  `protobuf:"bytes,6,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	RowsCounted   bool        `protobuf:"varint,7,opt,name=rows_counted,json=rowsCounted,proto3" json:"rows_counted,omitempty"`
+	// Ascending by member; empty on a member that nobody can join.
+	Hosts         []*AppHost `protobuf:"bytes,8,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -325,6 +327,93 @@ func (x *DescribeAppResponse) GetRowsCounted() bool {
 	return false
 }
 
+func (x *DescribeAppResponse) GetHosts() []*AppHost {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+// AppHost is a member that runs an application.
+type AppHost struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	Workers  int32                  `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"`
+	// Of its topology: they differ while a new version is rolled out.
+	Fingerprint string `protobuf:"bytes,3,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	// Tasks that it stands by for and has caught up with.
+	CaughtUp []string `protobuf:"bytes,4,rep,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
+	// Why it has told nothing; empty where it has.
+	Error         string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppHost) Reset() {
+	*x = AppHost{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppHost) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppHost) ProtoMessage() {}
+
+func (x *AppHost) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppHost.ProtoReflect.Descriptor instead.
+func (*AppHost) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *AppHost) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
+}
+
+func (x *AppHost) GetWorkers() int32 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
+func (x *AppHost) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
+func (x *AppHost) GetCaughtUp() []string {
+	if x != nil {
+		return x.CaughtUp
+	}
+	return nil
+}
+
+func (x *AppHost) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // AppSub is one sub-topology.
 type AppSub struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -340,7 +429,7 @@ type AppSub struct {
 
 func (x *AppSub) Reset() {
 	*x = AppSub{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[5]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -352,7 +441,7 @@ func (x *AppSub) String() string {
 func (*AppSub) ProtoMessage() {}
 
 func (x *AppSub) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[5]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -365,7 +454,7 @@ func (x *AppSub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSub.ProtoReflect.Descriptor instead.
 func (*AppSub) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{5}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AppSub) GetId() int32 {
@@ -431,7 +520,7 @@ type AppStore struct {
 
 func (x *AppStore) Reset() {
 	*x = AppStore{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[6]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +532,7 @@ func (x *AppStore) String() string {
 func (*AppStore) ProtoMessage() {}
 
 func (x *AppStore) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[6]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +545,7 @@ func (x *AppStore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppStore.ProtoReflect.Descriptor instead.
 func (*AppStore) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{6}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AppStore) GetName() string {
@@ -548,7 +637,7 @@ type AppTask struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "<sub-topology>_<partition>".
 	Task string `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
-	// starting, restoring, running, paused, restarting, failed or stopped.
+	// starting, restoring, running, paused, restarting, moving, failed or stopped.
 	State    string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Epoch    uint64 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Restarts int32  `protobuf:"varint,4,opt,name=restarts,proto3" json:"restarts,omitempty"`
@@ -569,14 +658,19 @@ type AppTask struct {
 	Skipped int64        `protobuf:"varint,14,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	Passed  []*AppPassed `protobuf:"bytes,15,rep,name=passed,proto3" json:"passed,omitempty"`
 	// Absent where no record has come yet.
-	Clock         *AppClock `protobuf:"bytes,16,opt,name=clock,proto3" json:"clock,omitempty"`
+	Clock *AppClock `protobuf:"bytes,16,opt,name=clock,proto3" json:"clock,omitempty"`
+	// The member that it lives on, the one that it is about to move to, and those that follow its changelogs. None of them
+	// is there on a member that nobody can join.
+	MemberId      uint64   `protobuf:"varint,17,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	MovesTo       uint64   `protobuf:"varint,18,opt,name=moves_to,json=movesTo,proto3" json:"moves_to,omitempty"`
+	Standbys      []uint64 `protobuf:"varint,19,rep,packed,name=standbys,proto3" json:"standbys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AppTask) Reset() {
 	*x = AppTask{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[7]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +682,7 @@ func (x *AppTask) String() string {
 func (*AppTask) ProtoMessage() {}
 
 func (x *AppTask) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[7]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +695,7 @@ func (x *AppTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppTask.ProtoReflect.Descriptor instead.
 func (*AppTask) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{7}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AppTask) GetTask() string {
@@ -716,6 +810,27 @@ func (x *AppTask) GetClock() *AppClock {
 	return nil
 }
 
+func (x *AppTask) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
+}
+
+func (x *AppTask) GetMovesTo() uint64 {
+	if x != nil {
+		return x.MovesTo
+	}
+	return 0
+}
+
+func (x *AppTask) GetStandbys() []uint64 {
+	if x != nil {
+		return x.Standbys
+	}
+	return nil
+}
+
 // AppPassed is how many records an operator has let pass for one reason: late, null key, "decode error, skip".
 type AppPassed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -730,7 +845,7 @@ type AppPassed struct {
 
 func (x *AppPassed) Reset() {
 	*x = AppPassed{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[8]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +857,7 @@ func (x *AppPassed) String() string {
 func (*AppPassed) ProtoMessage() {}
 
 func (x *AppPassed) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[8]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +870,7 @@ func (x *AppPassed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppPassed.ProtoReflect.Descriptor instead.
 func (*AppPassed) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{8}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AppPassed) GetNode() string {
@@ -801,7 +916,7 @@ type AppClock struct {
 
 func (x *AppClock) Reset() {
 	*x = AppClock{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[9]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +928,7 @@ func (x *AppClock) String() string {
 func (*AppClock) ProtoMessage() {}
 
 func (x *AppClock) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[9]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +941,7 @@ func (x *AppClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppClock.ProtoReflect.Descriptor instead.
 func (*AppClock) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{9}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AppClock) GetStreamTimeMs() int64 {
@@ -870,7 +985,7 @@ type AppTimedRecord struct {
 
 func (x *AppTimedRecord) Reset() {
 	*x = AppTimedRecord{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +997,7 @@ func (x *AppTimedRecord) String() string {
 func (*AppTimedRecord) ProtoMessage() {}
 
 func (x *AppTimedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +1010,7 @@ func (x *AppTimedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppTimedRecord.ProtoReflect.Descriptor instead.
 func (*AppTimedRecord) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AppTimedRecord) GetTopic() string {
@@ -939,7 +1054,7 @@ type AppRestoring struct {
 
 func (x *AppRestoring) Reset() {
 	*x = AppRestoring{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -951,7 +1066,7 @@ func (x *AppRestoring) String() string {
 func (*AppRestoring) ProtoMessage() {}
 
 func (x *AppRestoring) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -964,7 +1079,7 @@ func (x *AppRestoring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppRestoring.ProtoReflect.Descriptor instead.
 func (*AppRestoring) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{11}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AppRestoring) GetStore() string {
@@ -1009,7 +1124,7 @@ type AppInput struct {
 
 func (x *AppInput) Reset() {
 	*x = AppInput{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1021,7 +1136,7 @@ func (x *AppInput) String() string {
 func (*AppInput) ProtoMessage() {}
 
 func (x *AppInput) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1034,7 +1149,7 @@ func (x *AppInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppInput.ProtoReflect.Descriptor instead.
 func (*AppInput) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{12}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AppInput) GetTopic() string {
@@ -1083,7 +1198,7 @@ type DrawAppRequest struct {
 
 func (x *DrawAppRequest) Reset() {
 	*x = DrawAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1210,7 @@ func (x *DrawAppRequest) String() string {
 func (*DrawAppRequest) ProtoMessage() {}
 
 func (x *DrawAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +1223,7 @@ func (x *DrawAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawAppRequest.ProtoReflect.Descriptor instead.
 func (*DrawAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{13}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DrawAppRequest) GetName() string {
@@ -1134,7 +1249,7 @@ type DrawAppResponse struct {
 
 func (x *DrawAppResponse) Reset() {
 	*x = DrawAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1261,7 @@ func (x *DrawAppResponse) String() string {
 func (*DrawAppResponse) ProtoMessage() {}
 
 func (x *DrawAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1274,7 @@ func (x *DrawAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawAppResponse.ProtoReflect.Descriptor instead.
 func (*DrawAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{14}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DrawAppResponse) GetText() string {
@@ -1180,7 +1295,7 @@ type PauseAppRequest struct {
 
 func (x *PauseAppRequest) Reset() {
 	*x = PauseAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1307,7 @@ func (x *PauseAppRequest) String() string {
 func (*PauseAppRequest) ProtoMessage() {}
 
 func (x *PauseAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1320,7 @@ func (x *PauseAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAppRequest.ProtoReflect.Descriptor instead.
 func (*PauseAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{15}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PauseAppRequest) GetName() string {
@@ -1230,7 +1345,7 @@ type PauseAppResponse struct {
 
 func (x *PauseAppResponse) Reset() {
 	*x = PauseAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1242,7 +1357,7 @@ func (x *PauseAppResponse) String() string {
 func (*PauseAppResponse) ProtoMessage() {}
 
 func (x *PauseAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1255,7 +1370,7 @@ func (x *PauseAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAppResponse.ProtoReflect.Descriptor instead.
 func (*PauseAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{16}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{17}
 }
 
 type ResetAppRequest struct {
@@ -1269,7 +1384,7 @@ type ResetAppRequest struct {
 
 func (x *ResetAppRequest) Reset() {
 	*x = ResetAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1396,7 @@ func (x *ResetAppRequest) String() string {
 func (*ResetAppRequest) ProtoMessage() {}
 
 func (x *ResetAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1409,7 @@ func (x *ResetAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAppRequest.ProtoReflect.Descriptor instead.
 func (*ResetAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{17}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ResetAppRequest) GetName() string {
@@ -1325,7 +1440,7 @@ type ResetAppResponse struct {
 
 func (x *ResetAppResponse) Reset() {
 	*x = ResetAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1337,7 +1452,7 @@ func (x *ResetAppResponse) String() string {
 func (*ResetAppResponse) ProtoMessage() {}
 
 func (x *ResetAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1350,7 +1465,7 @@ func (x *ResetAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAppResponse.ProtoReflect.Descriptor instead.
 func (*ResetAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{18}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResetAppResponse) GetName() string {
@@ -1400,7 +1515,7 @@ type AppOffset struct {
 
 func (x *AppOffset) Reset() {
 	*x = AppOffset{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1412,7 +1527,7 @@ func (x *AppOffset) String() string {
 func (*AppOffset) ProtoMessage() {}
 
 func (x *AppOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1425,7 +1540,7 @@ func (x *AppOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppOffset.ProtoReflect.Descriptor instead.
 func (*AppOffset) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{19}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AppOffset) GetTopic() string {
@@ -1464,7 +1579,7 @@ type SkipRecordRequest struct {
 
 func (x *SkipRecordRequest) Reset() {
 	*x = SkipRecordRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1476,7 +1591,7 @@ func (x *SkipRecordRequest) String() string {
 func (*SkipRecordRequest) ProtoMessage() {}
 
 func (x *SkipRecordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1489,7 +1604,7 @@ func (x *SkipRecordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipRecordRequest.ProtoReflect.Descriptor instead.
 func (*SkipRecordRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{20}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SkipRecordRequest) GetName() string {
@@ -1547,7 +1662,7 @@ type SkipRecordResponse struct {
 
 func (x *SkipRecordResponse) Reset() {
 	*x = SkipRecordResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1674,7 @@ func (x *SkipRecordResponse) String() string {
 func (*SkipRecordResponse) ProtoMessage() {}
 
 func (x *SkipRecordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1687,7 @@ func (x *SkipRecordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipRecordResponse.ProtoReflect.Descriptor instead.
 func (*SkipRecordResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{21}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SkipRecordResponse) GetFrom() int64 {
@@ -1640,7 +1755,7 @@ type StoreTarget struct {
 
 func (x *StoreTarget) Reset() {
 	*x = StoreTarget{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1767,7 @@ func (x *StoreTarget) String() string {
 func (*StoreTarget) ProtoMessage() {}
 
 func (x *StoreTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1780,7 @@ func (x *StoreTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreTarget.ProtoReflect.Descriptor instead.
 func (*StoreTarget) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{22}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StoreTarget) GetApp() string {
@@ -1718,7 +1833,7 @@ type GetRowRequest struct {
 
 func (x *GetRowRequest) Reset() {
 	*x = GetRowRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1730,7 +1845,7 @@ func (x *GetRowRequest) String() string {
 func (*GetRowRequest) ProtoMessage() {}
 
 func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1743,7 +1858,7 @@ func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowRequest.ProtoReflect.Descriptor instead.
 func (*GetRowRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{23}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetRowRequest) GetTarget() *StoreTarget {
@@ -1788,7 +1903,7 @@ type GetRowResponse struct {
 
 func (x *GetRowResponse) Reset() {
 	*x = GetRowResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1800,7 +1915,7 @@ func (x *GetRowResponse) String() string {
 func (*GetRowResponse) ProtoMessage() {}
 
 func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1813,7 +1928,7 @@ func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowResponse.ProtoReflect.Descriptor instead.
 func (*GetRowResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{24}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetRowResponse) GetFound() bool {
@@ -1866,7 +1981,7 @@ type ScanRowsRequest struct {
 
 func (x *ScanRowsRequest) Reset() {
 	*x = ScanRowsRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +1993,7 @@ func (x *ScanRowsRequest) String() string {
 func (*ScanRowsRequest) ProtoMessage() {}
 
 func (x *ScanRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +2006,7 @@ func (x *ScanRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRowsRequest.ProtoReflect.Descriptor instead.
 func (*ScanRowsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{25}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ScanRowsRequest) GetTarget() *StoreTarget {
@@ -1960,7 +2075,7 @@ type ScanCursor struct {
 
 func (x *ScanCursor) Reset() {
 	*x = ScanCursor{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2087,7 @@ func (x *ScanCursor) String() string {
 func (*ScanCursor) ProtoMessage() {}
 
 func (x *ScanCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2100,7 @@ func (x *ScanCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanCursor.ProtoReflect.Descriptor instead.
 func (*ScanCursor) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{26}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ScanCursor) GetPartition() int32 {
@@ -2015,7 +2130,7 @@ type ScanRowsResponse struct {
 
 func (x *ScanRowsResponse) Reset() {
 	*x = ScanRowsResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2142,7 @@ func (x *ScanRowsResponse) String() string {
 func (*ScanRowsResponse) ProtoMessage() {}
 
 func (x *ScanRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2155,7 @@ func (x *ScanRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRowsResponse.ProtoReflect.Descriptor instead.
 func (*ScanRowsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{27}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ScanRowsResponse) GetRows() []*StoreRow {
@@ -2079,7 +2194,7 @@ type StoreRow struct {
 
 func (x *StoreRow) Reset() {
 	*x = StoreRow{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +2206,7 @@ func (x *StoreRow) String() string {
 func (*StoreRow) ProtoMessage() {}
 
 func (x *StoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +2219,7 @@ func (x *StoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRow.ProtoReflect.Descriptor instead.
 func (*StoreRow) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{28}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StoreRow) GetPartition() int32 {
@@ -2152,7 +2267,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x12DescribeAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"count_rows\x18\x02 \x01(\bR\tcountRows\"\xab\x02\n" +
+	"count_rows\x18\x02 \x01(\bR\tcountRows\"\xdd\x02\n" +
 	"\x13DescribeAppResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -2161,7 +2276,14 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\rsubtopologies\x18\x04 \x03(\v2\x19.millstream.api.v1.AppSubR\rsubtopologies\x123\n" +
 	"\x06stores\x18\x05 \x03(\v2\x1b.millstream.api.v1.AppStoreR\x06stores\x120\n" +
 	"\x05tasks\x18\x06 \x03(\v2\x1a.millstream.api.v1.AppTaskR\x05tasks\x12!\n" +
-	"\frows_counted\x18\a \x01(\bR\vrowsCounted\"x\n" +
+	"\frows_counted\x18\a \x01(\bR\vrowsCounted\x120\n" +
+	"\x05hosts\x18\b \x03(\v2\x1a.millstream.api.v1.AppHostR\x05hosts\"\x95\x01\n" +
+	"\aAppHost\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x18\n" +
+	"\aworkers\x18\x02 \x01(\x05R\aworkers\x12 \n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\x12\x1b\n" +
+	"\tcaught_up\x18\x04 \x03(\tR\bcaughtUp\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\"x\n" +
 	"\x06AppSub\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x16\n" +
 	"\x06inputs\x18\x02 \x03(\tR\x06inputs\x12\x18\n" +
@@ -2182,7 +2304,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x04rows\x18\n" +
 	" \x01(\x03R\x04rows\x12\x14\n" +
 	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x1a\n" +
-	"\bcalendar\x18\f \x01(\tR\bcalendar\"\x94\x04\n" +
+	"\bcalendar\x18\f \x01(\tR\bcalendar\"\xe8\x04\n" +
 	"\aAppTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -2202,7 +2324,10 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x04late\x18\r \x01(\x03R\x04late\x12\x18\n" +
 	"\askipped\x18\x0e \x01(\x03R\askipped\x124\n" +
 	"\x06passed\x18\x0f \x03(\v2\x1c.millstream.api.v1.AppPassedR\x06passed\x121\n" +
-	"\x05clock\x18\x10 \x01(\v2\x1b.millstream.api.v1.AppClockR\x05clock\"a\n" +
+	"\x05clock\x18\x10 \x01(\v2\x1b.millstream.api.v1.AppClockR\x05clock\x12\x1b\n" +
+	"\tmember_id\x18\x11 \x01(\x04R\bmemberId\x12\x19\n" +
+	"\bmoves_to\x18\x12 \x01(\x04R\amovesTo\x12\x1a\n" +
+	"\bstandbys\x18\x13 \x03(\x04R\bstandbys\"a\n" +
 	"\tAppPassed\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\tR\x05place\x12\x10\n" +
@@ -2337,76 +2462,78 @@ func file_proto_api_v1_apps_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_apps_proto_rawDescData
 }
 
-var file_proto_api_v1_apps_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_proto_api_v1_apps_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_proto_api_v1_apps_proto_goTypes = []any{
 	(*ListAppsRequest)(nil),     // 0: millstream.api.v1.ListAppsRequest
 	(*ListAppsResponse)(nil),    // 1: millstream.api.v1.ListAppsResponse
 	(*ListedApp)(nil),           // 2: millstream.api.v1.ListedApp
 	(*DescribeAppRequest)(nil),  // 3: millstream.api.v1.DescribeAppRequest
 	(*DescribeAppResponse)(nil), // 4: millstream.api.v1.DescribeAppResponse
-	(*AppSub)(nil),              // 5: millstream.api.v1.AppSub
-	(*AppStore)(nil),            // 6: millstream.api.v1.AppStore
-	(*AppTask)(nil),             // 7: millstream.api.v1.AppTask
-	(*AppPassed)(nil),           // 8: millstream.api.v1.AppPassed
-	(*AppClock)(nil),            // 9: millstream.api.v1.AppClock
-	(*AppTimedRecord)(nil),      // 10: millstream.api.v1.AppTimedRecord
-	(*AppRestoring)(nil),        // 11: millstream.api.v1.AppRestoring
-	(*AppInput)(nil),            // 12: millstream.api.v1.AppInput
-	(*DrawAppRequest)(nil),      // 13: millstream.api.v1.DrawAppRequest
-	(*DrawAppResponse)(nil),     // 14: millstream.api.v1.DrawAppResponse
-	(*PauseAppRequest)(nil),     // 15: millstream.api.v1.PauseAppRequest
-	(*PauseAppResponse)(nil),    // 16: millstream.api.v1.PauseAppResponse
-	(*ResetAppRequest)(nil),     // 17: millstream.api.v1.ResetAppRequest
-	(*ResetAppResponse)(nil),    // 18: millstream.api.v1.ResetAppResponse
-	(*AppOffset)(nil),           // 19: millstream.api.v1.AppOffset
-	(*SkipRecordRequest)(nil),   // 20: millstream.api.v1.SkipRecordRequest
-	(*SkipRecordResponse)(nil),  // 21: millstream.api.v1.SkipRecordResponse
-	(*StoreTarget)(nil),         // 22: millstream.api.v1.StoreTarget
-	(*GetRowRequest)(nil),       // 23: millstream.api.v1.GetRowRequest
-	(*GetRowResponse)(nil),      // 24: millstream.api.v1.GetRowResponse
-	(*ScanRowsRequest)(nil),     // 25: millstream.api.v1.ScanRowsRequest
-	(*ScanCursor)(nil),          // 26: millstream.api.v1.ScanCursor
-	(*ScanRowsResponse)(nil),    // 27: millstream.api.v1.ScanRowsResponse
-	(*StoreRow)(nil),            // 28: millstream.api.v1.StoreRow
+	(*AppHost)(nil),             // 5: millstream.api.v1.AppHost
+	(*AppSub)(nil),              // 6: millstream.api.v1.AppSub
+	(*AppStore)(nil),            // 7: millstream.api.v1.AppStore
+	(*AppTask)(nil),             // 8: millstream.api.v1.AppTask
+	(*AppPassed)(nil),           // 9: millstream.api.v1.AppPassed
+	(*AppClock)(nil),            // 10: millstream.api.v1.AppClock
+	(*AppTimedRecord)(nil),      // 11: millstream.api.v1.AppTimedRecord
+	(*AppRestoring)(nil),        // 12: millstream.api.v1.AppRestoring
+	(*AppInput)(nil),            // 13: millstream.api.v1.AppInput
+	(*DrawAppRequest)(nil),      // 14: millstream.api.v1.DrawAppRequest
+	(*DrawAppResponse)(nil),     // 15: millstream.api.v1.DrawAppResponse
+	(*PauseAppRequest)(nil),     // 16: millstream.api.v1.PauseAppRequest
+	(*PauseAppResponse)(nil),    // 17: millstream.api.v1.PauseAppResponse
+	(*ResetAppRequest)(nil),     // 18: millstream.api.v1.ResetAppRequest
+	(*ResetAppResponse)(nil),    // 19: millstream.api.v1.ResetAppResponse
+	(*AppOffset)(nil),           // 20: millstream.api.v1.AppOffset
+	(*SkipRecordRequest)(nil),   // 21: millstream.api.v1.SkipRecordRequest
+	(*SkipRecordResponse)(nil),  // 22: millstream.api.v1.SkipRecordResponse
+	(*StoreTarget)(nil),         // 23: millstream.api.v1.StoreTarget
+	(*GetRowRequest)(nil),       // 24: millstream.api.v1.GetRowRequest
+	(*GetRowResponse)(nil),      // 25: millstream.api.v1.GetRowResponse
+	(*ScanRowsRequest)(nil),     // 26: millstream.api.v1.ScanRowsRequest
+	(*ScanCursor)(nil),          // 27: millstream.api.v1.ScanCursor
+	(*ScanRowsResponse)(nil),    // 28: millstream.api.v1.ScanRowsResponse
+	(*StoreRow)(nil),            // 29: millstream.api.v1.StoreRow
 }
 var file_proto_api_v1_apps_proto_depIdxs = []int32{
 	2,  // 0: millstream.api.v1.ListAppsResponse.apps:type_name -> millstream.api.v1.ListedApp
-	5,  // 1: millstream.api.v1.DescribeAppResponse.subtopologies:type_name -> millstream.api.v1.AppSub
-	6,  // 2: millstream.api.v1.DescribeAppResponse.stores:type_name -> millstream.api.v1.AppStore
-	7,  // 3: millstream.api.v1.DescribeAppResponse.tasks:type_name -> millstream.api.v1.AppTask
-	11, // 4: millstream.api.v1.AppTask.restoring:type_name -> millstream.api.v1.AppRestoring
-	12, // 5: millstream.api.v1.AppTask.inputs:type_name -> millstream.api.v1.AppInput
-	8,  // 6: millstream.api.v1.AppTask.passed:type_name -> millstream.api.v1.AppPassed
-	9,  // 7: millstream.api.v1.AppTask.clock:type_name -> millstream.api.v1.AppClock
-	10, // 8: millstream.api.v1.AppClock.moved_by:type_name -> millstream.api.v1.AppTimedRecord
-	10, // 9: millstream.api.v1.AppClock.last_ahead:type_name -> millstream.api.v1.AppTimedRecord
-	19, // 10: millstream.api.v1.ResetAppResponse.offsets:type_name -> millstream.api.v1.AppOffset
-	22, // 11: millstream.api.v1.GetRowRequest.target:type_name -> millstream.api.v1.StoreTarget
-	22, // 12: millstream.api.v1.ScanRowsRequest.target:type_name -> millstream.api.v1.StoreTarget
-	26, // 13: millstream.api.v1.ScanRowsRequest.from:type_name -> millstream.api.v1.ScanCursor
-	28, // 14: millstream.api.v1.ScanRowsResponse.rows:type_name -> millstream.api.v1.StoreRow
-	26, // 15: millstream.api.v1.ScanRowsResponse.next:type_name -> millstream.api.v1.ScanCursor
-	0,  // 16: millstream.api.v1.Apps.ListApps:input_type -> millstream.api.v1.ListAppsRequest
-	3,  // 17: millstream.api.v1.Apps.DescribeApp:input_type -> millstream.api.v1.DescribeAppRequest
-	13, // 18: millstream.api.v1.Apps.DrawApp:input_type -> millstream.api.v1.DrawAppRequest
-	15, // 19: millstream.api.v1.Apps.PauseApp:input_type -> millstream.api.v1.PauseAppRequest
-	17, // 20: millstream.api.v1.Apps.ResetApp:input_type -> millstream.api.v1.ResetAppRequest
-	20, // 21: millstream.api.v1.Apps.SkipRecord:input_type -> millstream.api.v1.SkipRecordRequest
-	23, // 22: millstream.api.v1.Apps.GetRow:input_type -> millstream.api.v1.GetRowRequest
-	25, // 23: millstream.api.v1.Apps.ScanRows:input_type -> millstream.api.v1.ScanRowsRequest
-	1,  // 24: millstream.api.v1.Apps.ListApps:output_type -> millstream.api.v1.ListAppsResponse
-	4,  // 25: millstream.api.v1.Apps.DescribeApp:output_type -> millstream.api.v1.DescribeAppResponse
-	14, // 26: millstream.api.v1.Apps.DrawApp:output_type -> millstream.api.v1.DrawAppResponse
-	16, // 27: millstream.api.v1.Apps.PauseApp:output_type -> millstream.api.v1.PauseAppResponse
-	18, // 28: millstream.api.v1.Apps.ResetApp:output_type -> millstream.api.v1.ResetAppResponse
-	21, // 29: millstream.api.v1.Apps.SkipRecord:output_type -> millstream.api.v1.SkipRecordResponse
-	24, // 30: millstream.api.v1.Apps.GetRow:output_type -> millstream.api.v1.GetRowResponse
-	27, // 31: millstream.api.v1.Apps.ScanRows:output_type -> millstream.api.v1.ScanRowsResponse
-	24, // [24:32] is the sub-list for method output_type
-	16, // [16:24] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	6,  // 1: millstream.api.v1.DescribeAppResponse.subtopologies:type_name -> millstream.api.v1.AppSub
+	7,  // 2: millstream.api.v1.DescribeAppResponse.stores:type_name -> millstream.api.v1.AppStore
+	8,  // 3: millstream.api.v1.DescribeAppResponse.tasks:type_name -> millstream.api.v1.AppTask
+	5,  // 4: millstream.api.v1.DescribeAppResponse.hosts:type_name -> millstream.api.v1.AppHost
+	12, // 5: millstream.api.v1.AppTask.restoring:type_name -> millstream.api.v1.AppRestoring
+	13, // 6: millstream.api.v1.AppTask.inputs:type_name -> millstream.api.v1.AppInput
+	9,  // 7: millstream.api.v1.AppTask.passed:type_name -> millstream.api.v1.AppPassed
+	10, // 8: millstream.api.v1.AppTask.clock:type_name -> millstream.api.v1.AppClock
+	11, // 9: millstream.api.v1.AppClock.moved_by:type_name -> millstream.api.v1.AppTimedRecord
+	11, // 10: millstream.api.v1.AppClock.last_ahead:type_name -> millstream.api.v1.AppTimedRecord
+	20, // 11: millstream.api.v1.ResetAppResponse.offsets:type_name -> millstream.api.v1.AppOffset
+	23, // 12: millstream.api.v1.GetRowRequest.target:type_name -> millstream.api.v1.StoreTarget
+	23, // 13: millstream.api.v1.ScanRowsRequest.target:type_name -> millstream.api.v1.StoreTarget
+	27, // 14: millstream.api.v1.ScanRowsRequest.from:type_name -> millstream.api.v1.ScanCursor
+	29, // 15: millstream.api.v1.ScanRowsResponse.rows:type_name -> millstream.api.v1.StoreRow
+	27, // 16: millstream.api.v1.ScanRowsResponse.next:type_name -> millstream.api.v1.ScanCursor
+	0,  // 17: millstream.api.v1.Apps.ListApps:input_type -> millstream.api.v1.ListAppsRequest
+	3,  // 18: millstream.api.v1.Apps.DescribeApp:input_type -> millstream.api.v1.DescribeAppRequest
+	14, // 19: millstream.api.v1.Apps.DrawApp:input_type -> millstream.api.v1.DrawAppRequest
+	16, // 20: millstream.api.v1.Apps.PauseApp:input_type -> millstream.api.v1.PauseAppRequest
+	18, // 21: millstream.api.v1.Apps.ResetApp:input_type -> millstream.api.v1.ResetAppRequest
+	21, // 22: millstream.api.v1.Apps.SkipRecord:input_type -> millstream.api.v1.SkipRecordRequest
+	24, // 23: millstream.api.v1.Apps.GetRow:input_type -> millstream.api.v1.GetRowRequest
+	26, // 24: millstream.api.v1.Apps.ScanRows:input_type -> millstream.api.v1.ScanRowsRequest
+	1,  // 25: millstream.api.v1.Apps.ListApps:output_type -> millstream.api.v1.ListAppsResponse
+	4,  // 26: millstream.api.v1.Apps.DescribeApp:output_type -> millstream.api.v1.DescribeAppResponse
+	15, // 27: millstream.api.v1.Apps.DrawApp:output_type -> millstream.api.v1.DrawAppResponse
+	17, // 28: millstream.api.v1.Apps.PauseApp:output_type -> millstream.api.v1.PauseAppResponse
+	19, // 29: millstream.api.v1.Apps.ResetApp:output_type -> millstream.api.v1.ResetAppResponse
+	22, // 30: millstream.api.v1.Apps.SkipRecord:output_type -> millstream.api.v1.SkipRecordResponse
+	25, // 31: millstream.api.v1.Apps.GetRow:output_type -> millstream.api.v1.GetRowResponse
+	28, // 32: millstream.api.v1.Apps.ScanRows:output_type -> millstream.api.v1.ScanRowsResponse
+	25, // [25:33] is the sub-list for method output_type
+	17, // [17:25] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_apps_proto_init() }
@@ -2414,16 +2541,16 @@ func file_proto_api_v1_apps_proto_init() {
 	if File_proto_api_v1_apps_proto != nil {
 		return
 	}
-	file_proto_api_v1_apps_proto_msgTypes[23].OneofWrappers = []any{}
-	file_proto_api_v1_apps_proto_msgTypes[25].OneofWrappers = []any{}
+	file_proto_api_v1_apps_proto_msgTypes[24].OneofWrappers = []any{}
 	file_proto_api_v1_apps_proto_msgTypes[26].OneofWrappers = []any{}
+	file_proto_api_v1_apps_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_apps_proto_rawDesc), len(file_proto_api_v1_apps_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

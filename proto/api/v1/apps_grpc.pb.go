@@ -33,11 +33,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Apps tells about the applications that a member runs, pauses and resets them, and reads their stores. What refuses a
+// Apps tells about the applications that the cluster runs, pauses and resets them, and reads their stores. What refuses a
 // call ends it with a status: UNKNOWN_APP, UNKNOWN_STORE, or TASK_NOT_RUNNING, which is retryable, while the task that
-// has the rows starts or is restored.
+// has the rows starts, moves or is restored.
 type AppsClient interface {
-	// ListApps lists the applications that the member runs, ascending by name.
+	// ListApps lists the applications that any member runs, ascending by name.
 	ListApps(ctx context.Context, in *ListAppsRequest, opts ...grpc.CallOption) (*ListAppsResponse, error)
 	// DescribeApp tells about sub-topologies, stores and tasks, and how far these are behind.
 	DescribeApp(ctx context.Context, in *DescribeAppRequest, opts ...grpc.CallOption) (*DescribeAppResponse, error)
@@ -150,11 +150,11 @@ func (c *appsClient) ScanRows(ctx context.Context, in *ScanRowsRequest, opts ...
 // All implementations must embed UnimplementedAppsServer
 // for forward compatibility.
 //
-// Apps tells about the applications that a member runs, pauses and resets them, and reads their stores. What refuses a
+// Apps tells about the applications that the cluster runs, pauses and resets them, and reads their stores. What refuses a
 // call ends it with a status: UNKNOWN_APP, UNKNOWN_STORE, or TASK_NOT_RUNNING, which is retryable, while the task that
-// has the rows starts or is restored.
+// has the rows starts, moves or is restored.
 type AppsServer interface {
-	// ListApps lists the applications that the member runs, ascending by name.
+	// ListApps lists the applications that any member runs, ascending by name.
 	ListApps(context.Context, *ListAppsRequest) (*ListAppsResponse, error)
 	// DescribeApp tells about sub-topologies, stores and tasks, and how far these are behind.
 	DescribeApp(context.Context, *DescribeAppRequest) (*DescribeAppResponse, error)

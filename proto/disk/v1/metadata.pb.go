@@ -31,7 +31,7 @@ type MetadataCommand struct {
 	// The oldest format version that knows the command: 2 for AlterTopic, 3 where a topic begins to
 	// compact, 4 where it gets flush.policy interval and for PlaceTasks, 5 for what only clusters of several members have
 	// (JoinMember, MarkMember, MoveReplicas, ReplicasMoved, a RegisterMember with link, a CreateTopic with default_replicas),
-	// 1 for all others; never 0.
+	// 6 for ChangeApp and PauseApp, 1 for all others; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// What changes; exactly one is set.
 	//
@@ -50,6 +50,8 @@ type MetadataCommand struct {
 	//	*MetadataCommand_MarkMember
 	//	*MetadataCommand_MoveReplicas
 	//	*MetadataCommand_ReplicasMoved
+	//	*MetadataCommand_ChangeApp
+	//	*MetadataCommand_PauseApp
 	Change        isMetadataCommand_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -216,6 +218,24 @@ func (x *MetadataCommand) GetReplicasMoved() *ReplicasMoved {
 	return nil
 }
 
+func (x *MetadataCommand) GetChangeApp() *ChangeApp {
+	if x != nil {
+		if x, ok := x.Change.(*MetadataCommand_ChangeApp); ok {
+			return x.ChangeApp
+		}
+	}
+	return nil
+}
+
+func (x *MetadataCommand) GetPauseApp() *PauseApp {
+	if x != nil {
+		if x, ok := x.Change.(*MetadataCommand_PauseApp); ok {
+			return x.PauseApp
+		}
+	}
+	return nil
+}
+
 type isMetadataCommand_Change interface {
 	isMetadataCommand_Change()
 }
@@ -272,6 +292,14 @@ type MetadataCommand_ReplicasMoved struct {
 	ReplicasMoved *ReplicasMoved `protobuf:"bytes,14,opt,name=replicas_moved,json=replicasMoved,proto3,oneof"`
 }
 
+type MetadataCommand_ChangeApp struct {
+	ChangeApp *ChangeApp `protobuf:"bytes,15,opt,name=change_app,json=changeApp,proto3,oneof"`
+}
+
+type MetadataCommand_PauseApp struct {
+	PauseApp *PauseApp `protobuf:"bytes,16,opt,name=pause_app,json=pauseApp,proto3,oneof"`
+}
+
 func (*MetadataCommand_InitCluster) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_RegisterMember) isMetadataCommand_Change() {}
@@ -297,6 +325,10 @@ func (*MetadataCommand_MarkMember) isMetadataCommand_Change() {}
 func (*MetadataCommand_MoveReplicas) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_ReplicasMoved) isMetadataCommand_Change() {}
+
+func (*MetadataCommand_ChangeApp) isMetadataCommand_Change() {}
+
+func (*MetadataCommand_PauseApp) isMetadataCommand_Change() {}
 
 // InitCluster is the first command of a cluster; a second one is refused.
 type InitCluster struct {
@@ -1377,12 +1409,424 @@ func (x *RemoveTasks) GetTasks() []string {
 	return nil
 }
 
+// ChangeApp changes an application that several members may host, and takes its next epoch. Without a host nothing is left
+// of it in the table.
+type ChangeApp struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	App   string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	// The epoch that the proposer saw, 0 where it saw no host. It is refused unless that still holds.
+	After   uint64      `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	Hosting *AppHosting `protobuf:"bytes,3,opt,name=hosting,proto3" json:"hosting,omitempty"`
+	// Those that change, ascending by name. One without an epoch begins a life, as in PlaceTasks; one without a member goes.
+	Tasks         []*StoredTask `protobuf:"bytes,4,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeApp) Reset() {
+	*x = ChangeApp{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeApp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeApp) ProtoMessage() {}
+
+func (x *ChangeApp) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeApp.ProtoReflect.Descriptor instead.
+func (*ChangeApp) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ChangeApp) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *ChangeApp) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ChangeApp) GetHosting() *AppHosting {
+	if x != nil {
+		return x.Hosting
+	}
+	return nil
+}
+
+func (x *ChangeApp) GetTasks() []*StoredTask {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+// PauseApp has the hosts of an application take no records, or go on, and takes its next epoch.
+type PauseApp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Paused        bool                   `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PauseApp) Reset() {
+	*x = PauseApp{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PauseApp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PauseApp) ProtoMessage() {}
+
+func (x *PauseApp) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PauseApp.ProtoReflect.Descriptor instead.
+func (*PauseApp) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *PauseApp) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *PauseApp) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+// AppHosting is who runs an application, and what they agree on.
+type AppHosting struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ascending by member.
+	Hosts []*AppHost `protobuf:"bytes,1,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	// By number.
+	Subs          []*AppSub `protobuf:"bytes,2,rep,name=subs,proto3" json:"subs,omitempty"`
+	Paused        bool      `protobuf:"varint,3,opt,name=paused,proto3" json:"paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppHosting) Reset() {
+	*x = AppHosting{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppHosting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppHosting) ProtoMessage() {}
+
+func (x *AppHosting) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppHosting.ProtoReflect.Descriptor instead.
+func (*AppHosting) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *AppHosting) GetHosts() []*AppHost {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *AppHosting) GetSubs() []*AppSub {
+	if x != nil {
+		return x.Subs
+	}
+	return nil
+}
+
+func (x *AppHosting) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+// AppHost is a member that runs an application.
+type AppHost struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// Random number of this run.
+	Run uint64 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
+	// Of its topology.
+	Fingerprint string `protobuf:"bytes,3,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	Workers     int32  `protobuf:"varint,4,opt,name=workers,proto3" json:"workers,omitempty"`
+	// That it wants for each task; 0: the default, below 0: none.
+	Standbys      int32 `protobuf:"varint,5,opt,name=standbys,proto3" json:"standbys,omitempty"`
+	Leaving       bool  `protobuf:"varint,6,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppHost) Reset() {
+	*x = AppHost{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppHost) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppHost) ProtoMessage() {}
+
+func (x *AppHost) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppHost.ProtoReflect.Descriptor instead.
+func (*AppHost) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *AppHost) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
+}
+
+func (x *AppHost) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *AppHost) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
+func (x *AppHost) GetWorkers() int32 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
+func (x *AppHost) GetStandbys() int32 {
+	if x != nil {
+		return x.Standbys
+	}
+	return 0
+}
+
+func (x *AppHost) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
+}
+
+// AppSub is a sub-topology.
+type AppSub struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Tasks int32                  `protobuf:"varint,1,opt,name=tasks,proto3" json:"tasks,omitempty"`
+	// Topics, ascending.
+	Inputs []string `protobuf:"bytes,2,rep,name=inputs,proto3" json:"inputs,omitempty"`
+	// Ascending by name.
+	Stores        []*AppStore `protobuf:"bytes,3,rep,name=stores,proto3" json:"stores,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppSub) Reset() {
+	*x = AppSub{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppSub) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppSub) ProtoMessage() {}
+
+func (x *AppSub) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppSub.ProtoReflect.Descriptor instead.
+func (*AppSub) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *AppSub) GetTasks() int32 {
+	if x != nil {
+		return x.Tasks
+	}
+	return 0
+}
+
+func (x *AppSub) GetInputs() []string {
+	if x != nil {
+		return x.Inputs
+	}
+	return nil
+}
+
+func (x *AppSub) GetStores() []*AppStore {
+	if x != nil {
+		return x.Stores
+	}
+	return nil
+}
+
+// AppStore is a store of a sub-topology.
+type AppStore struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// All that decides what its rows mean, in words.
+	Form string `protobuf:"bytes,2,opt,name=form,proto3" json:"form,omitempty"`
+	// It has a changelog.
+	Logged bool `protobuf:"varint,3,opt,name=logged,proto3" json:"logged,omitempty"`
+	// The inputs whose records reach it, ascending.
+	Feeds         []string `protobuf:"bytes,4,rep,name=feeds,proto3" json:"feeds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppStore) Reset() {
+	*x = AppStore{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppStore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppStore) ProtoMessage() {}
+
+func (x *AppStore) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppStore.ProtoReflect.Descriptor instead.
+func (*AppStore) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *AppStore) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AppStore) GetForm() string {
+	if x != nil {
+		return x.Form
+	}
+	return ""
+}
+
+func (x *AppStore) GetLogged() bool {
+	if x != nil {
+		return x.Logged
+	}
+	return false
+}
+
+func (x *AppStore) GetFeeds() []string {
+	if x != nil {
+		return x.Feeds
+	}
+	return nil
+}
+
 // MetadataSnapshot is the whole state of the metadata machine. All lists are sorted, so that equal states give equal
 // bytes.
 type MetadataSnapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The oldest format version that knows the snapshot: 2 with a topic that compacts, 3 with the producer of a task or with a
-	// topic of flush.policy interval, 4 with what only clusters of several members have, else 1; never 0.
+	// topic of flush.policy interval, 4 with what only clusters of several members have, 5 with the hosts of an
+	// application, else 1; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// Raft index of the last change that is in it.
 	Index     uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
@@ -1403,7 +1847,7 @@ type MetadataSnapshot struct {
 
 func (x *MetadataSnapshot) Reset() {
 	*x = MetadataSnapshot{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1859,7 @@ func (x *MetadataSnapshot) String() string {
 func (*MetadataSnapshot) ProtoMessage() {}
 
 func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1872,7 @@ func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataSnapshot.ProtoReflect.Descriptor instead.
 func (*MetadataSnapshot) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MetadataSnapshot) GetVersion() uint32 {
@@ -1513,7 +1957,7 @@ type StoredTopic struct {
 
 func (x *StoredTopic) Reset() {
 	*x = StoredTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1525,7 +1969,7 @@ func (x *StoredTopic) String() string {
 func (*StoredTopic) ProtoMessage() {}
 
 func (x *StoredTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1538,7 +1982,7 @@ func (x *StoredTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTopic.ProtoReflect.Descriptor instead.
 func (*StoredTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StoredTopic) GetName() string {
@@ -1595,7 +2039,7 @@ type StoredPartition struct {
 
 func (x *StoredPartition) Reset() {
 	*x = StoredPartition{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +2051,7 @@ func (x *StoredPartition) String() string {
 func (*StoredPartition) ProtoMessage() {}
 
 func (x *StoredPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +2064,7 @@ func (x *StoredPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPartition.ProtoReflect.Descriptor instead.
 func (*StoredPartition) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StoredPartition) GetReplicas() []*StoredReplica {
@@ -1650,7 +2094,7 @@ type StoredReplica struct {
 
 func (x *StoredReplica) Reset() {
 	*x = StoredReplica{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +2106,7 @@ func (x *StoredReplica) String() string {
 func (*StoredReplica) ProtoMessage() {}
 
 func (x *StoredReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +2119,7 @@ func (x *StoredReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredReplica.ProtoReflect.Descriptor instead.
 func (*StoredReplica) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StoredReplica) GetReplicaId() uint64 {
@@ -1708,14 +2152,16 @@ type StoredApp struct {
 	// Ascending by name.
 	Tasks []*StoredTask `protobuf:"bytes,3,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	// Ascending by task; kept when a task has gone, so that a later one of its name fences what it left.
-	Producers     []*StoredProducer `protobuf:"bytes,4,rep,name=producers,proto3" json:"producers,omitempty"`
+	Producers []*StoredProducer `protobuf:"bytes,4,rep,name=producers,proto3" json:"producers,omitempty"`
+	// Absent where nobody hosts it, and on a member that nobody can join.
+	Hosting       *AppHosting `protobuf:"bytes,5,opt,name=hosting,proto3" json:"hosting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredApp) Reset() {
 	*x = StoredApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +2173,7 @@ func (x *StoredApp) String() string {
 func (*StoredApp) ProtoMessage() {}
 
 func (x *StoredApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +2186,7 @@ func (x *StoredApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredApp.ProtoReflect.Descriptor instead.
 func (*StoredApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StoredApp) GetName() string {
@@ -1771,6 +2217,13 @@ func (x *StoredApp) GetProducers() []*StoredProducer {
 	return nil
 }
 
+func (x *StoredApp) GetHosting() *AppHosting {
+	if x != nil {
+		return x.Hosting
+	}
+	return nil
+}
+
 // StoredProducer is the producer of a task.
 type StoredProducer struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -1786,7 +2239,7 @@ type StoredProducer struct {
 
 func (x *StoredProducer) Reset() {
 	*x = StoredProducer{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1798,7 +2251,7 @@ func (x *StoredProducer) String() string {
 func (*StoredProducer) ProtoMessage() {}
 
 func (x *StoredProducer) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1811,7 +2264,7 @@ func (x *StoredProducer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredProducer.ProtoReflect.Descriptor instead.
 func (*StoredProducer) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StoredProducer) GetTask() string {
@@ -1844,17 +2297,28 @@ func (x *StoredProducer) GetFormerId() int64 {
 
 // StoredTask is one placement of a task.
 type StoredTask struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	MemberId      uint64                 `protobuf:"varint,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	MemberId uint64                 `protobuf:"varint,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	Epoch    uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// The member that it lived on before, and why it does no more.
+	From uint64 `protobuf:"varint,4,opt,name=from,proto3" json:"from,omitempty"`
+	Why  string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	// The member that it is to move to.
+	Next uint64 `protobuf:"varint,6,opt,name=next,proto3" json:"next,omitempty"`
+	// This life is to finish.
+	Release bool `protobuf:"varint,7,opt,name=release,proto3" json:"release,omitempty"`
+	// That count against its budget.
+	Crashes int32 `protobuf:"varint,8,opt,name=crashes,proto3" json:"crashes,omitempty"`
+	// Members, ascending.
+	Standbys      []uint64 `protobuf:"varint,9,rep,packed,name=standbys,proto3" json:"standbys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredTask) Reset() {
 	*x = StoredTask{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1866,7 +2330,7 @@ func (x *StoredTask) String() string {
 func (*StoredTask) ProtoMessage() {}
 
 func (x *StoredTask) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1879,7 +2343,7 @@ func (x *StoredTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTask.ProtoReflect.Descriptor instead.
 func (*StoredTask) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StoredTask) GetName() string {
@@ -1903,11 +2367,53 @@ func (x *StoredTask) GetEpoch() uint64 {
 	return 0
 }
 
+func (x *StoredTask) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *StoredTask) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *StoredTask) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *StoredTask) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
+func (x *StoredTask) GetCrashes() int32 {
+	if x != nil {
+		return x.Crashes
+	}
+	return 0
+}
+
+func (x *StoredTask) GetStandbys() []uint64 {
+	if x != nil {
+		return x.Standbys
+	}
+	return nil
+}
+
 var File_proto_disk_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\"\xf1\a\n" +
+	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\"\xee\b\n" +
 	"\x0fMetadataCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12D\n" +
 	"\finit_cluster\x18\x02 \x01(\v2\x1f.millstream.disk.v1.InitClusterH\x00R\vinitCluster\x12M\n" +
@@ -1927,7 +2433,10 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\vmark_member\x18\f \x01(\v2\x1e.millstream.disk.v1.MarkMemberH\x00R\n" +
 	"markMember\x12G\n" +
 	"\rmove_replicas\x18\r \x01(\v2 .millstream.disk.v1.MoveReplicasH\x00R\fmoveReplicas\x12J\n" +
-	"\x0ereplicas_moved\x18\x0e \x01(\v2!.millstream.disk.v1.ReplicasMovedH\x00R\rreplicasMovedB\b\n" +
+	"\x0ereplicas_moved\x18\x0e \x01(\v2!.millstream.disk.v1.ReplicasMovedH\x00R\rreplicasMoved\x12>\n" +
+	"\n" +
+	"change_app\x18\x0f \x01(\v2\x1d.millstream.disk.v1.ChangeAppH\x00R\tchangeApp\x12;\n" +
+	"\tpause_app\x18\x10 \x01(\v2\x1c.millstream.disk.v1.PauseAppH\x00R\bpauseAppB\b\n" +
 	"\x06change\"\\\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -2004,7 +2513,36 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x05tasks\x18\x02 \x03(\v2\x1a.millstream.disk.v1.TaskOnR\x05tasks\"5\n" +
 	"\vRemoveTasks\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x14\n" +
-	"\x05tasks\x18\x02 \x03(\tR\x05tasks\"\xfc\x02\n" +
+	"\x05tasks\x18\x02 \x03(\tR\x05tasks\"\xa3\x01\n" +
+	"\tChangeApp\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\x128\n" +
+	"\ahosting\x18\x03 \x01(\v2\x1e.millstream.disk.v1.AppHostingR\ahosting\x124\n" +
+	"\x05tasks\x18\x04 \x03(\v2\x1e.millstream.disk.v1.StoredTaskR\x05tasks\"4\n" +
+	"\bPauseApp\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
+	"\x06paused\x18\x02 \x01(\bR\x06paused\"\x87\x01\n" +
+	"\n" +
+	"AppHosting\x121\n" +
+	"\x05hosts\x18\x01 \x03(\v2\x1b.millstream.disk.v1.AppHostR\x05hosts\x12.\n" +
+	"\x04subs\x18\x02 \x03(\v2\x1a.millstream.disk.v1.AppSubR\x04subs\x12\x16\n" +
+	"\x06paused\x18\x03 \x01(\bR\x06paused\"\xaa\x01\n" +
+	"\aAppHost\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x10\n" +
+	"\x03run\x18\x02 \x01(\x04R\x03run\x12 \n" +
+	"\vfingerprint\x18\x03 \x01(\tR\vfingerprint\x12\x18\n" +
+	"\aworkers\x18\x04 \x01(\x05R\aworkers\x12\x1a\n" +
+	"\bstandbys\x18\x05 \x01(\x05R\bstandbys\x12\x18\n" +
+	"\aleaving\x18\x06 \x01(\bR\aleaving\"l\n" +
+	"\x06AppSub\x12\x14\n" +
+	"\x05tasks\x18\x01 \x01(\x05R\x05tasks\x12\x16\n" +
+	"\x06inputs\x18\x02 \x03(\tR\x06inputs\x124\n" +
+	"\x06stores\x18\x03 \x03(\v2\x1c.millstream.disk.v1.AppStoreR\x06stores\"`\n" +
+	"\bAppStore\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04form\x18\x02 \x01(\tR\x04form\x12\x16\n" +
+	"\x06logged\x18\x03 \x01(\bR\x06logged\x12\x14\n" +
+	"\x05feeds\x18\x04 \x03(\tR\x05feeds\"\xfc\x02\n" +
 	"\x10MetadataSnapshot\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1d\n" +
@@ -2033,23 +2571,30 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
 	"replica_id\x18\x01 \x01(\x04R\treplicaId\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\x04R\bmemberId\x12\x14\n" +
-	"\x05joins\x18\x03 \x01(\bR\x05joins\"\xad\x01\n" +
+	"\x05joins\x18\x03 \x01(\bR\x05joins\"\xe7\x01\n" +
 	"\tStoredApp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x124\n" +
 	"\x05tasks\x18\x03 \x03(\v2\x1e.millstream.disk.v1.StoredTaskR\x05tasks\x12@\n" +
-	"\tproducers\x18\x04 \x03(\v2\".millstream.disk.v1.StoredProducerR\tproducers\"x\n" +
+	"\tproducers\x18\x04 \x03(\v2\".millstream.disk.v1.StoredProducerR\tproducers\x128\n" +
+	"\ahosting\x18\x05 \x01(\v2\x1e.millstream.disk.v1.AppHostingR\ahosting\"x\n" +
 	"\x0eStoredProducer\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
 	"producerId\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x05R\x05epoch\x12\x1b\n" +
-	"\tformer_id\x18\x04 \x01(\x03R\bformerId\"S\n" +
+	"\tformer_id\x18\x04 \x01(\x03R\bformerId\"\xdd\x01\n" +
 	"\n" +
 	"StoredTask\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\x04R\bmemberId\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epochB:Z8github.com/millstream-io/millstream/proto/disk/v1;diskv1b\x06proto3"
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\x04R\x04from\x12\x10\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x12\x12\n" +
+	"\x04next\x18\x06 \x01(\x04R\x04next\x12\x18\n" +
+	"\arelease\x18\a \x01(\bR\arelease\x12\x18\n" +
+	"\acrashes\x18\b \x01(\x05R\acrashes\x12\x1a\n" +
+	"\bstandbys\x18\t \x03(\x04R\bstandbysB:Z8github.com/millstream-io/millstream/proto/disk/v1;diskv1b\x06proto3"
 
 var (
 	file_proto_disk_v1_metadata_proto_rawDescOnce sync.Once
@@ -2063,7 +2608,7 @@ func file_proto_disk_v1_metadata_proto_rawDescGZIP() []byte {
 	return file_proto_disk_v1_metadata_proto_rawDescData
 }
 
-var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*MetadataCommand)(nil),     // 0: millstream.disk.v1.MetadataCommand
 	(*InitCluster)(nil),         // 1: millstream.disk.v1.InitCluster
@@ -2083,13 +2628,19 @@ var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*TaskOn)(nil),              // 15: millstream.disk.v1.TaskOn
 	(*PlaceTasks)(nil),          // 16: millstream.disk.v1.PlaceTasks
 	(*RemoveTasks)(nil),         // 17: millstream.disk.v1.RemoveTasks
-	(*MetadataSnapshot)(nil),    // 18: millstream.disk.v1.MetadataSnapshot
-	(*StoredTopic)(nil),         // 19: millstream.disk.v1.StoredTopic
-	(*StoredPartition)(nil),     // 20: millstream.disk.v1.StoredPartition
-	(*StoredReplica)(nil),       // 21: millstream.disk.v1.StoredReplica
-	(*StoredApp)(nil),           // 22: millstream.disk.v1.StoredApp
-	(*StoredProducer)(nil),      // 23: millstream.disk.v1.StoredProducer
-	(*StoredTask)(nil),          // 24: millstream.disk.v1.StoredTask
+	(*ChangeApp)(nil),           // 18: millstream.disk.v1.ChangeApp
+	(*PauseApp)(nil),            // 19: millstream.disk.v1.PauseApp
+	(*AppHosting)(nil),          // 20: millstream.disk.v1.AppHosting
+	(*AppHost)(nil),             // 21: millstream.disk.v1.AppHost
+	(*AppSub)(nil),              // 22: millstream.disk.v1.AppSub
+	(*AppStore)(nil),            // 23: millstream.disk.v1.AppStore
+	(*MetadataSnapshot)(nil),    // 24: millstream.disk.v1.MetadataSnapshot
+	(*StoredTopic)(nil),         // 25: millstream.disk.v1.StoredTopic
+	(*StoredPartition)(nil),     // 26: millstream.disk.v1.StoredPartition
+	(*StoredReplica)(nil),       // 27: millstream.disk.v1.StoredReplica
+	(*StoredApp)(nil),           // 28: millstream.disk.v1.StoredApp
+	(*StoredProducer)(nil),      // 29: millstream.disk.v1.StoredProducer
+	(*StoredTask)(nil),          // 30: millstream.disk.v1.StoredTask
 }
 var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	1,  // 0: millstream.disk.v1.MetadataCommand.init_cluster:type_name -> millstream.disk.v1.InitCluster
@@ -2105,26 +2656,34 @@ var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	4,  // 10: millstream.disk.v1.MetadataCommand.mark_member:type_name -> millstream.disk.v1.MarkMember
 	10, // 11: millstream.disk.v1.MetadataCommand.move_replicas:type_name -> millstream.disk.v1.MoveReplicas
 	12, // 12: millstream.disk.v1.MetadataCommand.replicas_moved:type_name -> millstream.disk.v1.ReplicasMoved
-	5,  // 13: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
-	6,  // 14: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
-	6,  // 15: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
-	11, // 16: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
-	5,  // 17: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
-	15, // 18: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
-	2,  // 19: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
-	19, // 20: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
-	22, // 21: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
-	5,  // 22: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
-	20, // 23: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
-	21, // 24: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
-	21, // 25: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
-	24, // 26: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	23, // 27: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	18, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
+	19, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
+	5,  // 15: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
+	6,  // 16: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
+	6,  // 17: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
+	11, // 18: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
+	5,  // 19: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
+	15, // 20: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
+	20, // 21: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	30, // 22: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	21, // 23: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
+	22, // 24: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
+	23, // 25: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
+	2,  // 26: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
+	25, // 27: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
+	28, // 28: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
+	5,  // 29: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
+	26, // 30: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
+	27, // 31: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
+	27, // 32: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
+	30, // 33: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	29, // 34: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
+	20, // 35: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_proto_disk_v1_metadata_proto_init() }
@@ -2146,6 +2705,8 @@ func file_proto_disk_v1_metadata_proto_init() {
 		(*MetadataCommand_MarkMember)(nil),
 		(*MetadataCommand_MoveReplicas)(nil),
 		(*MetadataCommand_ReplicasMoved)(nil),
+		(*MetadataCommand_ChangeApp)(nil),
+		(*MetadataCommand_PauseApp)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2153,7 +2714,7 @@ func file_proto_disk_v1_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_disk_v1_metadata_proto_rawDesc), len(file_proto_disk_v1_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

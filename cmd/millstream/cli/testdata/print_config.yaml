@@ -12,6 +12,7 @@ link:
   listen: ""
   advertise: ""
   secret: ""
+rack: ""
 topics:
   auto_create: false
   default_partitions: 1

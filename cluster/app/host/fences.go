@@ -1,0 +1,53 @@
+package host
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// Fence implements task.Ports: it shuts out the former lives' epochs of the task's producer, and a former producer
+// altogether.
+func (p *taskPorts) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
+	producer, at := p.out.producer, Partition{f.Topic, f.Partition}
+	answer := func(a Fenced) {
+		done(task.Fenced{Topic: f.Topic, Start: a.Start, End: a.End, Tombstones: a.Tombstones, ID: a.Topic, Err: a.Err})
+	}
+	own := Fence{at, producer.ID, producer.Epoch, f.OnlyLook}
+	if producer.Former == 0 {
+		p.port.Fence(p.who, own, p.deadline(), answer)
+		return
+	}
+	p.port.Fence(p.who, Fence{at, producer.Former, record.RetiredEpoch, f.OnlyLook}, p.deadline(), func(a Fenced) {
+		if a.Err != nil {
+			answer(a)
+			return
+		}
+		p.port.Fence(p.who, own, p.deadline(), answer)
+	})
+}
+
+// claim commits positions of former lives again under this one's generation, before it reads from there. One of those may still
+// work on another member: from now on it can commit nothing, and so it trims nothing.
+func (p *taskPorts) claim(id task.ID, positions []Position, done func(error)) {
+	former := slices.DeleteFunc(slices.Clone(positions), func(at Position) bool { return at.Offset < 0 || at.Generation >= p.generation })
+	if !p.h.c.Shared || len(former) == 0 {
+		done(nil)
+		return
+	}
+	p.port.Commit(p.who, Commit{Group: id.App, Generation: p.generation, Positions: former}, p.deadline(), done)
+}
+
+// fenced reports whether something was refused because a newer life of its task has begun.
+func fenced(err error) bool {
+	code := fault.CodeOf(err)
+	return code == fault.ProducerFenced || code == fault.InvalidProducerEpoch || code == fault.IllegalGeneration
+}
+
+func (p *taskPorts) countFenced(id task.ID, what string, err error) {
+	if count := p.h.c.Observer.Fenced; count != nil && fenced(err) {
+		count(id, what)
+	}
+}

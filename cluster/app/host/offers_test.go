@@ -1,0 +1,75 @@
+package host
+
+import (
+	"context"
+	"testing"
+
+	taskactor "github.com/millstream-io/millstream/actors/task"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// table shows a shared host a table with one task.
+func (d *driver) table(revision uint64, at placement.Task) {
+	d.step(tabled{&placement.App{
+		Revision: revision, Hosts: map[record.MemberID]placement.Host{1: d.a.host, 2: {Run: 2}},
+		Tasks: map[string]placement.Task{"0_0": at},
+	}})
+}
+
+// hosting is a shared host whose task runs.
+func hosting(t *testing.T) *driver {
+	d := drive(t, map[string]int{"0_0": 1}, true)
+	d.step(offered{})
+	d.settle()
+	d.step(offered{})
+	d.table(1, placement.Task{Member: 1, Epoch: 1})
+	d.step(told{"0_0", 1, nowRunning{}})
+	return d
+}
+
+// Goal: a host that is not heard stops working before its lease is over, and goes on only by a table as new as the answer.
+// Method: no answer for two seconds, then one that is ahead of the table.
+func TestHostWithoutLease(t *testing.T) {
+	d := hosting(t)
+	began := d.now
+	for len(d.told) == 0 && !d.wake.IsZero() {
+		d.now = d.wake
+		d.step(rang{})
+	}
+	if d.now.Sub(began) != placement.HostTrust || d.told[0].what != any(task.Pause{Paused: true}) {
+		t.Fatalf("after %s it has told %+v", d.now.Sub(began), d.told)
+	}
+	if d.step(offered{revision: 5}); len(d.told) != 1 {
+		t.Errorf("it goes on by an old table: %+v", d.told)
+	}
+	if d.table(5, placement.Task{Member: 1, Epoch: 1}); len(d.told) != 2 || len(d.starts) != 1 {
+		t.Errorf("heard again, it has told %+v and begun %+v", d.told, d.starts)
+	}
+}
+
+// Goal: a task is released when its life is over and not before, also one that hangs; being fenced does not end Run.
+// Method: each of these.
+func TestRelease(t *testing.T) {
+	d := hosting(t)
+	d.table(2, placement.Task{Member: 1, Epoch: 1, Next: 2, Release: true})
+	if len(d.told) != 1 || d.told[0].what != any(taskactor.Halt{}) || d.a.lives()["0_0"].Released {
+		t.Fatalf("told %+v, says %+v", d.told, d.a.lives())
+	}
+	d.now = d.now.Add(stopTimeout)
+	if d.step(rang{}); len(d.stops) != 1 {
+		t.Error("a task that hangs is waited for")
+	}
+	if d.step(ended{"0_0", 1, context.Canceled}); !d.a.lives()["0_0"].Released || d.a.failed != nil {
+		t.Errorf("says %+v, fails by %v", d.a.lives(), d.a.failed)
+	}
+
+	d = hosting(t)
+	d.step(ended{"0_0", 1, fault.New(fault.ProducerFenced, "late")})
+	d.settle()
+	if d.table(2, placement.Task{Member: 2, Epoch: 2}); d.a.phase != following || len(d.a.view.report().Tasks) != 0 {
+		t.Errorf("after a fence: phase %d, %+v", d.a.phase, d.a.view.report())
+	}
+}

@@ -1,0 +1,108 @@
+package host
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// standbyPause is the wait before a standby begins again that has met an error.
+const standbyPause = 2 * time.Second
+
+// standing is a standby here. A task has one life of it at a time, and none beside a life of its own: they share a database.
+type standing struct {
+	alive    bool
+	halted   bool
+	caughtUp bool
+	again    time.Time  // not before
+	warm     *task.Warm // what it has left in memory for the task
+}
+
+// stoodBy is what has become of a standby: caughtUp, *task.Warm or stoodDown.
+type stoodBy struct {
+	task string
+	what any
+}
+
+type (
+	caughtUp  struct{}
+	stoodDown struct{ err error }
+)
+
+func (a *application) logged(name string) bool { return a.subs[a.view.id(name).Sub].Logged() }
+
+func (a *application) standsBy(name string) bool {
+	return a.phase == following && a.registered() && a.inputs[name] > 0 && a.table.Follows(a.view.self, name) && a.logged(name)
+}
+
+// followStandbys ends and begins standbys until they are as the table says.
+func (a *application) followStandbys() {
+	if !a.view.shared {
+		return
+	}
+	var ready []string
+	for _, name := range sortedKeys(a.standbys) {
+		switch s := a.standbys[name]; {
+		case a.standsBy(name):
+			if s.caughtUp {
+				ready = append(ready, name)
+			}
+		case !s.alive:
+			delete(a.standbys, name)
+		case !s.halted:
+			a.standbys[name] = standing{alive: true, halted: true}
+			a.out.standDown = append(a.out.standDown, name)
+		}
+	}
+	a.view.caughtUp.Store(&ready)
+	for _, name := range sortedKeys(a.table.Tasks) {
+		if s := a.standbys[name]; !s.alive && a.tasks[name] == nil && a.standsBy(name) && a.due(s.again) {
+			a.standbys[name] = standing{alive: true}
+			a.hasRows(name)
+			a.out.standBy = append(a.out.standBy, name)
+		}
+	}
+}
+
+func (a *application) hearStandby(m stoodBy) {
+	s := a.standbys[m.task]
+	switch what := m.what.(type) {
+	case caughtUp:
+		s.caughtUp = !s.halted
+	case *task.Warm:
+		s.warm = what
+	case stoodDown:
+		if s = (standing{warm: s.warm}); what.err != nil {
+			s.again = a.now.Add(standbyPause)
+			a.log.Warn("standby begins again", "task", a.full(m.task), "err", what.err)
+		}
+	}
+	a.standbys[m.task] = s
+}
+
+// hasRows notes that a task has, or gets, what its stores keep on the disk.
+func (a *application) hasRows(name string) {
+	subs, n := a.view.graph.Subs, a.view.id(name).Sub
+	if n < len(subs) && slices.ContainsFunc(subs[n].Stores, func(s *plan.Store) bool { return !s.InMemory }) {
+		a.rows[name] = true
+	}
+}
+
+// rowsHere tells what this host has of tasks that do not live here.
+func (a *application) rowsHere() map[string]placement.Rows {
+	rows := map[string]placement.Rows{}
+	for name := range a.rows {
+		if a.tasks[name] == nil {
+			rows[name] = placement.OldRows
+		}
+	}
+	for name, s := range a.standbys {
+		if s.caughtUp {
+			rows[name] = placement.CurrentRows
+		}
+	}
+	return rows
+}

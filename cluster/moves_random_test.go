@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/batchtest"
+)
+
+var moveSeeds = flag.Int("move-seeds", 3, "how many seeds TestRandomMoves runs")
+
+// Goal: whatever a topology is made of, and wherever its tasks move, its final table is what a batch evaluator gets. Method:
+// random topologies on three members whose runs begin and end while records are under way. Where it is known what repeated
+// records may do to the table, members are cut off too.
+func TestRandomMoves(t *testing.T) {
+	seeds := *moveSeeds
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s := batchtest.Scenarios.Example(seed)
+			withHosts(t, uint64(seed), func(w *hosts) { w.play(s, rand.New(rand.NewPCG(uint64(seed), 2))) },
+				func(_ int, c *Config) { c.DefaultPartitions = s.Partitions })
+		})
+	}
+}
+
+func (w *hosts) play(s batchtest.Scenario, rng *rand.Rand) {
+	var err error
+	w.topo, err = s.Build(batchtest.MaxDisorder*time.Millisecond, topology.Standbys(rng.IntN(3)))
+	w.ok(err)
+	w.slow(time.Millisecond)
+	w.run(1, 2)
+	w.quiet()
+	cuts, inputs := s.Repeatable() && rng.IntN(2) == 0, s.Inputs()
+	for _, in := range inputs {
+		r, err := client.Encode(in.To, in.Key, in.Value)
+		w.ok(err)
+		if r.TimestampMs = in.Time.UnixMilli(); in.NullValue {
+			r.Value = nil
+		}
+		_, err = w.member(1).Client().Produce(w.ctx, r)
+		w.ok(err)
+		if rng.IntN(len(inputs)) < 5 {
+			<-time.After(time.Duration(rng.IntN(15)) * time.Millisecond)
+			w.upset(1+rng.IntN(3), cuts && rng.IntN(2) == 0)
+		}
+		w.quiet() // else a record that was held up would be late behind a repartition topic
+	}
+	if s.Lasting() {
+		w.closeWindows(s.Partitions)
+	}
+	if got := w.finalTable(); !maps.Equal(got, s.Want()) && (!cuts || !s.Allows(got)) {
+		w.t.Errorf("%s, cuts: %t\ngot      %v\nexpected %v", s, cuts, got, s.Want())
+	}
+}
+
+// upset cuts a member off for longer than its lease, or has it begin or end its run.
+func (w *hosts) upset(n int, cut bool) {
+	if cut {
+		w.cut(record.MemberID(n), true)
+		<-time.After(placement.HostLease + 2*time.Second)
+		w.slow(time.Millisecond)
+	} else if w.toggle(n); len(w.runs) == 0 {
+		w.run(n%3 + 1)
+	}
+}
+
+// quiet waits until all tasks run and have committed all there is: twice the same, since one look is not of one moment.
+func (w *hosts) quiet() {
+	w.t.Helper()
+	var before []app.Input
+	w.until("all to be done", func() bool {
+		d, err := w.member(1).DescribeApp(w.ctx, "app", false)
+		if err != nil || len(d.Tasks) == 0 || d.LagRecords > 0 ||
+			slices.ContainsFunc(d.Tasks, func(t app.TaskDetail) bool { return t.State != TaskRunning }) {
+			<-time.After(50 * time.Millisecond)
+			return false
+		}
+		var now []app.Input
+		for _, t := range d.Tasks {
+			now = append(now, t.Inputs...)
+		}
+		before, now = now, before
+		return slices.Equal(before, now)
+	})
+}
+
+// closeWindows moves the stream time of all tasks far on, with records that operators skip.
+func (w *hosts) closeWindows(partitions int) {
+	c := w.connect(w.ctx, w.member(1))
+	defer c.Close()
+	for _, sub := range w.topo.Graph().Subs {
+		for _, topic := range sub.SourceTopics() {
+			for p := range record.Partition(partitions) {
+				_, err := c.Produce(w.ctx, client.Record{Topic: topic, Partition: p, TimestampMs: 1 << 39})
+				w.ok(err)
+			}
+		}
+	}
+	w.quiet()
+}
+
+func (w *hosts) finalTable() batchtest.Result {
+	k, table := w.member(1).Client().Consumer(), batchtest.Result{}
+	defer k.Close()
+	w.ok(k.Assign(w.ctx, batchtest.Finals.Name, client.FromEarliest()))
+	ends, err := k.Ends(w.ctx)
+	for w.ok(err); !k.Reached(ends); {
+		records, err := k.Poll(w.ctx)
+		w.ok(err)
+		for _, r := range records {
+			if delete(table, string(r.Key)); r.Value != nil {
+				table[string(r.Key)] = string(r.Value)
+			}
+		}
+	}
+	return table
+}

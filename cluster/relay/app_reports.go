@@ -1,0 +1,186 @@
+package relay
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// reportTime is how long a host may take for what it knows from memory.
+const reportTime = 2 * time.Second
+
+// reportApps is Apps of a member's applications.
+type reportApps struct {
+	Who      broker.Who
+	Deadline time.Time
+}
+
+func (q reportApps) until() time.Time { return q.Deadline }
+
+func (q reportApps) run(_ context.Context, p broker.Inner) any {
+	return answers[app.Report]{p.Apps(q.Who)}
+}
+
+// Apps implements broker.Applications.
+func (r *Relay) Apps(who broker.Who) []app.Report {
+	t, to := r.Table(), []record.MemberID{r.o.Self}
+	whole := map[string]app.Report{}
+	for name, a := range t.Apps {
+		if len(a.Hosts) > 0 {
+			to, whole[name] = append(to, r.hosts(a)...), app.Report{Name: name, Paused: a.Paused, Tasks: untold(a)}
+		}
+	}
+	slices.Sort(to)
+	q := reportApps{who, r.o.Now().Add(reportTime)}
+	for m, o := range atAll[answers[app.Report]](context.Background(), r, slices.Compact(to), q, r.there) {
+		for _, part := range o.a.All {
+			is, ok := whole[part.Name]
+			if !ok { // it has only begun
+				is = app.Report{Name: part.Name, Tasks: []app.Task{}}
+			}
+			is.Paused = is.Paused || part.Paused
+			for _, task := range part.Tasks {
+				if i, ok := owned(is.Tasks, task.Task, m); ok {
+					is.Tasks[i] = host.Located(task, t.App(part.Name))
+				}
+			}
+			whole[part.Name] = is
+		}
+	}
+	all := slices.AppendSeq([]app.Report{}, maps.Values(whole))
+	slices.SortFunc(all, func(a, b app.Report) int { return cmp.Compare(a.Name, b.Name) })
+	return all
+}
+
+// untold are the tasks of an application by name, as they are shown where their hosts tell nothing of them.
+func untold(a *placement.App) []app.Task {
+	tasks := []app.Task{}
+	for _, name := range slices.Sorted(maps.Keys(a.Tasks)) {
+		tasks = append(tasks, host.Located(app.Task{Task: name, State: app.TaskMoving, Epoch: a.Tasks[name].Epoch}, a))
+	}
+	return tasks
+}
+
+// owned finds a task among those of untold, if it is a member's to speak of.
+func owned(tasks []app.Task, name string, by record.MemberID) (int, bool) {
+	i, ok := slices.BinarySearchFunc(tasks, name, func(t app.Task, name string) int { return cmp.Compare(t.Task, name) })
+	return i, ok && tasks[i].Member == by
+}
+
+// App implements broker.Applications.
+func (r *Relay) App(who broker.Who, name string) (app.Report, error) {
+	for _, a := range r.Apps(who) {
+		if a.Name == name {
+			return a, nil
+		}
+	}
+	return r.Inner.App(who, name)
+}
+
+// ListApps implements broker.Applications.
+func (r *Relay) ListApps(who broker.Who) []app.Listing { return host.Listings(r.Apps(who)) }
+
+// drawApp is DrawApp of a member's applications.
+type drawApp struct {
+	Who       broker.Who
+	App, Form string
+	Deadline  time.Time
+}
+
+type drawing struct{ Text string }
+
+func (q drawApp) until() time.Time { return q.Deadline }
+
+func (q drawApp) run(_ context.Context, p broker.Inner) any {
+	text, err := p.DrawApp(q.Who, q.App, q.Form)
+	return orError(drawing{text}, err)
+}
+
+// DrawApp implements broker.Applications: the topology here, or that of the first host that answers.
+func (r *Relay) DrawApp(who broker.Who, name, form string) (string, error) {
+	var o outcome[drawing]
+	for _, m := range slices.Insert(r.hosts(r.Table().App(name)), 0, r.o.Self) {
+		o = start[drawing](r, m, drawApp{who, name, form, r.o.Now().Add(reportTime)}, r.hosting(name))(context.Background())
+		if !left(o.err) && fault.CodeOf(o.err) != fault.RequestTimedOut {
+			break
+		}
+	}
+	return o.a.Text, o.err
+}
+
+// describeApp is DescribeApp of a member's applications.
+type describeApp struct {
+	Who       broker.Who
+	App       string
+	CountRows bool
+	Deadline  time.Time
+}
+
+func (q describeApp) until() time.Time { return q.Deadline }
+
+func (q describeApp) run(ctx context.Context, p broker.Inner) any {
+	return orError(p.DescribeApp(ctx, q.Who, q.App, q.CountRows))
+}
+
+// DescribeApp implements broker.Applications. A host that has gone is named with its error, and its tasks are moving.
+func (r *Relay) DescribeApp(ctx context.Context, who broker.Who, name string, countRows bool) (app.Description, error) {
+	a := r.Table().App(name)
+	if len(a.Hosts) == 0 {
+		return r.Inner.DescribeApp(ctx, who, name, countRows)
+	}
+	hosts := r.hosts(a)
+	parts := atAll[app.Description](ctx, r, hosts, describeApp{who, name, countRows, r.deadlineOf(ctx)}, r.hosting(name))
+	var d app.Description
+	tasks := untold(a)
+	d.Tasks = make([]app.TaskDetail, len(tasks))
+	for i, t := range tasks {
+		d.Tasks[i] = app.TaskDetail{Task: t, Inputs: []app.Input{}}
+	}
+	for _, m := range hosts {
+		h := app.Host{Member: m, Workers: a.Hosts[m].Workers, Fingerprint: a.Hosts[m].Fingerprint}
+		switch part := parts[m]; {
+		case left(part.err):
+			h.Error = part.err.Error()
+		case part.err != nil:
+			return app.Description{}, part.err
+		default:
+			h.CaughtUp = addPart(&d, part.a)
+		}
+		for _, t := range parts[m].a.Tasks {
+			if i, ok := owned(tasks, t.Task.Task, m); ok {
+				t.Task = host.Located(t.Task, a)
+				d.Tasks[i], d.LagRecords = t, d.LagRecords+t.LagRecords
+			}
+		}
+		d.Hosts = append(d.Hosts, h)
+	}
+	if d.Name == "" {
+		return app.Description{}, parts[hosts[0]].err
+	}
+	return d, nil
+}
+
+// addPart takes what a host says of the application as a whole, and returns its standbys that have caught up.
+func addPart(d *app.Description, part app.Description) (caughtUp []string) {
+	if d.Name == "" {
+		d.Name, d.State, d.Subs, d.Stores, d.RowsCounted = part.Name, part.State, part.Subs, part.Stores, part.RowsCounted
+	} else if d.RowsCounted {
+		for i := range min(len(d.Stores), len(part.Stores)) {
+			d.Stores[i].Rows += part.Stores[i].Rows
+			d.Stores[i].Bytes += part.Stores[i].Bytes
+		}
+	}
+	for _, h := range part.Hosts {
+		caughtUp = h.CaughtUp
+	}
+	return caughtUp
+}
