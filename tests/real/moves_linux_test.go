@@ -1,0 +1,57 @@
+package real
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/stateful"
+)
+
+// Goal: the tasks of a process that is killed, frozen beyond its lease or stopped go on elsewhere and say why; no acknowledged
+// input is lost, and the rows of every task and standby are the replay of the changelogs. Method: three programs under load; after
+// each move the disks of all are read while they stand still.
+func TestTasksMoveUnderFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("three processes, killed in turns")
+	}
+	blows := []struct {
+		hit func(*harness.Server)
+		why placement.Reason
+	}{
+		{(*harness.Server).Kill, placement.HostDown},
+		{(*harness.Server).Pause, placement.LeaseOver},
+		{(*harness.Server).Stop, placement.HostLeft},
+	}
+	w, l := stateful.StartCluster(t), stateful.NewLedger()
+	for round := range max(2, *kills/6) {
+		i, blow := (round+round/3)%3, blows[round%3]
+		victim, witness := w.Servers[i], w.Servers[(i+1)%3]
+		moves := func() int { return strings.Count(witness.Log()+w.Servers[(i+2)%3].Log(), string(blow.why)) }
+		stateful.AwaitShared(t, witness, 3)
+		stop, before := l.Feed(t, witness.Kafka(), round), moves()
+		l.AwaitMore(t, 400)
+		blow.hit(victim)
+		stateful.AwaitShared(t, witness, 2)
+		harness.Await(t, limit, func() bool { return moves() > before }, "a log to say %q", blow.why)
+		left := stateful.Left(t, w.Dirs[i])
+		if victim.Running() {
+			victim.Resume()
+		} else {
+			w.Start(i)
+		}
+		l.AwaitMore(t, 400)
+		stop()
+		counted := l.AwaitCounted(t, witness.Kafka())
+		for n, s := range w.Servers {
+			s.Pause()
+			left = append(left, stateful.Left(t, w.Dirs[n])...)
+			s.Resume()
+		}
+		if faults := stateful.Compare(left, stateful.Changelogs(t, witness.Kafka()), false); len(faults) > 0 || len(left) == 0 {
+			t.Fatalf("%s: %d faults in %d databases, the first ones %v", blow.why, len(faults), len(left), faults[:min(5, len(faults))])
+		}
+		t.Logf("%s: %d orders acknowledged, all counted, %d again", blow.why, l.Acked(), stateful.Repeated(counted))
+	}
+}
