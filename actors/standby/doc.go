@@ -2,8 +2,8 @@
 //
 //	Fenced, Fetched, Tick → queue → one job at a time: task.Standby.Step → effects → ports
 //
-// Invariants: the core is touched by one job at a time; a life that ends by Halt or by an error has closed its rows when its
-// end is reported, so that its task can open them.
+// Invariants: the core is touched by one job at a time; a life that ends by Halt or by an error has closed its rows, or handed
+// them over, when its end is reported.
 //
 // It must not write to a log, call user code, or block.
 package standby

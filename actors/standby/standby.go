@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -14,7 +15,9 @@ import (
 const KindName = "standby"
 
 // Halt ends a standby. It has no reply: the end is reported by the system's OnStopped.
-type Halt struct{}
+type Halt struct {
+	HandOver bool // its task begins here: the rows go to Ports.Leaves, and are not closed
+}
 
 // Ports is what one life of a standby works with. Its functions must not block.
 type Ports struct {
@@ -22,8 +25,8 @@ type Ports struct {
 	Ports  task.Ports
 	// CaughtUp is called when the rows have all of the changelogs for the first time.
 	CaughtUp func()
-	// Leaves gets the rows that were in memory, before the end is reported.
-	Leaves func(*task.Warm)
+	// Leaves gets what task.Standby.HandOver returns, before the end is reported.
+	Leaves func(*task.Warm, state.StateDB)
 }
 
 // Kind makes the kind. open is asked once a life; it must not block. submit runs a job that may wait for the disk. Whoever
@@ -41,6 +44,7 @@ type shell struct {
 	alarm    actors.Alarm
 	busy     bool // a job works on the core
 	halted   bool
+	handOver bool
 	caughtUp bool
 }
 
@@ -50,10 +54,7 @@ type (
 		effects  task.Effects
 		caughtUp bool
 	}
-	closed struct {
-		warm *task.Warm
-		err  error
-	}
+	closed struct{ err error }
 )
 
 // Receive implements actors.Actor.
@@ -72,11 +73,10 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case task.Input:
 		s.queue = append(s.queue, m)
 	case Halt:
-		s.halted = true
+		s.halted, s.handOver = true, m.HandOver
 	case stepped:
 		s.carry(c, m)
 	case closed:
-		s.p.Leaves(m.warm)
 		c.Stop(m.err)
 	case actors.Stopping:
 		s.release()
@@ -92,6 +92,11 @@ func (s *shell) run(c actors.Context) {
 	if s.busy || len(s.queue) == 0 && !s.halted {
 		return
 	}
+	if s.busy = true; s.handOver {
+		s.p.Leaves(s.core.HandOver())
+		c.Stop(nil)
+		return
+	}
 	core, now, post := s.core, c.Now(), c.Post()
 	job := func() { post(shut(core, nil)) }
 	if !s.halted {
@@ -99,7 +104,6 @@ func (s *shell) run(c actors.Context) {
 		s.queue = slices.Delete(s.queue, 0, 1)
 		job = func() { post(step(core, now, in)) }
 	}
-	s.busy = true
 	if err := s.submit(job); err != nil {
 		c.Go(func() any { return shut(core, err) })
 	}
@@ -108,7 +112,7 @@ func (s *shell) run(c actors.Context) {
 func step(core *task.Standby, now time.Time, in task.Input) (end any) {
 	defer func() {
 		if r := recover(); r != nil { // else the task would wait for these rows for ever
-			end = closed{err: shut(core, fmt.Errorf("standby panicked: %v", r)).err}
+			end = shut(core, fmt.Errorf("standby panicked: %v", r))
 		}
 	}()
 	e, err := core.Step(now, in)
@@ -118,10 +122,7 @@ func step(core *task.Standby, now time.Time, in task.Input) (end any) {
 	return stepped{e, core.CaughtUp()}
 }
 
-func shut(core *task.Standby, why error) closed {
-	warm, err := core.Close()
-	return closed{warm, errors.Join(why, err)}
-}
+func shut(core *task.Standby, why error) closed { return closed{errors.Join(why, core.Close())} }
 
 func (s *shell) carry(c actors.Context, m stepped) {
 	if s.busy = false; s.halted {

@@ -27,11 +27,12 @@ func NewStandby(cfg Config) (*Standby, error) {
 func (s *Standby) Step(now time.Time, in Input) (Effects, error) {
 	c := s.c
 	c.now, c.effects = now, Effects{}
-	if c.failure = c.take(in); c.failure == nil {
-		c.failure = c.prepare()
+	err := c.take(in)
+	if err == nil {
+		err = c.prepare()
 	}
-	if c.failure != nil {
-		return Effects{}, c.failure
+	if err != nil {
+		return Effects{}, err
 	}
 	c.wake()
 	return c.effects, nil
@@ -40,11 +41,14 @@ func (s *Standby) Step(now time.Time, in Input) (Effects, error) {
 // CaughtUp reports whether the rows have all that the changelogs had when they were read last.
 func (s *Standby) CaughtUp() bool { return s.c.phase == phaseRestoring && s.c.changelogs.read() }
 
-// Close closes the rows on disk, which may block, and returns those in memory; nil where there are none. It is idempotent.
-func (s *Standby) Close() (*Warm, error) {
+// Close closes the rows, which may block on the disk. It is idempotent.
+func (s *Standby) Close() error { return s.c.stores.close() }
+
+// HandOver ends a standby whose task is to begin here. It returns the rows in memory, and those on disk, which are open and the
+// caller's: opening them again would take longer the more they are. Each is nil where there are none.
+func (s *Standby) HandOver() (w *Warm, disk state.StateDB) {
 	c := s.c
-	var w *Warm
-	if c.stores.memory != nil && c.failure == nil {
+	if c.stores.memory != nil {
 		w = &Warm{rows: c.stores.memory, restoredMs: c.restoredMs}
 		w.mark = mark{ids: c.changelogs.ids(), changelogs: make([]record.Offset, len(c.changelogs))}
 		for i, l := range c.changelogs {
@@ -52,9 +56,9 @@ func (s *Standby) Close() (*Warm, error) {
 				w.mark.changelogs[i] = l.next
 			}
 		}
-		c.stores.memory = nil
 	}
-	return w, c.stores.close()
+	disk, c.stores.disk, c.stores.memory = c.stores.disk, nil, nil
+	return w, disk
 }
 
 // Warm is the rows that a standby had in memory. One life of its task may take them over.

@@ -16,8 +16,8 @@ import (
 // life is one life of a task. Its Steps alone change what is behind the pointers.
 type life struct {
 	Placed
-	paused bool       // when it began
-	warm   *task.Warm // of the standby before it
+	paused bool      // when it began
+	handed *handOver // of the standby before it
 	ctx    context.Context
 	end    context.CancelFunc
 
@@ -48,7 +48,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	o := taskObserver{h: h, view: v, task: part, epoch: id.Epoch, life: l, passed: newPassedNow()}
 	return taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)),
-		Config: l.warm.Into(task.Config{
+		Config: l.handed.into(task.Config{
 			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States,
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom,
 			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared,
@@ -66,7 +66,7 @@ func (h *Host) OpenStandby(id actors.Identity) standby.Ports {
 		Ports:    h.c.tasks(h.Ports(v.ctx, Placed{App: tid.App, Task: part})),
 		Config:   task.Config{ID: tid, Graph: v.graph, States: h.c.States, Observer: standbyObserver{log: h.c.Logger}},
 		CaughtUp: func() { h.tell(v, stoodBy{part, caughtUp{}}) },
-		Leaves:   func(w *task.Warm) { h.tell(v, stoodBy{part, w}) },
+		Leaves:   func(w *task.Warm, disk state.StateDB) { h.tell(v, stoodBy{part, newHandOver(h.c.States, w, disk)}) },
 	}
 }
 

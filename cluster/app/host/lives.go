@@ -84,7 +84,7 @@ func (a *application) windDown(name string, t *hostedTask) {
 
 func (a *application) cutOff(name string, t *hostedTask) {
 	t.cut, t.state = true, app.TaskMoving
-	t.bury()
+	a.bury(t)
 	t.show()
 	a.out.stop = append(a.out.stop, name)
 }
@@ -98,9 +98,9 @@ func (a *application) begin(name string, at placement.Task) {
 		t = a.welcome(name, at)
 	}
 	p := Placed{App: a.view.graph.App, Task: name, Epoch: at.Epoch, Producer: Producer(at.Producer)}
-	t.bury()
+	a.bury(t)
 	t.life = newLife(a.view, p, a.resting)
-	t.life.warm = a.standbys[name].warm
+	t.life.handed = a.standbys[name].handed
 	delete(a.standbys, name)
 	t.epoch, t.alive, t.paused, t.state = p.Epoch, true, false, app.TaskStarting
 	t.clock.Ahead, t.stopped, t.restored = 0, nil, nil
@@ -134,7 +134,7 @@ func (a *application) endLife(e ended) {
 		return
 	}
 	t.alive = false
-	t.bury()
+	a.bury(t)
 	a.judge(e.task, t, e.err)
 	t.show()
 	a.look()

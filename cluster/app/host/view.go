@@ -108,11 +108,12 @@ func (a *application) showTasks() {
 }
 
 // bury ends the life that a task has, if any: what that still sends is given up. What it has told stays.
-func (t *hostedTask) bury() {
+func (a *application) bury(t *hostedTask) {
 	if t.life == nil {
 		return
 	}
 	t.life.end()
+	a.drop(t.life.handed)
 	if said := t.life.said.Load(); said != nil {
 		t.passed = sum(t.passed, said.passed)
 		t.clock, t.partition = said.clock, said.partition
