@@ -144,7 +144,11 @@ func (h *Host) running(name string) (*view, error) {
 	if v := h.find(name); v != nil {
 		return v, nil
 	}
-	return nil, fault.New(fault.UnknownApp, "application %q does not run on this member", name).
+	where := "this member"
+	if h.c.Shared && len(h.c.Port.App(name).Hosts) == 0 {
+		where = "any member"
+	}
+	return nil, fault.New(fault.UnknownApp, "application %q does not run on %s", name, where).
 		WithHint("check the name with a listing of applications")
 }
 
