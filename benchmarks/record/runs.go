@@ -32,6 +32,7 @@ var runs = []run{
 	{"restart", "restart", nil},
 	{"footprint", "footprint", nil},
 	{"failover", "failover", nil},
+	{"taskmoves", "taskmoves", nil},
 	{"statestore", "statestore", nil},
 	{"taskstate", "taskstate", nil},
 	{"groups", "groups", nil},
