@@ -9,9 +9,14 @@ import (
 // heir is a follower whose leader is gone, or who is to be the first leader of a new group: it asks for votes soon, and
 // again, until somebody leads. Those who follow the same leader do so at different ticks, so that one of them has all votes.
 type heir struct {
-	left int // ticks until it asks; 0 where it does not
-	turn int // ticks between two times
+	left int    // ticks until it asks; 0 where it does not
+	turn int    // ticks between two times
+	term uint64 // in which it became one
 }
+
+// heirTerms is how many elections may fail before an heir leaves it to raft's clock, which is random. Heirs that have lost their
+// leader at different times may ask at the same tick, and would share the votes between them for ever.
+const heirTerms = 3
 
 // onLeaderGone forgets the leader first: a replica gives no vote while it believes in one.
 func (r *Replica) onLeaderGone(in LeaderGone) {
@@ -25,7 +30,7 @@ func (r *Replica) onLeaderGone(in LeaderGone) {
 	if at := slices.Index(others, uint64(r.cfg.ID)); at >= 0 {
 		// By the group, so that not the same member gets all leaders.
 		at = (at + int(uint32(r.cfg.Group.Partition))) % len(others)
-		r.heir = heir{left: at + 1, turn: len(others)}
+		r.heir = heir{left: at + 1, turn: len(others), term: r.term}
 	}
 }
 
@@ -33,7 +38,7 @@ func (r *Replica) onLeaderGone(in LeaderGone) {
 func (r *Replica) stand() {
 	switch h := &r.heir; {
 	case h.left == 0:
-	case r.lead != raft.None || r.leading:
+	case r.lead != raft.None || r.leading || r.term >= h.term+heirTerms:
 		*h = heir{}
 	case h.left > 1:
 		h.left--
