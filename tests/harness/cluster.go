@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -58,10 +60,8 @@ func (c *Cluster) Start(which ...int) {
 		starting.Go(func() { c.Servers[i], errs[n] = c.TryMember(i, c.Dirs[i]) })
 	}
 	starting.Wait()
-	for _, err := range errs {
-		if err != nil {
-			c.t.Fatal(err)
-		}
+	if err := errors.Join(errs...); err != nil { // the first may only have waited for the one that tells why
+		c.t.Fatal(err)
 	}
 }
 
@@ -86,6 +86,14 @@ func (c *Cluster) Stop() {
 // Brokers are the addresses of the Kafka doors, with commas between them.
 func (c *Cluster) Brokers() string { return strings.Join(c.Kafka[:], ",") }
 
+// Ports are tried in turn, from one that differs between processes: one that was given out is free until its member listens.
+const lowestPort, ports = 20_000, 12_000
+
+var (
+	firstPort  = rand.Int64N(ports)
+	portsTried atomic.Int64
+)
+
 // FreeAddress is one that nobody listens on. Its port is below those that systems give to outgoing connections: one of these
 // could have it while a member is down.
 func FreeAddress(t testing.TB) string {
@@ -93,7 +101,7 @@ func FreeAddress(t testing.TB) string {
 	var err error
 	for range 1000 {
 		var l net.Listener
-		if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 20_000+rand.IntN(12_000))); err == nil {
+		if l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", lowestPort+(firstPort+portsTried.Add(1))%ports)); err == nil {
 			defer l.Close()
 			return l.Addr().String()
 		}

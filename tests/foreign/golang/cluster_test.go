@@ -38,6 +38,9 @@ func startTrio(t *testing.T) (c trio) {
 	return c
 }
 
+// given are the addresses that freeAddress has returned: each is free until its member listens.
+var given sync.Map
+
 // freeAddress has a port below those that systems give to outgoing connections: one of these could have it while a member is
 // down.
 func freeAddress(t *testing.T) string {
@@ -45,7 +48,9 @@ func freeAddress(t *testing.T) string {
 	for range 1000 {
 		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 20_000+rand.IntN(12_000))); err == nil {
 			defer l.Close()
-			return l.Addr().String()
+			if _, twice := given.LoadOrStore(l.Addr().String(), true); !twice {
+				return l.Addr().String()
+			}
 		}
 	}
 	t.Fatal("no port is free")
