@@ -286,6 +286,10 @@ func TestFloodOfGroups(t *testing.T) {
 			}
 			<-time.After(2 * time.Minute) // sessions, and the naps of their actors
 			left := heap() - before
+			// Compaction may just have read their rows: the store keeps its read cache until that has been idle for a while.
+			for end := time.Now().Add(2 * time.Minute); left > most/6 && time.Now().Before(end); left = heap() - before {
+				<-time.After(5 * time.Second)
+			}
 			if left > most/6 {
 				t.Errorf("%d MB are held still", left)
 			}
