@@ -14,6 +14,7 @@ import (
 type network struct {
 	c        *Cluster
 	lossy    bool
+	distance time.Duration      // that every message takes at least
 	isolated [maxHosts + 1]bool // by replica id: nothing goes in or out
 	oneWay   [maxHosts + 1]bool // nothing goes out, but everything in
 }
@@ -39,7 +40,7 @@ func (n *network) send(m raftpb.Message) {
 		if n.lossy && n.c.chance(0.05) {
 			d = n.c.between(10*time.Millisecond, 800*time.Millisecond)
 		}
-		n.c.after(d, func() { n.deliver(b) })
+		n.c.after(n.distance+d, func() { n.deliver(b) })
 	}
 }
 
