@@ -220,3 +220,8 @@ func (w *hosts) slow(by time.Duration) {
 		w.net.Set(1+n/3, 1+n%3, mem.Faults{Delay: by})
 	}
 }
+
+// ownerOf is the member that has the task of a key.
+func ownerOf(a *placement.App, key int) record.MemberID {
+	return a.Tasks[placement.TaskName(0, record.PartitionFor(fmt.Append(nil, key), salesTasks))].Member
+}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"iter"
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/proto/record"
@@ -37,6 +38,9 @@ type Applications interface {
 	) (app.Skip, error)
 	// QueryRow reads a committed row of a store. The row is the caller's.
 	QueryRow(ctx context.Context, who Who, g query.Get) (query.Got, error)
+	// QueryRows is QueryRow for many, all of one Target. It answers each once, in any order, in parts of a bounded size.
+	// When ctx ends, the rest may get no answer.
+	QueryRows(ctx context.Context, who Who, gets []query.Get) iter.Seq[[]query.Answer]
 	// QueryPage reads a page of committed rows of a store. They are the caller's.
 	QueryPage(ctx context.Context, who Who, s query.Scan) (query.Page, error)
 }

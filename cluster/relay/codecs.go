@@ -22,6 +22,8 @@ func Codecs(now func() time.Time) []actors.Codec {
 		{Number: 104, Type: heartbeat{}, Encode: encodeHeartbeat(now), Decode: decodeHeartbeat(now)},
 		{Number: 105, Type: queryRow{}, Encode: encodeQueryRow(now), Decode: decodeQueryRow(now)},
 		{Number: 106, Type: query.Got{}, Encode: encodeGot, Decode: decodeGot, Bulk: true},
+		{Number: 107, Type: queryRows{}, Encode: encodeQueryRows(now), Decode: decodeQueryRows(now), Bulk: true},
+		{Number: 108, Type: rowAnswers{}, Encode: encodeRows, Decode: decodeRows, Bulk: true},
 
 		plain.Message[giveUp](110, now),
 		plain.Message[listOffsets](111, now),

@@ -24,6 +24,10 @@ func messages() []any {
 	who := broker.Who{ClientID: "c", Remote: "10.0.0.1:1"}
 	refusal := fault.New(fault.NotLeader, "replica 2 does not lead").WithHint("retry")
 	frame := append(make([]byte, broker.FrameRoom), "records"...)
+	get := query.Get{
+		Target: query.Target{App: "a", Store: "s", Kind: plan.StoreWindow, KeyFormat: "string", ValueFormat: "json"},
+		Row:    []byte("row\xff"), Owner: []byte("key"), Partition: query.AnyPartition,
+	}
 	return []any{
 		produce{broker.Produce{
 			Who: who, Topic: "t", TopicID: record.TopicID{1, 15: 2}, Partition: 3, Acks: -1, Frame: frame, Deadline: noon.Add(time.Second),
@@ -43,10 +47,9 @@ func messages() []any {
 			{Batches: [][]byte{[]byte("three")}},
 		}},
 		heartbeat{who, "g", noon.Add(time.Minute), group.Heartbeat{Who: group.Identity{ID: "m", Instance: "i"}, Generation: 8}},
-		queryRow{who, query.Get{
-			Target: query.Target{App: "a", Store: "s", Kind: plan.StoreWindow, KeyFormat: "string", ValueFormat: "json"},
-			Row:    []byte("row\xff"), Owner: []byte("key"), Partition: query.AnyPartition,
-		}, noon.Add(time.Second)},
+		queryRow{who, get, noon.Add(time.Second)},
+		queryRows{who, []query.Get{get, {Target: get.Target, Row: []byte{}, Owner: []byte("other"), Partition: 3}}, noon},
+		rowAnswers{[]query.Answer{{Got: query.Got{Value: []byte("value"), Found: true}}, {Index: 1, Err: refusal}}},
 		query.Got{Value: []byte("value"), Found: true, Partition: 2, Window: time.Hour},
 		query.Got{Partition: 1},
 	}

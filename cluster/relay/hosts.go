@@ -25,33 +25,37 @@ type outcome[A any] struct {
 	err error
 }
 
+// doHere does a job at this member.
+func doHere[A any](ctx context.Context, r *Relay, j job) (o outcome[A]) {
+	got := j.run(ctx, r.Inner)
+	o.a, _ = got.(A)
+	o.err, _ = got.(error)
+	return o
+}
+
+// send has another member do a job. Nobody waits for it once counts says that it has lost its place: it may be frozen.
+func send[A any](r *Relay, to record.MemberID, j job, counts func(record.MemberID) bool, done func(outcome[A])) {
+	ask(r, route{member: to}, 0, j.until(), j, unless(func(a A, err error) { done(outcome[A]{a, err}) }, func() error {
+		if counts(to) {
+			return nil
+		}
+		return fault.New(fault.Unreachable, "member %d has not answered, and its lease is over", to)
+	}))
+}
+
 // start sends a job to a member. The function that it returns waits for the outcome, or does the job if the member is this one.
-// Nobody waits for a member once counts says that it has lost its place: it may be frozen.
 func start[A any](r *Relay, to record.MemberID, j job, counts func(record.MemberID) bool) func(context.Context) outcome[A] {
 	if to == r.o.Self {
-		return func(ctx context.Context) (o outcome[A]) {
-			got := j.run(ctx, r.Inner)
-			o.a, _ = got.(A)
-			o.err, _ = got.(error)
-			return o
-		}
+		return func(ctx context.Context) outcome[A] { return doHere[A](ctx, r, j) }
 	}
 	answer := make(chan outcome[A], 1)
-	ask(r, route{member: to}, 0, j.until(), j, func(a A, err error) { answer <- outcome[A]{a, err} })
+	send(r, to, j, counts, func(o outcome[A]) { answer <- o })
 	return func(ctx context.Context) outcome[A] {
-		look := time.NewTicker(lookMoved)
-		defer look.Stop()
-		for {
-			select {
-			case o := <-answer:
-				return o
-			case <-ctx.Done():
-				return outcome[A]{err: ctx.Err()}
-			case <-look.C:
-				if !counts(to) {
-					return outcome[A]{err: fault.New(fault.Unreachable, "member %d has not answered, and its lease is over", to)}
-				}
-			}
+		select {
+		case o := <-answer:
+			return o
+		case <-ctx.Done():
+			return outcome[A]{err: ctx.Err()}
 		}
 	}
 }
@@ -99,18 +103,29 @@ func left(err error) bool {
 	return code == fault.UnknownApp || code == fault.Unreachable || code == fault.Closing
 }
 
-// atTask puts a job to the member that has a task. Where there is no such task, any host says what is wrong.
-func atTask[A any](ctx context.Context, r *Relay, a *placement.App, task string, j job) (A, error) {
+// hostOf is the member that has a task. Where there is no such task, any host says what is wrong.
+func (r *Relay) hostOf(a *placement.App, task string) record.MemberID {
 	to := a.Tasks[task].Member
 	if _, ok := a.Hosts[to]; !ok {
-		to = r.hosts(a)[0]
+		return r.hosts(a)[0]
 	}
+	return to
+}
+
+// atTask puts a job to the member that has a task.
+func atTask[A any](ctx context.Context, r *Relay, a *placement.App, task string, j job) (A, error) {
+	to := r.hostOf(a, task)
 	o := start[A](r, to, j, r.hosting(a.Name))(ctx)
-	if len(a.Hosts) > 0 && left(o.err) {
-		o.err = fault.New(fault.TaskNotRunning, "task %s/%s is moving away from member %d: %v", a.Name, task, to, o.err).
-			WithHint("ask again in a moment")
+	return o.a, orMoving(o.err, a, task, to)
+}
+
+// orMoving is what an error of a host means to who has asked for one of its tasks.
+func orMoving(err error, a *placement.App, task string, from record.MemberID) error {
+	if err == nil || len(a.Hosts) == 0 || !left(err) {
+		return err
 	}
-	return o.a, o.err
+	return fault.New(fault.TaskNotRunning, "task %s/%s is moving away from member %d: %v", a.Name, task, from, err).
+		WithHint("ask again in a moment")
 }
 
 func (r *Relay) deadlineOf(ctx context.Context) time.Time {

@@ -44,6 +44,18 @@ const lookMoved = 500 * time.Millisecond
 // unlessMoved ends a question when somebody else leads than who was asked: that member may be frozen, and its connection
 // stays for seconds. It ends as if that had broken: nobody knows whether it was done, and what must not be done twice is not.
 func unlessMoved[A any](r *Relay, to route, done func(A, error)) func(A, error) {
+	return unless(done, func() error {
+		is := r.Leader(broker.Who{}, to.at.topic, to.at.partition)
+		if !is.Known || is.Epoch == record.NoEpoch || is.Member == to.member {
+			return nil
+		}
+		return fault.New(fault.Unreachable, "member %d has not answered, and member %d leads now", to.member, is.Member).
+			WithHint("what was asked may or may not have been done")
+	})
+}
+
+// unless returns what takes the answer for done. Until then it asks now and then whether waiting is in vain. done runs once.
+func unless[A any](done func(A, error), inVain func() error) func(A, error) {
 	var over atomic.Bool
 	var look *time.Timer
 	once := func(a A, err error) {
@@ -53,11 +65,9 @@ func unlessMoved[A any](r *Relay, to route, done func(A, error)) func(A, error) 
 		}
 	}
 	look = time.AfterFunc(math.MaxInt64, func() {
-		is := r.Leader(broker.Who{}, to.at.topic, to.at.partition)
-		if is.Known && is.Epoch != record.NoEpoch && is.Member != to.member {
+		if err := inVain(); err != nil {
 			var none A
-			once(none, fault.New(fault.Unreachable, "member %d has not answered, and member %d leads now", to.member, is.Member).
-				WithHint("what was asked may or may not have been done"))
+			once(none, err)
 		} else if !over.Load() {
 			look.Reset(lookMoved)
 		}

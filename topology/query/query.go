@@ -46,6 +46,16 @@ type Got struct {
 	Window    time.Duration    // size of the window, 0 where the store has none
 }
 
+// MaxGets is how many rows may be asked for at once.
+const MaxGets = 1000
+
+// Answer answers one of several Gets.
+type Answer struct {
+	Index int // of the Get
+	Got   Got
+	Err   error
+}
+
 // Scan asks for rows with Lo ≤ key < Hi: one page of them.
 type Scan struct {
 	Target

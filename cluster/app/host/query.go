@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -39,6 +40,28 @@ func (h *Host) QueryRow(ctx context.Context, _ caller.Who, g query.Get) (query.G
 		return query.Got{}, t.failed(p, err)
 	}
 	return got, nil
+}
+
+// partBytes is how many bytes of rows end a part of QueryRows.
+const partBytes = 64 << 10
+
+// QueryRows is QueryRow for many, in their order. A part is read when the one before has been taken.
+func (h *Host) QueryRows(ctx context.Context, who caller.Who, gets []query.Get) iter.Seq[[]query.Answer] {
+	return func(yield func([]query.Answer) bool) {
+		for next := 0; next < len(gets); {
+			var part []query.Answer
+			for bytes := 0; next < len(gets) && bytes < partBytes; next++ {
+				got, err := h.QueryRow(ctx, who, gets[next])
+				part = append(part, query.Answer{Index: next, Got: got, Err: err})
+				if bytes += len(got.Value); err != nil {
+					bytes += len(err.Error())
+				}
+			}
+			if !yield(part) {
+				return
+			}
+		}
+	}
 }
 
 // queried is a store that is asked, of one application.

@@ -166,20 +166,6 @@ func partitionOf(p record.Partition) *int32 {
 	return &n
 }
 
-// QueryRow implements client.Transport.
-func (t *transport) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
-	a, err := t.apps.GetRow(t.with(ctx), &apiv1.GetRowRequest{
-		Target: target(g.Target), Row: g.Row, Owner: g.Owner, Partition: partitionOf(g.Partition),
-	})
-	if err != nil {
-		return query.Got{}, t.refusal(ctx, err)
-	}
-	return query.Got{
-		Found: a.Found, Value: a.Value, Partition: record.Partition(a.Partition),
-		Window: time.Duration(a.WindowMs) * time.Millisecond,
-	}, nil
-}
-
 // QueryPage implements client.Transport.
 func (t *transport) QueryPage(ctx context.Context, s query.Scan) (query.Page, error) {
 	r := &apiv1.ScanRowsRequest{

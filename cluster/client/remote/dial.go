@@ -118,7 +118,7 @@ func open(addr string, o options) (*transport, error) {
 	t.groups, t.consumer = apiv1.NewGroupsClient(conn), apiv1.NewConsumerClient(conn)
 	t.apps, t.members = apiv1.NewAppsClient(conn), apiv1.NewMembersClient(conn)
 	t.life, t.end = context.WithCancel(context.Background())
-	t.out = newProducing(t)
+	t.out, t.rows = newProducing(t), newRowCalls(t)
 	return t, nil
 }
 

@@ -34,6 +34,7 @@ type transport struct {
 	life context.Context // ends in Close, and all streams with it
 	end  context.CancelFunc
 	out  *producing
+	rows *rowCalls
 
 	mu     sync.Mutex
 	closed bool

@@ -190,9 +190,11 @@ func (s *apps) GetRow(ctx context.Context, r *apiv1.GetRowRequest) (*apiv1.GetRo
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.GetRowResponse{
-		Found: got.Found, Value: got.Value, Partition: int32(got.Partition), WindowMs: got.Window.Milliseconds(),
-	}, nil
+	return rowOf(got), nil
+}
+
+func rowOf(got query.Got) *apiv1.GetRowResponse {
+	return &apiv1.GetRowResponse{Found: got.Found, Value: got.Value, Partition: int32(got.Partition), WindowMs: got.Window.Milliseconds()}
 }
 
 // ScanRows implements apiv1.AppsServer. A page counts into the member's budget until it is encoded.

@@ -2,9 +2,13 @@ package grpc
 
 import (
 	"context"
+	"iter"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	rpc "google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -68,6 +72,11 @@ func (a oneApp) QueryRow(_ context.Context, who broker.Who, _ query.Get) (query.
 	return query.Got{Found: true}, nil
 }
 
+func (a oneApp) QueryRows(_ context.Context, who broker.Who, gets []query.Get) iter.Seq[[]query.Answer] {
+	a.meet(who)
+	return slices.Chunk(make([]query.Answer, len(gets)), 10)
+}
+
 func (a oneApp) QueryPage(_ context.Context, who broker.Who, s query.Scan) (query.Page, error) {
 	a.meet(who)
 	select {
@@ -126,6 +135,7 @@ func TestAppsKnowWhoAsks(t *testing.T) {
 		"reset":    func() error { _, err := c.ResetApp(ctx, &apiv1.ResetAppRequest{}); return err },
 		"skip":     func() error { _, err := c.SkipRecord(ctx, &apiv1.SkipRecordRequest{}); return err },
 		"row":      func() error { _, err := c.GetRow(ctx, &apiv1.GetRowRequest{}); return err },
+		"rows":     func() error { return getRows(ctx, s.conn, "shop", 1) },
 		"page":     func() error { _, err := c.ScanRows(ctx, &apiv1.ScanRowsRequest{}); return err },
 	} {
 		err := call()
@@ -136,6 +146,30 @@ func TestAppsKnowWhoAsks(t *testing.T) {
 			}
 		default:
 			t.Errorf("%s: nobody asked, %v", what, err)
+		}
+	}
+}
+
+// getRows asks for so many rows, and reads the first answers.
+func getRows(ctx context.Context, conn rpc.ClientConnInterface, app string, keys int) error {
+	stream, err := apiv1.NewRowsClient(conn).GetRows(ctx, &apiv1.GetRowsRequest{
+		Target: &apiv1.StoreTarget{App: app}, Keys: slices.Repeat([]*apiv1.RowKey{{}}, keys),
+	})
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	return err
+}
+
+// Goal: one request makes a bounded amount of work. Method: as many keys as are taken, one more, and a name that nothing has.
+func TestRowsLimits(t *testing.T) {
+	s := serve(t, oneApp{heldPort: newHeldPort()}, Options{})
+	if err := getRows(s.ctx, s.conn, "shop", query.MaxGets); err != nil {
+		t.Error(err)
+	}
+	for name, keys := range map[string]int{"shop": query.MaxGets + 1, strings.Repeat("x", maxTargetBytes): 1} {
+		if err := getRows(s.ctx, s.conn, name, keys); status.Code(err) != codes.InvalidArgument {
+			t.Errorf("%d keys: %v", keys, err)
 		}
 	}
 }

@@ -47,6 +47,7 @@ var fuzzed = []string{
 	apiv1.Records_Produce_FullMethodName, apiv1.Records_Fetch_FullMethodName, apiv1.Records_Publish_FullMethodName,
 	apiv1.Records_Read_FullMethodName, apiv1.Records_ListOffsets_FullMethodName,
 	apiv1.Apps_ScanRows_FullMethodName, apiv1.Apps_GetRow_FullMethodName, apiv1.Topics_DescribeLogs_FullMethodName,
+	apiv1.Rows_GetRows_FullMethodName,
 }
 
 // Goal: whatever a client sends, the door neither panics nor hangs, and a batch comes to the port with room in front,
@@ -67,6 +68,7 @@ func FuzzRequests(f *testing.F) {
 		},
 		&apiv1.GetRowRequest{Row: []byte("k"), Partition: &partition},
 		&apiv1.DescribeLogsRequest{Topics: []string{"t", "u"}},
+		&apiv1.GetRowsRequest{Keys: []*apiv1.RowKey{{Row: []byte("k"), Partition: &partition}, {}}},
 	} {
 		b, err := proto.Marshal(m)
 		if err != nil {

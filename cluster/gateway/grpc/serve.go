@@ -94,6 +94,7 @@ func (d *door) server() (*rpc.Server, *health) {
 		apiv1.RegisterConsumerServer(s, &consumer{d: d})
 	}
 	apiv1.RegisterAppsServer(s, &apps{d: d})
+	apiv1.RegisterRowsServer(s, &rows{d: d})
 	apiv1.RegisterMembersServer(s, &members{d: d})
 	alive := newHealth(s, d.o.Ready)
 	healthv1.RegisterHealthServer(s, alive)
