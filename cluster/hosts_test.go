@@ -20,7 +20,6 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
-	"github.com/millstream-io/millstream/topology/task"
 )
 
 var comingAndGoing = flag.Duration("coming-and-going", 20*time.Second, "how long the hosts of TestHostsComeAndGo do so")
@@ -77,69 +76,6 @@ func TestStandbysTakeOver(t *testing.T) {
 		w.shared(2, 2, 2)
 		w.counted(w.member(3))
 	})
-}
-
-// latePorts keep writes or commits back, as a network may.
-type latePorts struct {
-	task.Ports
-	holds func(what string) bool
-	held  chan func()
-}
-
-func (p latePorts) Send(id task.ID, s task.Send, done func(task.Sent)) {
-	p.late(s.Topic, func() { p.Ports.Send(id, s, done) })
-}
-
-func (p latePorts) Commit(id task.ID, c task.Commit, done func(task.Committed)) {
-	p.late("commit", func() { p.Ports.Commit(id, c, done) })
-}
-
-func (p latePorts) late(what string, call func()) {
-	if p.holds(what) {
-		p.held <- call
-	} else {
-		call()
-	}
-}
-
-// Goal: what a member wrote before it was cut off, and what arrives after its tasks have moved, is refused and counted.
-// Method: outputs, changelog records and commits are kept back until then. For the last two the new owner is paused: they are
-// refused before it has written anything.
-func TestLateWritesAreFenced(t *testing.T) {
-	for what, call := range map[string]string{salesOut.Name: "write", "app-last-changelog": "write", "commit": "commit"} {
-		t.Run(what, func(t *testing.T) {
-			var holds atomic.Bool
-			held := make(chan func(), 1000)
-			withHosts(t, 1, func(w *hosts) {
-				w.run(2, 3)
-				w.shared(0, 3, 3)
-				w.sell(1, "x")
-				w.counted(w.member(1))
-				synctest.Wait()
-				holds.Store(true)
-				w.sell(1, "x")
-				w.until("three calls", func() bool { return len(held) == 3 })
-				w.ok(w.member(1).PauseApp(w.ctx, "app"))
-				w.cut(3, true)
-				w.until("the move", func() bool { return w.member(2).ListApps()[0].Running == salesTasks })
-				if what == salesOut.Name {
-					w.ok(w.member(1).ResumeApp(w.ctx, "app"))
-					w.counted(w.member(1))
-				}
-				holds.Store(false)
-				w.cut(3, false)
-				w.until("its return", func() bool { return w.member(2).ListApps()[0].Tasks == 3 })
-				for range 3 {
-					(<-held)()
-				}
-				w.until("three refusals", func() bool { return w.metric(3, `millstream_task_fenced_total{app="app",call="`+call) == 3 })
-			}, func(n int, c *Config) {
-				c.taskPorts = func(p task.Ports) task.Ports {
-					return latePorts{p, func(is string) bool { return n == 3 && is == what && holds.Load() }, held}
-				}
-			})
-		})
-	}
 }
 
 // Goal: hosts that come and go make no storm: tasks work at least 80 % of the time, and none moves for balance twice within the

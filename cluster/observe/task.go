@@ -56,7 +56,7 @@ func newTasksMeter(r *prometheus.Registry) *tasksMeter {
 		retried: counters(r, "millstream_task_retries_total", "Calls that failed and were tried again.",
 			append(labels, "call")...),
 		moved: counters(r, "millstream_task_moves_total", "Tasks that came from another member.", labels...),
-		fenced: counters(r, "millstream_task_fenced_total", "Writes and commits that were refused because their task had moved on.",
+		fenced: counters(r, "millstream_task_fenced_total", "Writes, commits and trims refused because their task had moved on.",
 			append(labels, "call")...),
 		whats: newBounded(maxWhats, func(what string, other bool) *string {
 			if other {

@@ -10,8 +10,9 @@ import (
 )
 
 // Goal: the tasks of a process that is killed, frozen beyond its lease or stopped go on elsewhere and say why; no acknowledged
-// input is lost, and the rows of every task and standby are the replay of the changelogs. Method: three programs under load; after
-// each move the disks of all are read while they stand still.
+// input is lost, none that was committed is done again, and the rows of every task and standby are the replay of the changelogs.
+// Method: three programs under load; after each move the disks of all are read while they stand still. The control takes
+// everything as written after the last commit.
 func TestTasksMoveUnderFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three processes, killed in turns")
@@ -32,6 +33,7 @@ func TestTasksMoveUnderFaults(t *testing.T) {
 		stateful.AwaitShared(t, witness, 3)
 		stop, before := l.Feed(t, witness.Kafka(), round), moves()
 		l.AwaitMore(t, 400)
+		checkpoint := stateful.TakeCheckpoint(t, witness.Kafka())
 		blow.hit(victim)
 		stateful.AwaitShared(t, witness, 2)
 		harness.Await(t, limit, func() bool { return moves() > before }, "a log to say %q", blow.why)
@@ -44,6 +46,12 @@ func TestTasksMoveUnderFaults(t *testing.T) {
 		l.AwaitMore(t, 400)
 		stop()
 		counted := l.AwaitCounted(t, witness.Kafka())
+		if faults := checkpoint.Redone(t, witness.Kafka()); len(faults) > 0 {
+			t.Fatalf("%s: %d orders, the first: %v", blow.why, len(faults), faults[0])
+		}
+		if control := (stateful.Checkpoint{Committed: checkpoint.Committed}); round == 1 && len(control.Redone(t, witness.Kafka())) == 0 {
+			t.Fatal("the control passes")
+		}
 		for n, s := range w.Servers {
 			s.Pause()
 			left = append(left, stateful.Left(t, w.Dirs[n])...)

@@ -29,12 +29,17 @@ type Changelog struct {
 // Changelogs reads every partition of the changelogs up to its present end, by topic and partition.
 func Changelogs(t testing.TB, address string) map[string]*Changelog {
 	t.Helper()
+	return readAll(t, address, changelogTopics...)
+}
+
+func readAll(t testing.TB, address string, topics ...string) map[string]*Changelog {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	c := connect(t, address, kgo.ConsumeTopics(changelogTopics...),
+	c := connect(t, address, kgo.ConsumeTopics(topics...),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer c.Close()
-	ends, err := kadm.NewClient(c).ListEndOffsets(ctx, changelogTopics...)
+	ends, err := kadm.NewClient(c).ListEndOffsets(ctx, topics...)
 	if err = errors.Join(err, ends.Error()); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +53,7 @@ func Changelogs(t testing.TB, address string) map[string]*Changelog {
 	for missing > 0 {
 		f := c.PollFetches(ctx)
 		if err := f.Err(); err != nil {
-			t.Fatalf("read the changelogs: %v", err)
+			t.Fatalf("read %v: %v", topics, err)
 		}
 		for _, r := range f.Records() {
 			l := logs[nameOf(r.Topic, r.Partition)]

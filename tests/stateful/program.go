@@ -46,7 +46,7 @@ func Child() {
 func serve(dir string, idle bool) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	topo, err := build()
+	topo, err := build(os.Getenv(addressesVariable) != "")
 	if err != nil {
 		return err
 	}

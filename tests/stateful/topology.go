@@ -24,6 +24,7 @@ const (
 	OrdersTopic    = "orders"
 	CustomersTopic = "customers"
 	ProgressTopic  = "progress"
+	seenTopic      = "seen" // every order, as often as it was processed; only in a cluster
 )
 
 // Progress is what the application has seen of one key: orders of a key come in rounds, numbered from 0 in each.
@@ -59,9 +60,12 @@ func (p Progress) of(round int) int {
 
 // build is the application: orders meet the name of their customer, are counted in short windows that expire, and
 // by a key of their own in another sub-topology.
-func build() (*topology.Topology, error) {
+func build(seen bool) (*topology.Topology, error) {
 	b := topology.NewBuilder(appName)
 	orders := topology.From(b, topology.NewTopic(OrdersTopic, serde.String, serde.String), topology.FromEarliest())
+	if seen {
+		orders.To(topology.NewTopic(seenTopic, serde.String, serde.String))
+	}
 	customers := topology.TableFrom(b, topology.NewTopic(CustomersTopic, serde.String, serde.String),
 		topology.KV("customers", serde.String, serde.String), topology.FromEarliest())
 	windows := topology.Tumbling(100 * time.Millisecond).Grace(200 * time.Millisecond).Retention(time.Second)

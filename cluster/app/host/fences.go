@@ -29,15 +29,30 @@ func (p *taskPorts) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
 	})
 }
 
-// claim commits positions of former lives again under this one's generation, before it reads from there. One of those may still
-// work on another member: from now on it can commit nothing, and so it trims nothing.
+// claim commits positions of former lives again under this one's generation, "none" too, before it reads from there. One of those
+// may still work on another member: from now on it can neither commit nor trim.
 func (p *taskPorts) claim(id task.ID, positions []Position, done func(error)) {
-	former := slices.DeleteFunc(slices.Clone(positions), func(at Position) bool { return at.Offset < 0 || at.Generation >= p.generation })
+	former := slices.DeleteFunc(slices.Clone(positions), func(at Position) bool { return at.Generation >= p.generation })
 	if !p.h.c.Shared || len(former) == 0 {
 		done(nil)
 		return
 	}
 	p.port.Commit(p.who, Commit{Group: id.App, Generation: p.generation, Positions: former}, p.deadline(), done)
+}
+
+// mayTrim asks whether the position that a trim follows still stands, and is this life's.
+func (p *taskPorts) mayTrim(id task.ID, t task.Trim, done func(error)) {
+	if !p.h.c.Shared {
+		done(nil)
+		return
+	}
+	p.port.Committed(p.who, id.App, []Partition{{t.Topic, t.Partition}}, p.deadline(), func(c Committed) {
+		if c.Err == nil && (c.Positions[0].Generation > p.generation || c.Positions[0].Offset < t.Before) {
+			c.Err = fault.New(fault.IllegalGeneration, "task %s has moved, or its application was reset", id)
+		}
+		p.countFenced(id, "trim", c.Err)
+		done(c.Err)
+	})
 }
 
 // fenced reports whether something was refused because a newer life of its task has begun.

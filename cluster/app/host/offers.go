@@ -27,11 +27,11 @@ type offered struct {
 type offers struct {
 	last     placement.Offer // zero: none was made
 	sent     time.Time
-	open     bool       // last has no answer yet
-	heard    bool       // … has been taken
-	again    time.Time  // not before
-	warned   fault.Code // the refusal that was logged last
-	farewell time.Time  // until then the end waits for the table
+	open     bool      // last has no answer yet
+	heard    bool      // … has been taken
+	again    time.Time // not before
+	warned   error     // the refusal that was logged last
+	farewell time.Time // until then the end waits for the table
 
 	lease    time.Time // until then the tasks are this host's
 	granted  time.Time // the next lease, which counts once the table here has revision
@@ -92,7 +92,7 @@ func (a *application) takeOffered(m offered) {
 	o.open = false
 	switch {
 	case m.err == nil:
-		o.heard, o.warned = true, code
+		o.heard, o.warned = true, nil
 		admitted := a.view.shared && o.granted.IsZero()
 		if o.granted, o.revision = o.sent.Add(placement.HostTrust), m.revision; admitted {
 			a.look()
@@ -103,10 +103,10 @@ func (a *application) takeOffered(m offered) {
 	case a.view.shared && passing(m.err):
 		o.again = a.now.Add(leasePause)
 	default:
-		if code != o.warned {
+		if o.warned == nil || code != fault.CodeOf(o.warned) {
 			a.log.Warn("tasks not placed yet", "app", a.view.graph.App, "err", m.err)
 		}
-		if o.again, o.warned = a.now.Add(offerPause), code; a.view.shared {
+		if o.again, o.warned = a.now.Add(offerPause), m.err; a.view.shared {
 			o.again = a.now.Add(placement.HostBeat)
 		}
 	}

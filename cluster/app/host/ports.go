@@ -40,12 +40,19 @@ func (h *Host) Ports(life context.Context, p Placed) task.Ports {
 func (p *taskPorts) deadline() time.Time { return p.h.c.Now().Add(taskRequestTime) }
 
 // Trim implements task.Ports. What a trim does not take off, the next one does.
-func (p *taskPorts) Trim(_ task.ID, t task.Trim) {
-	p.port.Trim(p.who, Partition{t.Topic, t.Partition}, t.Before, p.deadline(), func(err error) {
+func (p *taskPorts) Trim(id task.ID, t task.Trim) {
+	done := func(err error) {
 		if err != nil && p.life.Err() == nil {
 			p.h.c.Logger.Warn("repartition topic not trimmed", "topic", t.Topic, "partition", t.Partition,
 				"offset", t.Before, "err", err)
 		}
+	}
+	p.mayTrim(id, t, func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		p.port.Trim(p.who, Partition{t.Topic, t.Partition}, t.Before, p.deadline(), done)
 	})
 }
 
