@@ -7,26 +7,23 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
-	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
 // KindName is the name of the kind. Its identities are named as task.ID prints them.
 const KindName = "standby"
 
-// Halt ends a standby. It has no reply: the end is reported by the system's OnStopped.
-type Halt struct {
-	HandOver bool // its task begins here: the rows go to Ports.Leaves, and are not closed
-}
+// Halt ends a standby, which hands its rows over. It has no reply: the end is reported by the system's OnStopped.
+type Halt struct{}
 
 // Ports is what one life of a standby works with. Its functions must not block.
 type Ports struct {
-	Config task.Config
+	Config task.Config // with LeaveRows
 	Ports  task.Ports
 	// CaughtUp is called when the rows have all of the changelogs for the first time.
 	CaughtUp func()
 	// Leaves gets what task.Standby.HandOver returns, before the end is reported.
-	Leaves func(*task.Warm, state.StateDB)
+	Leaves func(*task.Warm)
 }
 
 // Kind makes the kind. open is asked once a life; it must not block. submit runs a job that may wait for the disk. Whoever
@@ -44,7 +41,6 @@ type shell struct {
 	alarm    actors.Alarm
 	busy     bool // a job works on the core
 	halted   bool
-	handOver bool
 	caughtUp bool
 }
 
@@ -73,7 +69,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case task.Input:
 		s.queue = append(s.queue, m)
 	case Halt:
-		s.halted, s.handOver = true, m.HandOver
+		s.halted = true
 	case stepped:
 		s.carry(c, m)
 	case closed:
@@ -92,19 +88,14 @@ func (s *shell) run(c actors.Context) {
 	if s.busy || len(s.queue) == 0 && !s.halted {
 		return
 	}
-	if s.busy = true; s.handOver {
+	if s.busy = true; s.halted {
 		s.p.Leaves(s.core.HandOver())
 		c.Stop(nil)
 		return
 	}
-	core, now, post := s.core, c.Now(), c.Post()
-	job := func() { post(shut(core, nil)) }
-	if !s.halted {
-		in := s.queue[0]
-		s.queue = slices.Delete(s.queue, 0, 1)
-		job = func() { post(step(core, now, in)) }
-	}
-	if err := s.submit(job); err != nil {
+	core, now, post, in := s.core, c.Now(), c.Post(), s.queue[0]
+	s.queue = slices.Delete(s.queue, 0, 1)
+	if err := s.submit(func() { post(step(core, now, in)) }); err != nil {
 		c.Go(func() any { return shut(core, err) })
 	}
 }

@@ -29,6 +29,9 @@ type Config struct {
 	// Shared says that the task may have lived elsewhere since its rows here were written.
 	Shared bool
 
+	// LeaveRows takes the rows on disk, open, from a life that ends in good order; nil: they are closed. It must not block.
+	LeaveRows func(name string, rows state.StateDB)
+
 	// Paused begins the task paused; see Pause.
 	Paused bool
 

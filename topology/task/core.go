@@ -126,7 +126,18 @@ func (c *Core) Close() error {
 
 // closeAll closes the processors, then the rows that they may still look at.
 func (c *Core) closeAll() error {
-	return errors.Join(c.inst.Close(), c.stores.close())
+	err := c.inst.Close()
+	if err == nil && c.failure == nil {
+		c.leaveRows()
+	}
+	return errors.Join(err, c.stores.close())
+}
+
+func (c *Core) leaveRows() {
+	if c.cfg.LeaveRows != nil && c.stores.disk != nil {
+		c.cfg.LeaveRows(c.cfg.ID.String(), c.stores.disk)
+		c.stores.disk = nil
+	}
 }
 
 // At names the record that is being processed, or was when a Step panicked: "topic/partition@offset", or ""

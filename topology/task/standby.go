@@ -44,9 +44,9 @@ func (s *Standby) CaughtUp() bool { return s.c.phase == phaseRestoring && s.c.ch
 // Close closes the rows, which may block on the disk. It is idempotent.
 func (s *Standby) Close() error { return s.c.stores.close() }
 
-// HandOver ends a standby whose task is to begin here. It returns the rows in memory, and those on disk, which are open and the
-// caller's: opening them again would take longer the more they are. Each is nil where there are none.
-func (s *Standby) HandOver() (w *Warm, disk state.StateDB) {
+// HandOver ends a standby without waiting for the disk. It returns the rows in memory, nil where there are none; those on disk go
+// to Config.LeaveRows.
+func (s *Standby) HandOver() (w *Warm) {
 	c := s.c
 	if c.stores.memory != nil {
 		w = &Warm{rows: c.stores.memory, restoredMs: c.restoredMs}
@@ -57,8 +57,9 @@ func (s *Standby) HandOver() (w *Warm, disk state.StateDB) {
 			}
 		}
 	}
-	disk, c.stores.disk, c.stores.memory = c.stores.disk, nil, nil
-	return w, disk
+	c.stores.memory = nil
+	c.leaveRows()
+	return w
 }
 
 // Warm is the rows that a standby had in memory. One life of its task may take them over.

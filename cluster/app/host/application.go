@@ -51,8 +51,7 @@ type effects struct {
 	tell      []order          // messages to tasks
 	stop      []string         // tasks that are ended as they are
 	standBy   []string         // standbys to begin
-	standDown []order          // … and to end
-	drop      []*handOver      // what they have left in vain
+	standDown []string         // … and to end
 	offer     *placement.Offer // answered by offered
 	answer    []answer         // to who waits for a pause
 	job       job              // for the goroutine of Run; nil: none

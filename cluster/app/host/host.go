@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/state/shelf"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -54,8 +55,8 @@ type Observer struct {
 	// QueriedRow and QueriedPage are called after each query.
 	QueriedRow  func(app string, found bool, err error)
 	QueriedPage func(app string, rows int, err error)
-	// Moved is called when a task has come from another host, and Fenced when a "write" or a "commit" was refused because a newer
-	// life of its task has begun.
+	// Moved is called when a task has come from another host, and Fenced when a "write", "commit" or "trim" was refused because a
+	// newer life of its task has begun.
 	Moved  func(id task.ID)
 	Fenced func(id task.ID, what string)
 }
@@ -85,6 +86,7 @@ var inside = caller.Local("applications")
 // Host runs applications. It is safe for concurrent use.
 type Host struct {
 	c      Config
+	shelf  *shelf.Shelf // is c.States
 	ref    actors.Ref
 	roster atomic.Pointer[roster]
 	closed chan struct{} // closed when every Run is to end
@@ -101,7 +103,8 @@ const maxPast = 64
 
 // New makes a host and registers its kind of actor in the system. Start begins its work.
 func New(c Config) *Host {
-	h := &Host{c: c, closed: make(chan struct{})}
+	h := &Host{c: c, shelf: shelf.New(c.States, c.Workers, c.Logger), closed: make(chan struct{})}
+	h.c.States = h.shelf
 	h.roster.Store(&roster{running: map[string]*view{}, past: map[string]*plan.Graph{}})
 	s := &shell{h: h, hosted: map[*view]*hosted{}, resets: map[string]bool{}, rng: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	c.System.Register(kind(s))

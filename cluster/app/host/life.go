@@ -16,8 +16,8 @@ import (
 // life is one life of a task. Its Steps alone change what is behind the pointers.
 type life struct {
 	Placed
-	paused bool      // when it began
-	handed *handOver // of the standby before it
+	paused bool       // when it began
+	warm   *task.Warm // of the standby before it
 	ctx    context.Context
 	end    context.CancelFunc
 
@@ -46,12 +46,16 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 		l = t.life
 	}
 	o := taskObserver{h: h, view: v, task: part, epoch: id.Epoch, life: l, passed: newPassedNow()}
+	var leave func(string, state.StateDB)
+	if v.shared {
+		leave = h.shelf.Put
+	}
 	return taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)),
-		Config: l.handed.into(task.Config{
+		Config: l.warm.Into(task.Config{
 			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States,
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom,
-			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared,
+			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared, LeaveRows: leave,
 		}),
 	}
 }
@@ -64,9 +68,9 @@ func (h *Host) OpenStandby(id actors.Identity) standby.Ports {
 	must(v != nil, "standby %s has outlived its application", id.Name)
 	return standby.Ports{
 		Ports:    h.c.tasks(h.Ports(v.ctx, Placed{App: tid.App, Task: part})),
-		Config:   task.Config{ID: tid, Graph: v.graph, States: h.c.States, Observer: standbyObserver{log: h.c.Logger}},
+		Config:   task.Config{ID: tid, Graph: v.graph, States: h.c.States, Observer: standbyObserver{log: h.c.Logger}, LeaveRows: h.shelf.Put},
 		CaughtUp: func() { h.tell(v, stoodBy{part, caughtUp{}}) },
-		Leaves:   func(w *task.Warm, disk state.StateDB) { h.tell(v, stoodBy{part, newHandOver(h.c.States, w, disk)}) },
+		Leaves:   func(w *task.Warm) { h.tell(v, stoodBy{part, w}) },
 	}
 }
 

@@ -100,7 +100,7 @@ func (a *application) begin(name string, at placement.Task) {
 	p := Placed{App: a.view.graph.App, Task: name, Epoch: at.Epoch, Producer: Producer(at.Producer)}
 	a.bury(t)
 	t.life = newLife(a.view, p, a.resting)
-	t.life.handed = a.standbys[name].handed
+	t.life.warm = a.standbys[name].warm
 	delete(a.standbys, name)
 	t.epoch, t.alive, t.paused, t.state = p.Epoch, true, false, app.TaskStarting
 	t.clock.Ahead, t.stopped, t.restored = 0, nil, nil

@@ -5,13 +5,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/millstream-io/millstream/actors/standby"
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/state"
-	"github.com/millstream-io/millstream/state/mem"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -79,28 +76,19 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// Goal: the open database of a standby is the task's, and is closed if that life ends before it has taken it. Method: both.
+// Goal: a task begins when its standby here has ended, and with what that had in memory. Method: place it where it is stood by.
 func TestHandOver(t *testing.T) {
-	for _, taken := range []bool{true, false} {
-		d, db := drive(t, map[string]int{"0_0": 1}, true), mem.New()
-		d.a.view.graph.Subs[0].Stores = []*plan.Store{{Changelog: "c"}}
-		d.step(offered{})
-		d.settle()
-		d.table(1, placement.Task{Member: 2, Epoch: 1, Next: 1})
-		d.table(2, placement.Task{Member: 1, Epoch: 2})
-		if !slices.Equal(d.a.out.standDown, []order{{"0_0", standby.Halt{HandOver: true}}}) || len(d.starts) > 0 {
-			t.Fatalf("%+v", d.a.out)
-		}
-		d.step(stoodBy{"0_0", newHandOver(nil, nil, db)})
-		if d.step(stoodBy{"0_0", stoodDown{}}); taken {
-			if got, err := d.a.tasks["0_0"].life.handed.into(task.Config{}).States.Open("shop/0_0"); got != state.StateDB(db) {
-				t.Errorf("the task opens %v, %v", got, err)
-			}
-		}
-		d.table(3, placement.Task{Member: 2, Epoch: 3})
-		d.a.out.drop[0].drop()
-		if _, _, err := db.Get(nil, []byte("key")); (err == nil) != taken {
-			t.Errorf("taken: %t, and reading gives %v", taken, err)
-		}
+	d, warm := drive(t, map[string]int{"0_0": 1}, true), &task.Warm{}
+	d.a.view.graph.Subs[0].Stores = []*plan.Store{{Changelog: "c"}}
+	d.step(offered{})
+	d.settle()
+	d.table(1, placement.Task{Member: 2, Epoch: 1, Next: 1})
+	d.table(2, placement.Task{Member: 1, Epoch: 2})
+	if !slices.Equal(d.a.out.standDown, []string{"0_0"}) || len(d.starts) > 0 {
+		t.Fatalf("%+v", d.a.out)
+	}
+	d.step(stoodBy{"0_0", warm})
+	if d.step(stoodBy{"0_0", stoodDown{}}); d.a.tasks["0_0"].life.warm != warm {
+		t.Error("the task begins without them")
 	}
 }

@@ -38,6 +38,7 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 			h.tell(v, leave{ErrClosed})
 		case j := <-v.jobs:
 			if f, ok := j.(finish); ok {
+				h.shelf.Clear(t.App() + "/")
 				h.c.Logger.Info("application stopped", "app", t.App(), "err", f.err)
 				return f.err
 			}

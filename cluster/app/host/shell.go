@@ -137,7 +137,7 @@ func (s *shell) feed(c actors.Context, v *view, in any) {
 		w.done(w.err)
 	}
 	s.carryTasks(v, e)
-	s.carryStandbys(c, v, e)
+	s.carryStandbys(v, e)
 	if e.offer != nil {
 		s.offer(c, v, *e.offer)
 	}
@@ -173,13 +173,10 @@ func (s *shell) carryTasks(v *view, e effects) {
 	}
 }
 
-func (s *shell) carryStandbys(c actors.Context, v *view, e effects) {
-	for _, h := range e.drop {
-		c.Go(func() any { h.drop(); return nil })
-	}
-	for _, o := range e.standDown {
-		if ref, ok := s.h.c.System.Lookup(standby.KindName, v.graph.App+"/"+o.task); ok {
-			ref.Tell(o.what)
+func (s *shell) carryStandbys(v *view, e effects) {
+	for _, t := range e.standDown {
+		if ref, ok := s.h.c.System.Lookup(standby.KindName, v.graph.App+"/"+t); ok {
+			ref.Tell(standby.Halt{})
 		}
 	}
 	for _, t := range e.standBy {

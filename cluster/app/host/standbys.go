@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millstream-io/millstream/actors/standby"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/task"
 )
 
 // standbyPause is the wait before a standby begins again that has met an error.
@@ -17,11 +17,11 @@ type standing struct {
 	alive    bool
 	halted   bool
 	caughtUp bool
-	again    time.Time // not before
-	handed   *handOver // what it has left for the task
+	again    time.Time  // not before
+	warm     *task.Warm // what it has left for the task
 }
 
-// stoodBy is what has become of a standby: caughtUp, *handOver or stoodDown.
+// stoodBy is what has become of a standby: caughtUp, *task.Warm or stoodDown.
 type stoodBy struct {
 	task string
 	what any
@@ -51,29 +51,19 @@ func (a *application) followStandbys() {
 				ready = append(ready, name)
 			}
 		case !s.alive:
-			a.drop(s.handed)
 			delete(a.standbys, name)
 		case !s.halted:
 			a.standbys[name] = standing{alive: true, halted: true}
-			_, here := a.placed(name)
-			a.out.standDown = append(a.out.standDown, order{name, standby.Halt{HandOver: here && a.phase == following}})
+			a.out.standDown = append(a.out.standDown, name)
 		}
 	}
 	a.view.caughtUp.Store(&ready)
 	for _, name := range sortedKeys(a.table.Tasks) {
 		if s := a.standbys[name]; !s.alive && a.tasks[name] == nil && a.standsBy(name) && a.due(s.again) {
-			a.drop(s.handed)
 			a.standbys[name] = standing{alive: true}
 			a.hasRows(name)
 			a.out.standBy = append(a.out.standBy, name)
 		}
-	}
-}
-
-// drop has rows closed that no life will take any more.
-func (a *application) drop(h *handOver) {
-	if h != nil {
-		a.out.drop = append(a.out.drop, h)
 	}
 }
 
@@ -82,10 +72,10 @@ func (a *application) hearStandby(m stoodBy) {
 	switch what := m.what.(type) {
 	case caughtUp:
 		s.caughtUp = !s.halted
-	case *handOver:
-		s.handed = what
+	case *task.Warm:
+		s.warm = what
 	case stoodDown:
-		if s = (standing{handed: s.handed}); what.err != nil {
+		if s = (standing{warm: s.warm}); what.err != nil {
 			s.again = a.now.Add(standbyPause)
 			a.log.Warn("standby begins again", "task", a.full(m.task), "err", what.err)
 		}

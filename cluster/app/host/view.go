@@ -113,7 +113,6 @@ func (a *application) bury(t *hostedTask) {
 		return
 	}
 	t.life.end()
-	a.drop(t.life.handed)
 	if said := t.life.said.Load(); said != nil {
 		t.passed = sum(t.passed, said.passed)
 		t.clock, t.partition = said.clock, said.partition
