@@ -26,6 +26,10 @@ func (h *Host) QueryRow(ctx context.Context, _ caller.Who, g query.Get) (query.G
 	if err != nil {
 		return query.Got{}, err
 	}
+	return h.readRow(t, g)
+}
+
+func (h *Host) readRow(t *queried, g query.Get) (query.Got, error) {
 	p := g.Partition
 	if p == query.AnyPartition {
 		p = t.owner(g.Owner)
@@ -45,17 +49,21 @@ func (h *Host) QueryRow(ctx context.Context, _ caller.Who, g query.Get) (query.G
 // partBytes is how many bytes of rows end a part of QueryRows.
 const partBytes = 64 << 10
 
-// QueryRows is QueryRow for many, in their order. A part is read when the one before has been taken.
-func (h *Host) QueryRows(ctx context.Context, who caller.Who, gets []query.Get) iter.Seq[[]query.Answer] {
+// QueryRows is QueryRow for many of one Target, in their order. A part is read when the one before has been taken.
+func (h *Host) QueryRows(ctx context.Context, _ caller.Who, gets []query.Get) iter.Seq[[]query.Answer] {
 	return func(yield func([]query.Answer) bool) {
 		for next := 0; next < len(gets); {
-			var part []query.Answer
+			t, err := h.queried(ctx, gets[next].Target)
+			part := make([]query.Answer, 0, len(gets)-next)
 			for bytes := 0; next < len(gets) && bytes < partBytes; next++ {
-				got, err := h.QueryRow(ctx, who, gets[next])
-				part = append(part, query.Answer{Index: next, Got: got, Err: err})
-				if bytes += len(got.Value); err != nil {
-					bytes += len(err.Error())
+				a := query.Answer{Index: next, Err: err}
+				if err == nil {
+					a.Got, a.Err = h.readRow(t, gets[next])
 				}
+				if bytes += len(a.Got.Value); a.Err != nil {
+					bytes += len(a.Err.Error())
+				}
+				part = append(part, a)
 			}
 			if !yield(part) {
 				return

@@ -19,8 +19,8 @@ import (
 // A call costs far more than a row. So while rowSlots calls are under way, questions gather and leave together: when one of those
 // ends, or after gatherTime, since those may wait for a member that stands still.
 const (
-	rowSlots      = 4
-	gatherTime    = time.Millisecond
+	rowSlots      = 2
+	gatherTime    = 5 * time.Millisecond
 	gatheredBytes = 1 << 10 // of keys; a larger question goes alone
 )
 
