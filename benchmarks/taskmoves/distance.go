@@ -49,7 +49,7 @@ func (c settings) restore(ctx context.Context, out *measure.Results) error {
 // askedKeys is how many rows the store has that is asked.
 const askedKeys = 10_000
 
-// queries asks for rows over one gRPC connection: at the member that has them, and at another.
+// queries asks for rows over one gRPC connection, 1, 128 and 512 at a time: at the member that has them, and at another.
 func (c settings) queries(ctx context.Context, out *measure.Results) error {
 	subjects := []string{"query/here", "query/through another"}
 	return c.withCrew(ctx, 3, Setup{Partitions: 1}, func(w crew) error {
@@ -60,16 +60,20 @@ func (c settings) queries(ctx context.Context, out *measure.Results) error {
 			for i, subject := range subjects {
 				single, err1 := w[i].ask(ctx, 1, c.asking)
 				many, err2 := w[i].ask(ctx, 128, c.asking)
-				if err := errors.Join(err1, err2); err != nil {
+				more, err3 := w[i].ask(ctx, 512, c.asking)
+				if err := errors.Join(err1, err2, err3); err != nil {
 					return err
 				}
-				figures := map[string]float64{"queries_per_s": float64(len(many)) / c.asking.Seconds()}
+				figures := map[string]float64{
+					"queries_per_s_128": float64(len(many)) / c.asking.Seconds(), "queries_per_s_512": float64(len(more)) / c.asking.Seconds(),
+				}
 				measure.Latencies(figures, single)
 				out.Add(subject, n, figures)
 			}
 		}
 		out.Ratio("p50_ms", subjects[1], subjects[0], "≤ 3")
-		out.Bar("queries_per_s", subjects[1], "≥ 50000")
+		out.Bar("queries_per_s_128", subjects[1], "≥ 50000")
+		out.Bar("queries_per_s_512", subjects[1], "≥ 50000")
 		return nil
 	})
 }
