@@ -193,15 +193,18 @@ func (cl *client) stale(r partition.Reply) bool {
 func (cl *client) answered(o *outgoing, r partition.Reply) {
 	cl.c.note('a', uint64(cl.id), uint64(o.first), uint64(r.Base), uint64(fault.CodeOf(r.Err)))
 	cl.c.reached["answer-"+strings.ReplaceAll(fault.CodeOf(r.Err).String(), " ", "-")]++
-	if r.Err == nil {
+	if r.Err == nil || errors.Is(r.Err, fault.DuplicateSequence) {
 		cl.heard = max(cl.heard, r.Epoch)
 		if o.attempt > 1 {
 			cl.c.reached["acked-after-retry"]++
 		}
 		o.acked = true
-		cl.c.history.acked = append(cl.c.history.acked, acked{
-			client: cl.id, first: o.first, count: o.count, base: r.Base, all: cl.acks == -1, sentAt: o.sentAt, at: cl.c.now,
-		})
+		a := acked{client: cl.id, first: o.first, count: o.count, base: r.Base, all: cl.acks == -1, sentAt: o.sentAt, at: cl.c.now}
+		if h := &cl.c.history; r.Err == nil {
+			h.acked = append(h.acked, a)
+		} else {
+			h.repeated = append(h.repeated, a)
+		}
 		for len(cl.open) > 0 && cl.open[0].acked {
 			cl.open = cl.open[1:]
 		}

@@ -36,6 +36,7 @@ type History struct {
 	terms    map[uint64]uint64 // by index, of what is committed
 	known    uint64            // the highest of these indexes
 	whole    []made            // the log as it would be without compaction and retention
+	repeated []acked           // as written before, without an offset
 	scans    []scanned
 	skips    []skipped
 
@@ -128,6 +129,7 @@ func (h *History) Check() []string {
 	}
 	h.checkSuspect()
 	h.checkAcked()
+	h.checkRepeated()
 	h.checkOrder()
 	h.checkFences()
 	return h.failures
@@ -196,6 +198,15 @@ func (h *History) checkAcked() {
 				h.fail("P1", "%s was acknowledged at offset %d and is not there", want, o)
 				return
 			}
+		}
+	}
+}
+
+// checkRepeated: P1, what was called a duplicate has been in the log.
+func (h *History) checkRepeated() {
+	for _, a := range h.repeated {
+		if want := value(a.client, a.first); !slices.ContainsFunc(h.whole, func(m made) bool { return m.value == want }) {
+			h.fail("P1", "%s was called a duplicate and has never been there", want)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (s *State) Len() int { return len(s.applied) }
 
 // Check says whether a batch of an idempotent producer may be appended at nowMs. A duplicate comes back as
 // the batch that holds it. Order as in Kafka: epoch, duplicate, gap. Errors: fault.InvalidProducerEpoch,
-// fault.OutOfOrderSequence, fault.UnknownProducer.
+// fault.OutOfOrderSequence, fault.UnknownProducer, and fault.DuplicateSequence for a duplicate whose offset is not known.
 //
 // A producer that is not known here must begin with sequence 0. Kafka takes any sequence from it, because it
 // may have lost the state by retention; here the state outlives the records, and taking any sequence breaks
@@ -95,11 +95,33 @@ func (s *State) Check(b record.Batch, nowMs int64) (dup Batch, duplicate bool, e
 		}
 	}
 	if want := p.window[p.n-1].Last.Plus(1); first != want {
+		if p.compactedAway(first, last) {
+			return Batch{}, false, fault.New(fault.DuplicateSequence, "producer %d epoch %d has written sequences %d to %d before",
+				b.ProducerID(), b.ProducerEpoch(), first, last).WithHint("go on: newer records of their keys have replaced them")
+		}
 		return Batch{}, false, fault.New(fault.OutOfOrderSequence, "producer %d epoch %d sent sequence %d, next is %d",
 			b.ProducerID(), b.ProducerEpoch(), first, want).
 			WithHint("earlier batches were lost or came out of order: start again with a new producer epoch")
 	}
 	return Batch{}, false, nil
+}
+
+// compactedAway reports whether sequences lie in a hole of the window. A leader takes them from 0 on and without a gap, so
+// they were committed, and compaction had removed them when this replica read the log.
+func (p *producer) compactedAway(first, last record.Sequence) bool {
+	const half = 1 << 30 // sequences wrap: what is older than this is ahead
+	age := func(s record.Sequence) record.Sequence { return p.window[p.n-1].Last.Plus(-int32(s)) }
+	if first < 0 || age(first) >= half || age(last) > age(first) {
+		return false
+	}
+	begins := p.n < Window && first < p.window[0].First // in the hole that ends at w
+	for _, w := range p.window[:p.n] {
+		if age(last) > age(w.First) {
+			return begins
+		}
+		begins = age(first) < age(w.Last)
+	}
+	return false
 }
 
 // Pend notes a checked batch that the leader is about to propose in entry index. The batch carries its final

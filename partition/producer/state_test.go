@@ -68,6 +68,25 @@ func TestCheck(t *testing.T) {
 	}
 }
 
+// Goal: a batch that compaction has removed is a duplicate when it comes again, and nothing else is. Method: a replica that has
+// read 20 to 29 and 50 to 59 only, and the same where sequences wrap between the two.
+func TestCompactedDuplicates(t *testing.T) {
+	for _, zero := range []record.Sequence{0, 1<<31 - 45} {
+		s := New()
+		s.Apply(batch(t, 1, 0, zero.Plus(20), 10, 20), 2, 1)
+		s.Apply(batch(t, 1, 0, zero.Plus(50), 10, 50), 3, 1)
+		for want, firsts := range map[fault.Code][]int32{
+			fault.None: {20, 50, 60}, fault.DuplicateSequence: {0, 10, 30, 40}, fault.OutOfOrderSequence: {11, 29, 41, 55, 61, 70, 1 << 30},
+		} {
+			for _, first := range firsts {
+				if _, _, err := s.Check(batch(t, 1, 0, zero.Plus(first), 10, 0), 1); fault.CodeOf(err) != want {
+					t.Errorf("%d behind %d: %v, want %s", first, zero, err, want)
+				}
+			}
+		}
+	}
+}
+
 // Goal: what was not applied can be forgotten without a trace. Method: pend, drop, check; and apply what is
 // pending.
 func TestDrop(t *testing.T) {
