@@ -24,6 +24,8 @@ type Append struct {
 	Epoch    record.Epoch
 	Frame    []byte
 	Deadline time.Time
+
+	Transaction Transaction // of a transactional batch
 }
 
 // Propose asks for a command of the replica's Machine to be committed. Frame holds state.FrameRoom bytes of

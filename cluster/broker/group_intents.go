@@ -87,6 +87,7 @@ type CommitGroup struct {
 	Offsets    []CommitOffset
 	ExpiresMs  int64
 	Deadline   time.Time
+	Within     *Within // nil: the positions count at once
 }
 
 // DescribedGroup answers one name of DescribeGroups. Coordinator is the member that tells it.

@@ -27,6 +27,11 @@ type Produce struct {
 	Acks      int8
 	Frame     []byte
 	Deadline  time.Time
+
+	// TransactionalID is needed beside a transactional batch. With Enlist the batch itself adds the partition to its
+	// transaction (KIP-890); without, the producer has done that by AddToTransaction.
+	TransactionalID string
+	Enlist          bool
 }
 
 // Produced answers Produce. AppendTimeMs is -1 unless the topic stamps append times. LogStart is told beside
@@ -68,7 +73,10 @@ type Fetch struct {
 	MinBytes      int
 	MaxBytes      int
 	Deadline      time.Time
-	ReadCommitted bool
+	ReadCommitted bool // read up to the last stable offset; of aborted batches only the headers come, with no records
+
+	// ListAborted leaves aborted batches as they are and names their transactions, for readers that leave them out themselves.
+	ListAborted bool
 
 	// Borrow says that the caller only writes the batches to a client and gives them back right then: they may be
 	// memory of the store, which has little of it to lend.
@@ -88,6 +96,8 @@ type FetchedPartition struct {
 	LogStart      record.Offset
 	Batches       [][]byte
 	Diverging     *EpochEnd // the reader's log has diverged: it must truncate to there
+
+	Aborted []record.Aborted // that have records in Batches, ascending by First; only for Fetch.ListAborted
 }
 
 // EpochEnd is the end offset of a leader epoch.
@@ -279,11 +289,13 @@ type PartitionSize struct {
 	Bytes int64
 }
 
-// InitProducer asks for a producer id. TransactionalID must be nil in this version. ID and Epoch are what the
-// producer has, or record.NoProducer and -1.
+// InitProducer asks for a producer id. ID and Epoch are what the producer has, or record.NoProducer and -1. With a
+// TransactionalID it fences whoever had that id before, and is answered when what they left open has ended. Timeout is how
+// long a transaction of this producer may stay open.
 type InitProducer struct {
 	Who             Who
 	TransactionalID *string
+	Timeout         time.Duration
 	ID              record.ProducerID
 	Epoch           record.ProducerEpoch
 	Deadline        time.Time
@@ -304,6 +316,7 @@ type CommitOffset struct {
 	LeaderEpoch record.Epoch
 	Metadata    string
 	Generation  int32 // under which it was committed, where it was read; 0 or less: under none
+	Unstable    bool  // an open transaction is about to move it; only for CommittedQuery.Stable
 }
 
 // Commit stores positions of a group. Generation fences: a lower one than was seen is refused with
@@ -314,6 +327,7 @@ type Commit struct {
 	Generation int32
 	Offsets    []CommitOffset
 	Deadline   time.Time
+	Within     *Within // nil: the positions count at once
 }
 
 // CommittedQuery asks for the committed positions of a group; nil Partitions means all.
@@ -322,6 +336,7 @@ type CommittedQuery struct {
 	Group      string
 	Partitions []CommitOffset // only Topic and Partition are read
 	Deadline   time.Time
+	Stable     bool // tell which positions an open transaction is about to move
 }
 
 // Committed answers CommittedQuery. Offset is -1 where nothing was committed.

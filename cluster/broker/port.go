@@ -50,6 +50,7 @@ type Port interface {
 	Metadata
 	Members
 	Groups
+	Transactions
 	Applications
 }
 
@@ -60,4 +61,6 @@ type Inner interface {
 	Table() *placement.Table
 	// Fence shuts out older epochs of a producer.
 	Fence(f Fence, done func(Fenced))
+	// Mark ends a transaction in a partition that this member leads, also of an internal topic.
+	Mark(m Mark, done func(error))
 }

@@ -49,8 +49,14 @@ const (
 	OffsetsPartitions = 16
 )
 
+// The internal topic that holds what coordinators know of transactional ids, and its number of partitions.
+const (
+	TransactionsTopic      = "__transaction_state"
+	TransactionsPartitions = 16
+)
+
 // Reserved reports whether a name is kept for topics that only the cluster itself makes, deletes and
 // writes. A client that asks for one is refused with fault.InvalidTopic.
 func Reserved(name string) bool {
-	return name == OffsetsTopic || name == "__transaction_state" || name == "__cluster_metadata"
+	return name == OffsetsTopic || name == TransactionsTopic || name == "__cluster_metadata"
 }

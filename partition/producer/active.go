@@ -10,6 +10,9 @@ type Active struct {
 	Epoch  record.ProducerEpoch
 	Last   record.Sequence
 	LastMs int64
+
+	Open             record.Offset // where its open transaction begins; -1: it has none
+	CoordinatorEpoch record.Epoch  // of its last marker, or record.NoEpoch
 }
 
 // Active lists the producers with committed batches or fences that are not expired at nowMs, ascending by id: at most
@@ -18,7 +21,7 @@ func (s *State) Active(nowMs int64) []Active {
 	list := make([]Active, 0, len(s.applied))
 	for _, id := range s.ids() {
 		if p := s.applied[id]; nowMs-p.lastMs <= ExpiryMs {
-			a := Active{ID: id, Epoch: p.epoch, Last: record.NoSequence, LastMs: p.lastMs}
+			a := Active{ID: id, Epoch: p.epoch, Last: record.NoSequence, LastMs: p.lastMs, Open: -1, CoordinatorEpoch: record.NoEpoch}
 			if p.n > 0 {
 				a.Last = p.window[p.n-1].Last
 			}

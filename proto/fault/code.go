@@ -83,6 +83,14 @@ const (
 	UnknownStore
 	TaskNotRunning // the task that has the rows starts, is restored, or has ended
 	TransactionalIDRefused
+	InvalidProducerIDMapping
+	InvalidTransactionTimeout
+	ConcurrentTransactions
+	TransactionCoordinatorFenced
+	OperationNotAttempted
+	UnstableOffsetCommit
+	TransactionalIDNotFound
+	TransactionAbortable
 	codeCount
 )
 
@@ -176,6 +184,15 @@ var table = [codeCount]row{
 	UnknownStore:              {"unknown store", 42, grpcNotFound, 404, FamilyCaller, false},
 	TaskNotRunning:            {"task is not running", 14, grpcUnavailable, 503, FamilyWait, true},
 	TransactionalIDRefused:    {"transactional id refused", 53, grpcUnimplemented, 400, FamilyCaller, false},
+
+	InvalidProducerIDMapping:     {"invalid producer id mapping", 49, grpcAborted, 409, FamilyCaller, false},
+	InvalidTransactionTimeout:    {"invalid transaction timeout", 50, grpcInvalidArgument, 400, FamilyCaller, false},
+	ConcurrentTransactions:       {"concurrent transactions", 51, grpcUnavailable, 503, FamilyWait, true},
+	TransactionCoordinatorFenced: {"transaction coordinator fenced", 52, grpcAborted, 409, FamilyPlace, false},
+	OperationNotAttempted:        {"operation not attempted", 55, grpcAborted, 409, FamilyCaller, false},
+	UnstableOffsetCommit:         {"unstable offset commit", 88, grpcUnavailable, 503, FamilyWait, true},
+	TransactionalIDNotFound:      {"transactional id not found", 105, grpcNotFound, 404, FamilyCaller, false},
+	TransactionAbortable:         {"transaction abortable", 120, grpcAborted, 409, FamilyCaller, false},
 }
 
 // Kafka returns the error code of the Kafka protocol.
