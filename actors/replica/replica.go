@@ -42,6 +42,10 @@ type Ports struct {
 	Send    func(m partition.Message, bulk bool)
 	Dismiss func(to record.ReplicaID)
 
+	// Enlist asks the coordinator of a transaction about this partition. It runs in Receive and must not block; done is
+	// called once, on any goroutine, by the deadline at the latest. nil: transactional batches are refused.
+	Enlist func(e partition.Enlist, done func(error))
+
 	// Leads is told the term in which this replica leads, once it is ready to answer, and record.NoEpoch when that is
 	// over. It runs in Receive and must not block. What Applied hears of the term's first view comes before. The end
 	// of a life that crashed is told by the next one; where none follows, whoever hears of the end of the activation

@@ -3,6 +3,7 @@ package segment
 import (
 	"sort"
 
+	"github.com/millstream-io/millstream/partition/producer"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -25,10 +26,11 @@ type View struct {
 	InSync        []record.ReplicaID // that hold what the leader has committed; told by a leader that is not alone; immutable
 	LogStart      record.Offset
 	HighWatermark record.Offset // first offset that readers may not see
-	LastStable    record.Offset
+	LastStable    record.Offset // first offset of a transaction that is open, or the high watermark; never below LogStart
 	LogEnd        record.Offset
-	Epochs        []EpochStart // ascending; immutable
-	Tombstones    uint64       // the index through which compaction may have taken them
+	Epochs        []EpochStart    // ascending; immutable
+	Tombstones    uint64          // the index through which compaction may have taken them
+	Aborts        producer.Aborts // all that begin below LastStable and have records in the log, and perhaps more
 
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed
@@ -81,6 +83,9 @@ func (v *View) EndOffsetFor(epoch record.Epoch) (record.Epoch, record.Offset) {
 		return v.Epochs[next-1].Epoch, v.Epochs[next].Start
 	}
 }
+
+// AbortedIn returns the aborted transactions of which a record or the marker may lie in [from, to), ascending by First.
+func (v *View) AbortedIn(from, to record.Offset) []record.Aborted { return v.Aborts.In(from, to) }
 
 // LastIndex is the index of the last entry that readers may see.
 func (v *View) LastIndex() uint64 { return v.commit }
