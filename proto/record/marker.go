@@ -13,6 +13,10 @@ type Marker struct {
 	Epoch            ProducerEpoch
 	Commit           bool  // else the transaction is aborted
 	CoordinatorEpoch Epoch // of who decided; NoEpoch where that was done by hand
+
+	// Bumped says that Epoch is above that of the transaction which the marker ends. One that is open in Epoch itself is the
+	// next then: the marker comes late, and must be refused. It is not stored in the batch.
+	Bumped bool
 }
 
 // Aborted is a transaction that was aborted, in one partition: what Producer wrote from First up to its marker at Last.
