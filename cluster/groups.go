@@ -158,6 +158,11 @@ func (h *groupHost) ports(id actors.Identity) groupactor.Ports {
 			m := partition.Append{Acks: -1, Epoch: record.Epoch(id.Epoch), Frame: frame, Deadline: deadline}
 			broker.Ask(ref, deadline, m, func(a partition.Reply, err error) { done(firstError(err, a.Err)) })
 		},
+		AppendWithin: func(frame []byte, w group.Within, deadline time.Time, done func(error)) {
+			m := partition.Append{Acks: -1, Epoch: record.Epoch(id.Epoch), Frame: frame, Deadline: deadline}
+			m.Transaction = partition.Transaction{ID: w.ID, Add: w.Enlist, ClientID: w.ClientID}
+			broker.Ask(ref, deadline, m, func(a partition.Reply, err error) { done(firstError(err, a.Err)) })
+		},
 	}
 }
 

@@ -15,7 +15,8 @@ const KindName = "group"
 // MaxEarly is how many requests wait while a group's rows are read; further ones are refused.
 const MaxEarly = 4096
 
-// MaxCommits is how many appends of one group may be under way; further commits are refused.
+// MaxCommits is how many appends of one group may be under way; further commits are refused. Those within transactions,
+// which wait for other coordinators, may be as many again.
 const MaxCommits = 4096
 
 // idleFor is how long a group without members keeps its actor, and deadFor one that does not exist.
@@ -43,6 +44,8 @@ type Ports struct {
 	// Append adds rows to the log in the order of the calls, if the leader's term is still the activation's
 	// epoch. It owns the frame.
 	Append func(frame []byte, deadline time.Time, done func(error))
+	// AppendWithin is Append for rows of a transaction, which later ones may pass.
+	AppendWithin func(frame []byte, w group.Within, deadline time.Time, done func(error))
 	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
 	Ahead func(now time.Time) time.Duration
 	// NewID makes what tells member ids apart.
@@ -71,6 +74,7 @@ type shell struct {
 	lastReq group.ReqID
 	askers  map[group.ReqID]actors.Asker
 	open    int // appends under way
+	within  int // and those within transactions
 	alarm   actors.Alarm
 	idle    bool   // nothing is held but what the log has
 	nap     func() // takes the end of the nap back
@@ -88,6 +92,9 @@ type loaded struct {
 	err    error
 }
 
+// appendedWithin is the end of an append within a transaction.
+type appendedWithin group.Appended
+
 // slept says that the group was idle for long enough.
 type slept struct{}
 
@@ -103,6 +110,9 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case group.Appended:
 		s.open--
 		s.step(c, m)
+	case appendedWithin:
+		s.within--
+		s.step(c, group.Appended(m))
 	case group.Tick:
 		s.alarm.Rang()
 		s.step(c, m)
@@ -155,8 +165,8 @@ func (s *shell) request(c actors.Context, r request) {
 		s.early = append(s.early, r)
 		return
 	}
-	if _, commits := r.m.(group.CommitOffsets); commits && s.open >= MaxCommits {
-		c.ReplyTo(r.asker, s.busy(c, s.open, "commits are under way"))
+	if m, commits := r.m.(group.CommitOffsets); commits && s.underWay(m) >= MaxCommits {
+		c.ReplyTo(r.asker, s.busy(c, s.underWay(m), "commits are under way"))
 		return
 	}
 	s.lastReq++
@@ -164,6 +174,14 @@ func (s *shell) request(c actors.Context, r request) {
 		s.askers[s.lastReq] = r.asker
 	}
 	s.step(c, r.m.Numbered(s.lastReq))
+}
+
+// underWay is how many appends of a commit's kind have not ended.
+func (s *shell) underWay(m group.CommitOffsets) int {
+	if m.Within != nil {
+		return s.within
+	}
+	return s.open
 }
 
 func (s *shell) busy(c actors.Context, n int, what string) error {
@@ -205,9 +223,17 @@ func (s *shell) step(c actors.Context, in group.Input) {
 }
 
 func (s *shell) append(c actors.Context, a group.Append) {
-	s.open++
-	post, token := c.Post(), a.Token
-	s.p.Append(a.Frame, c.Now().Add(appendTime), func(err error) { post(group.Appended{Token: token, Err: err}) })
+	post, token, deadline := c.Post(), a.Token, c.Now().Add(appendTime)
+	if a.Within == nil {
+		s.open++
+		s.p.Append(a.Frame, deadline, func(err error) { post(group.Appended{Token: token, Err: err}) })
+		return
+	}
+	if by := a.Within.Deadline; !by.IsZero() && by.Before(deadline) {
+		deadline = by
+	}
+	s.within++
+	s.p.AppendWithin(a.Frame, *a.Within, deadline, func(err error) { post(appendedWithin{Token: token, Err: err}) })
 }
 
 // reply answers with a group.Reply: some refusals carry an answer too.

@@ -30,6 +30,7 @@ type log struct {
 	loads   int
 	hold    bool
 	held    []func()
+	within  []func(error) // appends of transactions, which end when a test says so
 	ids     int
 }
 
@@ -53,6 +54,11 @@ func (l *log) ports(id actors.Identity, changed func(group.Summary)) Ports {
 				return
 			}
 			go func() { <-loading; done(stored, err) }()
+		},
+		AppendWithin: func(_ []byte, _ group.Within, _ time.Time, done func(error)) {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.within = append(l.within, done)
 		},
 		Append: func(frame []byte, _ time.Time, done func(error)) {
 			l.mu.Lock()
@@ -347,4 +353,37 @@ func TestCommitsAreBounded(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 	}
+}
+
+// Goal: commits that wait for the coordinators of their transactions leave room for plain ones, and their refusal ends nobody.
+// Method: as many as may be under way, and one more; a plain commit; then all are refused as by a leader that is none.
+func TestWaitingTransactionsCostOnlyTheirSenders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t).activate(1)
+		plain := group.CommitOffsets{Generation: group.NoGeneration, Positions: []group.Position{
+			{TopicPartition: group.TopicPartition{Topic: "t"}},
+		}}
+		within := plain
+		within.Within = &group.Within{ID: "x", Producer: 7}
+		var waiting []<-chan group.Reply
+		for range MaxCommits {
+			waiting = append(waiting, b.send(within))
+			synctest.Wait()
+		}
+		if r := <-b.send(within); fault.CodeOf(r.Err) != fault.CoordinatorNotAvailable {
+			t.Errorf("one too many: %v", r.Err)
+		}
+		if r := <-b.send(plain); r.Err != nil {
+			t.Errorf("a plain commit: %v", r.Err)
+		}
+		for i, done := range b.log.within {
+			done(fault.New(fault.NotLeader, "of the transaction's partition"))
+			if r := <-waiting[i]; fault.CodeOf(r.Err) != fault.NotLeader {
+				t.Fatalf("commit %d: %v", i, r.Err)
+			}
+		}
+		if r := <-b.send(plain); r.Err != nil || len(b.log.within) != MaxCommits || b.log.loads != 1 {
+			t.Errorf("afterwards: %v, %d appends, %d loads", r.Err, len(b.log.within), b.log.loads)
+		}
+	})
 }

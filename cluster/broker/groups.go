@@ -178,7 +178,7 @@ func (b *Broker) LeaveGroup(l LeaveGroup, done func([]error, error)) {
 // CommitGroup implements Port. Positions of partitions that do not exist are refused one by one.
 func (b *Broker) CommitGroup(c CommitGroup, done func([]error)) {
 	errs := make([]error, len(c.Offsets))
-	m := group.CommitOffsets{Who: c.Member, Generation: c.Generation, ExpiresMs: c.ExpiresMs}
+	m := group.CommitOffsets{Who: c.Member, Generation: c.Generation, ExpiresMs: c.ExpiresMs, Within: c.Within.of(c.Who, c.Deadline)}
 	if m.ExpiresMs > 0 { // the door has counted from this member's clock
 		own, middle := b.clocksMs()
 		m.ExpiresMs += middle - own

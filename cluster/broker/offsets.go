@@ -23,7 +23,7 @@ func (b *Broker) Commit(c Commit, done func(error)) {
 	}
 	_, nowMs := b.clocksMs()
 	frame, err := group.Frame(group.Commit{
-		Group: c.Group, Generation: c.Generation, TimeMs: nowMs, Positions: positions,
+		Group: c.Group, Generation: c.Generation, TimeMs: nowMs, Positions: positions, Within: c.Within.of(c.Who, c.Deadline),
 	})
 	if err != nil {
 		done(err)
@@ -44,11 +44,22 @@ func (b *Broker) Commit(c Commit, done func(error)) {
 			return
 		}
 		m := partition.Append{Acks: -1, Epoch: record.NoEpoch, Frame: frame, Deadline: c.Deadline}
+		if c.Within != nil {
+			m.Transaction = partition.Transaction{ID: c.Within.ID, Add: c.Within.Enlist, ClientID: c.Who.ClientID}
+		}
 		r.Ref.Ask(c.Deadline, m, func(answer any, err error) {
 			_, err = replyOf(answer, err)
 			done(err)
 		})
 	})
+}
+
+// of says it as groups do; nil stays nil.
+func (w *Within) of(who Who, deadline time.Time) *group.Within {
+	if w == nil {
+		return nil
+	}
+	return &group.Within{ID: w.ID, Producer: w.Producer, Epoch: w.Epoch, Enlist: w.Enlist, ClientID: who.ClientID, Deadline: deadline}
 }
 
 // Committed implements Port. A group that never committed has no positions, which is no error. Where there are other members
@@ -69,7 +80,7 @@ func (b *Broker) Committed(q CommittedQuery, done func(Committed)) {
 
 // committedIn asks the replica that keeps the group's rows.
 func (b *Broker) committedIn(t *placement.Topic, q CommittedQuery, done func(Committed)) {
-	question := group.Question{Group: q.Group}
+	question := group.Question{Group: q.Group, Stable: q.Stable}
 	for _, p := range q.Partitions {
 		question.Partitions = append(question.Partitions, group.TopicPartition{Topic: p.Topic, Partition: p.Partition})
 	}
@@ -146,6 +157,6 @@ func positionsOf(q CommittedQuery, answer group.Answer) []CommitOffset {
 func committedOf(a group.Committed) CommitOffset {
 	return CommitOffset{
 		Topic: a.Topic, Partition: a.Partition,
-		Offset: a.Offset, LeaderEpoch: a.LeaderEpoch, Metadata: a.Metadata, Generation: a.Generation,
+		Offset: a.Offset, LeaderEpoch: a.LeaderEpoch, Metadata: a.Metadata, Generation: a.Generation, Unstable: a.Unstable,
 	}
 }

@@ -45,10 +45,12 @@ type Commit struct {
 	TimeMs     int64
 	ExpiresMs  int64
 	Positions  []Position
+	Within     *Within // nil: they count at once
 }
 
 // Frame encodes a commit as one uncompressed batch behind state.FrameRoom bytes of room, in a new buffer
-// that the caller owns. Error: fault.InvalidRequest for no group or position, or one that is too long.
+// that the caller owns. Error: fault.InvalidRequest for no group or position, or one that is too long, and for
+// a transaction without id or producer.
 func Frame(c Commit) ([]byte, error) {
 	if err := c.check(); err != nil {
 		return nil, err
@@ -68,7 +70,11 @@ func Frame(c Commit) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return b.Build(state.FrameRoom, record.CodecNone)
+	frame, err := b.Build(state.FrameRoom, record.CodecNone)
+	if err == nil && c.Within != nil {
+		record.Batch(frame[state.FrameRoom:]).StampTransactional(c.Within.Producer, c.Within.Epoch, record.NoSequence)
+	}
+	return frame, err
 }
 
 func (c *Commit) check() error {
@@ -93,7 +99,7 @@ func (c *Commit) check() error {
 			return err
 		}
 	}
-	return nil
+	return c.Within.check()
 }
 
 // CheckMetadata refuses what is too much to keep beside a position. Error: fault.OffsetMetadataTooLarge.

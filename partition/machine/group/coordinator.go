@@ -71,10 +71,12 @@ type Reply struct {
 	Err    error
 }
 
-// Append is a frame for the log of the group's partition. Its end comes back as Appended with the token.
+// Append is a frame for the log of the group's partition. Its end comes back as Appended with the token. One
+// that is Within a transaction may be passed by later ones.
 type Append struct {
-	Token uint64
-	Frame []byte
+	Token  uint64
+	Frame  []byte
+	Within *Within
 }
 
 // Coordinator decides for one group: who its members are, which generation they form, and whose commits
@@ -113,6 +115,8 @@ type Coordinator struct {
 	ahead   time.Duration // see SetClock
 	wakeAt  time.Time     // no deadline is earlier; zero where there is none
 	eff     Effects
+
+	transacts map[uint64]bool // the appends that are within a transaction
 }
 
 // firstDelay is the delay of the first rebalance of an empty group.
@@ -136,7 +140,7 @@ func NewCoordinator(name string, set Settings, s Stored, now time.Time, id func(
 	g := &Coordinator{
 		name: name, set: set, id: id, now: now, since: now,
 		byID: map[string]*member{}, static: map[string]*member{}, pending: map[string]time.Time{},
-		rows: map[TopicPartition]kept{}, appends: map[uint64]func(error){},
+		rows: map[TopicPartition]kept{}, appends: map[uint64]func(error){}, transacts: map[uint64]bool{},
 	}
 	for _, p := range s.Positions {
 		g.rows[p.TopicPartition] = kept{p.TimeMs, p.Fenced, p.ExpiresMs}
@@ -231,18 +235,24 @@ func (g *Coordinator) refuse(req ReqID, err error) {
 func (g *Coordinator) append(frame []byte, then func(error)) uint64 {
 	g.token++
 	g.appends[g.token] = then
-	g.eff.Appends = append(g.eff.Appends, Append{g.token, frame})
+	g.eff.Appends = append(g.eff.Appends, Append{Token: g.token, Frame: frame})
 	return g.token
 }
 
 // onAppended hands the end of an append to who waits for it. An append that was refused because another term
-// has begun says that this coordinator is over.
+// has begun says that this coordinator is over, unless it was within a transaction: that refusal may be of the
+// transaction's coordinator.
 func (g *Coordinator) onAppended(in Appended) {
 	then, ok := g.appends[in.Token]
 	if !ok {
 		return
 	}
 	delete(g.appends, in.Token)
+	if g.transacts[in.Token] {
+		delete(g.transacts, in.Token)
+		then(in.Err)
+		return
+	}
 	switch fault.CodeOf(in.Err) {
 	case fault.FencedLeaderEpoch, fault.UnknownLeaderEpoch, fault.NotLeader, fault.LeaderNotAvailable, fault.Closing:
 		g.eff.Stop = fault.New(fault.NotCoordinator, "coordinate group %q: %w", g.name, in.Err).

@@ -23,10 +23,13 @@
 // same record, and cannot be lost by compaction apart from it. A group with members keeps its own
 // generation in its group metadata record (key version 2).
 //
+// Positions within a transaction are a transactional batch without sequences. They are staged until its marker: an abort drops
+// them, a commit makes them count unless a later row of the log has replaced or deleted them.
+//
 // Invariants:
 //   - A position never goes to a lower generation: neither than one that was committed, nor than one that
 //     this leader has admitted and that still waits for its commit. A commit without a generation (-1) is
-//     the lowest of all.
+//     the lowest of all. A staged position fences like a committed one.
 //   - State is a function of the committed batches alone; what was admitted but not committed is no part
 //     of a snapshot.
 //   - In a generation each member has one id, and only members of the group's own generation commit; members

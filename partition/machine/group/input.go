@@ -116,6 +116,9 @@ type Left struct{ Errs []error }
 // while the group has no members, whoever it comes from. The positions are of the time of the Step; ExpiresMs is as
 // in Commit.
 //
+// Within a transaction a commit with NoGeneration and no Who is taken in any group, and a member's also while its generation
+// waits for the assignments (KIP-447). After any error the transaction has to be aborted, or the commit repeated.
+//
 // Errors: fault.UnknownMember, fault.FencedInstanceID, fault.IllegalGeneration, fault.RebalanceInProgress,
 // what Frame refuses, and what kept the append from being committed.
 type CommitOffsets struct {
@@ -124,6 +127,7 @@ type CommitOffsets struct {
 	Generation int32
 	Positions  []Position
 	ExpiresMs  int64
+	Within     *Within // nil: they count at once
 }
 
 // DeleteOffsets asks for positions to be forgotten; answered by OffsetsDeleted. Error: fault.GroupIDNotFound,

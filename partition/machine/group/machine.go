@@ -21,13 +21,16 @@ type Machine struct {
 	// Generations that were admitted here and wait for their commit, where they are above the committed
 	// one. What is admitted and never committed stays: its owner exists, and an older one must not pass it.
 	pending map[string]map[TopicPartition]int32
+	stage   stage
 	reader  record.Reader
 }
 
-// Question asks for the positions of a group: those named, or all where Partitions is nil.
+// Question asks for the positions of a group: those named, or all where Partitions is nil. With Stable the
+// answer tells which of them an open transaction is about to move, also where nothing is committed yet.
 type Question struct {
 	Group      string
 	Partitions []TopicPartition
+	Stable     bool
 }
 
 // Committed is a position as it was committed.
@@ -35,6 +38,7 @@ type Committed struct {
 	Position
 	Generation int32
 	TimeMs     int64
+	Unstable   bool // see Question; Offset is -1 where nothing is committed
 }
 
 // Answer holds the positions that exist, ascending by topic and partition. A group that never committed has
@@ -47,6 +51,7 @@ func New() *Machine {
 		groups:   map[string]map[TopicPartition]value{},
 		metadata: map[string]*Metadata{},
 		pending:  map[string]map[TopicPartition]int32{},
+		stage:    newStage(),
 	}
 }
 
@@ -56,6 +61,9 @@ type row struct {
 	value
 	about   *Metadata // of a metadata key
 	deletes bool
+
+	producer record.ProducerID // in whose transaction it is, or record.NoProducer
+	marker   *record.Marker    // not nil: it is no row, but the end of a transaction
 }
 
 // Admit refuses what is no commit and what comes from an older generation. Errors: fault.IllegalGeneration,
@@ -76,6 +84,9 @@ func (m *Machine) Admit(t state.EntryType, payload []byte) error {
 			return fault.New(fault.InvalidRequest, "a record is no committed offset").
 				WithHint("topic __consumer_offsets is internal: commit offsets instead")
 		}
+		if r.producer != record.NoProducer && (r.ofGroup || r.deletes) {
+			return fault.New(fault.InvalidRequest, "a transaction takes positions, no deletions and no members")
+		}
 		if r.ofGroup {
 			continue // written by the group's coordinator alone, whose term the replica checks
 		}
@@ -95,7 +106,7 @@ func (m *Machine) Admit(t state.EntryType, payload []byte) error {
 
 // Apply takes one committed entry of records; others do nothing. Rows of kinds that this version does not
 // have are left alone, and so is a row of a lower generation than the committed one: Admit lets none in,
-// and here is where it would count. It never returns an error.
+// and here is where it would count. Rows of a transaction wait for its marker. It never returns an error.
 func (m *Machine) Apply(e state.Entry) error {
 	if e.Type != state.EntryRecords {
 		return nil
@@ -103,7 +114,9 @@ func (m *Machine) Apply(e state.Entry) error {
 	rows, err := m.rows(e.Payload())
 	must(err == nil, "entry %d: %v", e.Index, err)
 	for _, r := range rows {
-		if r.known {
+		if r.marker != nil {
+			m.end(*r.marker)
+		} else if r.known {
 			m.applyRow(r)
 		}
 	}
@@ -131,17 +144,23 @@ func (m *Machine) Query(question any) any {
 
 func (m *Machine) positions(q Question) Answer {
 	rows := m.groups[q.Group]
-	if q.Partitions == nil {
+	if q.Partitions == nil && q.Stable {
+		q.Partitions = slices.Collect(maps.Keys(m.foreseen(q.Group)))
+	} else if q.Partitions == nil {
 		q.Partitions = slices.Collect(maps.Keys(rows))
 	}
 	answer := make(Answer, 0, len(q.Partitions))
 	for _, p := range q.Partitions {
-		if v, ok := rows[p]; ok {
+		v, ok := rows[p]
+		if !ok {
+			v = value{offset: -1, leaderEpoch: record.NoEpoch, generation: NoGeneration}
+		}
+		if unstable := q.Stable && len(m.stage.rows[q.Group][p]) > 0; ok || unstable {
 			answer = append(answer, Committed{
 				Position: Position{
 					TopicPartition: p, Offset: v.offset, LeaderEpoch: v.leaderEpoch, Metadata: v.metadata,
 				},
-				Generation: v.generation, TimeMs: v.timeMs,
+				Generation: v.generation, TimeMs: v.timeMs, Unstable: unstable,
 			})
 		}
 	}
@@ -162,17 +181,27 @@ func (m *Machine) applyRow(r row) {
 	if ok && r.generation < was.generation {
 		return
 	}
+	if r.producer != record.NoProducer {
+		m.stage.add(r.key, staged{r.producer, r.value})
+		return
+	}
+	m.stage.remove(r.key, 0, len(m.stage.of(r.key)))
 	if r.deletes {
 		drop(m.groups, r.group, r.TopicPartition)
 	} else {
 		within(m.groups, r.group)[r.TopicPartition] = r.value
 	}
-	if g, ok := m.pending[r.group][r.TopicPartition]; ok && g <= r.generation {
-		drop(m.pending, r.group, r.TopicPartition)
+	m.settle(r.key, r.generation)
+}
+
+// settle forgets an admitted generation once a committed one fences as much.
+func (m *Machine) settle(k key, generation int32) {
+	if g, ok := m.pending[k.group][k.TopicPartition]; ok && g <= generation {
+		drop(m.pending, k.group, k.TopicPartition)
 	}
 }
 
-// generation is the highest that was committed or admitted for a key.
+// generation is the highest that was committed or admitted for a key, or waits in a transaction.
 func (m *Machine) generation(k key) int32 {
 	newest := NoGeneration
 	if v, ok := m.groups[k.group][k.TopicPartition]; ok {
@@ -180,6 +209,9 @@ func (m *Machine) generation(k key) int32 {
 	}
 	if g, ok := m.pending[k.group][k.TopicPartition]; ok {
 		newest = max(newest, g)
+	}
+	for _, r := range m.stage.of(k) {
+		newest = max(newest, r.generation)
 	}
 	return newest
 }
@@ -202,12 +234,20 @@ func (m *Machine) rows(payload []byte) ([]row, error) {
 }
 
 func (m *Machine) appendRows(rows []row, batch record.Batch) ([]row, error) {
+	if batch.Control() && batch.Count() > 0 {
+		marker, err := batch.Marker()
+		return append(rows, row{marker: &marker}), err
+	}
+	producer := record.NoProducer
+	if batch.Transactional() {
+		producer = batch.ProducerID()
+	}
 	if err := m.reader.Open(batch, maxBatchBytes); err != nil {
 		return nil, err
 	}
 	var rec record.Record
 	for m.reader.Next(&rec) {
-		r := row{deletes: rec.Value == nil, value: value{generation: NoGeneration}}
+		r := row{deletes: rec.Value == nil, value: value{generation: NoGeneration}, producer: producer}
 		var err error
 		if r.key, err = decodeKey(rec.Key); err != nil {
 			return nil, err

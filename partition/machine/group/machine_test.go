@@ -50,9 +50,9 @@ func TestCommitAndQuery(t *testing.T) {
 	}
 	clear(frame) // the machine must have copied what it keeps
 	want := Answer{
-		{Position{TopicPartition{"s", 11}, 9, 0, ""}, 4, 99},
-		{Position{TopicPartition{"t", 9}, 8, -1, ""}, 4, 99},
-		{Position{TopicPartition{"t", 10}, 7, 1, "x"}, 4, 99},
+		{Position{TopicPartition{"s", 11}, 9, 0, ""}, 4, 99, false},
+		{Position{TopicPartition{"t", 9}, 8, -1, ""}, 4, 99, false},
+		{Position{TopicPartition{"t", 10}, 7, 1, "x"}, 4, 99, false},
 	}
 	if got := m.Query(Question{Group: "g"}); !reflect.DeepEqual(got, want) {
 		t.Errorf("all: %+v", got)
@@ -257,7 +257,7 @@ func TestSnapshotDamage(t *testing.T) {
 		}
 	}
 	newer := bytes.Clone(good)
-	newer[0]++
+	newer[0] = snapshotVersion + 1
 	if err := m.Restore(newer); fault.CodeOf(err) != fault.UnsupportedVersion {
 		t.Error(err)
 	}
@@ -272,6 +272,8 @@ func FuzzPayload(f *testing.F) {
 	f.Add(payloadOf(commit(0, 1, 1)))
 	f.Add(append(payloadOf(commit(0, 1, 1)), payloadOf(commit(0, 0, 1))...))
 	f.Add([]byte{})
+	f.Add(payloadOf(commitBy(7, 0, 1, 1)))
+	f.Add(marker(7, true).Payload())
 	f.Add(payloadOf(batchOf(appendMetadataKey(nil, "g"), unhex(metadataBytes3))))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		m := New()
@@ -292,6 +294,7 @@ func FuzzSnapshot(f *testing.F) {
 	f.Add(replay([]state.Entry{records(commit(0, 1, 1)), records(commit(1, NoGeneration, 2))}).Snapshot())
 	f.Add(New().Snapshot())
 	f.Add(withMetadata().Snapshot())
+	f.Add(replay([]state.Entry{records(commitBy(7, 0, 1, 1)), records(commitBy(8, 0, 1, 2))}).Snapshot())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, again := New(), New()
 		if m.Restore(b) != nil {

@@ -19,29 +19,41 @@ func (g *Coordinator) onCommit(in CommitOffsets) {
 	}
 	at := g.wall().UnixMilli()
 	frame, err := Frame(Commit{
-		Group: g.name, Generation: NoGeneration, TimeMs: at, ExpiresMs: in.ExpiresMs, Positions: in.Positions,
+		Group: g.name, Generation: NoGeneration, TimeMs: at, ExpiresMs: in.ExpiresMs, Positions: in.Positions, Within: in.Within,
 	})
 	if err != nil {
 		g.refuse(in.Req, err)
 		return
 	}
+	if in.Within != nil {
+		g.commitWithin(in, frame, at)
+		return
+	}
+	g.keep(in, at)
+	g.append(frame, func(err error) { g.committed(in.Req, err) })
+}
+
+// keep notes the positions of a commit.
+func (g *Coordinator) keep(in CommitOffsets, atMs int64) {
 	for i := range in.Positions {
 		p := in.Positions[i].TopicPartition
-		g.rows[p] = kept{timeMs: at, fenced: g.rows[p].fenced, expiresMs: in.ExpiresMs}
+		g.rows[p] = kept{timeMs: atMs, fenced: g.rows[p].fenced, expiresMs: in.ExpiresMs}
 	}
-	g.append(frame, func(err error) {
-		switch {
-		case err == nil:
-			g.reply(in.Req, nil)
-		case fault.CodeOf(err) == fault.DiskFull: // clients know what to do without a coordinator
-			g.refuse(in.Req, g.notStored(err))
-		case fault.CodeOf(err) == fault.IllegalGeneration: // a task's position is newer than this coordinator
-			g.tasks = true
-			g.refuse(in.Req, err)
-		default:
-			g.refuse(in.Req, err)
-		}
-	})
+}
+
+// committed answers a commit with the end of its append.
+func (g *Coordinator) committed(req ReqID, err error) {
+	switch {
+	case err == nil:
+		g.reply(req, nil)
+	case fault.CodeOf(err) == fault.DiskFull: // clients know what to do without a coordinator
+		g.refuse(req, g.notStored(err))
+	case fault.CodeOf(err) == fault.IllegalGeneration: // a task's position is newer than this coordinator
+		g.tasks = true
+		g.refuse(req, err)
+	default:
+		g.refuse(req, err)
+	}
 }
 
 // mayCommit checks who commits. A commit is a sign of life. Without a generation it comes from a tool, or from
@@ -51,6 +63,9 @@ func (g *Coordinator) mayCommit(in CommitOffsets) error {
 		return nil
 	}
 	if in.Generation < 0 && in.Who == (Identity{}) {
+		if in.Within != nil { // a producer from before KIP-447, which only its transactional id fences
+			return nil
+		}
 		return fault.New(fault.UnknownMember, "group %q has %d members: only they may commit", g.name, len(g.members)).
 			WithHint("stop its members first")
 	}
@@ -62,7 +77,7 @@ func (g *Coordinator) mayCommit(in CommitOffsets) error {
 	if err != nil {
 		return err
 	}
-	if g.state == Completing {
+	if g.state == Completing && in.Within == nil {
 		return g.rebalancing()
 	}
 	g.touch(m)

@@ -9,7 +9,7 @@ import (
 type Load struct{ Group string }
 
 // Stored is what the log knows of a group. Metadata is nil where it never had members; it is not to be
-// changed. Positions are ascending by topic and partition.
+// changed. Positions are ascending by topic and partition, those of open transactions among them.
 type Stored struct {
 	Metadata  *Metadata
 	Positions []StoredPosition
@@ -37,7 +37,8 @@ type Listed struct {
 }
 
 // Aged asks for the groups without members that have positions from before BeforeMs, or such that expire at
-// NowMs, or nothing any more; answered by a []string, ascending, of at most Limit names.
+// NowMs, or nothing any more; answered by a []string, ascending, of at most Limit names. A position that
+// an open transaction is about to move is as old as its row there, and where that is too old its group is left out.
 type Aged struct {
 	BeforeMs int64
 	NowMs    int64
@@ -50,8 +51,8 @@ type TopicsRead struct{}
 
 func (m *Machine) topicsRead() map[string][]string {
 	read := map[string][]string{}
-	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
-		for p, v := range m.groups[name] {
+	for _, name := range m.names() {
+		for p, v := range m.foreseen(name) {
 			if of := read[p.Topic]; v.generation == NoGeneration && (len(of) == 0 || of[len(of)-1] != name) {
 				read[p.Topic] = append(of, name)
 			}
@@ -62,7 +63,7 @@ func (m *Machine) topicsRead() map[string][]string {
 
 func (m *Machine) load(group string) Stored {
 	s := Stored{Metadata: m.metadata[group]}
-	rows := m.groups[group]
+	rows := m.foreseen(group)
 	for _, p := range slices.SortedFunc(maps.Keys(rows), compare) {
 		v := rows[p]
 		s.Positions = append(s.Positions, StoredPosition{p, v.timeMs, v.generation != NoGeneration, v.expiresMs})
@@ -86,6 +87,7 @@ func (m *Machine) list() []Listed {
 func (m *Machine) names() []string {
 	names := slices.AppendSeq(make([]string, 0, len(m.groups)+len(m.metadata)), maps.Keys(m.groups))
 	names = slices.AppendSeq(names, maps.Keys(m.metadata))
+	names = slices.AppendSeq(names, maps.Keys(m.stage.rows))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -101,10 +103,24 @@ func (m *Machine) aged(q Aged) []string {
 			continue
 		}
 		a := age{nowMs: q.NowMs, beforeMs: q.BeforeMs, lately: about != nil && about.SinceMs >= q.BeforeMs}
-		rows := slices.Collect(maps.Values(m.groups[name]))
+		if m.stagedOver(name, a) {
+			continue
+		}
+		rows := slices.Collect(maps.Values(m.foreseen(name)))
 		if len(rows) == 0 && !a.lately || slices.ContainsFunc(rows, func(v value) bool { return a.over(v.kept()) }) {
 			old = append(old, name)
 		}
 	}
 	return old
+}
+
+// stagedOver reports whether a group's coordinator, which does not hear of markers, would let a position of an open transaction
+// expire.
+func (m *Machine) stagedOver(group string, a age) bool {
+	for _, rows := range m.stage.rows[group] {
+		if a.over(rows[len(rows)-1].kept()) {
+			return true
+		}
+	}
+	return false
 }

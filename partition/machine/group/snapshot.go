@@ -6,13 +6,16 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // snapshotVersion is the format version of a snapshot: version (1 byte), number of rows, then each row's
 // key and value, each with its length in front; all numbers are varints. Keys and values are those of the
-// log. Version 1 has no metadata rows.
+// log. Version 1 has no metadata rows. Version 3 is written only while transactions are open: their number of rows follows,
+// then each row's producer, key and value.
 const (
-	snapshotVersion = 2
+	snapshotVersion = 3
+	snapshotSettled = 2
 	snapshotOldest  = 1
 )
 
@@ -23,7 +26,7 @@ func (m *Machine) Snapshot() []byte {
 	for _, rows := range m.groups {
 		n += len(rows)
 	}
-	b := binary.AppendUvarint([]byte{snapshotVersion}, uint64(n))
+	b := binary.AppendUvarint([]byte{snapshotSettled}, uint64(n))
 	var scratch []byte
 	for _, group := range slices.Sorted(maps.Keys(m.groups)) {
 		rows := m.groups[group]
@@ -40,7 +43,53 @@ func (m *Machine) Snapshot() []byte {
 		scratch = appendMetadata(scratch[:0], m.metadata[group])
 		b = append(binary.AppendUvarint(b, uint64(len(scratch))), scratch...)
 	}
+	if len(m.stage.rows) == 0 {
+		return b
+	}
+	b[0] = snapshotVersion
+	return m.stage.append(b)
+}
+
+// append appends the rows of open transactions, ascending by position and then in the order of the log.
+func (s *stage) append(b []byte) []byte {
+	n := 0
+	for _, keys := range s.keys {
+		n += len(keys)
+	}
+	b = binary.AppendUvarint(b, uint64(n))
+	var scratch []byte
+	for _, group := range slices.Sorted(maps.Keys(s.rows)) {
+		for _, p := range slices.SortedFunc(maps.Keys(s.rows[group]), compare) {
+			for _, r := range s.rows[group][p] {
+				b = binary.AppendUvarint(b, uint64(r.producer))
+				scratch = appendKey(scratch[:0], group, p)
+				b = append(binary.AppendUvarint(b, uint64(len(scratch))), scratch...)
+				scratch = appendValue(scratch[:0], r.value)
+				b = append(binary.AppendUvarint(b, uint64(len(scratch))), scratch...)
+			}
+		}
+	}
 	return b
+}
+
+// restore takes what append wrote.
+func (s *stage) restore(d *cursor) error {
+	for n := d.uvarint(); n > 0; n-- {
+		id := record.ProducerID(d.uvarint())
+		k, err := decodeKey(d.take(d.uvarint()))
+		if err != nil {
+			return err
+		}
+		v, err := decodeValue(d.take(d.uvarint()))
+		if err != nil {
+			return err
+		}
+		if !k.known || k.ofGroup || id < 0 || s.find(k, id) >= 0 {
+			return damaged("a row in the transaction of producer %d is no position, or stands in it twice", id)
+		}
+		s.add(k, staged{id, v})
+	}
+	return nil
 }
 
 // Restore replaces the state by a snapshot, of which it keeps nothing. On an error the state is as it was.
@@ -58,6 +107,11 @@ func (m *Machine) Restore(snapshot []byte) error {
 	restored := New()
 	for n := d.uvarint(); n > 0; n-- {
 		if err := restored.restoreRow(&d); err != nil {
+			return err
+		}
+	}
+	if snapshot[0] > snapshotSettled {
+		if err := restored.stage.restore(&d); err != nil {
 			return err
 		}
 	}
