@@ -4,8 +4,8 @@ package kafka
 // does not advertise them for one that cannot compress.
 //
 // v3 record batches (magic 2), one per partition · v7 zstd · v8 error message, and the bad records by
-// number · v9 flexible · v10 current leader in the answer · v11, v12 transactions, which are refused · v13
-// topics by id.
+// number · v9 flexible · v10 current leader in the answer · v11 TRANSACTION_ABORTABLE · v12 a transactional
+// batch adds its partition to the transaction (KIP-890) · v13 topics by id.
 //
 // The request is read piece by piece: each partition's records go from the socket into a buffer with room
 // for the entry header in front and to the port at once, before the next partition is read. What can be
@@ -25,6 +25,7 @@ const (
 	produceOldest   int16 = 3 // older ones carry another record format
 	produceZstd     int16 = 7
 	produceLeader   int16 = 10
+	produceEnlists  int16 = 12
 	produceTopicIDs int16 = 13
 
 	// maxProduced is the number of topics and partitions in one request.
@@ -53,6 +54,8 @@ type produceHead struct {
 	acks      int8
 	timeoutMs int32 // for other replicas: 0 where acks ask for none
 	refused   error // of the whole request
+
+	transactionalID string // empty without one
 }
 
 // produce reads a Produce and hands its partitions to the port as they come.
@@ -90,10 +93,8 @@ func (c *conn) produce(f *frame, k *call) error {
 
 // produceHead reads what stands in front of the topics.
 func (c *conn) produceHead(f *frame, k *call) (h produceHead) {
-	var transaction string
-	var transactional bool
 	if k.version >= produceOldest {
-		transaction, transactional = f.nullableString(k.flexible)
+		h.transactionalID, _ = f.nullableString(k.flexible)
 	}
 	acks := f.int16()
 	if timeoutMs := f.int32(); acks == -1 {
@@ -107,8 +108,6 @@ func (c *conn) produceHead(f *frame, k *call) (h produceHead) {
 			WithHint("use a client that speaks Kafka 0.11 or newer")
 	case acks < -1 || acks > 1:
 		h.refused = fault.New(fault.InvalidRequiredAcks, "acks %d", acks).WithHint("ask for 0, 1 or -1 (all)")
-	case transactional:
-		h.refused = broker.NoTransactions(transaction)
 	}
 	return h
 }
@@ -169,6 +168,7 @@ func (c *conn) producePartition(f *frame, k *call, h produceHead, t *produceTopi
 	c.s.port.Produce(broker.Produce{
 		Who: k.who, Topic: t.name, TopicID: t.id, Partition: p.partition,
 		Acks: h.acks, Frame: entry, Deadline: c.replicated(h.timeoutMs),
+		TransactionalID: h.transactionalID, Enlist: h.transactionalID != "" && k.version >= produceEnlists,
 	}, func(r broker.Produced) {
 		k.refund(charged)
 		if r.Err != nil {

@@ -10,7 +10,7 @@ package kafka
 // The answer's head is encoded by hand; batches are spliced in as the port gave them and released once
 // written. A long poll does not hold up the requests behind it, but their answers; it is given up when
 // the connection ends. Aborted transactions are null for read_uncommitted and an array for
-// read_committed, as Kafka has it.
+// read_committed, as Kafka has it: the client leaves their records out.
 
 import (
 	"encoding/binary"
@@ -34,6 +34,10 @@ const (
 	fetchMaxBytes = 55 << 20
 	// fetchLeastBytes is the room that an answer gets at least; with less left, the next request is not read.
 	fetchLeastBytes = 64 << 10
+	// abortedBytes is what an aborted transaction takes in memory and in the answer.
+	abortedBytes = 48
+
+	readCommitted int8 = 1 // the isolation level
 )
 
 // fetchCall is a Fetch on its way.
@@ -57,9 +61,10 @@ func (c *conn) fetch(k *call, body []byte) error {
 		fc.errorCode = wireFetchSessionIDNotFound
 		return nil
 	}
+	committed := req.IsolationLevel == readCommitted
 	f := broker.Fetch{
 		Who: k.who, MinBytes: int(req.MinBytes), Deadline: c.after(req.MaxWaitMillis),
-		ReadCommitted: req.IsolationLevel == 1, Partitions: fc.partitions(), Borrow: true,
+		ReadCommitted: committed, ListAborted: committed, Partitions: fc.partitions(), Borrow: true,
 	}
 	if len(f.Partitions) == 0 {
 		return nil
@@ -101,9 +106,10 @@ func (fc *fetchCall) partitions() []broker.FetchPartition {
 	return list
 }
 
-// bytes is the size of the batches that were fetched.
+// bytes is the size of the batches that were fetched, and of the lists of aborted transactions.
 func (fc *fetchCall) bytes() (n int64) {
 	for i := range fc.fetched.Partitions {
+		n += int64(len(fc.fetched.Partitions[i].Aborted)) * abortedBytes
 		for _, b := range fc.fetched.Partitions[i].Batches {
 			n += int64(len(b))
 		}
@@ -157,8 +163,13 @@ func (fc *fetchCall) partition(o *output, t *kmsg.FetchRequestTopic, p int32, r 
 	if v >= fetchLogStart {
 		o.int64(start)
 	}
-	if fc.req.IsolationLevel == 1 {
-		o.count(0, flexible)
+	if fc.req.IsolationLevel == readCommitted {
+		o.count(len(r.Aborted), flexible)
+		for _, a := range r.Aborted {
+			o.int64(int64(a.Producer))
+			o.int64(int64(a.First))
+			o.noTags(flexible)
+		}
 	} else {
 		o.count(-1, flexible)
 	}

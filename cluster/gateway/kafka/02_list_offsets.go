@@ -101,7 +101,7 @@ func appendQueries(queries []broker.OffsetQuery, req *kmsg.ListOffsetsRequest, t
 ) []broker.OffsetQuery {
 	q := broker.OffsetQuery{
 		Topic: topic, Partition: record.Partition(p.Partition), Epoch: record.Epoch(p.CurrentLeaderEpoch),
-		TimestampMs: p.Timestamp, ReadCommitted: req.IsolationLevel == 1,
+		TimestampMs: p.Timestamp, ReadCommitted: req.IsolationLevel == readCommitted,
 	}
 	queries = append(queries, q)
 	if req.Version == listOffsetsList {

@@ -3,14 +3,16 @@ package kafka
 // OffsetFetch, versions 1 to 9.
 //
 // v2 null topics for all, and one error for the group · v5 leader epochs · v6 flexible · v7 "stable offsets
-// only", which all are without transactions · v8 several groups in one request · v9 the member and its epoch
-// in the newer protocol, which is not served. An unknown group has no positions, which is no error, and an
-// offset of -1 says that there is none. A group that stands twice is answered once.
+// only": one that an open transaction is about to move is UNSTABLE_OFFSET_COMMIT (KIP-447) · v8 several groups
+// in one request · v9 the member and its epoch in the newer protocol, which is not served. An unknown group has
+// no positions, which is no error, and an offset of -1 says that there is none. A group that stands twice is
+// answered once.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -28,7 +30,7 @@ func (c *conn) offsetFetch(k *call, body []byte) error {
 	answers := make([]broker.Committed, len(groups))
 	k.answer = func(o *output) { o.message(fetchedOffsets(k, groups, answers)) }
 	for i, g := range groups {
-		q := broker.CommittedQuery{Who: k.who, Group: g.Group, Deadline: c.after(groupTimeoutMs)}
+		q := broker.CommittedQuery{Who: k.who, Group: g.Group, Deadline: c.after(groupTimeoutMs), Stable: req.RequireStable}
 		if g.Topics != nil {
 			q.Partitions = []broker.CommitOffset{}
 		}
@@ -119,6 +121,10 @@ func fetchedGroup(k *call, g kmsg.OffsetFetchRequestGroup, a broker.Committed) k
 		rp := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 		rp.Partition, rp.Offset, rp.LeaderEpoch = int32(o.Partition), int64(o.Offset), int32(o.LeaderEpoch)
 		rp.Metadata, rp.ErrorCode = kmsg.StringPtr(o.Metadata), k.code(a.Err)
+		if o.Unstable {
+			rp.Offset, rp.LeaderEpoch, rp.Metadata = -1, int32(record.NoEpoch), kmsg.StringPtr("")
+			rp.ErrorCode = fault.UnstableOffsetCommit.Kafka()
+		}
 		rt := &rg.Topics[len(rg.Topics)-1]
 		rt.Partitions = append(rt.Partitions, rp)
 	}

@@ -2,13 +2,9 @@ package kafka
 
 // FindCoordinator, versions 0 to 5.
 //
-// v0 knows groups only · v1 a type of key: 0 for groups, 1 for transactions, of which this version has none
-// · v3 flexible · v4 several keys in one request · v5 a code of transactions. librdkafka takes a broker that
-// does not advertise this key for one that knows no lz4. A key that stands twice is answered once.
-//
-// Whoever asks for transactions has to hear at once that there are none, and why. librdkafka does so at
-// TRANSACTIONAL_ID_AUTHORIZATION_FAILED, and tries all others again until its time is up. Java ends at any,
-// but shows our text at others only; it speaks v4 and later, so these say UNSUPPORTED_VERSION.
+// v0 knows groups only · v1 a type of key: 0 for groups, 1 for transactions · v3 flexible · v4 several keys in
+// one request · v5 a code of transactions. librdkafka takes a broker that does not advertise this key for one that
+// knows no lz4. A key that stands twice is answered once.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,23 +33,20 @@ func (c *conn) findCoordinator(k *call, body []byte) error {
 	found := make([]broker.Coordinated, len(keys))
 	k.answer = func(o *output) { o.message(c.foundCoordinators(k, keys, found)) }
 	for i, key := range keys {
-		switch req.CoordinatorType {
-		case coordinatorOfGroups:
-		case coordinatorOfTransactions:
-			found[i].Err = broker.NoTransactions(key)
-			if k.version >= findCoordinatorBatch {
-				found[i].Err = fault.New(fault.UnsupportedVersion, "%w", found[i].Err)
-			}
-			continue
-		default:
-			found[i].Err = fault.New(fault.InvalidRequest, "no coordinator for keys of type %d", req.CoordinatorType)
-			continue
-		}
-		k.owe()
-		c.s.port.Coordinator(k.who, key, c.after(groupTimeoutMs), func(f broker.Coordinated) {
+		done := func(f broker.Coordinated) {
 			found[i] = f
 			k.done()
-		})
+		}
+		switch req.CoordinatorType {
+		case coordinatorOfGroups:
+			k.owe()
+			c.s.port.Coordinator(k.who, key, c.after(groupTimeoutMs), done)
+		case coordinatorOfTransactions:
+			k.owe()
+			c.s.port.TransactionCoordinator(k.who, key, c.after(coordinatorTimeoutMs), done)
+		default:
+			found[i].Err = fault.New(fault.InvalidRequest, "no coordinator for keys of type %d", req.CoordinatorType)
+		}
 	}
 	return nil
 }

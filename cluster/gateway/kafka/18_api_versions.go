@@ -5,7 +5,9 @@ package kafka
 // The answer's header is that of version 0 in every version, so that a client can read it whatever it
 // knows. An unknown version is answered in version 0 with UNSUPPORTED_VERSION and the range of this key,
 // and the client asks again. v3 is flexible and brings the client's name and version, which must look
-// like ones. v4 allows features with a minimum of 0; no feature is announced.
+// like ones. It also brings features: transaction.version is at 2, so that clients which know it end their
+// epoch with every transaction and add no partitions themselves (KIP-890). Only v4 may be told of a range that
+// begins at 0.
 
 import (
 	"regexp"
@@ -15,7 +17,15 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-const apiVersionsSoftware int16 = 3
+const (
+	apiVersionsSoftware int16 = 3
+	apiVersionsFromZero int16 = 4
+
+	transactionFeature       = "transaction.version"
+	transactionVersion int16 = 2
+	// featuresEpoch has to grow with every change of the features: clients go by the greatest that a member tells them.
+	featuresEpoch = 1
+)
 
 // softwareName is what KIP-511 takes for a client's name and version.
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
@@ -34,9 +44,20 @@ func (c *conn) apiVersions(k *call, body []byte) error {
 		for _, a := range served() {
 			r.ApiKeys = append(r.ApiKeys, apiRange(&a))
 		}
+		addFeatures(r, k.version)
 	}
 	k.answer = func(o *output) { o.message(r) }
 	return nil
+}
+
+func addFeatures(r *kmsg.ApiVersionsResponse, version int16) {
+	if version >= apiVersionsFromZero {
+		r.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: transactionFeature, MaxVersion: transactionVersion}}
+	}
+	r.FinalizedFeaturesEpoch = featuresEpoch
+	r.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{
+		{Name: transactionFeature, MinVersionLevel: transactionVersion, MaxVersionLevel: transactionVersion},
+	}
 }
 
 // unknownApiVersions answers a version that is not known. Of such a request nothing but its correlation

@@ -3,9 +3,9 @@ package kafka
 // DescribeProducers, version 0, flexible.
 //
 // Who has written to the partitions with an idempotent producer and is not forgotten: a week, or when there are too
-// many. Only the leader of a partition is asked. The last timestamp is the time of the append. There are no
-// transactions: every coordinator epoch is -1, and so is the first offset of a transaction. A partition that is
-// named twice, and those behind the producers that one answer holds, are INVALID_REQUEST.
+// many. Only the leader of a partition is asked. The last timestamp is the time of the append. The coordinator
+// epoch is that of the producer's last marker, and the first offset that of its open transaction; -1 where it has none.
+// A partition that is named twice, and those behind the producers that one answer holds, are INVALID_REQUEST.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -64,7 +64,8 @@ func activeProducers(k *call, p int32, d broker.DescribedProducers) kmsg.Describ
 		w := &out.ActiveProducers[i]
 		w.Default()
 		w.ProducerID, w.ProducerEpoch = int64(a.ID), int32(a.Epoch)
-		w.LastSequence, w.LastTimestamp, w.CoordinatorEpoch = int32(a.Last), a.LastMs, -1
+		w.LastSequence, w.LastTimestamp = int32(a.Last), a.LastMs
+		w.CoordinatorEpoch, w.CurrentTxnStartOffset = int32(a.CoordinatorEpoch), int64(a.Open)
 	}
 	return out
 }

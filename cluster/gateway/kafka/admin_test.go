@@ -204,26 +204,6 @@ func TestDeleteTopicsByID(t *testing.T) {
 	}
 }
 
-// Goal: a fenced producer is told by a code that its version knows. Method: a port that fences, in every
-// version.
-func TestInitProducerIDFenced(t *testing.T) {
-	d := openDoor(t, newMemPort())
-	r := d.dial()
-	for v := int16(0); v <= 5; v++ {
-		req := kmsg.NewPtrInitProducerIDRequest()
-		req.Version = v
-		if resp := r.ask(req).(*kmsg.InitProducerIDResponse); resp.ErrorCode != 0 || resp.ProducerID <= 1000 {
-			t.Fatalf("v%d: %+v", v, resp)
-		}
-		req.TransactionalID = kmsg.StringPtr("x")
-		want := map[bool]int16{true: 90, false: 47}[v >= 4]
-		resp := r.ask(req).(*kmsg.InitProducerIDResponse)
-		if resp.ErrorCode != want || resp.ProducerID != -1 {
-			t.Fatalf("v%d: %+v", v, resp)
-		}
-	}
-}
-
 // Goal: only brokers are described. Method: every kind of endpoint in every version.
 func TestDescribeCluster(t *testing.T) {
 	d := openDoor(t, newMemPort())
@@ -285,29 +265,5 @@ func TestKgoBigBatchesFromTheMiddle(t *testing.T) {
 	}
 	if got[0] != "e" || got[1] != "f" {
 		t.Fatalf("got %v", got)
-	}
-}
-
-// Goal: a coordinator of transactions is refused with the code at which clients end, and told why. Method: one
-// request for each type of key.
-func TestFindCoordinatorIsRefused(t *testing.T) {
-	d := openDoor(t, newMemPort())
-	for _, tt := range []struct {
-		version int16
-		kind    int8
-		code    int16
-		text    string
-	}{{1, 1, 53, "no transactions"}, {4, 1, 35, "no transactions"}, {1, 2, 42, "type 2"}} {
-		req := kmsg.NewPtrFindCoordinatorRequest()
-		req.Version, req.CoordinatorType = tt.version, tt.kind
-		req.CoordinatorKey, req.CoordinatorKeys = "pay", []string{"pay"}
-		resp := d.dial().ask(req).(*kmsg.FindCoordinatorResponse)
-		code, text := resp.ErrorCode, resp.ErrorMessage
-		if tt.version >= findCoordinatorBatch {
-			code, text = resp.Coordinators[0].ErrorCode, resp.Coordinators[0].ErrorMessage
-		}
-		if code != tt.code || text == nil || !strings.Contains(*text, tt.text) {
-			t.Fatalf("v%d, type %d: %+v", tt.version, tt.kind, resp)
-		}
 	}
 }

@@ -28,13 +28,16 @@ var vocabularies = map[int16]*vocabulary{
 			fault.InvalidRequest, fault.UnsupportedFormat, fault.PolicyViolation, fault.OutOfOrderSequence,
 			fault.DuplicateSequence, fault.InvalidProducerEpoch, fault.InvalidTransactionState, fault.StorageError,
 			fault.UnknownProducer, fault.UnsupportedCompression, fault.InvalidRecord, fault.UnknownTopicID,
-			fault.TransactionalIDRefused,
+			fault.TransactionalIDRefused, fault.InvalidProducerIDMapping, fault.ConcurrentTransactions,
+			fault.TransactionAbortable,
 		},
-		later: map[fault.Code]int16{fault.StorageError: 4},
+		later: map[fault.Code]int16{fault.StorageError: 4, fault.TransactionAbortable: 11, fault.ConcurrentTransactions: 12},
 		instead: map[fault.Code]fault.Code{
 			fault.StorageError: fault.NotLeader, fault.ProducerFenced: fault.InvalidProducerEpoch,
+			fault.TransactionAbortable: fault.InvalidTransactionState,
 		},
-		again: fault.NotEnoughReplicas, // nothing was written: the same again, without new metadata
+		// Nothing was written: the same again, without new metadata. Also where a transaction's coordinator is away.
+		again: fault.NotEnoughReplicas,
 		never: fault.Unknown,
 	},
 	keyFetch: {
@@ -79,16 +82,54 @@ var vocabularies = map[int16]*vocabulary{
 		again: fault.NotLeader,
 		never: fault.Unknown,
 	},
-	keyInitProducerID: {
+	keyInitProducerID: transactional(4, 5, fault.InvalidTransactionTimeout),
+	keyAddPartitionsToTxn: transactional(2, 5, fault.UnknownTopicOrPartition, fault.OperationNotAttempted,
+		fault.InvalidTopic),
+	keyAddOffsetsToTxn: transactional(2, 4, fault.InvalidGroupID),
+	keyEndTxn:          transactional(2, 4),
+	keyTxnOffsetCommit: {
 		codes: []fault.Code{
-			fault.CoordinatorLoadInProgress, fault.InvalidProducerEpoch, fault.ProducerFenced,
-			fault.TransactionalIDRefused,
+			fault.UnknownTopicOrPartition, fault.OffsetMetadataTooLarge, fault.CoordinatorLoadInProgress,
+			fault.CoordinatorNotAvailable, fault.NotCoordinator, fault.IllegalGeneration, fault.InvalidGroupID,
+			fault.UnknownMember, fault.FencedInstanceID, fault.InvalidRequest, fault.InvalidProducerEpoch,
+			fault.InvalidTransactionState, fault.InvalidProducerIDMapping, fault.ConcurrentTransactions,
+			fault.TransactionalIDRefused, fault.UnknownTopicID, fault.TransactionAbortable,
 		},
-		later:   map[fault.Code]int16{fault.ProducerFenced: 4},
+		later: map[fault.Code]int16{
+			fault.CoordinatorLoadInProgress: 2, fault.TransactionAbortable: 4, fault.ConcurrentTransactions: 5,
+			fault.UnknownTopicID: txnOffsetCommitTopicIDs,
+		},
+		instead: map[fault.Code]fault.Code{
+			fault.ProducerFenced: fault.InvalidProducerEpoch, fault.TransactionAbortable: fault.InvalidTransactionState,
+			// These would end the Java producer, which aborts and goes on at an illegal generation.
+			fault.GroupIDNotFound: fault.IllegalGeneration, fault.RebalanceInProgress: fault.IllegalGeneration,
+		},
+		again: fault.CoordinatorNotAvailable,
+		never: fault.Unknown,
+	},
+	keyWriteTxnMarkers: {
+		codes: []fault.Code{
+			fault.UnknownTopicOrPartition, fault.NotLeader, fault.InvalidTopic, fault.InvalidRequest,
+			fault.InvalidProducerEpoch, fault.InvalidTransactionState, fault.TransactionCoordinatorFenced,
+		},
 		instead: map[fault.Code]fault.Code{fault.ProducerFenced: fault.InvalidProducerEpoch},
-		again:   fault.CoordinatorLoadInProgress, // others send a producer off to find a coordinator
+		again:   fault.NotLeader,
 		never:   fault.Unknown,
 	},
+	keyDescribeTransactions: {
+		codes: []fault.Code{
+			fault.CoordinatorLoadInProgress, fault.CoordinatorNotAvailable, fault.NotCoordinator, fault.InvalidRequest,
+			fault.TransactionalIDRefused, fault.TransactionalIDNotFound,
+		},
+		again: fault.CoordinatorNotAvailable,
+		never: fault.Unknown,
+	},
+	keyListTransactions: {
+		codes: []fault.Code{fault.CoordinatorLoadInProgress},
+		again: fault.CoordinatorLoadInProgress, // the Java client gives a member up at any other
+		never: fault.Unknown,
+	},
+
 	keyCreateTopics:     quotaSince(6),
 	keyDeleteTopics:     quotaSince(5),
 	keyCreatePartitions: quotaSince(3),
@@ -168,6 +209,22 @@ func coordinated(more ...fault.Code) *vocabulary {
 	return &vocabulary{
 		codes: append(more, fault.CoordinatorLoadInProgress, fault.CoordinatorNotAvailable, fault.NotCoordinator,
 			fault.InvalidGroupID),
+		again: fault.CoordinatorNotAvailable,
+		never: fault.Unknown,
+	}
+}
+
+// transactional is what the clients know of a request that they send to the coordinator of a transactional id, and more.
+// PRODUCER_FENCED and TRANSACTION_ABORTABLE came with the versions that are named.
+func transactional(fenced, abortable int16, more ...fault.Code) *vocabulary {
+	return &vocabulary{
+		codes: append(more, fault.CoordinatorLoadInProgress, fault.CoordinatorNotAvailable, fault.NotCoordinator,
+			fault.InvalidRequest, fault.InvalidProducerEpoch, fault.InvalidTransactionState, fault.InvalidProducerIDMapping,
+			fault.ConcurrentTransactions, fault.TransactionalIDRefused, fault.ProducerFenced, fault.TransactionAbortable),
+		later: map[fault.Code]int16{fault.ProducerFenced: fenced, fault.TransactionAbortable: abortable},
+		instead: map[fault.Code]fault.Code{
+			fault.ProducerFenced: fault.InvalidProducerEpoch, fault.TransactionAbortable: fault.InvalidTransactionState,
+		},
 		again: fault.CoordinatorNotAvailable,
 		never: fault.Unknown,
 	}

@@ -177,19 +177,44 @@ func (p *refusingPort) DeleteGroupOffsets(_ broker.Who, _ string, ps []group.Top
 	done(slices.Repeat([]error{p.refusal()}, len(ps)), nil)
 }
 
+func (p *refusingPort) AddToTransaction(_ broker.AddToTransaction, done func(error)) {
+	done(p.refusal())
+}
+
+func (p *refusingPort) EndTransaction(_ broker.EndTransaction, done func(broker.EndedTransaction)) {
+	done(broker.EndedTransaction{Err: p.refusal()})
+}
+
+func (p *refusingPort) AbortInPartition(_ broker.Mark, done func(error)) { done(p.refusal()) }
+
+func (p *refusingPort) DescribeTransactions(_ broker.Who, ids []string, _ time.Time, done func([]broker.DescribedTransaction)) {
+	done(slices.Repeat([]broker.DescribedTransaction{{Err: p.refusal()}}, len(ids)))
+}
+
+func (p *refusingPort) ListTransactions(_ broker.Who, _ time.Time, done func([]broker.DescribedTransaction, error)) {
+	done(nil, p.refusal())
+}
+
 // known lists, by key, the codes that the Java client, librdkafka and franz-go have an answer to, by Kafka's
 // numbers. Beside them all take -1. Keys that are not here are those of administration, whose clients hand every
 // code of Kafka's table on.
 var known = map[int16][]int16{
 	keyProduce: {
-		2, 3, 5, 6, 7, 10, 17, 18, 19, 20, 21, 29, 32, 35, 42, 43, 44, 45, 46, 47, 48, 53, 56, 59, 76, 87, 100,
+		2, 3, 5, 6, 7, 10, 17, 18, 19, 20, 21, 29, 32, 35, 42, 43, 44, 45, 46, 47, 48, 49, 51, 53, 56, 59, 76, 87, 100, 120,
 	},
 	keyFetch: {1, 2, 3, 6, 9, 29, 56, 70, 71, 74, 75, 100, 103, 106},
 
 	keyListOffsets:          {2, 3, 5, 6, 7, 9, 29, 35, 42, 43, 56, 74, 75, 78},
 	keyMetadata:             {3, 5, 17, 29, 100},
 	keyOffsetForLeaderEpoch: {3, 5, 6, 9, 29, 56, 74, 75, 78},
-	keyInitProducerID:       {14, 47, 51, 53, 90},
+	keyInitProducerID:       {14, 15, 16, 42, 47, 48, 49, 50, 51, 53, 90, 120},
+	keyAddPartitionsToTxn:   {3, 14, 15, 16, 17, 29, 42, 47, 48, 49, 51, 53, 55, 90},
+	keyAddOffsetsToTxn:      {14, 15, 16, 24, 30, 42, 47, 48, 49, 51, 53, 90, 120},
+	keyEndTxn:               {14, 15, 16, 42, 47, 48, 49, 51, 53, 90, 120},
+	keyWriteTxnMarkers:      {3, 6, 17, 31, 42, 47, 48, 52},
+	keyTxnOffsetCommit:      {3, 7, 12, 14, 15, 16, 22, 24, 25, 29, 30, 42, 47, 48, 49, 51, 53, 82, 100, 120},
+	keyDescribeTransactions: {14, 15, 16, 42, 53, 105},
+	keyListTransactions:     {14, 15, 128},
 	keyDescribeProducers:    {3, 6, 17, 29, 42},
 	keyFindCoordinator:      {14, 15, 24, 30, 35, 42, 53},
 	keyJoinGroup:            {14, 15, 16, 23, 24, 25, 26, 30, 35, 79, 81, 82},
@@ -236,8 +261,8 @@ func refusable(key, version int16, t [16]byte) kmsg.Request {
 	switch q := req.(type) {
 	case *kmsg.MetadataRequest:
 		*q.Topics[0].Topic, q.AllowAutoTopicCreation = "new", true
-	case *kmsg.InitProducerIDRequest:
-		q.TransactionalID = nil
+	case *kmsg.TxnOffsetCommitRequest:
+		q.Topics[0].TopicID = t
 	case *kmsg.FetchRequest:
 		q.Topics[0].TopicID = t
 	}

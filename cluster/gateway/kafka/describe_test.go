@@ -25,10 +25,10 @@ func TestDescribeProducers(t *testing.T) {
 	}
 	want := kadm.DescribedProducer{
 		Leader: 1, Topic: "t", Partition: 1, ProducerID: 7, ProducerEpoch: 2, LastSequence: 41, LastTimestamp: 1000,
-		CoordinatorEpoch: -1, CurrentTxnStartOffset: -1,
+		CoordinatorEpoch: 4, CurrentTxnStartOffset: 30,
 	}
 	p := told["t"].Partitions[1]
-	if p.Err != nil || len(p.ActiveProducers) != 2 || p.ActiveProducers[7] != want {
+	if p.Err != nil || len(p.ActiveProducers) != 2 || p.ActiveProducers[7] != want || p.ActiveProducers[9].CurrentTxnStartOffset != -1 {
 		t.Fatalf("%+v", p)
 	}
 	req := kmsg.NewPtrDescribeProducersRequest()

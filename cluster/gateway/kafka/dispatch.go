@@ -28,6 +28,11 @@ const (
 	keyDeleteRecords           int16 = 21
 	keyOffsetForLeaderEpoch    int16 = 23
 	keyInitProducerID          int16 = 22
+	keyAddPartitionsToTxn      int16 = 24
+	keyAddOffsetsToTxn         int16 = 25
+	keyEndTxn                  int16 = 26
+	keyWriteTxnMarkers         int16 = 27
+	keyTxnOffsetCommit         int16 = 28
 	keyDescribeConfigs         int16 = 32
 	keyAlterConfigs            int16 = 33
 	keyDescribeLogDirs         int16 = 35
@@ -43,6 +48,8 @@ const (
 	keyDescribeQuorum          int16 = 55
 	keyDescribeCluster         int16 = 60
 	keyDescribeProducers       int16 = 61
+	keyDescribeTransactions    int16 = 65
+	keyListTransactions        int16 = 66
 	keyListConfigResources     int16 = 74
 	keyDescribeTopicPartitions int16 = 75
 )
@@ -84,6 +91,11 @@ func served() []api {
 		{keyDeleteRecords, 0, 2, 2, deleteRecordsShape, (*conn).deleteRecords},
 		{keyInitProducerID, 0, 5, 2, initProducerIDShape, (*conn).initProducerID},
 		{keyOffsetForLeaderEpoch, 0, 4, 4, offsetForLeaderEpochShape, (*conn).offsetForLeaderEpoch},
+		{keyAddPartitionsToTxn, 0, 3, 3, addPartitionsToTxnShape, (*conn).addPartitionsToTxn},
+		{keyAddOffsetsToTxn, 0, 4, 3, addOffsetsToTxnShape, (*conn).addOffsetsToTxn},
+		{keyEndTxn, 0, 5, 3, endTxnShape, (*conn).endTxn},
+		{keyWriteTxnMarkers, 0, 2, 1, writeTxnMarkersShape, (*conn).writeTxnMarkers},
+		{keyTxnOffsetCommit, 0, 6, 3, txnOffsetCommitShape, (*conn).txnOffsetCommit},
 		{keyDescribeConfigs, 0, 4, 4, describeConfigsShape, (*conn).describeConfigs},
 		{keyAlterConfigs, 0, 2, 2, alterConfigsShape, (*conn).alterConfigs},
 		{keyDescribeLogDirs, 0, 5, 2, describeLogDirsShape, (*conn).describeLogDirs},
@@ -99,6 +111,8 @@ func served() []api {
 		{keyDescribeQuorum, 0, 2, 0, describeQuorumShape, (*conn).describeQuorum},
 		{keyDescribeCluster, 0, 2, 0, describeClusterShape, (*conn).describeCluster},
 		{keyDescribeProducers, 0, 0, 0, describeProducersShape, (*conn).describeProducers},
+		{keyDescribeTransactions, 0, 0, 0, describeTransactionsShape, (*conn).describeTransactions},
+		{keyListTransactions, 0, 2, 0, listTransactionsShape, (*conn).listTransactions},
 		{keyListConfigResources, 0, 1, 0, listConfigResourcesShape, (*conn).listConfigResources},
 		{keyDescribeTopicPartitions, 0, 0, 0, describeTopicPartitionsShape, (*conn).describeTopicPartitions},
 	}

@@ -22,5 +22,5 @@
 //   - Whatever a client sends costs at most its own connection. A panic in a handler does too.
 //   - Serve returns after every goroutine that it started.
 //
-// It must not decide: every refusal comes from the port, but for those of the framing itself.
+// It must not decide: every refusal comes from the port, but for those of the protocol itself.
 package kafka

@@ -19,6 +19,7 @@ import (
 // memPort is a broker.Port of one member that keeps batches in memory: real offsets, long polls, topics.
 type memPort struct {
 	memGroups
+	memTransactions
 	unheard
 	broker.Catalog // of the table
 
@@ -468,7 +469,8 @@ func (p *memPort) DescribeProducers(_ broker.Who, wanted []broker.PartitionName,
 	for i, w := range wanted {
 		if _, out[i].Err = p.find(w.Topic, record.TopicID{}, w.Partition); out[i].Err == nil {
 			out[i].Active = []producer.Active{
-				{ID: 7, Epoch: 2, Last: 41, LastMs: 1000}, {ID: 9, Last: record.Sequence(w.Partition), LastMs: 2000},
+				{ID: 7, Epoch: 2, Last: 41, LastMs: 1000, Open: 30, CoordinatorEpoch: 4},
+				{ID: 9, Last: record.Sequence(w.Partition), LastMs: 2000, Open: -1, CoordinatorEpoch: record.NoEpoch},
 			}
 		}
 	}
@@ -478,8 +480,8 @@ func (p *memPort) DescribeProducers(_ broker.Who, wanted []broker.PartitionName,
 
 func (p *memPort) InitProducer(r broker.InitProducer, done func(broker.InitedProducer)) {
 	if r.TransactionalID != nil {
-		err := fault.New(fault.ProducerFenced, "no transactions")
-		done(broker.InitedProducer{ID: -1, Epoch: -1, Err: err})
+		p.note(r)
+		done(broker.InitedProducer{ID: 7, Epoch: 2})
 		return
 	}
 	p.mu.Lock()

@@ -32,14 +32,11 @@ func TestProduceRefusals(t *testing.T) {
 	tests := map[string]struct {
 		req  *kmsg.ProduceRequest
 		acks int16
-		txn  string
 		code fault.Code
 		hint string
 	}{
 		"acks": {req: produceRequest(9, "t", id, 0, good), acks: 2, code: fault.InvalidRequiredAcks,
 			hint: "0, 1 or -1"},
-		"transaction": {req: produceRequest(9, "t", id, 0, good), txn: "x", code: fault.TransactionalIDRefused,
-			hint: "transactional.id"},
 		"topic":     {req: produceRequest(9, "nope", id, 0, good), code: fault.UnknownTopicOrPartition},
 		"topic id":  {req: produceRequest(13, "t", record.TopicID{9}, 0, good), code: fault.UnknownTopicID},
 		"partition": {req: produceRequest(9, "t", id, 1, good), code: fault.UnknownTopicOrPartition},
@@ -63,9 +60,6 @@ func TestProduceRefusals(t *testing.T) {
 			r.t = t
 			if tt.acks != 0 {
 				tt.req.Acks = tt.acks
-			}
-			if tt.txn != "" {
-				tt.req.TransactionID = &tt.txn
 			}
 			p := r.ask(tt.req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 			if p.ErrorCode != tt.code.Kafka() || p.BaseOffset != -1 {

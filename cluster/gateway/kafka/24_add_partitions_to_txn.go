@@ -1,0 +1,74 @@
+package kafka
+
+// AddPartitionsToTxn, versions 0 to 3; later ones are between Kafka's brokers.
+//
+// v2 PRODUCER_FENCED · v3 flexible. All partitions are added or none: where one does not exist it is
+// UNKNOWN_TOPIC_OR_PARTITION, and the others are OPERATION_NOT_ATTEMPTED. Clients of transaction version 2 do not send it.
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// coordinatorTimeoutMs bounds a request to the coordinator of a transactional id, which names no time. It is less than
+// any client waits for such an answer, so that the client hears why and keeps its connection.
+const coordinatorTimeoutMs = 8_000
+
+func (c *conn) addPartitionsToTxn(k *call, body []byte) error {
+	req := kmsg.NewPtrAddPartitionsToTxnRequest()
+	if err := k.decode(body, req); err != nil {
+		return err
+	}
+	add := broker.AddToTransaction{
+		Who: k.who, Transactor: transactor(req.TransactionalID, req.ProducerID, req.ProducerEpoch),
+		Deadline: c.after(coordinatorTimeoutMs),
+	}
+	unknown := map[partitionName]bool{}
+	for _, t := range req.Topics {
+		topic, err := c.s.port.Topic(k.who, broker.TopicRef{Name: t.Topic})
+		for _, p := range t.Partitions {
+			if err != nil || p < 0 || int(p) >= len(topic.Partitions) {
+				unknown[partitionName{t.Topic, p}] = true
+			}
+			add.Partitions = append(add.Partitions, broker.PartitionName{Topic: t.Topic, Partition: record.Partition(p)})
+		}
+	}
+	code := fault.OperationNotAttempted.Kafka()
+	k.answer = func(o *output) { o.message(addedPartitions(req, unknown, code)) }
+	if len(unknown) > 0 || len(add.Partitions) == 0 {
+		return nil
+	}
+	k.owe()
+	c.s.port.AddToTransaction(add, func(err error) {
+		code = k.code(err)
+		k.done()
+	})
+	return nil
+}
+
+// addedPartitions makes the answer in the shape of the request; code is that of the partitions that exist.
+func addedPartitions(req *kmsg.AddPartitionsToTxnRequest, unknown map[partitionName]bool, code int16) kmsg.Response {
+	r := kmsg.NewPtrAddPartitionsToTxnResponse()
+	for _, t := range req.Topics {
+		rt := kmsg.NewAddPartitionsToTxnResponseTopic()
+		rt.Topic = t.Topic
+		for _, p := range t.Partitions {
+			rp := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
+			rp.Partition, rp.ErrorCode = p, code
+			if unknown[partitionName{t.Topic, p}] {
+				rp.ErrorCode = fault.UnknownTopicOrPartition.Kafka()
+			}
+			rt.Partitions = append(rt.Partitions, rp)
+		}
+		r.Topics = append(r.Topics, rt)
+	}
+	return r
+}
+
+// transactor is a transactional producer as a request names it.
+func transactor(id string, producer int64, epoch int16) broker.Transactor {
+	return broker.Transactor{ID: id, Producer: record.ProducerID(producer), Epoch: record.ProducerEpoch(epoch)}
+}

@@ -1,0 +1,35 @@
+package kafka
+
+// AddOffsetsToTxn, versions 0 to 4.
+//
+// Adds the partition that keeps a group's positions to the transaction. v2 PRODUCER_FENCED · v3 flexible · v4
+// TRANSACTION_ABORTABLE. Clients of transaction version 2 do not send it.
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+func (c *conn) addOffsetsToTxn(k *call, body []byte) error {
+	req := kmsg.NewPtrAddOffsetsToTxnRequest()
+	if err := k.decode(body, req); err != nil {
+		return err
+	}
+	r := kmsg.NewPtrAddOffsetsToTxnResponse()
+	k.answer = func(o *output) { o.message(r) }
+	if req.Group == "" { // to the port it would be a transaction without a group
+		r.ErrorCode = fault.InvalidGroupID.Kafka()
+		return nil
+	}
+	k.owe()
+	c.s.port.AddToTransaction(broker.AddToTransaction{
+		Who: k.who, Transactor: transactor(req.TransactionalID, req.ProducerID, req.ProducerEpoch),
+		Group: req.Group, Deadline: c.after(coordinatorTimeoutMs),
+	}, func(err error) {
+		r.ErrorCode = k.code(err)
+		k.done()
+	})
+	return nil
+}

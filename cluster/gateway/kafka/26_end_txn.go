@@ -1,0 +1,34 @@
+package kafka
+
+// EndTxn, versions 0 to 5.
+//
+// v2 PRODUCER_FENCED · v3 flexible · v4 TRANSACTION_ABORTABLE · v5 the producer's epoch ends with the transaction, and
+// the answer names the id and epoch of the next (KIP-890).
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+)
+
+const endTxnBumps int16 = 5
+
+func (c *conn) endTxn(k *call, body []byte) error {
+	req := kmsg.NewPtrEndTxnRequest()
+	if err := k.decode(body, req); err != nil {
+		return err
+	}
+	r := kmsg.NewPtrEndTxnResponse()
+	k.answer = func(o *output) { o.message(r) }
+	k.owe()
+	c.s.port.EndTransaction(broker.EndTransaction{
+		Who: k.who, Transactor: transactor(req.TransactionalID, req.ProducerID, req.ProducerEpoch),
+		Commit: req.Commit, Bump: k.version >= endTxnBumps, Deadline: c.after(coordinatorTimeoutMs),
+	}, func(e broker.EndedTransaction) {
+		if r.ErrorCode = k.code(e.Err); e.Err == nil {
+			r.ProducerID, r.ProducerEpoch = int64(e.Producer), int16(e.Epoch)
+		}
+		k.done()
+	})
+	return nil
+}

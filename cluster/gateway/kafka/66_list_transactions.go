@@ -1,0 +1,110 @@
+package kafka
+
+// ListTransactions, versions 0 to 2, flexible.
+//
+// The transactional ids that this member decides for, chosen by states and by producer ids; a state that Kafka does not
+// know is named in the answer and chooses nothing. v1 chooses those whose last transaction began longer ago than a
+// duration · v2 those that a pattern (RE2) matches as a whole.
+
+import (
+	"regexp"
+	"regexp/syntax"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+)
+
+// A pattern is held against every id, so it is bounded: in bytes, and in the instructions that it is compiled to.
+const (
+	maxPatternBytes        = 1000
+	maxPatternInstructions = 2000
+)
+
+// transactionStates are Kafka's words, also those that no coordinator here says.
+var transactionStates = []string{
+	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
+}
+
+// transactionFilter is what a request chooses by. An empty set lets everything pass.
+type transactionFilter struct {
+	states     map[string]bool
+	producers  map[int64]bool
+	durationMs int64          // negative: any
+	pattern    *regexp.Regexp // nil: any
+}
+
+func (c *conn) listTransactions(k *call, body []byte) error {
+	req := kmsg.NewPtrListTransactionsRequest()
+	if err := k.decode(body, req); err != nil {
+		return err
+	}
+	r := kmsg.NewPtrListTransactionsResponse()
+	f := transactionFilter{states: setOf(req.StateFilters), producers: setOf(req.ProducerIDFilters), durationMs: req.DurationFilterMillis}
+	r.UnknownStateFilters = slices.DeleteFunc(once(req.StateFilters), func(s string) bool { return slices.Contains(transactionStates, s) })
+	var listed []broker.DescribedTransaction
+	k.answer = func(o *output) {
+		r.TransactionStates = f.choose(listed, c.s.o.Now().UnixMilli())
+		o.message(r)
+	}
+	if pattern := orEmpty(req.TransactionalIDPattern); pattern != "" {
+		if f.pattern = compilePattern(pattern); f.pattern == nil {
+			r.ErrorCode = wireInvalidPattern
+			return nil
+		}
+		k.force(maxPatternInstructions * elementBytes)
+	}
+	k.owe()
+	c.s.port.ListTransactions(k.who, c.after(coordinatorTimeoutMs), func(list []broker.DescribedTransaction, err error) {
+		r.ErrorCode, listed = k.code(err), list
+		k.force(len(list) * elementBytes)
+		k.done()
+	})
+	return nil
+}
+
+func (f *transactionFilter) choose(list []broker.DescribedTransaction, nowMs int64) []kmsg.ListTransactionsResponseTransactionState {
+	var chosen []kmsg.ListTransactionsResponseTransactionState
+	for i := range list {
+		switch d := &list[i]; {
+		case len(f.states) > 0 && !f.states[d.State]:
+		case len(f.producers) > 0 && !f.producers[int64(d.Producer)]:
+		case f.durationMs >= 0 && nowMs-d.StartMs <= f.durationMs:
+		case f.pattern != nil && !slices.Equal(f.pattern.FindStringIndex(d.ID), []int{0, len(d.ID)}):
+		default:
+			chosen = append(chosen, kmsg.ListTransactionsResponseTransactionState{
+				TransactionalID: d.ID, ProducerID: int64(d.Producer), TransactionState: d.State,
+			})
+		}
+	}
+	return chosen
+}
+
+// compilePattern returns what finds the longest match; nil where the pattern is none, or beyond the bounds.
+func compilePattern(pattern string) *regexp.Regexp {
+	if len(pattern) > maxPatternBytes {
+		return nil
+	}
+	parsed, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return nil
+	}
+	if program, err := syntax.Compile(parsed.Simplify()); err != nil || len(program.Inst) > maxPatternInstructions {
+		return nil
+	}
+	compiled, err := regexp.Compile(pattern)
+	if err != nil {
+		return nil
+	}
+	compiled.Longest()
+	return compiled
+}
+
+func setOf[T comparable](list []T) map[T]bool {
+	set := make(map[T]bool, len(list))
+	for _, v := range list {
+		set[v] = true
+	}
+	return set
+}
