@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -22,6 +23,7 @@ type pending struct {
 	entry    state.EntryType
 	frame    []byte
 	deadline time.Time
+	txn      *transactional // nil for what has nothing to do with a transaction
 }
 
 // intake holds requests in order of arrival while raft takes no more.
@@ -33,6 +35,14 @@ type intake struct {
 func (q *intake) push(p pending) {
 	q.queue = append(q.queue, p)
 	q.bytes += len(p.frame)
+}
+
+// pushFront puts requests in front of all others.
+func (q *intake) pushFront(ps []pending) {
+	q.queue = slices.Insert(q.queue, 0, ps...)
+	for _, p := range ps {
+		q.bytes += len(p.frame)
+	}
 }
 
 func (q *intake) pop() {
@@ -91,6 +101,8 @@ func (r *Replica) onAppend(in Append) {
 		p.acks = 1 // it can't have meant 0
 	case len(in.Frame) <= state.FrameRoom:
 		err = fault.New(fault.InvalidRecord, "the append holds no batch")
+	case in.Transaction.ID != "":
+		p.txn = &transactional{Transaction: in.Transaction}
 	}
 	r.enqueue(p, err)
 }
@@ -175,8 +187,7 @@ func (r *Replica) take(p pending) error {
 			return nil
 		}
 	case state.EntryRecords:
-		dup, err := r.checkBatches(p, payload)
-		if dup || err != nil {
+		if settled, err := r.checkRecords(p, payload); settled || err != nil {
 			return err
 		}
 	case state.EntryFence:
@@ -184,7 +195,7 @@ func (r *Replica) take(p pending) error {
 			return err
 		}
 	}
-	if r.cfg.Machine != nil && (p.entry == state.EntryRecords || p.entry == state.EntryControl) {
+	if r.cfg.Machine != nil && (p.entry == state.EntryRecords && !p.marks() || p.entry == state.EntryControl) {
 		if err := r.cfg.Machine.Admit(p.entry, payload); err != nil {
 			return err
 		}
@@ -249,18 +260,24 @@ func (r *Replica) wrongEpoch(epoch record.Epoch) error {
 		epoch, r.cfg.Name, r.term).WithHint("try again in a moment")
 }
 
-// checkBatches decides about a payload before anything is changed. A retry of a known batch is answered here.
-func (r *Replica) checkBatches(p pending, payload []byte) (duplicate bool, err error) {
+// checkRecords decides about a payload before anything is changed. settled says that it gets no place now: it is a retry,
+// which is answered here, or waits for a coordinator.
+func (r *Replica) checkRecords(p pending, payload []byte) (settled bool, err error) {
+	if p.marks() {
+		return r.checkMarker(p)
+	}
 	n := 0
 	for rest := payload; len(rest) > 0; n++ {
 		var b record.Batch
 		if b, rest, err = record.Next(rest); err != nil {
 			return false, err
 		}
+		if b.Transactional() {
+			if err := r.checkTransactional(p, b); err != nil {
+				return false, err
+			}
+		}
 		switch {
-		case b.Transactional():
-			return false, fault.New(fault.InvalidTransactionState, "this version takes no transactional batches").
-				WithHint("produce without a transactional id")
 		case b.Control():
 			return false, fault.New(fault.InvalidRecord, "only the broker writes control batches")
 		case b.LogAppendTime() && !r.cfg.Settings.LogAppendTime:
@@ -273,23 +290,40 @@ func (r *Replica) checkBatches(p pending, payload []byte) (duplicate bool, err e
 			return false, fault.New(fault.InvalidRecord, "an idempotent append of more than one batch").
 				WithHint("send one batch per partition and request")
 		}
-		dup, known, err := r.producers.Check(b, r.wallMs())
-		if err != nil {
-			return false, err
-		}
-		if known {
-			w := waiter{req: p.req, index: dup.Index, base: dup.Base, stampMs: dup.StampMs, deadline: p.deadline}
-			switch kind := r.kindOf(p.acks); {
-			case p.acks == noReply:
-			case r.reached(kind, dup.Index):
-				r.succeed(w)
-			default:
-				r.await(kind, w)
-			}
-			return true, nil
-		}
+		return r.checkProducer(p, b)
 	}
 	return false, nil
+}
+
+// checkProducer is checkRecords for the one batch of a producer.
+func (r *Replica) checkProducer(p pending, b record.Batch) (settled bool, err error) {
+	if h := r.holds.of[b.ProducerID()]; h != nil {
+		return true, r.holdBack(h, p)
+	}
+	dup, known, err := r.producers.Check(b, r.wallMs())
+	switch {
+	case err != nil:
+		return false, err
+	case known:
+		r.repeated(p, waiter{req: p.req, index: dup.Index, base: dup.Base, stampMs: dup.StampMs, deadline: p.deadline})
+		return true, nil
+	case !b.Transactional() || r.producers.Continues(b):
+		return false, nil
+	case p.txn.enlisted:
+		return false, r.producers.CheckBegin(b.ProducerID())
+	}
+	return true, r.enlist(p, b)
+}
+
+// repeated answers a retry when the entry of the first try is as far as it asks for.
+func (r *Replica) repeated(p pending, w waiter) {
+	switch kind := r.kindOf(p.acks); {
+	case p.acks == noReply:
+	case r.reached(kind, w.index):
+		r.succeed(w)
+	default:
+		r.await(kind, w)
+	}
 }
 
 // place writes offsets and epoch into the batches of a checked payload and moves the running header behind

@@ -6,6 +6,7 @@
 //	                                       └→ Send → followers → Received ─┴→ committed → View, Replies, Machine
 //	Trim, retention → an entry with the log start → committed → log start, then first index (Spans/Measured) → Persist
 //	Fence → an entry with producer and epoch → committed → older epochs are refused, whoever leads
+//	the first batch of a transaction → held → Enlist → Enlisted → as any Append; Mark → a marker → committed → last stable offset
 //	compaction: Spans → Compact → store → Compacted → carried row; what a leader says of tombstones → an entry → all
 //	a follower that needs older entries ← the log's start with what followed from them, by raft's snapshot
 //	ChangeMembers → learners get the log → one joint change → left, and known to a majority → Reply; Dismiss whoever is out
@@ -18,6 +19,8 @@
 //   - readers never see beyond the high watermark, which is the end of the last committed entry;
 //   - offsets are dense along the log; append times and the running largest timestamp never go down;
 //   - behind a fence no batch of an older epoch of its producer is ever appended;
+//   - a transaction begins here only on the word of its coordinator, with no marker that ends it since that was asked;
+//   - every view tells the last stable offset and the aborted transactions of all that lies below its high watermark;
 //   - a frame never changes once it was proposed, and is equal on every replica that has not compacted it;
 //   - the log start never goes back on a replica, nor from one leader to the next; it moves by committed entries alone;
 //   - the first index follows it, never behind the applied entry, and never without snapshots of what the entries did;
@@ -30,7 +33,8 @@
 //   - a run of compacted entries is what it stands for: raft gets its entries one by one, the last of which keeps the
 //     offsets, and readers step over it at once;
 //   - a replica that knows of damage in its log does not begin to lead where another can;
-//   - the order of entries is the order in which appends arrived, also when raft refuses a proposal for a while.
+//   - the order of entries is the order in which appends arrived, also when raft refuses a proposal for a while;
+//     batches that wait for a coordinator keep it among those of their producer.
 //
 // It must not read a clock, do I/O, start a goroutine or take a lock. It is the only importer of raft.
 package partition

@@ -52,6 +52,8 @@ type Watch struct {
 	MinBytes int
 	Deadline time.Time
 	Near     bool // a follower waits too; else it answers at once
+
+	Committed bool // the last stable offset must have passed From, too
 }
 
 // Cancel forgets a Watch whose asker has gone. There is no reply.

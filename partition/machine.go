@@ -5,8 +5,8 @@ import "github.com/millstream-io/millstream/state"
 // Machine is a deterministic state machine fed with the committed entries of a replica: the metadata, the
 // committed offsets of groups. It is called only inside Step, so it needs no lock.
 type Machine interface {
-	// Admit looks at a command or batch before the leader proposes it and may refuse it. What is admitted may
-	// still never be committed.
+	// Admit looks at a command or batch before the leader proposes it and may refuse it: when it takes its
+	// place, so behind the wait for a coordinator. What is admitted may still never be committed. Markers are not shown.
 	Admit(t state.EntryType, payload []byte) error
 
 	// Apply takes one committed entry, in order, exactly once per life; entries that only move the log start,

@@ -167,8 +167,9 @@ func (r *Replica) takeCommit(commit uint64) {
 			if !ok {
 				must(false, "committed entry %d is not in memory", i)
 			}
-			r.countWatches(e)
+			r.commitProducers(e)
 			r.commitEnd = e.Next()
+			r.countWatches(e)
 			if e.Type == state.EntryConf {
 				r.commitMembers(e)
 			}
@@ -179,8 +180,23 @@ func (r *Replica) takeCommit(commit uint64) {
 	}
 }
 
-// apply feeds committed entries to the machine and the producer table, and tells raft so at once: both are
-// memory.
+// commitProducers takes an entry into the producer table as soon as it is committed. Raft has it applied only when it is durable
+// here, too, and readers must not see it before it is known whether its transaction is open.
+func (r *Replica) commitProducers(e state.Entry) {
+	if e.Index <= r.has.producers {
+		return
+	}
+	err := r.applyProducers(e)
+	if e.Type == state.EntryFence {
+		err = r.applyFence(e)
+	}
+	if err != nil {
+		must(false, "commit entry %d: %v", e.Index, err)
+	}
+	r.has.producers = e.Index
+}
+
+// apply feeds committed entries to the machine, and tells raft so at once: it is memory.
 func (r *Replica) apply(m raftpb.Message) {
 	for i := range m.Entries {
 		e, ok := r.log.At(m.Entries[i].Index)
@@ -199,8 +215,8 @@ func (r *Replica) apply(m raftpb.Message) {
 	}
 	r.log.SetApplied(r.applied)
 	r.lookSooner()
-	// Applied, not only committed: before that the producer table lacks what older leaders appended, and a
-	// retry of it would be taken for new.
+	// Before that the producer table or the machine lacks what older leaders appended, and a retry of it would be
+	// taken for new.
 	if term, _ := r.log.Term(r.applied); r.leading && !r.ready && term == r.term {
 		r.ready = true
 		r.viewStale = true

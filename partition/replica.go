@@ -37,7 +37,7 @@ type Replica struct {
 	commitEnd record.Offset // the high watermark
 	applied   uint64
 	replay    uint64   // the next entry to read at start
-	has       included // by snapshot, and so not by applying entries
+	has       included // by snapshot, or the producers at the commit, and so not by applying entries
 	snapped   included // what the newest durable snapshots hold; 0 where there is none
 
 	heir    heir
@@ -54,6 +54,7 @@ type Replica struct {
 
 	gather  gather
 	intake  intake
+	holds   holds
 	waits   [waitKinds][]waiter
 	queries []query
 	reading readIndex
@@ -136,6 +137,10 @@ func (r *Replica) Step(now time.Time, in Input) Effects {
 		r.onTrim(in)
 	case Fence:
 		r.onFence(in)
+	case Mark:
+		r.onMark(in)
+	case Enlisted:
+		r.onEnlisted(in)
 	case Persisted:
 		r.onPersisted(in)
 	case Loaded:
@@ -166,6 +171,9 @@ func (r *Replica) Step(now time.Time, in Input) Effects {
 		must(false, "unknown input %T", in)
 	}
 	r.settle()
+	if r.expire() {
+		r.settle()
+	}
 	return r.finish()
 }
 
@@ -190,7 +198,6 @@ func (r *Replica) settle() {
 
 // finish turns what the Step gathered into effects.
 func (r *Replica) finish() Effects {
-	r.expire()
 	r.issueWrite()
 	r.askWanted()
 	r.askSpans()
@@ -337,6 +344,8 @@ func (r *Replica) refuseStopped(in Input) {
 		r.refuse(in.Req, err)
 	case Fence:
 		r.refuse(in.Req, err)
+	case Mark:
+		r.refuse(in.Req, err)
 	case ChangeMembers:
 		r.refuse(in.Req, err)
 	}
@@ -352,11 +361,12 @@ func (r *Replica) publish() {
 		// Behind an installed log start there may be nothing yet: what is not here is not shown as missing.
 		start := r.tail.LogStart
 		highWatermark, end := max(r.commitEnd, start), max(r.log.End().Next(), start)
+		r.producers.ForgetAborted(start)
 		r.view = segment.New(segment.View{
 			Replica: r.cfg.ID, Leader: r.leading, Ready: r.ready, Epoch: record.Epoch(r.term),
 			LeaderReplica: record.ReplicaID(r.lead), Voters: r.voters, InSync: r.follow.inSync, LogStart: start,
-			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones,
-			HighWatermark: highWatermark, LastStable: highWatermark, LogEnd: end, Epochs: r.epochs,
+			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones, Aborts: r.producers.Aborts(),
+			HighWatermark: highWatermark, LastStable: r.lastStable(), LogEnd: end, Epochs: r.epochs,
 		}, r.commit, r.shown())
 		r.eff.View = r.view
 	}

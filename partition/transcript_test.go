@@ -2,6 +2,7 @@ package partition_test
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"flag"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -81,6 +83,7 @@ type player struct {
 	read    *partition.Read
 	spans   *partition.Spans
 	compact *partition.Compact
+	enlists []partition.Enlist // of all lives
 	out     *strings.Builder
 }
 
@@ -157,7 +160,12 @@ func (p *player) input(word string, args map[string]string) partition.Input {
 		return partition.Tick{}
 	case "append":
 		acks := map[string]int8{"": -1, "all": -1, "1": 1, "0": 0, "7": 7}[args["acks"]]
-		return partition.Append{Req: req, Acks: acks, Epoch: epoch, Frame: p.frame(args), Deadline: deadline}
+		txn := partition.Transaction{ID: args["txn"], Add: args["add"] != ""}
+		return partition.Append{Req: req, Acks: acks, Epoch: epoch, Frame: p.frame(args), Deadline: deadline, Transaction: txn}
+	case "enlisted":
+		return p.enlisted(args)
+	case "commit", "abort":
+		return partition.Mark{Req: req, Marker: markerOf(word, args), ByHand: args["by"] == "hand", Deadline: deadline}
 	case "propose":
 		f := binary.BigEndian.AppendUint64(make([]byte, state.FrameRoom), uint64(number(args["add"])))
 		return partition.Propose{Req: req, Epoch: epoch, Frame: f, Deadline: deadline}
@@ -167,21 +175,14 @@ func (p *player) input(word string, args map[string]string) partition.Input {
 		}
 		return partition.Query{Req: req, Question: "sum", Deadline: deadline}
 	case "watch":
-		return partition.Watch{Req: req, From: record.Offset(number(args["from"])), MinBytes: number(args["min"]), Deadline: deadline}
+		return partition.Watch{
+			Req: req, From: record.Offset(number(args["from"])), MinBytes: number(args["min"]), Deadline: deadline,
+			Committed: args["read"] == "committed",
+		}
 	case "cancel":
 		return partition.Cancel{Req: req}
 	case "configure":
-		s := partition.Settings{Class: state.ClassLong, LogAppendTime: args["time"] == "append"}
-		switch args["class"] {
-		case "compact":
-			s.Class = state.ClassCompact
-		case "relaxed":
-			s.Class, s.FlushMs = state.ClassRelaxed, int64(number(args["flush"]))
-		}
-		s.RetentionMs, s.RetentionBytes = int64(number(args["ms"])), int64(number(args["bytes"]))
-		s.Compact, s.DirtyRatio = args["dirty"] != "", float64(number(args["dirty"]))/100
-		s.DeleteRetentionMs, s.MinLagMs = int64(number(args["delete"])), int64(number(args["lag"]))
-		return partition.Configure{Settings: s}
+		return partition.Configure{Settings: settingsOf(args)}
 	case "persisted":
 		return p.persisted(args)
 	case "loaded":
@@ -204,6 +205,40 @@ func (p *player) input(word string, args map[string]string) partition.Input {
 	}
 	p.t.Fatalf("unknown input %q", word)
 	return nil
+}
+
+func settingsOf(args map[string]string) partition.Settings {
+	s := partition.Settings{Class: state.ClassLong, LogAppendTime: args["time"] == "append"}
+	switch args["class"] {
+	case "compact":
+		s.Class = state.ClassCompact
+	case "relaxed":
+		s.Class, s.FlushMs = state.ClassRelaxed, int64(number(args["flush"]))
+	}
+	s.RetentionMs, s.RetentionBytes = int64(number(args["ms"])), int64(number(args["bytes"]))
+	s.Compact, s.DirtyRatio = args["dirty"] != "", float64(number(args["dirty"]))/100
+	s.DeleteRetentionMs, s.MinLagMs = int64(number(args["delete"])), int64(number(args["lag"]))
+	return s
+}
+
+func markerOf(word string, args map[string]string) record.Marker {
+	return record.Marker{
+		Producer: record.ProducerID(number(args["producer"])), Epoch: record.ProducerEpoch(number(args["pepoch"])),
+		Commit: word == "commit", CoordinatorEpoch: record.Epoch(number(args["coordinator"])), Bumped: args["bumped"] != "",
+	}
+}
+
+// enlisted answers question n of the script, or the last one.
+func (p *player) enlisted(args map[string]string) partition.Input {
+	n := cmp.Or(number(args["n"]), len(p.enlists))
+	if n < 1 || n > len(p.enlists) {
+		p.t.Fatalf("no coordinator was asked:\n%s", p.out)
+	}
+	in := partition.Enlisted{Token: p.enlists[n-1].Token}
+	if args["err"] != "" {
+		in.Err = fault.New(fault.ProducerFenced, "says the coordinator")
+	}
+	return in
 }
 
 func (p *player) persisted(args map[string]string) partition.Input {
@@ -324,6 +359,9 @@ func (p *player) frame(args map[string]string) []byte {
 		if err != nil {
 			p.t.Fatal(err)
 		}
+		if b := record.Batch(one); args["txn"] != "" && args["as"] == "" {
+			b.StampTransactional(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
+		}
 		switch args["as"] {
 		case "transactional":
 			one[22] |= 0x10
@@ -378,6 +416,10 @@ func (p *player) step(in partition.Input) {
 		p.compact = k
 		say("compact [%d,%d] clean=%d tombstones=%d end=%d", k.First, k.Through, k.Cleaned, k.Tombstones, k.End)
 	}
+	for _, q := range eff.Enlist {
+		p.enlists = append(p.enlists, q)
+		say("enlist %d txn=%s producer=%d pepoch=%d add=%v", len(p.enlists), q.ID, q.Producer, q.Epoch, q.Add)
+	}
 	for _, m := range eff.Send {
 		say("send %s to %d", m.Type, m.To)
 	}
@@ -395,11 +437,7 @@ func (p *player) step(in partition.Input) {
 		}
 	}
 	if v := eff.View; v != nil {
-		start := ""
-		if v.LogStart > 0 {
-			start = fmt.Sprintf(" start=%d", v.LogStart)
-		}
-		say("view leader=%v ready=%v epoch=%d%s hw=%d end=%d epochs=%v", v.Leader, v.Ready, v.Epoch, start, v.HighWatermark, v.LogEnd, v.Epochs)
+		say("%s", tell(v))
 	}
 	if !eff.Wake.IsZero() {
 		say("wake in %v", eff.Wake.Sub(p.now))
@@ -409,17 +447,40 @@ func (p *player) step(in partition.Input) {
 	}
 }
 
-// adder is a machine that adds up; it refuses 13 at the door and 14 when it is applied.
+// tell leaves out what is as in a log that was never cut and knows no transaction.
+func tell(v *segment.View) string {
+	start, more := "", ""
+	if v.LogStart > 0 {
+		start = fmt.Sprintf(" start=%d", v.LogStart)
+	}
+	if v.LastStable != v.HighWatermark {
+		more = fmt.Sprintf(" stable=%d", v.LastStable)
+	}
+	if aborted := v.AbortedIn(0, v.LogEnd); len(aborted) > 0 {
+		more += fmt.Sprintf(" aborted=%v", aborted)
+	}
+	return fmt.Sprintf("view leader=%v ready=%v epoch=%d%s hw=%d end=%d epochs=%v%s", v.Leader, v.Ready, v.Epoch, start,
+		v.HighWatermark, v.LogEnd, v.Epochs, more)
+}
+
+// adder is a machine that adds up; it refuses 13 at the door and 14 when it is applied. It counts a marker as 1000, and
+// would refuse it at the door, like the batches of producer 13.
 type adder struct{ sum uint64 }
 
 func (a *adder) Admit(t state.EntryType, payload []byte) error {
 	if t == state.EntryControl && binary.BigEndian.Uint64(payload) == 13 {
 		return fault.New(fault.PolicyViolation, "13 is not admitted")
 	}
+	if b := record.Batch(payload); t == state.EntryRecords && (b.Control() || b.ProducerID() == 13) {
+		return fault.New(fault.PolicyViolation, "that batch is not admitted")
+	}
 	return nil
 }
 
 func (a *adder) Apply(e state.Entry) error {
+	if e.Type == state.EntryRecords && record.Batch(e.Payload()).Control() {
+		a.sum += 1000
+	}
 	if e.Type != state.EntryControl || len(e.Payload()) == 0 {
 		return nil
 	}

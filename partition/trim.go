@@ -108,6 +108,7 @@ func (r *Replica) applyTrim(e state.Entry) error {
 	}
 	r.tail.LogStart = to
 	r.viewStale, r.write.dirty = true, true
+	r.answerPassed()
 	if !r.trim.behind {
 		r.trim.behind, r.trim.holdUntil = true, r.now.Add(r.cfg.TrimHold)
 	}

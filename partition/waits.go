@@ -100,6 +100,7 @@ func (r *Replica) dropRequests(err error) {
 	r.members = members{index: r.members.index, sole: r.members.sole}
 	r.reading = readIndex{asked: r.reading.asked}
 	r.gather = gather{}
+	r.dropHolds(err)
 	for _, p := range r.intake.drop() {
 		if p.acks != 0 {
 			r.refuse(p.req, err)
@@ -123,10 +124,11 @@ func (r *Replica) refuseUnderWay() {
 	}
 }
 
-// expire answers requests whose deadline has come. What was proposed may still be committed.
-func (r *Replica) expire() {
+// expire answers requests whose deadline has come. What was proposed may still be committed. It reports whether requests
+// that were held have come back to the intake.
+func (r *Replica) expire() (back bool) {
 	if r.deadline.IsZero() || r.now.Before(r.deadline) {
-		return
+		return false
 	}
 	r.deadline = time.Time{}
 	over := func(at time.Time) bool {
@@ -169,7 +171,11 @@ func (r *Replica) expire() {
 			WithHint("they go on getting it: ask again"))
 		return true
 	})
+	before := len(r.intake.queue)
+	r.expireHolds(over)
+	back = len(r.intake.queue) > before
 	r.intake.expire(over, func(p pending) { r.refuse(p.req, r.tooLate()) })
+	return back
 }
 
 func (r *Replica) answerWatch(w watch) {

@@ -26,11 +26,15 @@ func (r *Replica) onWatch(in Watch) {
 	w := watch{Watch: in}
 	tail := r.log.Tail(r.commit)
 	behind := in.From < r.commitEnd && (len(tail) == 0 || tail[0].Base > in.From)
-	if !behind && in.From <= r.log.End().Next() && in.From >= r.tail.LogStart {
+	if in.From <= r.log.End().Next() && in.From >= r.tail.LogStart {
+		if behind {
+			w.have = in.MinBytes
+		}
 		for i := len(tail) - 1; i >= 0 && tail[i].Last >= in.From && w.have < in.MinBytes; i-- {
 			w.count(tail[i])
 		}
-		if (r.leading || in.Near) && w.have < in.MinBytes && r.now.Before(in.Deadline) && len(r.watches) < maxWatches {
+		waits := w.have < in.MinBytes || w.heldUp(r.lastStable())
+		if (r.leading || in.Near) && waits && r.now.Before(in.Deadline) && len(r.watches) < maxWatches {
 			r.watches = append(r.watches, w)
 			r.due(in.Deadline)
 			return
@@ -48,14 +52,23 @@ func (r *Replica) countWatches(e state.Entry) {
 	if e.Type != state.EntryRecords || len(r.watches) == 0 {
 		return
 	}
+	stable := r.lastStable()
 	r.watches = slices.DeleteFunc(r.watches, func(w watch) bool {
-		return w.From <= e.Last && w.have+len(e.Frame)-state.FrameRoom >= w.MinBytes && r.answered(w)
+		return w.From <= e.Last && w.have+len(e.Frame)-state.FrameRoom >= w.MinBytes && !w.heldUp(stable) && r.answered(w)
 	})
 	for i := range r.watches {
 		if r.watches[i].From <= e.Last {
 			r.watches[i].count(e)
 		}
 	}
+}
+
+// heldUp reports whether the reader can have nothing while the last stable offset is where it is.
+func (w *watch) heldUp(stable record.Offset) bool { return w.Committed && stable <= w.From }
+
+// answerPassed answers readers that waited in front of an open transaction, whose beginning has been deleted.
+func (r *Replica) answerPassed() {
+	r.watches = slices.DeleteFunc(r.watches, func(w watch) bool { return w.Committed && w.From < r.tail.LogStart && r.answered(w) })
 }
 
 func (r *Replica) answered(w watch) bool {

@@ -94,7 +94,8 @@ func (r *Replica) howSoon() (sync bool, within time.Duration) {
 	w, s := &r.write, r.cfg.Settings
 	// Replicas rely on what another has acknowledged: only one that is alone may lose some of it.
 	relaxed := r.class == state.ClassRelaxed && s.Class == r.class && s.FlushMs > 0 && r.alone()
-	if w.records && relaxed && !w.sync {
+	// A transaction is whole only where no partition loses its part.
+	if w.records && relaxed && !w.sync && !transacts(w.entries) {
 		return false, time.Duration(s.FlushMs) * time.Millisecond
 	}
 	return w.sync || w.records, 0

@@ -2,6 +2,7 @@
 // carries out what that decides.
 //
 //	Append, Propose, Query, Watch → core.Step → Persist → LogStore (fsync) → Persisted → core.Step → reply to the asker
+//	the first batch of a transaction → core.Step → Enlist → Ports.Enlist → Enlisted → core.Step → on as above
 //
 // A life begins with a barrier at the store, so that nothing an earlier life left in a queue can land behind
 // what this one reads; then it loads its tail and rows on the pool, makes the core, and only then takes

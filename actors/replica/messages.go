@@ -13,7 +13,8 @@ type Watch struct {
 	From     record.Offset
 	MinBytes int
 	Deadline time.Time
-	Near     bool // as in partition.Watch
+
+	Near, Committed bool // as in partition.Watch
 }
 
 // Unwatch takes a Watch back: the watch is answered at once with an empty partition.Reply. It is told, not

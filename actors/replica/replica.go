@@ -122,11 +122,14 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.load(c, m.err)
 	case loaded:
 		s.begin(c, m)
-	case partition.Append, partition.Propose, partition.Query, partition.Trim, partition.Fence, partition.ChangeMembers, Watch:
+	case partition.Append, partition.Propose, partition.Query, partition.Trim, partition.Fence, partition.Mark,
+		partition.ChangeMembers, Watch:
 		s.request(c, request{m, c.Asker()})
 	case Unwatch:
 		s.unwatch(c, m)
 	case partition.Persisted:
+		s.step(c, m)
+	case partition.Enlisted:
 		s.step(c, m)
 	case partition.Loaded:
 		s.step(c, m)
@@ -240,12 +243,17 @@ func (s *shell) request(c actors.Context, r request) {
 	case partition.Fence:
 		m.Req = s.lastReq
 		s.step(c, m)
+	case partition.Mark:
+		m.Req = s.lastReq
+		s.step(c, m)
 	case partition.ChangeMembers:
 		m.Req = s.lastReq
 		s.step(c, m)
 	case Watch:
 		s.watches[m.ID], s.watchOf[s.lastReq] = s.lastReq, m.ID
-		s.step(c, partition.Watch{Req: s.lastReq, From: m.From, MinBytes: m.MinBytes, Deadline: m.Deadline, Near: m.Near})
+		s.step(c, partition.Watch{
+			Req: s.lastReq, From: m.From, MinBytes: m.MinBytes, Deadline: m.Deadline, Near: m.Near, Committed: m.Committed,
+		})
 	}
 }
 
@@ -312,6 +320,9 @@ func (s *shell) step(c actors.Context, in partition.Input) {
 	if e.Compact != nil {
 		s.compact(c, *e.Compact)
 	}
+	for _, q := range e.Enlist {
+		s.enlist(q)
+	}
 	// Whoever gets a reply finds its effect in the view and in what the machine publishes.
 	before := s.p.View.Load()
 	if before == nil && e.View != nil && s.p.Replayed != nil {
@@ -374,6 +385,17 @@ func (s *shell) persist(p partition.Persist) {
 	s.p.Store.Append(p.Class, p.Write, func(err error) {
 		post(partition.Persisted{By: by, Token: token, Err: err})
 	})
+}
+
+func (s *shell) enlist(q partition.Enlist) {
+	post := s.post
+	done := func(err error) { post(partition.Enlisted{Token: q.Token, Err: err}) }
+	if s.p.Enlist == nil {
+		done(fault.New(fault.InvalidTransactionState, "%s takes no part in transactions", s.p.Config.Name).
+			WithHint("write to it without a transactional id"))
+		return
+	}
+	s.p.Enlist(q, done)
 }
 
 func (s *shell) read(c actors.Context, r partition.Read) {

@@ -60,10 +60,9 @@ func admitHeader(t *placement.Topic, batch record.Batch) error {
 			WithHint("number the records of a batch without gaps")
 	case batch.Control():
 		return refuse("is a control batch, and only the engine writes those")
-	case batch.Transactional():
-		return fault.New(fault.InvalidTransactionState, "a batch for %q belongs to a transaction, this version has none",
-			t.Name).
-			WithHint("leave transactional.id out; idempotence works without it")
+	case batch.Transactional() && (batch.ProducerID() < 0 || batch.ProducerEpoch() < 0):
+		return refuse("belongs to a transaction, and has producer id %d and epoch %d", batch.ProducerID(), batch.ProducerEpoch()).
+			WithHint("ask for a producer id with the transactional id first")
 	case batch.ProducerID() > record.NoProducer && batch.BaseSequence() < 0:
 		return refuse("has producer id %d and sequence %d", batch.ProducerID(), batch.BaseSequence()).
 			WithHint("number the records of an idempotent producer from 0")

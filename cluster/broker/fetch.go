@@ -46,7 +46,7 @@ type round struct {
 type watch struct {
 	at   Replica
 	id   uint64
-	from record.Offset // the high watermark when it was set
+	from record.Offset // the end of what could be read when it was set
 }
 
 // attempt reads what is there; with too little it waits, unless time is up.
@@ -59,18 +59,16 @@ func (r *read) attempt() {
 		v, at, err := r.b.view(p.Topic, p.TopicID, p.Partition, p.Epoch)
 		replicas[i] = at
 		if err == nil {
-			err = inRange(v, p, r.f.Near)
+			views[i] = r.visible(v)
+			err = inRange(views[i], p, r.f.Near)
 		}
 		out[i] = answer(v, p, err)
 		if err != nil {
-			out[i].Err, refused = err, true
-			continue
+			out[i].Err = err
 		}
 		if out[i].Diverging != nil || out[i].Err != nil {
-			refused = true
-			continue
+			views[i], refused = nil, true
 		}
-		views[i] = v
 	}
 	r.got = 0
 	if cold := r.readCached(out, views, 0); cold < len(out) {
@@ -83,6 +81,14 @@ func (r *read) attempt() {
 		}
 	}
 	r.finish(out, views, replicas, refused)
+}
+
+// visible is what this reader may see: the high watermark of the view that it returns is where reading ends.
+func (r *read) visible(v *segment.View) *segment.View {
+	if r.f.ReadCommitted {
+		return v.Stable()
+	}
+	return v
 }
 
 // readCached fills in partitions from number i on, and returns the first whose batches are not in memory.
@@ -98,7 +104,7 @@ func (r *read) readCached(out []FetchedPartition, views []*segment.View, i int) 
 		if !ok {
 			return i
 		}
-		r.give(&out[i], p, batches)
+		r.give(&out[i], p, v, batches)
 	}
 	return i
 }
@@ -112,10 +118,16 @@ func (r *read) isFull(p *FetchPartition) bool { return r.got > 0 && r.most(p) < 
 // give puts batches into the answer, and reports whether they fit. Only the first batch of an answer may be
 // larger than the answer and its partition may be, so that every reader comes on: the others wait until they
 // are first.
-func (r *read) give(to *FetchedPartition, p *FetchPartition, batches [][]byte) bool {
+func (r *read) give(to *FetchedPartition, p *FetchPartition, v *segment.View, batches [][]byte) bool {
+	if r.f.ReadCommitted && !r.f.ListAborted {
+		batches = v.WithoutAborted(batches)
+	}
 	n := size(batches)
 	if r.got > 0 && n > r.most(p) {
 		return false
+	}
+	if r.f.ReadCommitted && r.f.ListAborted {
+		to.Aborted = v.AbortedAmong(batches)
 	}
 	to.Batches = batches
 	r.got += n
@@ -151,7 +163,7 @@ func (r *read) readCold(out []FetchedPartition, views []*segment.View, i int) {
 			out[i].Err = err
 			continue
 		}
-		fits = r.give(&out[i], p, batches)
+		fits = r.give(&out[i], p, views[i], batches)
 	}
 }
 
@@ -243,7 +255,8 @@ func (r *read) wait(views []*segment.View, replicas []Replica, got int) {
 			break
 		}
 		m := replica.Watch{
-			ID: w.watches[i].id, From: max(p.From, w.watches[i].from), MinBytes: need, Deadline: r.f.Deadline, Near: r.f.Near,
+			ID: w.watches[i].id, From: max(p.From, w.watches[i].from), MinBytes: need, Deadline: r.f.Deadline,
+			Near: r.f.Near, Committed: r.f.ReadCommitted,
 		}
 		w.watches[i].at.Ref.Ask(r.f.Deadline, m, func(answer any, err error) {
 			_, err = replyOf(answer, err)
@@ -273,7 +286,7 @@ func (r *read) wake(w *round, by int, err error) {
 	}
 	if by >= 0 {
 		v := w.watches[by].at.View.Load()
-		if err != nil || v == nil || v.HighWatermark <= w.watches[by].from {
+		if err != nil || v == nil || r.visible(v).HighWatermark <= w.watches[by].from {
 			r.gone.Store(true)
 		}
 		if err != nil && fault.CodeOf(err) != fault.RequestTimedOut {

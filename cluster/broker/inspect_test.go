@@ -61,7 +61,7 @@ func TestBrokenBatches(t *testing.T) {
 		"gaps":              {put32(atLastDelta, 5), fault.InvalidRecord},
 		"codec 7":           {attribute(7), fault.UnsupportedCompression},
 		"control":           {attribute(0x20), fault.InvalidRecord},
-		"transactional":     {attribute(0x10), fault.InvalidTransactionState},
+		"transactional":     {attribute(0x10), fault.InvalidRecord},
 		"no sequence":       {func(b []byte) { b[atProducer] = 0; put32(atSequence, -1)(b) }, fault.InvalidRecord},
 	}
 	for name, c := range cases {

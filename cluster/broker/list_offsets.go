@@ -46,7 +46,7 @@ func (b *Broker) ListOffsets(_ Who, q []OffsetQuery, deadline time.Time, done fu
 		job := func() {
 			a := OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch, Err: brokenRead()}
 			defer func() { settle(a) }() // also when the search panics, which is the pool's to report
-			a = b.search(v, q[i].TimestampMs, over)
+			a = b.search(v, q[i], over)
 		}
 		if err := b.c.Submit(job); err != nil {
 			settle(OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch, Err: busy(err)})
@@ -78,9 +78,10 @@ func logEnd(v *segment.View, q OffsetQuery) OffsetAnswer {
 	return a
 }
 
-// search finds the first record that is not older than ms, or the one with the largest timestamp. It blocks on
-// the disk.
-func (b *Broker) search(v *segment.View, ms int64, over func() bool) OffsetAnswer {
+// search finds the first record that is not older than ms, or the one with the largest timestamp. A reader of
+// committed records is told of none at or behind the last stable offset. It blocks on the disk.
+func (b *Broker) search(v *segment.View, q OffsetQuery, over func() bool) OffsetAnswer {
+	ms := q.TimestampMs
 	find := func() (record.Offset, int64, error) { return v.SeekTime(b.c.Store, ms, over) }
 	if ms == TimestampMax {
 		find = func() (record.Offset, int64, error) { return v.MaxTime(b.c.Store, over) }
@@ -89,7 +90,7 @@ func (b *Broker) search(v *segment.View, ms int64, over func() bool) OffsetAnswe
 	if err != nil {
 		return OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch, Err: err}
 	}
-	if o < 0 {
+	if o < 0 || q.ReadCommitted && o >= v.LastStable {
 		return OffsetAnswer{Offset: -1, TimestampMs: -1, Epoch: record.NoEpoch}
 	}
 	return OffsetAnswer{Offset: o, TimestampMs: ts, Epoch: epochAt(v, o)}

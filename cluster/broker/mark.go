@@ -1,7 +1,33 @@
 package broker
 
-// Mark implements Inner.
-func (b *Broker) Mark(_ Mark, done func(error)) { done(NoTransactions("")) }
+import (
+	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
 
-// AbortInPartition implements Port.
-func (b *Broker) AbortInPartition(_ Mark, done func(error)) { done(NoTransactions("")) }
+// Mark implements Inner. Errors: those of partition.Mark, fault.UnknownTopicOrPartition, and those that pass, as of Produce.
+func (b *Broker) Mark(m Mark, done func(error)) { b.mark(m, false, done) }
+
+// AbortInPartition implements Port. The marker names no coordinator, whatever was asked: it must not fence the real one.
+func (b *Broker) AbortInPartition(m Mark, done func(error)) {
+	if m.Marker.Commit {
+		done(fault.New(fault.InvalidRequest, "only its coordinator commits a transaction: it knows the other partitions").
+			WithHint("a transaction can be aborted by hand"))
+		return
+	}
+	m.Marker.CoordinatorEpoch, m.Marker.Bumped = record.NoEpoch, false
+	b.mark(m, true, done)
+}
+
+func (b *Broker) mark(m Mark, byHand bool, done func(error)) {
+	_, r, err := b.route(m.Topic, record.TopicID{}, m.Partition)
+	if err != nil {
+		done(err)
+		return
+	}
+	r.Ref.Ask(m.Deadline, partition.Mark{Marker: m.Marker, ByHand: byHand, Deadline: m.Deadline}, func(answer any, err error) {
+		_, err = replyOf(answer, err)
+		done(err)
+	})
+}

@@ -34,6 +34,9 @@ func (b *Broker) Produce(p Produce, done func(Produced)) {
 		acks = 1
 	}
 	m, size := partition.Append{Acks: acks, Epoch: record.NoEpoch, Frame: p.Frame, Deadline: p.Deadline}, len(p.Frame)
+	if p.TransactionalID != "" {
+		m.Transaction = partition.Transaction{ID: p.TransactionalID, Add: p.Enlist, ClientID: p.Who.ClientID}
+	}
 	r.Ref.Ask(p.Deadline, m, func(answer any, err error) {
 		a, err := replyOf(answer, err)
 		if fault.CodeOf(err) == fault.UnknownProducer {
@@ -41,11 +44,25 @@ func (b *Broker) Produce(p Produce, done func(Produced)) {
 			return
 		}
 		if err != nil {
-			refuse(b.underWay(err, size))
+			refuse(b.underWay(ofCoordinator(err), size))
 			return
 		}
 		done(Produced{Base: a.Base, LogStart: a.LogStart, AppendTimeMs: a.AppendTimeMs})
 	})
+}
+
+// ofCoordinator tells what a coordinator has said in words that producers expect of a partition, as Kafka does: they would give
+// up at the coordinator's own.
+func ofCoordinator(err error) error {
+	switch fault.CodeOf(err) {
+	case fault.NotCoordinator, fault.CoordinatorNotAvailable, fault.CoordinatorLoadInProgress, fault.ConcurrentTransactions:
+		return fault.New(fault.NotEnoughReplicas, "the coordinator of the transaction cannot take the partition now: %v", err).
+			WithHint("retry in a moment: nothing was appended")
+	case fault.ProducerFenced:
+		return fault.New(fault.InvalidProducerEpoch, "the coordinator of the transaction refuses the producer's epoch: %v", err).
+			WithHint("a newer instance of this producer took over, or the transaction timed out")
+	}
+	return err
 }
 
 // logStart is where a replica's log begins, -1 where nobody knows. A producer that is not known is told: it has

@@ -24,6 +24,7 @@ func Codecs(now func() time.Time) []actors.Codec {
 		{Number: 106, Type: query.Got{}, Encode: encodeGot, Decode: decodeGot, Bulk: true},
 		{Number: 107, Type: queryRows{}, Encode: encodeQueryRows(now), Decode: decodeQueryRows(now), Bulk: true},
 		{Number: 108, Type: rowAnswers{}, Encode: encodeRows, Decode: decodeRows, Bulk: true},
+		{Number: 109, Type: produceWithin{}, Encode: encodeProduceWithin(now), Decode: decodeProduceWithin(now), Bulk: true},
 
 		plain.Message[giveUp](110, now),
 		plain.Message[listOffsets](111, now),

@@ -238,7 +238,7 @@ func (g *fetching) cut() {
 	for i := range g.out {
 		n := sizeOf(g.out[i : i+1])
 		if got > 0 && got+n > g.f.MaxBytes {
-			g.out[i].Batches = nil
+			g.out[i].Batches, g.out[i].Aborted = nil, nil
 			continue
 		}
 		got += n

@@ -12,6 +12,9 @@ func (q produce) put(p broker.Inner, answer func(any)) func() {
 	return nil
 }
 
+// produceWithin is a produce that names a transaction: a message of its own, because earlier builds must not take it for less.
+type produceWithin struct{ produce }
+
 // Produce implements broker.Port.
 func (r *Relay) Produce(p broker.Produce, done func(broker.Produced)) {
 	to := r.lead(place{broker.TopicRef{Name: p.Topic, ID: p.TopicID}, p.Partition})
@@ -19,7 +22,11 @@ func (r *Relay) Produce(p broker.Produce, done func(broker.Produced)) {
 		r.Inner.Produce(p, done)
 		return
 	}
-	ask(r, to, len(p.Frame), p.Deadline, produce{p}, func(a broker.Produced, err error) {
+	q := question(produce{p})
+	if p.TransactionalID != "" {
+		q = produceWithin{produce{p}}
+	}
+	ask(r, to, len(p.Frame), p.Deadline, q, func(a broker.Produced, err error) {
 		if err != nil {
 			a = broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: err}
 		}

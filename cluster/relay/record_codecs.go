@@ -2,6 +2,7 @@ package relay
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -15,19 +16,11 @@ const (
 	partBytes = 64
 )
 
-// The frame of a produce is the end of the message, with its room: the log writes its header there, and nobody copies the
-// records again.
 func encodeProduce(now func() time.Time) func(any) ([]byte, error) {
 	return func(m any) ([]byte, error) {
 		p := m.(produce).Produce
-		w := newWriter(headBytes + len(p.Topic) + len(p.Who.ClientID) + len(p.Who.Remote) + len(p.Frame))
-		w.who(p.Who)
-		w.text(p.Topic)
-		w.raw(p.TopicID[:])
-		w.number(int64(p.Partition))
-		w.number(int64(p.Acks))
-		w.left(p.Deadline, now())
-		w.raw(p.Frame)
+		w := newWriter(produceBytes(p))
+		w.produce(p, now())
 		return w.b, nil
 	}
 }
@@ -35,12 +28,58 @@ func encodeProduce(now func() time.Time) func(any) ([]byte, error) {
 func decodeProduce(now func() time.Time) func([]byte) (any, error) {
 	return func(b []byte) (any, error) {
 		r := reader{b: b}
-		p := broker.Produce{Who: r.who(), Topic: r.text()}
-		copy(p.TopicID[:], r.raw(len(p.TopicID)))
-		p.Partition, p.Acks, p.Deadline = record.Partition(r.number()), int8(r.number()), r.left(now())
-		p.Frame = r.raw(len(r.b))
+		p := r.produce(now())
 		return produce{p}, r.end()
 	}
+}
+
+func encodeProduceWithin(now func() time.Time) func(any) ([]byte, error) {
+	return func(m any) ([]byte, error) {
+		p := m.(produceWithin).Produce
+		w := newWriter(produceBytes(p))
+		w.text(p.TransactionalID)
+		enlist := int64(0)
+		if p.Enlist {
+			enlist = 1
+		}
+		w.number(enlist)
+		w.produce(p, now())
+		return w.b, nil
+	}
+}
+
+func decodeProduceWithin(now func() time.Time) func([]byte) (any, error) {
+	return func(b []byte) (any, error) {
+		r := reader{b: b}
+		id, enlist := r.text(), r.number() != 0
+		p := r.produce(now())
+		p.TransactionalID, p.Enlist = id, enlist
+		return produceWithin{produce{p}}, r.end()
+	}
+}
+
+func produceBytes(p broker.Produce) int {
+	return headBytes + len(p.Topic) + len(p.Who.ClientID) + len(p.Who.Remote) + len(p.TransactionalID) + len(p.Frame)
+}
+
+// The frame of a produce is the end of the message, with its room: the log writes its header there, and nobody copies the
+// records again.
+func (w *writer) produce(p broker.Produce, now time.Time) {
+	w.who(p.Who)
+	w.text(p.Topic)
+	w.raw(p.TopicID[:])
+	w.number(int64(p.Partition))
+	w.number(int64(p.Acks))
+	w.left(p.Deadline, now)
+	w.raw(p.Frame)
+}
+
+func (r *reader) produce(now time.Time) broker.Produce {
+	p := broker.Produce{Who: r.who(), Topic: r.text()}
+	copy(p.TopicID[:], r.raw(len(p.TopicID)))
+	p.Partition, p.Acks, p.Deadline = record.Partition(r.number()), int8(r.number()), r.left(now)
+	p.Frame = r.raw(len(r.b))
+	return p
 }
 
 func encodeProduced(m any) ([]byte, error) {
@@ -67,6 +106,23 @@ func decodeProduced(b []byte) (any, error) {
 	return p, r.end()
 }
 
+// What a fetch reads. Earlier builds know the first two, and take the third for the second.
+const (
+	readAll = iota
+	readCommitted
+	readListingAborted
+)
+
+func isolationOf(f broker.Fetch) int64 {
+	switch {
+	case !f.ReadCommitted:
+		return readAll
+	case f.ListAborted:
+		return readListingAborted
+	}
+	return readCommitted
+}
+
 func encodeFetch(now func() time.Time) func(any) ([]byte, error) {
 	return func(m any) ([]byte, error) {
 		q := m.(fetch)
@@ -77,11 +133,7 @@ func encodeFetch(now func() time.Time) func(any) ([]byte, error) {
 		w.number(int64(q.f.MinBytes))
 		w.number(int64(q.f.MaxBytes))
 		w.left(q.f.Deadline, now())
-		committed := 0
-		if q.f.ReadCommitted {
-			committed = 1
-		}
-		w.number(int64(committed))
+		w.number(isolationOf(q.f))
 		w.count(len(q.f.Partitions))
 		for _, p := range q.f.Partitions {
 			w.text(p.Topic)
@@ -100,9 +152,9 @@ func decodeFetch(now func() time.Time) func([]byte) (any, error) {
 	return func(b []byte) (any, error) {
 		r := reader{b: b}
 		q := fetch{call: call{record.MemberID(r.number()), uint64(r.number())}}
-		q.f = broker.Fetch{
-			Who: r.who(), MinBytes: int(r.number()), MaxBytes: int(r.number()), Deadline: r.left(now()), ReadCommitted: r.number() != 0,
-		}
+		q.f = broker.Fetch{Who: r.who(), MinBytes: int(r.number()), MaxBytes: int(r.number()), Deadline: r.left(now())}
+		isolation := r.number()
+		q.f.ReadCommitted, q.f.ListAborted = isolation != readAll, isolation == readListingAborted
 		for range r.count() {
 			p := broker.FetchPartition{Topic: r.text()}
 			copy(p.TopicID[:], r.raw(len(p.TopicID)))
@@ -119,6 +171,7 @@ func decodeFetch(now func() time.Time) func([]byte) (any, error) {
 }
 
 // Behind what is told of the partitions stand all batches, so that they are copied once and arrive in one piece of memory.
+// Aborted transactions follow only where there are some.
 func encodeFetched(m any) ([]byte, error) {
 	f := m.(broker.Fetched)
 	if f.Release != nil {
@@ -126,7 +179,7 @@ func encodeFetched(m any) ([]byte, error) {
 	}
 	n := headBytes
 	for i := range f.Partitions {
-		n += partBytes + 4*len(f.Partitions[i].Batches)
+		n += partBytes + 4*len(f.Partitions[i].Batches) + 24*len(f.Partitions[i].Aborted)
 	}
 	w := newWriter(n + sizeOf(f.Partitions))
 	w.count(len(f.Partitions))
@@ -151,7 +204,30 @@ func encodeFetched(m any) ([]byte, error) {
 			w.raw(b)
 		}
 	}
+	if slices.ContainsFunc(f.Partitions, func(p broker.FetchedPartition) bool { return len(p.Aborted) > 0 }) {
+		for _, p := range f.Partitions {
+			w.aborted(p.Aborted)
+		}
+	}
 	return w.b, nil
+}
+
+func (w *writer) aborted(list []record.Aborted) {
+	w.count(len(list))
+	for _, t := range list {
+		w.number(int64(t.Producer))
+		w.number(int64(t.First))
+		w.number(int64(t.Last))
+	}
+}
+
+func (r *reader) aborted() (list []record.Aborted) {
+	for n := r.count(); n > 0 && r.bad == nil; n-- {
+		list = append(list, record.Aborted{
+			Producer: record.ProducerID(r.number()), First: record.Offset(r.number()), Last: record.Offset(r.number()),
+		})
+	}
+	return list
 }
 
 func decodeFetched(b []byte) (any, error) {
@@ -183,6 +259,11 @@ func decodeFetched(b []byte) (any, error) {
 				return nil, fmt.Errorf("a batch of %d bytes", sizes[0])
 			}
 			p.Batches[i], sizes = r.raw(sizes[0]), sizes[1:]
+		}
+	}
+	if len(r.b) > 0 {
+		for i := range f.Partitions {
+			f.Partitions[i].Aborted = r.aborted()
 		}
 	}
 	return f, r.end()

@@ -2,9 +2,12 @@ package producer
 
 import (
 	"cmp"
+	"encoding/binary"
+	"math"
 	"slices"
 	"sort"
 
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -42,4 +45,44 @@ func (a Aborts) In(from, to record.Offset) []record.Aborted {
 // reaching is the index of the first transaction whose marker lies at or behind an offset.
 func (a Aborts) reaching(offset record.Offset) int {
 	return sort.Search(len(a.list), func(i int) bool { return a.list[i].Last >= offset })
+}
+
+// append encodes the list, which may be long, as varints: the count, then for each the producer, how far its marker is behind
+// the one before, how far it begins before its marker, and how far stable is before the offset behind that.
+func (a Aborts) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(a.list)))
+	last := record.Offset(0)
+	for _, t := range a.list {
+		b = binary.AppendUvarint(b, uint64(t.Producer))
+		b = binary.AppendUvarint(b, uint64(t.Last-last))
+		b = binary.AppendUvarint(b, uint64(t.Last-t.First))
+		b = binary.AppendUvarint(b, uint64(t.Last+1-t.stable))
+		last = t.Last
+	}
+	return b
+}
+
+// decodeAborts reads what append wrote, and returns what is behind it. Error: fault.CorruptRecord.
+func decodeAborts(b []byte) (a Aborts, rest []byte, err error) {
+	next := func(least, most int64) int64 {
+		v, n := binary.Uvarint(b)
+		if err != nil || n <= 0 || n > 1 && b[n-1] == 0 || v > math.MaxInt64 || int64(v) < least || int64(v) > most {
+			err = fault.New(fault.CorruptRecord, "producer snapshot is damaged behind %d aborted transactions", len(a.list))
+			return 0
+		}
+		b = b[n:]
+		return int64(v)
+	}
+	n := next(0, int64(len(b)/4))
+	a.list = make([]abort, 0, n)
+	for last := int64(0); err == nil && int64(len(a.list)) < n; {
+		t := abort{Aborted: record.Aborted{Producer: record.ProducerID(next(0, math.MaxInt64))}}
+		last += next(1, math.MaxInt64-1-last)
+		t.Last, t.First = record.Offset(last), record.Offset(last-next(1, last))
+		t.stable = record.Offset(last + 1 - next(0, last+1))
+		if err == nil {
+			a.list = append(a.list, t)
+		}
+	}
+	return a, b, err
 }

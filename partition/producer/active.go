@@ -20,10 +20,16 @@ type Active struct {
 func (s *State) Active(nowMs int64) []Active {
 	list := make([]Active, 0, len(s.applied))
 	for _, id := range s.ids() {
-		if p := s.applied[id]; nowMs-p.lastMs <= ExpiryMs {
+		if p := s.applied[id]; nowMs-p.lastMs <= ExpiryMs || p.txn.open {
 			a := Active{ID: id, Epoch: p.epoch, Last: record.NoSequence, LastMs: p.lastMs, Open: -1, CoordinatorEpoch: record.NoEpoch}
 			if p.n > 0 {
 				a.Last = p.window[p.n-1].Last
+			}
+			if p.txn.open {
+				a.Open = p.txn.first
+			}
+			if p.txn.ever {
+				a.CoordinatorEpoch = p.txn.coordinator
 			}
 			list = append(list, a)
 		}

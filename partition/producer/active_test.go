@@ -17,7 +17,7 @@ func TestActive(t *testing.T) {
 	if err := restored.Restore(s.Snapshot()); err != nil {
 		t.Fatal(err)
 	}
-	four, nine := Active{4, 2, 5, 2000 + ExpiryMs/2}, Active{9, 1, 2, 1000}
+	four, nine := Active{4, 2, 5, 2000 + ExpiryMs/2, -1, -1}, Active{9, 1, 2, 1000, -1, -1}
 	for _, s := range []*State{s, restored} {
 		if got := s.Active(1000 + ExpiryMs); !slices.Equal(got, []Active{four, nine}) {
 			t.Errorf("both: %+v", got)

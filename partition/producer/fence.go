@@ -43,7 +43,8 @@ func DecodeFence(b []byte) (Fence, error) {
 
 // CheckFence says whether a fence may be appended. The one that stands may come again as long as nothing was
 // written behind it: its answer may have been lost. Errors: fault.ProducerFenced where a higher epoch stands, or
-// where the epoch itself has written; fault.PolicyViolation for too many fenced producers.
+// where the epoch itself has written; fault.PolicyViolation for too many fenced producers;
+// fault.ConcurrentTransactions while the producer has a transaction open, whose marker a fence would shut out.
 func (s *State) CheckFence(f Fence) error {
 	p, known := s.get(f.ID)
 	switch {
@@ -53,6 +54,9 @@ func (s *State) CheckFence(f Fence) error {
 	case known && f.Epoch == p.epoch && p.n > 0:
 		return fault.New(fault.ProducerFenced, "producer %d has written in epoch %d already", f.ID, f.Epoch).
 			WithHint("begin each life with an epoch of its own")
+	case p.txn.open:
+		return fault.New(fault.ConcurrentTransactions, "producer %d cannot be fenced while its transaction is open", f.ID).
+			WithHint("try again when that has ended")
 	case !p.fenced && s.fenced() >= MaxFenced:
 		return fault.New(fault.PolicyViolation, "%d producers are fenced here already", MaxFenced)
 	}
@@ -91,7 +95,7 @@ func (s *State) fenced() (n int) {
 // fence lets only epoch and those above it write. What was written in that epoch is still known.
 func (p *producer) fence(epoch record.ProducerEpoch, index uint64, appendMs int64) {
 	if p.n == 0 && !p.fenced || epoch > p.epoch {
-		*p = producer{epoch: epoch, lastMs: p.lastMs}
+		*p = producer{epoch: epoch, lastMs: p.lastMs, txn: p.txn}
 	}
 	p.fenced, p.index, p.lastMs = true, index, max(p.lastMs, appendMs)
 }

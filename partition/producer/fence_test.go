@@ -143,7 +143,7 @@ func TestSnapshotOfFences(t *testing.T) {
 	if got := r.fences(); !slices.Equal(got, []Fence{{2, 5}, {3, 1}}) {
 		t.Errorf("%+v", got)
 	}
-	if got := r.Active(1000); len(got) != 3 || got[1] != (Active{2, 5, record.NoSequence, 1000}) {
+	if got := r.Active(1000); len(got) != 3 || got[1] != (Active{2, 5, record.NoSequence, 1000, -1, -1}) {
 		t.Errorf("%+v", got)
 	}
 	b[0] = snapshotOfMost

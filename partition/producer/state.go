@@ -28,7 +28,7 @@ type Batch struct {
 }
 
 // producer is what is known of one producer id; a value, so that applied and pending never share. It holds a
-// batch or a fence, or both. What is fenced never expires: a batch of an older epoch may come however late.
+// batch, a fence or what it did in transactions. What is fenced never expires: a batch of an older epoch may come however late.
 type producer struct {
 	epoch  record.ProducerEpoch
 	lastMs int64
@@ -36,16 +36,24 @@ type producer struct {
 	n      int
 	window [Window]Batch
 	index  uint64 // of the newest entry; 0 when it came from a snapshot
+	txn    transacting
 }
 
+// kept reports whether a producer must not be forgotten.
+func (p *producer) kept() bool { return p.fenced || p.txn.open }
+
 // over reports whether a producer counts as forgotten at a time.
-func (p *producer) over(nowMs int64) bool { return !p.fenced && nowMs-p.lastMs > ExpiryMs }
+func (p *producer) over(nowMs int64) bool { return !p.kept() && nowMs-p.lastMs > ExpiryMs }
 
 // State is the producer table of one partition. It is not safe for concurrent use.
 type State struct {
 	applied   map[record.ProducerID]producer
 	pending   map[record.ProducerID]producer // applied + pending batches and fences, for those with pending ones
 	sweptAtMs int64
+
+	// Of what is applied.
+	open   []opened // ascending by first offset
+	aborts Aborts
 }
 
 // New makes an empty table.
@@ -58,7 +66,9 @@ func (s *State) Len() int { return len(s.applied) }
 
 // Check says whether a batch of an idempotent producer may be appended at nowMs. A duplicate comes back as
 // the batch that holds it. Order as in Kafka: epoch, duplicate, gap. Errors: fault.InvalidProducerEpoch,
-// fault.OutOfOrderSequence, fault.UnknownProducer, and fault.DuplicateSequence for a duplicate whose offset is not known.
+// fault.OutOfOrderSequence, fault.UnknownProducer, and fault.DuplicateSequence for a duplicate whose offset is not known;
+// fault.InvalidTransactionState for a batch that is not transactional while a transaction is open. A transactional batch may
+// come without a sequence: then only its epoch is checked.
 //
 // A producer that is not known here must begin with sequence 0. Kafka takes any sequence from it, because it
 // may have lost the state by retention; here the state outlives the records, and taking any sequence breaks
@@ -69,7 +79,7 @@ func (s *State) Len() int { return len(s.applied) }
 func (s *State) Check(b record.Batch, nowMs int64) (dup Batch, duplicate bool, err error) {
 	p, ok := s.get(b.ProducerID())
 	if !ok || p.over(nowMs) {
-		if first := b.BaseSequence(); first != 0 {
+		if first := b.BaseSequence(); first != 0 && numbered(b) {
 			return Batch{}, false, fault.New(fault.UnknownProducer,
 				"producer %d is not known here and begins with sequence %d", b.ProducerID(), first).
 				WithHint("send earlier batches first, or start again with a new producer epoch")
@@ -79,6 +89,13 @@ func (s *State) Check(b record.Batch, nowMs int64) (dup Batch, duplicate bool, e
 	if b.ProducerEpoch() < p.epoch {
 		return Batch{}, false, fault.New(fault.InvalidProducerEpoch, "producer %d epoch %d, epoch %d has taken over here",
 			b.ProducerID(), b.ProducerEpoch(), p.epoch).WithHint("a newer instance of this producer took over")
+	}
+	if p.txn.open && !b.Transactional() {
+		return Batch{}, false, fault.New(fault.InvalidTransactionState, "producer %d sent a batch outside of its open transaction",
+			b.ProducerID()).WithHint("commit or abort first")
+	}
+	if !numbered(b) {
+		return Batch{}, false, nil
 	}
 	first, last := b.BaseSequence(), b.LastSequence()
 	if b.ProducerEpoch() > p.epoch || p.n == 0 {
@@ -104,6 +121,12 @@ func (s *State) Check(b record.Batch, nowMs int64) (dup Batch, duplicate bool, e
 			WithHint("earlier batches were lost or came out of order: start again with a new producer epoch")
 	}
 	return Batch{}, false, nil
+}
+
+// numbered reports whether a batch takes part in the sequence of its producer. Markers do not, nor what the engine writes for
+// a transaction.
+func numbered(b record.Batch) bool {
+	return !b.Transactional() || b.BaseSequence() != record.NoSequence
 }
 
 // compactedAway reports whether sequences lie in a hole of the window. A leader takes them from 0 on and without a gap, so
@@ -139,7 +162,9 @@ func (s *State) Apply(b record.Batch, index uint64, appendMs int64) {
 		return
 	}
 	p := s.applied[id]
-	p.add(b, index, appendMs)
+	before := p.txn
+	aborted := p.add(b, index, appendMs)
+	s.track(b, before, p.txn, aborted)
 	s.settle(id, p, index, appendMs)
 }
 
@@ -166,9 +191,17 @@ func (s *State) settle(id record.ProducerID, p producer, index uint64, appendMs 
 // Drop forgets everything that is pending: leadership was lost, or the log was cut.
 func (s *State) Drop() { clear(s.pending) }
 
-func (p *producer) add(b record.Batch, index uint64, appendMs int64) {
+// add notes a batch or a marker, and reports whether it says abort. Sequences go on over a marker of the same epoch.
+func (p *producer) add(b record.Batch, index uint64, appendMs int64) (aborted bool) {
 	if p.n == 0 || b.ProducerEpoch() != p.epoch || p.over(appendMs) {
-		*p = producer{epoch: b.ProducerEpoch(), fenced: p.fenced}
+		*p = producer{epoch: b.ProducerEpoch(), fenced: p.fenced, txn: p.txn}
+	}
+	p.index, p.lastMs = index, max(p.lastMs, appendMs)
+	if b.Transactional() {
+		aborted = p.txn.transact(b)
+	}
+	if !numbered(b) {
+		return aborted
 	}
 	if p.n == Window {
 		copy(p.window[:], p.window[1:])
@@ -180,10 +213,10 @@ func (p *producer) add(b record.Batch, index uint64, appendMs int64) {
 	}
 	p.window[p.n] = Batch{First: b.BaseSequence(), Last: b.LastSequence(), Base: b.BaseOffset(), StampMs: stamp, Index: index}
 	p.n++
-	p.index, p.lastMs = index, max(p.lastMs, appendMs)
+	return aborted
 }
 
-// sweep forgets the expired, and the oldest where there are too many, but none that is fenced.
+// sweep forgets the expired, and the oldest where there are too many, but none that is fenced or in a transaction.
 func (s *State) sweep(nowMs int64) {
 	s.sweptAtMs = nowMs
 	for id, p := range s.applied {
@@ -194,7 +227,10 @@ func (s *State) sweep(nowMs int64) {
 	if len(s.applied) <= MaxProducers {
 		return
 	}
-	ids := slices.DeleteFunc(s.ids(), func(id record.ProducerID) bool { return s.applied[id].fenced })
+	ids := slices.DeleteFunc(s.ids(), func(id record.ProducerID) bool {
+		p := s.applied[id]
+		return p.kept()
+	})
 	slices.SortFunc(ids, func(a, b record.ProducerID) int {
 		return cmp.Or(cmp.Compare(s.applied[a].lastMs, s.applied[b].lastMs), cmp.Compare(a, b))
 	})

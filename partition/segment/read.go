@@ -29,7 +29,7 @@ func (v *View) Cached(from record.Offset, maxBytes int) (batches [][]byte, ok bo
 		return nil, false
 	}
 	i := sort.Search(len(v.tail), func(i int) bool { return v.tail[i].Last >= from })
-	c := cut{from: from, left: maxBytes}
+	c := cut{from: from, to: v.HighWatermark, left: maxBytes}
 	if _, err := c.addAll(v.tail[i:]); err != nil {
 		return nil, false // damage is reported by Read
 	}
@@ -68,7 +68,7 @@ func (v *View) read(store state.LogStore, from record.Offset, maxBytes int, loan
 	if err != nil {
 		return nil, fmt.Errorf("seek offset %d of replica %d: %w", from, v.Replica, err)
 	}
-	c := cut{from: from, left: maxBytes}
+	c := cut{from: from, to: v.HighWatermark, left: maxBytes}
 	more := true
 	for first := true; more && lo < v.tailIndex(); first = false {
 		var entries []state.Entry
@@ -155,12 +155,12 @@ func (v *View) loaded(lo uint64, n int, err error) error {
 	return nil
 }
 
-// cut collects whole batches that end behind from, up to a number of bytes.
+// cut collects whole batches that end behind from and begin before to, up to a number of bytes.
 type cut struct {
-	from    record.Offset
-	left    int
-	out     [][]byte
-	emptied []byte // the last batch that was stepped over because compaction left only its header
+	from, to record.Offset
+	left     int
+	out      [][]byte
+	emptied  []byte // the last batch that was stepped over because compaction left only its header
 }
 
 // batches is what was collected. Where that is nothing, the header of an emptied batch takes the reader on: else
@@ -188,7 +188,7 @@ func (c *cut) add(e state.Entry) (more bool, err error) {
 		return true, nil
 	}
 	payload := e.Payload()
-	if (len(c.out) > 0 || e.Base >= c.from) && !Emptied(payload) {
+	if (len(c.out) > 0 || e.Base >= c.from) && e.Last < c.to && !Emptied(payload) {
 		if len(payload) <= c.left { // the whole entry fits: no need to look inside
 			c.out = append(c.out, payload)
 			c.left -= len(payload)
@@ -201,6 +201,10 @@ func (c *cut) add(e state.Entry) (more bool, err error) {
 		b, rest, err = record.Next(rest)
 		if err != nil {
 			return false, fmt.Errorf("entry %d: %w", e.Index, err)
+		}
+		if b.BaseOffset() >= c.to {
+			whole = false
+			break
 		}
 		if begin < 0 && (b.LastOffset() < c.from || b.Count() == 0) {
 			if b.LastOffset() >= c.from {
