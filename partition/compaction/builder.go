@@ -24,6 +24,8 @@ type Builder struct {
 	producers map[record.ProducerID]record.Offset
 	fences    map[record.ProducerID]record.ProducerEpoch // the highest of each producer
 	opaque    record.Offset                              // base of the lowest batch whose keys are not known, or none
+	stable    record.Offset                              // see Decided
+	aborted   AbortedIn
 
 	reader record.Reader
 	batch  []keyAt // of the batch at hand
@@ -42,7 +44,7 @@ const none record.Offset = 1<<63 - 1
 // most limitBytes (BytesPerKey each, at least one), and more only where a single entry has more of them.
 func NewBuilder(cleaned uint64, limitBytes int) *Builder {
 	return &Builder{
-		keys: newKeyMap(max(1, limitBytes/BytesPerKey)), through: cleaned,
+		keys: newKeyMap(max(1, limitBytes/BytesPerKey)), through: cleaned, stable: none,
 		producers: map[record.ProducerID]record.Offset{}, fences: map[record.ProducerID]record.ProducerEpoch{}, opaque: none,
 	}
 }
@@ -52,13 +54,13 @@ func (b *Builder) Spare(ms int64) { b.youngMs = ms }
 
 // Add goes over the next entry; those that are clean already are passed by. Entries must be committed,
 // durable and in order without gaps, runs in their places. It returns full where e has keys for which there
-// is no room, or is too young: then the pass goes through the entry before, and further entries are not looked
-// at. e's frame may change afterwards. Error: fault.CorruptRecord for a payload that is no row of batches, or for a gap.
+// is no room, is too young, or is not stable: then the pass goes through the entry before, and further entries are not
+// looked at. e's frame may change afterwards. Error: fault.CorruptRecord for a payload that is no row of batches, or for a gap.
 func (b *Builder) Add(e state.Entry) (full bool, err error) {
 	if b.full || e.Through() <= b.through {
 		return b.full, nil
 	}
-	if b.youngMs > 0 && e.AppendTimeMs > b.youngMs {
+	if b.youngMs > 0 && e.AppendTimeMs > b.youngMs || e.Last >= b.stable {
 		b.full = true
 		return true, nil
 	}
@@ -84,7 +86,7 @@ func (b *Builder) Add(e state.Entry) (full bool, err error) {
 // Through is the last index for which every key is known: a pass goes so far.
 func (b *Builder) Through() uint64 { return b.through }
 
-// Full reports whether the pass ends because there is no room for more keys, or because entries are too young.
+// Full reports whether the pass ends because there is no room for more keys, or because entries are too young or not stable.
 func (b *Builder) Full() bool { return b.full }
 
 // Keys is the number of different keys so far.
@@ -99,7 +101,7 @@ func (b *Builder) Plan(tombstones uint64, end record.Offset) *Plan {
 	p := &Plan{
 		keys: b.keys, through: b.through, tombstones: tombstones, end: end,
 		producers: b.producers, newestMs: b.newestMs, opaque: b.opaque,
-		fences: b.fences,
+		fences: b.fences, aborted: b.aborted,
 	}
 	p.keep = p.keepRecord
 	*b = Builder{through: b.through, full: true}
@@ -114,6 +116,9 @@ func (b *Builder) addRecords(e state.Entry) error {
 		var err error
 		if batch, rest, err = record.Next(rest); err != nil {
 			return fmt.Errorf("entry %d: %w", e.Index, err)
+		}
+		if batch.Control() { // it has no key, and tells no sequence
+			continue
 		}
 		b.addProducer(batch)
 		if !b.read(batch) {
@@ -136,7 +141,7 @@ func (b *Builder) addRecords(e state.Entry) error {
 func (b *Builder) addProducer(batch record.Batch) {
 	id := batch.ProducerID()
 	_, known := b.producers[id]
-	if id != record.NoProducer && (known || len(b.producers) < producer.MaxProducers) {
+	if id != record.NoProducer && batch.BaseSequence() != record.NoSequence && (known || len(b.producers) < producer.MaxProducers) {
 		b.producers[id] = batch.BaseOffset()
 	}
 }
@@ -144,11 +149,8 @@ func (b *Builder) addProducer(batch record.Batch) {
 // read collects the keys of a batch, and returns false where they are not to be known.
 func (b *Builder) read(batch record.Batch) bool {
 	b.batch = b.batch[:0]
-	switch kindOf(batch) {
-	case markers:
+	if b.aborted.has(batch) {
 		return true
-	case transactional:
-		return false
 	}
 	if b.reader.OpenBare(batch, 0) != nil {
 		return false
@@ -159,23 +161,4 @@ func (b *Builder) read(batch record.Batch) bool {
 		}
 	}
 	return b.reader.Err() == nil
-}
-
-// kind says how a batch takes part in compaction.
-type kind uint8
-
-const (
-	plain         kind = iota
-	transactional      // stays whole; its keys do not count
-	markers            // stays whole; has no keys
-)
-
-func kindOf(b record.Batch) kind {
-	switch {
-	case b.Control():
-		return markers
-	case b.Transactional():
-		return transactional
-	}
-	return plain
 }

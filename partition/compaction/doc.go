@@ -19,15 +19,19 @@
 // sequence and readers reach the end. Of the fences of a producer the highest stays, and behind it the last
 // header of that producer for ever.
 //
+// A pass ends below the last stable offset, so it knows how each transaction in it has ended, and settles it: aborted
+// records go and hide nothing, committed batches become plain ones. A marker then ends nothing any more but for who has
+// read or copied the log as it was, and so it waits and goes as a tombstone does.
+//
 // Invariants:
 //   - the newest record of a key never goes, a tombstone never before all that it hides;
-//   - what stays keeps index, term, offset, time and bytes;
+//   - a marker never goes while a batch of its transaction is transactional;
+//   - a record that stays keeps index, term, offset, time and bytes;
 //   - the same entry gets the same answer from a plan whenever it is asked, and so do entries that an
 //     earlier pass went over: a plan applied twice changes nothing;
 //   - both numbers of a mark only grow.
 //
-// A batch that cannot be decoded, and one of a transaction, stays whole. What keys it holds is not known, so
-// tombstones above it stay too.
+// A batch that cannot be decoded stays whole. What keys it holds is not known, so tombstones above it stay too.
 //
 // It must not read a clock or a disk, start goroutines, or know how a store rewrites.
 package compaction

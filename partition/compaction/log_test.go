@@ -53,6 +53,51 @@ type testLog struct {
 	nowMs   int64
 }
 
+// transactions is what a replica knows that applies this log: where the open transaction of each producer begins, and which were
+// aborted.
+func (l *testLog) transactions(t testing.TB) (open map[record.ProducerID]record.Offset, aborted []record.Aborted) {
+	t.Helper()
+	open = map[record.ProducerID]record.Offset{}
+	for _, b := range l.batches(t) {
+		first, began := open[b.ProducerID()]
+		if !b.Control() {
+			if b.Transactional() && !began {
+				open[b.ProducerID()] = b.BaseOffset()
+			}
+			continue
+		}
+		m, err := b.Marker()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if delete(open, m.Producer); began && !m.Commit {
+			aborted = append(aborted, record.Aborted{Producer: m.Producer, First: first, Last: b.BaseOffset()})
+		}
+	}
+	return open, aborted
+}
+
+// decided is the arguments of Builder.Decided.
+func (l *testLog) decided(t testing.TB) (record.Offset, AbortedIn) {
+	t.Helper()
+	open, aborted := l.transactions(t)
+	stable := l.next()
+	for _, first := range open {
+		stable = min(stable, first)
+	}
+	return stable, func(_, _ record.Offset) []record.Aborted { return aborted }
+}
+
+// inside is a batch of the open transaction of a producer, and ending the marker of that.
+func inside(b record.Batch, id record.ProducerID, seq record.Sequence) record.Batch {
+	b.StampTransactional(id, 1, seq)
+	return b
+}
+
+func ending(id record.ProducerID, commits bool) record.Batch {
+	return record.Marker{Producer: id, Epoch: 1, Commit: commits}.Frame(0, 1000)
+}
+
 func newLog() *testLog { return &testLog{term: 1, nowMs: 1_000_000} }
 
 // last is the index of the last entry, next the offset behind it.
@@ -100,6 +145,7 @@ func (l *testLog) add(e state.Entry, last record.Offset) *testLog {
 func (l *testLog) build(t testing.TB, cleaned, bound uint64, limit int) *Builder {
 	t.Helper()
 	b := NewBuilder(cleaned, limit)
+	b.Decided(l.decided(t))
 	for _, e := range l.entries {
 		if e.Through() > bound {
 			break
@@ -175,11 +221,12 @@ type seen struct {
 	index uint64
 }
 
-// read is what a reader finds who starts at offset 0.
+// read is what a reader finds who starts at offset 0, leaves aborted records out, and does not stop at open transactions.
 func (l *testLog) read(t testing.TB) (out []seen) {
 	t.Helper()
+	_, aborted := l.transactions(t)
 	for _, b := range l.batches(t) {
-		if b.opaque {
+		if b.opaque || b.Control() || b.among(aborted) {
 			continue
 		}
 		for r, err := range b.Records(0) {
@@ -198,6 +245,16 @@ type placed struct {
 	index  uint64
 	timeMs int64
 	opaque bool
+}
+
+// among reports whether the batch belongs to one of some transactions.
+func (b placed) among(list []record.Aborted) bool {
+	for _, a := range list {
+		if b.Transactional() && a.Producer == b.ProducerID() && a.First <= b.BaseOffset() && b.BaseOffset() <= a.Last {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *testLog) batches(t testing.TB) (out []placed) {
@@ -249,7 +306,9 @@ func (l *testLog) words(t testing.TB) (words []string) {
 
 func (b placed) words() (s string) {
 	switch {
-	case b.opaque || b.Transactional() || b.Control():
+	case b.Control():
+		return fmt.Sprintf("|%d:marker", b.BaseOffset())
+	case b.opaque || b.Transactional():
 		return fmt.Sprintf("|%d:whole", b.BaseOffset())
 	case b.Count() == 0:
 		return fmt.Sprintf("|%d:-", b.BaseOffset())

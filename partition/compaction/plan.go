@@ -19,8 +19,10 @@ type Plan struct {
 	newestMs   int64
 	opaque     record.Offset
 	fences     map[record.ProducerID]record.ProducerEpoch // the highest that were learned of, or asked for so far
+	aborted    AbortedIn
 
 	filter  record.Filter
+	settled []byte // the batch at hand, out of its transaction
 	frame   []byte // of the entry at hand
 	counted uint64 // entries through here are in facts
 	facts   Facts
@@ -35,7 +37,7 @@ type Facts struct {
 	Emptied       int64  // batches of which only the header is left
 	Opaque        int64  // batches that stay whole because their keys are not known
 	Tombstones    int64  // records among Kept that have no value
-	Waiting       uint64 // lowest index of a tombstone that goes as soon as it may; 0: there is none
+	Waiting       uint64 // lowest index of a tombstone or marker that goes as soon as it may; 0: there is none
 	Before, After int64  // bytes of frames, without what a store writes in the place of what went
 }
 
@@ -113,16 +115,20 @@ func (p *Plan) keepRecords(e state.Entry) (state.Entry, bool, error) {
 
 // appendBatch appends what stays of b, if that is something else than b itself.
 func (p *Plan) appendBatch(dst []byte, e state.Entry, b record.Batch) (out []byte, same bool) {
-	k := kindOf(b)
-	if k == markers {
-		return dst, true
+	switch {
+	case b.Control():
+		return p.appendMarker(dst, b)
+	case b.Transactional():
+		return p.appendSettled(dst, e, b), false
 	}
+	return p.appendPlain(dst, e, b)
+}
+
+// appendPlain is appendBatch for a batch of no transaction.
+func (p *Plan) appendPlain(dst []byte, e state.Entry, b record.Batch) (out []byte, same bool) {
 	before := p.entry
-	out, kept, err := dst, b.Count(), error(nil)
-	if k == plain {
-		out, kept, err = p.filter.Append(dst, b, 0, p.keep)
-	}
-	if err != nil || k == transactional {
+	out, kept, err := p.filter.Append(dst, b, 0, p.keep)
+	if err != nil {
 		// Not damage of this log: the frame's checksum holds, so it was produced like this.
 		p.entry = before
 		p.entry.Opaque++

@@ -69,10 +69,6 @@ func TestRules(t *testing.T) {
 		{"the end of the log", newLog().append(of("a=1")).append(of("a=")), 2, 2, "1..1 1:-"},
 		{"the end of an entry", newLog().append(of("a=1"), of("=2")).other(state.EntryControl, ""),
 			2, 0, "0:a=1|1:- 2..2"},
-		{"transactions stay whole", newLog().append(of("a=1"), patched(of("a=2"), 0x10, nil)).
-			append(tail), 2, 0, "0:a=1|1:whole 2:z=end"},
-		{"markers stay whole", newLog().append(of("a=1"), patched(of("a="), 0x20, nil)).append(tail),
-			2, 9, "0:a=1|1:whole 2:z=end"},
 		{"what can't be read stays, and the tombstones above", newLog().append(of("b="), broken).
 			append(of("a=")).append(tail), 3, 9, "1:whole 3:a= 4:z=end"},
 		{"what can't be read is newer", newLog().append(of("a=1")).append(broken), 2, 0, "0:a=1 1:whole"},

@@ -3,6 +3,7 @@ package compaction
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -22,18 +23,23 @@ type trial struct {
 	tombstones uint64
 	values     int // written so far, so that no two are the same
 	sequences  map[record.ProducerID]record.Sequence
+	plain      bool // no transactions are written
 }
 
 func newTrial() *trial {
 	return &trial{log: newLog(), history: newLog(), sequences: map[record.ProducerID]record.Sequence{}}
 }
 
+// rowWriter writes transactions without sequences, as groups do.
+const rowWriter = 6
+
 var (
 	keys   = []string{"a", "b", "c", "d", "e", "f", ""}
 	codecs = []record.Codec{
 		record.CodecNone, record.CodecGzip, record.CodecSnappy, record.CodecLZ4, record.CodecZstd,
 	}
-	producers = []record.ProducerID{-1, -1, -1, 1, 2, 3}
+	producers   = []record.ProducerID{-1, -1, -1, 1, 2, 3}
+	transactors = []record.ProducerID{4, 5, rowWriter}
 )
 
 // grow writes some entries.
@@ -70,10 +76,25 @@ func (tr *trial) batch(t testing.TB, r *rapid.T) record.Batch {
 	if rapid.IntRange(0, 40).Draw(r, "broken") == 0 {
 		return patched(plainly(t, words), 0, []byte("no records"))
 	}
-	id := rapid.SampledFrom(producers).Draw(r, "producer")
+	id, kind := rapid.SampledFrom(producers).Draw(r, "producer"), 0
+	if !tr.plain {
+		kind = rapid.IntRange(0, 5).Draw(r, "transaction")
+	}
+	if kind > 0 {
+		id = rapid.SampledFrom(transactors).Draw(r, "transactor")
+	}
+	if kind > 2 {
+		return ending(id, kind > 3)
+	}
 	seq := tr.sequences[id]
 	b := pack(t, rapid.SampledFrom(codecs).Draw(r, "codec"), id, seq, words)
 	tr.sequences[id] = seq.Plus(b.Count())
+	switch {
+	case id == rowWriter:
+		return inside(b, id, record.NoSequence)
+	case kind > 0:
+		return inside(b, id, seq)
+	}
 	return b
 }
 
@@ -85,7 +106,8 @@ func (tr *trial) compact(t testing.TB, bound uint64, limit int, sabotage func(*P
 		sabotage(p)
 	}
 	tr.log, tr.cleaned = tr.log.rewrite(t, p), p.Through()
-	return tr.cleaned >= bound
+	stable, _ := tr.history.decided(t)
+	return tr.cleaned >= bound || tr.history.entries[tr.cleaned].Last >= stable
 }
 
 // faults is what is wrong with the log: each line names one broken promise.
@@ -132,7 +154,47 @@ func (tr *trial) faults(t testing.TB) (wrong []string) {
 			blame("a reader ends with %t %d for key %s, not with %d", there, got.Offset, key, want.Offset)
 		}
 	}
-	return append(wrong, tr.shape(t)...)
+	return slices.Concat(wrong, tr.shape(t), tr.outcomes(t))
+}
+
+// outcomes is what is wrong with transactions: in the log, and at a replica that has its beginning from before the pass and the rest
+// from after it. That one has all that no longer waits, as every replica has.
+func (tr *trial) outcomes(t testing.TB) (wrong []string) {
+	blame := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
+	want, aborted := tr.history.transactions(t)
+	markers := map[record.Offset]bool{}
+	for _, b := range tr.log.batches(t) {
+		markers[b.BaseOffset()] = b.Control()
+		if b.index <= tr.cleaned && b.Transactional() && (!b.Control() || b.index <= tr.tombstones) {
+			blame("batch %d is still of a transaction", b.BaseOffset())
+		}
+	}
+	gone := map[record.Offset]bool{}
+	for _, b := range tr.history.batches(t) {
+		if b.Control() && b.index > tr.tombstones && !markers[b.BaseOffset()] {
+			blame("marker %d went too soon", b.BaseOffset())
+		}
+		for o := b.BaseOffset(); o <= b.LastOffset(); o++ {
+			gone[o] = b.among(aborted)
+		}
+	}
+	for _, cut := range []uint64{0, tr.tombstones, (tr.tombstones + tr.cleaned + 1) / 2} {
+		mixed := &testLog{entries: slices.Clone(tr.history.entries[:cut])}
+		for _, e := range tr.log.entries {
+			if e.Through() > cut {
+				mixed.entries = append(mixed.entries, e)
+			}
+		}
+		if open, _ := mixed.transactions(t); !maps.Equal(open, want) {
+			blame("cut at %d: transactions are open from %v, not from %v", cut, open, want)
+		}
+		for _, s := range mixed.read(t) {
+			if gone[s.Offset] {
+				blame("cut at %d: aborted record %d is read", cut, s.Offset)
+			}
+		}
+	}
+	return wrong
 }
 
 // shape is what is wrong with entries and batches, whatever is in them.
@@ -155,7 +217,9 @@ func (tr *trial) shape(t testing.TB) (wrong []string) {
 	}
 	last, left := map[record.ProducerID]placed{}, tr.log.batches(t)
 	for _, b := range tr.history.batches(t) {
-		last[b.ProducerID()] = b
+		if b.BaseSequence() != record.NoSequence {
+			last[b.ProducerID()] = b
+		}
 		next = b.LastOffset() + 1
 	}
 	for id, b := range last {
@@ -167,7 +231,7 @@ func (tr *trial) shape(t testing.TB) (wrong []string) {
 			blame("producer %d is not known any longer", id)
 		}
 	}
-	if len(last) > 0 && (len(left) == 0 || left[len(left)-1].LastOffset()+1 != next) {
+	if len(tr.history.batches(t)) > 0 && (len(left) == 0 || left[len(left)-1].LastOffset()+1 != next) {
 		blame("readers do not come to offset %d", next)
 	}
 	return wrong
@@ -177,6 +241,7 @@ func (tr *trial) shape(t testing.TB) (wrong []string) {
 // was.
 func steps(t testing.TB, r *rapid.T, sabotage func(*trial, *Plan)) []string {
 	tr := newTrial()
+	tr.plain = rapid.Bool().Draw(r, "plain")
 	for range rapid.IntRange(1, 5).Draw(r, "steps") {
 		tr.grow(t, r)
 		bound := rapid.Uint64Range(tr.cleaned, tr.log.last()).Draw(r, "bound")
@@ -261,6 +326,11 @@ func TestCheckerCatches(t *testing.T) {
 		{"all stays", "is there beside", all},
 		{"records without a key stay", "has no key", all},
 		{"producers forgotten", "is not known", func(_ *trial, p *Plan) { p.newestMs = 1 << 60 }},
+		{"markers go at once", "went too soon", func(_ *trial, p *Plan) { p.tombstones = 1 << 40 }},
+		{"markers go before a replica has them", "transactions are open", func(_ *trial, p *Plan) { p.tombstones = 1 << 40 }},
+		{"markers never go", "still of a transaction", func(_ *trial, p *Plan) { p.tombstones = 0 }},
+		{"aborted is committed", "aborted record", func(_ *trial, p *Plan) { p.aborted = nil }},
+		{"the pass goes beyond what is stable", "transactions are open", func(tr *trial, p *Plan) { p.through = tr.log.last() }},
 		{"the end is lost", "readers do not come", func(_ *trial, p *Plan) { p.end = none }},
 		{"what can't be read is forgotten", "a reader ends with false", func(_ *trial, p *Plan) {
 			keep := p.keep
