@@ -32,6 +32,9 @@ type cleaning struct {
 	looked   uint64     // the applied entry when the log was last looked at
 	told     bool       // that a pass failed was logged
 	waited   bool       // a replica gets nothing before a pass has ended; see withheld
+
+	stable record.Offset // where transactions were open from when the last pass began
+	held   bool          // and it came as far as that
 }
 
 // lasting is what the store has made durable: a pass must not go beyond it, or a restart would lack what
@@ -114,6 +117,10 @@ func (r *Replica) planCompaction(in Measured) {
 	if c.waited { // for no more than it takes, and whatever the topic says by now
 		policy, l.Bound = compaction.Policy{Open: in.Open}, min(l.Bound, c.marks.Tombstones)
 	}
+	stable := r.producers.Stable(r.commitEnd)
+	if c.held && stable == c.stable { // no pass would come further
+		l.Bound = min(l.Bound, c.cleaned)
+	}
 	now := r.logNowMs()
 	work, asked := policy.Weigh(now, l), c.dirt.Bytes > 0
 	c.dirt, c.ask = state.Dirt{}, false
@@ -138,13 +145,22 @@ func (r *Replica) planCompaction(in Measured) {
 	if !work.Worth || work.Through < r.tail.First {
 		return
 	}
-	c.underWay, c.dirt = true, state.Dirt{}
+	c.underWay, c.dirt, c.stable, c.held = true, state.Dirt{}, stable, false
 	r.eff.Compact = &Compact{
 		First: r.tail.First, Cleaned: c.cleaned, Through: work.Through, Tombstones: l.Tombstones, End: r.commitEnd,
+		Stable: stable, Aborts: r.producers.Aborts(),
 	}
 	if policy.MinLagMs > 0 {
 		r.eff.Compact.SpareMs = now - s.MinLagMs
 	}
+}
+
+// Builder begins the pass, with at most limitBytes for its keys.
+func (k Compact) Builder(limitBytes int) *compaction.Builder {
+	b := compaction.NewBuilder(k.Cleaned, limitBytes)
+	b.Spare(k.SpareMs)
+	b.Decided(k.Stable, k.Aborts.In)
+	return b
 }
 
 // logNowMs is the time by which the age of entries is told: the clock of a leader, and what a follower knows
@@ -175,6 +191,12 @@ func (r *Replica) onCompacted(in Compacted) {
 	r.reread()
 	if in.Through >= c.cleaned { // a pass that was cut short has not seen all that wait
 		c.cleaned, c.waiting = in.Through, in.Facts.Waiting
+		r.viewStale = true
+	}
+	c.held = in.Facts.HeldAt == in.Through+1
+	// Not as soon as their records are gone here: a new replica may get this list, and the log from one that still has them.
+	if last := in.Facts.Unmarked; last.Index > 0 && last.Index <= in.Through {
+		r.producers.ForgetAborted(last.Offset + 1)
 		r.viewStale = true
 	}
 	r.carryClean()

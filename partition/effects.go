@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/millstream-io/millstream/partition/producer"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -57,7 +58,8 @@ type Spans struct {
 // Compact asks for the log to be compacted: learn the newest offset of each key from the entries behind
 // Cleaned through Through, then let the store drop what is not the newest from all of them; the end comes
 // back as Compacted. The log begins with First. Tombstones may go through index Tombstones. End is the high
-// watermark. Entries that were appended after SpareMs are left as they are, unless it is 0.
+// watermark. Entries that were appended after SpareMs are left as they are, unless it is 0. So are those from offset
+// Stable on, where an open transaction begins; Aborts are the transactions below that did not commit.
 type Compact struct {
 	First      uint64
 	Cleaned    uint64
@@ -65,6 +67,8 @@ type Compact struct {
 	Tombstones uint64
 	End        record.Offset
 	SpareMs    int64
+	Stable     record.Offset
+	Aborts     producer.Aborts
 }
 
 // Reply answers one request. Base is the offset of the first appended record, the log start for Trim,

@@ -104,10 +104,8 @@ func (s *shell) compact(c actors.Context, k partition.Compact) {
 		if !ok {
 			continue
 		}
-		keys := compaction.NewBuilder(k.Cleaned, bytes)
-		keys.Spare(k.SpareMs)
 		s.learn(c, &pass{
-			Compact: k, by: s.by, at: max(k.First, k.Cleaned+1), keys: keys, memory: newLease(release),
+			Compact: k, by: s.by, at: max(k.First, k.Cleaned+1), keys: k.Builder(bytes), memory: newLease(release),
 		})
 		return
 	}

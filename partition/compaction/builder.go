@@ -26,6 +26,7 @@ type Builder struct {
 	opaque    record.Offset                              // base of the lowest batch whose keys are not known, or none
 	stable    record.Offset                              // see Decided
 	aborted   AbortedIn
+	heldAt    uint64 // see Facts
 
 	reader record.Reader
 	batch  []keyAt // of the batch at hand
@@ -60,7 +61,10 @@ func (b *Builder) Add(e state.Entry) (full bool, err error) {
 	if b.full || e.Through() <= b.through {
 		return b.full, nil
 	}
-	if b.youngMs > 0 && e.AppendTimeMs > b.youngMs || e.Last >= b.stable {
+	if e.Last >= b.stable {
+		b.heldAt = e.Index
+	}
+	if b.youngMs > 0 && e.AppendTimeMs > b.youngMs || b.heldAt > 0 {
 		b.full = true
 		return true, nil
 	}
@@ -101,7 +105,7 @@ func (b *Builder) Plan(tombstones uint64, end record.Offset) *Plan {
 	p := &Plan{
 		keys: b.keys, through: b.through, tombstones: tombstones, end: end,
 		producers: b.producers, newestMs: b.newestMs, opaque: b.opaque,
-		fences: b.fences, aborted: b.aborted,
+		fences: b.fences, aborted: b.aborted, facts: Facts{HeldAt: b.heldAt},
 	}
 	p.keep = p.keepRecord
 	*b = Builder{through: b.through, full: true}

@@ -39,6 +39,15 @@ type Facts struct {
 	Tombstones    int64  // records among Kept that have no value
 	Waiting       uint64 // lowest index of a tombstone or marker that goes as soon as it may; 0: there is none
 	Before, After int64  // bytes of frames, without what a store writes in the place of what went
+
+	HeldAt   uint64 // index of the entry with an open transaction in front of which the pass ends; 0: it ends otherwise
+	Unmarked Place  // of the last marker that went; the zero value where none did
+}
+
+// Place is where a batch lies in a log.
+type Place struct {
+	Index  uint64
+	Offset record.Offset
 }
 
 // Through is the last index that the pass changes anything at.
@@ -208,6 +217,9 @@ func (p *Plan) count(e state.Entry) {
 	f.Tombstones += n.Tombstones
 	f.Before += n.Before
 	f.After += n.After
+	if n.Unmarked.Index > 0 {
+		f.Unmarked = n.Unmarked
+	}
 	if f.Waiting == 0 {
 		f.Waiting = n.Waiting
 	}

@@ -51,6 +51,7 @@ func (p *Plan) appendMarker(dst []byte, b record.Batch) (out []byte, same bool) 
 		return dst, true
 	}
 	// Invariant: no batch of its transaction is transactional any more, by an earlier pass or this one, which goes oldest first.
+	p.entry.Unmarked = Place{p.index, b.BaseOffset()}
 	if b.LastOffset()+1 < p.end {
 		return dst, false
 	}

@@ -62,9 +62,7 @@ func (h *host) compact(k partition.Compact) {
 	if h.c.chance(0.2) {
 		limit = 4 * compaction.BytesPerKey // fewer than there are keys
 	}
-	keys := compaction.NewBuilder(k.Cleaned, limit)
-	keys.Spare(k.SpareMs)
-	h.learn(k, keys, max(k.First, k.Cleaned+1))
+	h.learn(k, k.Builder(limit), max(k.First, k.Cleaned+1))
 }
 
 // compactAll goes over the whole log, committed or not, whenever there is something that is not.
