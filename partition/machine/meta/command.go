@@ -40,6 +40,9 @@ func createTopic(name string, internal bool, settings map[string]string, plan []
 		},
 	}})
 	created.stored.Version = max(created.stored.Version, versionOf(config.Stored(settings)))
+	if name == config.TransactionsTopic {
+		created.stored.Version = versionOfTransactions
+	}
 	return created
 }
 
@@ -101,7 +104,7 @@ func versionOf(t config.Topic) uint32 {
 // The oldest versions that know a command: what began with the format, and what came later. A build that does
 // not know compaction must not take such a topic for one whose records go by age, and one that gives tasks no
 // producers must not give their ids to others. One that has no class for relaxed topics must not look for their
-// records elsewhere.
+// records elsewhere, and one without transactions must not show aborted records to readers of committed ones.
 const (
 	versionOfMost          = 1
 	versionOfAlterTopic    = 2
@@ -110,6 +113,7 @@ const (
 	versionOfRelaxed       = 4
 	versionOfSeveral       = 5 // what only clusters of several members have
 	versionOfHosts         = 6 // applications that several members host
+	versionOfTransactions  = 7 // their topic, which comes before the first marker in any log
 )
 
 func command(c *diskv1.MetadataCommand) Command {

@@ -205,6 +205,6 @@ func (m *Machine) replicasMoved(c *diskv1.ReplicasMoved) error {
 // followsDefault lets the number of a new topic's replicas go up with the default.
 func followsDefault(c Command) Command {
 	c.stored.GetCreateTopic().DefaultReplicas = true
-	c.stored.Version = versionOfSeveral
+	c.stored.Version = max(c.stored.Version, versionOfSeveral)
 	return c
 }

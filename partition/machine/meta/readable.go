@@ -2,16 +2,20 @@ package meta
 
 import (
 	"github.com/millstream-io/millstream/partition/placement"
+	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Newest is the newest version of a command that this build reads: what it says of itself when it registers.
-const Newest = versionOfHosts
+const Newest = versionOfTransactions
 
 // Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
 // that says nothing of its build is taken to read what a single member writes. Error: fault.UnsupportedVersion.
 func Readable(t *placement.Table, c Command) error {
+	if c.stored.Version == versionOfTransactions && len(t.Members) == 1 {
+		return nil // a single member writes it too, and is who asks
+	}
 	for _, m := range t.MembersByID() {
 		newest := m.Newest
 		if r := c.stored.GetRegisterMember(); record.MemberID(r.GetMemberId()) == m.ID {
@@ -24,6 +28,12 @@ func Readable(t *placement.Table, c Command) error {
 		}
 	}
 	return nil
+}
+
+// KnowTransactions refuses to begin with transactions while a member has a build without them. Error:
+// fault.UnsupportedVersion.
+func KnowTransactions(t *placement.Table) error {
+	return Readable(t, Command{&diskv1.MetadataCommand{Version: versionOfTransactions}})
 }
 
 // readByAll is the newest version that the log of a cluster may hold, where others can join it.

@@ -15,7 +15,7 @@ import (
 
 // The oldest versions that know a snapshot: what began with the format, one with a topic that compacts, one
 // with the producer of a task or with a topic that is not durable before it is acknowledged, one with what only
-// clusters of several members have, and one with the hosts of an application.
+// clusters of several members have, one with the hosts of an application, and one with the topic of transactions.
 const (
 	snapshotOfMost          = 1
 	snapshotOfCompaction    = 2
@@ -23,6 +23,7 @@ const (
 	snapshotOfRelaxed       = 3
 	snapshotOfSeveral       = 4
 	snapshotOfHosts         = 5
+	snapshotOfTransactions  = 6
 )
 
 // Snapshot returns the whole state, encoded. Equal states give equal bytes within one build.
@@ -59,6 +60,9 @@ func (m *Machine) Snapshot() []byte {
 		if app.Hosting != nil {
 			s.Version = snapshotOfHosts
 		}
+	}
+	if m.table.Topics[config.TransactionsTopic] != nil {
+		s.Version = snapshotOfTransactions
 	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)
