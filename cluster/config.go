@@ -128,6 +128,14 @@ type Config struct {
 	// the commit, or from when the last member left where that is later.
 	OffsetsRetention time.Duration
 
+	// MaxTransactionTimeout is the longest timeout that a transactional producer may ask for. So long a client that has
+	// vanished can hold up those who read committed records.
+	MaxTransactionTimeout time.Duration
+
+	// TransactionalIDExpiration is how long a transactional id is kept that nobody uses. A producer that comes back later
+	// has to begin anew.
+	TransactionalIDExpiration time.Duration
+
 	// RequestBytes bounds what requests and answers in flight may hold in memory, over all connections, in
 	// bytes. Further requests wait in their sockets. Zero means a quarter of the memory that the process may
 	// use.
@@ -144,6 +152,7 @@ type Config struct {
 	doorObserver    kafka.Observer
 	replicaObserver *partition.Observer
 	maxGroups       int // 0: as many as usual
+	maxStoredIDs    int // likewise
 	taskPorts       func(task.Ports) task.Ports
 	network         network
 }
@@ -180,6 +189,9 @@ func Defaults() Config {
 		StateCleanupDelay: 10 * time.Minute,
 		Now:               time.Now,
 		Logger:            slog.New(slog.DiscardHandler),
+
+		MaxTransactionTimeout:     15 * time.Minute,
+		TransactionalIDExpiration: 7 * 24 * time.Hour,
 	}
 }
 
@@ -206,6 +218,12 @@ func (c Config) withDefaults() Config {
 	}
 	if c.OffsetsRetention == 0 {
 		c.OffsetsRetention = d.OffsetsRetention
+	}
+	if c.MaxTransactionTimeout == 0 {
+		c.MaxTransactionTimeout = d.MaxTransactionTimeout
+	}
+	if c.TransactionalIDExpiration == 0 {
+		c.TransactionalIDExpiration = d.TransactionalIDExpiration
 	}
 	if c.RequestBytes == 0 {
 		c.RequestBytes = d.RequestBytes
@@ -279,6 +297,12 @@ func (c Config) Validate() error {
 	if c.TailCacheBytes < leastTailShare {
 		bad("TailCacheBytes", "%d is below %d, the share of one partition", c.TailCacheBytes, leastTailShare)
 	}
+	c.validateTimes(bad)
+	return errors.Join(faults...)
+}
+
+// validateTimes reports what is wrong with delays, intervals and how long things are kept.
+func (c Config) validateTimes(bad func(field, format string, args ...any)) {
 	if c.GroupRebalanceDelay < 0 || c.GroupRebalanceDelay > time.Minute {
 		bad("GroupRebalanceDelay", "%s is not in 0..1m", c.GroupRebalanceDelay)
 	}
@@ -291,7 +315,12 @@ func (c Config) Validate() error {
 	if c.CommitInterval < 0 {
 		bad("CommitInterval", "%s is negative", c.CommitInterval)
 	}
-	return errors.Join(faults...)
+	if c.MaxTransactionTimeout < time.Second || c.MaxTransactionTimeout > 24*time.Hour {
+		bad("MaxTransactionTimeout", "%s is not in 1s..24h", c.MaxTransactionTimeout)
+	}
+	if c.TransactionalIDExpiration < time.Minute {
+		bad("TransactionalIDExpiration", "%s is less than a minute", c.TransactionalIDExpiration)
+	}
 }
 
 // validateLink reports what is wrong with the way to other members.

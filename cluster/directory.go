@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/actors/controller"
 	groupactor "github.com/millstream-io/millstream/actors/group"
 	"github.com/millstream-io/millstream/actors/replica"
+	txnactor "github.com/millstream-io/millstream/actors/txn"
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/membership"
@@ -37,6 +38,8 @@ type directory struct {
 	groups   *groupHost
 	peers    *peers
 	renew    func(*placed, error) // has a replica made again that damage has ended
+
+	transactions *transactionHost
 
 	here    atomic.Pointer[residents]
 	settled bool // the store knows who lives here; of changed
@@ -192,34 +195,34 @@ func (d *directory) activate(p *placed) error {
 	return nil
 }
 
-// leads hears from a replica in which term it leads, record.NoEpoch where it does not. Who decides beside the leader
-// lives as long. It runs on the replica's goroutine, so no end overtakes a beginning, and nothing is waited for: the
-// runtime lets the one of the next term begin when that of the last has ended.
-func (d *directory) leads(replica string, term record.Epoch) {
+// leads hears from a replica in which term it leads, record.NoEpoch where it does not. Who decides beside the leader, an
+// actor of this kind, lives as long. It runs on the replica's goroutine, so no end overtakes a beginning, and nothing is
+// waited for: the runtime lets the one of the next term begin when that of the last has ended.
+func (d *directory) leads(replica, kind string, term record.Epoch) {
 	if term == record.NoEpoch {
 		d.over(replica)
 		return
 	}
-	kind, name := d.beside(replica)
+	name := replica
+	if kind == controller.KindName {
+		name = controllerName
+	}
 	if _, err := d.system.Activate(kind, name, uint64(term)); err != nil && fault.CodeOf(err) != fault.Closing {
 		d.log.Error("nobody decides beside the leader", "kind", kind, "identity", name, "epoch", term, "err", err)
 	}
 }
 
-// beside names who decides beside the leader of a log: the controller for the metadata, and who begins the groups for a
-// partition of the offsets topic.
-func (d *directory) beside(name string) (kind, identity string) {
+// over ends who decides beside a replica, if there is somebody: the controller for the metadata, and who begins the
+// coordinators for a partition of an internal topic. The table may not tell any more which that was.
+func (d *directory) over(name string) {
+	kinds := []string{groupactor.WakerKind, txnactor.WakerKind}
 	if name == replica.Name(d.metadata) {
-		return controller.KindName, controllerName
+		kinds, name = []string{controller.KindName}, controllerName
 	}
-	return groupactor.WakerKind, name
-}
-
-// over ends who decides beside a replica, if there is somebody.
-func (d *directory) over(replica string) {
-	kind, name := d.beside(replica)
-	if _, ok := d.system.Lookup(kind, name); ok {
-		d.system.Stop(kind, name)
+	for _, kind := range kinds {
+		if _, ok := d.system.Lookup(kind, name); ok {
+			d.system.Stop(kind, name)
+		}
 	}
 }
 

@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
 	groupactor "github.com/millstream-io/millstream/actors/group"
 	"github.com/millstream-io/millstream/actors/supervise"
+	"github.com/millstream-io/millstream/actors/wake"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/config"
@@ -29,19 +28,22 @@ const maxGroups = 20_000
 // groupHost keeps the actors of the groups that this member decides for: those whose partition of the
 // offsets topic it leads. Which of them there are, the runtime knows, and what they are, the roster: an actor too.
 type groupHost struct {
-	m      *Member
+	coordinators
 	roster actors.Ref
 	bytes  atomic.Int64 // that they hold, as the roster says
 }
 
 // newGroupHost makes the kinds known and begins the life of the roster.
 func newGroupHost(m *Member) (*groupHost, error) {
-	h := &groupHost{m: m}
+	h := &groupHost{coordinators: coordinators{
+		m: m, topic: config.OffsetsTopic, partitionOf: group.PartitionOf, noun: "group",
+		kind: groupactor.KindName, waker: groupactor.WakerKind, over: groupactor.Over{},
+	}}
 	groups := groupactor.Kind(h.ports, supervise.Replica())
 	groups.Limit = cmp.Or(m.config.maxGroups, maxGroups)
 	m.system.Register(groups)
-	m.system.Register(groupactor.Waker(h.wakerPorts, supervise.Task()))
-	m.system.Register(groupactor.Sweeper(h.sweeperPorts, supervise.Task()))
+	m.system.Register(wake.Waker(groupactor.WakerKind, h.wakerPorts, supervise.Task()))
+	m.system.Register(wake.Sweeper(groupactor.SweeperKind, h.sweeperPorts, supervise.Task()))
 	m.system.Register(groupactor.Roster(func(bytes int) { h.bytes.Store(int64(bytes)) }, supervise.Task()))
 	var err error
 	if h.roster, err = m.system.Activate(groupactor.RosterKind, "member", 1); err != nil {
@@ -50,51 +52,8 @@ func newGroupHost(m *Member) (*groupHost, error) {
 	return h, nil
 }
 
-// partition finds the replica that keeps a group's rows, and the term in which this member leads it.
-func (h *groupHost) partition(name string) (*placed, uint64, error) {
-	t := h.m.table.Load().Topics[config.OffsetsTopic]
-	if t == nil {
-		return nil, 0, fault.New(fault.CoordinatorNotAvailable, "topic %s is not there yet", config.OffsetsTopic).
-			WithHint("find the coordinator first")
-	}
-	n := group.PartitionOf(name, int32(len(t.Partitions)))
-	p := h.m.directory.here.Load().at[record.TopicPartition{Topic: t.ID, Partition: n}]
-	if p == nil || p.ref.Load() == nil {
-		return nil, 0, fault.New(fault.NotCoordinator, "group %q: its partition %s/%d is not on this member", name, t.Name, n).
-			WithHint("find the coordinator again")
-	}
-	if cause := p.failed.Load(); cause != nil { // also where what is left of its log is shown
-		return nil, 0, fault.New(fault.CoordinatorNotAvailable, "group %q: %s/%d has stopped: %w", name, t.Name, n, *cause).
-			WithHint("restart the member; millstream doctor says what is damaged")
-	}
-	v := p.view.Load()
-	switch {
-	case v == nil || v.Leader && !v.Ready:
-		return nil, 0, fault.New(fault.CoordinatorLoadInProgress, "group %q: %s/%d is loading its log", name, t.Name, n).
-			WithHint("try again in a moment")
-	case !v.Leader:
-		return nil, 0, fault.New(fault.NotCoordinator, "group %q: this member does not lead %s/%d", name, t.Name, n).
-			WithHint("find the coordinator again")
-	}
-	return p, uint64(v.Epoch), nil
-}
-
-// Group implements broker.GroupDirectory. An actor of an older term is replaced.
-func (h *groupHost) Group(name string) (actors.Ref, error) {
-	_, epoch, err := h.partition(name)
-	if err != nil {
-		return actors.Ref{}, err
-	}
-	if ref, ok := h.m.system.Lookup(groupactor.KindName, name); ok && ref.Identity().Epoch == epoch {
-		return ref, nil
-	}
-	ref, err := h.m.system.Activate(groupactor.KindName, name, epoch)
-	if fault.CodeOf(err) == fault.ThrottlingQuotaExceeded {
-		err = fault.New(fault.CoordinatorNotAvailable, "group %q: too many groups are in use on this member: %w", name, err).
-			WithHint("try again when some of them have ended")
-	}
-	return ref, err
-}
+// Group implements broker.GroupDirectory.
+func (h *groupHost) Group(name string) (actors.Ref, error) { return h.find(name) }
 
 // Groups implements broker.GroupDirectory.
 func (h *groupHost) Groups(deadline time.Time, done func(map[string]group.Summary, error)) {
@@ -112,21 +71,6 @@ func (h *groupHost) stopped(id actors.Identity, err error) {
 	h.roster.Tell(groupactor.Ended{Group: id.Name, Epoch: id.Epoch})
 	if err != nil {
 		h.m.config.Logger.Info("group coordinator ended", "group", id.Name, "epoch", id.Epoch, "err", err)
-	}
-}
-
-// termOver hears that a waker has ended, and so a term of its partition. Coordinators whose term is over are told so:
-// a Join that waits for other members would learn it from nobody else. One that begins in this moment finds out by
-// itself, in ports.
-func (h *groupHost) termOver() {
-	if h.m.closing() {
-		return // all of them end
-	}
-	for _, ref := range h.m.system.Living(groupactor.KindName) {
-		id := ref.Identity()
-		if _, epoch, err := h.partition(id.Name); err != nil || epoch != id.Epoch {
-			ref.Tell(groupactor.Over{})
-		}
 	}
 }
 
@@ -148,16 +92,9 @@ func (h *groupHost) ports(id actors.Identity) groupactor.Ports {
 			h.roster.Tell(groupactor.Changed{Group: id.Name, Epoch: id.Epoch, Summary: s})
 		},
 		Load: func(deadline time.Time, done func(group.Stored, error)) {
-			q := partition.Query{Question: group.Load{Group: id.Name}, Deadline: deadline}
-			broker.Ask(ref, deadline, q, func(a partition.Reply, err error) {
-				stored, _ := a.Answer.(group.Stored)
-				done(stored, firstError(err, a.Err))
-			})
+			askMachine(ref, group.Load{Group: id.Name}, deadline, done)
 		},
-		Append: func(frame []byte, deadline time.Time, done func(error)) {
-			m := partition.Append{Acks: -1, Epoch: record.Epoch(id.Epoch), Frame: frame, Deadline: deadline}
-			broker.Ask(ref, deadline, m, func(a partition.Reply, err error) { done(firstError(err, a.Err)) })
-		},
+		Append: appending(ref, id.Epoch),
 		AppendWithin: func(frame []byte, w group.Within, deadline time.Time, done func(error)) {
 			m := partition.Append{Acks: -1, Epoch: record.Epoch(id.Epoch), Frame: frame, Deadline: deadline}
 			m.Transaction = partition.Transaction{ID: w.ID, Add: w.Enlist, ClientID: w.ClientID}
@@ -167,38 +104,23 @@ func (h *groupHost) ports(id actors.Identity) groupactor.Ports {
 }
 
 // resume starts the sweeper, and waits until the groups with members have a life again in all partitions that are led
-// here. Where a term ends meanwhile, the next one sees to that by itself.
+// here.
 func (h *groupHost) resume(ctx context.Context) error {
 	if _, err := h.m.system.Activate(groupactor.SweeperKind, "member", 1); err != nil {
 		return fmt.Errorf("start the sweeper of groups: %w", err)
 	}
-	var faults []error
-	for _, waker := range h.m.system.Living(groupactor.WakerKind) {
-		type answer struct{ err error }
-		a, err := broker.Await(ctx, func(done func(answer)) {
-			waker.Ask(h.m.by(ctx), groupactor.AwaitAwake{}, func(_ any, err error) { done(answer{err}) })
-		})
-		switch err := firstError(err, a.err); fault.CodeOf(err) {
-		case fault.None, fault.NotLeader, fault.LeaderNotAvailable:
-		default:
-			faults = append(faults, fmt.Errorf("begin the groups of replica %s: %w", waker.Identity().Name, err))
-		}
-	}
-	return errors.Join(faults...)
+	return h.awaitAwake(ctx)
 }
 
 // wakerPorts gives the waker of a partition what it works with.
-func (h *groupHost) wakerPorts(id actors.Identity) groupactor.WakerPorts {
+func (h *groupHost) wakerPorts(id actors.Identity) wake.WakerPorts {
 	p := h.m.directory.named(id.Name)
 	if p == nil { // the table dropped the partition in this moment
-		return groupactor.WakerPorts{}
+		return wake.WakerPorts{}
 	}
-	return groupactor.WakerPorts{
-		Members: func(deadline time.Time, done func([]string, error)) { h.members(p, deadline, done) },
-		Wake: func(name string) error {
-			_, err := h.m.system.Activate(groupactor.KindName, name, id.Epoch)
-			return err
-		},
+	return wake.WakerPorts{
+		Find: func(deadline time.Time, done func([]string, error)) { h.members(p, deadline, done) },
+		Wake: h.waking(id.Epoch),
 		Refused: func(waiting int, err error) {
 			if fault.CodeOf(err) == fault.Closing {
 				return
@@ -238,8 +160,8 @@ const (
 )
 
 // sweeperPorts is what the sweeper of this member works with.
-func (h *groupHost) sweeperPorts() groupactor.SweeperPorts {
-	return groupactor.SweeperPorts{
+func (h *groupHost) sweeperPorts() wake.SweeperPorts {
+	return wake.SweeperPorts{
 		Every: sweepEvery, Aged: h.aged,
 		Expire: func(name string) {
 			if ref, err := h.Group(name); err == nil { // else the next sweep finds it again
@@ -251,34 +173,9 @@ func (h *groupHost) sweeperPorts() groupactor.SweeperPorts {
 
 // aged asks all partitions that are led here for groups with old positions.
 func (h *groupHost) aged(now time.Time, done func([]string)) {
-	var refs []actors.Ref
-	for _, p := range h.m.directory.here.Load().byID {
-		if v := p.view.Load(); p.topic != nil && p.topic.Name == config.OffsetsTopic && v != nil && v.Ready {
-			refs = append(refs, *p.ref.Load())
-		}
-	}
 	middle := h.m.clocks.middle(now)
-	q := partition.Query{
-		Question: group.Aged{
-			BeforeMs: middle.Add(-h.m.config.OffsetsRetention).UnixMilli(), NowMs: middle.UnixMilli(), Limit: sweepGroups,
-		},
-		Deadline: now.Add(sweepEvery),
-	}
-	if len(refs) == 0 {
-		done(nil)
-		return
-	}
-	found := make([][]string, len(refs))
-	var left atomic.Int64
-	left.Store(int64(len(refs)))
-	for i, ref := range refs {
-		broker.Ask(ref, q.Deadline, q, func(a partition.Reply, _ error) {
-			found[i], _ = a.Answer.([]string) // a partition that can't answer is asked again at the next sweep
-			if left.Add(-1) == 0 {
-				done(slices.Concat(found...))
-			}
-		})
-	}
+	old := group.Aged{BeforeMs: middle.Add(-h.m.config.OffsetsRetention).UnixMilli(), NowMs: middle.UnixMilli(), Limit: sweepGroups}
+	h.names(old, now.Add(sweepEvery), done)
 }
 
 // changedTopics makes groups forget their positions in topics that were deleted. It runs where the table

@@ -142,6 +142,7 @@ func (m *Member) snapshot() observe.Snapshot {
 	table := m.table.Load()
 	s.Ready = !m.closing()
 	s.Cluster, s.Member = m.id.cluster, m.id.member
+	s.NowMs = m.clocks.middle(m.config.Now()).UnixMilli()
 	s.Topics, s.Tasks = len(table.Topics), len(placement.TasksOf(table, m.id.member))
 	s.FreeBytes, s.WaitingJobs = m.store.Free(), m.jobs.Waiting()
 	for _, d := range m.store.Damaged() {

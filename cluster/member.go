@@ -197,6 +197,9 @@ func (m *Member) populate(ctx context.Context, kafka string) (grpc net.Listener,
 	if err := m.directory.groups.resume(ctx); err != nil {
 		return nil, err
 	}
+	if err := m.directory.transactions.awaitAwake(ctx); err != nil {
+		return nil, err
+	}
 	return m.config.door("gRPC", m.config.GRPCListener, m.config.GRPC).Open()
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/actors/standby"
 	"github.com/millstream-io/millstream/actors/supervise"
 	taskactor "github.com/millstream-io/millstream/actors/task"
+	txnactor "github.com/millstream-io/millstream/actors/txn"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/subscription"
@@ -24,6 +25,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/machine/txn"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -109,7 +111,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	}
 	m.directory = &directory{
 		log: m.config.Logger, self: m.id.member, metadata: m.id.metadata,
-		system: m.system, store: m.store, apps: m.apps, groups: groups, renew: m.renew,
+		system: m.system, store: m.store, apps: m.apps, groups: groups, transactions: newTransactionHost(m), renew: m.renew,
 	}
 	m.table.Store(meta.New().Table())
 	m.broker = broker.New(broker.Config{
@@ -295,6 +297,10 @@ func (m *Member) stopped(id actors.Identity, err error) {
 		m.directory.groups.stopped(id, err)
 	case groupactor.WakerKind:
 		m.directory.groups.termOver()
+	case txnactor.KindName:
+		m.directory.transactions.stopped(id, err)
+	case txnactor.WakerKind:
+		m.directory.transactions.termOver()
 	default:
 		if err != nil {
 			m.config.Logger.Error("actor stopped", "kind", id.Kind, "identity", id.Name, "err", err)
@@ -316,17 +322,24 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 		},
 	}
 	m.peers.ports(&ports, p.tp)
-	leads := func(term record.Epoch) { m.directory.leads(id.Name, term) }
+	leads := func(beside string) func(record.Epoch) {
+		return func(term record.Epoch) { m.directory.leads(id.Name, beside, term) }
+	}
 	switch {
 	case p.topic == nil:
 		ports.Machine = func() partition.Machine { return meta.New() }
 		ports.Applied = func(machine partition.Machine) { m.publish(machine.(*meta.Machine).Table()) }
-		if ports.Leads = leads; m.peers != nil { // all may have been off: then only the log tells where they are
+		if ports.Leads = leads(controller.KindName); m.peers != nil { // all may have been off: then only the log tells where they are
 			ports.Replayed = ports.Applied
 		}
 	case p.topic.Name == config.OffsetsTopic:
 		ports.Machine = func() partition.Machine { return group.New() }
-		ports.Leads = leads
+		ports.Leads, ports.Enlist = leads(groupactor.WakerKind), m.directory.transactions.enlisting(p)
+	case p.topic.Name == config.TransactionsTopic:
+		ports.Machine = func() partition.Machine { return txn.New() }
+		ports.Leads = leads(txnactor.WakerKind)
+	default:
+		ports.Enlist = m.directory.transactions.enlisting(p)
 	}
 	return ports
 }
@@ -436,6 +449,7 @@ func (m *Member) describe() []config.Entry {
 			ID: uint64(m.id.member), Partitions: int32(c.DefaultPartitions), Replicas: int16(max(c.DefaultReplicas, 1)),
 			AutoCreate: c.AutoCreateTopics,
 			Offsets:    config.OffsetsPartitions, RebalanceDelay: c.GroupRebalanceDelay, OffsetsRetention: c.OffsetsRetention,
+			MaxTransactionTimeout: c.MaxTransactionTimeout, TransactionalIDExpiration: c.TransactionalIDExpiration,
 		}
 	}
 	running := tell(m.config)

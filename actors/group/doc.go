@@ -10,7 +10,7 @@
 // log refuses a coordinator that has not heard of it yet. A group that has nobody in it is put to sleep: its
 // rows stay.
 //
-// The kind of wakers begins the groups that have members in each new term, so that members who are gone are
+// Package wake begins the groups that have members in each new term, so that members who are gone are
 // missed although nobody asks.
 //
 // Invariants: the core is touched only in Receive; a request is answered exactly once; nothing is answered

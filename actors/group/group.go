@@ -12,6 +12,12 @@ import (
 // KindName is the name of the kind. Its identities are named as their groups.
 const KindName = "group"
 
+// The kinds of package wake that serve this one: who misses members that are gone, and who has old positions forgotten.
+const (
+	WakerKind   = "group-waker"
+	SweeperKind = "group-sweeper"
+)
+
 // MaxEarly is how many requests wait while a group's rows are read; further ones are refused.
 const MaxEarly = 4096
 

@@ -387,3 +387,17 @@ func TestWaitingTransactionsCostOnlyTheirSenders(t *testing.T) {
 		}
 	})
 }
+
+// Goal: a coordinator whose term is over ends, and whoever waits for it is refused. Method: tell it while a Join waits.
+func TestOver(t *testing.T) {
+	b := newBench(t).activate(1)
+	b.form()
+	waiting := b.send(joining(""))
+	b.ref.Tell(Over{})
+	if r := <-waiting; fault.CodeOf(r.Err) != fault.NotLeader {
+		t.Errorf("%+v", r)
+	}
+	if err := <-b.stopped; err != nil {
+		t.Error(err)
+	}
+}

@@ -29,6 +29,8 @@ type Directory interface {
 	Controller() (actors.Ref, bool)
 	// Elsewhere is what another member has told of a partition that it leads.
 	Elsewhere(record.TopicPartition) (Leadership, bool)
+	// Transactor finds the coordinator of a transactional id that this member decides for, beginning its life where it has none.
+	Transactor(id string) (actors.Ref, error)
 	GroupDirectory
 }
 

@@ -18,3 +18,8 @@ func (m *member) Groups(_ time.Time, done func(map[string]group.Summary, error))
 
 // Room has room.
 func (m *member) Room(int) bool { return true }
+
+// Transactor knows no transactional id, likewise.
+func (m *member) Transactor(id string) (actors.Ref, error) {
+	return actors.Ref{}, fault.New(fault.NotCoordinator, "transactional id %q is not here", id)
+}

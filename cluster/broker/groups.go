@@ -370,7 +370,7 @@ func (b *Broker) ListGroups(_ Who, deadline time.Time, done func([]ListedGroup, 
 // allGroups finds the groups that the log has, and then those that have an actor.
 func (b *Broker) allGroups(t *placement.Topic, deadline time.Time,
 	done func(stored []group.Listed, awake map[string]group.Summary, err error)) {
-	b.storedGroups(t, deadline, func(stored []group.Listed, err error) {
+	allRows(b, t, deadline, group.List{}, func(stored []group.Listed, err error) {
 		if err != nil {
 			done(nil, nil, err)
 			return
@@ -379,23 +379,23 @@ func (b *Broker) allGroups(t *placement.Topic, deadline time.Time,
 	})
 }
 
-// storedGroups asks every partition of the offsets topic that lives here.
-func (b *Broker) storedGroups(t *placement.Topic, deadline time.Time, done func([]group.Listed, error)) {
+// allRows asks every partition of an internal topic that is led here for a list.
+func allRows[A any](b *Broker, t *placement.Topic, deadline time.Time, question any, done func([]A, error)) {
 	type part struct {
-		list []group.Listed
+		list []A
 		err  error
 	}
 	parts := make([]part, len(t.Partitions))
 	var left atomic.Int64
 	left.Store(int64(len(parts)))
 	for p := range parts {
-		b.askRows(t, record.Partition(p), deadline, group.List{}, func(answer any, err error) {
-			parts[p].list, _ = answer.([]group.Listed)
+		b.askRows(t, record.Partition(p), deadline, question, func(answer any, err error) {
+			parts[p].list, _ = answer.([]A)
 			parts[p].err = err
 			if left.Add(-1) > 0 {
 				return
 			}
-			var all []group.Listed
+			var all []A
 			for _, q := range parts {
 				if q.err != nil {
 					done(nil, q.err)
@@ -408,7 +408,7 @@ func (b *Broker) storedGroups(t *placement.Topic, deadline time.Time, done func(
 	}
 }
 
-// askRows puts a question to the machine of one partition of the offsets topic.
+// askRows puts a question to the machine of one partition of an internal topic.
 func (b *Broker) askRows(t *placement.Topic, p record.Partition, deadline time.Time, question any, done func(any, error)) {
 	r, ok := b.c.Directory.Replica(record.TopicPartition{Topic: t.ID, Partition: p})
 	if ok {
@@ -416,7 +416,7 @@ func (b *Broker) askRows(t *placement.Topic, p record.Partition, deadline time.T
 		ok = v == nil || v.Leader || v.LeaderReplica == 0
 	}
 	if !ok {
-		done(nil, nil) // another member decides for its groups
+		done(nil, nil) // another member decides for what it keeps
 		return
 	}
 	r.Ref.Ask(deadline, partition.Query{Question: question, Deadline: deadline}, func(answer any, err error) {

@@ -113,21 +113,7 @@ func (b *Broker) coordinator(t *placement.Topic, name string) (Replica, error) {
 
 // offsetsTopic finds the internal topic, or has it made.
 func (b *Broker) offsetsTopic(deadline time.Time, done func(*placement.Topic, error)) {
-	if t := b.Table().Topics[config.OffsetsTopic]; t != nil {
-		done(t, nil)
-		return
-	}
-	b.createInternal(config.OffsetsTopic, config.OffsetsPartitions, deadline, func(err error) {
-		if t := b.Table().Topics[config.OffsetsTopic]; t != nil { // made now, by this request or by another
-			done(t, nil)
-			return
-		}
-		if err == nil || fault.CodeOf(err) == fault.TopicAlreadyExists {
-			err = fault.New(fault.LeaderNotAvailable, "topic %s has just been made, and this member has not heard of it yet",
-				config.OffsetsTopic).WithHint("try again in a moment")
-		}
-		done(nil, err)
-	})
+	b.internalTopic(config.OffsetsTopic, config.OffsetsPartitions, deadline, done)
 }
 
 // positionsOf puts the answer in the order of the question; where nothing was committed the offset is -1.

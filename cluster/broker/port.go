@@ -63,4 +63,6 @@ type Inner interface {
 	Fence(f Fence, done func(Fenced))
 	// Mark ends a transaction in a partition that this member leads, also of an internal topic.
 	Mark(m Mark, done func(error))
+	// Enlist is AddToTransaction for a replica that has got a batch: its partition is there, and may be an internal one.
+	Enlist(a AddToTransaction, done func(error))
 }

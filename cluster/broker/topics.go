@@ -49,6 +49,25 @@ func createdTopic(c controller.TopicCreated) CreatedTopic {
 	}
 }
 
+// internalTopic finds an internal topic, or has it made.
+func (b *Broker) internalTopic(name string, partitions int32, deadline time.Time, done func(*placement.Topic, error)) {
+	if t := b.Table().Topics[name]; t != nil {
+		done(t, nil)
+		return
+	}
+	b.createInternal(name, partitions, deadline, func(err error) {
+		if t := b.Table().Topics[name]; t != nil { // made now, by this request or by another
+			done(t, nil)
+			return
+		}
+		if err == nil || fault.CodeOf(err) == fault.TopicAlreadyExists {
+			err = fault.New(fault.LeaderNotAvailable, "topic %s has just been made, and this member has not heard of it yet",
+				name).WithHint("try again in a moment")
+		}
+		done(nil, err)
+	})
+}
+
 // createInternal makes a topic that only the engine writes to, of which the newest record of each key stays.
 func (b *Broker) createInternal(name string, partitions int32, deadline time.Time, done func(error)) {
 	policy := "compact"
@@ -105,31 +124,21 @@ func (b *Broker) CreatePartitions(_ Who, t []MorePartitions, validateOnly bool, 
 	})
 }
 
-// InitProducer implements Port. Whoever asks with an id it has already gets a new one: without transactions
-// nothing hangs on the old one.
+// InitProducer implements Port. Whoever asks with a producer id and no transactional one gets a new one: nothing hangs on
+// the old one.
 func (b *Broker) InitProducer(p InitProducer, done func(InitedProducer)) {
-	refused := InitedProducer{ID: record.NoProducer, Epoch: -1}
 	if p.TransactionalID != nil {
-		refused.Err = NoTransactions(*p.TransactionalID)
-		done(refused)
+		b.initTransactor(p, done)
 		return
 	}
 	m := controller.AllocateProducerID{Deadline: p.Deadline}
 	AskController(b.c.Directory, p.Deadline, m, func(a controller.ProducerIDAllocated, err error) {
 		if err != nil {
-			refused.Err = err
-			done(refused)
+			done(InitedProducer{ID: record.NoProducer, Epoch: -1, Err: err})
 			return
 		}
 		done(InitedProducer{ID: a.ID, Epoch: 0})
 	})
-}
-
-// NoTransactions refuses whatever comes with a transactional id. Of all refusals this one ends the producers of
-// every client at once, with its text where the client shows any; others are tried again until their time is up.
-func NoTransactions(id string) error {
-	return fault.New(fault.TransactionalIDRefused, "transactional id %q: this version has no transactions", id).
-		WithHint("leave transactional.id out: idempotence works without it")
 }
 
 // ask puts a change to the controller and takes an answer of type A, when the table has the change.

@@ -52,6 +52,8 @@ type Metrics struct {
 	partitions *partitionMeters
 	tasks      *tasksMeter
 	state      *stateMeter
+
+	transactions *Transactions
 }
 
 // New makes the metrics of a member, all at zero.
@@ -70,12 +72,14 @@ func New(o Options) *Metrics {
 		tasks:      newTasksMeter(r),
 		state:      newStateMeter(r),
 		partitions: newPartitionMeters(r, o.MaxPartitions),
+
+		transactions: newTransactions(r),
 	}
 	r.MustRegister(
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), buildInfo(),
 	)
 	if o.Snapshot != nil {
-		r.MustRegister(&snapshotCollector{ask: o.Snapshot, partitions: m.partitions, state: m.state})
+		r.MustRegister(&snapshotCollector{ask: o.Snapshot, partitions: m.partitions, state: m.state, transactions: m.transactions})
 	}
 	return m
 }

@@ -19,6 +19,7 @@ type Snapshot struct {
 
 	Member  record.MemberID
 	Cluster string
+	NowMs   int64 // since 1970, by the clock that ages are judged by
 
 	Topics      int   // in the cluster, internal ones included
 	Tasks       int   // stream tasks that the table places here
@@ -56,6 +57,8 @@ type snapshotCollector struct {
 	ask        func() Snapshot
 	partitions *partitionMeters
 	state      *stateMeter
+
+	transactions *Transactions
 }
 
 var _ prometheus.Collector = (*snapshotCollector)(nil)
@@ -123,7 +126,7 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		memberInfo, ready, topics, hosted, serving, leading, unlisted, hostedTasks, jobs, free, fenced, lost, ranges,
 		logStart, watermark, stable, logEnd, epoch, isLeader, entries, batches, bytes, stalls, leaders, readOnly,
-		damaged, compactions, compactRead, compactLeft, dirty, stateMemory, stateOpen, stateIdle,
+		damaged, compactions, compactRead, compactLeft, dirty, stateMemory, stateOpen, stateIdle, openTransactions, oldestTransaction,
 	} {
 		to <- d
 	}
@@ -161,6 +164,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.gauge(jobs, float64(s.WaitingJobs))
 	out.gauge(free, float64(s.FreeBytes))
 	out.gauge(ranges, float64(s.DamagedRanges))
+	c.transactions.collect(out, s.NowMs)
 	for _, class := range s.LostClasses {
 		out.gauge(lost, 1, class)
 	}

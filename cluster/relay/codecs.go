@@ -71,6 +71,17 @@ func Codecs(now func() time.Time) []actors.Codec {
 		large(plain.Message[answers[app.Report]](173, now)),
 		plain.Message[drawApp](174, now),
 		plain.Message[drawing](175, now),
+
+		plain.Message[initProducer](180, now),
+		plain.Message[answers[broker.InitedProducer]](181, now),
+		plain.Message[addToTransaction](182, now),
+		plain.Message[endTransaction](183, now),
+		plain.Message[answers[broker.EndedTransaction]](184, now),
+		plain.Message[describeTransactions](185, now),
+		plain.Message[listTransactions](186, now),
+		large(plain.Message[answers[broker.DescribedTransaction]](187, now)),
+		plain.Message[abortTransaction](188, now),
+		plain.Message[mark](189, now),
 	}
 }
 

@@ -23,6 +23,12 @@ func movable(err error) bool {
 	return false
 }
 
+// unready reports whether a coordinator may answer soon.
+func unready(err error) bool {
+	code := fault.CodeOf(err)
+	return code == fault.CoordinatorNotAvailable || code == fault.CoordinatorLoadInProgress
+}
+
 // heard is what another member's refusal means here. This member knows the partition, so one that does not has only not
 // heard of it yet.
 func (r *Relay) heard(from record.MemberID, err error) error {
@@ -82,6 +88,7 @@ type errand[Q, A any] struct {
 	errOf    func(*A) *error
 	refused  A    // what an item gets with an error of the way
 	twice    bool // it may be asked again where nobody knows whether it was done
+	patient  bool // it is asked again also where a coordinator is not ready
 	done     func([]A)
 
 	out    []A
@@ -145,7 +152,8 @@ func (e *errand[Q, A]) take(s share, all []A, err error) {
 func (e *errand[Q, A]) settle(which []int) {
 	var again []int
 	for _, i := range which {
-		if err := *e.errOf(&e.out[i]); movable(err) && (e.twice || fault.CodeOf(err) != fault.Unreachable) {
+		err := *e.errOf(&e.out[i])
+		if movable(err) && (e.twice || fault.CodeOf(err) != fault.Unreachable) || e.patient && unready(err) {
 			again = append(again, i)
 		}
 	}

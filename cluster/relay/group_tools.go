@@ -2,21 +2,17 @@ package relay
 
 import (
 	"context"
-	"slices"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/machine/group"
-	"github.com/millstream-io/millstream/proto/record"
 )
 
 // commit is Commit of a broker.
 type commit struct{ Commit broker.Commit }
 
 func (q commit) put(p broker.Inner, answer func(any)) func() {
-	p.Commit(q.Commit, func(err error) { answer(answers[refusal]{refusals([]error{err})}) })
+	p.Commit(q.Commit, answerError(answer))
 	return nil
 }
 
@@ -166,47 +162,9 @@ func (q listGroups) put(p broker.Inner, answer func(any)) func() {
 
 // ListGroups implements broker.Port: the groups of all who coordinate some.
 func (r *Relay) ListGroups(who broker.Who, deadline time.Time, done func([]broker.ListedGroup, error)) {
-	r.listGroups(listGroups{who, r.by(deadline)}, firstPause, done)
-}
-
-// listGroups asks all at once, and all again where one of them has not led yet, or does no more.
-func (r *Relay) listGroups(q listGroups, pause time.Duration, done func([]broker.ListedGroup, error)) {
-	t, err := r.Topic(broker.Who{}, offsetsTopic)
-	if err != nil {
-		done(nil, nil)
-		return
-	}
-	all, routes := make([]int, len(t.Partitions)), make([]route, len(t.Partitions))
-	for p := range all {
-		all[p], routes[p] = p, r.lead(place{offsetsTopic, record.Partition(p)})
-	}
-	shares := shareOut(all, func(p int) record.MemberID { return routes[p].member })
-	lists, errs := make([][]broker.ListedGroup, len(shares)), make([]error, len(shares))
-	var left atomic.Int64
-	left.Store(int64(len(shares)))
-	for n, s := range shares {
-		ask(r, routes[s.places[0]], 0, q.Deadline, q, func(a answers[broker.ListedGroup], err error) {
-			lists[n], errs[n] = a.All, err
-			if left.Add(-1) > 0 {
-				return
-			}
-			if slices.ContainsFunc(errs, movable) && r.again(pause, q.Deadline) {
-				time.AfterFunc(pause, func() { r.listGroups(q, min(2*pause, mostPause), done) })
-				return
-			}
-			done(merge(lists, errs))
-		})
-	}
-}
-
-// merge makes one list. A group that has just moved may be told by two.
-func merge(lists [][]broker.ListedGroup, errs []error) ([]broker.ListedGroup, error) {
-	for _, err := range errs {
-		if err != nil {
-			return nil, broker.Coordination(err)
-		}
-	}
-	all := slices.Concat(lists...)
-	slices.SortStableFunc(all, func(a, b broker.ListedGroup) int { return strings.Compare(a.Name, b.Name) })
-	return slices.CompactFunc(all, func(a, b broker.ListedGroup) bool { return a.Name == b.Name }), nil
+	deadline = r.by(deadline)
+	listing[broker.ListedGroup]{
+		r: r, topic: offsetsTopic, deadline: deadline, ask: listGroups{who, deadline}, done: done,
+		name: func(g broker.ListedGroup) string { return g.Name },
+	}.run(firstPause)
 }

@@ -20,6 +20,9 @@ type Broker struct {
 
 	RebalanceDelay   time.Duration // of the first member of an empty group
 	OffsetsRetention time.Duration // of a group without members
+
+	MaxTransactionTimeout     time.Duration
+	TransactionalIDExpiration time.Duration
 }
 
 // DescribeBroker lists a member's configuration under Kafka's names, in a fixed order; defaults is what a
@@ -79,6 +82,10 @@ var brokerKeys = []struct {
 	{"group.initial.rebalance.delay.ms", TypeInt,
 		func(b Broker) string { return strconv.FormatInt(b.RebalanceDelay.Milliseconds(), 10) },
 		"How long the first member of an empty group waits for others, in milliseconds."},
+	{"transaction.max.timeout.ms", TypeInt, func(b Broker) string { return positive(b.MaxTransactionTimeout.Milliseconds()) },
+		"Longest timeout that a transactional producer may ask for, in milliseconds."},
+	{"transactional.id.expiration.ms", TypeLong, func(b Broker) string { return positive(b.TransactionalIDExpiration.Milliseconds()) },
+		"How long a transactional id is kept that nobody uses, in milliseconds."},
 }
 
 // clusterKey maps a topic key to the name that Kafka gives its cluster-wide default.

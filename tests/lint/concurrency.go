@@ -22,7 +22,10 @@ var coreFolders = []string{
 
 // hosts are what keeps the changing state of a member beside the kinds: folders, and files of the composition root.
 // What is not there yet is covered once it is.
-var hosts = []string{"cluster/app/host", "cluster/subscription", "cluster/directory.go", "cluster/groups.go"}
+var hosts = []string{
+	"cluster/app/host", "cluster/subscription", "cluster/directory.go", "cluster/groups.go", "cluster/coordinators.go",
+	"cluster/transactions.go",
+}
 
 // use is a forbidden use inside a file: what it is and where.
 type use struct {

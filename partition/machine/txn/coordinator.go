@@ -31,6 +31,7 @@ type Effects struct {
 	Appends  []Append // one at most, and none while another is under way
 	Marks    []Mark
 	Allocate bool      // get a new producer id; it comes back as Allocated
+	Decided  []bool    // for each transaction that is ending from now on, whether it commits; for counting
 	TimedOut *Row      // not nil: this transaction is aborted because it was open for too long; for a log
 	Wake     time.Time // give Tick at this time; zero: never
 	Idle     bool      // nothing is open, and nothing is held that is not in the log: the coordinator may be dropped
@@ -98,6 +99,14 @@ func (c *Coordinator) SetClock(ahead time.Duration) { c.ahead = ahead }
 
 // State returns where the id is now; the log may not have it yet.
 func (c *Coordinator) State() State { return c.row.State }
+
+// OpenSinceMs returns when the transaction began while State is Open, in ms since 1970, and -1 else.
+func (c *Coordinator) OpenSinceMs() int64 {
+	if !c.row.State.Open() {
+		return -1
+	}
+	return c.row.StartMs
+}
 
 // Step takes one input and says what must happen. It does no I/O and reads no clock; now must not go back.
 func (c *Coordinator) Step(now time.Time, in Input) Effects {

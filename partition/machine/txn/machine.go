@@ -39,6 +39,9 @@ type Aged struct {
 	Limit    int
 }
 
+// Size asks how many ids there are, which costs nothing; answered by an int.
+type Size struct{}
+
 // Count asks for numbers; answered by Counted.
 type Count struct{}
 
@@ -77,7 +80,7 @@ func (m *Machine) put(r Row) {
 	}
 }
 
-// Query answers Load, List, Unfinished, Aged and Count.
+// Query answers Load, List, Unfinished, Aged, Size and Count.
 func (m *Machine) Query(question any) any {
 	switch q := question.(type) {
 	case Load:
@@ -92,6 +95,8 @@ func (m *Machine) Query(question any) any {
 	case Aged:
 		ids := m.ids(func(r Row) bool { return !r.State.Open() && r.UpdatedMs < q.BeforeMs })
 		return ids[:min(len(ids), max(q.Limit, 0))]
+	case Size:
+		return len(m.rows)
 	case Count:
 		return m.count()
 	}

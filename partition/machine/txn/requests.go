@@ -201,6 +201,7 @@ func (c *Coordinator) prepare(commit bool) {
 		c.row.State = PrepareCommit
 	}
 	c.changed()
+	c.eff.Decided = append(c.eff.Decided, commit)
 	c.abortAt, c.marks = time.Time{}, markers{after: c.log.wanted}
 }
 

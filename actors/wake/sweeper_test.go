@@ -1,4 +1,4 @@
-package group
+package wake
 
 import (
 	"testing"
@@ -18,7 +18,7 @@ func TestSweeper(t *testing.T) {
 		begin := time.Now()
 		var at []time.Duration
 		var told []string
-		system.Register(Sweeper(func() SweeperPorts {
+		system.Register(Sweeper("sweeper", func() SweeperPorts {
 			return SweeperPorts{
 				Every: time.Minute,
 				Aged: func(now time.Time, done func([]string)) {
@@ -28,7 +28,7 @@ func TestSweeper(t *testing.T) {
 				Expire: func(name string) { told = append(told, name) },
 			}
 		}, supervise.Replica()))
-		if _, err := system.Activate(SweeperKind, "member", 1); err != nil {
+		if _, err := system.Activate("sweeper", "member", 1); err != nil {
 			t.Fatal(err)
 		}
 		<-time.After(130 * time.Second)

@@ -1,4 +1,4 @@
-package group
+package wake
 
 import (
 	"fmt"
@@ -24,7 +24,7 @@ type wakes struct {
 
 func (k *wakes) ports(actors.Identity) WakerPorts {
 	return WakerPorts{
-		Members: func(_ time.Time, done func([]string, error)) {
+		Find: func(_ time.Time, done func([]string, error)) {
 			if k.silent > 0 {
 				k.silent--
 				done(nil, fault.New(fault.RequestTimedOut, "slow"))
@@ -56,9 +56,9 @@ func TestWaker(t *testing.T) {
 		}
 		system := actors.New(actors.Options{OnUnknown: func(_ actors.Identity, m any) { t.Errorf("unknown %T", m) }})
 		defer system.Close()
-		system.Register(Waker(k.ports, supervise.Task()))
+		system.Register(Waker("waker", k.ports, supervise.Task()))
 		begin := time.Now()
-		ref, err := system.Activate(WakerKind, "7", 3)
+		ref, err := system.Activate("waker", "7", 3)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -81,16 +81,28 @@ func TestWaker(t *testing.T) {
 	})
 }
 
-// Goal: a coordinator whose term is over ends, and whoever waits for it is refused. Method: tell it while a Join waits.
-func TestOver(t *testing.T) {
-	b := newBench(t).activate(1)
-	b.form()
-	waiting := b.send(joining(""))
-	b.ref.Tell(Over{})
-	if r := <-waiting; fault.CodeOf(r.Err) != fault.NotLeader {
-		t.Errorf("%+v", r)
-	}
-	if err := <-b.stopped; err != nil {
-		t.Error(err)
-	}
+// Goal: a name whose life has ended too early is woken again, once and not in a loop without pauses. Method: fake time; the
+// same name told twice.
+func TestAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := &wakes{}
+		k.room.Store(10)
+		system := actors.New(actors.Options{})
+		defer system.Close()
+		system.Register(Waker("waker", k.ports, supervise.Task()))
+		ref, err := system.Activate("waker", "7", 3)
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		ref.Tell(Again{"g"})
+		ref.Tell(Again{"g"})
+		if synctest.Wait(); len(k.woken) > 0 {
+			t.Errorf("before the pause: %v", k.woken)
+		}
+		<-time.After(time.Minute)
+		if synctest.Wait(); !slices.Equal(k.woken, []string{"g"}) {
+			t.Errorf("woken: %v", k.woken)
+		}
+	})
 }

@@ -1,4 +1,4 @@
-package group
+package wake
 
 import (
 	"time"
@@ -7,23 +7,19 @@ import (
 	"github.com/millstream-io/millstream/actors/supervise"
 )
 
-// SweeperKind is the name of the kind of which each member has one actor: it wakes the groups whose positions
-// are old, so that they forget them.
-const SweeperKind = "group-sweeper"
-
 // SweeperPorts is what a sweeper works with. Its functions are called in Receive and must not block.
 type SweeperPorts struct {
 	Every time.Duration // between two sweeps
-	// Aged finds groups without members that have something old. done runs exactly once, on any goroutine.
-	Aged func(now time.Time, done func(groups []string))
-	// Expire tells a group to forget what is old.
-	Expire func(group string)
+	// Aged finds names that have something old. done runs exactly once, on any goroutine.
+	Aged func(now time.Time, done func(names []string))
+	// Expire tells a name to forget what is old.
+	Expire func(name string)
 }
 
-// Sweeper makes the kind.
-func Sweeper(ports func() SweeperPorts, restart supervise.Policy) actors.Kind {
+// Sweeper makes a kind of which each member has one actor.
+func Sweeper(kind string, ports func() SweeperPorts, restart supervise.Policy) actors.Kind {
 	return actors.Kind{
-		Name:    SweeperKind,
+		Name:    kind,
 		Restart: restart,
 		New:     func(actors.Identity) actors.Actor { return &sweeper{p: ports()} },
 	}
@@ -34,7 +30,7 @@ type sweeper struct{ p SweeperPorts }
 // sweep begins a sweep, aged ends it.
 type (
 	sweep struct{}
-	aged  struct{ groups []string }
+	aged  struct{ names []string }
 )
 
 // Receive implements actors.Actor.
@@ -44,9 +40,9 @@ func (s *sweeper) Receive(c actors.Context, m any) {
 		c.After(s.p.Every, sweep{})
 	case sweep:
 		post := c.Post()
-		s.p.Aged(c.Now(), func(groups []string) { post(aged{groups}) })
+		s.p.Aged(c.Now(), func(names []string) { post(aged{names}) })
 	case aged:
-		for _, name := range m.groups {
+		for _, name := range m.names {
 			s.p.Expire(name)
 		}
 		c.After(s.p.Every, sweep{})

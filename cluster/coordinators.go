@@ -1,0 +1,156 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/wake"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// coordinators is what groups and transactional ids have in common: each name has its rows in one partition of an internal
+// topic, and an actor beside the leader of that partition, with the leader's term as its epoch.
+type coordinators struct {
+	m           *Member
+	topic       string
+	partitionOf func(name string, n int32) record.Partition
+	noun        string // what a name stands for, in messages
+	kind, waker string
+	over        any // tells an actor of the kind that its term is over
+}
+
+// partition finds the replica that keeps the rows of a name, and the term in which this member leads it.
+func (c *coordinators) partition(name string) (*placed, uint64, error) {
+	t := c.m.table.Load().Topics[c.topic]
+	if t == nil {
+		return nil, 0, fault.New(fault.CoordinatorNotAvailable, "topic %s is not there yet", c.topic).
+			WithHint("find the coordinator first")
+	}
+	n := c.partitionOf(name, int32(len(t.Partitions)))
+	p := c.m.directory.here.Load().at[record.TopicPartition{Topic: t.ID, Partition: n}]
+	if p == nil || p.ref.Load() == nil {
+		return nil, 0, fault.New(fault.NotCoordinator, "%s %q: its partition %s/%d is not on this member", c.noun, name, t.Name, n).
+			WithHint("find the coordinator again")
+	}
+	if cause := p.failed.Load(); cause != nil { // also where what is left of its log is shown
+		return nil, 0, fault.New(fault.CoordinatorNotAvailable, "%s %q: %s/%d has stopped: %w", c.noun, name, t.Name, n, *cause).
+			WithHint("restart the member; millstream doctor says what is damaged")
+	}
+	v := p.view.Load()
+	switch {
+	case v == nil || v.Leader && !v.Ready:
+		return nil, 0, fault.New(fault.CoordinatorLoadInProgress, "%s %q: %s/%d is loading its log", c.noun, name, t.Name, n).
+			WithHint("try again in a moment")
+	case !v.Leader:
+		return nil, 0, fault.New(fault.NotCoordinator, "%s %q: this member does not lead %s/%d", c.noun, name, t.Name, n).
+			WithHint("find the coordinator again")
+	}
+	return p, uint64(v.Epoch), nil
+}
+
+// find finds the actor of a name, beginning its life where it has none. An actor of an older term is replaced.
+func (c *coordinators) find(name string) (actors.Ref, error) {
+	_, epoch, err := c.partition(name)
+	if err != nil {
+		return actors.Ref{}, err
+	}
+	if ref, ok := c.m.system.Lookup(c.kind, name); ok && ref.Identity().Epoch == epoch {
+		return ref, nil
+	}
+	ref, err := c.m.system.Activate(c.kind, name, epoch)
+	if fault.CodeOf(err) == fault.ThrottlingQuotaExceeded {
+		err = fault.New(fault.CoordinatorNotAvailable, "%s %q: too many %[1]ss are in use on this member: %[3]w", c.noun, name, err).
+			WithHint("try again when some of them have ended")
+	}
+	return ref, err
+}
+
+// termOver hears that a waker has ended, and so a term of its partition. Coordinators whose term is over are told so:
+// a request that waits for something else than the log would learn it from nobody else. One that begins in this moment
+// finds out by itself, in its ports.
+func (c *coordinators) termOver() {
+	if c.m.closing() {
+		return // all of them end
+	}
+	for _, ref := range c.m.system.Living(c.kind) {
+		id := ref.Identity()
+		if _, epoch, err := c.partition(id.Name); err != nil || epoch != id.Epoch {
+			ref.Tell(c.over)
+		}
+	}
+}
+
+// awaitAwake waits until the wakers of all partitions that are led here have done their work. Where a term ends meanwhile,
+// the next one sees to that by itself.
+func (c *coordinators) awaitAwake(ctx context.Context) error {
+	var faults []error
+	for _, waker := range c.m.system.Living(c.waker) {
+		type answer struct{ err error }
+		a, err := broker.Await(ctx, func(done func(answer)) {
+			waker.Ask(c.m.by(ctx), wake.AwaitAwake{}, func(_ any, err error) { done(answer{err}) })
+		})
+		switch err := firstError(err, a.err); fault.CodeOf(err) {
+		case fault.None, fault.NotLeader, fault.LeaderNotAvailable:
+		default:
+			faults = append(faults, fmt.Errorf("begin the %ss of replica %s: %w", c.noun, waker.Identity().Name, err))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// waking is how a waker begins lives in its term.
+func (c *coordinators) waking(term uint64) func(name string) error {
+	return func(name string) error {
+		_, err := c.m.system.Activate(c.kind, name, term)
+		return err
+	}
+}
+
+// names asks all partitions that are led here a question that is answered with names.
+func (c *coordinators) names(question any, deadline time.Time, done func([]string)) {
+	var refs []actors.Ref
+	for _, p := range c.m.directory.here.Load().byID {
+		if v, ref := p.view.Load(), p.ref.Load(); p.topic != nil && p.topic.Name == c.topic && v != nil && v.Ready && ref != nil {
+			refs = append(refs, *ref)
+		}
+	}
+	if len(refs) == 0 {
+		done(nil)
+		return
+	}
+	found := make([][]string, len(refs))
+	var left atomic.Int64
+	left.Store(int64(len(refs)))
+	for i, ref := range refs {
+		askMachine(ref, question, deadline, func(names []string, _ error) {
+			found[i] = names // a partition that can't answer is asked again at the next sweep
+			if left.Add(-1) == 0 {
+				done(slices.Concat(found...))
+			}
+		})
+	}
+}
+
+// askMachine puts a question to the machine of a replica that leads, and takes an answer of type A.
+func askMachine[A any](replica actors.Ref, question any, deadline time.Time, done func(A, error)) {
+	broker.Ask(replica, deadline, partition.Query{Question: question, Deadline: deadline}, func(r partition.Reply, err error) {
+		a, _ := r.Answer.(A)
+		done(a, firstError(err, r.Err))
+	})
+}
+
+// appending is how a coordinator adds rows to a log, which takes them in its term only.
+func appending(replica actors.Ref, term uint64) func(frame []byte, deadline time.Time, done func(error)) {
+	return func(frame []byte, deadline time.Time, done func(error)) {
+		m := partition.Append{Acks: -1, Epoch: record.Epoch(term), Frame: frame, Deadline: deadline}
+		broker.Ask(replica, deadline, m, func(a partition.Reply, err error) { done(firstError(err, a.Err)) })
+	}
+}

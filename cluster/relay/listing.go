@@ -1,0 +1,63 @@
+package relay
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// listing is a question for all who lead a partition of an internal topic. Their answers become one list, ascending by name.
+type listing[A any] struct {
+	r        *Relay
+	topic    broker.TopicRef
+	deadline time.Time
+	ask      question
+	name     func(A) string
+	done     func([]A, error)
+}
+
+// run asks all at once, and all again after a pause where one of them has not led yet, or does no more.
+func (l listing[A]) run(pause time.Duration) {
+	t, err := l.r.Topic(broker.Who{}, l.topic)
+	if err != nil {
+		l.done(nil, nil)
+		return
+	}
+	all, routes := make([]int, len(t.Partitions)), make([]route, len(t.Partitions))
+	for p := range all {
+		all[p], routes[p] = p, l.r.lead(place{l.topic, record.Partition(p)})
+	}
+	shares := shareOut(all, func(p int) record.MemberID { return routes[p].member })
+	lists, errs := make([][]A, len(shares)), make([]error, len(shares))
+	var left atomic.Int64
+	left.Store(int64(len(shares)))
+	for n, s := range shares {
+		ask(l.r, routes[s.places[0]], 0, l.deadline, l.ask, func(a answers[A], err error) {
+			lists[n], errs[n] = a.All, err
+			if left.Add(-1) > 0 {
+				return
+			}
+			if slices.ContainsFunc(errs, movable) && l.r.again(pause, l.deadline) {
+				time.AfterFunc(pause, func() { l.run(min(2*pause, mostPause)) })
+				return
+			}
+			l.done(l.merge(lists, errs))
+		})
+	}
+}
+
+// merge makes one list. What has just moved may be told by two.
+func (l listing[A]) merge(lists [][]A, errs []error) ([]A, error) {
+	for _, err := range errs {
+		if err != nil {
+			return nil, broker.Coordination(err)
+		}
+	}
+	all := slices.Concat(lists...)
+	slices.SortStableFunc(all, func(a, b A) int { return strings.Compare(l.name(a), l.name(b)) })
+	return slices.CompactFunc(all, func(a, b A) bool { return l.name(a) == l.name(b) }), nil
+}
