@@ -118,7 +118,7 @@ func (r *Replica) planCompaction(in Measured) {
 		policy, l.Bound = compaction.Policy{Open: in.Open}, min(l.Bound, c.marks.Tombstones)
 	}
 	stable := r.producers.Stable(r.commitEnd)
-	if c.held && stable == c.stable { // no pass would come further
+	if c.held = c.held && stable == c.stable; c.held { // no pass would come further
 		l.Bound = min(l.Bound, c.cleaned)
 	}
 	now := r.logNowMs()
@@ -145,7 +145,7 @@ func (r *Replica) planCompaction(in Measured) {
 	if !work.Worth || work.Through < r.tail.First {
 		return
 	}
-	c.underWay, c.dirt, c.stable, c.held = true, state.Dirt{}, stable, false
+	c.underWay, c.dirt, c.stable = true, state.Dirt{}, stable
 	r.eff.Compact = &Compact{
 		First: r.tail.First, Cleaned: c.cleaned, Through: work.Through, Tombstones: l.Tombstones, End: r.commitEnd,
 		Stable: stable, Aborts: r.producers.Aborts(),
@@ -193,7 +193,7 @@ func (r *Replica) onCompacted(in Compacted) {
 		c.cleaned, c.waiting = in.Through, in.Facts.Waiting
 		r.viewStale = true
 	}
-	c.held = in.Facts.HeldAt == in.Through+1
+	c.held = c.held || in.Facts.HeldAt == in.Through+1
 	// Not as soon as their records are gone here: a new replica may get this list, and the log from one that still has them.
 	if last := in.Facts.Unmarked; last.Index > 0 && last.Index <= in.Through {
 		r.producers.ForgetAborted(last.Offset + 1)

@@ -327,6 +327,10 @@ func (p *player) compacted(args map[string]string) partition.Input {
 	}
 	in := partition.Compacted{By: p.life, Through: uint64(number(args["through"])), Before: 500, After: 100}
 	in.Facts.Waiting = uint64(number(args["waiting"]))
+	in.Facts.HeldAt = uint64(number(args["held"]))
+	if i := uint64(number(args["unmarked"])); i > 0 {
+		in.Facts.Unmarked.Index, in.Facts.Unmarked.Offset = i, p.entries[i].Last
+	}
 	switch args["err"] {
 	case "full":
 		in.Err = fault.New(fault.DiskFull, "the disk is full")
