@@ -179,7 +179,7 @@ func viewOfLog(store state.LogStore, id record.ReplicaID) (*segment.View, error)
 	if !whole {
 		v.HighWatermark++
 	}
-	v.LastStable, v.LogEnd = v.HighWatermark, v.HighWatermark
+	v.LogEnd = v.HighWatermark
 	for _, row := range rows {
 		if row.Kind != partition.RowTerms {
 			continue
@@ -192,5 +192,6 @@ func viewOfLog(store state.LogStore, id record.ReplicaID) (*segment.View, error)
 			v.Epochs = append(v.Epochs, segment.EpochStart{Epoch: record.Epoch(t.Term), Start: t.Offset})
 		}
 	}
-	return segment.New(v, tail.Last, nil), nil
+	table, next := partition.ProducersOf(tail, rows)
+	return segment.New(v, tail.Last, nil).Salvage(store, table, next)
 }

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/millstream-io/millstream/partition/producer"
 	"github.com/millstream-io/millstream/partition/raftlog"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -139,6 +140,21 @@ func (r *Replica) openSnapshot(row []byte, restore func([]byte) error) (uint64, 
 	}
 	r.sinceSnapshot.size += len(row)
 	return applied, restore(snapshot)
+}
+
+// ProducersOf returns the producer table that the rows of a log carry, and the index of the first entry that it lacks. Where none
+// can be read, it is empty. It is for a log that is too damaged for New.
+func ProducersOf(tail state.Tail, rows []state.Row) (table *producer.State, next uint64) {
+	table = producer.New()
+	for _, row := range rows {
+		if row.Kind != RowProducers {
+			continue
+		}
+		if index, snapshot, err := splitSnapshotRow(row.Value); err == nil && table.Restore(snapshot) == nil {
+			return table, max(index+1, tail.First)
+		}
+	}
+	return table, tail.First
 }
 
 func splitSnapshotRow(row []byte) (applied uint64, snapshot []byte, err error) {

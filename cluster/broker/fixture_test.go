@@ -108,6 +108,7 @@ type member struct {
 	tail   int                      // bytes of the tail cache; 0 the default
 	rounds atomic.Int64             // looks at the clock: each try of a fetch takes one
 	panics atomic.Pointer[struct{}] // a machine shall panic
+	enlist func(partition.Enlist, func(error))
 	seen   struct{ received, timedOut atomic.Int64 }
 
 	mu       sync.Mutex
@@ -252,7 +253,7 @@ func (m *member) ports(id actors.Identity) replica.Ports {
 	defer m.mu.Unlock()
 	h := m.hosted[id.Name]
 	p := replica.Ports{
-		Store: m.drive, View: m.views[id.Name],
+		Store: m.drive, View: m.views[id.Name], Enlist: m.enlist,
 		Config: partition.Config{
 			Group: h.Partition, ID: h.Replica, Voters: []record.ReplicaID{h.Replica}, MaxTailCacheBytes: m.tail,
 			Settings: partition.Settings{Class: h.Topic.Config.Class(), LogAppendTime: h.Topic.Config.LogAppendTime},

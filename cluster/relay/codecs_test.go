@@ -32,6 +32,11 @@ func messages() []any {
 		produce{broker.Produce{
 			Who: who, Topic: "t", TopicID: record.TopicID{1, 15: 2}, Partition: 3, Acks: -1, Frame: frame, Deadline: noon.Add(time.Second),
 		}},
+		produceWithin{produce{broker.Produce{Who: who, Topic: "t", Frame: frame, Deadline: noon, TransactionalID: "txn", Enlist: true}}},
+		fetch{call{2, 1}, broker.Fetch{Deadline: noon, ReadCommitted: true, ListAborted: true}},
+		broker.Fetched{Partitions: []broker.FetchedPartition{
+			{}, {Batches: [][]byte{[]byte("one")}, Aborted: []record.Aborted{{Producer: 7, First: 1, Last: 1 << 40}, {First: 2, Last: 3}}},
+		}},
 		broker.Produced{Base: 1 << 40, LogStart: 7, AppendTimeMs: -1},
 		broker.Produced{Base: -1, LogStart: -1, AppendTimeMs: -1, Err: refusal, Records: []broker.BadRecord{{Index: 4, Message: "no key"}}},
 		fetch{call{2, 1 << 63}, broker.Fetch{
@@ -87,11 +92,18 @@ func TestCodecs(t *testing.T) {
 		if err != nil || !reflect.DeepEqual(got, m) {
 			t.Errorf("%T: got %+v, %v, want %+v", m, got, err, m)
 		}
-		if _, ok := m.(produce); ok {
+		whole := b
+		switch m := m.(type) {
+		case produce, produceWithin:
 			continue // its records have no length of their own
+		case broker.Fetched: // without its aborted transactions it is the message of earlier builds
+			for i := range m.Partitions {
+				m.Partitions[i].Aborted = nil
+			}
+			_, whole = codecOf(t, m)
 		}
 		for n := range b {
-			if _, err := c.Decode(bytes.Clone(b[:n])); err == nil {
+			if _, err := c.Decode(bytes.Clone(b[:n])); err == nil && n != len(whole) {
 				t.Errorf("%T: %d of %d bytes were read", m, n, len(b))
 			}
 		}

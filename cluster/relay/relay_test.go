@@ -184,3 +184,20 @@ func TestFrozenLeader(t *testing.T) {
 		}
 	})
 }
+
+// Goal: the leader hears of the transaction that a batch belongs to. Method: a produce at another member, and what arrives.
+func TestProduceWithin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTown(t, Options{}, on(2))
+		p := broker.Produce{
+			Topic: "t", Frame: append(make([]byte, broker.FrameRoom), "batch"...), TransactionalID: "txn:", Deadline: time.Now().Add(time.Second),
+		}
+		produced := make(chan error, 1)
+		w.members[1].Produce(p, func(a broker.Produced) { produced <- a.Err })
+		err := <-produced
+		_, answer := w.wait(100)
+		if got, _ := answer(); err != nil || got != "[txn:batch]" {
+			t.Errorf("%s, %v", got, err)
+		}
+	})
+}

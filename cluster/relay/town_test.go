@@ -148,7 +148,7 @@ func (f *fake) Produce(p broker.Produce, done func(broker.Produced)) {
 	}
 	err := f.refuse(p.Partition)
 	if err == nil {
-		f.put(p.Partition, string(p.Frame[broker.FrameRoom:]))
+		f.put(p.Partition, p.TransactionalID+string(p.Frame[broker.FrameRoom:]))
 	}
 	done(broker.Produced{Err: err})
 }

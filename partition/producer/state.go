@@ -123,8 +123,8 @@ func (s *State) Check(b record.Batch, nowMs int64) (dup Batch, duplicate bool, e
 	return Batch{}, false, nil
 }
 
-// numbered reports whether a batch takes part in the sequence of its producer. Markers do not, nor what the engine writes for
-// a transaction.
+// numbered reports whether a new batch has to follow the sequence of its producer. What the engine writes for a transaction
+// need not.
 func numbered(b record.Batch) bool {
 	return !b.Transactional() || b.BaseSequence() != record.NoSequence
 }
@@ -197,10 +197,10 @@ func (p *producer) add(b record.Batch, index uint64, appendMs int64) (aborted bo
 		*p = producer{epoch: b.ProducerEpoch(), fenced: p.fenced, txn: p.txn}
 	}
 	p.index, p.lastMs = index, max(p.lastMs, appendMs)
-	if b.Transactional() {
+	if b.Transactional() || b.Control() {
 		aborted = p.txn.transact(b)
 	}
-	if !numbered(b) {
+	if b.BaseSequence() == record.NoSequence {
 		return aborted
 	}
 	if p.n == Window {

@@ -168,6 +168,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(s.Snapshot())
 	s.ApplyFence(Fence{9, 1}, 4, 7)
 	f.Add(s.Snapshot())
+	f.Add(transacted(f).Snapshot())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := New()
 		if err := r.Restore(b); err == nil && !bytes.Equal(r.Snapshot(), b) {

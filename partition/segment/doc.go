@@ -6,7 +6,7 @@
 //	read committed: View.Stable → the same → View.WithoutAborted, or View.AbortedAmong for a Kafka client
 //
 // Invariants: a View never changes; what it returns lies in [LogStart, HighWatermark); batches are never
-// decoded.
+// decoded for a fetch, and never changed.
 //
 // It must not write, and knows no raft.
 package segment

@@ -1,0 +1,36 @@
+package segment
+
+import (
+	"fmt"
+
+	"github.com/millstream-io/millstream/partition/producer"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state"
+)
+
+// Salvage returns v with the last stable offset and the aborted transactions of a log that no replica can run on any more. table
+// holds what the entries before index from did, and takes the others. Damaged ones are stepped over; a transaction that was open
+// there stays so, because its marker may be what is lost. It blocks on the disk. Errors: those of the store, but for damage.
+func (v *View) Salvage(store state.LogStore, table *producer.State, from uint64) (*View, error) {
+	stable := v.HighWatermark
+	for from = max(from, 1); from <= v.commit; {
+		entries, err := store.Entries(v.Replica, from, min(from+entriesPerRead, v.commit+1), bytesPerSeek, nil)
+		if err != nil && fault.CodeOf(err) != fault.CorruptRecord {
+			return nil, fmt.Errorf("read entry %d of replica %d: %w", from, v.Replica, err)
+		}
+		if len(entries) == 0 {
+			stable, from = table.Stable(stable), from+1
+		}
+		for _, e := range entries {
+			if from = e.Through() + 1; e.Type != state.EntryRecords {
+				continue
+			}
+			for b, rest := first(e.Payload()); b != nil; b, rest = first(rest) {
+				table.Apply(b, e.Index, e.AppendTimeMs)
+			}
+		}
+	}
+	salvaged := *v
+	salvaged.LastStable, salvaged.Aborts = max(table.Stable(stable), v.LogStart), table.Aborts()
+	return &salvaged, nil
+}
