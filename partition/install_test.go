@@ -136,3 +136,44 @@ func TestVotersSettledByLogStart(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a replica that gets a log start knows of the transactions that began before it. Method: a snapshot with one that is open, one
+// that was aborted across the start and one before it; the view of who joins.
+func TestTransactionsByLogStart(t *testing.T) {
+	table := producer.New()
+	for _, c := range []struct {
+		id     record.ProducerID
+		at     record.Offset
+		aborts bool
+	}{{1, 10, false}, {1, 11, true}, {2, 60, false}, {3, 72, false}, {2, 75, true}} {
+		b := record.Batch(record.Marker{Producer: c.id}.Frame(0, 1))
+		if !c.aborts {
+			var one record.Builder
+			err := one.Append(&record.Record{})
+			if err == nil {
+				b, err = one.Build(0, record.CodecNone)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.StampTransactional(c.id, 0, 0)
+		}
+		b.SetBaseOffset(c.at)
+		table.Apply(b, 9, 1)
+	}
+	s := someStart(false)
+	s.producers = snapshotRow(12, table.Snapshot())
+	r, err := New(Config{ID: 4, Join: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Step(time.Unix(1, 0), Tick{})
+	at := raftpb.SnapshotMetadata{Index: 10, Term: 3, ConfState: raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}}
+	v := r.Step(time.Unix(1, 0), Received{Message: raftpb.Message{
+		Type: raftpb.MsgSnap, From: 1, To: 4, Term: 3, Snapshot: &raftpb.Snapshot{Data: s.encode(), Metadata: at},
+	}}).View
+	want := []record.Aborted{{Producer: 2, First: 60, Last: 75}}
+	if got := v.AbortedIn(0, 80); v.LastStable != 70 || r.producers.Stable(80) != 72 || !reflect.DeepEqual(got, want) {
+		t.Errorf("stable at %d, later at %d; aborted: %v", v.LastStable, r.producers.Stable(80), got)
+	}
+}
