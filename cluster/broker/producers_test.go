@@ -49,7 +49,9 @@ func TestDescribeProducers(t *testing.T) {
 	if len(got) != 5 || len(got[1].Active) != 2 || got[1].Err != nil || got[4].Err != nil || len(got[4].Active) != 0 {
 		t.Fatalf("%+v", got)
 	}
-	for i, want := range []producer.Active{{ID: 4, Epoch: 3, Last: 0, Open: -1, CoordinatorEpoch: -1}, {ID: 9, Epoch: 0, Last: 1, Open: -1, CoordinatorEpoch: -1}} {
+	for i, want := range []producer.Active{
+		{ID: 4, Epoch: 3, Last: 0, Open: -1, CoordinatorEpoch: -1}, {ID: 9, Epoch: 0, Last: 1, Open: -1, CoordinatorEpoch: -1},
+	} {
 		a := got[1].Active[i]
 		if time.Since(time.UnixMilli(a.LastMs)).Abs() > limit {
 			t.Errorf("wrote last at %d", a.LastMs)
