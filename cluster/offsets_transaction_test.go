@@ -1,0 +1,221 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// surely insists, and fails the test where that does not help.
+func surely(t *testing.T, ask func() error) {
+	t.Helper()
+	if err := insist(ask); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// asMember commits a position in the transaction through the group's coordinator, and asTask past it.
+func (x *transactor) asMember(name string, a group.Joined, offset record.Offset) error {
+	return answerOf(x.t, func(deadline time.Time, done func([]error)) {
+		x.at.cluster.CommitGroup(broker.CommitGroup{
+			Group: name, Member: group.Identity{ID: a.Member}, Generation: a.Generation, Deadline: deadline,
+			Offsets: []broker.CommitOffset{{Topic: "t", Offset: offset}}, Within: &broker.Within{Transactor: x.Transactor, Enlist: true},
+		}, done)
+	})[0]
+}
+
+func (x *transactor) asTask(name string, generation int32, offset record.Offset) error {
+	return answerOf(x.t, func(deadline time.Time, done func(error)) {
+		x.at.cluster.Commit(broker.Commit{
+			Group: name, Generation: generation, Deadline: deadline,
+			Offsets: []broker.CommitOffset{{Topic: "t", Offset: offset}}, Within: &broker.Within{Transactor: x.Transactor, Enlist: true},
+		}, done)
+	})
+}
+
+// put writes a record with a key to the first partition of a topic.
+func (x *transactor) put(topic, key, value string) {
+	x.t.Helper()
+	var b record.Builder
+	if err := b.Append(&record.Record{TimestampMs: time.Now().UnixMilli(), Key: []byte(key), Value: []byte(value)}); err != nil {
+		x.t.Fatal(err)
+	}
+	surely(x.t, func() error {
+		frame, err := b.Build(broker.FrameRoom, record.CodecNone)
+		if err != nil {
+			return err
+		}
+		record.Batch(frame[broker.FrameRoom:]).StampTransactional(x.Producer, x.Epoch, x.next[0])
+		return answerOf(x.t, func(deadline time.Time, done func(broker.Produced)) {
+			x.at.cluster.Produce(broker.Produce{Topic: topic, Acks: -1, Frame: frame, Deadline: deadline, TransactionalID: x.ID, Enlist: true}, done)
+		}).Err
+	})
+	x.next[0]++
+}
+
+// standsAt waits until a group's position is stable, unless it is to be unstable, and checks it.
+func standsAt(t *testing.T, m *Member, name string, want record.Offset, unstable bool) {
+	t.Helper()
+	surely(t, func() error {
+		a := answerOf(t, func(deadline time.Time, done func(broker.Committed)) {
+			q := broker.CommittedQuery{Group: name, Partitions: []broker.CommitOffset{{Topic: "t"}}, Stable: true, Deadline: deadline}
+			m.cluster.Committed(q, done)
+		})
+		switch {
+		case a.Err != nil:
+			return a.Err
+		case a.Offsets[0].Unstable && !unstable:
+			return fault.New(fault.UnstableOffsetCommit, "the marker is not there yet")
+		case a.Offsets[0].Unstable != unstable || a.Offsets[0].Offset != want:
+			return fmt.Errorf("group %s: %+v, want %d, unstable %t", name, a.Offsets[0], want, unstable)
+		}
+		return nil
+	})
+}
+
+// Goal: positions in a transaction count with its commit and not with its abort, through whichever member they come. Method: three
+// members; at each a transaction of either end, with positions of a group without members and of a task, watched from the next.
+func TestPositionsInTransactions(t *testing.T) {
+	together(t, func(ctx context.Context, w *trio) {
+		w.spread(ctx, "t", []record.MemberID{1, 2, 3})
+		at := record.Offset(-1)
+		for n := 1; n <= 3; n++ {
+			p, other := newTransactor(t, w.member(n), "x", time.Minute, true), w.member(n%3+1)
+			for _, commit := range []bool{true, false} {
+				surely(t, func() error { return p.asMember("g", group.Joined{Generation: -1}, at+10) })
+				surely(t, func() error { return p.asTask("app", int32(n), at+10) })
+				if err := p.asTask("app", int32(n-1), 0); fault.CodeOf(err) != fault.IllegalGeneration {
+					t.Errorf("an older task: %v", err)
+				}
+				standsAt(t, other, "g", at, true)
+				standsAt(t, other, "app", at, true)
+				if p.end(commit); commit {
+					at += 10
+				}
+				standsAt(t, other, "g", at, false)
+				standsAt(t, other, "app", at, false)
+			}
+		}
+	})
+}
+
+// Goal: a producer that was fenced moves no position and does the group no harm; what its successor has staged outlives a restart.
+// Method: a group of one member, two producers of one id; Close and Start between the positions and the commit.
+func TestStagedPositionsSurviveRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Config{DataDir: t.TempDir()}
+		m := startGroups(t, c)
+		a := m.form("g")
+		old, p := newTransactor(t, m.Member, "x", 15*time.Minute, true), newTransactor(t, m.Member, "x", 15*time.Minute, true)
+		if err := old.asMember("g", a, 1); fault.CodeOf(err) != fault.ProducerFenced && fault.CodeOf(err) != fault.InvalidProducerEpoch {
+			t.Errorf("the fenced producer: %v", err)
+		}
+		standsAt(t, m.Member, "g", -1, false)
+		if err := p.asMember("g", a, 2); err != nil {
+			t.Fatal(err)
+		}
+		if err := m.Close(); err != nil {
+			t.Fatal(err)
+		}
+		p.at = startGroups(t, c).Member
+		standsAt(t, p.at, "g", -1, true)
+		p.end(true)
+		standsAt(t, p.at, "g", 2, false)
+	})
+}
+
+// shown is what a partition holds for a reader of everything: key=value, or "marker".
+func (m groupMember) shown(topic string, p record.Partition) (words []string) {
+	m.t.Helper()
+	for from := record.Offset(0); ; {
+		q := broker.Fetch{MaxBytes: 1 << 20, Deadline: time.Now(), Partitions: []broker.FetchPartition{
+			{Topic: topic, Partition: p, From: from, Epoch: record.NoEpoch, LastEpoch: record.NoEpoch, MaxBytes: 1 << 20},
+		}}
+		got := answerOf(m.t, func(_ time.Time, done func(broker.Fetched)) { m.cluster.Fetch(q, done) }).Partitions[0]
+		if got.Err != nil {
+			m.t.Fatal(got.Err)
+		}
+		if len(got.Batches) == 0 {
+			return words
+		}
+		for rest := slices.Concat(got.Batches...); len(rest) > 0; {
+			b, next, err := record.Next(rest)
+			if err != nil {
+				m.t.Fatal(err)
+			}
+			for r := range b.Records(0) {
+				if words = append(words, fmt.Sprintf("%s=%s", r.Key, r.Value)); b.Control() {
+					words[len(words)-1] = "marker"
+				}
+			}
+			rest, from = next, b.LastOffset()+1
+		}
+	}
+}
+
+func isMarker(word string) bool { return word == "marker" }
+
+// Goal: of many transactions a compacted log keeps the newest committed record of each key, and after delete.retention.ms no marker; an
+// open one stops it; the same holds for positions. Method: a member in fake time; commits and aborts in turns, one transaction left
+// open for a while; a restart at the end.
+func TestCompactionOfTransactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Config{DataDir: t.TempDir()}
+		m := startGroups(t, c)
+		n := client.NewTopic{Name: "changelog", Configs: map[string]string{
+			"cleanup.policy": "compact", "delete.retention.ms": "300000", "max.compaction.lag.ms": "30000",
+		}}
+		if _, err := m.Client().CreateTopic(t.Context(), n); err != nil {
+			t.Fatal(err)
+		}
+		p, slow := newTransactor(t, m.Member, "x", 15*time.Minute, true), newTransactor(t, m.Member, "slow", 15*time.Minute, true)
+		for i := range record.Offset(20) {
+			p.put("changelog", "a", fmt.Sprint(i))
+			surely(t, func() error { return p.asTask("app", 1, i) })
+			p.end(i%2 == 0)
+		}
+		slow.put("changelog", "a", "open")
+		after := func(d time.Duration, markers int, want ...string) {
+			t.Helper()
+			<-time.After(d)
+			synctest.Wait()
+			all := m.shown("changelog", 0)
+			records := slices.DeleteFunc(slices.Clone(all), isMarker)
+			if !slices.Equal(records, want) || len(all)-len(records) != markers {
+				t.Fatalf("%v, want %v and %d markers", all, want, markers)
+			}
+		}
+		after(2*time.Minute, 20, "a=18", "a=open")
+		slow.end(false)
+		after(2*time.Minute, 21, "a=18")
+		after(9*time.Minute, 0, "a=18")
+		rows := m.shown(config.OffsetsTopic, group.PartitionOf("app", config.OffsetsPartitions))
+		if rows = slices.DeleteFunc(rows, isMarker); len(rows) != 1 {
+			t.Errorf("positions: %q", rows)
+		}
+		for _, r := range m.directory.here.Load().byID {
+			if v := r.view.Load(); r.topic != nil && r.topic.Name == n.Name && v.Aborts.Len() > 0 {
+				t.Errorf("%d aborted transactions outlive their markers", v.Aborts.Len())
+			}
+		}
+		if err := m.Close(); err != nil {
+			t.Fatal(err)
+		}
+		m = startGroups(t, c)
+		standsAt(t, m.Member, "app", 18, false)
+		p.at = m.Member
+		p.put("changelog", "b", "new")
+		p.end(true)
+		after(time.Second, 1, "a=18", "b=new")
+	})
+}
