@@ -28,6 +28,7 @@ var runs = []run{
 	{"coldread-1k", "coldread", []string{"-entry", "1024", "-mb", "256"}},
 	{"coldread-readahead-128", "coldread", []string{"-read-ahead-kb", "128"}},
 	{"kafkapath", "kafkapath", nil},
+	{"transactions", "transactions", nil},
 	{"interference", "interference", nil},
 	{"restart", "restart", nil},
 	{"footprint", "footprint", nil},

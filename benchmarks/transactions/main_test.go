@@ -1,0 +1,40 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/benchmarks/measure"
+	"github.com/millstream-io/millstream/cmd/millstream/cli"
+)
+
+// TestMain lets the test's own binary be the member: nothing needs to be built.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "server" {
+		os.Exit(cli.Main(cli.Process{
+			Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+		}))
+	}
+	os.Exit(m.Run())
+}
+
+// Goal: the program runs through, finds every record and position again, and prints its ratios. Method: tiny sizes.
+func TestQuick(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts five members")
+	}
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := run(settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}, binary: self}, &out); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"# ratio rate_per_s " + produceWithin, "# ratio p50_ms " + roundWithin + " / ", roundInTurn + " / "} {
+		if !strings.Contains(out.String(), want) || strings.Contains(out.String(), "INVALID") {
+			t.Errorf("%q is missing, or a run is invalid:\n%s", want, &out)
+		}
+	}
+}
