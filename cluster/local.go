@@ -92,6 +92,7 @@ func (l local) Produce(b client.Outgoing, done func(client.Produced)) {
 	l.m.cluster.Produce(broker.Produce{
 		Who: localWho, Topic: b.Topic, TopicID: b.TopicID, Partition: b.Partition,
 		Acks: int8(b.Acks), Frame: b.Frame, Deadline: b.Deadline,
+		TransactionalID: b.TransactionalID, Enlist: b.TransactionalID != "",
 	}, func(p broker.Produced) {
 		done(client.Produced{Base: p.Base, LogStart: p.LogStart, AppendTimeMs: p.AppendTimeMs, Err: p.Err})
 	})
@@ -109,7 +110,7 @@ func (l localReader) Close() {}
 // Fetch implements client.Reader. A wait whose context ends is given up at the partitions too.
 func (l localReader) Fetch(ctx context.Context, r client.FetchRequest) (client.FetchResult, error) {
 	f := broker.Fetch{
-		Who: localWho, MinBytes: r.MinBytes, MaxBytes: r.MaxBytes,
+		Who: localWho, MinBytes: r.MinBytes, MaxBytes: r.MaxBytes, ReadCommitted: r.ReadCommitted,
 		Deadline: l.m.config.Now().Add(r.MaxWait), Partitions: make([]broker.FetchPartition, len(r.Partitions)),
 	}
 	for i, p := range r.Partitions {
@@ -136,6 +137,9 @@ func (l localReader) Fetch(ctx context.Context, r client.FetchRequest) (client.F
 		}
 		if none { // compaction has left nothing: the first batch that is found comes whatever its size
 			res.Partitions[i].Next = p.HighWatermark
+			if r.ReadCommitted {
+				res.Partitions[i].Next = p.LastStable
+			}
 		}
 	}
 	return res, nil
@@ -146,7 +150,7 @@ func (l local) ListOffsets(ctx context.Context, q []client.OffsetQuery) ([]clien
 	ask := make([]broker.OffsetQuery, len(q))
 	for i, o := range q {
 		ask[i] = broker.OffsetQuery{
-			Topic: o.Topic, Partition: o.Partition, TimestampMs: o.TimestampMs, Epoch: record.NoEpoch,
+			Topic: o.Topic, Partition: o.Partition, TimestampMs: o.TimestampMs, Epoch: record.NoEpoch, ReadCommitted: o.ReadCommitted,
 		}
 	}
 	a, err := broker.Await(ctx, func(done func([]broker.OffsetAnswer)) {

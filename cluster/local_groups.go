@@ -128,12 +128,16 @@ func (l local) DeleteGroups(ctx context.Context, names []string) ([]error, error
 
 // CommittedOffsets implements client.Transport.
 func (l local) CommittedOffsets(ctx context.Context, name string, parts []client.TopicPartition) ([]client.GroupOffset, error) {
-	q := broker.CommittedQuery{Who: localWho, Group: name, Deadline: l.m.by(ctx)}
+	return l.committed(ctx, name, parts, false)
+}
+
+func (l local) committed(ctx context.Context, name string, parts []client.TopicPartition, stable bool) ([]client.GroupOffset, error) {
+	q := broker.CommittedQuery{Who: localWho, Group: name, Deadline: l.m.by(ctx), Stable: stable}
 	for _, p := range parts {
 		q.Partitions = append(q.Partitions, broker.CommitOffset{Topic: p.Topic, Partition: p.Partition})
 	}
 	a, err := broker.Await(ctx, func(done func(broker.Committed)) { l.m.cluster.Committed(q, done) })
-	if err = firstError(err, a.Err); err != nil {
+	if err = firstError(err, a.Err, a.Unstable(name)); err != nil {
 		return nil, err
 	}
 	out := make([]client.GroupOffset, len(a.Offsets))
@@ -148,7 +152,11 @@ func (l local) CommittedOffsets(ctx context.Context, name string, parts []client
 
 // CommitOffsets implements client.Transport: as a tool commits, without a generation.
 func (l local) CommitOffsets(ctx context.Context, name string, o []client.GroupOffset) ([]error, error) {
-	c := broker.CommitGroup{Who: localWho, Group: name, Generation: group.NoGeneration, Deadline: l.m.by(ctx)}
+	return l.commit(ctx, broker.CommitGroup{Group: name, Generation: group.NoGeneration}, o)
+}
+
+func (l local) commit(ctx context.Context, c broker.CommitGroup, o []client.GroupOffset) ([]error, error) {
+	c.Who, c.Deadline = localWho, l.m.by(ctx)
 	for _, p := range o {
 		c.Offsets = append(c.Offsets, broker.CommitOffset{
 			Topic: p.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,

@@ -55,11 +55,15 @@ func (c *Client) GroupOffsets(ctx context.Context, group string, parts ...TopicP
 		return nil, err
 	}
 	if len(parts) == 0 {
-		slices.SortFunc(out, func(a, b GroupOffset) int {
-			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-		})
+		sortOffsets(out)
 	}
 	return out, nil
+}
+
+func sortOffsets(o []GroupOffset) {
+	slices.SortFunc(o, func(a, b GroupOffset) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
 }
 
 // SetGroupOffsets stores positions of a group that nobody is in. Positions that are refused do not keep the
@@ -133,7 +137,8 @@ func (c *Client) PlanReset(ctx context.Context, group string, r Reset) ([]Offset
 	}
 	var q []OffsetQuery
 	for _, o := range old {
-		q = append(q, OffsetQuery{o.Topic, o.Partition, TimestampEarliest}, OffsetQuery{o.Topic, o.Partition, TimestampLatest})
+		q = append(q, FromEarliest().queries(o.Topic, o.Partition)...)
+		q = append(q, FromLatest().queries(o.Topic, o.Partition)...)
 		q = append(q, r.To.queries(o.Topic, o.Partition)...)
 	}
 	a, err := c.Offsets(ctx, q...)

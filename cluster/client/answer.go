@@ -51,6 +51,7 @@ func (s *sink) forgotten(b *batch, a Produced) bool {
 // fail gives a sent batch up. Its sequence numbers are missing from then on.
 func (s *sink) fail(b *batch, err error) {
 	b.resolve(-1, err)
+	s.tx.fail(err)
 	s.broken = s.broken || s.o.idempotent
 }
 

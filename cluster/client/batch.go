@@ -82,9 +82,9 @@ func Read[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V], from
 	return read, nil
 }
 
-// Follow reads all partitions of a typed topic from a start on, for ever; it is Records with a consumer of its own. A
-// topic that is missing is made where the cluster makes topics on first use, so a reader may come before the first
-// writer; else the loop gets fault.UnknownTopicOrPartition and ends.
+// Follow reads all partitions of a typed topic from a start on, for ever; it is Records with a consumer of its own, which
+// reads as the client's Isolation says. A topic that is missing is made where the cluster makes topics on first
+// use, so a reader may come before the first writer; else the loop gets fault.UnknownTopicOrPartition and ends.
 //
 //	for rec, err := range client.Follow(ctx, c, Orders, client.FromLatest()) { … }
 func Follow[K, V any](ctx context.Context, c *Client, t topology.Topic[K, V], from Start) iter.Seq2[Typed[K, V], error] {

@@ -29,6 +29,7 @@ type Client struct {
 	mu     sync.Mutex
 	closed bool
 	groups map[*Group]struct{} // that were not closed
+	owners map[string]*owner   // by transactional id
 	jobs   sync.WaitGroup
 
 	closing sync.Once
@@ -38,7 +39,7 @@ type Client struct {
 
 // New makes a client that owns t.
 func New(t Transport, opts ...Option) *Client {
-	c := &Client{o: defaults(), t: t, groups: map[*Group]struct{}{}}
+	c := &Client{o: defaults(), t: t, groups: map[*Group]struct{}{}, owners: map[string]*owner{}}
 	for _, o := range opts {
 		o.apply(&c.o)
 	}
@@ -68,8 +69,12 @@ func (c *Client) spawn(job func(context.Context)) bool {
 // fault.UnknownTopicOrPartition, fault.RecordTooLarge, fault.RequestTimedOut, fault.OutOfOrderSequence,
 // fault.Closing, and what the leader says.
 func (c *Client) Produce(ctx context.Context, r Record) (record.Offset, error) {
+	return c.produce(ctx, c.producer.plain, &r)
+}
+
+func (c *Client) produce(ctx context.Context, l *lane, r *Record) (record.Offset, error) {
 	reply := make(chan Delivery, 1)
-	if _, err := c.take(ctx, &r, promise{reply: reply}); err != nil {
+	if _, err := c.take(ctx, l, r, promise{reply: reply}); err != nil {
 		return -1, err
 	}
 	select {
@@ -86,13 +91,13 @@ func (c *Client) Produce(ctx context.Context, r Record) (record.Offset, error) {
 // topic that it sees for the first time, and while the buffer is full, as long as ctx allows; ctx does not
 // matter afterwards.
 func (c *Client) ProduceAsync(ctx context.Context, r Record, done func(Delivery)) {
-	if to, err := c.take(ctx, &r, promise{done: done}); err != nil {
+	if to, err := c.take(ctx, c.producer.plain, &r, promise{done: done}); err != nil {
 		done(Delivery{Topic: r.Topic, Partition: to, Offset: -1, Err: err})
 	}
 }
 
 // take brings a record to its sink, or returns why it can't.
-func (c *Client) take(ctx context.Context, r *Record, pr promise) (record.Partition, error) {
+func (c *Client) take(ctx context.Context, l *lane, r *Record, pr promise) (record.Partition, error) {
 	size := record.RecordSize(&record.Record{Key: r.Key, Value: r.Value, Headers: r.Headers})
 	if most := max(c.o.maxBatch, c.o.maxRecord); size+record.HeaderSize > most {
 		return -1, fault.New(fault.RecordTooLarge, "a record of %d bytes does not fit a batch of %d bytes", size,
@@ -107,10 +112,10 @@ func (c *Client) take(ctx context.Context, r *Record, pr promise) (record.Partit
 	if err := c.producer.credit.take(ctx, pr.bytes); err != nil {
 		return -1, err
 	}
-	to, err := c.producer.add(r, m, now, pr)
+	to, err := c.producer.add(l, r, m, now, pr)
 	if fault.CodeOf(err) == fault.UnknownTopicOrPartition { // perhaps the topic has grown
 		if m, err = c.catalog.fresh(ctx, r.Topic); err == nil {
-			to, err = c.producer.add(r, m, now, pr)
+			to, err = c.producer.add(l, r, m, now, pr)
 		}
 	}
 	if err != nil {
@@ -122,7 +127,7 @@ func (c *Client) take(ctx context.Context, r *Record, pr promise) (record.Partit
 
 // Flush sends what is gathered and waits until every record that was produced before has its answer, and its
 // callback has run. Error: fault.RequestTimedOut where ctx ends first; the records go on.
-func (c *Client) Flush(ctx context.Context) error { return c.producer.flush(ctx) }
+func (c *Client) Flush(ctx context.Context) error { return c.producer.flush(ctx, nil) }
 
 // Stats counts what a client's producer has done.
 type Stats struct {
@@ -145,7 +150,8 @@ func (c *Client) Stats() Stats {
 }
 
 // Close waits for records under way, at most CloseTimeout, closes the transport and returns when all is
-// quiet. Records that have no answer by then get fault.Closing, and so does Close. It is idempotent.
+// quiet. Records that have no answer by then get fault.Closing, and so does Close. Transactions that are
+// open are aborted. It is idempotent.
 func (c *Client) Close() error {
 	c.closing.Do(func() {
 		c.shut.Store(true)
@@ -159,6 +165,7 @@ func (c *Client) Close() error {
 		c.mu.Lock()
 		c.closed = true
 		c.mu.Unlock()
+		c.abortOpen(ctx)
 		c.leaveGroups(ctx)
 		c.jobs.Wait()
 		c.producer.notifier.end()

@@ -62,6 +62,7 @@ type consumerOptions struct {
 	maxBytes, maxPartition, minBytes int
 	maxWait                          time.Duration
 	outOfRange                       Start
+	isolation                        Isolation
 }
 
 // ConsumerOption changes how a Consumer reads.
@@ -100,7 +101,7 @@ func OnOutOfRange(s Start) ConsumerOption {
 // Consumer makes a consumer without partitions: Assign them.
 func (c *Client) Consumer(opts ...ConsumerOption) *Consumer {
 	k := &Consumer{c: c, reader: c.t.OpenReader(), o: consumerOptions{maxBytes: DefaultMaxPollBytes, maxPartition: DefaultMaxPartitionBytes,
-		minBytes: 1, maxWait: DefaultMaxWait}}
+		minBytes: 1, maxWait: DefaultMaxWait, isolation: c.o.isolation}}
 	for _, o := range opts {
 		o.applyConsumer(&k.o)
 	}
@@ -243,11 +244,11 @@ func positions(in []*reading, pick func(*reading) bool) []Position {
 }
 
 func (k *Consumer) seek(ctx context.Context, from Start, parts []*reading) error {
-	return seek(ctx, k.c, from, parts)
+	return seek(ctx, k.c, k.o.isolation, from, parts)
 }
 
 // seek sets the positions of partitions, or of none.
-func seek(ctx context.Context, c *Client, from Start, parts []*reading) error {
+func seek(ctx context.Context, c *Client, sees Isolation, from Start, parts []*reading) error {
 	var q []OffsetQuery
 	for _, r := range parts {
 		q = append(q, from.queries(r.topic, r.partition)...)
@@ -255,7 +256,7 @@ func seek(ctx context.Context, c *Client, from Start, parts []*reading) error {
 	var a []OffsetAnswer
 	if len(q) > 0 {
 		var err error
-		if a, err = c.Offsets(ctx, q...); err != nil {
+		if a, err = c.Offsets(ctx, sees.ask(q)...); err != nil {
 			return err
 		}
 	}
@@ -280,13 +281,14 @@ func (k *Consumer) Positions() []Position {
 	return positions(k.parts, func(*reading) bool { return true })
 }
 
-// Ends asks for the ends of the assigned partitions as they are now, sorted like Positions. It blocks.
+// Ends asks for the ends of the assigned partitions as they are now, sorted like Positions. With ReadCommitted a
+// partition ends where its first open transaction begins. It blocks.
 func (k *Consumer) Ends(ctx context.Context) ([]Position, error) {
 	q := make([]OffsetQuery, 0, len(k.parts))
 	for _, r := range k.parts {
-		q = append(q, OffsetQuery{r.topic, r.partition, TimestampLatest})
+		q = append(q, OffsetQuery{Topic: r.topic, Partition: r.partition, TimestampMs: TimestampLatest})
 	}
-	a, err := k.c.Offsets(ctx, q...)
+	a, err := k.c.Offsets(ctx, k.o.isolation.ask(q)...)
 	if err != nil {
 		return nil, err
 	}

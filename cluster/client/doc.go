@@ -11,6 +11,10 @@
 //
 //	Subscription.Receive → assigned | revoked | lost | batches → inbox → Poll or Records
 //
+// A transaction has sinks of its own, a lane, in the same producer. Transact ends it with the coordinator of its id:
+//
+//	Tx.Produce → lane → sink → …      function returns → flush the lane → TransactionTransport.EndTransaction
+//
 // Package remote has the Transport over gRPC and Dial. It is apart so that whoever embeds a member links no gRPC for
 // its client.
 //
@@ -20,6 +24,8 @@
 //   - An idempotent batch is sent again with the same sequence until it is answered; where it cannot be known
 //     whether a batch was written, its records get an error that says so, and what follows goes out under a new
 //     producer id.
+//   - A transaction commits only when each of its records and offsets was acknowledged. A transactional id is taken once,
+//     and again only by Claim.
 //   - A position moves when a record is handed out, never before: leaving a loop loses nothing.
 //   - A record of a group is committed by itself only when the application has come back for more.
 //   - Bytes under way are bounded by MaxBufferedBytes; a producer waits, as long as its ctx allows.

@@ -26,6 +26,8 @@ type Group struct {
 	touched []*reading
 	due     time.Time   // of the next automatic commit; zero: nothing is to be committed
 	redo    atomic.Bool // a commit was refused: what was taken for committed may not be
+	orphans bool        // records were handed out, and their partition has gone before they were committed
+	doubt   error       // a transaction with its positions has an unknown outcome: it reads no further
 	closed  bool
 	left    sync.Once
 	leaving error
@@ -36,7 +38,7 @@ type Group struct {
 // know, and what the cluster refuses at once; later refusals are Poll's.
 func (c *Client) Group(ctx context.Context, name string, topics []string, opts ...GroupOption) (*Group, error) {
 	g := &Group{c: c, name: name, o: groupOptions{start: FromLatest(), prefetch: DefaultPrefetchBytes,
-		maxPartition: DefaultMaxPartitionBytes, autoCommit: DefaultAutoCommitInterval}}
+		maxPartition: DefaultMaxPartitionBytes, autoCommit: DefaultAutoCommitInterval, isolation: c.o.isolation}}
 	for _, o := range opts {
 		o.applyGroup(&g.o)
 	}
@@ -53,7 +55,7 @@ func (c *Client) Group(ctx context.Context, name string, topics []string, opts .
 	g.sub, err = c.t.Subscribe(ctx, SubscribeRequest{
 		Group: name, Topics: slices.Clone(topics), Instance: g.o.instance, ClientID: c.o.clientID, Start: start,
 		OutOfRange: start, SessionTimeout: g.o.session, RebalanceTimeout: g.o.rebalance, Credit: g.o.prefetch,
-		MaxPartitionBytes: g.o.maxPartition,
+		MaxPartitionBytes: g.o.maxPartition, ReadCommitted: g.o.isolation == ReadCommitted,
 	})
 	if err != nil {
 		return nil, err
@@ -128,9 +130,9 @@ func (g *Group) Seek(ctx context.Context, topic string, to Start, partitions ...
 	for _, r := range parts {
 		g.box.drop(r)
 	}
-	if err = seek(ctx, g.c, to, parts); err == nil {
+	if err = seek(ctx, g.c, g.o.isolation, to, parts); err == nil {
 		for _, r := range parts {
-			r.done = r.next
+			r.done, r.begun = r.next, r.next
 		}
 	}
 	g.readOn(parts) // where it failed, what was dropped is read again

@@ -126,7 +126,8 @@ func (g *Group) note(o []GroupOffset) {
 	for _, p := range o {
 		for _, r := range g.parts {
 			if r.topic == p.Topic && r.partition == p.Partition {
-				r.committed = p.Offset
+				r.committed, r.begun = p.Offset, p.Offset
+				r.handed = r.handed && p.Offset < r.next
 			}
 		}
 	}

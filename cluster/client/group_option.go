@@ -20,6 +20,7 @@ type groupOptions struct {
 	prefetch           int
 	maxPartition       int
 	autoCommit         time.Duration // 0: never
+	isolation          Isolation
 	onAssigned         func(context.Context, []Position)
 	onRevoked          func(context.Context, []Position)
 	onLost             func([]Position, error)

@@ -50,7 +50,7 @@ func (g *Group) open() error {
 	if g.closed || g.c.shut.Load() {
 		return errClosed
 	}
-	return nil
+	return g.doubt
 }
 
 // touch remembers that records of a partition are in the application's hands.
@@ -160,6 +160,8 @@ func (g *Group) records(e GroupRecords) bool {
 	}
 	if len(g.box.records) == 0 {
 		g.box.release()
+	} else {
+		r.handed = true
 	}
 	return r.next > was || g.pending != nil
 }
@@ -170,7 +172,9 @@ func (g *Group) assigned(ctx context.Context, e Assigned) {
 		if _, err := find(g.parts, p.Topic, []record.Partition{p.Partition}); err == nil {
 			continue
 		}
-		g.parts = append(g.parts, &reading{topic: p.Topic, partition: p.Partition, next: p.Offset, done: -1, committed: -1})
+		g.parts = append(g.parts, &reading{
+			topic: p.Topic, partition: p.Partition, next: p.Offset, begun: p.Offset, done: -1, committed: -1,
+		})
 	}
 	g.c.o.logger.Info("group assigned partitions", "group", g.name, "member", e.Member, "generation", e.Generation,
 		"partitions", len(e.Partitions))
@@ -227,6 +231,7 @@ func (g *Group) among(p []TopicPartition) (out []*reading) {
 
 func (g *Group) forget(parts []*reading) {
 	gone := func(r *reading) bool { return slices.Contains(parts, r) }
+	g.orphans = g.orphans || slices.ContainsFunc(parts, func(r *reading) bool { return r.handed })
 	g.parts = slices.DeleteFunc(g.parts, gone)
 	g.touched = slices.DeleteFunc(g.touched, gone)
 }

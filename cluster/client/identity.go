@@ -67,8 +67,8 @@ func (p *producer) identified(id *identity, err error) {
 func (p *producer) topicChanged(m TopicMetadata) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for at, s := range p.sinks {
-		if at.topic != m.Name || s.topicID == m.ID {
+	for s := range p.sinks(nil) {
+		if s.topic != m.Name || s.topicID == m.ID {
 			continue
 		}
 		s.remade, s.broken = &m.ID, true

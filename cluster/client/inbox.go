@@ -20,6 +20,8 @@ type reading struct {
 	done      record.Offset // of a group: before it all is worked off; -1: nothing is known
 	committed record.Offset // of a group: the last that was committed; -1: none
 	touched   bool          // records were handed out that are not done yet
+	begun     record.Offset // of a group: where an aborted transaction takes it back to
+	handed    bool          // records from begun on were handed out
 }
 
 // position is what the application reads next.

@@ -28,7 +28,8 @@ type Attempt struct {
 }
 
 // Reading is what came of one partition. Bytes are those of the batches as they are stored. Lag is how many offsets
-// lie between what was read and the end of the partition, as it was then.
+// lie between what was read and the end of the partition, as it was then. Records is 0 where the batches held
+// none for the reader, as at the end of a transaction.
 type Reading struct {
 	Topic     string
 	Partition record.Partition

@@ -14,6 +14,8 @@ const (
 	DefaultDeliveryTimeout  = 2 * time.Minute
 	DefaultRequestTimeout   = 30 * time.Second
 	DefaultCloseTimeout     = 10 * time.Second
+
+	DefaultTransactionTimeout = time.Minute
 )
 
 // Limits that are not worth an option.
@@ -41,6 +43,9 @@ type options struct {
 	clientID        string
 	logger          *slog.Logger
 	observer        Observer
+
+	isolation          Isolation
+	transactionTimeout time.Duration
 }
 
 func defaults() options {
@@ -49,7 +54,7 @@ func defaults() options {
 		maxBatch: DefaultMaxBatchBytes, maxBuffered: DefaultMaxBufferedBytes,
 		deliveryTimeout: DefaultDeliveryTimeout, requestTimeout: DefaultRequestTimeout,
 		closeTimeout: DefaultCloseTimeout, leastBackoff: leastBackoff,
-		clientID: "millstream-go", logger: slog.New(slog.DiscardHandler),
+		clientID: "millstream-go", logger: slog.New(slog.DiscardHandler), transactionTimeout: DefaultTransactionTimeout,
 	}
 }
 
@@ -136,6 +141,12 @@ func WithRequestTimeout(d time.Duration) Option {
 // WithCloseTimeout bounds how long Close waits for records under way.
 func WithCloseTimeout(d time.Duration) Option {
 	return optionFunc(func(o *options) { o.closeTimeout = max(d, 0) })
+}
+
+// WithTransactionTimeout bounds how long a transaction may stay open, from its first record or offset on. Then the
+// cluster aborts it and fences the client. So it is also how long a client that vanishes holds readers up.
+func WithTransactionTimeout(d time.Duration) Option {
+	return optionFunc(func(o *options) { o.transactionTimeout = max(d, time.Millisecond) })
 }
 
 // WithClientID names the client where groups describe their members; "millstream-go" is the default.

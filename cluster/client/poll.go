@@ -10,8 +10,9 @@ import (
 )
 
 // Poll waits until there are records and returns them: of several partitions, ascending in each. They are
-// valid until the next call of Poll or Close. It returns none, and no error, where positions moved over offsets of
-// which log compaction has left nothing, so that Reached can be asked. Refusals that may pass are asked again until
+// valid until the next call of Poll or Close. It returns none, and no error, where positions moved over offsets that
+// hold none (the ends of transactions, what was aborted or compacted away), so that Reached can be asked.
+// Refusals that may pass are asked again until
 // ctx ends, which gives ctx.Err(). Another refusal of one partition is a *PartitionError, told after the records
 // that came with it; the partition stays assigned at the same position, so it is told again unless something is
 // done about it (Seek, Assign, Unassign).
@@ -104,7 +105,7 @@ func (k *Consumer) order() []*reading {
 }
 
 func (k *Consumer) request(ctx context.Context, parts []*reading) FetchRequest {
-	r := FetchRequest{MinBytes: k.o.minBytes, MaxBytes: k.o.maxBytes, MaxWait: k.o.maxWait}
+	r := FetchRequest{MinBytes: k.o.minBytes, MaxBytes: k.o.maxBytes, MaxWait: k.o.maxWait, ReadCommitted: k.o.isolation == ReadCommitted}
 	if deadline, ok := ctx.Deadline(); ok {
 		r.MaxWait = max(min(r.MaxWait, time.Until(deadline)), 0)
 	}
@@ -180,15 +181,15 @@ func (k *Consumer) resetPositions(ctx context.Context, asked []*reading) error {
 
 // read brings batches of one partition into an inbox. An error is about the first that could not be decoded.
 func (c *Client) read(x *inbox, r *reading, batches [][]byte, end record.Offset) (err error) {
-	was, bytes := len(x.records), 0
+	was, from, bytes := len(x.records), r.next, 0
 	for _, b := range batches {
 		bytes += len(b)
 		if err = x.decode(r, b); err != nil {
 			break
 		}
 	}
-	if n := len(x.records) - was; n > 0 && c.o.observer.Read != nil {
-		c.o.observer.Read(Reading{Topic: r.topic, Partition: r.partition, Records: n, Bytes: bytes,
+	if r.next > from && c.o.observer.Read != nil { // also without records: the lag has changed
+		c.o.observer.Read(Reading{Topic: r.topic, Partition: r.partition, Records: len(x.records) - was, Bytes: bytes,
 			Lag: max(int64(end-r.next), 0)})
 	}
 	return err

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -12,17 +11,6 @@ import (
 )
 
 var errClosed = fault.New(fault.Closing, "the client is closed")
-
-type place struct {
-	topic     string
-	partition record.Partition
-}
-
-// stuck is where a topic's records without a preference go, until the batch there is closed.
-type stuck struct {
-	sink   *sink // nil: nowhere yet
-	closed uint64
-}
 
 // Lists of promises that wait for the next batches: so many, of so many promises each at most.
 const (
@@ -44,9 +32,10 @@ type producer struct {
 	signal   chan struct{}
 
 	mu       sync.Mutex
-	sinks    map[place]*sink
-	sticky   map[string]stuck
-	spare    [][]promise // empty
+	plain    *lane
+	lanes    map[*lane]struct{} // plain, and those of open transactions
+	ended    []*lane            // for the sender to take away
+	spare    [][]promise        // empty
 	dirty    []*sink
 	timers   map[*sink]time.Time
 	answers  []answer
@@ -67,24 +56,28 @@ func newProducer(o *options, t Transport, spawn func(func(context.Context)) bool
 	p := &producer{
 		o: o, t: t, spawn: spawn, credit: &credit{total: o.maxBuffered}, notifier: newNotifier(),
 		builders: sync.Pool{New: func() any { return new(gathering) }},
-		signal:   make(chan struct{}, 1), sinks: map[place]*sink{}, sticky: map[string]stuck{},
-		timers: map[*sink]time.Time{},
+		signal:   make(chan struct{}, 1), plain: newLane(o, nil), timers: map[*sink]time.Time{},
 	}
+	p.lanes = map[*lane]struct{}{p.plain: {}}
 	p.borrower, _ = t.(Borrower)
 	return p
 }
 
 // add puts a record into the open batch of its partition. It copies the record and does not block.
-func (p *producer) add(r *Record, m TopicMetadata, now time.Time, pr promise) (record.Partition, error) {
+func (p *producer) add(l *lane, r *Record, m TopicMetadata, now time.Time, pr promise) (record.Partition, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closing {
 		return -1, errClosed
 	}
-	s, err := p.choose(r, m)
+	if err := l.refusal(); err != nil {
+		return -1, err
+	}
+	s, err := l.choose(r, m)
 	if err != nil {
 		return -1, err
 	}
+	l.used = true
 	out := record.Record{TimestampMs: r.TimestampMs, Key: r.Key, Value: r.Value, Headers: r.Headers}
 	if out.TimestampMs == 0 && !r.timed {
 		out.TimestampMs = now.UnixMilli()
@@ -118,48 +111,6 @@ func (p *producer) begin(s *sink, now time.Time) *batch {
 		b.promises, p.spare = p.spare[n-1], p.spare[:n-1]
 	}
 	return b
-}
-
-// choose asks the partitioner.
-func (p *producer) choose(r *Record, m TopicMetadata) (*sink, error) {
-	n := len(m.Partitions)
-	to := r.Partition
-	if !r.pinned {
-		to = p.o.partitioner(*r, n) // a copy, so that r stays on the stack
-	}
-	if to == AnyPartition && !r.pinned {
-		return p.stick(m, n), nil
-	}
-	if to < 0 || int(to) >= n {
-		return nil, fault.New(fault.UnknownTopicOrPartition, "topic %q has no partition %d, it has %d", m.Name, to, n).
-			WithHint("partitions are numbered from 0")
-	}
-	return p.sink(m, to), nil
-}
-
-// stick goes on with the partition that the topic's batch is open for, else takes another one.
-func (p *producer) stick(m TopicMetadata, n int) *sink {
-	at := p.sticky[m.Name]
-	if s := at.sink; s != nil && int(s.partition) < n && s.closed == at.closed {
-		return s
-	}
-	next := record.Partition(rand.IntN(n))
-	if at.sink != nil && next == at.sink.partition {
-		next = (next + 1) % record.Partition(n)
-	}
-	s := p.sink(m, next)
-	p.sticky[m.Name] = stuck{s, s.closed}
-	return s
-}
-
-func (p *producer) sink(m TopicMetadata, to record.Partition) *sink {
-	at := place{m.Name, to}
-	s := p.sinks[at]
-	if s == nil {
-		s = &sink{topic: m.Name, topicID: m.ID, partition: to, o: p.o, lastAcked: -1}
-		p.sinks[at] = s
-	}
-	return s
 }
 
 // touch has the sender look at a sink. Call it with the lock held.
@@ -215,6 +166,7 @@ func (p *producer) step(now time.Time) (sends []*batch, wake time.Duration, stop
 		p.touch(s)
 	}
 	p.answers = p.answers[:0]
+	p.removeEnded()
 	for s, at := range p.timers {
 		if !now.Before(at) {
 			p.touch(s)
@@ -247,7 +199,12 @@ func (p *producer) nextTimer(now time.Time) time.Duration {
 
 // send makes one attempt for a batch.
 func (p *producer) send(b *batch) {
-	if b.by != nil {
+	var transactionalID string
+	switch {
+	case b.sink.tx != nil:
+		transactionalID = b.sink.tx.by.ID
+		b.builder.StampTransactional(b.by.id, b.by.epoch, b.seq)
+	case b.by != nil:
 		b.builder.Stamp(b.by.id, b.by.epoch, b.seq)
 	}
 	produce, frame, err := p.wrap(b)
@@ -260,7 +217,7 @@ func (p *producer) send(b *batch) {
 		deadline = b.deadline
 	}
 	out := Outgoing{Topic: b.sink.topic, TopicID: b.sink.topicID, Partition: b.sink.partition,
-		Acks: p.o.acks, Frame: frame, Deadline: deadline}
+		Acks: b.sink.o.acks, Frame: frame, Deadline: deadline, TransactionalID: transactionalID}
 	if p.o.observer.Answered == nil {
 		produce(out, func(a Produced) { p.answered(b, a) })
 		return
@@ -305,6 +262,7 @@ func (p *producer) finish(batches []*batch) {
 		p.counts.Batches++
 		if b.err != nil {
 			p.counts.Failed += uint64(len(b.promises))
+			b.sink.tx.fail(b.err)
 		}
 		if !b.builder.lent.Load() { // else it goes with the last who reads it
 			p.builders.Put(b.builder)
@@ -373,15 +331,15 @@ func (p *producer) keep(b *batch) {
 	b.promises = nil
 }
 
-// flush sends what is open and waits for everything that was produced before.
-func (p *producer) flush(ctx context.Context) error {
+// flush sends what is open and waits for everything that was produced before: in one lane, or in all for nil.
+func (p *producer) flush(ctx context.Context, only *lane) error {
 	f := &flush{done: make(chan struct{})}
 	p.mu.Lock()
 	if p.stopping {
 		p.mu.Unlock()
 		return errClosed
 	}
-	for _, s := range p.sinks {
+	for s := range p.sinks(only) {
 		if s.open != nil {
 			s.open.urgent = true
 			s.open.flushes = append(s.open.flushes, f)
@@ -424,7 +382,7 @@ func (p *producer) stop() {
 
 func (p *producer) abandon() {
 	var e effects
-	for _, s := range p.sinks {
+	for s := range p.sinks(nil) {
 		s.abandon(&e)
 	}
 	p.counts.Abandoned += uint64(records(e.finished))

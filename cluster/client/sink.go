@@ -26,6 +26,7 @@ type sink struct {
 	topicID   record.TopicID
 	partition record.Partition
 	o         *options
+	tx        *lane // nil: its records belong to no transaction
 
 	open   *batch
 	queue  []*batch
@@ -101,6 +102,11 @@ func (s *sink) advance(now time.Time, current *identity, e *effects) {
 	e.wake = time.Time{}
 	s.expireSent(now)
 	s.settle(e)
+	if s.broken && s.tx != nil { // a transaction has no other identity to go on under
+		s.tx.fail(s.interrupted())
+		s.abort(e)
+		return
+	}
 	if s.broken && s.awaiting() == 0 {
 		s.restart()
 		s.settle(e)
@@ -290,6 +296,29 @@ func (s *sink) abandon(e *effects) {
 		e.finished = append(e.finished, b)
 	}
 	s.flight, s.queue = nil, nil
+}
+
+// abort resolves everything, because its transaction does not commit. What is on its way need not be waited for: it is
+// aborted with the rest, or comes too late for its epoch.
+func (s *sink) abort(e *effects) {
+	s.closeOpen()
+	for _, b := range append(s.flight, s.queue...) {
+		if !b.resolved {
+			b.resolve(-1, fault.New(fault.TransactionAbortable, "the transaction of %q is aborted", s.tx.by.ID))
+		}
+		b.awaiting = false
+		e.finished = append(e.finished, b)
+	}
+	s.flight, s.queue = nil, nil
+}
+
+// interrupted says why the sequence of a transaction is broken, where no batch was refused for good.
+func (s *sink) interrupted() error {
+	if s.remade != nil {
+		return fault.New(fault.UnknownTopicID, "topic %q was deleted and made again", s.topic).WithHint("run the transaction again")
+	}
+	return fault.New(fault.UnknownProducer, "partition %s/%d has deleted records of the open transaction", s.topic, s.partition).
+		WithHint("run the transaction again")
 }
 
 // failUnsent refuses everything that waits for its turn.

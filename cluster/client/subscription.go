@@ -27,7 +27,8 @@ type SubscribeRequest struct {
 	Credit int
 	// MaxPartitionBytes bounds what one GroupRecords brings, which may be more by one batch. 0: 1 MiB.
 	MaxPartitionBytes int
-	// ReadCommitted keeps records of transactions back that are open or were aborted.
+	// ReadCommitted keeps records of transactions back that are open or were aborted, and begins a partition only when
+	// no transaction is about to move the group's position in it.
 	ReadCommitted bool
 }
 

@@ -117,6 +117,8 @@ type Outgoing struct {
 	Acks      Acks
 	Frame     []byte
 	Deadline  time.Time
+
+	TransactionalID string // of a transactional batch, which adds its partition to the transaction
 }
 
 // Produced answers Outgoing. Base is the offset of the first record, -1 where it is not known (a duplicate
@@ -135,6 +137,9 @@ type FetchRequest struct {
 	MinBytes   int
 	MaxBytes   int
 	MaxWait    time.Duration
+
+	// ReadCommitted reads no further than to the first open transaction; aborted batches come without their records.
+	ReadCommitted bool
 }
 
 // FetchPartition asks for the batches from From on, at most MaxBytes.
@@ -184,6 +189,9 @@ type OffsetQuery struct {
 	Topic       string
 	Partition   record.Partition
 	TimestampMs int64
+
+	// ReadCommitted has the log end where its first open transaction begins.
+	ReadCommitted bool
 }
 
 // OffsetAnswer answers an OffsetQuery. Offset is -1 where no record is young enough; TimestampMs is -1 for

@@ -65,7 +65,7 @@ func (s *shell) shapes(topics []string) map[string]assign.Shape {
 }
 
 func (s *shell) positions(q member.Positions, deadline time.Time, answered func(any, error)) {
-	c := broker.CommittedQuery{Who: s.who, Group: s.req.Group, Deadline: deadline}
+	c := broker.CommittedQuery{Who: s.who, Group: s.req.Group, Deadline: deadline, Stable: s.req.ReadCommitted}
 	for _, p := range q.Partitions {
 		c.Partitions = append(c.Partitions, broker.CommitOffset{Topic: p.Topic, Partition: p.Number})
 	}
@@ -76,7 +76,9 @@ func (s *shell) positions(q member.Positions, deadline time.Time, answered func(
 		}
 		out := make([]record.Offset, len(a.Offsets))
 		for i, o := range a.Offsets {
-			out[i] = o.Offset
+			if out[i] = o.Offset; o.Unstable {
+				out[i] = member.Unstable
+			}
 		}
 		answered(out, nil)
 	})

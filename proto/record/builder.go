@@ -18,10 +18,11 @@ type Builder struct {
 	firstMs int64
 	maxMs   int64
 
-	idempotent bool
-	producer   ProducerID
-	epoch      ProducerEpoch
-	sequence   Sequence
+	idempotent    bool
+	transactional bool
+	producer      ProducerID
+	epoch         ProducerEpoch
+	sequence      Sequence
 }
 
 // leastFrame is what a builder with room begins with, in bytes.
@@ -44,6 +45,12 @@ func (b *Builder) Reserve(room int) {
 // Stamp makes the batch one of an idempotent producer; seq is the sequence of its first record.
 func (b *Builder) Stamp(id ProducerID, epoch ProducerEpoch, seq Sequence) {
 	b.idempotent, b.producer, b.epoch, b.sequence = true, id, epoch, seq
+}
+
+// StampTransactional is Stamp for a batch that belongs to the producer's open transaction. That holds until Reset.
+func (b *Builder) StampTransactional(id ProducerID, epoch ProducerEpoch, seq Sequence) {
+	b.Stamp(id, epoch, seq)
+	b.transactional = true
 }
 
 // Count is the number of records that were appended since Reset.
@@ -135,6 +142,10 @@ func (b *Builder) putHeader(p Batch, c Codec) {
 	id, epoch, seq := NoProducer, ProducerEpoch(-1), NoSequence
 	if b.idempotent {
 		id, epoch, seq = b.producer, b.epoch, b.sequence
+	}
+	if b.transactional {
+		p.StampTransactional(id, epoch, seq)
+		return
 	}
 	p.StampProducer(id, epoch, seq)
 }

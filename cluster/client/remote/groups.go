@@ -80,32 +80,14 @@ func (t *transport) CommittedOffsets(ctx context.Context, group string, parts []
 	if err != nil {
 		return nil, t.refusal(ctx, err)
 	}
-	return convert(a.Offsets, func(o *apiv1.CommittedOffset) client.GroupOffset {
-		g := client.GroupOffset{
-			TopicPartition: client.TopicPartition{Topic: o.Topic, Partition: record.Partition(o.Partition)},
-			Offset:         record.Offset(o.Offset), LeaderEpoch: record.NoEpoch, Metadata: o.Metadata,
-			OfTask: o.OfTask,
-		}
-		if o.LeaderEpoch != nil {
-			g.LeaderEpoch = record.Epoch(*o.LeaderEpoch)
-		}
-		return g
-	}), nil
+	return convert(a.Offsets, groupOffset), nil
 }
 
 // CommitOffsets implements client.Transport.
 func (t *transport) CommitOffsets(ctx context.Context, group string, o []client.GroupOffset) ([]error, error) {
 	a, err := t.groups.CommitOffsets(t.with(ctx), &apiv1.CommitOffsetsRequest{
-		Group: group,
-		Offsets: convert(o, func(o client.GroupOffset) *apiv1.CommittedOffset {
-			c := &apiv1.CommittedOffset{
-				Topic: o.Topic, Partition: int32(o.Partition), Offset: int64(o.Offset), Metadata: o.Metadata,
-			}
-			if epoch := int32(o.LeaderEpoch); epoch >= 0 {
-				c.LeaderEpoch = &epoch
-			}
-			return c
-		}),
+		Group:   group,
+		Offsets: convert(o, committedOffset),
 	})
 	if err != nil {
 		return nil, t.refusal(ctx, err)
@@ -121,4 +103,26 @@ func (t *transport) DeleteOffsets(ctx context.Context, group string, parts []cli
 		return nil, t.refusal(ctx, err)
 	}
 	return convert(a.Offsets, func(r *apiv1.OffsetResult) error { return wire.Refusal(r.Error) }), nil
+}
+
+func groupOffset(o *apiv1.CommittedOffset) client.GroupOffset {
+	g := client.GroupOffset{
+		TopicPartition: client.TopicPartition{Topic: o.Topic, Partition: record.Partition(o.Partition)},
+		Offset:         record.Offset(o.Offset), LeaderEpoch: record.NoEpoch, Metadata: o.Metadata,
+		OfTask: o.OfTask,
+	}
+	if o.LeaderEpoch != nil {
+		g.LeaderEpoch = record.Epoch(*o.LeaderEpoch)
+	}
+	return g
+}
+
+func committedOffset(o client.GroupOffset) *apiv1.CommittedOffset {
+	c := &apiv1.CommittedOffset{
+		Topic: o.Topic, Partition: int32(o.Partition), Offset: int64(o.Offset), Metadata: o.Metadata,
+	}
+	if epoch := int32(o.LeaderEpoch); epoch >= 0 {
+		c.LeaderEpoch = &epoch
+	}
+	return c
 }

@@ -202,7 +202,7 @@ func (p *producing) send(s *produceStream, r *request) bool {
 	part := int32(r.b.Partition)
 	m := &wire.Producing{Batches: frame[state.FrameRoom:], Sent: r.free}
 	m.Request.Id, m.Request.Topic, m.Request.TopicId = r.id, r.b.Topic, idOf(r.b.TopicID)
-	m.Request.Partition, m.Request.Acks = &part, acks(r.b.Acks)
+	m.Request.Partition, m.Request.Acks, m.Request.TransactionalId = &part, acks(r.b.Acks), r.b.TransactionalID
 	m.Request.TimeoutMs = uint32(max(left.Milliseconds(), 1))
 	err := s.SendMsg(m)
 	if err == nil {

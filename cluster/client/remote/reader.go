@@ -44,6 +44,7 @@ type fetchStream struct {
 	apiv1.Records_FetchClient
 	end    context.CancelFunc
 	window int
+	sees   apiv1.Isolation
 	err    error // of reader.mu: how it ended
 }
 
@@ -118,6 +119,10 @@ func (r *reader) Fetch(ctx context.Context, q client.FetchRequest) (client.Fetch
 func (r *reader) plan(q client.FetchRequest) (*fetchStream, []*apiv1.FetchRequest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.s != nil && r.s.sees != isolation(q.ReadCommitted) { // a stream reads in one way
+		r.s.end()
+		r.drop()
+	}
 	var move []*apiv1.FetchPartition
 	asked := make(map[client.TopicPartition]bool, len(q.Partitions))
 	for i := range q.Partitions {
@@ -204,14 +209,14 @@ func (r *reader) connect(ctx context.Context, q client.FetchRequest) (*fetchStre
 		return nil, r.broken(err)
 	}
 	window := max(min(q.MaxBytes, mostAhead), 2*min(q.MinBytes, q.MaxBytes), 1)
-	s := &fetchStream{Records_FetchClient: c, end: end, window: window}
+	s := &fetchStream{Records_FetchClient: c, end: end, window: window, sees: isolation(q.ReadCommitted)}
 	most := q.MaxBytes
 	for _, p := range q.Partitions {
 		most = min(most, max(p.MaxBytes, 1))
 	}
 	start := &apiv1.FetchStart{
 		Form: apiv1.Form_FORM_BATCHES, CreditBytes: uint64(window), MinBytes: uint32(min(max(q.MinBytes, 1), most)),
-		MaxMessageBytes: uint32(min(max(most, 1), mostMessage)),
+		MaxMessageBytes: uint32(min(max(most, 1), mostMessage)), Isolation: s.sees,
 	}
 	if q.MinBytes > 1 {
 		start.MaxWaitMs = uint32(max(q.MaxWait, leastServerWait).Milliseconds())

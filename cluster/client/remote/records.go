@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"slices"
 
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
@@ -10,9 +11,34 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// ListOffsets implements client.Transport.
+// ListOffsets implements client.Transport. A call has one isolation: queries that differ in it go one after the other.
 func (t *transport) ListOffsets(ctx context.Context, q []client.OffsetQuery) ([]client.OffsetAnswer, error) {
+	committed := len(q) > 0 && q[0].ReadCommitted
+	n := slices.IndexFunc(q, func(o client.OffsetQuery) bool { return o.ReadCommitted != committed })
+	if n < 0 {
+		return t.listOffsets(ctx, q, committed)
+	}
+	first, err := t.listOffsets(ctx, q[:n], committed)
+	if err != nil {
+		return nil, err
+	}
+	rest, err := t.ListOffsets(ctx, q[n:])
+	if err != nil {
+		return nil, err
+	}
+	return append(first, rest...), nil
+}
+
+func isolation(committed bool) apiv1.Isolation {
+	if committed {
+		return apiv1.Isolation_ISOLATION_READ_COMMITTED
+	}
+	return apiv1.Isolation_ISOLATION_UNSPECIFIED
+}
+
+func (t *transport) listOffsets(ctx context.Context, q []client.OffsetQuery, committed bool) ([]client.OffsetAnswer, error) {
 	a, err := t.records.ListOffsets(t.with(ctx), &apiv1.ListOffsetsRequest{
+		Isolation: isolation(committed),
 		Queries: convert(q, func(q client.OffsetQuery) *apiv1.OffsetQuery {
 			return &apiv1.OffsetQuery{Topic: q.Topic, Partition: int32(q.Partition), Position: positionOf(q.TimestampMs)}
 		}),

@@ -30,6 +30,7 @@ type transport struct {
 	consumer apiv1.ConsumerClient
 	apps     apiv1.AppsClient
 	members  apiv1.MembersClient
+	txns     apiv1.TransactionsClient
 
 	life context.Context // ends in Close, and all streams with it
 	end  context.CancelFunc

@@ -38,6 +38,7 @@ type consumeStream struct {
 	sub      *subscription.Subscription
 	group    string
 	form     apiv1.Form
+	isolated bool
 	maxBytes int
 	reader   *reader
 	answers  *inbox[*apiv1.ConsumeCommitted]
@@ -91,7 +92,7 @@ func (s *consumer) Consume(g rpc.BidiStreamingServer[apiv1.ConsumeRequest, apiv1
 func (d *door) newConsume(g rpc.BidiStreamingServer[apiv1.ConsumeRequest, apiv1.ConsumeResponse], j *apiv1.ConsumeJoin) *consumeStream {
 	return &consumeStream{
 		d: d, ctx: g.Context(), s: g, group: j.Group, form: j.Form, maxBytes: answerBytes(j.MaxMessageBytes),
-		reader: d.newReader(), answers: newInbox[*apiv1.ConsumeCommitted](),
+		isolated: committed(j.Isolation), reader: d.newReader(), answers: newInbox[*apiv1.ConsumeCommitted](),
 		commits:     make(chan struct{}, consumeCommits),
 		revocations: map[uint64][]client.TopicPartition{}, positions: map[client.TopicPartition]uint32{},
 		stopped: map[client.TopicPartition]bool{},

@@ -246,8 +246,8 @@ func badSeek(tp client.TopicPartition) error {
 // find looks up the first offset that is not older than ms, else the end.
 func (c *consumeStream) find(tp client.TopicPartition, ms int64) (record.Offset, error) {
 	q := []broker.OffsetQuery{
-		{Topic: tp.Topic, Partition: tp.Partition, TimestampMs: broker.TimestampLatest, Epoch: noEpoch},
-		{Topic: tp.Topic, Partition: tp.Partition, TimestampMs: max(ms, 0), Epoch: noEpoch},
+		{Topic: tp.Topic, Partition: tp.Partition, TimestampMs: broker.TimestampLatest, Epoch: noEpoch, ReadCommitted: c.isolated},
+		{Topic: tp.Topic, Partition: tp.Partition, TimestampMs: max(ms, 0), Epoch: noEpoch, ReadCommitted: c.isolated},
 	}
 	a, err := broker.Await(c.ctx, func(done func([]broker.OffsetAnswer)) {
 		c.d.port.ListOffsets(whoOf(c.ctx), q, c.d.by(context.Background()), done)

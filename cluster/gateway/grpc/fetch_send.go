@@ -173,8 +173,9 @@ func (f *fetchStream) flushOne(w *opening) (more bool, err error) {
 		return false, nil
 	}
 	list, size, wrong := o.records(int(min(int64(f.maxBytes), f.credit, structuredBytes)))
+	moved := o.from > p.next // also without records: a client that reads to the end has to hear of a marker there
 	p.next = max(p.next, o.from)
-	if len(list) > 0 {
+	if moved {
 		f.credit -= int64(size)
 		if err := f.sendList(w.head, list, p.next, size); err != nil {
 			return false, err

@@ -1,6 +1,7 @@
 package grpc
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -119,12 +120,16 @@ func (s *groups) DeleteGroups(ctx context.Context, r *apiv1.DeleteGroupsRequest)
 
 // CommitOffsets implements apiv1.GroupsServer.
 func (s *groups) CommitOffsets(ctx context.Context, r *apiv1.CommitOffsetsRequest) (*apiv1.CommitOffsetsResponse, error) {
+	return s.commit(ctx, r, nil)
+}
+
+func (s *groups) commit(ctx context.Context, r *apiv1.CommitOffsetsRequest, in *broker.Within) (*apiv1.CommitOffsetsResponse, error) {
 	if err := s.d.some("offsets", len(r.Offsets)); err != nil {
 		return nil, err
 	}
 	c := broker.CommitGroup{
 		Who: whoOf(ctx), Group: r.Group, Member: group.Identity{ID: r.MemberId, Instance: r.InstanceId},
-		Generation: r.Generation, Deadline: s.d.by(ctx),
+		Generation: r.Generation, Deadline: s.d.by(ctx), Within: in,
 	}
 	if r.MemberId == "" && r.InstanceId == "" {
 		c.Generation = group.NoGeneration
@@ -164,6 +169,10 @@ func offsetResults(errs []error, name func(i int) (string, int32)) []*apiv1.Offs
 
 // FetchOffsets implements apiv1.GroupsServer.
 func (s *groups) FetchOffsets(ctx context.Context, r *apiv1.FetchOffsetsRequest) (*apiv1.FetchOffsetsResponse, error) {
+	return s.fetch(ctx, r, false)
+}
+
+func (s *groups) fetch(ctx context.Context, r *apiv1.FetchOffsetsRequest, stable bool) (*apiv1.FetchOffsetsResponse, error) {
 	if err := s.d.some("partitions", len(r.Partitions)); err != nil {
 		return nil, err
 	}
@@ -171,7 +180,7 @@ func (s *groups) FetchOffsets(ctx context.Context, r *apiv1.FetchOffsetsRequest)
 	for _, p := range r.Partitions {
 		wanted = append(wanted, broker.CommitOffset{Topic: p.GetTopic(), Partition: record.Partition(p.GetPartition())})
 	}
-	offsets, err := s.committed(ctx, r.Group, wanted)
+	offsets, err := s.committed(ctx, r.Group, wanted, stable)
 	if err != nil {
 		return nil, err
 	}
@@ -190,14 +199,14 @@ func (s *groups) FetchOffsets(ctx context.Context, r *apiv1.FetchOffsetsRequest)
 }
 
 // committed reads offsets of a group, all of them where none is named.
-func (s *groups) committed(ctx context.Context, name string, wanted []broker.CommitOffset) ([]broker.CommitOffset, error) {
+func (s *groups) committed(ctx context.Context, name string, wanted []broker.CommitOffset, stable bool) ([]broker.CommitOffset, error) {
 	if name == "" {
 		return nil, fault.New(fault.InvalidGroupID, "no group is named").WithHint("set group")
 	}
-	q := broker.CommittedQuery{Who: whoOf(ctx), Group: name, Partitions: wanted, Deadline: s.d.by(ctx)}
+	q := broker.CommittedQuery{Who: whoOf(ctx), Group: name, Partitions: wanted, Deadline: s.d.by(ctx), Stable: stable}
 	a, err := broker.Await(ctx, func(done func(broker.Committed)) { s.d.port.Committed(q, done) })
 	if err == nil {
-		err = a.Err
+		err = cmp.Or(a.Err, a.Unstable(name))
 	}
 	return a.Offsets, err
 }

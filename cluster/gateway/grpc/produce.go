@@ -184,7 +184,7 @@ func (p *produceStream) takeBatches(m *wire.Produce, acks int8) error {
 	}
 	b := broker.Produce{
 		Who: p.who, Topic: t.Name, Partition: record.Partition(*r.Partition), Acks: acks, Frame: m.Frame,
-		Deadline: p.d.until(p.ctx, r.TimeoutMs),
+		Deadline: p.d.until(p.ctx, r.TimeoutMs), TransactionalID: r.TransactionalId, Enlist: r.TransactionalId != "",
 	}
 	if len(r.TopicId) > 0 {
 		b.TopicID = t.ID
@@ -211,9 +211,17 @@ func (p *produceStream) takeRecords(r *apiv1.ProduceRequest, acks int8) error {
 	if err != nil {
 		return err
 	}
+	if r.TransactionalId != "" && r.Producer == nil {
+		return fault.New(fault.InvalidRequest, "records of a transaction name no producer").
+			WithHint("set producer as InitTransactions or the last EndTransaction told it, and a partition")
+	}
 	parts, err := p.sharer.share(t, r.GetRecords().GetRecords(), r.Partition, r.Producer)
 	if err != nil {
 		return err
+	}
+	if r.TransactionalId != "" { // with a producer there is one part
+		b := record.Batch(parts[0].frame[frameRoom:])
+		b.StampTransactional(b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
 	}
 	size := int64(requestBytes)
 	for _, part := range parts {
@@ -225,7 +233,7 @@ func (p *produceStream) takeRecords(r *apiv1.ProduceRequest, acks int8) error {
 	}
 	a := &appending{
 		port: p.d.port, who: p.who, topic: t, acks: acks, deadline: p.d.until(p.ctx, r.TimeoutMs), parts: parts,
-		observer: p.d.o.Observer,
+		observer: p.d.o.Observer, transactionalID: r.TransactionalId,
 	}
 	id := r.Id
 	handed := false

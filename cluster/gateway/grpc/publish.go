@@ -19,6 +19,8 @@ type appending struct {
 	deadline time.Time
 	parts    []part
 	observer Observer
+
+	transactionalID string
 }
 
 // run appends the parts; done runs once, on any goroutine, with the answers in the order of the parts.
@@ -30,7 +32,7 @@ func (a *appending) run(done func([]*apiv1.Appended)) {
 		a.observer.Produced(len(p.frame) - frameRoom)
 		a.port.Produce(broker.Produce{
 			Who: a.who, TopicID: a.topic.ID, Topic: a.topic.Name, Partition: p.partition, Acks: a.acks, Frame: p.frame,
-			Deadline: a.deadline,
+			Deadline: a.deadline, TransactionalID: a.transactionalID, Enlist: a.transactionalID != "",
 		}, func(r broker.Produced) {
 			out[i] = appended(int32(p.partition), r)
 			out[i].Indexes = p.indexes

@@ -74,7 +74,7 @@ func (s *groups) resetPartitions(ctx context.Context, r *apiv1.ResetOffsetsReque
 	if err := s.d.some("partitions", len(wanted)); err != nil {
 		return nil, err
 	}
-	before, err := s.committed(ctx, r.Group, wanted)
+	before, err := s.committed(ctx, r.Group, wanted, false)
 	if err != nil {
 		return nil, err
 	}

@@ -100,6 +100,9 @@ type LookUp struct{ Topics []string }
 // Positions asks for what the group has committed.
 type Positions struct{ Partitions []assign.Partition }
 
+// Unstable answers Positions for a partition whose position a transaction is about to move: it is asked for again.
+const Unstable record.Offset = -2
+
 // Offsets asks for offsets by time, or for the ends of partitions.
 type Offsets struct{ Queries []client.OffsetQuery }
 

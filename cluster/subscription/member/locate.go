@@ -65,6 +65,8 @@ func (c *Core) askCommitted(parts []*part) {
 			case !c.still(a):
 			case err != nil:
 				c.delay(a.part, err)
+			case offsets[i] == Unstable:
+				c.delay(a.part, fault.UnstableOffsetCommit)
 			case offsets[i] >= 0:
 				a.need, a.next = needNothing, offsets[i]
 				found = append(found, a.part)

@@ -5,6 +5,8 @@
 //	Topics    topics, their configuration, the cluster
 //	Groups    consumer groups and their committed offsets
 //
+// Transactions makes records and offsets count together or not at all.
+//
 // Records travel in one of two forms. Structured records any language can make without knowing more than its
 // generated code. Raw batches (Kafka's RecordBatch v2, which is also what is stored) cost nothing per record.
 //

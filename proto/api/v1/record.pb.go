@@ -84,7 +84,8 @@ const (
 	Isolation_ISOLATION_UNSPECIFIED Isolation = 0
 	// All replicated records.
 	Isolation_ISOLATION_READ_UNCOMMITTED Isolation = 1
-	// Only records in front of the first open transaction.
+	// Only records in front of the first open transaction, and none of an aborted one. In FORM_BATCHES an aborted batch
+	// comes as its header, with no records. A group also waits for offsets that a transaction is about to move.
 	Isolation_ISOLATION_READ_COMMITTED Isolation = 2
 )
 
@@ -530,7 +531,7 @@ type Batches struct {
 	HighWatermark int64 `protobuf:"varint,4,opt,name=high_watermark,json=highWatermark,proto3" json:"high_watermark,omitempty"`
 	// The oldest offset that is kept, as of this read.
 	LogStart int64 `protobuf:"varint,5,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
-	// The offset to go on from behind these records.
+	// The offset to go on from behind these records. It may move without any: the end of a transaction takes an offset.
 	NextOffset int64 `protobuf:"varint,6,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
 	// Filled in FORM_RECORDS.
 	Records []*Record `protobuf:"bytes,7,rep,name=records,proto3" json:"records,omitempty"`

@@ -519,9 +519,12 @@ type ProduceRequest struct {
 	//
 	//	*ProduceRequest_Records
 	//	*ProduceRequest_Batches
-	Content       isProduceRequest_Content `protobuf_oneof:"content"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Content isProduceRequest_Content `protobuf_oneof:"content"`
+	// Makes the records part of the open transaction of this id, and begins one where none is open; see Transactions.
+	// Structured records need a producer then, and batches the transactional bit in their headers.
+	TransactionalId string `protobuf:"bytes,10,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ProduceRequest) Reset() {
@@ -626,6 +629,13 @@ func (x *ProduceRequest) GetBatches() []byte {
 		}
 	}
 	return nil
+}
+
+func (x *ProduceRequest) GetTransactionalId() string {
+	if x != nil {
+		return x.TransactionalId
+	}
+	return ""
 }
 
 type isProduceRequest_Content interface {
@@ -2077,7 +2087,7 @@ const file_proto_api_v1_records_proto_rawDesc = "" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
 	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\x12#\n" +
-	"\rbase_sequence\x18\x03 \x01(\x05R\fbaseSequence\"\xee\x02\n" +
+	"\rbase_sequence\x18\x03 \x01(\x05R\fbaseSequence\"\x99\x03\n" +
 	"\x0eProduceRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x19\n" +
@@ -2088,7 +2098,9 @@ const file_proto_api_v1_records_proto_rawDesc = "" +
 	"timeout_ms\x18\x06 \x01(\rR\ttimeoutMs\x12<\n" +
 	"\bproducer\x18\a \x01(\v2 .millstream.api.v1.ProducerStampR\bproducer\x129\n" +
 	"\arecords\x18\b \x01(\v2\x1d.millstream.api.v1.RecordListH\x00R\arecords\x12\x1a\n" +
-	"\abatches\x18\t \x01(\fH\x00R\abatchesB\t\n" +
+	"\abatches\x18\t \x01(\fH\x00R\abatches\x12)\n" +
+	"\x10transactional_id\x18\n" +
+	" \x01(\tR\x0ftransactionalIdB\t\n" +
 	"\acontentB\f\n" +
 	"\n" +
 	"_partition\"\x8a\x01\n" +

@@ -113,7 +113,7 @@ type Producing struct {
 func marshalProduce(m *apiv1.ProduceRequest, batches []byte, sent func()) (mem.BufferSlice, error) {
 	head := apiv1.ProduceRequest{
 		Id: m.Id, Topic: m.Topic, TopicId: m.TopicId, Partition: m.Partition, Acks: m.Acks, TimeoutMs: m.TimeoutMs,
-		Producer: m.Producer,
+		Producer: m.Producer, TransactionalId: m.TransactionalId,
 	}
 	b, err := proto.Marshal(&head)
 	if err != nil {
