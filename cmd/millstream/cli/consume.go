@@ -30,6 +30,7 @@ func (s *shell) consumeCommand() *urfave.Command {
 			&urfave.StringFlag{Name: "format", Aliases: []string{"f"}, Value: `%v\n`,
 				Usage: "`FORMAT` of a record: %t topic, %p partition, %o offset, %k key, %v value, %T ms, %h headers"},
 			&urfave.BoolFlag{Name: "exit-at-end", Usage: "stop at the end instead of waiting"},
+			&urfave.BoolFlag{Name: "read-committed", Usage: "leave aborted transactions out, and stop in front of open ones"},
 			&urfave.StringFlag{Name: "output", Usage: "`FORM`: json prints one object a line"},
 			&urfave.IntSliceFlag{Name: "partition", Usage: "only partition `P`; may be repeated"},
 			addrFlag(), timeoutFlag(),
@@ -44,6 +45,7 @@ type reading struct {
 	left  int64                          // records to print, negative for no limit
 	write func(dst []byte, r *client.Record) []byte
 	meter *meter
+	sees  client.Isolation
 }
 
 // measure shows how far the reading is, where its end is known and what it prints goes elsewhere.
@@ -76,6 +78,9 @@ func (s *shell) consume(c *urfave.Context) error {
 		return err
 	}
 	r := &reading{left: -1}
+	if c.Bool("read-committed") {
+		r.sees = client.ReadCommitted
+	}
 	if r.write, err = recordWriter(c); err != nil {
 		return err
 	}
@@ -92,7 +97,7 @@ func (s *shell) consume(c *urfave.Context) error {
 		return err
 	}
 	defer cl.Close()
-	k := cl.Consumer(client.OnOutOfRange(client.FromEarliest())) // what was trimmed meanwhile is passed over
+	k := cl.Consumer(r.sees, client.OnOutOfRange(client.FromEarliest())) // what was trimmed meanwhile is passed over
 	defer k.Close()
 	if err := r.place(c, cl, k, where); err != nil {
 		return err
@@ -118,7 +123,7 @@ func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer
 			}
 		}
 	}
-	if r.spans, err = where.spans(ctx, cl, c.Bool("exit-at-end"), topics); err != nil {
+	if r.spans, err = where.spans(ctx, cl, r.sees, c.Bool("exit-at-end"), topics); err != nil {
 		return err
 	}
 	begin := map[string]map[record.Offset][]record.Partition{}

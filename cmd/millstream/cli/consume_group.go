@@ -45,18 +45,19 @@ func (s *shell) consumeGroup(c *urfave.Context, where position, r *reading) erro
 	if err != nil {
 		return err
 	}
+	at := marks{}
 	g, err := cl.Group(ctx, name, c.Args().Slice(), client.WithStart(start), client.WithManualCommit(),
-		client.WithSessionTimeout(groupSession))
+		client.WithSessionTimeout(groupSession), r.sees, client.OnAssigned(at.assigned))
 	if err != nil {
 		return groupRefused(fmt.Sprintf("group %q cannot be joined", name), err)
 	}
 	defer g.Close()
 	s.measure(r)
 	defer func() { r.meter.end() }()
-	return s.readGroup(c, cl, g, topics, r)
+	return s.readGroup(c, cl, g, topics, r, at)
 }
 
-func (s *shell) readGroup(c *urfave.Context, cl *client.Client, g *client.Group, topics []client.TopicMetadata, r *reading) error {
+func (s *shell) readGroup(c *urfave.Context, cl *client.Client, g *client.Group, topics []client.TopicMetadata, r *reading, at marks) error {
 	ctx := c.Context
 	for r.left != 0 {
 		short, cancel := context.WithTimeout(ctx, groupWait)
@@ -67,7 +68,7 @@ func (s *shell) readGroup(c *urfave.Context, cl *client.Client, g *client.Group,
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil && waited && errors.Is(err, context.DeadlineExceeded):
-			if c.Bool("exit-at-end") && caughtUp(ctx, cl, g, topics) {
+			if c.Bool("exit-at-end") && caughtUp(ctx, cl, g, r.sees, topics) {
 				return nil
 			}
 			continue
@@ -78,7 +79,7 @@ func (s *shell) readGroup(c *urfave.Context, cl *client.Client, g *client.Group,
 		if err != nil {
 			return err
 		}
-		if err := commitPrinted(ctx, g, printed); err != nil {
+		if err := at.commit(ctx, g, printed, len(printed) == len(records)); err != nil {
 			return groupRefused(fmt.Sprintf("what was printed was not committed to group %q", g.Name()), err)
 		}
 	}
@@ -97,23 +98,43 @@ func groupFailure(ctx context.Context, name string, err error) error {
 	return f
 }
 
-// commitPrinted commits behind what was printed, also when the command is being interrupted.
-func commitPrinted(ctx context.Context, g *client.Group, records []client.Record) error {
+// marks are where the partitions of a member were assigned, or committed last.
+type marks map[client.TopicPartition]record.Offset
+
+func (m marks) assigned(_ context.Context, at []client.Position) {
+	for _, p := range at {
+		m[client.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p.Offset
+	}
+}
+
+// commit commits behind what was printed, also when the command is being interrupted. Where that is all that came, it includes
+// the offsets behind it that hold no records: else a log that ends in a transaction would leave the group behind for ever.
+func (m marks) commit(ctx context.Context, g *client.Group, printed []client.Record, all bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), groupCommit)
 	defer cancel()
-	return g.CommitRecords(ctx, records...)
+	if !all {
+		return g.CommitRecords(ctx, printed...)
+	}
+	var moved []client.GroupOffset
+	for _, p := range g.Positions() {
+		if tp := (client.TopicPartition{Topic: p.Topic, Partition: p.Partition}); m[tp] != p.Offset {
+			m[tp] = p.Offset
+			moved = append(moved, client.GroupOffset{TopicPartition: tp, Offset: p.Offset, LeaderEpoch: record.NoEpoch})
+		}
+	}
+	return g.CommitOffsets(ctx, moved...)
 }
 
 // caughtUp reports whether the group has nothing left to read in the topics; no answer is no. Where this member reads, its
 // own position counts: it may have passed over what log compaction has left nothing of.
-func caughtUp(ctx context.Context, cl *client.Client, g *client.Group, topics []client.TopicMetadata) bool {
+func caughtUp(ctx context.Context, cl *client.Client, g *client.Group, sees client.Isolation, topics []client.TopicMetadata) bool {
 	ctx, cancel := context.WithTimeout(ctx, groupCommit)
 	defer cancel()
 	d, err := cl.DescribeGroup(ctx, g.Name())
 	if err != nil || d.State != "Stable" {
 		return false
 	}
-	held, err := extents(ctx, cl, topics...)
+	held, err := extentsFor(ctx, cl, sees, topics)
 	if err != nil {
 		return false
 	}

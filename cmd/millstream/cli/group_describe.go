@@ -120,10 +120,13 @@ func journalListing(events []journalLine) listing {
 	return l
 }
 
-// reads is what a member reads: "orders 0,1; other 2".
-func (m groupMember) reads() string {
+// reads is what a member reads.
+func (m groupMember) reads() string { return partitionsText(m.Partitions) }
+
+// partitionsText names partitions by topic: "orders 0,1; other 2".
+func partitionsText(of map[string][]record.Partition) string {
 	var topics []string
-	for topic, partitions := range m.Partitions {
+	for topic, partitions := range of {
 		numbers := make([]string, len(partitions))
 		for i, p := range partitions {
 			numbers[i] = strconv.Itoa(int(p))

@@ -200,7 +200,7 @@ func resetRows(ctx context.Context, cl *client.Client, name string, to target, o
 func (to target) place(ctx context.Context, cl *client.Client, topics []client.TopicMetadata,
 	committed map[client.TopicPartition]client.GroupOffset, only map[string][]record.Partition,
 ) ([]resetRow, error) {
-	spans, err := to.spans(ctx, cl, false, topics)
+	spans, err := to.spans(ctx, cl, client.ReadUncommitted, false, topics)
 	if err != nil {
 		return nil, err
 	}

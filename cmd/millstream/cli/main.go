@@ -94,8 +94,8 @@ func (s *shell) app() *urfave.App {
 		ExitErrHandler:            func(*urfave.Context, error) {}, // report does it
 		Commands: []*urfave.Command{
 			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(),
-			s.groupCommand(), s.appCommand(), s.clusterCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(), s.debugCommand(),
-			s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
+			s.groupCommand(), s.txnCommand(), s.appCommand(), s.clusterCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
+			s.debugCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
 		},
 	}
 	app.Action = func(c *urfave.Context) error { return urfave.ShowAppHelp(c) }

@@ -19,11 +19,16 @@ type extent struct{ start, end record.Offset }
 
 // extents returns what every partition of some topics holds. A topic that has gone meanwhile has none.
 func extents(ctx context.Context, cl *client.Client, topics ...client.TopicMetadata) (map[string][]extent, error) {
-	starts, err := lookUp(ctx, cl, client.TimestampEarliest, topics)
+	return extentsFor(ctx, cl, client.ReadUncommitted, topics)
+}
+
+// extentsFor is extents as far as a reader sees.
+func extentsFor(ctx context.Context, cl *client.Client, sees client.Isolation, topics []client.TopicMetadata) (map[string][]extent, error) {
+	starts, err := lookUp(ctx, cl, sees, client.TimestampEarliest, topics)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := lookUp(ctx, cl, client.TimestampLatest, topics)
+	ends, err := lookUp(ctx, cl, sees, client.TimestampLatest, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -39,13 +44,15 @@ func extents(ctx context.Context, cl *client.Client, topics ...client.TopicMetad
 }
 
 // lookUp asks for one offset of every partition of some topics. A topic that has gone meanwhile is left out.
-func lookUp(ctx context.Context, cl *client.Client, timestampMs int64, topics []client.TopicMetadata) (
+func lookUp(ctx context.Context, cl *client.Client, sees client.Isolation, timestampMs int64, topics []client.TopicMetadata) (
 	map[string][]record.Offset, error,
 ) {
 	var ask []client.OffsetQuery
 	for _, t := range topics {
 		for p := range t.Partitions {
-			ask = append(ask, client.OffsetQuery{Topic: t.Name, Partition: record.Partition(p), TimestampMs: timestampMs})
+			ask = append(ask, client.OffsetQuery{
+				Topic: t.Name, Partition: record.Partition(p), TimestampMs: timestampMs, ReadCommitted: sees == client.ReadCommitted,
+			})
 		}
 	}
 	out, gone := map[string][]record.Offset{}, map[string]bool{}

@@ -91,16 +91,16 @@ type span struct{ from, until record.Offset }
 
 // spans turns a position into offsets for every partition of the topics. With atEnd, reading stops at the end
 // as it is now.
-func (p position) spans(ctx context.Context, cl *client.Client, atEnd bool, topics []client.TopicMetadata) (
+func (p position) spans(ctx context.Context, cl *client.Client, sees client.Isolation, atEnd bool, topics []client.TopicMetadata) (
 	map[client.TopicPartition]span, error,
 ) {
-	held, err := extents(ctx, cl, topics...)
+	held, err := extentsFor(ctx, cl, sees, topics)
 	if err != nil {
 		return nil, err
 	}
 	var after map[string][]record.Offset
 	if p.kind == fromTime {
-		if after, err = lookUp(ctx, cl, max(p.n, 0), topics); err != nil {
+		if after, err = lookUp(ctx, cl, sees, max(p.n, 0), topics); err != nil {
 			return nil, err
 		}
 	}
