@@ -118,6 +118,8 @@ func (c *Coordinator) onEnd(in End) verdict {
 	switch {
 	case in.Bump && r.owned(in.Producer) && r.State != Ongoing && (r.cause == byEnd || r.cause == byAbort && !in.Commit):
 		return c.endAgain(in)
+	case in.Commit && r.owned(in.Producer) && r.cause == byEnd && r.State.committed():
+		return c.endAgain(in) // a producer that is resumed from a checkpoint does not know of the bump
 	case !r.owns(in.Producer):
 		return c.stranger(in.Producer)
 	case r.State == Ongoing:
