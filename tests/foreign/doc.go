@@ -1,6 +1,6 @@
 // Package foreign runs the Kafka clients of other languages, unmodified, against a member: each client is a small
-// script beside this file that plays a role (write, read, be a member of a group, administer) and says in lines on
-// its standard output what it was told by the member. The tests play the same piece with each of them.
+// script beside this file that plays a role (write, read, be a member of a group, transact, administer) and says in
+// lines on its standard output what it was told by the member. The tests play the same piece with each of them.
 //
 //	fetch → a folder of libraries → $FOREIGN_CLIENTS → go test ./tests/foreign
 //

@@ -44,17 +44,17 @@ final class AdminSteps {
         }
     }
 
-    private static <T> T get(KafkaFuture<T> f) throws Exception {
+    static <T> T get(KafkaFuture<T> f) throws Exception {
         return f.get(20, TimeUnit.SECONDS);
     }
 
-    private static void must(boolean cond, Object what) {
+    static void must(boolean cond, Object what) {
         if (!cond) {
             throw new IllegalStateException(String.valueOf(what));
         }
     }
 
-    private static void refused(Class<?> how, KafkaFuture<?> f) throws Exception {
+    static void refused(Class<?> how, KafkaFuture<?> f) throws Exception {
         try {
             get(f);
             throw new IllegalStateException("not refused with " + how);

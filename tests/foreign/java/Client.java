@@ -33,7 +33,9 @@ public final class Client {
             case "member" -> member(address, args[2], args[3], args[4]);
             case "admin" -> AdminSteps.run(address);
             case "newprotocol" -> newProtocol(address, args[2]);
-            case "streams" -> WordCount.run(address, args[2], args[3]);
+            case "streams" -> WordCount.run(address, args[2], args[3], args.length > 4);
+            case "transact" -> Transactions.transact(address);
+            case "rescue" -> Transactions.rescue(address);
             default -> throw new IllegalArgumentException(role);
         }
     }

@@ -11,7 +11,7 @@ import org.apache.kafka.streams.kstream.Produced;
 
 /** Kafka Streams as its users begin: words of a topic are counted in a store with a changelog. */
 final class WordCount {
-    static void run(String address, String topic, String dir) throws Exception {
+    static void run(String address, String topic, String dir, boolean exactlyOnce) throws Exception {
         AtomicBoolean closed = Client.closed();
         Properties p = new Properties();
         p.put("application.id", "words");
@@ -21,6 +21,10 @@ final class WordCount {
         p.put("default.key.serde", Serdes.StringSerde.class.getName());
         p.put("default.value.serde", Serdes.StringSerde.class.getName());
         p.put("auto.offset.reset", "earliest");
+        if (exactlyOnce) {
+            p.put("processing.guarantee", "exactly_once_v2");
+            p.put("group.instance.id", "only"); // so that its next life need not wait for the end of this one's session
+        }
         StreamsBuilder b = new StreamsBuilder();
         KStream<String, String> lines = b.stream(topic);
         lines.flatMapValues(v -> Arrays.asList(v.split("-"))).map((k, w) -> KeyValue.pair(w, w))

@@ -115,6 +115,30 @@ async function member(address, group, topic) {
   await consumer.disconnect()
 }
 
+// transact is the piece that all clients play: see TestTransactions.
+async function transact(address) {
+  const kafka = open(address)
+  const producer = () => kafka.producer({ transactionalId: 'mover', transactionTimeout: 600000, idempotent: true, maxInFlightRequests: 1 })
+  const write = async (p, value, to) => {
+    await p.connect()
+    const tx = await p.transaction()
+    await tx.send({ topic: 'out', messages: [0, 1, 2].map((partition) => ({ ...record(value), partition })) })
+    if (to) await tx.sendOffsets({ consumerGroupId: 'movers', topics: [{ topic: 'in', partitions: [{ partition: 0, offset: to }] }] })
+    return tx
+  }
+  const old = producer()
+  await (await write(old, 'first', '1')).commit()
+  await (await write(old, 'aborted', '2')).abort()
+  await (await write(old, 'second', '3')).commit()
+  const fenced = await write(old, 'fenced', '4')
+  const third = await write(producer(), 'third')
+  await refused(fenced.commit(), 'INVALID_PRODUCER_EPOCH')
+  await third.commit()
+  await consume(address, 'out', 9) // of committed records, by default
+  const [got] = await kafka.admin().fetchOffsets({ groupId: 'movers', topics: ['in'] })
+  say('committed', 0, got.partitions[0].offset)
+}
+
 async function admin(address) {
   const kafka = open(address)
   const a = kafka.admin()
@@ -206,4 +230,4 @@ async function reset(a, kafka) {
   must(first === '2', first) // two records are deleted
 }
 
-main({ produce, load, consume, follow, member, admin })
+main({ produce, load, consume, follow, member, transact, admin })

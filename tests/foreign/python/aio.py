@@ -6,7 +6,7 @@ import time
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic, RecordsToDelete
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
-from aiokafka.errors import CommitFailedError, KafkaError, TopicAlreadyExistsError
+from aiokafka.errors import CommitFailedError, KafkaError, ProducerFenced, TopicAlreadyExistsError
 
 from roles import closed, must, owns, say, watch_stdin
 
@@ -45,6 +45,43 @@ async def consume(address, topic, n):
     async with AIOKafkaConsumer(topic, bootstrap_servers=address, auto_offset_reset="earliest") as c:
         for _ in range(int(n)):
             show(await c.getone())
+
+
+async def transact(address):
+    """transact is the piece that all clients play: see TestTransactions."""
+    source = TopicPartition("in", 0)
+
+    def producer():
+        return AIOKafkaProducer(bootstrap_servers=address, transactional_id="mover", transaction_timeout_ms=600000)
+
+    async def write(p, value, to=None):
+        await p.begin_transaction()
+        for i in range(3):
+            await p.send_and_wait("out", value.encode(), key=b"key-" + value.encode(), partition=i)
+        if to:
+            await p.send_offsets_to_transaction({source: to}, "movers")
+
+    async with producer() as old:
+        await write(old, "first", 1)
+        await old.commit_transaction()
+        await write(old, "aborted", 2)
+        await old.abort_transaction()
+        await write(old, "second", 3)
+        await old.commit_transaction()
+        await write(old, "fenced", 4)
+        async with producer() as new:
+            try:
+                await old.commit_transaction()
+                must(False, "a fenced producer has committed")
+            except ProducerFenced:
+                await write(new, "third")
+                await new.commit_transaction()
+    async with AIOKafkaConsumer("out", bootstrap_servers=address, auto_offset_reset="earliest",
+                                isolation_level="read_committed") as c:
+        for _ in range(9):
+            show(await c.getone())
+    async with AIOKafkaConsumer(bootstrap_servers=address, group_id="movers", enable_auto_commit=False) as c:
+        say("committed", 0, await c.committed(source))
 
 
 async def follow(address, group, topic):

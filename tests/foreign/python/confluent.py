@@ -112,6 +112,47 @@ def commit(c, topic, batch):
         print("commit:", e, file=sys.stderr)
 
 
+def transact(address):
+    """transact is the piece that all clients play: see TestTransactions."""
+    def producer():
+        p = ck.Producer({"bootstrap.servers": address, "transactional.id": "mover", "transaction.timeout.ms": 600000})
+        p.list_topics("out", 60)  # else it learns of the topic at its next look, a second later
+        p.init_transactions(60)
+        return p
+
+    def write(p, value, to=None):
+        p.begin_transaction()
+        for i in range(3):
+            p.produce("out", value, "key-" + value, partition=i)
+        must(p.flush(60) == 0, "not all written")
+        if to:
+            p.send_offsets_to_transaction([ck.TopicPartition("in", 0, to)], c.consumer_group_metadata(), 60)
+
+    c = ck.Consumer({"bootstrap.servers": address, "group.id": "movers", "enable.auto.commit": False})
+    c.subscribe(["in"])
+    while not c.assignment():
+        c.poll(0.02)
+    old = producer()
+    write(old, "first", 1)
+    old.commit_transaction(60)
+    write(old, "aborted", 2)
+    old.abort_transaction(60)
+    write(old, "second", 3)
+    old.commit_transaction(60)
+    write(old, "fenced", 4)
+    new = producer()
+    try:
+        old.commit_transaction(60)
+        must(False, "a fenced producer has committed")
+    except ck.KafkaException as e:
+        must(e.args[0].code() == ck.KafkaError._FENCED and e.args[0].fatal(), e)
+    write(new, "third")
+    new.commit_transaction(60)
+    say("committed", 0, c.committed([ck.TopicPartition("in", 0)], 60)[0].offset)
+    c.close()
+    consume(address, "out", 9)  # of committed records, by default
+
+
 def all_of(futures):
     return {k: f.result(20) for k, f in futures.items()}
 
