@@ -12,7 +12,7 @@ func (m *Member) newApps(port *broker.HostPort) *host.Host {
 		Port: port, System: m.system, States: m.states, Now: m.config.Now, Logger: m.config.Logger,
 		CommitInterval: m.config.CommitInterval, RequestTime: localTimeout, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		Self: m.id.member, Shared: port.Shared, Workers: m.config.TaskWorkers, CleanupDelay: m.config.StateCleanupDelay,
-		TaskPorts: m.config.taskPorts,
+		TaskPorts: m.config.taskPorts, MaxTransactionTimeout: m.config.MaxTransactionTimeout,
 		Observer: host.Observer{
 			Task:       func(id task.ID, next task.Observer) task.Observer { return m.metrics.Task(id, next) },
 			QueriedRow: m.metrics.QueriedRow, QueriedPage: m.metrics.QueriedPage, Moved: m.metrics.TaskMoved, Fenced: m.metrics.TaskFenced,

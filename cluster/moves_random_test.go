@@ -20,8 +20,8 @@ import (
 var moveSeeds = flag.Int("move-seeds", 3, "how many seeds TestRandomMoves runs")
 
 // Goal: whatever a topology is made of, and wherever its tasks move, its final table is what a batch evaluator gets. Method:
-// random topologies on three members whose runs begin and end while records are under way. Where it is known what repeated
-// records may do to the table, members are cut off too.
+// random topologies on three members whose runs begin and end while records are under way. In half of them members are
+// cut off too, and half work exactly once.
 func TestRandomMoves(t *testing.T) {
 	seeds := *moveSeeds
 	if testing.Short() {
@@ -38,12 +38,13 @@ func TestRandomMoves(t *testing.T) {
 
 func (w *hosts) play(s batchtest.Scenario, rng *rand.Rand) {
 	var err error
-	w.topo, err = s.Build(batchtest.MaxDisorder*time.Millisecond, topology.Standbys(rng.IntN(3)))
+	opts := []topology.BuilderOption{topology.Standbys(rng.IntN(3)), topology.ExactlyOnce()}
+	w.topo, err = s.Build(batchtest.MaxDisorder*time.Millisecond, opts[:1+rng.IntN(2)]...)
 	w.ok(err)
 	w.slow(time.Millisecond)
 	w.run(1, 2)
 	w.quiet()
-	cuts, inputs := s.Repeatable() && rng.IntN(2) == 0, s.Inputs()
+	cuts, inputs := rng.IntN(2) == 0, s.Inputs()
 	for _, in := range inputs {
 		r, err := client.Encode(in.To, in.Key, in.Value)
 		w.ok(err)
@@ -61,7 +62,7 @@ func (w *hosts) play(s batchtest.Scenario, rng *rand.Rand) {
 	if s.Lasting() {
 		w.closeWindows(s.Partitions)
 	}
-	if got := w.finalTable(); !maps.Equal(got, s.Want()) && (!cuts || !s.Allows(got)) {
+	if got := w.finalTable(); !maps.Equal(got, s.Want()) {
 		w.t.Errorf("%s, cuts: %t\ngot      %v\nexpected %v", s, cuts, got, s.Want())
 	}
 }
@@ -113,7 +114,7 @@ func (w *hosts) closeWindows(partitions int) {
 }
 
 func (w *hosts) finalTable() batchtest.Result {
-	k, table := w.member(1).Client().Consumer(), batchtest.Result{}
+	k, table := w.member(1).Client().Consumer(client.ReadCommitted), batchtest.Result{}
 	defer k.Close()
 	w.ok(k.Assign(w.ctx, batchtest.Finals.Name, client.FromEarliest()))
 	ends, err := k.Ends(w.ctx)

@@ -74,15 +74,11 @@ func TestBatchOnTasks(t *testing.T) {
 	}
 }
 
-// Goal: crashes repeat work and lose none. Method: scenarios with crashes at random events, some of which
-// also lose the disk; final tables are what the batch evaluator gets, or differ as theirs may.
+// Goal: crashes lose nothing and count nothing twice. Method: scenarios with crashes at random events, some of which
+// also lose the disk; final tables are what the batch evaluator gets.
 func TestBatchWithCrashes(t *testing.T) {
-	more := 0
 	for seed := range 300 {
 		s := batchtest.Scenarios.Example(seed)
-		if !s.Repeatable() {
-			continue
-		}
 		got, want := playScenario(t, s, func(d *topologytest.Driver, i int) {
 			if i%7 == s.Restart%7 {
 				d.CrashAfter(1 + (seed+i)%23)
@@ -91,15 +87,9 @@ func TestBatchWithCrashes(t *testing.T) {
 				d.LoseState()
 			}
 		})
-		if maps.Equal(got, want) {
-			continue
+		if !maps.Equal(got, want) {
+			t.Errorf("seed %d: %s:\ngot      %v\nexpected %v", seed, s, got, want)
 		}
-		if more++; !s.Allows(got) {
-			t.Fatalf("seed %d: %s:\ngot      %v\nexpected %v", seed, s, got, want)
-		}
-	}
-	if more == 0 {
-		t.Error("no crash has repeated anything")
 	}
 }
 
@@ -115,7 +105,7 @@ func TestFinalResultsOutliveCrashes(t *testing.T) {
 					d.CrashAfter(n)
 				}
 			})
-			if !s.Allows(got) || len(got) != len(want) {
+			if !maps.Equal(got, want) {
 				t.Fatalf("%s, crash after %d events:\ngot      %v\nexpected %v", s, n, got, want)
 			}
 		}

@@ -24,13 +24,16 @@ type Builder struct {
 	standbys   int           // as plan.Graph has it
 	json       bool          // see StructsAsJSON
 	at         callSite
-	nodes      []*node
-	sources    map[string]*node // by topic, repartition topics too
-	stores     map[string]*declared
-	uses       []use
-	internal   []*repartition
-	faults     []error
-	built      bool
+
+	exactlyOnce        bool
+	transactionTimeout time.Duration // 0: the default
+	nodes              []*node
+	sources            map[string]*node // by topic, repartition topics too
+	stores             map[string]*declared
+	uses               []use
+	internal           []*repartition
+	faults             []error
+	built              bool
 }
 
 // node is a plan node while it is being built.

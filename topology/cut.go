@@ -12,6 +12,7 @@ import (
 // numbered by its first node.
 func (b *Builder) graph() *plan.Graph {
 	g := &plan.Graph{App: b.app, DeadLetter: b.deadLetter, IdleAfter: b.idleAfter, JSON: b.json, Standbys: b.standbys}
+	g.ExactlyOnce, g.TransactionTimeout = b.exactlyOnce, b.timeout()
 	parts := b.connected()
 	subs := map[int]*plan.Sub{}
 	for _, n := range b.nodes {

@@ -62,6 +62,10 @@ func (w *world) Locate(_ task.ID, l task.Locate, done func(task.Located)) {
 
 func (w *world) Fence(task.ID, task.Fence, func(task.Fenced)) { panic("a fence without a changelog") }
 
+func (w *world) TakeOver(task.ID, task.TakeOver, func(task.TakenOver)) {
+	panic("a transaction in a task without")
+}
+
 func (w *world) Trim(task.ID, task.Trim) { panic("a trim without a repartition topic") }
 
 func (w *world) Describe(_ task.ID, d task.Describe, done func(task.Described)) {

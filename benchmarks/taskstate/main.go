@@ -54,7 +54,9 @@ var parts = []struct {
 	{"words", settings.countWords, func(_ settings, out *measure.Results) {
 		out.Ratio("lines_per_s", wordsGrouped, wordsByHand, "≥ 1.5")
 		out.Ratio("lines_per_s", wordsProcessor, wordsByHand, "")
+		out.Ratio("lines_per_s", wordsExact, wordsGrouped, "≥ 0.8")
 	}},
+	{"killed", settings.killed, func(_ settings, out *measure.Results) { out.Bar("first_output_ms", killedName, "≤ 1000") }},
 	{"modify", settings.modify, func(_ settings, out *measure.Results) {
 		for _, p := range picks {
 			out.Ratio("changes_per_s", modifyName(p.name, true), modifyName(p.name, false), "≥ 0.6")
@@ -73,7 +75,7 @@ var parts = []struct {
 	}},
 }
 
-const allParts = "words,modify,flow,memory"
+const allParts = "words,killed,modify,flow,memory"
 
 func main() {
 	var c settings

@@ -60,6 +60,9 @@ func (c settings) holder(dir string, keys int) (anonymous float64, err error) {
 // hold is what such a process does: it runs tasks until they have all keys, leaves them alone for a while, and tells
 // its memory in MB.
 func (c settings) hold(what string, out io.Writer) error {
+	if what == untilKilled {
+		return c.workUntilKilled()
+	}
 	var tasks, keys int
 	if _, err := fmt.Sscanf(what, "%d/%d", &tasks, &keys); err != nil {
 		return err

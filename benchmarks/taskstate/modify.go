@@ -66,7 +66,7 @@ func (c settings) modify(dir string, out *measure.Results, n int) error {
 		if err := c.restore(sub, x, out, n); err != nil {
 			return err
 		}
-		if err := c.restart(sub, x, out, n); err != nil {
+		if err := c.restart(sub, x, restartName, out, n); err != nil {
 			return err
 		}
 	}
@@ -159,7 +159,7 @@ func (c settings) restore(dir string, x *modifier, out *measure.Results, n int) 
 }
 
 // restart measures from nothing running to the first new output.
-func (c settings) restart(dir string, x *modifier, out *measure.Results, n int) error {
+func (c settings) restart(dir string, x *modifier, name string, out *measure.Results, n int) error {
 	begin := time.Now()
 	m, err := startMember(dir)
 	if err != nil {
@@ -183,7 +183,7 @@ func (c settings) restart(dir string, x *modifier, out *measure.Results, n int) 
 			return now > before, err
 		})
 	}
-	out.Add(restartName, n, map[string]float64{
+	out.Add(name, n, map[string]float64{
 		"first_output_ms": time.Since(begin).Seconds() * 1000, "member_ready_ms": ready.Seconds() * 1000,
 	})
 	return errors.Join(err, a.stop(), m.Close())
@@ -194,21 +194,22 @@ func (c settings) restart(dir string, x *modifier, out *measure.Results, n int) 
 type modifier struct {
 	app       string
 	changelog bool
+	options   []topology.BuilderOption
 	rows      topology.Store[[]byte, []byte]
 	done      atomic.Int64
 	probe     atomic.Bool
 }
 
-func newModifier(app string, changelog bool) *modifier {
+func newModifier(app string, changelog bool, options ...topology.BuilderOption) *modifier {
 	var opts []topology.StoreOption
 	if !changelog {
 		opts = append(opts, topology.ChangelogOff())
 	}
-	return &modifier{app: app, changelog: changelog, rows: topology.KV("rows", serde.Bytes, serde.Bytes, opts...)}
+	return &modifier{app: app, changelog: changelog, options: options, rows: topology.KV("rows", serde.Bytes, serde.Bytes, opts...)}
 }
 
 func (x *modifier) builder() *topology.Builder {
-	b := topology.NewBuilder(x.app)
+	b := topology.NewBuilder(x.app, x.options...)
 	changes := topology.From(b, topology.NewTopic(x.app+"-changes", serde.Bytes, serde.Bytes), topology.FromEarliest())
 	topology.Process(changes, func() topology.Processor[[]byte, []byte, []byte, []byte] { return &modifying{x: x} },
 		topology.Using(x.rows)).To(topology.NewTopic(x.app+"-probes", serde.Bytes, serde.Bytes))

@@ -19,6 +19,7 @@ import (
 
 const (
 	wordsGrouped   = "word count/GroupBy and Count"
+	wordsExact     = "word count/GroupBy and Count, exactly once"
 	wordsProcessor = "word count/a processor with a store"
 	wordsByHand    = "word count/by hand"
 
@@ -26,9 +27,9 @@ const (
 	wordPartitions = 2
 )
 
-// countWords counts the same lines three times: by a topology that brings the words together by a repartition topic,
-// by one that counts where it reads, as the loop by hand does, and by that loop. Each writes every update out. The
-// topologies keep their counts in a changelogged store; the loop forgets them.
+// countWords counts the same lines four times: by a topology that brings the words together by a repartition topic, by the same
+// exactly once, by one that counts where it reads, as the loop by hand does, and by that loop. Each writes every update out.
+// The topologies keep their counts in a changelogged store; the loop forgets them.
 func (c settings) countWords(dir string, out *measure.Results, n int) error {
 	m, err := startMember(dir)
 	if err != nil {
@@ -38,7 +39,10 @@ func (c settings) countWords(dir string, out *measure.Results, n int) error {
 	subjects := []struct {
 		name  string
 		count func(member, settings, string) error
-	}{{wordsGrouped, countGrouped}, {wordsProcessor, countProcessed}, {wordsByHand, countByHand}}
+	}{
+		{wordsGrouped, countGrouped("grouped")}, {wordsExact, countGrouped("exact", topology.ExactlyOnce())},
+		{wordsProcessor, countProcessed}, {wordsByHand, countByHand},
+	}
 	for i := range subjects {
 		if err != nil {
 			break
@@ -80,12 +84,14 @@ var (
 	seen  = topology.KV("seen", serde.String, serde.Int64)
 )
 
-func countGrouped(m member, c settings, topic string) error {
-	b := topology.NewBuilder("grouped")
-	words := topology.FlatMapValues(topology.From(b, lines, topology.FromEarliest()), strings.FieldsSeq)
-	topology.GroupBy(words, serde.String, func(_, w string) string { return w }).Count(seen).ToStream().
-		To(topology.NewTopic(topic, serde.String, serde.Int64))
-	return c.countAll(m, b, topic)
+func countGrouped(app string, opts ...topology.BuilderOption) func(member, settings, string) error {
+	return func(m member, c settings, topic string) error {
+		b := topology.NewBuilder(app, opts...)
+		words := topology.FlatMapValues(topology.From(b, lines, topology.FromEarliest()), strings.FieldsSeq)
+		topology.GroupBy(words, serde.String, func(_, w string) string { return w }).Count(seen).ToStream().
+			To(topology.NewTopic(topic, serde.String, serde.Int64))
+		return c.countAll(m, b, topic)
+	}
 }
 
 func countProcessed(m member, c settings, topic string) error {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -104,6 +105,7 @@ func (p *HostPort) Fetch(who Who, f host.Fetch, deadline time.Time, done func(ho
 func (p *HostPort) Produce(who Who, b host.Produce, deadline time.Time, done func(host.Produced)) {
 	p.Cluster.Produce(Produce{
 		Who: who, Topic: b.Topic, Partition: b.Number, Acks: -1, Frame: b.Frame, Deadline: deadline,
+		TransactionalID: b.TransactionalID, Enlist: b.TransactionalID != "",
 	}, func(a Produced) { done(host.Produced{Base: a.Base, Err: a.Err}) })
 }
 
@@ -120,17 +122,15 @@ func (p *HostPort) Fence(who Who, f host.Fence, deadline time.Time, done func(ho
 func (p *HostPort) Bounds(who Who, parts []host.Partition, deadline time.Time, done func([]host.Bounds)) {
 	var ask []OffsetQuery
 	for _, part := range parts {
-		for _, at := range []int64{TimestampEarliest, TimestampLatest} {
-			ask = append(ask, OffsetQuery{Topic: part.Topic, Partition: part.Number, Epoch: record.NoEpoch, TimestampMs: at})
+		for i, at := range []int64{TimestampEarliest, TimestampLatest, TimestampLatest} {
+			ask = append(ask, OffsetQuery{Topic: part.Topic, Partition: part.Number, Epoch: record.NoEpoch, TimestampMs: at, ReadCommitted: i == 1})
 		}
 	}
 	p.Cluster.ListOffsets(who, ask, deadline, func(ends []OffsetAnswer) {
 		out := make([]host.Bounds, len(parts))
 		for i := range out {
-			start, end := ends[2*i], ends[2*i+1]
-			if out[i] = (host.Bounds{Start: start.Offset, End: end.Offset, Err: start.Err}); start.Err == nil {
-				out[i].Err = end.Err
-			}
+			start, stable, end := ends[3*i], ends[3*i+1], ends[3*i+2]
+			out[i] = host.Bounds{Start: start.Offset, Stable: stable.Offset, End: end.Offset, Err: cmp.Or(start.Err, stable.Err, end.Err)}
 		}
 		done(out)
 	})
@@ -154,7 +154,7 @@ func (p *HostPort) Damage(who Who, part host.Partition, at record.Offset) (to re
 
 // Committed implements host.Port.
 func (p *HostPort) Committed(who Who, group string, parts []host.Partition, deadline time.Time, done func(host.Committed)) {
-	q := CommittedQuery{Who: who, Group: group, Deadline: deadline}
+	q := CommittedQuery{Who: who, Group: group, Deadline: deadline, Stable: true}
 	for _, part := range parts {
 		q.Partitions = append(q.Partitions, CommitOffset{Topic: part.Topic, Partition: part.Number})
 	}
@@ -163,7 +163,7 @@ func (p *HostPort) Committed(who Who, group string, parts []host.Partition, dead
 		for _, o := range c.Offsets {
 			out.Positions = append(out.Positions, host.Position{
 				Partition: host.Partition{Topic: o.Topic, Number: o.Partition}, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch,
-				Note: o.Metadata, Generation: o.Generation,
+				Note: o.Metadata, Generation: o.Generation, Unstable: o.Unstable,
 			})
 		}
 		done(out)
@@ -178,7 +178,24 @@ func (p *HostPort) Commit(who Who, c host.Commit, deadline time.Time, done func(
 			Topic: at.Topic, Partition: at.Number, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch, Metadata: at.Note,
 		})
 	}
+	if c.Within != nil {
+		commit.Within = &Within{Transactor: Transactor(*c.Within), Enlist: true}
+	}
 	p.Cluster.Commit(commit, done)
+}
+
+// TakeOver implements host.Port.
+func (p *HostPort) TakeOver(who Who, id string, timeout time.Duration, deadline time.Time, done func(host.Transactor, error)) {
+	ask := InitProducer{Who: who, TransactionalID: &id, Timeout: timeout, ID: record.NoProducer, Epoch: -1, Deadline: deadline}
+	p.Cluster.InitProducer(ask, func(a InitedProducer) { done(host.Transactor{ID: id, Producer: a.ID, Epoch: a.Epoch}, a.Err) })
+}
+
+// End implements host.Port.
+func (p *HostPort) End(who Who, t host.Transactor, commit bool, deadline time.Time, done func(host.Transactor, error)) {
+	ask := EndTransaction{Who: who, Transactor: Transactor(t), Commit: commit, Bump: true, Await: true, Deadline: deadline}
+	p.Cluster.EndTransaction(ask, func(a EndedTransaction) {
+		done(host.Transactor{ID: t.ID, Producer: a.Producer, Epoch: a.Epoch}, a.Err)
+	})
 }
 
 // Groups implements host.Port.

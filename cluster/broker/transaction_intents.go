@@ -62,6 +62,7 @@ type EndTransaction struct {
 	Transactor
 	Commit   bool
 	Bump     bool
+	Await    bool // with Bump: answer when the markers are written
 	Deadline time.Time
 }
 

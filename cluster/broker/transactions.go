@@ -125,7 +125,7 @@ func (b *Broker) Enlist(a AddToTransaction, done func(error)) {
 // EndTransaction implements Port.
 func (b *Broker) EndTransaction(e EndTransaction, done func(EndedTransaction)) {
 	b.askTransactor(e.ID, e.Deadline, func(by time.Time) txn.Request {
-		return txn.End{Producer: txn.Producer{ID: e.Producer, Epoch: e.Epoch}, Commit: e.Commit, Bump: e.Bump, Deadline: by}
+		return txn.End{Producer: txn.Producer{ID: e.Producer, Epoch: e.Epoch}, Commit: e.Commit, Bump: e.Bump, Await: e.Await, Deadline: by}
 	}, func(r txn.Reply) {
 		next := producerOf(r)
 		done(EndedTransaction{Producer: next.ID, Epoch: next.Epoch, Err: r.Err})

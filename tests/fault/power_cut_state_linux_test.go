@@ -37,6 +37,6 @@ func TestPowerCutState(t *testing.T) {
 		if len(faults) > 0 {
 			t.Fatalf("cut %d (seed %d): %d faults, the first ones %v", round, *seed, len(faults), faults[:min(5, len(faults))])
 		}
-		t.Logf("cut %d: %d orders acknowledged, all counted, %d again", round, l.Acked(), stateful.Repeated(counted))
+		t.Logf("cut %d: %d orders acknowledged, all counted once", round, l.Acked())
 	}
 }

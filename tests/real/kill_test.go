@@ -22,6 +22,7 @@ import (
 func TestMain(m *testing.M) {
 	stateful.Child()
 	embeddedChild()
+	summingChild()
 	if dir := os.Getenv(childDir); dir != "" {
 		if err := runTransformer(dir); err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -24,8 +24,8 @@ var wounds = []struct {
 	{"another boot", func(t *testing.T, dir string, _ *rand.Rand) { stateful.OtherBoot(t, dir) }},
 }
 
-// Goal: whatever kills the process, and whatever becomes of the rows on disk then, no acknowledged input is lost,
-// and the rows are the replay of the changelogs. Method: a member with a table, a join, windows and a count in a
+// Goal: whatever kills the process, and whatever becomes of the rows on disk then, no acknowledged input is lost or
+// counted twice, and the rows are the replay of the changelogs. Method: a member with a table, a join, windows and a count in a
 // child process, killed with -9 at random times under load; between lives the rows are left alone, deleted, damaged,
 // or of another boot. What each kill left is compared with the changelogs up to its marks, what the last stop left
 // with all of them.
@@ -56,9 +56,8 @@ func TestStateUnderKill(t *testing.T) {
 		stop = l.Feed(t, s.Kafka(), 2*round+1) // the next kill hits what this wound has healed to
 		l.AwaitMore(t, 50)
 		stop()
-		counted := l.AwaitCounted(t, s.Kafka())
-		t.Logf("kill %d, rows then: %s; %d orders acknowledged, all counted, %d again", round, wound.name, l.Acked(),
-			stateful.Repeated(counted))
+		l.AwaitCounted(t, s.Kafka())
+		t.Logf("kill %d, rows then: %s; %d orders acknowledged, all counted once", round, wound.name, l.Acked())
 	}
 	stateful.AwaitCaughtUp(t, s)
 	s.Stop()
@@ -76,7 +75,7 @@ func TestStateUnderKill(t *testing.T) {
 }
 
 // Goal: the checks find a changelog that lacks what a store has, a row that is another one, a row too many and too
-// few, a mark beyond the end, and an input that was not counted. Method: spoil what a run without a fault has left.
+// few, a mark beyond the end, and an input that was not counted, or twice. Method: spoil what a run without a fault has left.
 func TestStateCheckerFindsFaults(t *testing.T) {
 	dir := t.TempDir()
 	l := stateful.NewLedger()
@@ -85,9 +84,6 @@ func TestStateCheckerFindsFaults(t *testing.T) {
 	l.AwaitMore(t, 400)
 	stop()
 	counted := l.AwaitCounted(t, s.Kafka())
-	if n := stateful.Repeated(counted); n > 0 {
-		t.Errorf("nothing happened, and %d orders were counted again", n)
-	}
 	s.Stop()
 	idle := stateful.StartIdle(t, dir)
 	logs := func() map[string]*stateful.Changelog { return stateful.Changelogs(t, idle.Kafka()) }
@@ -128,12 +124,12 @@ func TestStateCheckerFindsFaults(t *testing.T) {
 	}
 	for key := range counted {
 		p := counted[key]
-		p.Seen = nil
-		counted[key] = p
+		for _, counted[key] = range []stateful.Progress{{}, {Seen: p.Seen, Repeated: 1}} {
+			if faults := l.Judge(counted); len(faults) != 1 {
+				t.Errorf("orders that were counted as %+v: %v", counted[key], faults)
+			}
+		}
 		break
-	}
-	if faults := l.Judge(counted); len(faults) != 1 {
-		t.Errorf("an order that was not counted: %v", faults)
 	}
 	idle.Stop()
 }

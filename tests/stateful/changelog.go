@@ -20,7 +20,7 @@ import (
 // changelogTopics are those of the application.
 var changelogTopics = []string{"ledger-counted-changelog", "ledger-customers-changelog", "ledger-windows-changelog"}
 
-// Changelog is one partition of a changelog, read at one moment.
+// Changelog is what is committed of one partition of a changelog, read at one moment.
 type Changelog struct {
 	End     record.Offset
 	Records []*kgo.Record
@@ -36,33 +36,32 @@ func readAll(t testing.TB, address string, topics ...string) map[string]*Changel
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	c := connect(t, address, kgo.ConsumeTopics(topics...),
+	c := connect(t, address, kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer c.Close()
 	ends, err := kadm.NewClient(c).ListEndOffsets(ctx, topics...)
 	if err = errors.Join(err, ends.Error()); err != nil {
 		t.Fatal(err)
 	}
-	logs, missing := map[string]*Changelog{}, 0
+	logs, missing := map[string]*Changelog{}, map[*Changelog]bool{}
 	ends.Each(func(o kadm.ListedOffset) {
-		logs[nameOf(o.Topic, o.Partition)] = &Changelog{End: record.Offset(o.Offset)}
-		if o.Offset > 0 {
-			missing++
+		l := &Changelog{End: record.Offset(o.Offset)}
+		if logs[nameOf(o.Topic, o.Partition)] = l; o.Offset > 0 {
+			missing[l] = true
 		}
 	})
-	for missing > 0 {
+	for len(missing) > 0 {
 		f := c.PollFetches(ctx)
 		if err := f.Err(); err != nil {
 			t.Fatalf("read %v: %v", topics, err)
 		}
 		for _, r := range f.Records() {
 			l := logs[nameOf(r.Topic, r.Partition)]
-			if record.Offset(r.Offset) >= l.End {
-				continue
+			if record.Offset(r.Offset) < l.End && !r.Attrs.IsControl() {
+				l.Records = append(l.Records, r)
 			}
-			l.Records = append(l.Records, r)
-			if record.Offset(r.Offset) == l.End-1 {
-				missing--
+			if record.Offset(r.Offset) >= l.End-1 { // the last may be aborted, and then its marker follows
+				delete(missing, l)
 			}
 		}
 	}

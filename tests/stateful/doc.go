@@ -6,8 +6,7 @@
 // What is checked:
 //   - the rows that a task has on disk are the replay of its changelogs up to the offsets in their mark, and after
 //     a stop in good order up to the end;
-//   - every acknowledged input was counted, in order; what was counted twice is known and told: the stores come back
-//     from changelogs that may be ahead of the committed input, so what lies between is done again after a crash.
+//   - every acknowledged input was counted, in order, and none twice.
 //
 // Invariants: every acknowledgement is written down before the fault; databases are read in a copy, never where
 // the member will open them.

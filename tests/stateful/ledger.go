@@ -99,15 +99,15 @@ func (l *Ledger) AwaitMore(t testing.TB, n int) {
 }
 
 // Judge compares what the application has counted with what was acknowledged: nothing is missing, nothing was
-// passed over, and nothing was counted that nobody sent.
+// passed over or counted again, and nothing was counted that nobody sent.
 func (l *Ledger) Judge(counted map[string]Progress) (faults []error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for of, sent := range l.sent {
 		p, acked := counted["counter of "+of.key], l.acked[of]
-		if n := p.of(of.round); n < acked || n > sent || p.Gaps > 0 {
-			faults = append(faults, fmt.Errorf("%s in round %d: %d orders sent, %d acknowledged, counted %d, %d gaps", of.key,
-				of.round, sent, acked, n, p.Gaps))
+		if n := p.of(of.round); n < acked || n > sent || p.Gaps+p.Repeated > 0 {
+			faults = append(faults, fmt.Errorf("%s in round %d: %d orders sent, %d acknowledged, counted %d, %d gaps, %d again", of.key,
+				of.round, sent, acked, n, p.Gaps, p.Repeated))
 		}
 	}
 	return faults
@@ -136,17 +136,11 @@ func (l *Ledger) AwaitCounted(t testing.TB, address string) map[string]Progress 
 			if err != nil {
 				t.Fatal(err)
 			}
-			counted[string(r.Key)] = p
+			if counted[string(r.Key)] = p; p.Repeated > 0 {
+				t.Fatalf("%s has counted %d orders again", r.Key, p.Repeated)
+			}
 		}
 	}
-}
-
-// Repeated is how many orders were counted again.
-func Repeated(counted map[string]Progress) (n int) {
-	for _, p := range counted {
-		n += p.Repeated
-	}
-	return n
 }
 
 func connect(t testing.TB, address string, opts ...kgo.Opt) *kgo.Client {

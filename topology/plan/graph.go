@@ -19,6 +19,10 @@ type Graph struct {
 	// Standbys is how many each task with changelogs is to have; 0: what the cluster gives, below 0: none.
 	Standbys int
 
+	// ExactlyOnce says that all outputs of a task belong to its transactions. Each of these may stay open for TransactionTimeout.
+	ExactlyOnce        bool
+	TransactionTimeout time.Duration
+
 	Nodes []*Node // by ID
 	Subs  []*Sub  // by ID
 

@@ -9,9 +9,8 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// committer brings positions to the group's offsets, one snapshot at a time: its changelog records are
-// written when the outputs before it are acknowledged, and it is committed when those are too, and its rows
-// are in the database.
+// committer brings positions to the group's offsets, one snapshot at a time: it is committed when its changelog
+// records and the outputs before it are acknowledged.
 type committer struct {
 	due     time.Time // of the next snapshot
 	waiting *snapshot // not committed yet
@@ -24,8 +23,11 @@ type snapshot struct {
 	round     uint64
 	positions []record.Offset // by input
 	clock     plan.Clock
-	logged    bool // the rows are in the outbox, for the changelogs
-	applied   bool // they are in the database
+	applied   bool // its rows are in the database
+
+	ending *Commit // that ends its transaction
+	staged bool
+	ended  bool
 }
 
 func (k *committer) busy() bool { return k.waiting != nil }
@@ -36,77 +38,55 @@ func (c *Core) dirty() bool {
 			return true
 		}
 	}
-	return c.stores.changed()
+	return c.stores.changed() || c.out.wrote // nobody would read what a punctuation has written
 }
 
 // snapshot notes the positions, and freezes the rows, when it is time to. A task that drains does not wait
 // for the interval, nor does one whose rows need the room.
-func (c *Core) snapshot() (taken bool) {
+func (c *Core) snapshot() (taken bool, err error) {
 	k := &c.commits
 	if k.waiting != nil || !c.dirty() ||
 		c.phase == phaseRunning && c.now.Before(k.due) && !c.stores.full() {
-		return false
+		return false, nil
 	}
 	s := &snapshot{clock: c.Clock()}
 	c.observeClock(s.clock)
 	if c.stores.changed() {
 		c.stores.dirty.freeze()
+		if err := c.writeChangelogs(s.clock.StreamTime); err != nil {
+			return false, err
+		}
 	}
 	s.round = c.out.endRound()
+	if c.exact {
+		c.out.gate, c.out.wrote = s.round, false
+	}
 	for _, in := range c.inputs {
 		s.positions = append(s.positions, in.position)
 		in.dirty = false
 	}
 	k.waiting, k.due = s, c.now.Add(c.cfg.CommitInterval)
-	return true
-}
-
-// logRows writes the snapshot's rows to the changelogs, once every output before it is acknowledged.
-//
-// Invariant: no row that a next life finds is younger than an output that may still get lost. What an
-// operator gives out once and notes as given out, such as the results of a window that is over, would else
-// be lost with it: doing the records again on the newer rows does not bring it back.
-func (c *Core) logRows() error {
-	s := c.commits.waiting
-	if s == nil || s.logged || c.out.oldestRound() <= s.round {
-		return nil
-	}
-	s.logged = true
-	if c.stores.dirty == nil || c.stores.dirty.frozen == nil {
-		return nil
-	}
-	if err := c.writeChangelogs(s.clock.StreamTime); err != nil {
-		return err
-	}
-	s.round = c.out.endRound()
-	return nil
+	return true, nil
 }
 
 // commit applies the snapshot's rows and asks for the commit of its positions, once everything before it is
 // acknowledged.
 //
 // Invariant: no position is committed, and no row applied, while an output or a changelog record of a record
-// before it may still get lost. Rows come first: a task that starts again goes on at the later of both.
+// before it may still get lost. Without a transaction rows come first: a task that starts again goes on at the
+// later of both.
 func (c *Core) commit() error {
 	k := &c.commits
-	if k.waiting == nil || k.flying || !k.waiting.logged || c.now.Before(k.retry) ||
-		c.out.oldestRound() <= k.waiting.round {
+	if k.waiting == nil || k.flying || c.now.Before(k.retry) || c.out.oldestRound() <= k.waiting.round {
 		return nil
+	}
+	if c.exact {
+		return c.commitTransaction(k.waiting)
 	}
 	if applied, err := c.apply(k.waiting); err != nil || !applied {
 		return err
 	}
-	commit := &Commit{Epoch: c.cfg.Epoch}
-	for i, in := range c.inputs {
-		next := k.waiting.positions[i]
-		in.noting = encodeSkips(in.skips, next)
-		if in.there && (in.committed != next || in.noted != in.noting) {
-			commit.Offsets = append(commit.Offsets, Committable{
-				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Next: next,
-				Note: noteFor(k.waiting.clock, in.source.Topic) + in.noting,
-			})
-		}
-	}
+	commit := c.commitOf(k.waiting)
 	if len(commit.Offsets) == 0 {
 		k.waiting = nil
 		c.rest()
@@ -115,6 +95,22 @@ func (c *Core) commit() error {
 	k.flying = true
 	c.effects.Commit = commit
 	return nil
+}
+
+// commitOf names the positions of a snapshot that are not committed yet.
+func (c *Core) commitOf(s *snapshot) *Commit {
+	commit := &Commit{Epoch: c.cfg.Epoch}
+	for i, in := range c.inputs {
+		next := s.positions[i]
+		in.noting = encodeSkips(in.skips, next)
+		if in.there && (in.committed != next || in.noted != in.noting) {
+			commit.Offsets = append(commit.Offsets, Committable{
+				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Next: next,
+				Note: noteFor(s.clock, in.source.Topic) + in.noting,
+			})
+		}
+	}
+	return commit
 }
 
 // apply brings the frozen rows to the databases. A full disk is waited out; what else goes wrong there ends
@@ -127,9 +123,15 @@ func (c *Core) apply(s *snapshot) (applied bool, err error) {
 	if c.stores.disk != nil {
 		m = c.encodeMark(s.clock.StreamTime, func(i int) (record.Offset, bool) { return s.positions[i], c.inputs[i].there })
 	}
-	switch err := c.stores.apply(m); {
+	s.applied, err = c.wroteRows(c.stores.apply(m))
+	return s.applied, err
+}
+
+// wroteRows takes what came of a write to the databases.
+func (c *Core) wroteRows(err error) (bool, error) {
+	switch {
 	case err == nil:
-		s.applied, c.commits.retry = true, time.Time{}
+		c.commits.retry = time.Time{}
 		return true, nil
 	case fault.CodeOf(err) == fault.DiskFull:
 		c.cfg.Observer.Retried(c.cfg.ID, "apply rows", err)
@@ -146,7 +148,7 @@ func (c *Core) takeCommitted(a Committed) error {
 	k.flying = false
 	if a.Err != nil {
 		if !retryable(a.Err) {
-			return fmt.Errorf("commit offsets of task %s with epoch %d: %w", c.cfg.ID, c.cfg.Epoch, a.Err)
+			return c.overtaken(fmt.Errorf("commit offsets of task %s with epoch %d: %w", c.cfg.ID, c.cfg.Epoch, a.Err))
 		}
 		c.cfg.Observer.Retried(c.cfg.ID, "commit", a.Err)
 		k.retry = c.now.Add(c.cfg.CommitInterval)
@@ -158,8 +160,12 @@ func (c *Core) takeCommitted(a Committed) error {
 			in.skips = openSpans(in.skips, in.committed)
 		}
 	}
-	k.waiting, k.retry = nil, time.Time{}
+	k.retry = time.Time{}
 	c.trim()
+	if c.exact {
+		return c.endTransaction(k.waiting)
+	}
+	k.waiting = nil
 	c.rest()
 	return nil
 }

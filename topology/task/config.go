@@ -141,6 +141,20 @@ func (c Config) validate() error {
 	return errors.Join(errs...)
 }
 
+// transacts reports whether the task's commits are transactions. Without Graph.ExactlyOnce these hold what it writes to topics
+// of the application: its changelogs, and repartition topics, behind which another task would count a record twice.
+func (c Config) transacts() bool {
+	sub := c.Graph.Subs[c.ID.Sub]
+	return c.Graph.ExactlyOnce || slices.ContainsFunc(sub.Stores, func(s *plan.Store) bool { return s.Changelog != "" }) ||
+		slices.ContainsFunc(sub.SinkTopics(), c.within)
+}
+
+// within reports whether what is written to a topic belongs to a transaction.
+func (c Config) within(topic string) bool {
+	return c.Graph.ExactlyOnce || slices.ContainsFunc(c.Graph.Stores, func(s *plan.Store) bool { return s.Changelog == topic }) ||
+		slices.ContainsFunc(c.Graph.Repartitions, func(r *plan.Repartition) bool { return r.Topic == topic })
+}
+
 // needsStates reports whether the task keeps rows on disk.
 func (c Config) needsStates() bool {
 	if c.Graph == nil || c.ID.Sub < 0 || c.ID.Sub >= len(c.Graph.Subs) {

@@ -19,6 +19,9 @@ type Core struct {
 	out     *outbox
 	commits committer
 
+	exact    bool // its commits are transactions
+	takeOver takeOver
+
 	stores     *stores
 	changelogs changelogs
 	loaded     mark             // that stood beside the rows on disk
@@ -65,7 +68,7 @@ func New(cfg Config) (*Core, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("make task %s: %w", cfg.ID, err)
 	}
-	c := &Core{cfg: cfg.withDefaults(), sub: cfg.Graph.Subs[cfg.ID.Sub], paused: cfg.Paused}
+	c := &Core{cfg: cfg.withDefaults(), sub: cfg.Graph.Subs[cfg.ID.Sub], paused: cfg.Paused, exact: cfg.transacts()}
 	c.out, c.stores = newOutbox(c.cfg), newStores(c.sub, c.cfg.MaxDirtyBytes)
 	c.changelogs = newChangelogs(c.stores)
 	inst, err := c.sub.Open(runtimeOf{c})
@@ -179,6 +182,8 @@ func (c *Core) take(in Input) error {
 	switch in := in.(type) {
 	case Open:
 		return c.open()
+	case TakenOver:
+		return c.takeTakenOver(in)
 	case Fenced:
 		return c.takeFenced(in)
 	case Located:
@@ -188,9 +193,11 @@ func (c *Core) take(in Input) error {
 	case Described:
 		return c.out.takeDescribed(c, in)
 	case Sent:
-		return c.out.takeSent(c, in)
+		return c.overtaken(c.out.takeSent(c, in))
 	case Committed:
 		return c.takeCommitted(in)
+	case Flush:
+		c.commits.due = c.now
 	case Pause:
 		c.pause(in.Paused)
 	case Skip:
@@ -239,13 +246,10 @@ func (c *Core) work() error {
 	if err := c.progress(); err != nil {
 		return err
 	}
-	if err := c.logRows(); err != nil {
+	if err := c.commit(); err != nil {
 		return err
 	}
 	if err := c.out.flush(c); err != nil {
-		return err
-	}
-	if err := c.commit(); err != nil {
 		return err
 	}
 	if c.phase == phaseDraining && (c.drained() || c.outOfTime()) {
@@ -271,8 +275,8 @@ func (c *Core) progress() error {
 			}
 		}
 		early := c.stores.full()
-		if taken := c.snapshot(); !taken || !early {
-			return nil
+		if taken, err := c.snapshot(); !taken || !early {
+			return err
 		}
 	}
 }
@@ -367,6 +371,7 @@ func (c *Core) wake() {
 	soonest(w, c.commitWake())
 	switch c.phase {
 	case phaseFencing, phaseOpening, phaseRestoring:
+		soonest(w, c.takeOver.pause.until)
 		soonest(w, c.opening.until)
 		for _, l := range c.changelogs {
 			if l != nil {

@@ -2,17 +2,21 @@
 // send, and when which offset is committed. Like every core it has no clock, no goroutine and no lock. Unlike the
 // others it calls user code, and it reads and writes rows of stores within a Step, so a Step may wait for the disk.
 //
-//	Open → Fence changelogs → open rows → restore → Locate → Fetch → Fetched → operators → outbox, changed rows
-//	snapshot: freeze the changed rows → all outputs before it are acknowledged → one changelog record for each row
-//	  → Send → Sent → apply rows and mark → Commit → Committed
+//	Open → TakeOver → Fence changelogs → open rows → restore → Locate → Fetch → Fetched → operators → outbox, changed rows
+//	snapshot: freeze the changed rows → one changelog record for each → all before is acknowledged → Commit → Committed
+//	  → apply rows and mark
 //
 // Outputs are gathered into batches, one in flight per output partition: what arrives meanwhile makes the
 // next one. Rows of stores lie in layers: changed since the last snapshot, frozen by it, in the database.
 //
-// Where each step of a commit is cut off:
-//   - before all outputs and changelog records are acknowledged: what was processed since the last commit is
-//     done again, on stores that may have it already;
-//   - between the database and the commit: nothing is done again, input goes on at the later of mark and commit
+// A commit is a transaction: the positions, the changelog records, what went to repartition topics, and with
+// Graph.ExactlyOnce all other outputs. Records go on being processed while it ends; what they write waits for the next one.
+// A task with nothing but positions for it has none, and applies its rows before it commits.
+//
+// Where a commit is cut off:
+//   - before its end: it is aborted, and its records are done again on the rows of before;
+//   - between its end and the database: the rows come from the changelogs, or were staged where there is none;
+//   - without a transaction, between the database and the commit: input goes on at the later of mark and commit
 //     (at the commit, where the task may have lived elsewhere);
 //   - where the database is lost or does not fit its changelogs: it is wiped, and comes back from them.
 //
@@ -20,10 +24,8 @@
 // the ends of the inputs say that there is nothing to read.
 //
 // Invariants:
-//   - No row is written to its changelog before every output of what changed it is acknowledged: a store never says
-//     of a result that it was given out when it may still get lost.
-//   - No row is applied, and no position committed, before its changelog record is acknowledged: a store is the
-//     replay of its changelog, up to the offset in the mark.
+//   - A store is the replay of what is committed of its changelog, up to the offset in the mark.
+//   - The changelogs have the changes of exactly the records before the committed positions.
 //   - What fails has no effect: the rows and outputs of a record that ends with an error are taken back.
 //   - Changed rows in memory are bounded: at the limit they are frozen early, and while older ones are still
 //     frozen the task stops reading.
@@ -33,7 +35,7 @@
 //   - Outputs that are not acknowledged are bounded: at the limit the task stops reading, in the middle of a
 //     batch if need be.
 //   - After a Step that failed or panicked no Step does anything more. What was not committed is done again
-//     by the next life of the task: at least once.
+//     by the next life of the task.
 //   - Two runs with the same inputs have the same effects, as far as the user's functions allow.
 //
 // It must not know topics' types, actors, or how effects are carried out; what is in a row is the operators'.

@@ -84,16 +84,13 @@ func (c *Core) takeLocated(a Located) error {
 		return nil
 	}
 	c.located = pause{}
-	if c.phase == phaseLocating && c.cfg.Shared {
-		if err := c.distrustMark(a.Positions); err != nil {
+	if c.phase == phaseLocating {
+		if err := c.resume(a.Positions); err != nil {
 			return err
 		}
 	}
-	if c.phase == phaseLocating {
-		c.resumeTime(a.Positions)
-	}
 	for _, p := range a.Positions {
-		i := slices.IndexFunc(c.inputs, func(in *inputPartition) bool { return in.source.Topic == p.Topic })
+		i := c.inputOf(p.Topic)
 		if i < 0 {
 			continue
 		}
@@ -127,6 +124,25 @@ func (c *Core) takeLocated(a Located) error {
 	return nil
 }
 
+// resume brings rows and stream time to what the committed positions say.
+func (c *Core) resume(committed []Position) error {
+	if err := c.unstage(committed); err != nil {
+		return c.loseStores(err)
+	}
+	if c.cfg.Shared {
+		if err := c.distrustMark(committed); err != nil {
+			return err
+		}
+	}
+	c.resumeTime(committed)
+	return nil
+}
+
+// inputOf is the index of the input that reads a topic, or -1.
+func (c *Core) inputOf(topic string) int {
+	return slices.IndexFunc(c.inputs, func(in *inputPartition) bool { return in.source.Topic == topic })
+}
+
 // begin takes the first position. One that was chosen because there is no committed offset is worth a commit
 // where it would not be chosen again: records between now and a restart would otherwise never be read. Where the
 // rows are further than the commit, as the mark beside them says, that counts, unless the topic is another one
@@ -146,7 +162,7 @@ func (in *inputPartition) begin(p Position, m mark) {
 	case p.Committed != NotCommitted:
 		in.position = p.Committed
 	case in.source.Start == plan.StartLatest:
-		in.position, in.dirty = p.End, true
+		in.position, in.dirty = p.End-p.Pending, true
 	default:
 		in.position = p.Start
 	}
@@ -162,7 +178,7 @@ func (c *Core) resetPosition(in *inputPartition, p Position) {
 	}
 	from := in.position
 	if in.position = p.Start; in.source.Start == plan.StartLatest {
-		in.position = p.End
+		in.position = p.End - p.Pending
 	}
 	in.dirty = true
 	c.cfg.Observer.Reset(c.cfg.ID, in.source.Topic, from, in.position)
@@ -198,7 +214,7 @@ func (c *Core) takeFetched(a Fetched) error {
 	if l := c.changelogs.byTopic(a.Topic); l != nil {
 		return c.takeRestored(l, a)
 	}
-	i := slices.IndexFunc(c.inputs, func(in *inputPartition) bool { return in.source.Topic == a.Topic })
+	i := c.inputOf(a.Topic)
 	must(i >= 0, "task %s fetched topic %s, which it does not read", c.cfg.ID, a.Topic)
 	in := c.inputs[i]
 	must(in.asked, "task %s fetched %s without asking", c.cfg.ID, a.Topic)
@@ -215,7 +231,7 @@ func (c *Core) takeFetched(a Fetched) error {
 	in.pause, in.end = pause{}, max(in.end, a.End)
 	if in.chunks = a.Batches; len(a.Batches) == 0 {
 		in.drop()
-		in.end = in.position // what was there is compacted away
+		in.end = in.position // what was there is compacted away, or in a transaction that takes long
 	}
 	return nil
 }

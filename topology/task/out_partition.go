@@ -3,6 +3,7 @@ package task
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -15,6 +16,7 @@ import (
 type outPartition struct {
 	topic  string
 	number record.Partition
+	within bool // a transaction
 
 	growing record.Builder
 	origins origins // of the records in growing
@@ -57,11 +59,11 @@ func (p *outPartition) oldestRound() uint64 {
 // add appends a record and returns by how many bytes the outbox grew. A batch that it would make too large is
 // closed first.
 func (p *outPartition) add(o *outbox, r *record.Record, from *origin) (grown int, err error) {
-	if p.origins.len() > 0 && p.growing.Size()+record.RecordSize(r) > o.batchBytes {
+	if p.origins.len() > 0 && (p.growing.Size()+record.RecordSize(r) > o.batchBytes || p.within && p.round != o.round) {
 		if err := p.close(o); err != nil {
 			return 0, err
 		}
-		o.ready = o.ready || p.flight == nil && p.pause.until.IsZero()
+		o.ready = o.ready || p.flight == nil && p.pause.until.IsZero() && p.open(o, p.round)
 	}
 	before := p.growing.Size()
 	if p.origins.len() == 0 {
@@ -156,27 +158,37 @@ func (p *outPartition) keep(n int) error {
 	return nil
 }
 
+// next is the first closed batch that may leave, or -1. A dead letter may stand behind batches of the next transaction.
+func (p *outPartition) next(o *outbox) int {
+	return slices.IndexFunc(p.closed, func(b *outBatch) bool { return p.open(o, b.round) })
+}
+
+// open reports whether records of a round may leave.
+func (p *outPartition) open(o *outbox, round uint64) bool { return !p.within || round <= o.gate }
+
 // send puts the oldest batch in flight, if none is, and reports whether it closed the growing one for that.
 func (p *outPartition) send(o *outbox, c *Core) (closed bool, err error) {
 	if p.flight != nil {
 		return false, nil
 	}
-	if len(p.closed) == 0 {
-		if p.origins.len() == 0 {
+	at := p.next(o)
+	if at < 0 {
+		if p.origins.len() == 0 || !p.open(o, p.round) {
 			return false, nil
 		}
 		if err := p.close(o); err != nil {
 			return false, err
 		}
-		closed = true
+		at, closed = len(p.closed)-1, true
 	}
-	p.flight, p.closed = p.closed[0], p.closed[1:]
+	p.flight, o.inTransaction = p.closed[at], o.inTransaction || p.within
+	p.closed = slices.Delete(p.closed, at, at+1)
 	o.queued--
 	o.seq++
 	o.flying[o.seq] = p
 	c.effects.Send = append(c.effects.Send, Send{
 		Seq: o.seq, Topic: p.topic, Partition: p.number,
-		Frame: p.flight.frame, Room: o.room, Records: p.flight.origins.len(),
+		Frame: p.flight.frame, Room: o.room, Records: p.flight.origins.len(), Within: p.within,
 	})
 	return closed, nil
 }
@@ -191,11 +203,13 @@ func (o *outbox) takeSent(c *Core, a Sent) error {
 	if a.Err != nil {
 		return o.refused(c, p, b, a.Err)
 	}
-	if l := c.changelogs.byTopic(p.topic); l != nil && a.Base != NoBase {
-		l.next = a.Base + record.Offset(b.origins.len())
+	if l := c.changelogs.byTopic(p.topic); l != nil {
+		if l.marker = a.Base != NoBase; l.marker {
+			l.next = a.Base + record.Offset(b.origins.len())
+		}
 	}
 	o.bytes -= b.bytes
-	o.ready = o.ready || len(p.closed) > 0
+	o.ready = o.ready || p.next(o) >= 0
 	p.spare = b.origins
 	return nil
 }

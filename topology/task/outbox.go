@@ -31,6 +31,12 @@ type outbox struct {
 	queued  int    // full batches that are not in flight
 	ready   bool   // one of them can be sent now
 
+	// A batch within a transaction has records of one round, and those behind gate wait for the next transaction.
+	within        func(topic string) bool
+	gate          uint64
+	inTransaction bool // something was sent in the present one
+	wrote         bool // something was written for one since the last snapshot
+
 	// What was written since mark: to which partitions, and to which topics that are not described yet.
 	marks   uint64 // how often mark was called
 	touched []*outPartition
@@ -41,6 +47,7 @@ type outbox struct {
 type outTopic struct {
 	name   string
 	parts  []*outPartition // none until it is described
+	within bool            // a transaction
 	fixed  bool            // parts is the one partition that the task writes: a changelog
 	sticky int             // where records without a key go, until a batch of them is closed
 
@@ -61,8 +68,9 @@ const heldRecords = 256
 
 // heldRecord is a copy of a record that waits for its topic to be described.
 type heldRecord struct {
-	rec  record.Record
-	from origin
+	rec   record.Record
+	from  origin
+	round uint64
 }
 
 func newOutbox(c Config) *outbox {
@@ -70,6 +78,7 @@ func newOutbox(c Config) *outbox {
 		limit: c.MaxUnsentBytes, batchBytes: c.BatchBytes, room: c.FrameRoom, codec: c.Codec,
 		describeWait: c.DescribeWait, first: c.ID.Partition, deadLetter: c.Graph.DeadLetter,
 		topics: map[string]*outTopic{}, flying: map[uint64]*outPartition{}, round: 1,
+		within: c.within, gate: everyRound,
 	}
 }
 
@@ -106,7 +115,7 @@ func (o *outbox) add(topic string, r *record.Record, from *origin) error {
 	if t == nil || t.name != topic {
 		t = o.topic(topic)
 	}
-	o.written++
+	o.written, o.wrote = o.written+1, o.wrote || t.within
 	if len(t.parts) == 0 {
 		o.hold(t, r, from)
 		return nil
@@ -117,7 +126,7 @@ func (o *outbox) add(topic string, r *record.Record, from *origin) error {
 func (o *outbox) topic(name string) *outTopic {
 	t := o.topics[name]
 	if t == nil {
-		t = &outTopic{name: name}
+		t = &outTopic{name: name, within: o.within(name)}
 		o.topics[name] = t
 		o.order = append(o.order, t)
 	}
@@ -133,7 +142,7 @@ func (o *outbox) addChangelog(s *plan.Store, r *record.Record) error {
 	}
 	if !t.fixed {
 		must(len(t.parts) == 0 && len(t.held) == 0, "changelog %s is written to as a topic", s.Changelog)
-		t.fixed, t.parts = true, []*outPartition{{topic: s.Changelog, number: o.first}}
+		t.fixed, t.parts = true, []*outPartition{{topic: s.Changelog, number: o.first, within: true}}
 	}
 	return o.put(t, r, &origin{node: s.Node, store: s})
 }
@@ -172,7 +181,7 @@ func (o *outbox) hold(t *outTopic, r *record.Record, from *origin) {
 	}
 	t.round = min(t.round, o.round)
 	n := record.RecordSize(r)
-	t.held = append(t.held, heldRecord{rec: cloneRecord(r), from: *from})
+	t.held = append(t.held, heldRecord{rec: cloneRecord(r), from: *from, round: o.round})
 	t.heldBytes += n
 	o.bytes += n
 	if t.marked != o.marks {
@@ -266,7 +275,7 @@ func (o *outbox) takeDescribed(c *Core, d Described) error {
 	switch {
 	case err == nil:
 		for len(t.parts) < d.Partitions && !t.fixed {
-			t.parts = append(t.parts, &outPartition{topic: t.name, number: record.Partition(len(t.parts))})
+			t.parts = append(t.parts, &outPartition{topic: t.name, number: record.Partition(len(t.parts)), within: t.within})
 		}
 		t.pause, t.missing = pause{}, time.Time{}
 		if len(t.held) > 0 {
@@ -301,14 +310,12 @@ func (o *outbox) unhold(t *outTopic, f func(heldRecord) error) error {
 	held := t.held
 	o.bytes -= t.heldBytes
 	t.held, t.heldBytes = nil, 0
-	return o.inRound(t.round, func() error {
-		for _, h := range held {
-			if err := f(h); err != nil {
-				return err
-			}
+	for _, h := range held {
+		if err := o.inRound(h.round, func() error { return f(h) }); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // inRound lets f write records that stand for older ones.

@@ -10,6 +10,10 @@ import (
 // goroutine, and does not block. Deadlines are the port's: a call that cannot be answered ends with a
 // retryable fault.
 type Ports interface {
+	// TakeOver shuts earlier lives out of the task's transactions, and answers when the one that they have left has ended.
+	// From then on Commit ends a transaction, and is answered when all its partitions have their markers.
+	TakeOver(ID, TakeOver, func(TakenOver))
+
 	// Fence shuts out every earlier life of the task from its changelog partition, and says where that begins and
 	// ends when nothing older can come any more. Errors: fault.ProducerFenced or fault.InvalidProducerEpoch
 	// where a newer life of the task has begun.
@@ -41,6 +45,7 @@ type Ports interface {
 
 // Effects is what one Step wants done. Nothing depends on the order in which it is.
 type Effects struct {
+	TakeOver *TakeOver
 	Fence    []Fence
 	Locate   *Locate
 	Describe []Describe
@@ -57,6 +62,9 @@ type Effects struct {
 	// processors closed. No further Step is needed; bytes that still arrive must be released by the shell.
 	Stopped bool
 }
+
+// TakeOver asks for the task's transactions, each of which may stay open for Timeout.
+type TakeOver struct{ Timeout time.Duration }
 
 // Fence asks for the task's partition of a changelog before anything is read from it.
 type Fence struct {
@@ -105,13 +113,15 @@ type Send struct {
 	Frame     []byte // Room free bytes, then one whole batch
 	Room      int
 	Records   int
+	Within    bool // it belongs to the task's open transaction, or begins one
 }
 
 // Batch returns the batch without the room in front of it.
 func (s Send) Batch() record.Batch { return record.Batch(s.Frame[s.Room:]) }
 
 // Commit is the offsets at which the task would go on. It is asked for only when everything before has been
-// acknowledged.
+// acknowledged. One that ends a transaction may have none; nothing is sent within one until it has succeeded, and it is the
+// same when it is asked for again.
 type Commit struct {
 	Epoch   record.Epoch
 	Offsets []Committable
@@ -125,11 +135,15 @@ type Committable struct {
 	Note      string        // stored with the position, and comes back with it; at most 2 KiB
 }
 
-// Input is what a Step takes: Open, Fenced, Located, Described, Fetched, Sent, Committed, Tick, Pause, Skip or Stop.
+// Input is what a Step takes: Open, TakenOver, Fenced, Located, Described, Fetched, Sent, Committed, Tick, Flush, Pause,
+// Skip or Stop.
 type Input interface{ input() }
 
 // Open is the first input of a task.
 type Open struct{}
+
+// TakenOver answers TakeOver. An error that is retryable is tried again.
+type TakenOver struct{ Err error }
 
 // Fenced answers Fence. An error that is retryable is tried again.
 type Fenced struct {
@@ -155,7 +169,8 @@ type Position struct {
 	Committed record.Offset // NotCommitted: none
 	Note      string        // that was stored with Committed
 	Start     record.Offset // the oldest offset that is there
-	End       record.Offset // the offset behind the newest visible record
+	End       record.Offset // the offset behind the newest record
+	Pending   record.Offset // how many offsets before End cannot be read yet, because a transaction is open
 }
 
 // NotCommitted is the committed offset of a partition that has none.
@@ -173,7 +188,7 @@ type Described struct {
 type Fetched struct {
 	Topic   string
 	Batches [][]byte      // each one or more whole batches, ascending
-	End     record.Offset // the offset behind the newest visible record
+	End     record.Offset // the offset behind the newest record; of a changelog, behind the newest that can be read
 	Release func()
 	Err     error
 
@@ -197,6 +212,9 @@ type Committed struct{ Err error }
 // Tick says that the time of Wake has come. It may come at any other time too.
 type Tick struct{}
 
+// Flush has the task commit what it has done, without waiting for the interval.
+type Flush struct{}
+
 // Pause has the task take no more records and run no punctuations, or go on with that. What it did before is sent
 // and committed, and its rows can be read.
 type Pause struct{ Paused bool }
@@ -205,6 +223,8 @@ type Pause struct{ Paused bool }
 type Stop struct{}
 
 func (Open) input()      {}
+func (TakenOver) input() {}
+func (Flush) input()     {}
 func (Fenced) input()    {}
 func (Located) input()   {}
 func (Described) input() {}
@@ -218,6 +238,9 @@ func (Stop) input()      {}
 // Carry hands effects to the ports; answers go to deliver, once each, on any goroutine. Wake and Stopped are
 // left to the caller.
 func Carry(p Ports, id ID, e Effects, deliver func(Input)) {
+	if e.TakeOver != nil {
+		p.TakeOver(id, *e.TakeOver, func(a TakenOver) { deliver(a) })
+	}
 	for _, f := range e.Fence {
 		p.Fence(id, f, func(a Fenced) { deliver(a) })
 	}

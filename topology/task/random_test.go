@@ -211,6 +211,10 @@ func (s *simulation) Fence(task.ID, task.Fence, func(task.Fenced)) {
 }
 
 // Trim implements task.Ports; the task reads no repartition topic.
+func (s *simulation) TakeOver(task.ID, task.TakeOver, func(task.TakenOver)) {
+	s.t.Error("a transaction in a task without")
+}
+
 func (s *simulation) Trim(task.ID, task.Trim) { s.t.Error("trim without a repartition topic") }
 
 // Send implements task.Ports.

@@ -23,6 +23,7 @@ type changelog struct {
 	id         record.TopicID // zero: not known
 	tombstones record.Offset  // below it deletions were gone when reading began
 
+	marker  bool // that of the open transaction will stand at next
 	known   bool // start and end are
 	asked   bool // a Fence or a Fetch is on its way
 	pause   pause
@@ -78,7 +79,7 @@ func (e *RestartError) Unwrap() error { return e.Err }
 // prepare goes on with what has to be done before the first record: fence the changelogs, open the database,
 // restore it, locate the inputs.
 func (c *Core) prepare() error {
-	if c.phase == phaseFencing {
+	if c.phase == phaseFencing && c.tookOver() {
 		c.fence()
 		if c.changelogs.every(func(l *changelog) bool { return l.known }) {
 			c.phase = phaseOpening
@@ -367,11 +368,14 @@ func (c *Core) applyRestored(l *changelog, rows []state.StateRow) error {
 	if l.rows.plan.InMemory {
 		return c.stores.memory.Apply(rows, nil)
 	}
-	m := c.encodeMark(c.restoredTime(), func(i int) (record.Offset, bool) {
+	return c.stores.disk.Apply(rows, c.restoredMark())
+}
+
+func (c *Core) restoredMark() []byte {
+	return c.encodeMark(c.restoredTime(), func(i int) (record.Offset, bool) {
 		next, ok := c.loaded.inputs[c.inputs[i].source.Topic]
 		return next, ok
 	})
-	return c.stores.disk.Apply(rows, m)
 }
 
 // restoredTime is the highest event time that the rows have seen, as far as mark and changelogs tell.

@@ -21,6 +21,7 @@ type stores struct {
 	memory   state.StateDB // of the stores that are declared InMemory
 	maxBytes int
 	idle     []*walk
+	staged   bool  // disk has a row at stagedKey
 	lost     error // a database failed: nothing it says can be trusted
 }
 
@@ -81,16 +82,15 @@ func (s *stores) apply(mark []byte) error {
 	if s.dirty != nil && s.dirty.frozen != nil {
 		for i := range s.dirty.frozen.rows {
 			r := &s.dirty.frozen.rows[i]
-			change := state.StateRow{Key: r.key}
-			if !r.deleted {
-				change.Value = r.value
-			}
 			if s.of(r.key).plan.InMemory {
-				memory = append(memory, change)
+				memory = append(memory, r.change())
 			} else {
-				disk = append(disk, change)
+				disk = append(disk, r.change())
 			}
 		}
+	}
+	if s.staged {
+		disk = append(disk, state.StateRow{Key: stagedKey})
 	}
 	if len(memory) > 0 {
 		if err := s.memory.Apply(memory, nil); err != nil {
@@ -105,7 +105,16 @@ func (s *stores) apply(mark []byte) error {
 	if s.dirty != nil && s.dirty.frozen != nil {
 		s.dirty.thaw()
 	}
+	s.staged = false
 	return nil
+}
+
+// change is a row as a database takes it.
+func (r *row) change() state.StateRow {
+	if r.deleted {
+		return state.StateRow{Key: r.key}
+	}
+	return state.StateRow{Key: r.key, Value: r.value}
 }
 
 // of returns the store that a key with its prefix belongs to.

@@ -142,11 +142,7 @@ func TestDatabaseFails(t *testing.T) {
 			if w.crashes != c.crashes || len(w.seen.wiped) != c.wiped {
 				t.Errorf("%d lives ended, wiped %q", w.crashes, w.seen.wiped)
 			}
-			counted := int64(4)
-			if c.crashes > 0 && !c.get {
-				counted = 5 // the changelog had it already
-			}
-			w.want(9, counted)
+			w.want(9, 4)
 		})
 	}
 }
@@ -176,7 +172,7 @@ func TestRowsInUse(t *testing.T) {
 	}
 }
 
-// Goal: what a changelog does not take stops the task, and neither rows nor offsets go on without it: too large a
+// Goal: what a changelog does not take ends the life of the task, and neither rows nor offsets go on without it: too large a
 // row, and a newer life. Method: refuse the next send to the changelog, whatever the policy of the node.
 func TestChangelogRefuses(t *testing.T) {
 	for _, code := range []fault.Code{fault.RecordTooLarge, fault.ProducerFenced} {
@@ -187,6 +183,7 @@ func TestChangelogRefuses(t *testing.T) {
 			}
 			return fault.New(code, "test")
 		}
+		w.lastLife = true
 		w.start()
 		w.advance(time.Minute)
 		if fault.CodeOf(w.failed) != code || !strings.Contains(w.failed.Error(), "store highest") {

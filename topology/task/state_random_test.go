@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -20,6 +22,8 @@ func (w *stateWorld) turn(crashes bool) {
 			w.t.Fatal(err)
 		}
 		w.start()
+	case crashes && n == 2 && w.rng.IntN(4) == 0:
+		w.transactions.abort(0) // by its timeout
 	case len(w.zombies) > 0 && n < 4:
 		i := w.rng.IntN(len(w.zombies))
 		w.zombies[i]()
@@ -50,6 +54,7 @@ func (w *stateWorld) play(crashes bool) error {
 		count[key] += int64(len(values))
 		w.put("numbers", key, w.rng.Int64N(1000), values...)
 	}
+	w.checksWhole = true
 	w.start()
 	const turns = 30_000
 	done := func() bool { return w.offsets["numbers"] == w.log("numbers").end }
@@ -72,7 +77,7 @@ func (w *stateWorld) play(crashes bool) error {
 		if got := w.value(highest, key); got != v {
 			return fmt.Errorf("the highest of %s is %d, not %d", key, got, v)
 		}
-		if got := w.value(counts, key); got < count[key] || !crashes && got != count[key] {
+		if got := w.value(counts, key); got != count[key] {
 			return fmt.Errorf("%d numbers of %s were counted, there are %d", got, key, count[key])
 		}
 	}
@@ -80,7 +85,7 @@ func (w *stateWorld) play(crashes bool) error {
 	return w.fault
 }
 
-// Goal: P7, a store is the replay of its changelog after every crash, and no input is lost; without crashes
+// Goal: P7, a store is the replay of its changelog after every crash, no input is lost, and
 // nothing counts twice. Method: a task with a store on disk and one in memory; everything is answered in random
 // order, with retryable errors, tight limits and unknown offsets; in half of the seeds lives end at any moment,
 // databases are lost, and what a dead life has sent arrives later.
@@ -108,24 +113,29 @@ func TestStoresFollowTheirChangelogsControl(t *testing.T) {
 	}
 }
 
-// Goal: a life that is cut off at any step of the commit loses nothing, and repeats no more than at-least-once
-// says. Method: crash once at each event of a known course: 1 outputs sent and acknowledged, 2 rows sent to two
-// changelogs and acknowledged, 3 applied, 4 committed.
+// Goal: a life that is cut off at any step of the commit loses nothing and counts nothing twice, in a store without a changelog
+// neither. Method: crash once at each event of a known course: outputs and rows of two changelogs are sent and acknowledged, the
+// transaction ends, the rows are applied.
 func TestCrashAtEachStep(t *testing.T) {
+	unlogged := topology.KV("unlogged", serde.String, serde.Int64, topology.ChangelogOff())
+	three := func(b *topology.Builder) {
+		keeping(b)
+		topology.From(b, numbers).GroupByKey().Count(unlogged)
+	}
 	for _, c := range []struct {
 		name, event string
 		nth         int
-		counted     int64 // of the four numbers
 	}{
-		{"nothing sent", "stepped", 5, 4},
-		{"outputs sent, not acknowledged", "task.Sent", 1, 4},
-		{"rows sent, not acknowledged", "task.Sent", 2, 8},
-		{"acknowledged, not applied", "task.Sent", 3, 8},
-		{"applied, not committed", "applied", 1, 4},
-		{"committed, not told", "task.Committed", 1, 4},
+		{"nothing sent", "stepped", 6},
+		{"one sent, not acknowledged", "task.Sent", 1},
+		{"two sent", "task.Sent", 2},
+		{"all sent", "task.Sent", 3},
+		{"staged, not committed", "committing", 1},
+		{"committed, not applied", "task.Committed", 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newStateWorld(t, nil, keeping)
+			w := newStateWorld(t, nil, three)
+			w.tune = func(cfg *task.Config) { cfg.Shared = c.nth%2 == 1 }
 			w.put("numbers", "k", 10, 1, 5, 3, 2)
 			n := 0
 			w.crashAt = func(event string) bool {
@@ -142,8 +152,8 @@ func TestCrashAtEachStep(t *testing.T) {
 			if got := w.value(highest, "k"); got != 5 {
 				t.Errorf("the highest is %d", got)
 			}
-			if got := w.value(counts, "k"); got != c.counted {
-				t.Errorf("%d counted, not %d", got, c.counted)
+			if logged, alone := w.value(counts, "k"), w.value(unlogged, "k"); logged != 4 || alone != 4 {
+				t.Errorf("%d counted, and %d without a changelog", logged, alone)
 			}
 			if w.offsets["numbers"] != 4 {
 				t.Errorf("committed %d", w.offsets["numbers"])

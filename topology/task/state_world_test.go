@@ -67,13 +67,18 @@ type stateWorld struct {
 	crashes  int                     // lives that ended by RestartError
 	crashAt  func(event string) bool // asked at every event
 	crashed  bool
+	lastLife bool // none follows a RestartError
 	refuse   func(s task.Send) error
 	trims    []task.Trim
+
+	transactions transactions
+	checksWhole  bool // at each commit
+	transacts    bool // the task has taken them over
 }
 
-func newStateWorld(t *testing.T, rng *rand.Rand, build func(*topology.Builder)) *stateWorld {
+func newStateWorld(t *testing.T, rng *rand.Rand, build func(*topology.Builder), opts ...topology.BuilderOption) *stateWorld {
 	t.Helper()
-	b := topology.NewBuilder("app")
+	b := topology.NewBuilder("app", opts...)
 	build(b)
 	topo, err := b.Build()
 	if err != nil {
@@ -158,7 +163,7 @@ func (w *stateWorld) step(i task.Input) {
 	}
 	was := w.running
 	e, err := w.core.Step(w.now, i)
-	if again := (*task.RestartError)(nil); errors.As(err, &again) {
+	if again := (*task.RestartError)(nil); errors.As(err, &again) && !w.lastLife {
 		w.crashes++
 		w.start()
 		return
@@ -177,7 +182,7 @@ func (w *stateWorld) step(i task.Input) {
 	if w.event("stepped") {
 		return
 	}
-	if e.Commit != nil && w.event("applied") {
+	if e.Commit != nil && w.event("committing") {
 		return
 	}
 	life := w.epoch
@@ -217,6 +222,9 @@ func (w *stateWorld) crash() {
 func (w *stateWorld) replay(store string) map[string]string {
 	rows := map[string]string{}
 	for _, b := range w.log("app-" + store + "-changelog").batches {
+		if b.Control() {
+			continue
+		}
 		for r, err := range b.Records(0) {
 			if err != nil {
 				w.t.Fatal(err)
@@ -248,7 +256,7 @@ func (w *stateWorld) kept(store string) map[string]string {
 // checkReplay is P7: a store is the replay of its changelog.
 func (w *stateWorld) checkReplay() {
 	for _, s := range w.graph.Stores {
-		if got, want := w.kept(s.Name), w.replay(s.Name); !maps.Equal(got, want) {
+		if got, want := w.kept(s.Name), w.replay(s.Name); s.Changelog != "" && !maps.Equal(got, want) {
 			w.fail("epoch %d: store %s is %q, its changelog says %q", w.epoch, s.Name, got, want)
 		}
 	}
@@ -378,6 +386,9 @@ func (p statePorts) Send(_ task.ID, s task.Send, done func(task.Sent)) {
 		if p.w.careless && l.fence > 0 && p.w.rng.IntN(10) == 0 {
 			return l.end, nil
 		}
+		if err := p.within(s, l); err != nil {
+			return 0, err
+		}
 		return l.append(s.Batch()), nil
 	}
 	sent := false
@@ -402,6 +413,10 @@ func (p statePorts) Send(_ task.ID, s task.Send, done func(task.Sent)) {
 
 func (p statePorts) Commit(_ task.ID, c task.Commit, done func(task.Committed)) {
 	p.w.later(func() {
+		if p.w.transacts {
+			done(task.Committed{Err: p.end(c)})
+			return
+		}
 		err := p.sometimes(5)
 		for _, o := range c.Offsets {
 			if err == nil && c.Epoch == p.w.epoch {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -48,8 +49,8 @@ func (w *world) topic(kind string) topology.Topic[string, int64] {
 	return topology.NewTopic(fmt.Sprintf("%s-%d", kind, w.topics), serde.String, serde.Int64)
 }
 
-func newWorld(rng *rand.Rand) *world {
-	w := &world{rng: rng, b: topology.NewBuilder("random")}
+func newWorld(rng *rand.Rand, opts ...topology.BuilderOption) *world {
+	w := &world{rng: rng, b: topology.NewBuilder("random", opts...)}
 	for i := range 1 + rng.IntN(2) {
 		t := w.topic("in")
 		w.sources = append(w.sources, t)
@@ -220,10 +221,10 @@ func checkSink(model *lineage, in []sent, got []topology.Record[string, int64], 
 }
 
 // run drives one random topology and returns the first thing that is wrong.
-func run(t *testing.T, seed uint64, crashes, lossy bool) error {
+func run(t *testing.T, seed uint64, crashes, lossy bool, opts ...topology.BuilderOption) error {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 1))
-	w := newWorld(rng)
+	w := newWorld(rng, opts...)
 	topo, err := w.b.Build()
 	if err != nil {
 		return err
@@ -235,18 +236,22 @@ func run(t *testing.T, seed uint64, crashes, lossy bool) error {
 	in := w.drive(d, crashes)
 	d.Stop()
 	for i, sink := range w.sinks {
-		if err := checkSink(w.models[i], in, Read(d, sink), !crashes); err != nil {
+		if err := checkSink(w.models[i], in, Read(d, sink), !crashes || topo.Graph().ExactlyOnce); err != nil {
 			return fmt.Errorf("topic %s: %w\n%s", sink.Name, err, topo)
 		}
 	}
 	for _, topic := range topo.Graph().SourceTopics() {
 		for p, part := range d.log.topic(topic) {
-			if c := d.log.offsets[inputPartition{topic, record.Partition(p)}]; part.end > 0 && c.next != part.end {
+			if c := d.log.offsets[inputPartition{topic, record.Partition(p)}]; part.hasRecordsFrom(c.next) {
 				return fmt.Errorf("topic %s/%d: committed %d of %d", topic, p, c.next, part.end)
 			}
 		}
 	}
 	return nil
+}
+
+func (p *partitionLog) hasRecordsFrom(at record.Offset) bool {
+	return slices.ContainsFunc(p.batches, func(b record.Batch) bool { return b.LastOffset() >= at && b.Count() > 0 && !b.Control() })
 }
 
 // Goal: whatever the topology and wherever it crashes, every input has its outputs, in order; without crashes

@@ -36,6 +36,8 @@ type running struct {
 	life record.Epoch
 	wake time.Time
 	over bool
+
+	transacts bool // its commits end transactions
 }
 
 // maxEvents bounds what one call of the driver may set off, so that a topology that feeds itself fails its
@@ -205,7 +207,7 @@ func (d *Driver) fail(err error) { d.failure = errors.Join(d.failure, err) }
 // settle runs events until there are none.
 func (d *Driver) settle() {
 	d.t.Helper()
-	for n := 0; len(d.events) > 0; n++ {
+	for n := 0; len(d.events) > 0 || d.flush(); n++ {
 		if n == maxEvents {
 			d.t.Fatalf("topologytest: still busy after %d events: does the topology feed itself?", n)
 		}
@@ -244,7 +246,7 @@ func (d *Driver) step(r *running, in task.Input) {
 		return
 	}
 	if r.over = e.Stopped || err != nil; err != nil {
-		d.fail(err)
+		d.fail(errors.Join(err, d.log.end(r.id, false)))
 		return
 	}
 	task.Carry(ports{d, r}, r.id, e, func(a task.Input) { d.deliver(r, a) })

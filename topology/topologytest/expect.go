@@ -113,7 +113,7 @@ func (d *Driver) unread(topic string) []rawRecord {
 	var found []rawRecord
 	for i, part := range d.log.topic(topic) {
 		for _, b := range part.batches {
-			if b.LastOffset() < part.read {
+			if b.LastOffset() < part.read || b.BaseOffset() >= part.stable() || b.Control() {
 				continue
 			}
 			for r, err := range b.Records(0) {
@@ -125,7 +125,7 @@ func (d *Driver) unread(topic string) []rawRecord {
 				}
 			}
 		}
-		part.read = part.end
+		part.read = part.stable()
 	}
 	return found
 }

@@ -17,6 +17,7 @@ type memoryLog struct {
 	own     map[string]int // partitions of the topics that belong to the application
 	topics  map[string][]*partitionLog
 	offsets map[inputPartition]committed
+	open    map[task.ID]*transaction
 	round   int // spreads records without a key
 }
 
@@ -38,6 +39,7 @@ type partitionLog struct {
 	end     record.Offset
 	read    record.Offset
 	fence   record.Epoch // lower ones may not write
+	open    []openBatch  // ascending
 	watches []func()     // fetches that wait for records
 	offered int          // batches so far
 }
@@ -45,6 +47,7 @@ type partitionLog struct {
 func newMemoryLog(o options) *memoryLog {
 	return &memoryLog{
 		options: o, topics: map[string][]*partitionLog{}, offsets: map[inputPartition]committed{},
+		open: map[task.ID]*transaction{},
 	}
 }
 
@@ -81,9 +84,10 @@ func (l *memoryLog) partition(topic string, p record.Partition) (*partitionLog, 
 // anyLife is the epoch of who is no task.
 const anyLife record.Epoch = math.MaxInt32
 
-// append takes a batch over, checks it as a broker does and gives it offsets, the first of which it returns.
+// append takes a batch over, checks it as a broker does and gives it offsets, the first of which it returns. within is
+// nil outside of a transaction.
 func (l *memoryLog) append(
-	topic string, p record.Partition, b record.Batch, life record.Epoch,
+	topic string, p record.Partition, b record.Batch, life record.Epoch, within *transaction,
 ) (record.Offset, error) {
 	part, err := l.partition(topic, p)
 	if err != nil {
@@ -102,16 +106,23 @@ func (l *memoryLog) append(
 	if part.offered++; l.options.lossy && part.offered%lossyEvery == 0 {
 		return part.end, nil
 	}
-	base := part.end
-	b.SetBaseOffset(base)
-	part.batches = append(part.batches, b)
-	part.end = b.LastOffset() + 1
-	watches := part.watches
-	part.watches = nil
+	if within != nil {
+		within.add(part)
+	}
+	return part.add(b), nil
+}
+
+// add gives a batch its offsets, the first of which it returns, and wakes who waits.
+func (p *partitionLog) add(b record.Batch) record.Offset {
+	b.SetBaseOffset(p.end)
+	p.batches = append(p.batches, b)
+	p.end = b.LastOffset() + 1
+	watches := p.watches
+	p.watches = nil
 	for _, w := range watches {
 		w()
 	}
-	return base, nil
+	return b.BaseOffset()
 }
 
 // shutOut lets only epoch and newer ones write.
@@ -131,8 +142,13 @@ func (p *partitionLog) trim(before record.Offset) {
 	}
 }
 
-func (p *partitionLog) answer(f task.Fetch) task.Fetched {
-	return task.Fetched{Topic: f.Topic, Batches: p.fetch(f.From, f.MaxBytes), End: p.end}
+// answer tells done of committed batches, when there are any.
+func (p *partitionLog) answer(f task.Fetch, done func(task.Fetched)) {
+	if f.From >= p.stable() {
+		p.watches = append(p.watches, func() { p.answer(f, done) })
+		return
+	}
+	done(task.Fetched{Topic: f.Topic, Batches: p.fetch(f.From, f.MaxBytes), End: p.end})
 }
 
 // fetch returns whole batches from an offset on, at most maxBytes but at least one.
@@ -145,7 +161,7 @@ func (p *partitionLog) fetch(from record.Offset, maxBytes int) [][]byte {
 		if b.LastOffset() < from {
 			continue
 		}
-		if bytes += len(b); len(found) > 0 && bytes > maxBytes {
+		if bytes += len(b); len(found) > 0 && bytes > maxBytes || b.BaseOffset() >= p.stable() {
 			break
 		}
 		found = append(found, b)
@@ -168,13 +184,15 @@ func (l *memoryLog) committed(topic string, p record.Partition) record.Offset {
 	return task.NotCommitted
 }
 
-// commit stores an offset unless a newer life of the task has done so.
-func (l *memoryLog) commit(c task.Committable, epoch record.Epoch) error {
-	at := inputPartition{c.Topic, c.Partition}
-	if old, ok := l.offsets[at]; ok && epoch < old.epoch {
-		return fault.New(fault.IllegalGeneration, "epoch %d is older than %d", epoch, old.epoch)
+// commit stores offsets unless a newer life of the task has done so.
+func (l *memoryLog) commit(c task.Commit) error {
+	for _, o := range c.Offsets {
+		at := inputPartition{o.Topic, o.Partition}
+		if old, ok := l.offsets[at]; ok && c.Epoch < old.epoch {
+			return fault.New(fault.IllegalGeneration, "epoch %d is older than %d", c.Epoch, old.epoch)
+		}
+		l.offsets[at] = committed{o.Next, o.Note, c.Epoch}
 	}
-	l.offsets[at] = committed{c.Next, c.Note, epoch}
 	return nil
 }
 

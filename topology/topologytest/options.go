@@ -20,6 +20,7 @@ type options struct {
 	maxBatchBytes int
 	tune          func(*task.Config)
 	lossy         bool // acknowledge some batches without keeping them: the negative control of our own tests
+	keepAborted   bool // another one: an abort takes nothing back
 }
 
 func defaults() options {

@@ -13,6 +13,12 @@ type ports struct {
 	r *running
 }
 
+// TakeOver implements task.Ports.
+func (p ports) TakeOver(id task.ID, _ task.TakeOver, done func(task.TakenOver)) {
+	p.r.transacts = true
+	p.d.later(func() { done(task.TakenOver{Err: p.d.log.end(id, false)}) })
+}
+
 // Fence implements task.Ports.
 func (p ports) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
 	p.d.later(func() {
@@ -45,7 +51,8 @@ func (p ports) Locate(_ task.ID, l task.Locate, done func(task.Located)) {
 			if part, err := p.d.log.partition(topic, l.Partition); err == nil {
 				a.Positions = append(a.Positions, task.Position{
 					Topic: topic, Committed: p.d.log.committed(topic, l.Partition), Start: part.start, End: part.end,
-					Note: p.d.log.offsets[inputPartition{topic, l.Partition}].note,
+					Pending: part.end - part.stable(),
+					Note:    p.d.log.offsets[inputPartition{topic, l.Partition}].note,
 				})
 			}
 		}
@@ -76,32 +83,33 @@ func (p ports) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 		case f.From < part.start || f.From > part.end:
 			done(task.Fetched{Topic: f.Topic, Err: fault.New(fault.OffsetOutOfRange,
 				"offset %d is outside [%d, %d]", f.From, part.start, part.end)})
-		case f.From == part.end:
-			part.watches = append(part.watches, func() { done(part.answer(f)) })
 		default:
-			done(part.answer(f))
+			part.answer(f, done)
 		}
 	})
 }
 
 // Send implements task.Ports.
-func (p ports) Send(_ task.ID, s task.Send, done func(task.Sent)) {
+func (p ports) Send(id task.ID, s task.Send, done func(task.Sent)) {
 	p.d.later(func() {
 		own := append(record.Batch(nil), s.Batch()...)
-		base, err := p.d.log.append(s.Topic, s.Partition, own, p.r.life)
+		var within *transaction
+		if s.Within {
+			within = p.d.log.transactionOf(id)
+		}
+		base, err := p.d.log.append(s.Topic, s.Partition, own, p.r.life, within)
 		done(task.Sent{Seq: s.Seq, Base: base, Err: err})
 	})
 }
 
 // Commit implements task.Ports.
-func (p ports) Commit(_ task.ID, c task.Commit, done func(task.Committed)) {
+func (p ports) Commit(id task.ID, c task.Commit, done func(task.Committed)) {
 	p.d.later(func() {
-		for _, o := range c.Offsets {
-			if err := p.d.log.commit(o, c.Epoch); err != nil {
-				done(task.Committed{Err: err})
-				return
-			}
+		if !p.r.transacts {
+			done(task.Committed{Err: p.d.log.commit(c)})
+			return
 		}
-		done(task.Committed{})
+		p.d.log.transactionOf(id).offsets = c
+		p.d.later(func() { done(task.Committed{Err: p.d.log.end(id, true)}) })
 	})
 }

@@ -86,8 +86,8 @@ func TestStateful(t *testing.T) {
 	}
 }
 
-// Goal: tables survive crashes at any event: what they hold in the end is what a run without crashes gives, and
-// counts are never too low. Method: random lines, crashes planned at random, over two partitions.
+// Goal: tables survive crashes at any event: what they hold in the end is what a run without crashes gives.
+// Method: random lines, crashes planned at random, over two partitions.
 func TestStatefulCrashes(t *testing.T) {
 	for seed := range uint64(15) {
 		rng := rand.New(rand.NewPCG(seed, 9))
@@ -113,7 +113,7 @@ func TestStatefulCrashes(t *testing.T) {
 		}
 		d.CrashAfter(0)
 		for w, n := range want {
-			if got, _ := Store(d, perWord, w); got < n {
+			if got, _ := Store(d, perWord, w); got != n {
 				t.Errorf("seed %d: %s is counted %d times, it came %d times", seed, w, got, n)
 			}
 		}
@@ -126,7 +126,7 @@ func TestStatefulCrashes(t *testing.T) {
 	}
 }
 
-// Goal: repartition topics are trimmed below what is committed. Method: run until a trim is due.
+// Goal: repartition topics are trimmed below what is committed. Method: run until a trim is due; each line is three words and a marker.
 func TestRepartitionIsTrimmed(t *testing.T) {
 	d := New(t, wordCount(t))
 	for range 3 {
@@ -135,7 +135,7 @@ func TestRepartitionIsTrimmed(t *testing.T) {
 	}
 	const topic = "words-per-word-repartition"
 	part := d.log.topic(topic)[0]
-	if part.end != 9 || part.start < 3 {
+	if part.end != 3*(3+1) || part.start < 3 {
 		t.Errorf("%s goes from %d to %d", topic, part.start, part.end)
 	}
 }

@@ -37,6 +37,8 @@ type Config struct {
 	OnlyKnownTopics bool          // make no topic because a topology names it
 	Observer        Observer
 
+	MaxTransactionTimeout time.Duration // that the cluster allows; 0: any
+
 	// TaskPorts may stand between a task and what the host gives it; tests only.
 	TaskPorts func(task.Ports) task.Ports
 }

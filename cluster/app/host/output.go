@@ -1,6 +1,7 @@
 package host
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -12,27 +13,37 @@ import (
 // one batch a partition in flight, so a sequence is used up when its batch is acknowledged: a batch that is
 // refused for good leaves no gap, and one that is sent again carries the same.
 //
-// Send alone looks into next; a sequence in it belongs to the batch that is in flight.
+// Send alone looks into next; a sequence in it belongs to the batch that is in flight. The end of a transaction begins
+// nextWithin anew, and the core sends nothing within one meanwhile.
 type output struct {
 	producer Producer
 	next     map[Partition]*record.Sequence
+
+	transactor atomic.Pointer[Transactor] // writes what is within a transaction; nil without those
+	nextWithin map[Partition]*record.Sequence
+	open       atomic.Bool // something may be in its transaction
+	ending     bool        // the positions are
 }
 
 func newOutput(p Producer) *output {
-	return &output{producer: p, next: map[Partition]*record.Sequence{}}
+	return &output{producer: p, next: map[Partition]*record.Sequence{}, nextWithin: map[Partition]*record.Sequence{}}
 }
 
 // Send implements task.Ports. The batch is stamped with the task's producer, so that trying again cannot write it
 // twice.
 func (p *taskPorts) Send(id task.ID, s task.Send, done func(task.Sent)) {
 	to := Partition{s.Topic, s.Partition}
-	next := p.out.next[to]
-	if next == nil {
-		next = new(record.Sequence)
-		p.out.next[to] = next
+	sequences, within := p.out.next, (*Transactor)(nil)
+	if s.Within {
+		sequences, within = p.out.nextWithin, p.out.transactor.Load()
+		p.out.open.Store(true)
+	}
+	if sequences[to] == nil {
+		sequences[to] = new(record.Sequence)
 	}
 	t := &sending{
-		p: p, id: id, to: to, next: next, s: s, until: p.h.c.Now().Add(taskSendTime), pause: firstSendPause, done: done,
+		p: p, id: id, to: to, next: sequences[to], s: s, within: within,
+		until: p.h.c.Now().Add(taskSendTime), pause: firstSendPause, done: done,
 	}
 	t.stamp()
 	t.try()
@@ -40,19 +51,24 @@ func (p *taskPorts) Send(id task.ID, s task.Send, done func(task.Sent)) {
 
 // sending is one batch on its way.
 type sending struct {
-	p     *taskPorts
-	id    task.ID
-	to    Partition
-	next  *record.Sequence
-	s     task.Send
-	anew  bool // the partition had forgotten the producer, the sequences begin again
-	until time.Time
-	pause time.Duration
-	done  func(task.Sent)
+	p      *taskPorts
+	id     task.ID
+	to     Partition
+	next   *record.Sequence
+	s      task.Send
+	within *Transactor
+	anew   bool // the partition had forgotten the producer, the sequences begin again
+	until  time.Time
+	pause  time.Duration
+	done   func(task.Sent)
 }
 
 // stamp writes producer and sequence into the batch.
 func (t *sending) stamp() {
+	if t.within != nil {
+		t.s.Batch().StampTransactional(t.within.Producer, t.within.Epoch, *t.next)
+		return
+	}
 	t.s.Batch().StampProducer(t.p.out.producer.ID, t.p.out.producer.Epoch, *t.next)
 }
 
@@ -64,8 +80,11 @@ func (t *sending) sent(base record.Offset) {
 
 // try sends a copy, because the leader writes into what it is given.
 func (t *sending) try() {
-	frame := append([]byte(nil), t.s.Frame...)
-	t.p.port.Produce(t.p.who, Produce{t.to, frame}, t.p.deadline(), func(a Produced) {
+	batch := Produce{Partition: t.to, Frame: append([]byte(nil), t.s.Frame...)}
+	if t.within != nil {
+		batch.TransactionalID = t.within.ID
+	}
+	t.p.port.Produce(t.p.who, batch, t.p.deadline(), func(a Produced) {
 		switch {
 		case a.Err == nil:
 			t.sent(a.Base)

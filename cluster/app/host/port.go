@@ -14,6 +14,7 @@ type Port interface {
 	Topics
 	Records
 	Positions
+	Transactions
 	Placement
 }
 
@@ -95,7 +96,8 @@ type Fetched struct {
 // Produce is one batch with state.FrameRoom free bytes in front.
 type Produce struct {
 	Partition
-	Frame []byte
+	Frame           []byte
+	TransactionalID string // of a batch that belongs to a transaction
 }
 
 // Produced answers Produce: the offset of the batch's first record.
@@ -123,6 +125,7 @@ type Fenced struct {
 // Bounds are the offsets at which a partition begins and ends.
 type Bounds struct {
 	Start, End record.Offset
+	Stable     record.Offset // where it ends for a reader of committed records
 	Err        error
 }
 
@@ -143,6 +146,7 @@ type Position struct {
 	LeaderEpoch record.Epoch
 	Note        string
 	Generation  int32 // under which it was committed
+	Unstable    bool  // an open transaction is about to move it
 }
 
 // Committed answers Positions.Committed.
@@ -156,12 +160,29 @@ type Commit struct {
 	Group      string
 	Generation int32
 	Positions  []Position
+	Within     *Transactor // nil: they count at once
 }
 
 // Groups answers Positions.Groups.
 type Groups struct {
 	Names []string
 	Err   error
+}
+
+// Transactions make batches and positions count together. One begins with the first of them.
+type Transactions interface {
+	// TakeOver fences who had a transactional id before, and answers when what they have left open has ended.
+	TakeOver(who caller.Who, id string, timeout time.Duration, deadline time.Time, done func(Transactor, error))
+	// End commits or aborts, and is answered when readers see that. It tells who writes the next transaction, whose sequences
+	// begin at 0. It may be asked again.
+	End(who caller.Who, t Transactor, commit bool, deadline time.Time, done func(next Transactor, err error))
+}
+
+// Transactor is who writes one transaction.
+type Transactor struct {
+	ID       string
+	Producer record.ProducerID
+	Epoch    record.ProducerEpoch
 }
 
 // Placement is where tasks live. Whoever is behind it decides, over all hosts of an application; the host hears of it by

@@ -91,6 +91,7 @@ func located(committed []Position, b []Bounds) task.Located {
 		}
 		at[i] = task.Position{
 			Topic: c.Topic, Committed: max(c.Offset, task.NotCommitted), Note: c.Note, Start: b[i].Start, End: b[i].End,
+			Pending: b[i].End - b[i].Stable,
 		}
 	}
 	return task.Located{Positions: at}
@@ -121,7 +122,10 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 	p.port.Fetch(p.who, Fetch{
 		Partition: Partition{f.Topic, f.Partition}, From: f.From, MaxBytes: f.MaxBytes, Committed: true,
 	}, p.h.c.Now().Add(taskFetchWait), func(a Fetched) {
-		got := task.Fetched{Topic: f.Topic, Batches: a.Batches, End: a.LastStable, Release: a.Release, Err: a.Err}
+		got := task.Fetched{Topic: f.Topic, Batches: a.Batches, End: a.HighWatermark, Release: a.Release, Err: a.Err}
+		if f.Changelog {
+			got.End = a.LastStable
+		}
 		if !f.Changelog || a.Err != nil || gapless(f.From, a) {
 			done(got)
 			return
@@ -155,8 +159,13 @@ func (p *taskPorts) Commit(id task.ID, c task.Commit, done func(task.Committed))
 			Partition: Partition{o.Topic, o.Partition}, Offset: o.Next, LeaderEpoch: record.NoEpoch, Note: o.Note,
 		})
 	}
-	p.port.Commit(p.who, commit, p.deadline(), func(err error) {
+	answer := func(err error) {
 		p.countFenced(id, "commit", err)
 		done(task.Committed{Err: err})
-	})
+	}
+	if by := p.out.transactor.Load(); by != nil {
+		p.commitWithin(*by, commit, answer)
+		return
+	}
+	p.port.Commit(p.who, commit, p.deadline(), answer)
 }

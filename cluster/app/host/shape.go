@@ -49,6 +49,9 @@ func formOf(s *plan.Store) string {
 // fingerprintOf tells versions of a topology apart by their operators. It cannot see into the user's functions.
 func fingerprintOf(g *plan.Graph) string {
 	all := fmt.Append(nil, shapeOf(g))
+	if g.ExactlyOnce {
+		all = fmt.Appendln(all, "exactly once")
+	}
 	for _, n := range g.Nodes {
 		all = fmt.Appendln(all, n.Kind, n.Name, n.Topic)
 		for _, next := range n.Next {

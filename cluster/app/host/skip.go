@@ -200,6 +200,7 @@ func (k *skipper) note(ctx context.Context) error {
 			if ref, ok := k.h.c.System.Lookup(taskactor.KindName, s.App+"/"+k.task); ok {
 				ref.Tell(task.Skip{Topic: s.Topic, Span: span})
 			}
+		case stands.Unstable: // the last life has left a transaction, which may still commit
 		case !noted:
 			if err := k.commit(ctx, stands, span); err != nil && fault.CodeOf(err) != fault.IllegalGeneration {
 				return err

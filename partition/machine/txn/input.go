@@ -70,6 +70,7 @@ type End struct {
 	Producer Producer
 	Commit   bool
 	Bump     bool
+	Await    bool // with Bump: answer when the markers are written
 	Deadline time.Time
 }
 

@@ -43,7 +43,9 @@ func (c *Coordinator) decide(w waiter) {
 	case Add:
 		w.verdict = c.onAdd(in)
 	case End:
-		w.verdict = c.onEnd(in)
+		if w.verdict = c.onEnd(in); in.Await && in.Bump && w.err == nil && !w.later {
+			w.later, w.sure = c.row.State.ending(), w.waited // markers follow only from what the log has
+		}
 	case Abort:
 		w.verdict = c.onAbort(w.waited)
 	}

@@ -1,0 +1,118 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology"
+)
+
+// committedOutputs fails unless a reader of committed records sees the counts of each key go 1, 2, 3, … up to its records.
+func (w *hosts) committedOutputs() {
+	w.t.Helper()
+	k, last := w.member(1).Client().Consumer(client.ReadCommitted), map[string]int64{}
+	defer k.Close()
+	w.ok(k.Assign(w.ctx, salesOut.Name, client.FromEarliest()))
+	ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
+	defer cancel()
+	for left := w.rounds * salesKeys; left > 0; {
+		records, err := k.Poll(ctx)
+		w.ok(err)
+		for _, r := range records {
+			n, err := serde.Int64.Decode(r.Value, serde.Info{})
+			if left, last[string(r.Key)] = left-1, last[string(r.Key)]+1; err != nil || n != last[string(r.Key)] {
+				w.t.Fatalf("output %d of key %s is %d (%v)", last[string(r.Key)], r.Key, n, err)
+			}
+		}
+	}
+}
+
+// Goal: with ExactlyOnce nothing counts twice and no output comes twice when tasks are taken from a member in the middle of their
+// work, together with the leaders and coordinators that it has. Method: a member is cut off beyond its lease a few milliseconds
+// after records have come, and then comes back with its former lives.
+func TestExactlyOnceWhenMembersAreCutOff(t *testing.T) {
+	withHosts(t, 1, func(w *hosts) {
+		rng := rand.New(rand.NewPCG(1, 3))
+		w.build(nil, topology.ExactlyOnce())
+		w.slow(time.Millisecond)
+		w.run(1, 2, 3)
+		for n := range 3 {
+			w.shared(2, 2, 2)
+			w.sell(1+n, "before")
+			<-time.After(time.Duration(rng.IntN(15)) * time.Millisecond)
+			w.cut(record.MemberID(1+n), true)
+			<-time.After(placement.HostLease + 2*time.Second)
+			w.sell(1+(n+1)%3, "meanwhile")
+			w.slow(time.Millisecond)
+		}
+		w.counted(w.member(1))
+		w.committedOutputs()
+	})
+}
+
+// Goal: a panic, and a record that takes longer than the transaction may, cost a life of their task and repeat nothing; a stop
+// leaves no transaction open. Method: both happen once, in the middle of a batch.
+func TestExactlyOnceOverPanicAndTimeout(t *testing.T) {
+	withHosts(t, 2, func(w *hosts) {
+		var calls atomic.Int64
+		w.build(func(s salesStream) salesStream {
+			return s.Peek(func(string, string) {
+				switch calls.Add(1) {
+				case salesKeys + 9:
+					panic("once")
+				case 3 * salesKeys:
+					<-time.After(150 * time.Millisecond) // what came before leaves
+				case 3*salesKeys + 1:
+					<-time.After(3 * time.Second)
+				}
+			})
+		}, topology.ExactlyOnce(), topology.TransactionTimeout(time.Second))
+		w.run(1)
+		for range 4 {
+			w.sell(2, "one more")
+		}
+		w.counted(w.member(1))
+		w.committedOutputs()
+		w.stop(1)
+		w.transactionsEnded()
+	})
+}
+
+// Goal: a task that fails aborts what it cannot commit, so that readers do not wait for the timeout. Method: a record that the
+// output topic refuses, behind one that it has taken.
+func TestFailedTaskAbortsItsTransaction(t *testing.T) {
+	withHosts(t, 3, func(w *hosts) {
+		b := topology.NewBuilder("app", topology.ExactlyOnce(), topology.TransactionTimeout(10*time.Minute))
+		topology.MapValues(topology.From(b, salesIn), func(v string) string { return fmt.Sprintf("%*s", len(v)<<18, v) }).
+			To(topology.NewTopic("padded", serde.String, serde.String))
+		topo, err := b.Build()
+		w.ok(err)
+		w.ok(client.SendAll(w.ctx, w.member(1).Client(), salesIn, func(yield func(string, string) bool) {
+			_ = yield("k", "a") && yield("k", "too large")
+		}))
+		if err := w.member(1).Run(w.ctx, topo); !errors.As(err, new(*topology.RecordError)) {
+			w.t.Fatalf("Run returns %v", err)
+		}
+		w.transactionsEnded()
+	})
+}
+
+// transactionsEnded waits until tasks have had transactions, and none is open.
+func (w *hosts) transactionsEnded() {
+	w.t.Helper()
+	w.until("no open transaction", func() bool {
+		all := listTransactions(w.t, w.member(1))
+		return len(all) > 0 && !slices.ContainsFunc(all, func(t broker.DescribedTransaction) bool { return len(t.Partitions) > 0 })
+	})
+}

@@ -1,0 +1,109 @@
+package task
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// stagedKey is shorter than the keys of all stores. Its row has the changes that a transaction is about to make to stores without a
+// changelog: nothing else could bring them back where a life ends between that transaction and its rows.
+var stagedKey = []byte{0}
+
+// staged is what that row holds: the positions that the transaction commits, by input, and the rows that belong to them.
+type staged struct {
+	positions []record.Offset
+	rows      []state.StateRow
+}
+
+// stage writes the frozen rows of stores without a changelog beside the others, where no reader sees them.
+func (c *Core) stage(positions []record.Offset) error {
+	s := c.stores
+	if s.disk == nil || s.dirty.frozen == nil || !slices.ContainsFunc(s.all, (*storeRows).onDiskAlone) {
+		return nil
+	}
+	next := staged{positions: positions}
+	for i := range s.dirty.frozen.rows {
+		if r := &s.dirty.frozen.rows[i]; s.of(r.key).onDiskAlone() {
+			next.rows = append(next.rows, r.change())
+		}
+	}
+	if len(next.rows) == 0 {
+		return nil
+	}
+	s.staged = true
+	return s.disk.Apply([]state.StateRow{{Key: stagedKey, Value: next.encode()}}, s.disk.Mark())
+}
+
+func (r *storeRows) onDiskAlone() bool { return r.plan.Changelog == "" && !r.plan.InMemory }
+
+// unstage applies what an earlier life has staged if its transaction has committed, and drops it otherwise.
+func (c *Core) unstage(committed []Position) error {
+	db := c.stores.disk
+	if db == nil {
+		return nil
+	}
+	row, there, err := db.Get(nil, stagedKey)
+	if err == nil && db.Mark() == nil && c.exact && slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
+		return db.Apply(nil, c.restoredMark()) // only a mark tells another topology that what is staged is not its own
+	}
+	if err != nil || !there {
+		return err
+	}
+	was, err := decodeStaged(row)
+	if err != nil {
+		return err
+	}
+	rows, mark := []state.StateRow{{Key: stagedKey}}, db.Mark()
+	if len(was.positions) == len(c.inputs) && !slices.ContainsFunc(committed, func(p Position) bool {
+		i := c.inputOf(p.Topic)
+		return i >= 0 && was.positions[i] != p.Committed && (p.Committed != NotCommitted || was.positions[i] != p.Start)
+	}) {
+		c.loaded.inputs = map[string]record.Offset{}
+		for i, in := range c.inputs {
+			c.loaded.inputs[in.source.Topic] = was.positions[i]
+		}
+		rows, mark = append(rows, was.rows...), c.restoredMark()
+	}
+	return db.Apply(rows, mark)
+}
+
+// encode writes the number of positions and each of them as varints, and then for each row its key, whether it has a value, and that.
+func (s staged) encode() []byte {
+	b := protowire.AppendVarint(nil, uint64(len(s.positions)))
+	for _, p := range s.positions {
+		b = protowire.AppendVarint(b, uint64(p))
+	}
+	for _, r := range s.rows {
+		b = protowire.AppendVarint(protowire.AppendBytes(b, r.Key), protowire.EncodeBool(r.Value != nil))
+		b = protowire.AppendBytes(b, r.Value)
+	}
+	return b
+}
+
+// decodeStaged reads what encode wrote; the rows are parts of b. Error: fault.CorruptRecord.
+func decodeStaged(b []byte) (s staged, err error) {
+	took := func(n int) {
+		if n < 0 {
+			n, err = len(b), fault.New(fault.CorruptRecord, "the staged rows are cut short")
+		}
+		b = b[n:]
+	}
+	number := func() uint64 { v, n := protowire.ConsumeVarint(b); took(n); return v }
+	bytes := func() []byte { v, n := protowire.ConsumeBytes(b); took(n); return v }
+	for n := number(); n > 0 && err == nil; n-- {
+		s.positions = append(s.positions, record.Offset(number()))
+	}
+	for len(b) > 0 {
+		key, has, value := bytes(), number() != 0, bytes()
+		if !has {
+			value = nil
+		}
+		s.rows = append(s.rows, state.StateRow{Key: key, Value: value})
+	}
+	return s, err
+}

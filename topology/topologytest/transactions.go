@@ -1,0 +1,79 @@
+package topologytest
+
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// transaction is what a task has written since its last commit.
+type transaction struct {
+	parts   []*partitionLog
+	offsets task.Commit
+	flushed bool // the task was told to commit, and has sent nothing since
+}
+
+// openBatch is a batch whose transaction has not ended.
+type openBatch struct {
+	of   *transaction
+	base record.Offset
+}
+
+// transactionOf returns the open transaction of a task, which it begins where there is none.
+func (l *memoryLog) transactionOf(id task.ID) *transaction {
+	if l.open[id] == nil {
+		l.open[id] = &transaction{}
+	}
+	return l.open[id]
+}
+
+// add notes the batch that is appended next to a partition.
+func (t *transaction) add(part *partitionLog) {
+	if !slices.Contains(t.parts, part) {
+		t.parts = append(t.parts, part)
+	}
+	part.open, t.flushed = append(part.open, openBatch{t, part.end}), false
+}
+
+// end commits or aborts the transaction of a task, if it has one. Of aborted batches readers get the headers, as from a member.
+func (l *memoryLog) end(id task.ID, commit bool) error {
+	t := l.open[id]
+	if t == nil {
+		return nil
+	}
+	delete(l.open, id)
+	for _, part := range t.parts {
+		for i, b := range part.batches {
+			if !commit && !l.options.keepAborted && slices.Contains(part.open, openBatch{t, b.BaseOffset()}) {
+				part.batches[i] = b.AppendEmptied(nil)
+			}
+		}
+		part.open = slices.DeleteFunc(part.open, func(b openBatch) bool { return b.of == t })
+		part.add(record.Marker{Commit: commit}.Frame(0, 0))
+	}
+	if !commit {
+		return nil
+	}
+	return l.commit(t.offsets)
+}
+
+// stable is the offset up to which a partition can be read.
+func (p *partitionLog) stable() record.Offset {
+	if len(p.open) > 0 {
+		return p.open[0].base
+	}
+	return p.end
+}
+
+// flush has tasks commit whose outputs nobody could read otherwise, and reports whether there were any. So a test need not
+// move the clock to see them.
+func (d *Driver) flush() bool {
+	for _, r := range d.tasks {
+		if t := d.log.open[r.id]; t != nil && !t.flushed && !r.over {
+			t.flushed = true
+			d.deliver(r, task.Flush{})
+		}
+	}
+	return len(d.events) > 0
+}
