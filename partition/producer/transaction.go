@@ -59,13 +59,14 @@ func (s *State) Continues(b record.Batch) bool {
 	return p.txn.open && p.epoch == b.ProducerEpoch()
 }
 
-// CheckBegin says whether a producer may begin a transaction. Errors: fault.InvalidTransactionState while the one of an older
-// epoch is open, fault.ThrottlingQuotaExceeded at MaxOpen, fault.PolicyViolation at MaxAborted.
+// CheckBegin says whether a producer may begin a transaction. Errors: fault.ThrottlingQuotaExceeded at MaxOpen,
+// fault.PolicyViolation at MaxAborted, fault.ConcurrentTransactions while the one of an older epoch is open. That one asks
+// for another try: the marker may have gone to a newer leader, of whom this one has not heard.
 func (s *State) CheckBegin(id record.ProducerID) error {
 	switch p, _ := s.get(id); {
 	case p.txn.open:
-		return fault.New(fault.InvalidTransactionState, "the transaction of producer %d epoch %d is still open here, from offset %d",
-			id, p.epoch, p.txn.first).WithHint("abort, which ends both, and begin again")
+		return fault.New(fault.ConcurrentTransactions, "the transaction of producer %d epoch %d is still open here, from offset %d",
+			id, p.epoch, p.txn.first).WithHint("try again; if it stays so, abort, which ends both")
 	case len(s.open) >= MaxOpen:
 		return fault.New(fault.ThrottlingQuotaExceeded, "%d transactions are open in this partition already", len(s.open)).
 			WithHint("try again when some have ended")

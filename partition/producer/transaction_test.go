@@ -135,6 +135,9 @@ func TestTransactionLimits(t *testing.T) {
 		one.SetBaseOffset(record.Offset(id))
 		s.Apply(one, 2, 1)
 	}
+	if err := s.CheckBegin(1); !fault.CodeOf(err).Retryable() || !errors.Is(err, fault.ConcurrentTransactions) {
+		t.Errorf("beside its own, whose marker a deposed leader may have missed: %v", err)
+	}
 	if err := s.CheckBegin(MaxOpen); !errors.Is(err, fault.ThrottlingQuotaExceeded) {
 		t.Errorf("too many are open: %v", err)
 	}
