@@ -65,7 +65,8 @@ func TestTransactionsEnd(t *testing.T) {
 					t.Errorf("uncommitted: %q", got)
 				}
 				synctest.Wait()
-				tells(t, m, `ended_total{outcome="commit"} 3`, `ended_total{outcome="abort"} 2`, "open 0", "oldest_open_seconds 0")
+				tells(t, m, `ended_transactions_total{cause="commit"} 3`, `ended_transactions_total{cause="abort"} 2`,
+					"open_transactions 0", "oldest_open_seconds 0")
 			})
 		})
 	}
@@ -79,7 +80,7 @@ func TestAbandonedTransactions(t *testing.T) {
 		begin := time.Now()
 		x.write(2, "abandoned")
 		<-time.After(5 * time.Second)
-		tells(t, m, "open 1", "oldest_open_seconds 5")
+		tells(t, m, "open_transactions 1", "oldest_open_seconds 5")
 		if l := listTransactions(t, m); len(l) != 1 || l[0].Transactor != x.Transactor || l[0].State != "Ongoing" ||
 			l[0].ClientID != "teller" || l[0].StartMs != begin.UnixMilli() || len(l[0].Partitions) != 2 {
 			t.Errorf("listed: %+v", l)
@@ -101,7 +102,7 @@ func TestAbandonedTransactions(t *testing.T) {
 			t.Errorf("readers waited for %v", took)
 		}
 		refusedWith(t, "a commit after the timeout", x.tryEnd(true), fault.ProducerFenced)
-		tells(t, m, "open 0", `ended_total{outcome="timeout"} 1`, `ended_total{outcome="abort"} 0`)
+		tells(t, m, "open_transactions 0", `ended_transactions_total{cause="timeout"} 1`, `ended_transactions_total{cause="abort"} 0`)
 
 		y := newTransactor(t, m, "y", 10*time.Minute, true)
 		y.write(2, "by hand")

@@ -81,12 +81,16 @@ func (x *transactor) send(p record.Partition, value string) error {
 			return err
 		}
 		record.Batch(frame[broker.FrameRoom:]).StampTransactional(x.Producer, x.Epoch, x.next[p])
-		return answerOf(x.t, func(deadline time.Time, done func(broker.Produced)) {
+		err = answerOf(x.t, func(deadline time.Time, done func(broker.Produced)) {
 			x.at.cluster.Produce(broker.Produce{
 				Who: broker.Who{ClientID: "teller"}, Topic: "t", Partition: p, Acks: -1, Frame: frame, Deadline: deadline,
 				TransactionalID: x.ID, Enlist: x.bump,
 			}, done)
 		}).Err
+		if fault.CodeOf(err) == fault.OutOfOrderSequence { // so says a leader that is cut off, and has missed the batch before
+			return fault.New(fault.NotLeader, "%v", err)
+		}
+		return err
 	})
 	if err == nil {
 		x.next[p]++
@@ -256,9 +260,9 @@ func tells(t *testing.T, m *Member, lines ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := slices.DeleteFunc(strings.Split(string(text), "\n"), func(l string) bool { return !strings.HasPrefix(l, "millstream_transactions_") })
+	all := slices.DeleteFunc(strings.Split(string(text), "\n"), func(l string) bool { return !strings.HasPrefix(l, "millstream_txn_") })
 	for _, line := range lines {
-		if !slices.Contains(all, fmt.Sprint("millstream_transactions_", line)) {
+		if !slices.Contains(all, fmt.Sprint("millstream_txn_", line)) {
 			t.Errorf("no %s in %q", line, all)
 		}
 	}

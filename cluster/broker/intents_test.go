@@ -274,7 +274,7 @@ func TestAdmin(t *testing.T) {
 	a := <-once(t, func(done func(broker.InitedProducer)) {
 		m.broker.InitProducer(broker.InitProducer{TransactionalID: &name, Deadline: soon()}, done)
 	})
-	wantCode(t, "transactional", a.Err, fault.TransactionalIDRefused)
+	wantCode(t, "transactional", a.Err, fault.NotCoordinator)
 	<-m.system.Stop(controller.KindName, "cluster")
 	wantCode(t, "create", create("v", false).Err, fault.NotController)
 	wantCode(t, "grow", grow(), fault.NotController)

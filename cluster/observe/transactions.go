@@ -18,8 +18,8 @@ type Transactions struct {
 func (m *Metrics) Transactions() *Transactions { return m.transactions }
 
 func newTransactions(r *prometheus.Registry) *Transactions {
-	ended := counters(r, "millstream_transactions_ended_total",
-		"Transactions that coordinators on this member have ended: by commit, abort or timeout.", "outcome")
+	ended := counters(r, "millstream_txn_ended_transactions_total",
+		"Transactions that coordinators on this member have ended: by commit, abort or timeout.", "cause")
 	return &Transactions{
 		commits: ended.WithLabelValues("commit"), aborts: ended.WithLabelValues("abort"), timeouts: ended.WithLabelValues("timeout"),
 		open: map[string]int64{},
@@ -54,9 +54,9 @@ func (t *Transactions) Ended(commit, timedOut bool) {
 
 // The metrics of what is open.
 var (
-	openTransactions = describe("millstream_transactions_open",
+	openTransactions = describe("millstream_txn_open_transactions",
 		"Transactions with a coordinator on this member that are open, or whose markers are not all written.")
-	oldestTransaction = describe("millstream_transactions_oldest_open_seconds", "Age of the oldest of them; 0 where there is none.")
+	oldestTransaction = describe("millstream_txn_oldest_open_seconds", "Age of the oldest of them; 0 where there is none.")
 )
 
 func (t *Transactions) collect(out sink, nowMs int64) {

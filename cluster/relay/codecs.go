@@ -14,7 +14,7 @@ import (
 // Codecs says how the messages between relays travel; now is the member's clock. Their numbers begin with 100, and each
 // stands for one type for ever: 160, 161 and 167 are used up.
 func Codecs(now func() time.Time) []actors.Codec {
-	return []actors.Codec{
+	return append([]actors.Codec{
 		{Number: 100, Type: produce{}, Encode: encodeProduce(now), Decode: decodeProduce(now), Bulk: true},
 		{Number: 101, Type: broker.Produced{}, Encode: encodeProduced, Decode: decodeProduced},
 		{Number: 102, Type: fetch{}, Encode: encodeFetch(now), Decode: decodeFetch(now)},
@@ -71,7 +71,11 @@ func Codecs(now func() time.Time) []actors.Codec {
 		large(plain.Message[answers[app.Report]](173, now)),
 		plain.Message[drawApp](174, now),
 		plain.Message[drawing](175, now),
+	}, transactionCodecs(now)...)
+}
 
+func transactionCodecs(now func() time.Time) []actors.Codec {
+	return []actors.Codec{
 		plain.Message[initProducer](180, now),
 		plain.Message[answers[broker.InitedProducer]](181, now),
 		plain.Message[addToTransaction](182, now),

@@ -1,0 +1,185 @@
+package cluster
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+var transactionSeeds = flag.Int("transaction-seeds", 1, "how many seeds TestTransactionsUnderFaults runs")
+
+// transacting runs f with three members whose topic "t" has three partitions on all of them.
+func transacting(t *testing.T, f func(w *trio)) {
+	together(t, func(ctx context.Context, w *trio) {
+		w.spread(ctx, "t", []record.MemberID{1, 2, 3}, []record.MemberID{2, 3, 1}, []record.MemberID{3, 1, 2})
+		f(w)
+	})
+}
+
+// coordinatorOf waits until a member decides for an id.
+func (w *trio) coordinatorOf(id string) (n int) {
+	w.until("a coordinator", func() bool {
+		for n = 1; n <= w.size; n++ {
+			if _, _, err := w.member(n).directory.transactions.partition(id); err == nil {
+				return true
+			}
+		}
+		return false
+	})
+	return n
+}
+
+func (w *trio) stop(n int) {
+	if err := w.member(n).Close(); err != nil {
+		w.t.Error(err)
+	}
+}
+
+// Goal: when a coordinator dies the others finish what it has left: an open transaction goes on, one that was committed gets
+// its last marker, and an abandoned one ends by its timeout; every member shows the same. Method: fake time; the coordinator
+// is closed, at first in an open transaction, then while a partition that only another member has cannot take its marker.
+func TestTransactionsOutliveTheirCoordinator(t *testing.T) {
+	transacting(t, func(w *trio) {
+		t := w.t
+		x := newTransactor(t, w.member(1), "x", time.Minute, true)
+		x.write(3, "a")
+		x.position("g", 1)
+		dead := w.coordinatorOf("x")
+		w.stop(dead)
+		x.at = w.member(dead%3 + 1)
+		x.write(3, "b")
+		x.end(true)
+		settles(t, x.at, 3, "a", "b")
+		w.start(dead)
+
+		dead = w.coordinatorOf("x")
+		away := record.MemberID(dead%3 + 1)
+		w.spread(t.Context(), "lonely", []record.MemberID{away})
+		x.at = w.member(dead)
+		x.write(3, "c")
+		x.position("g", 2)
+		refusedWith(t, "add", x.add("", broker.PartitionName{Topic: "lonely"}), fault.None)
+		w.cut(away, true)
+		x.end(true)
+		if d := describeTransaction(t, x.at, "x"); d.State != "PrepareCommit" {
+			t.Fatalf("with a partition away: %+v", d)
+		}
+		w.stop(dead)
+		w.cut(away, false)
+		x.at = w.member(int(away))
+		w.until("the last marker", func() bool {
+			a := answerOf(t, func(deadline time.Time, done func([]broker.OffsetAnswer)) {
+				end := broker.OffsetQuery{Topic: "lonely", TimestampMs: -1, Epoch: record.NoEpoch}
+				x.at.cluster.ListOffsets(broker.Who{}, []broker.OffsetQuery{end}, deadline, done)
+			})
+			return a[0].Offset > 0
+		})
+		w.start(dead)
+
+		y := newTransactor(t, x.at, "y", 3*time.Second, false)
+		y.write(3, "abandoned")
+		dead = w.coordinatorOf("y")
+		w.stop(dead)
+		settles(t, w.member(dead%3+1), 3, "a", "b", "c")
+		w.start(dead)
+		for n := 1; n <= 3; n++ {
+			settles(t, w.member(n), 3, "a", "b", "c")
+			if l, at := listTransactions(t, w.member(n)), stablePosition(t, w.member(n), "g"); len(l) != 2 || l[0].ID != "x" || at != 2 {
+				t.Errorf("member %d lists %+v, and the group is at %d", n, l, at)
+			}
+		}
+	})
+}
+
+// Goal: whichever member is cut off or started again at whichever step, each partition shows exactly the transactions that
+// were committed, and the position is that of the last one. Method: fake time, faults from a seed; the producer changes its
+// member and repeats each step until it has an answer.
+func TestTransactionsUnderFaults(t *testing.T) {
+	for seed := range uint64(*transactionSeeds) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			transacting(t, func(w *trio) { transactUnderFaults(w, rand.New(rand.NewPCG(seed, 0)), seed%2 == 0) })
+		})
+	}
+}
+
+func transactUnderFaults(w *trio, rng *rand.Rand, bump bool) {
+	x := newTransactor(w.t, w.member(1), "x", 10*time.Minute, bump)
+	var healed time.Time
+	disturb := func() {
+		if n := rng.IntN(3) + 1; time.Now().After(healed) {
+			switch lasts := time.Duration(200+rng.IntN(1500)) * time.Millisecond; rng.IntN(8) {
+			case 0, 1:
+				w.cut(record.MemberID(n), true)
+				healed = time.Now().Add(lasts)
+				time.AfterFunc(lasts, func() { w.cut(record.MemberID(n), false) })
+			case 2:
+				w.stop(n)
+				w.start(n)
+			}
+		}
+		x.at = w.member(rng.IntN(3) + 1)
+	}
+	var want []string
+	last := record.Offset(-1)
+	for i := range record.Offset(10) {
+		disturb()
+		x.write(3, fmt.Sprint(i))
+		disturb()
+		x.position("g", i)
+		disturb()
+		commit := rng.IntN(3) > 0
+		if x.end(commit); commit {
+			want, last = append(want, fmt.Sprint(i)), i
+		}
+	}
+	for n := 1; n <= 3; n++ {
+		settles(w.t, w.member(n), 3, want...)
+	}
+	if at := stablePosition(w.t, x.at, "g"); at != last {
+		w.t.Errorf("the group is at %d, want %d", at, last)
+	}
+}
+
+// Goal: in the middle of an upgrade transactions are refused at once, with a reason and so that clients try again, and nothing
+// is written that the earlier build cannot read; afterwards they work. Method: a member registers as of the build before.
+func TestTransactionsWaitForAnUpgrade(t *testing.T) {
+	together(t, func(ctx context.Context, w *trio) {
+		t := w.t
+		runs := func(newest uint32) {
+			m := w.member(3)
+			if err := m.askController(ctx, func(d time.Time) any {
+				r := m.registration("m3:9092", d)
+				r.Newest = newest
+				return r
+			}); err != nil {
+				t.Fatal(err)
+			}
+			w.until("the news", func() bool { return w.member(2).table.Load().Members[3].Newest == newest })
+		}
+		runs(6)
+		begin := time.Now()
+		err := tryInit(t, w.member(2), "x", time.Minute).Err
+		if !fault.CodeOf(err).Retryable() || !strings.Contains(err.Error(), "member 3") || time.Since(begin) > time.Second {
+			t.Errorf("after %v: %v", time.Since(begin), err)
+		}
+		if synctest.Wait(); w.member(1).table.Load().Topics[config.TransactionsTopic] != nil {
+			t.Error("the topic was made")
+		}
+		runs(meta.Newest)
+		refusedWith(t, "afterwards", tryInit(t, w.member(2), "x", time.Minute).Err, fault.None)
+		if made := w.member(2).table.Load().Topics[config.TransactionsTopic]; len(made.Partitions[0].Replicas) != 3 || !made.Config.Compact {
+			t.Errorf("%+v", made)
+		}
+	})
+}
