@@ -49,7 +49,7 @@ func (c *Coordinator) decide(w waiter) {
 	case Abort:
 		w.verdict = c.onAbort(w.waited)
 	}
-	if !w.later && !w.sure && c.row.State != Dead {
+	if !w.later && !w.sure && CheckID(c.row.ID) == nil {
 		c.log.want()
 	}
 	switch w.change = c.log.wanted; {

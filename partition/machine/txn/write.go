@@ -42,8 +42,11 @@ func (c *Coordinator) write() {
 		return
 	}
 	r := c.row
-	if r.State == Ongoing {
+	switch r.State {
+	case Ongoing:
 		r.Partitions = union(r.Partitions, c.expected)
+	case Dead:
+		r.UpdatedMs = c.wallMs()
 	}
 	c.token++
 	w.token, w.sent, w.againAt = c.token, w.wanted, time.Time{}
