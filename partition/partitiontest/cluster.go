@@ -65,17 +65,23 @@ const (
 	IgnoreStart            // P11: so is one that came back with an older copy of its disk
 	VoteJoining            // P5: replicas that are to join begin as if the group were new
 	DropType               // P12: changes of the membership without content lose their type on the way
+	ReadAborted            // T1: readers of committed records are not told what was aborted
+	FlipMarker             // T2: one partition is told to abort what is committed
+	DecideInMemory         // T3: a coordinator does not wait for its log
+	StableOfAnyone         // T4: followers are asked for the last stable offset
+	ReadUnstable           // T4: the high watermark is taken for it
+	NoEnlist               // T5: partitions take transactional batches without asking the coordinator
+	NoBump                 // T6: the epoch stays when a transaction ends, though messages come late
+	ForgetBumped           // T6: partitions are not told that a marker carries the epoch of the next transaction
+	TrustMemory            // T7: a coordinator that was replaced believes that its writes succeed
+	SkipCommitted          // T8: readers step over committed records
 )
 
 // Cluster is one run: hosts, clients and consumers in one loop in virtual time. Not safe for concurrent use.
 type Cluster struct {
+	*loop
 	o         Options
-	rng       *rand.Rand
-	now       time.Time
-	start     time.Time
-	events    events
-	seq       uint64
-	steps     int // events that have happened
+	part      *part // not nil: it is one partition of several, and their clients are its only ones
 	hosts     []*host
 	mover     *mover
 	net       network
@@ -86,8 +92,23 @@ type Cluster struct {
 	topic     partition.Settings // what the topic says of retention and compaction
 	keys      uint64             // how many keys there are
 	hold      time.Duration      // how long the log waits for followers before it is cut off
-	trace     hash.Hash64
-	reached   map[string]int // how often something of interest happened
+}
+
+// loop is the virtual time and the chance of one run.
+type loop struct {
+	rng     *rand.Rand
+	now     time.Time
+	start   time.Time
+	events  events
+	seq     uint64
+	steps   int // events that have happened
+	trace   hash.Hash64
+	reached map[string]int // how often something of interest happened
+}
+
+func newLoop(seed uint64) *loop {
+	start := time.UnixMilli(1_000_000)
+	return &loop{rng: rand.New(rand.NewPCG(seed, 0)), now: start, start: start, trace: fnv.New64a(), reached: map[string]int{}}
 }
 
 // maxSteps ends a run in which raft, whose promises were broken on purpose, sends messages to and fro without end.
@@ -120,16 +141,16 @@ func (e *events) Pop() any {
 
 // New makes a cluster whose replicas are starting. The caller has made crypto/rand replayable.
 func New(o Options) *Cluster {
-	o.Replicas = orDefault(o.Replicas, 3)
 	o.Clients = orDefault(o.Clients, 3)
+	return newCluster(o, newLoop(o.Seed), nil)
+}
+
+func newCluster(o Options, l *loop, p *part) *Cluster {
+	o.Replicas = orDefault(o.Replicas, 3)
 	o.Batches = orDefault(o.Batches, 40)
 	o.Chaos = orDefault(o.Chaos, 15*time.Second)
 	o.BucketBytes = orDefault(o.BucketBytes, 24<<10)
-	c := &Cluster{
-		o: o, rng: rand.New(rand.NewPCG(o.Seed, 0)), now: time.UnixMilli(1_000_000), trace: fnv.New64a(),
-		history: newHistory(), reached: map[string]int{},
-	}
-	c.start = c.now
+	c := &Cluster{loop: l, o: o, part: p, history: newHistory()}
 	c.net.c = c
 	c.topic = partition.Settings{Class: state.ClassLong}
 	if o.Relaxed {
@@ -157,8 +178,8 @@ func New(o Options) *Cluster {
 		c.scheduleTrims()
 	}
 	for i := range 2 {
-		if o.Relaxed {
-			break // they see what is lost afterwards
+		if o.Relaxed || p != nil {
+			break // they would see what is lost afterwards, or markers
 		}
 		c.consumers = append(c.consumers, newConsumer(c, i))
 	}
@@ -173,21 +194,21 @@ func orDefault[T int | int64 | time.Duration](v, d T) T {
 }
 
 // after lets run happen d from now.
-func (c *Cluster) after(d time.Duration, run func()) {
+func (c *loop) after(d time.Duration, run func()) {
 	c.seq++
 	heap.Push(&c.events, event{at: c.now.Add(d), seq: c.seq, run: run})
 }
 
 // between returns a duration of [lo, hi).
-func (c *Cluster) between(lo, hi time.Duration) time.Duration {
+func (c *loop) between(lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(c.rng.Int64N(int64(hi-lo)))
 }
 
 // chance is true with probability p.
-func (c *Cluster) chance(p float64) bool { return c.rng.Float64() < p }
+func (c *loop) chance(p float64) bool { return c.rng.Float64() < p }
 
 // note adds numbers to the trace.
-func (c *Cluster) note(kind byte, numbers ...uint64) {
+func (c *loop) note(kind byte, numbers ...uint64) {
 	b := []byte{kind}
 	b = binary.BigEndian.AppendUint64(b, uint64(c.now.UnixNano()))
 	for _, n := range numbers {
@@ -197,7 +218,7 @@ func (c *Cluster) note(kind byte, numbers ...uint64) {
 }
 
 // runUntil runs events until done says so, at most for limit of virtual time.
-func (c *Cluster) runUntil(limit time.Duration, done func() bool) bool {
+func (c *loop) runUntil(limit time.Duration, done func() bool) bool {
 	end := c.now.Add(limit)
 	for len(c.events) > 0 && c.steps < maxSteps {
 		if done != nil && done() {
@@ -245,7 +266,7 @@ func (c *Cluster) Run() *History {
 }
 
 // Trace is a hash over everything that happened so far.
-func (c *Cluster) Trace() uint64 { return c.trace.Sum64() }
+func (c *loop) Trace() uint64 { return c.trace.Sum64() }
 
 // quiet reports whether all clients have what they want and consumers have read it.
 func (c *Cluster) quiet() bool {

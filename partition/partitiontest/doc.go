@@ -11,6 +11,11 @@
 // A mover stands for the controller of a cluster: it asks for other replicas, starts new ones, and replaces those that lost
 // their disk or came back with an older copy of it. Properties are named P1 to P12 in what the checkers say.
 //
+// Transactions are a run of several such partitions in one loop: one has the rows of coordinators, producers write to the others.
+// Its properties are T1 to T8.
+//
+//	go test ./partition/partitiontest -run TestTransactionSeeds -txn-seeds 1000
+//
 // Invariants: the same seed gives the same trace hash; every checker has a switch that breaks what it checks,
 // and a test that the break is seen.
 //

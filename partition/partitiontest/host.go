@@ -139,6 +139,9 @@ func (h *host) load() {
 		h.ledger = &ledger{history: &h.c.history}
 		o.Machine = h.ledger
 	}
+	if p := h.c.part; p != nil && p.machine != nil {
+		o.Machine = p.machine()
+	}
 	h.last = tail.Last
 	h.replica, err = partition.New(o)
 	if err != nil {
@@ -203,6 +206,7 @@ func (h *host) step(in partition.Input) {
 		h.compact(*k)
 	}
 	h.send(eff)
+	h.c.part.stepped(h, eff)
 	if eff.View != nil {
 		if h.view != nil && eff.View.HighWatermark < h.view.HighWatermark {
 			h.c.history.fail("P4", "the high watermark of host %d went back from %d to %d in one life", h.id,
