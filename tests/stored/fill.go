@@ -20,6 +20,16 @@ type Written struct {
 	Topics    []Topic
 	Positions []client.GroupOffset // of the group Group
 	Words     map[string]int64     // rows of PerWord; all words are of one hour
+
+	Transacted *Transacted // nil: there was no transaction
+}
+
+// Transacted is what transactions have written: each the same value to all partitions of Topic, and a position of Group.
+type Transacted struct {
+	Topic, Group   string
+	All, Committed []string      // values, in the order of the log
+	Position       record.Offset // of the last one that was committed
+	Open           string        // the transactional id whose transaction is open
 }
 
 // Topic is one topic with its settings and what was acknowledged. Records are in the order in which they were sent.

@@ -60,6 +60,7 @@ func open(t *testing.T, dir string, f func(context.Context, *cluster.Member)) {
 	defer cancel()
 	m, err := cluster.Start(ctx, cluster.Config{
 		DataDir: dir, BucketBytes: 1 << 20, OffsetsRetention: 100 * 365 * 24 * time.Hour, // the positions get older than a week
+		TransactionalIDExpiration: 100 * 365 * 24 * time.Hour,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -192,6 +193,9 @@ func (t *Topic) writeOn(tb testing.TB, ctx context.Context, m *cluster.Member) {
 // goOn runs the application: it has its rows, counts on, and a mark meets the words that came before.
 func goOn(t *testing.T, ctx context.Context, m *cluster.Member, w *Written) {
 	t.Helper()
+	if w.Transacted != nil {
+		w.Transacted.goesOn(t, ctx, m)
+	}
 	running, stop, err := Run(ctx, m)
 	if err != nil {
 		t.Fatal(err)

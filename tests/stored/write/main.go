@@ -19,8 +19,10 @@ func main() {
 		name = os.Args[1]
 	case len(os.Args) == 3 && os.Args[2] == "linked":
 		name, c.Link = os.Args[1]+"-linked", "127.0.0.1:0"
+	case len(os.Args) == 3 && os.Args[2] == "transactions":
+		name, c.GRPC = os.Args[1]+"-transactions", "127.0.0.1:0"
 	default:
-		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked]")
+		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions]")
 		os.Exit(2)
 	}
 	if err := write(name, c); err != nil {
@@ -44,12 +46,19 @@ func write(name string, c cluster.Config) error {
 	if err != nil {
 		return err
 	}
+	pack := func(w stored.Written) error {
+		if err := errors.Join(stored.Pack(name+"-killed.tar.zst", dir, w), m.Close()); err != nil {
+			return err
+		}
+		return stored.Pack(name+".tar.zst", dir, w)
+	}
 	w, err := stored.Fill(ctx, m)
-	if err == nil {
-		err = stored.Pack(name+"-killed.tar.zst", dir, w)
+	switch {
+	case err != nil:
+	case m.GRPCAddr() != "": // only transactions need that door
+		err = transact(ctx, m, w, pack)
+	default:
+		err = pack(w)
 	}
-	if err := errors.Join(err, m.Close()); err != nil {
-		return err
-	}
-	return stored.Pack(name+".tar.zst", dir, w)
+	return errors.Join(err, m.Close())
 }
