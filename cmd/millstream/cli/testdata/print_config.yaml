@@ -24,6 +24,9 @@ tasks:
 groups:
   rebalance_delay: 3s
   offsets_retention: 168h
+transactions:
+  max_timeout: 15m
+  id_expiration: 168h
 storage:
   bucket_bytes: 1073741824
   tail_cache_bytes: 33554432
