@@ -26,13 +26,17 @@ func (r *Relay) decider(id string) place {
 // askDecider asks the coordinator of an id until one answers: unlike members of a group, a producer has nothing more to tell
 // the next one. Only an upgrade is not waited for.
 func askDecider[A any](r *Relay, id string, deadline time.Time, q question, refused A, errOf func(*A) *error, done func(A)) {
+	asked := 0
 	e := errand[string, A]{
 		r: r, deadline: deadline, items: []string{id}, place: r.decider, errOf: errOf, refused: refused,
 		twice: true, patient: meta.KnowTransactions(r.Table()) == nil,
-		ask: func([]string) question { return q },
+		ask: func([]string) question { asked++; return q },
 		done: func(a []A) {
 			err := errOf(&a[0])
 			*err = broker.Coordination(*err)
+			if end, ok := q.(endTransaction); ok && asked > 1 {
+				*err = end.repeated(*err)
+			}
 			done(a[0])
 		},
 	}
@@ -107,6 +111,15 @@ func (q endTransaction) put(p broker.Inner, answer func(any)) func() {
 		answer(answers[broker.EndedTransaction]{[]broker.EndedTransaction{a}})
 	})
 	return nil
+}
+
+// repeated is the refusal of an end that was asked for more than once. A producer that is fenced at its first try takes its
+// commit for refused, but here an earlier one may have gone through: so it has to try again itself.
+func (q endTransaction) repeated(err error) error {
+	if code := fault.CodeOf(err); q.End.Commit && (code == fault.ProducerFenced || code == fault.InvalidProducerIDMapping) {
+		return fault.New(fault.CoordinatorNotAvailable, "the coordinator of %q has changed during the commit", q.End.ID).WithHint("ask again")
+	}
+	return err
 }
 
 // EndTransaction implements broker.Port.
