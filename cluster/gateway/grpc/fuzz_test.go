@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/producer"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -42,12 +44,23 @@ func (p *heldPort) DescribeLogDir(_ broker.Who, _ []broker.PartitionName, _ time
 	done(broker.LogDir{})
 }
 
+func (p *heldPort) CommitGroup(c broker.CommitGroup, done func([]error)) {
+	done(make([]error, len(c.Offsets)))
+}
+
+func (p *heldPort) DescribeProducers(_ broker.Who, wanted []broker.PartitionName, _ time.Time, done func([]broker.DescribedProducers)) {
+	done(slices.Repeat([]broker.DescribedProducers{{Active: make([]producer.Active, 1)}}, len(wanted)))
+}
+
+func (p *heldPort) AbortInPartition(_ broker.Mark, done func(error)) { done(nil) }
+
 // fuzzed are the calls that requests are made up for.
 var fuzzed = []string{
 	apiv1.Records_Produce_FullMethodName, apiv1.Records_Fetch_FullMethodName, apiv1.Records_Publish_FullMethodName,
 	apiv1.Records_Read_FullMethodName, apiv1.Records_ListOffsets_FullMethodName,
 	apiv1.Apps_ScanRows_FullMethodName, apiv1.Apps_GetRow_FullMethodName, apiv1.Topics_DescribeLogs_FullMethodName,
-	apiv1.Rows_GetRows_FullMethodName,
+	apiv1.Rows_GetRows_FullMethodName, apiv1.Transactions_CommitInTransaction_FullMethodName,
+	apiv1.Transactions_ListOpenTransactions_FullMethodName, apiv1.Transactions_AbortInPartition_FullMethodName,
 }
 
 // Goal: whatever a client sends, the door neither panics nor hangs, and a batch comes to the port with room in front,
@@ -69,6 +82,11 @@ func FuzzRequests(f *testing.F) {
 		&apiv1.GetRowRequest{Row: []byte("k"), Partition: &partition},
 		&apiv1.DescribeLogsRequest{Topics: []string{"t", "u"}},
 		&apiv1.GetRowsRequest{Keys: []*apiv1.RowKey{{Row: []byte("k"), Partition: &partition}, {}}},
+		&apiv1.CommitInTransactionRequest{
+			Transactor: &apiv1.Transactor{TransactionalId: "id"}, Commit: &apiv1.CommitOffsetsRequest{Offsets: []*apiv1.CommittedOffset{{}}},
+		},
+		&apiv1.ListOpenTransactionsRequest{Partitions: []*apiv1.TopicPartition{{Topic: "t"}, {}}},
+		&apiv1.AbortInPartitionRequest{ProducerId: 1},
 	} {
 		b, err := proto.Marshal(m)
 		if err != nil {

@@ -140,8 +140,8 @@ func txnListing(rows []txnRow) listing {
 
 // txnDetail is one id of `txn describe`.
 type txnDetail struct {
-	txnRow
-	Holds []txnHold `json:"holds"`
+	txnRow `yaml:",inline"`
+	Holds  []txnHold `json:"holds"`
 }
 
 // txnHold is a partition in which readers of committed records get no further than to an offset.

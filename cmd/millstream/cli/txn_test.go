@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Goal: an operator finds the transaction that holds a reader up, and ends it; the reader goes on, and its group has no lag.
+// Method: command lines from within a transaction that stands between two plain records.
+func TestTxn(t *testing.T) {
+	env := memberWith(t, 1, "t")
+	prints := func(pattern, line string) {
+		t.Helper()
+		if o := commandLine(t, "", env, strings.Fields(line)...).must(t, 0); !regexp.MustCompile(pattern).MatchString(o.stdout) {
+			t.Errorf("%s printed %q, want %q", line, o.stdout, pattern)
+		}
+	}
+	fails := func(code int, says, line string) {
+		t.Helper()
+		commandLine(t, "", env, strings.Fields(line)...).must(t, code).says(t, says)
+	}
+	prints(`^\[\]\n$`, "txn ls --output json")
+	fails(exitNotFound, "txn ls --all", "txn describe stuck")
+	cl, err := remote.Dial(t.Context(), strings.TrimPrefix(env[0], "MILLSTREAM_ADDR="), remote.WithClientID("billing"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = cl.Close() }()
+	commandLine(t, "a\n", env, "produce", "t").must(t, 0)
+	err = cl.Transact(t.Context(), "stuck", func(tx *client.Tx) error {
+		if _, err := tx.Produce(t.Context(), client.Record{Topic: "t", Value: []byte("x")}); err != nil {
+			return err
+		}
+		commandLine(t, "b\n", env, "produce", "t").must(t, 0)
+		prints(`^a\n$`, "consume t --exit-at-end --read-committed")
+		prints(`\nstuck\tOngoing\t\d+\t\d+\tbilling\t[\d.]+m?s\tt 0\n$`, "txn ls")
+		prints(`(?s)client +billing\n.*timeout +1m0s\n.*\nt\t0\t1\n$`, "txn describe stuck")
+		prints(`(?s)"id": "stuck".*"holds": \[.*"offset": 1`, "txn describe stuck --output json")
+		prints(`(?s)^id: stuck\n.*holds:`, "txn describe stuck --output yaml")
+		d, err := cl.DescribeTransaction(t.Context(), "stuck")
+		fails(exitNotFound, "aborted by that", fmt.Sprint("txn abort --yes --producer ", d.Producer))
+		fails(exitUsage, "one ID, or --producer", "txn abort")
+		fails(exitUsage, "--yes", "txn abort stuck")
+		prints(`^would abort the transaction of stuck in t 0\n$`, "txn abort stuck --dry-run")
+		prints(`^aborted the transaction of stuck`, "txn abort stuck --yes")
+		return err
+	})
+	if !errors.Is(err, fault.ProducerFenced) {
+		t.Errorf("the producer heard %v", err)
+	}
+	fails(exitConflict, "Abort", "txn abort stuck --yes")
+	prints(`^stuck\n$`, "txn ls --all --output name")
+	prints(`^a\nx\nb\n$`, "consume t --exit-at-end")
+	prints(`^a\nb\n$`, "consume t --exit-at-end --read-committed")
+	prints(`^a\nb\n$`, "consume t --exit-at-end --read-committed -g readers")
+	prints(`\nt\t0\t4\t4\t0\t`, "group lag readers")
+}
+
+// forgetful is a cluster whose coordinators know none of the transactions that are open in its topic t.
+type forgetful struct {
+	client.Transport
+	client.TransactionTransport
+	open, aborted []client.OpenTransaction
+}
+
+func (f *forgetful) Metadata(context.Context, bool, ...string) ([]client.TopicMetadata, error) {
+	return []client.TopicMetadata{{Name: "t", Partitions: make([]client.PartitionMetadata, 2)}}, nil
+}
+
+func (f *forgetful) ListTransactions(context.Context) ([]client.TransactionDescription, error) {
+	return nil, nil
+}
+
+func (f *forgetful) OpenTransactions(context.Context, []client.TopicPartition) ([]client.OpenTransaction, error) {
+	return f.open, nil
+}
+
+func (f *forgetful) AbortInPartition(_ context.Context, o client.OpenTransaction) error {
+	f.aborted = append(f.aborted, o)
+	return nil
+}
+
+func (f *forgetful) Close() error { return nil }
+
+// Goal: what hangs is listed by producer, and aborted in all partitions of the one that is named and of no other. Method: a
+// stand-in for the cluster, since a real one lets nothing hang.
+func TestTxnHanging(t *testing.T) {
+	first, second := client.TopicPartition{Topic: "t"}, client.TopicPartition{Topic: "t", Partition: 1}
+	f := &forgetful{open: []client.OpenTransaction{
+		{TopicPartition: first, Producer: 8, LastWriteMs: 9000},
+		{TopicPartition: first, Producer: 7, Epoch: 3, LastWriteMs: 5000},
+		{TopicPartition: second, Producer: 7, Epoch: 3, LastWriteMs: 6000},
+	}}
+	want := "[[- Hanging 7 3 - 5s t 0,1] [- Hanging 8 0 - 1s t 0]]"
+	if got := fmt.Sprint(txnListing(hangingRows(f.open, time.UnixMilli(10_000))).rows); got != want {
+		t.Errorf("listed %s, want %s", got, want)
+	}
+	cl := client.New(f)
+	defer func() { _ = cl.Close() }()
+	a, err := hangingAbortion(t.Context(), cl, 7)
+	if err == nil {
+		err = a.do(t.Context(), cl)
+	}
+	if err != nil || fmt.Sprint(f.aborted) != fmt.Sprint(f.open[1:]) {
+		t.Errorf("aborted %v: %v", f.aborted, err)
+	}
+}
