@@ -22,6 +22,7 @@ import (
 func TestMain(m *testing.M) {
 	stateful.Child()
 	embeddedChild()
+	tellerChild()
 	summingChild()
 	if dir := os.Getenv(childDir); dir != "" {
 		if err := runTransformer(dir); err != nil {
