@@ -57,7 +57,9 @@ func (s *shell) consumeGroup(c *urfave.Context, where position, r *reading) erro
 	return s.readGroup(c, cl, g, topics, r, at)
 }
 
-func (s *shell) readGroup(c *urfave.Context, cl *client.Client, g *client.Group, topics []client.TopicMetadata, r *reading, at marks) error {
+func (s *shell) readGroup(c *urfave.Context, cl *client.Client, g *client.Group, topics []client.TopicMetadata, r *reading,
+	at marks,
+) error {
 	ctx := c.Context
 	for r.left != 0 {
 		short, cancel := context.WithTimeout(ctx, groupWait)
