@@ -51,7 +51,7 @@ func (m member) produce(n int, next func(i int) client.Record) error {
 	return errors.Join(m.Client().Flush(ctx), failed)
 }
 
-// ends is how many records a topic has had.
+// ends is how many offsets of a topic a reader of committed records can read.
 func (m member) ends(topic string) (n record.Offset, err error) {
 	ctx := context.Background()
 	t, err := m.Client().Topic(ctx, topic)
@@ -60,7 +60,7 @@ func (m member) ends(topic string) (n record.Offset, err error) {
 	}
 	for p := range t.Partitions {
 		a, err := m.Client().Offsets(ctx, client.OffsetQuery{
-			Topic: topic, Partition: record.Partition(p), TimestampMs: client.TimestampLatest,
+			Topic: topic, Partition: record.Partition(p), TimestampMs: client.TimestampLatest, ReadCommitted: true,
 		})
 		if err = errors.Join(err, a[0].Err); err != nil {
 			return 0, err
