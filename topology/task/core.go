@@ -343,8 +343,9 @@ func (c *Core) undone(err error) error {
 	return err
 }
 
+// drained waits for a TakeOver too: if that came late, it would abort the work of the next life.
 func (c *Core) drained() bool {
-	return c.out.empty() && !c.commits.busy() && !c.dirty()
+	return c.out.empty() && !c.commits.busy() && !c.dirty() && !c.takeOver.asked
 }
 
 func (c *Core) outOfTime() bool {

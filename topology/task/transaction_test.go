@@ -268,3 +268,16 @@ func TestAbortedTransactionCostsOneLife(t *testing.T) {
 		t.Fatalf("the task ended with %v", w.failed)
 	}
 }
+
+// Goal: a task that is stopped as it begins leaves no request behind that could fence its next life. Method: Stop while TakeOver is
+// on its way.
+func TestStopWaitsForTakeOver(t *testing.T) {
+	w := newStateWorld(t, nil, keeping)
+	w.start()
+	if w.step(task.Stop{}); w.stopped {
+		t.Fatal("it has stopped before the answer")
+	}
+	if w.settle(); !w.stopped || w.failed != nil {
+		t.Fatalf("stopped %t, %v", w.stopped, w.failed)
+	}
+}

@@ -48,7 +48,8 @@ func (p *taskPorts) mayTrim(id task.ID, t task.Trim, done func(error)) {
 		return
 	}
 	p.port.Committed(p.who, id.App, []Partition{{t.Topic, t.Partition}}, p.deadline(), func(c Committed) {
-		if c.Err == nil && (c.Positions[0].Generation > p.generation || c.Positions[0].Offset < t.Before) {
+		newest := int32(p.port.App(id.App).Tasks[taskPart(id)].Epoch) // it need not have committed yet
+		if c.Err == nil && (max(newest, c.Positions[0].Generation) > p.generation || c.Positions[0].Offset < t.Before) {
 			c.Err = fault.New(fault.IllegalGeneration, "task %s has moved, or its application was reset", id)
 		}
 		p.countFenced(id, "trim", c.Err)
