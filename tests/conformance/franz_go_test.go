@@ -17,15 +17,16 @@ import (
 
 var franzGo = flag.String("franz-go", "", "run franz-go's own tests against members, each with so many records; 50000 is enough")
 
-// needTransactions are the tests of franz-go that this version can't pass: it has no transactions.
-const needTransactions = "Txn"
+// transactions is franz-go's test of a chain of GroupTransactSessions. No member dies while it runs: it fails at any error,
+// and one of its many clients nearly always gives up as gaveUp says.
+const transactions = "^TestTxnEtl$"
 
 // killEvery is the time between two deaths of a member of a cluster.
 const killEvery = 20 * time.Second
 
-// Goal: franz-go's own tests of producing, consuming and groups pass against a member. Method: they are built from the
-// module cache and get the member's address in their environment; only with the option -franz-go, because it takes a
-// minute.
+// Goal: franz-go's own tests of producing, consuming, groups and transactions pass against a member. Method: they are
+// built from the module cache and get the member's address in their environment; only with the option -franz-go, because it
+// takes a minute.
 func TestFranzGoSuite(t *testing.T) {
 	runSuite(t, franzGoSuite(t), startMember(t), 1, nil)
 }
@@ -76,22 +77,31 @@ func franzGoSuite(t *testing.T) func(args ...string) *exec.Cmd {
 // runSuite runs the tests against members, and calls kill, where it is there, every killEvery until they have ended.
 func runSuite(t *testing.T, suite func(args ...string) *exec.Cmd, addresses string, replicas int, kill func()) {
 	t.Helper()
-	run := func(args ...string) ([]byte, error) {
+	run := func(kill func(), args ...string) ([]byte, error) {
 		cmd := suite(args...)
 		cmd.Env = append(os.Environ(), "KGO_SEEDS="+addresses, "KGO_TEST_RF="+strconv.Itoa(replicas), "KGO_TEST_RECORDS="+*franzGo)
 		return runWhile(t, cmd, kill)
 	}
-	out, err := run("-test.skip", needTransactions)
+	began := time.Now()
+	if out, err := run(nil, "-test.run", transactions); err != nil || !bytes.Contains(out, []byte("--- PASS: TestTxnEtl/")) {
+		t.Fatalf("transactions: %v\n%s", err, excerpt(out))
+	}
+	t.Logf("transactions passed in %s", time.Since(began).Round(time.Second))
+	out, err := run(kill, "-test.skip", transactions)
 	passed := bytes.Count(out, []byte("--- PASS"))
 	for tries := 0; tries < 5 && onlyGaveUp(out); tries++ {
 		t.Log("franz-go gave up a session, so its test of groups runs again")
-		out, err = run("-test.run", "^TestGroupETL$")
+		out, err = run(kill, "-test.run", "^TestGroupETL$")
 	}
 	if err != nil || passed < 100 {
-		t.Fatalf("%v with %d tests passed:\n%s\nIt ends with\n%s", err, passed,
-			bytes.Join(faults.FindAll(out, 40), []byte("\n")), out[max(0, len(out)-4000):])
+		t.Fatalf("%v with %d tests passed:\n%s", err, passed, excerpt(out))
 	}
 	t.Logf("%d tests passed", passed)
+}
+
+// excerpt is what tells why tests failed.
+func excerpt(out []byte) []byte {
+	return bytes.Join(append(faults.FindAll(out, 40), []byte("It ends with"), out[max(0, len(out)-4000):]), []byte("\n"))
 }
 
 // runWhile returns what a command says.
