@@ -199,8 +199,11 @@ func TestAbandonedTransactions(t *testing.T) {
 			}, "x"))
 		}
 		hasty := w.client(client.WithTransactionTimeout(200 * time.Millisecond))
-		if err := abandon(hasty, "timeout", func() error { return nil }); fault.CodeOf(err) != fault.ProducerFenced {
-			w.t.Errorf("after its timeout: %s", told(err))
+		for written := false; !written; { // on a busy machine the timeout may come before the record
+			w.must(hasty.Claim(ctx, "timeout"))
+			if err := abandon(hasty, "timeout", func() error { written = true; return nil }); fault.CodeOf(err) != fault.ProducerFenced {
+				w.t.Fatalf("after its timeout: %s", told(err))
+			}
 		}
 		byHand := func() error { return admin.AbortTransaction(ctx, "hand") }
 		if err := abandon(w.client(), "hand", byHand); !errors.Is(err, fault.ProducerFenced) {
