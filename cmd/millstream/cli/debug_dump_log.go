@@ -141,6 +141,23 @@ type dumpedBatch struct {
 	Sequence record.Sequence      `json:"sequence"`
 	CRC      string               `json:"crc"` // "ok", or what is wrong
 	Records  []dumpedRecord       `json:"records,omitempty"`
+
+	Transaction string `json:"transaction,omitempty"` // records, commit, abort, or marker where only its header is left
+}
+
+// partOfTransaction says what a batch is to its transaction; nothing for a plain one.
+func partOfTransaction(b record.Batch) string {
+	switch m, err := b.Marker(); {
+	case !b.Transactional():
+		return ""
+	case !b.Control():
+		return "records"
+	case err != nil:
+		return "marker"
+	case m.Commit:
+		return "commit"
+	}
+	return "abort"
 }
 
 type dumpedRecord struct {
@@ -208,7 +225,7 @@ func (d *dump) batch(b record.Batch) dumpedBatch {
 		out.CRC = oneLine(err.Error())
 		return out
 	}
-	if !d.records {
+	if out.Transaction = partOfTransaction(b); !d.records {
 		return out
 	}
 	for r, err := range b.Records(0) {
@@ -244,8 +261,12 @@ func (d *dump) print(e dumpedEntry) error {
 			e.Bytes)
 	}
 	for _, k := range e.Batches {
-		fmt.Fprintf(&b, "  batch %d-%d  %s  %s  %d bytes  producer %d epoch %d sequence %d  crc %s\n", k.Base, k.Last,
+		fmt.Fprintf(&b, "  batch %d-%d  %s  %s  %d bytes  producer %d epoch %d sequence %d  crc %s", k.Base, k.Last,
 			count(int64(k.Count), "record"), k.Codec, k.Bytes, k.Producer, k.Epoch, k.Sequence, k.CRC)
+		if k.Transaction != "" {
+			b.WriteString("  transaction: " + k.Transaction)
+		}
+		b.WriteByte('\n')
 		for _, r := range k.Records {
 			fmt.Fprintf(&b, "    %d  %s  key %s  value %s", r.Offset, r.Time, sizeText(r.KeyBytes), sizeText(r.ValueBytes))
 			if d.contents {

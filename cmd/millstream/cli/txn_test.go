@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Goal: an operator finds the transaction that holds a reader up, and ends it; the reader goes on, and its group has no lag.
@@ -44,7 +46,9 @@ func TestTxn(t *testing.T) {
 		prints(`^a\n$`, "consume t --exit-at-end --read-committed")
 		prints(`\nstuck\tOngoing\t\d+\t\d+\tbilling\t[\d.]+m?s\tt 0\n$`, "txn ls")
 		prints(`(?s)client +billing\n.*timeout +1m0s\n.*\nt\t0\t1\n$`, "txn describe stuck")
-		prints(`(?s)"id": "stuck".*"holds": \[.*"offset": 1`, "txn describe stuck --output json")
+		told := commandLine(t, "", env, "txn", "ls", "--output", "json").must(t, 0).stdout +
+			commandLine(t, "", env, "txn", "describe", "stuck", "--output", "json").must(t, 0).stdout
+		golden(t, "txn.txt", regexp.MustCompile(`("producer"|"age_ms"): \d+`).ReplaceAllString(told, "$1: N"))
 		prints(`(?s)^id: stuck\n.*holds:`, "txn describe stuck --output yaml")
 		d, err := cl.DescribeTransaction(t.Context(), "stuck")
 		fails(exitNotFound, "aborted by that", fmt.Sprint("txn abort --yes --producer ", d.Producer))
@@ -63,6 +67,24 @@ func TestTxn(t *testing.T) {
 	prints(`^a\nb\n$`, "consume t --exit-at-end --read-committed")
 	prints(`^a\nb\n$`, "consume t --exit-at-end --read-committed -g readers")
 	prints(`\nt\t0\t4\t4\t0\t`, "group lag readers")
+}
+
+// Goal: a dump tells records of transactions and their ends from plain batches. Method: a batch of each kind.
+func TestDumpOfTransactions(t *testing.T) {
+	var b record.Builder
+	if err := b.Append(&record.Record{}); err != nil {
+		t.Fatal(err)
+	}
+	plain := slices.Clone(b.Frame())
+	b.StampTransactional(1, 0, 0)
+	for want, batch := range map[string][]byte{
+		"": plain, "records": b.Frame(), "commit": record.Marker{Commit: true}.Frame(0, 0), "abort": record.Marker{}.Frame(0, 0),
+		"marker": record.Batch(record.Marker{}.Frame(0, 0)).AppendEmptied(nil),
+	} {
+		if got := new(dump).batch(batch); got.Transaction != want || got.CRC != "ok" {
+			t.Errorf("%+v, want %q", got, want)
+		}
+	}
 }
 
 // forgetful is a cluster whose coordinators know none of the transactions that are open in its topic t.
