@@ -260,9 +260,11 @@ func TestTransactionsCopyOnce(t *testing.T) {
 			}
 			wantValues(t, address, name, kgo.ReadCommitted(), "a b c")
 			wantValues(t, address, name, kgo.ReadUncommitted(), "a a b b c c")
-			if at, err := newAdmin(t, address).FetchOffsets(kadm.RequireStable(ctx), name); err != nil || at[in][0].At != 3 {
-				t.Errorf("the group stands at %+v, %v", at, err)
-			}
+			a := newAdmin(t, address)
+			harness.Await(t, limit, func() bool { // the group's marker may come later than that of the records
+				at, err := a.FetchOffsets(ctx, name)
+				return err == nil && at[in][0].At == 3
+			}, "the group to stand behind its input")
 		})
 	}
 }
