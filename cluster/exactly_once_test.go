@@ -3,9 +3,9 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -94,14 +94,16 @@ func TestExactlyOnceOverPanicAndTimeout(t *testing.T) {
 func TestFailedTaskAbortsItsTransaction(t *testing.T) {
 	withHosts(t, 3, func(w *hosts) {
 		b := topology.NewBuilder("app", topology.ExactlyOnce(), topology.TransactionTimeout(10*time.Minute))
-		topology.MapValues(topology.From(b, salesIn), func(v string) string { return fmt.Sprintf("%*s", len(v)<<18, v) }).
+		topology.MapValues(topology.From(b, salesIn), func(v string) string { return strings.Repeat(v, 1<<18) }).
 			To(topology.NewTopic("padded", serde.String, serde.String))
 		topo, err := b.Build()
 		w.ok(err)
 		w.ok(client.SendAll(w.ctx, w.member(1).Client(), salesIn, func(yield func(string, string) bool) {
 			_ = yield("k", "a") && yield("k", "too large")
 		}))
-		if err := w.member(1).Run(w.ctx, topo); !errors.As(err, new(*topology.RecordError)) {
+		ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
+		defer cancel()
+		if err := w.member(1).Run(ctx, topo); !errors.As(err, new(*topology.RecordError)) {
 			w.t.Fatalf("Run returns %v", err)
 		}
 		w.transactionsEnded()

@@ -87,10 +87,12 @@ func TestLateCallsAreFenced(t *testing.T) {
 				holds.Store(false)
 				w.cut(3, false)
 				w.until("its return", func() bool { return w.member(2).ListApps()[0].Tasks == tasks/2 })
+				refused := func() float64 { return w.metric(3, `millstream_task_fenced_total{app="app",call="`+c.call) }
+				before := refused() // what else the former lives had under way
 				for range 3 {
 					(<-held)()
 				}
-				w.until("three refusals", func() bool { return w.metric(3, `millstream_task_fenced_total{app="app",call="`+c.call) == 3 })
+				w.until("three refusals", func() bool { return refused() >= before+3 })
 			})
 		})
 	}
