@@ -81,16 +81,12 @@ func (x *transactor) send(p record.Partition, value string) error {
 			return err
 		}
 		record.Batch(frame[broker.FrameRoom:]).StampTransactional(x.Producer, x.Epoch, x.next[p])
-		err = answerOf(x.t, func(deadline time.Time, done func(broker.Produced)) {
+		return answerOf(x.t, func(deadline time.Time, done func(broker.Produced)) {
 			x.at.cluster.Produce(broker.Produce{
 				Who: broker.Who{ClientID: "teller"}, Topic: "t", Partition: p, Acks: -1, Frame: frame, Deadline: deadline,
 				TransactionalID: x.ID, Enlist: x.bump,
 			}, done)
 		}).Err
-		if fault.CodeOf(err) == fault.OutOfOrderSequence { // so says a leader that is cut off, and has missed the batch before
-			return fault.New(fault.NotLeader, "%v", err)
-		}
-		return err
 	})
 	if err == nil {
 		x.next[p]++
@@ -175,7 +171,9 @@ func listTransactions(t *testing.T, m *Member) []broker.DescribedTransaction {
 }
 
 func abortTransaction(t *testing.T, m *Member, id string) error {
-	return answerOf(t, func(deadline time.Time, done func(error)) { m.cluster.AbortTransaction(broker.Who{}, id, deadline, done) })
+	return answerOf(t, func(deadline time.Time, done func(error)) {
+		m.cluster.AbortTransaction(broker.Who{}, id, deadline, done)
+	})
 }
 
 // valuesOf reads a partition of "t" as far as it may be read, and tells whether an open transaction holds it up.

@@ -261,7 +261,7 @@ func (r *Replica) wrongEpoch(epoch record.Epoch) error {
 }
 
 // checkRecords decides about a payload before anything is changed. settled says that it gets no place now: it is a retry,
-// which is answered here, or waits for a coordinator.
+// which is answered here, or waits for a coordinator or for its refusal.
 func (r *Replica) checkRecords(p pending, payload []byte) (settled bool, err error) {
 	if p.marks() {
 		return r.checkMarker(p)
@@ -302,6 +302,9 @@ func (r *Replica) checkProducer(p pending, b record.Batch) (settled bool, err er
 	}
 	dup, known, err := r.producers.Check(b, r.wallMs())
 	switch {
+	case errors.Is(err, fault.OutOfOrderSequence), errors.Is(err, fault.UnknownProducer), errors.Is(err, fault.InvalidTransactionState):
+		r.refuseAsLeader(p, err)
+		return true, nil
 	case err != nil:
 		return false, err
 	case known:

@@ -18,6 +18,8 @@ type query struct {
 	round uint64 // the ReadIndex that stands for it, 0 while none does
 	at    uint64
 	known bool
+
+	refusal error // not nil: it is no question, but an append that hears this; see refuseAsLeader
 }
 
 // readIndex is the one question to the peers under way: all queries that came before it share it.
@@ -33,13 +35,30 @@ func (r *Replica) onQuery(in Query) {
 		r.refuse(in.Req, fault.New(fault.InvalidRequest, "%s has no machine that answers questions", r.cfg.Name))
 	case !r.leading:
 		r.refuse(in.Req, r.notLeader())
-	case len(r.queries) >= maxQueries:
-		r.refuse(in.Req, fault.New(fault.ThrottlingQuotaExceeded, "%d questions wait in front of %s already",
-			len(r.queries), r.cfg.Name).WithHint("slow down and try again"))
 	default:
-		r.queries = append(r.queries, query{Query: in})
-		r.due(in.Deadline)
+		r.confirm(query{Query: in})
 	}
+}
+
+// confirm lets a query wait until the peers have said that this replica still leads.
+func (r *Replica) confirm(q query) {
+	if len(r.queries) >= maxQueries {
+		r.refuse(q.Req, fault.New(fault.ThrottlingQuotaExceeded, "%d questions wait in front of %s already",
+			len(r.queries), r.cfg.Name).WithHint("slow down and try again"))
+		return
+	}
+	r.queries = append(r.queries, q)
+	r.due(q.Deadline)
+}
+
+// refuseAsLeader refuses a batch for what the producer table holds, once it is sure that no other leader has a newer table.
+// Producers take such a refusal for lost records: they give up, or begin their sequences anew.
+func (r *Replica) refuseAsLeader(p pending, err error) {
+	if p.acks == noReply || r.alone() {
+		r.refusePending(p, err)
+		return
+	}
+	r.confirm(query{Query: Query{Req: p.req, Deadline: p.deadline}, refusal: err})
 }
 
 // askReadIndex asks raft how far the log must be applied for all queries that have not asked yet. Before an
@@ -78,7 +97,11 @@ func (r *Replica) answerQueries() {
 		if !q.known || q.at > r.applied {
 			return false
 		}
-		r.reply(Reply{Req: q.Req, Base: segment.NoOffset, AppendTimeMs: -1, Answer: r.answer(q.Question)})
+		if q.refusal != nil {
+			r.refuse(q.Req, q.refusal)
+		} else {
+			r.reply(Reply{Req: q.Req, Base: segment.NoOffset, AppendTimeMs: -1, Answer: r.answer(q.Question)})
+		}
 		return true
 	})
 }

@@ -34,7 +34,11 @@ func (c *Cluster) await(t *testing.T, what string, done func() bool) {
 
 // produce appends one batch of one value at a host; the answer lands in the returned pointer.
 func (c *Cluster) produce(t *testing.T, h *host, acks int8, value string, deadline time.Duration) *partition.Reply {
-	var b record.Builder
+	return c.produceIn(t, &record.Builder{}, h, acks, value, deadline)
+}
+
+// produceIn is produce with a batch that may have a producer.
+func (c *Cluster) produceIn(t *testing.T, b *record.Builder, h *host, acks int8, value string, deadline time.Duration) *partition.Reply {
 	if err := b.Append(&record.Record{TimestampMs: c.now.UnixMilli(), Value: []byte(value)}); err != nil {
 		t.Fatal(err)
 	}

@@ -199,13 +199,7 @@ func (c *Cluster) replaced(v *segment.View) bool {
 // request gives an input to a host that says it leads.
 func (c *Cluster) request(make func(partition.ReqID) partition.Input, reply answer) {
 	if h := c.claimant(); h != nil {
-		h.ask(make, func(r partition.Reply) {
-			// As in Kafka, a leader that was replaced judges a producer by what it has. A real client would begin a new epoch.
-			if code := fault.CodeOf(r.Err); c.replaced(h.view) && (code == fault.OutOfOrderSequence || code == fault.InvalidTransactionState) {
-				r.Err = fault.New(fault.NotLeader, "another leads")
-			}
-			reply(nil, r.Err)
-		})
+		h.ask(make, func(r partition.Reply) { reply(nil, r.Err) })
 	} else {
 		reply(nil, fault.New(fault.NotLeader, "nobody leads"))
 	}
