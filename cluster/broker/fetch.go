@@ -119,17 +119,17 @@ func (r *read) isFull(p *FetchPartition) bool { return r.got > 0 && r.most(p) < 
 // larger than the answer and its partition may be, so that every reader comes on: the others wait until they
 // are first.
 func (r *read) give(to *FetchedPartition, p *FetchPartition, v *segment.View, batches [][]byte) bool {
-	if r.f.ReadCommitted && !r.f.ListAborted {
+	var aborted []record.Aborted
+	if r.f.ReadCommitted && r.f.ListAborted {
+		batches, aborted = v.WithAborted(batches)
+	} else if r.f.ReadCommitted {
 		batches = v.WithoutAborted(batches)
 	}
 	n := size(batches)
 	if r.got > 0 && n > r.most(p) {
 		return false
 	}
-	if r.f.ReadCommitted && r.f.ListAborted {
-		to.Aborted = v.AbortedAmong(batches)
-	}
-	to.Batches = batches
+	to.Batches, to.Aborted = batches, aborted
 	r.got += n
 	return true
 }

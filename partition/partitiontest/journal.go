@@ -176,7 +176,7 @@ func (j *journal) read(h *host, at record.Offset) record.Offset {
 		switch {
 		case j.w.o.Break == ReadAborted:
 		case j.w.chance(0.5):
-			listed = v.AbortedAmong(pieces)
+			pieces, listed = v.WithAborted(pieces)
 		default:
 			pieces = v.WithoutAborted(pieces)
 		}

@@ -37,6 +37,37 @@ func (v *View) AbortedAmong(batches [][]byte) []record.Aborted {
 	return among
 }
 
+// WithAborted returns what a Kafka client gets of batches that were read from v, and AbortedAmong of that. A pass of
+// compaction may overtake a read, and take a marker whose records were read before. The answer then ends in front of that
+// producer's next batch, which the client would drop with them.
+func (v *View) WithAborted(batches [][]byte) ([][]byte, []record.Aborted) {
+	among := v.AbortedAmong(batches)
+	if len(among) == 0 {
+		return batches, nil
+	}
+	begun, awaited := 0, map[record.ProducerID]record.Offset{} // the marker of each
+	for i, all := range batches {
+		for b, rest := first(all); b != nil; b, rest = first(rest) {
+			if at, ok := awaited[b.ProducerID()]; ok && b.BaseOffset() > at {
+				batches = batches[:i:i]
+				if end := len(all) - len(rest) - len(b); end > 0 {
+					batches = append(batches, all[:end:end])
+				}
+				return batches, v.AbortedAmong(batches)
+			}
+			for ; begun < len(among) && among[begun].First <= b.BaseOffset(); begun++ {
+				if t := among[begun]; awaited[t.Producer] == 0 {
+					awaited[t.Producer] = t.Last
+				}
+			}
+			if b.Control() && awaited[b.ProducerID()] == b.BaseOffset() {
+				delete(awaited, b.ProducerID())
+			}
+		}
+	}
+	return batches, among
+}
+
 // WithoutAborted returns batches that were read from v, with only the headers of those that were aborted. The bytes of
 // batches do not change; what stays of them is not copied.
 func (v *View) WithoutAborted(batches [][]byte) [][]byte {

@@ -80,7 +80,7 @@ func (l *ledger) consume(t *testing.T, v *View, from record.Offset, most int, li
 		}
 		var list []record.Aborted
 		if listed {
-			list = v.AbortedAmong(batches)
+			batches, list = v.WithAborted(batches)
 		} else {
 			batches = v.WithoutAborted(batches)
 		}
@@ -180,6 +180,28 @@ func TestSalvage(t *testing.T) {
 		}
 		if got := fmt.Sprint(v.LastStable, v.AbortedIn(0, l.end)); got != want {
 			t.Errorf("entry %d damaged: %s, want %s", at, got, want)
+		}
+	}
+}
+
+// Goal: a client that is told of an aborted transaction sees its marker before any later one of that producer, which it would drop
+// too. Method: the entries of a log without that of the marker, as a read finds them while a pass of compaction overtakes it.
+func TestMarkerGoneWhileRead(t *testing.T) {
+	l := newLedger().add(t, "t1", "t2").add(t, "a1").add(t, "p0", "t2", "t1").add(t, "c1", "c2")
+	for gone, want := range map[int][]record.Offset{-1: {0, 2, 4, 5, 7, 9, 11, 12}, 1: {0, 2, 5, 7}} {
+		var batches [][]byte
+		for i, e := range l.entries {
+			if i != gone {
+				batches = append(batches, e.Payload())
+			}
+		}
+		batches, list := l.show(0).WithAborted(batches)
+		var got []record.Offset
+		for b, rest := first(bytes.Join(batches, nil)); b != nil; b, rest = first(rest) {
+			got = append(got, b.BaseOffset())
+		}
+		if !slices.Equal(got, want) || !slices.Equal(list, []record.Aborted{{Producer: 1, First: 0, Last: 4}}) {
+			t.Errorf("without entry %d: %v and %v, want %v", gone, got, list, want)
 		}
 	}
 }
