@@ -103,6 +103,9 @@ func (r *Replica) onAppend(in Append) {
 		err = fault.New(fault.InvalidRecord, "the append holds no batch")
 	case in.Transaction.ID != "":
 		p.txn = &transactional{Transaction: in.Transaction}
+		if p.acks == 1 { // what only the leader has could be lost, and its transaction commit without it
+			p.acks = -1
+		}
 	}
 	r.enqueue(p, err)
 }

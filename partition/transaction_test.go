@@ -94,3 +94,51 @@ func TestProducersOf(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a batch of a transaction is acknowledged only when no change of leaders can lose it, or the commit would tear. Method: acks 1
+// at a leader whose own write has ended, before and after a follower has the entry.
+func TestTransactionWaitsForAll(t *testing.T) {
+	r, err := partition.New(partition.Config{ID: 1, Voters: []record.ReplicaID{1, 2, 3}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.UnixMilli(1)
+	from2 := func(kind raftpb.MessageType, index uint64) []partition.Reply {
+		return persistAll(r, r.Step(now, partition.Received{Message: raftpb.Message{Type: kind, From: 2, To: 1, Term: 2, Index: index}}))
+	}
+	for range 100 { // until it campaigns
+		persistAll(r, r.Step(now, partition.Tick{}))
+		now = now.Add(100 * time.Millisecond)
+	}
+	from2(raftpb.MsgPreVoteResp, 0)
+	from2(raftpb.MsgVoteResp, 0)
+	from2(raftpb.MsgAppResp, 2)
+	a := within(t, 7, 0, 1)
+	a.Acks = 1
+	e := r.Step(now, a)
+	if len(e.Enlist) != 1 {
+		t.Fatalf("no coordinator is asked: %+v", e.Replies)
+	}
+	if early := persistAll(r, r.Step(now, partition.Enlisted{Token: e.Enlist[0].Token})); len(early) > 0 {
+		t.Fatalf("answered with one copy: %+v", early)
+	}
+	if replies := from2(raftpb.MsgAppResp, 3); len(replies) != 1 || replies[0].Err != nil {
+		t.Errorf("with two copies: %+v", replies)
+	}
+}
+
+// Goal: the number of producers that wait for coordinators is bounded, and an answer makes room. Method: small batches of ever new ones.
+func TestHoldCount(t *testing.T) {
+	r, now := lead(t, partition.Config{}), time.UnixMilli(1)
+	var token uint64
+	for id := range record.ProducerID(10_000) {
+		token = r.Step(now, within(t, id, 0, 1)).Enlist[0].Token
+	}
+	if e := r.Step(now, within(t, 10_000, 0, 1)); len(e.Replies) != 1 || !errors.Is(e.Replies[0].Err, fault.ThrottlingQuotaExceeded) {
+		t.Errorf("one too many: %+v", e.Replies)
+	}
+	r.Step(now, partition.Enlisted{Token: token})
+	if e := r.Step(now, within(t, 10_000, 0, 1)); len(e.Enlist) != 1 {
+		t.Errorf("after an answer: %+v", e.Replies)
+	}
+}
