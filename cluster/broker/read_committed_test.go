@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -196,4 +197,29 @@ func TestAbortInPartition(t *testing.T) {
 	}
 	m.remove("t")
 	wantCode(t, "no topic", m.marking(m.broker.Mark, abort), fault.UnknownTopicOrPartition)
+}
+
+// Goal: on a full disk no id is given out and no transaction grows, while ends and verifications still go to the coordinator.
+// Method: a member that coordinates nothing, and so answers what comes that far with fault.NotCoordinator.
+func TestTransactionsOnFullDisk(t *testing.T) {
+	m, id := start(t, 1, nil), "a"
+	add := func(verify bool) error {
+		a := broker.AddToTransaction{Transactor: broker.Transactor{ID: id}, OnlyVerify: verify, Deadline: soon()}
+		return <-once(t, func(done func(error)) { m.broker.Enlist(a, done) })
+	}
+	wantCode(t, "with room", add(false), fault.NotCoordinator)
+	m.full.Store(true)
+	inited := <-once(t, func(done func(broker.InitedProducer)) {
+		m.broker.InitProducer(broker.InitProducer{TransactionalID: &id, Timeout: time.Minute, Deadline: soon()}, done)
+	})
+	for _, err := range []error{inited.Err, add(false)} {
+		if wantCode(t, "begin", err, fault.CoordinatorNotAvailable); !errors.Is(err, fault.DiskFull) {
+			t.Errorf("the disk is not named: %v", err)
+		}
+	}
+	wantCode(t, "verify", add(true), fault.NotCoordinator)
+	ended := <-once(t, func(done func(broker.EndedTransaction)) {
+		m.broker.EndTransaction(broker.EndTransaction{Transactor: broker.Transactor{ID: id}, Deadline: soon()}, done)
+	})
+	wantCode(t, "end", ended.Err, fault.NotCoordinator)
 }
