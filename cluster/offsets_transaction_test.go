@@ -181,7 +181,9 @@ func TestCompactionOfTransactions(t *testing.T) {
 		p, slow := newTransactor(t, m.Member, "x", 15*time.Minute, true), newTransactor(t, m.Member, "slow", 15*time.Minute, true)
 		for i := range record.Offset(20) {
 			p.put("changelog", "a", fmt.Sprint(i))
-			surely(t, func() error { return p.asTask("app", 1, i) })
+			for range 10 { // enough rows to pay for a pass
+				surely(t, func() error { return p.asTask("app", 1, i) })
+			}
 			p.end(i%2 == 0)
 		}
 		slow.put("changelog", "a", "open")
@@ -199,9 +201,15 @@ func TestCompactionOfTransactions(t *testing.T) {
 		slow.end(false)
 		after(2*time.Minute, 21, "a=18")
 		after(9*time.Minute, 0, "a=18")
-		rows := m.shown(config.OffsetsTopic, group.PartitionOf("app", config.OffsetsPartitions))
-		if rows = slices.DeleteFunc(rows, isMarker); len(rows) != 1 {
-			t.Errorf("positions: %q", rows)
+		// The store decides when a pass is worth it: after three hours at the latest.
+		for end := time.Now().Add(4 * time.Hour); ; <-time.After(10 * time.Minute) {
+			rows := m.shown(config.OffsetsTopic, group.PartitionOf("app", config.OffsetsPartitions))
+			if rows = slices.DeleteFunc(rows, isMarker); len(rows) == 1 {
+				break
+			}
+			if time.Now().After(end) {
+				t.Fatalf("positions: %q", rows)
+			}
 		}
 		for _, r := range m.directory.here.Load().byID {
 			if v := r.view.Load(); r.topic != nil && r.topic.Name == n.Name && v.Aborts.Len() > 0 {
