@@ -119,11 +119,11 @@ func (t *sending) again(err error) {
 }
 
 // worthwhile reports whether to try again after err. A full disk is waited out however long it takes: a task
-// that gave up would not come back by itself when there is room.
+// that gave up would not come back by itself when there is room. So is a coordinator, whose disk may be the full one.
 func (t *sending) worthwhile(err error) bool {
 	code := fault.CodeOf(err)
 	if !code.Retryable() || code == fault.Closing || t.p.life.Err() != nil {
 		return false
 	}
-	return code == fault.DiskFull || t.p.h.c.Now().Before(t.until)
+	return code == fault.DiskFull || code == fault.CoordinatorNotAvailable || t.p.h.c.Now().Before(t.until)
 }
