@@ -234,3 +234,30 @@ func TestOlderCommitIsRefused(t *testing.T) {
 		t.Fatalf("what was committed comes back as %+v", l)
 	}
 }
+
+// Goal: a life does not begin at a position that a transaction is about to move, as one of a task that had another number in the
+// topology before. Method: locate while a client has such a transaction open, and behind its commit.
+func TestLifeBeginsAtStablePositions(t *testing.T) {
+	m, p, end := portsOn(t)
+	defer end()
+	m.makeTopic(t, "in")
+	locate := func() task.Located {
+		located := make(chan task.Located, 1)
+		p.Locate(portsTask, task.Locate{Topics: []string{"in"}}, func(l task.Located) { located <- l })
+		return <-located
+	}
+	err := m.Client().Transact(t.Context(), "app/1_0", func(tx *client.Tx) error {
+		err := tx.CommitOffsets(t.Context(), "app", client.GroupOffset{TopicPartition: client.TopicPartition{Topic: "in"}, Offset: 7})
+		if l := locate(); err == nil && !errors.Is(l.Err, fault.UnstableOffsetCommit) {
+			t.Errorf("it would begin at %+v", l)
+		}
+		return err
+	})
+	var l task.Located
+	if err == nil {
+		err = retried(func() error { l = locate(); return l.Err })
+	}
+	if err != nil || l.Positions[0].Committed != 7 {
+		t.Fatalf("it begins at %+v (%v)", l, err)
+	}
+}

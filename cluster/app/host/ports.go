@@ -2,6 +2,8 @@ package host
 
 import (
 	"context"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -27,7 +29,8 @@ type taskPorts struct {
 	life context.Context
 	out  *output
 
-	generation int32 // of its commits
+	generation int32       // of its commits
+	begun      atomic.Bool // it has been told stable positions: from then on its own transactions move them
 }
 
 var _ task.Ports = (*taskPorts)(nil)
@@ -69,6 +72,10 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 		return
 	}
 	p.port.Committed(p.who, id.App, parts, p.deadline(), func(c Committed) {
+		if !p.begun.Load() && slices.ContainsFunc(c.Positions, func(at Position) bool { return at.Unstable }) {
+			c.Err = fault.New(fault.UnstableOffsetCommit, "a transaction of an earlier topology is about to move a position of task %s", id).
+				WithHint("wait for its end, or abort it: millstream txn ls")
+		}
 		if c.Err != nil {
 			done(task.Located{Err: c.Err})
 			return
@@ -78,7 +85,11 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 				done(task.Located{Err: err})
 				return
 			}
-			p.port.Bounds(p.who, parts, p.deadline(), func(b []Bounds) { done(located(c.Positions, b)) })
+			p.port.Bounds(p.who, parts, p.deadline(), func(b []Bounds) {
+				a := located(c.Positions, b)
+				p.begun.CompareAndSwap(false, a.Err == nil)
+				done(a)
+			})
 		})
 	})
 }
