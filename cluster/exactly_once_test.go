@@ -89,6 +89,36 @@ func TestExactlyOnceOverPanicAndTimeout(t *testing.T) {
 	})
 }
 
+// Goal: records that each take less than a transaction may are committed, however many wait. Method: each takes two thirds of the
+// timeout; none may be processed twice.
+func TestSlowRecordsFitTheirTransactions(t *testing.T) {
+	withHosts(t, 4, func(w *hosts) {
+		const records = 6
+		var calls atomic.Int64
+		w.build(func(s salesStream) salesStream {
+			return s.Peek(func(string, string) { calls.Add(1); <-time.After(2 * time.Second) })
+		}, topology.ExactlyOnce(), topology.TransactionTimeout(3*time.Second))
+		w.ok(client.SendAll(w.ctx, w.member(1).Client(), salesIn, func(yield func(string, string) bool) {
+			for n := 0; n < records && yield("k", "slow"); n++ {
+			}
+		}))
+		w.run(1)
+		ctx, cancel := context.WithTimeout(w.ctx, time.Minute)
+		defer cancel()
+		k := w.member(1).Client().Consumer(client.ReadCommitted)
+		defer k.Close()
+		w.until("the output topic", func() bool { return k.Assign(ctx, salesOut.Name, client.FromEarliest()) == nil })
+		for left := records; left > 0; {
+			got, err := k.Poll(ctx)
+			w.ok(err)
+			left -= len(got)
+		}
+		if n := calls.Load(); n != records {
+			w.t.Fatalf("%d records took %d calls", records, n)
+		}
+	})
+}
+
 // Goal: a task that fails aborts what it cannot commit, so that readers do not wait for the timeout. Method: a record that the
 // output topic refuses, behind one that it has taken.
 func TestFailedTaskAbortsItsTransaction(t *testing.T) {

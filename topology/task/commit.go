@@ -16,11 +16,13 @@ type committer struct {
 	waiting *snapshot // not committed yet
 	flying  bool      // its Commit is on its way
 	retry   time.Time // not before, after an error
+	overdue bool      // records wait for it
 }
 
 // snapshot is the positions at one moment. Outputs that were written before it have a round up to its own.
 type snapshot struct {
 	round     uint64
+	taken     time.Time
 	positions []record.Offset // by input
 	clock     plan.Clock
 	applied   bool // its rows are in the database
@@ -49,7 +51,7 @@ func (c *Core) snapshot() (taken bool, err error) {
 		c.phase == phaseRunning && c.now.Before(k.due) && !c.stores.full() {
 		return false, nil
 	}
-	s := &snapshot{clock: c.Clock()}
+	s := &snapshot{clock: c.Clock(), taken: c.now}
 	c.observeClock(s.clock)
 	if c.stores.changed() {
 		c.stores.dirty.freeze()

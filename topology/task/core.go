@@ -288,6 +288,7 @@ func (c *Core) process() error {
 		c.idle = idleness{}
 		return nil
 	}
+	c.commits.overdue = c.overdue()
 	if at := c.inst.NextPunctuation(); !at.IsZero() && !c.now.Before(at) && c.room() {
 		c.begin()
 		if err := c.undone(c.inst.Punctuate(c.now)); err != nil {
@@ -308,8 +309,8 @@ func (c *Core) process() error {
 }
 
 // full reports whether nothing more may be written: outputs wait for acknowledgements, or changed rows for a
-// snapshot.
-func (c *Core) full() bool { return c.out.full() || c.stores.full() }
+// snapshot, or a transaction for its end.
+func (c *Core) full() bool { return c.out.full() || c.stores.full() || c.commits.overdue }
 
 // room reports whether user code may be called once more in this Step. A full batch that can leave ends it: what
 // makes it durable goes on beside the records that follow.

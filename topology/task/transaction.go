@@ -11,6 +11,9 @@ import (
 // everyRound lets all batches leave.
 const everyRound = math.MaxUint64
 
+// overdueShare is the part of its timeout, as a divisor, for which a transaction may end beside the records.
+const overdueShare = 10
+
 // takeOver is the request that makes the task's transactions those of this life.
 type takeOver struct {
 	asked, done bool
@@ -65,6 +68,13 @@ func (c *Core) commitTransaction(s *snapshot) (err error) {
 	}
 	c.commits.flying, c.effects.Commit = true, s.ending
 	return nil
+}
+
+// overdue reports whether records have to wait for the end of the open transaction. That takes several Steps, and with a slow record
+// in each of them it would never come in time.
+func (c *Core) overdue() bool {
+	s := c.commits.waiting
+	return s != nil && !s.ended && c.out.inTransaction && c.now.Sub(s.taken) > c.cfg.Graph.TransactionTimeout/overdueShare
 }
 
 // endTransaction lets what was held back leave.
