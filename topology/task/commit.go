@@ -29,6 +29,7 @@ type snapshot struct {
 
 	ending *Commit // that ends its transaction
 	staged bool
+	proof  string // in the notes of its positions, where staged rows depend on it
 	ended  bool
 }
 
@@ -105,10 +106,10 @@ func (c *Core) commitOf(s *snapshot) *Commit {
 	for i, in := range c.inputs {
 		next := s.positions[i]
 		in.noting = encodeSkips(in.skips, next)
-		if in.there && (in.committed != next || in.noted != in.noting) {
+		if in.there && (in.committed != next || in.noted != in.noting || s.proof != "") {
 			commit.Offsets = append(commit.Offsets, Committable{
 				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Next: next,
-				Note: noteFor(s.clock, in.source.Topic) + in.noting,
+				Note: noteFor(s.clock, in.source.Topic) + s.proof + in.noting,
 			})
 		}
 	}

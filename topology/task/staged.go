@@ -1,7 +1,10 @@
 package task
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -14,19 +17,24 @@ import (
 // changelog: nothing else could bring them back where a life ends between that transaction and its rows.
 var stagedKey = []byte{0}
 
-// staged is what that row holds: the positions that the transaction commits, by input, and the rows that belong to them.
+// proofNote begins what names a transaction in the notes of its positions. These alone do not tell whether it has committed: a
+// punctuation moves none.
+const proofNote = " staged="
+
+// staged is what that row holds: the positions that the transaction commits, by input, and the rows that belong to them. A first row
+// at stagedKey is none of those: it has the proof.
 type staged struct {
 	positions []record.Offset
 	rows      []state.StateRow
 }
 
 // stage writes the frozen rows of stores without a changelog beside the others, where no reader sees them.
-func (c *Core) stage(positions []record.Offset) error {
+func (c *Core) stage(of *snapshot) error {
 	s := c.stores
 	if s.disk == nil || s.dirty.frozen == nil || !slices.ContainsFunc(s.all, (*storeRows).onDiskAlone) {
 		return nil
 	}
-	next := staged{positions: positions}
+	next := staged{positions: of.positions}
 	for i := range s.dirty.frozen.rows {
 		if r := &s.dirty.frozen.rows[i]; s.of(r.key).onDiskAlone() {
 			next.rows = append(next.rows, r.change())
@@ -34,6 +42,10 @@ func (c *Core) stage(positions []record.Offset) error {
 	}
 	if len(next.rows) == 0 {
 		return nil
+	}
+	if c.out.inTransaction {
+		of.proof = fmt.Sprintf("%s%d.%d;", proofNote, c.cfg.Epoch, of.round)
+		next.rows = slices.Insert(next.rows, 0, state.StateRow{Key: stagedKey, Value: []byte(of.proof)})
 	}
 	s.staged = true
 	return s.disk.Apply([]state.StateRow{{Key: stagedKey, Value: next.encode()}}, s.disk.Mark())
@@ -59,7 +71,12 @@ func (c *Core) unstage(committed []Position) error {
 		return err
 	}
 	rows, mark := []state.StateRow{{Key: stagedKey}}, db.Mark()
-	if len(was.positions) == len(c.inputs) && !slices.ContainsFunc(committed, func(p Position) bool {
+	proven := true
+	if len(was.rows) > 0 && bytes.Equal(was.rows[0].Key, stagedKey) {
+		proven = slices.ContainsFunc(committed, func(p Position) bool { return strings.Contains(p.Note, string(was.rows[0].Value)) })
+		was.rows = was.rows[1:]
+	}
+	if proven && len(was.positions) == len(c.inputs) && !slices.ContainsFunc(committed, func(p Position) bool {
 		i := c.inputOf(p.Topic)
 		return i >= 0 && was.positions[i] != p.Committed && (p.Committed != NotCommitted || was.positions[i] != p.Start)
 	}) {
@@ -94,12 +111,12 @@ func decodeStaged(b []byte) (s staged, err error) {
 		b = b[n:]
 	}
 	number := func() uint64 { v, n := protowire.ConsumeVarint(b); took(n); return v }
-	bytes := func() []byte { v, n := protowire.ConsumeBytes(b); took(n); return v }
+	field := func() []byte { v, n := protowire.ConsumeBytes(b); took(n); return v }
 	for n := number(); n > 0 && err == nil; n-- {
 		s.positions = append(s.positions, record.Offset(number()))
 	}
 	for len(b) > 0 {
-		key, has, value := bytes(), number() != 0, bytes()
+		key, has, value := field(), number() != 0, field()
 		if !has {
 			value = nil
 		}

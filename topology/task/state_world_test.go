@@ -50,6 +50,7 @@ type stateWorld struct {
 	states  *mem.States
 	faulty  *faultyStates
 	offsets map[string]record.Offset
+	notes   map[string]string // that transactions have committed with them
 	epoch   record.Epoch
 	core    *task.Core
 	now     time.Time
@@ -86,7 +87,7 @@ func newStateWorld(t *testing.T, rng *rand.Rand, build func(*topology.Builder), 
 	}
 	w := &stateWorld{
 		t: t, rng: rng, graph: topo.Graph(), logs: map[string]*partLog{}, states: mem.NewStates(),
-		offsets: map[string]record.Offset{}, now: time.UnixMilli(1_000_000),
+		offsets: map[string]record.Offset{}, notes: map[string]string{}, now: time.UnixMilli(1_000_000),
 	}
 	w.faulty = &faultyStates{States: w.states}
 	return w
@@ -334,7 +335,7 @@ func (p statePorts) Locate(_ task.ID, l task.Locate, done func(task.Located)) {
 		for _, topic := range l.Topics {
 			at := task.Position{Topic: topic, Committed: task.NotCommitted, Start: p.w.log(topic).start, End: p.w.log(topic).end}
 			if c, ok := p.w.offsets[topic]; ok {
-				at.Committed = c
+				at.Committed, at.Note = c, p.w.notes[topic]
 			}
 			a.Positions = append(a.Positions, at)
 		}

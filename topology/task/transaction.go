@@ -58,7 +58,7 @@ func (c *Core) commitTransaction(s *snapshot) (err error) {
 		return c.applyEnded(s)
 	}
 	if !s.staged {
-		if s.staged, err = c.wroteRows(c.stage(s.positions)); !s.staged {
+		if s.staged, err = c.wroteRows(c.stage(s)); !s.staged {
 			return err
 		}
 		s.ending = c.commitOf(s)

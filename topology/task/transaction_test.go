@@ -100,7 +100,7 @@ func (p statePorts) end(c task.Commit) error {
 		x.mark(true)
 		x.ended = true
 		for _, o := range c.Offsets {
-			p.w.offsets[o.Topic] = o.Next
+			p.w.offsets[o.Topic], p.w.notes[o.Topic] = o.Next, o.Note
 		}
 		p.w.checkWhole()
 	}
@@ -210,6 +210,50 @@ func TestOutputsAloneAreCommitted(t *testing.T) {
 	w.advance(2500 * time.Millisecond)
 	if n := w.log("results").records(); n != 2 || len(w.transactions.open) > 0 {
 		t.Fatalf("%d results, %d batches are not committed", n, len(w.transactions.open))
+	}
+}
+
+var heldBack = topology.KV("held", serde.String, serde.Int64, topology.ChangelogOff())
+
+// delayer keeps a number in a store without a changelog, and gives it out at the next second.
+type delayer struct {
+	rows *topology.KeyValue[string, int64]
+}
+
+func (d *delayer) Init(ctx *topology.ProcessorContext[string, int64]) (err error) {
+	ctx.Schedule(time.Second, topology.WallClockTime, func(time.Time) error {
+		v, ok, err := d.rows.Get("k")
+		if err != nil || !ok {
+			return err
+		}
+		ctx.Forward(topology.Record[string, int64]{Key: "k", Value: v})
+		return d.rows.Delete("k")
+	})
+	d.rows, err = topology.Open(ctx, heldBack)
+	return err
+}
+
+func (d *delayer) Process(_ *topology.ProcessorContext[string, int64], r topology.Record[string, int64]) error {
+	return d.rows.Put(r.Key, r.Value)
+}
+
+func (*delayer) Close() error { return nil }
+
+// Goal: staged rows share the fate of their transaction, also where that moves no position. Method: a punctuation turns a row into
+// an output; a crash in front of its commit, and one behind it.
+func TestStagedRowsOfAPunctuation(t *testing.T) {
+	for _, at := range []string{"committing", "task.Committed"} {
+		w := newExactWorld(t, nil, func(b *topology.Builder) {
+			create := func() topology.Processor[string, int64, string, int64] { return &delayer{} }
+			topology.Process(topology.From(b, numbers), create, topology.Using(heldBack)).To(results)
+		})
+		w.put("numbers", "k", 10, 5)
+		w.start()
+		w.advance(500 * time.Millisecond)
+		w.crashAt = func(event string) bool { return event == at }
+		if w.advance(5 * time.Second); !w.crashed || w.log("results").records() != 1 {
+			t.Errorf("crashed at %s: %t; %d results", at, w.crashed, w.log("results").records())
+		}
 	}
 }
 
