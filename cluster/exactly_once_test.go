@@ -148,3 +148,20 @@ func (w *hosts) transactionsEnded() {
 		return len(all) > 0 && !slices.ContainsFunc(all, func(t broker.DescribedTransaction) bool { return len(t.Partitions) > 0 })
 	})
 }
+
+// Goal: what a task of an earlier topology has left open holds nobody up, and other transactions are left alone. Method: open ones
+// under the name of a sub-topology that is gone, and of another application.
+func TestOrphanedTransactionsAreAborted(t *testing.T) {
+	withHosts(t, 4, func(w *hosts) {
+		w.sell(1, "x")
+		for _, id := range []string{"app/1_0", "other/1_0"} {
+			x := newTransactor(w.t, w.member(2), id, 15*time.Minute, true)
+			w.ok(insist(func() error { return x.add("", broker.PartitionName{Topic: salesIn.Name}) }))
+		}
+		w.run(1)
+		w.until("the abort", func() bool { return describeTransaction(w.t, w.member(2), "app/1_0").State == "CompleteAbort" })
+		if state := describeTransaction(w.t, w.member(2), "other/1_0").State; state != "Ongoing" {
+			w.t.Errorf("that of another application is %s", state)
+		}
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/txn"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -196,6 +197,24 @@ func (p *HostPort) End(who Who, t host.Transactor, commit bool, deadline time.Ti
 	p.Cluster.EndTransaction(ask, func(a EndedTransaction) {
 		done(host.Transactor{ID: t.ID, Producer: a.Producer, Epoch: a.Epoch}, a.Err)
 	})
+}
+
+// Open implements host.Port.
+func (p *HostPort) Open(who Who, deadline time.Time, done func([]string, error)) {
+	p.Cluster.ListTransactions(who, deadline, func(all []DescribedTransaction, err error) {
+		var ids []string
+		for _, t := range all {
+			if t.State == txn.Ongoing.String() {
+				ids = append(ids, t.ID)
+			}
+		}
+		done(ids, err)
+	})
+}
+
+// Abort implements host.Port.
+func (p *HostPort) Abort(who Who, id string, deadline time.Time, done func(error)) {
+	p.Cluster.AbortTransaction(who, id, deadline, done)
 }
 
 // Groups implements host.Port.

@@ -141,10 +141,10 @@ func (c Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// transacts reports whether the task's commits are transactions. Without Graph.ExactlyOnce these hold what it writes to topics
+// Transacts reports whether the commits of a task are transactions. Without Graph.ExactlyOnce these hold what it writes to topics
 // of the application: its changelogs, and repartition topics, behind which another task would count a record twice.
-func (c Config) transacts() bool {
-	sub := c.Graph.Subs[c.ID.Sub]
+func Transacts(g *plan.Graph, id ID) bool {
+	c, sub := Config{Graph: g}, g.Subs[id.Sub]
 	return c.Graph.ExactlyOnce || slices.ContainsFunc(sub.Stores, func(s *plan.Store) bool { return s.Changelog != "" }) ||
 		slices.ContainsFunc(sub.SinkTopics(), c.within)
 }

@@ -23,6 +23,7 @@ type Core struct {
 	takeOver takeOver
 
 	stores     *stores
+	view       *View // nil until it runs
 	changelogs changelogs
 	loaded     mark             // that stood beside the rows on disk
 	restoredMs int64            // highest time of a restored record, in milliseconds
@@ -68,7 +69,7 @@ func New(cfg Config) (*Core, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("make task %s: %w", cfg.ID, err)
 	}
-	c := &Core{cfg: cfg.withDefaults(), sub: cfg.Graph.Subs[cfg.ID.Sub], paused: cfg.Paused, exact: cfg.transacts()}
+	c := &Core{cfg: cfg.withDefaults(), sub: cfg.Graph.Subs[cfg.ID.Sub], paused: cfg.Paused, exact: Transacts(cfg.Graph, cfg.ID)}
 	c.out, c.stores = newOutbox(c.cfg), newStores(c.sub, c.cfg.MaxDirtyBytes)
 	c.changelogs = newChangelogs(c.stores)
 	inst, err := c.sub.Open(runtimeOf{c})

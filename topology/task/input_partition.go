@@ -111,8 +111,8 @@ func (c *Core) takeLocated(a Located) error {
 	if c.paused {
 		c.cfg.Observer.Paused(c.cfg.ID, true)
 	}
-	if c.cfg.Publish != nil {
-		c.cfg.Publish(NewView(c.stores.disk, c.stores.memory))
+	if c.view = NewView(c.stores.disk, c.stores.memory); c.cfg.Publish != nil {
+		c.cfg.Publish(c.view)
 	}
 	c.begin()
 	if err := c.inst.Init(); err != nil {

@@ -181,7 +181,7 @@ func (p *outPartition) send(o *outbox, c *Core) (closed bool, err error) {
 		}
 		at, closed = len(p.closed)-1, true
 	}
-	p.flight, o.inTransaction = p.closed[at], o.inTransaction || p.within
+	p.flight = p.closed[at]
 	p.closed = slices.Delete(p.closed, at, at+1)
 	o.queued--
 	o.seq++
@@ -209,6 +209,7 @@ func (o *outbox) takeSent(c *Core, a Sent) error {
 		}
 	}
 	o.bytes -= b.bytes
+	o.inTransaction = o.inTransaction || p.within
 	o.ready = o.ready || p.next(o) >= 0
 	p.spare = b.origins
 	return nil

@@ -34,7 +34,7 @@ type outbox struct {
 	// A batch within a transaction has records of one round, and those behind gate wait for the next transaction.
 	within        func(topic string) bool
 	gate          uint64
-	inTransaction bool // something was sent in the present one
+	inTransaction bool // the present one has a batch
 	wrote         bool // something was written for one since the last snapshot
 
 	// What was written since mark: to which partitions, and to which topics that are not described yet.

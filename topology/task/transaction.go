@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // everyRound lets all batches leave.
@@ -66,6 +67,11 @@ func (c *Core) commitTransaction(s *snapshot) (err error) {
 	if len(s.ending.Offsets) == 0 && !c.out.inTransaction {
 		return c.endTransaction(s)
 	}
+	applied := map[string]record.Offset{}
+	for _, in := range c.inputs {
+		applied[in.source.Topic] = in.committed
+	}
+	c.view.behind.Store(&applied)
 	c.commits.flying, c.effects.Commit = true, s.ending
 	return nil
 }
@@ -92,6 +98,7 @@ func (c *Core) applyEnded(s *snapshot) error {
 	if applied, err := c.apply(s); err != nil || !applied {
 		return err
 	}
+	c.view.behind.Store(nil)
 	c.commits.waiting = nil
 	c.rest()
 	return nil

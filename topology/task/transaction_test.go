@@ -162,7 +162,8 @@ func TestTransactionsAreWhole(t *testing.T) {
 	}
 }
 
-// Goal: queries see no row of a transaction that has not ended. Method: look at the published rows at every event.
+// Goal: queries see no row of a transaction that has not ended, and who asks learns when the rows have it. Method: look at the
+// published rows at every event.
 func TestRowsAreAppliedBehindTheTransaction(t *testing.T) {
 	w := newExactWorld(t, nil, keeping)
 	var view *task.View
@@ -174,6 +175,9 @@ func TestRowsAreAppliedBehindTheTransaction(t *testing.T) {
 	w.crashAt = func(string) bool {
 		if view != nil && shown() && w.offsets["numbers"] == 0 {
 			w.fail("a row is shown before its commit")
+		}
+		if view != nil && shown() != (view.Applied("numbers", w.offsets["numbers"]) == 2) {
+			w.fail("at commit %d the view says something else than it shows", w.offsets["numbers"])
 		}
 		return false
 	}

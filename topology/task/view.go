@@ -2,8 +2,10 @@ package task
 
 import (
 	"encoding/binary"
+	"sync/atomic"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -11,10 +13,22 @@ import (
 // View is the committed rows of a task's stores: what was applied, and nothing that a Step has changed since. It may
 // be read by any goroutine at any time, never waits for the task and is not waited for by it. When the life of the
 // task ends, every call returns fault.Closing.
-type View struct{ disk, memory state.StateDB }
+type View struct {
+	disk, memory state.StateDB
+	behind       atomic.Pointer[map[string]record.Offset] // by input, where the rows are while a transaction ends; else nil
+}
 
 // NewView makes the view of rows on the disk and of rows in memory; nil where there are none.
 func NewView(disk, memory state.StateDB) *View { return &View{disk: disk, memory: memory} }
+
+// Applied returns how much of what was committed in an input, before the call, is in the rows: all of it, but for the moment between
+// the end of a transaction and its rows.
+func (v *View) Applied(topic string, committed record.Offset) record.Offset {
+	if at := v.behind.Load(); at != nil {
+		return min(committed, (*at)[topic])
+	}
+	return committed
+}
 
 // Get appends the value of a row of a store to dst, and reports whether there is such a row. It may read the disk.
 // Errors: fault.CorruptRecord, fault.Closing.

@@ -74,7 +74,7 @@ func (h *Host) DescribeApp(ctx context.Context, who caller.Who, name string, cou
 		}
 		d.Subs = append(d.Subs, s)
 	}
-	if d.Tasks, err = h.taskDetails(ctx, who, v.graph, r.Tasks); err != nil {
+	if d.Tasks, err = h.taskDetails(ctx, who, v, r.Tasks); err != nil {
 		return app.Description{}, fmt.Errorf("describe application %s: %w", name, err)
 	}
 	for _, t := range d.Tasks {
@@ -142,7 +142,8 @@ func (v *view) countRows(ctx context.Context, s *plan.Store) (rows, size int64, 
 const countPage = 10_000
 
 // taskDetails adds positions and the room on the disk to what is known of tasks.
-func (h *Host) taskDetails(ctx context.Context, who caller.Who, g *plan.Graph, tasks []app.Task) ([]app.TaskDetail, error) {
+func (h *Host) taskDetails(ctx context.Context, who caller.Who, v *view, tasks []app.Task) ([]app.TaskDetail, error) {
+	g := v.graph
 	infos, err := h.c.States.List()
 	if err != nil {
 		return nil, err
@@ -172,7 +173,11 @@ func (h *Host) taskDetails(ctx context.Context, who caller.Who, g *plan.Graph, t
 	for i := range out {
 		for j := range out[i].Inputs {
 			in, b := &out[i].Inputs[j], bounds[n]
-			if in.Committed = max(committed[n].Offset, -1); b.Err == nil {
+			in.Committed = max(committed[n].Offset, -1)
+			if rows := v.task(tasks[i].Task).rows(); rows != nil { // without a lag, queries have every record
+				in.Committed = rows.Applied(in.Topic, in.Committed)
+			}
+			if b.Err == nil {
 				in.End = b.End
 				in.LagRecords = int64(max(0, b.End-max(in.Committed, b.Start)))
 			}

@@ -176,6 +176,10 @@ type Transactions interface {
 	// End commits or aborts, and is answered when readers see that. It tells who writes the next transaction, whose sequences
 	// begin at 0. It may be asked again.
 	End(who caller.Who, t Transactor, commit bool, deadline time.Time, done func(next Transactor, err error))
+	// Open names the transactional ids that have a transaction open.
+	Open(who caller.Who, deadline time.Time, done func(ids []string, err error))
+	// Abort aborts the open transaction of an id, and fences its producer.
+	Abort(who caller.Who, id string, deadline time.Time, done func(error))
 }
 
 // Transactor is who writes one transaction.

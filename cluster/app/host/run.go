@@ -71,6 +71,9 @@ func (p prepare) do(ctx context.Context, h *Host, v *view) any {
 	if err == nil {
 		err = h.ensureInternal(ctx, v)
 	}
+	if err == nil && p.first {
+		h.abortOrphans(v)
+	}
 	var rows []string
 	if err == nil && p.first && v.shared {
 		rows, err = h.rowsOf(v.graph.App)

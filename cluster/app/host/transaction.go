@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -55,5 +56,29 @@ func (p *taskPorts) commitWithin(by Transactor, c Commit, done func(error)) {
 			p.out.ending, p.out.nextWithin = false, map[Partition]*record.Sequence{}
 		}
 		done(err)
+	})
+}
+
+// abortOrphans ends what tasks of an earlier topology have left open in a crash. No life would take their ids over, and whoever has
+// their changelogs and inputs now would wait for the timeout. It asks again while the application runs and coordinators do not answer.
+func (h *Host) abortOrphans(v *view) {
+	if v.ctx.Err() != nil {
+		return
+	}
+	h.c.Port.Open(v.who, h.c.Now().Add(taskRequestTime), func(open []string, err error) {
+		for _, name := range open {
+			id, notOurs := task.ParseID(name)
+			if notOurs == nil && id.App == v.graph.App && (id.Sub >= len(v.graph.Subs) || !task.Transacts(v.graph, id)) {
+				h.c.Logger.Info("transaction of an earlier topology is aborted", "txn", name)
+				h.c.Port.Abort(v.who, name, h.c.Now().Add(taskRequestTime), func(err error) {
+					if err != nil {
+						h.c.Logger.Warn("transaction of an earlier topology is left to its timeout", "txn", name, "err", err)
+					}
+				})
+			}
+		}
+		if fault.CodeOf(err).Retryable() {
+			time.AfterFunc(maxSendPause, func() { h.abortOrphans(v) })
+		}
 	})
 }
