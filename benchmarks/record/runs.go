@@ -36,6 +36,7 @@ var runs = []run{
 	{"taskmoves", "taskmoves", nil},
 	{"statestore", "statestore", nil},
 	{"taskstate", "taskstate", nil},
+	{"taskstate-exact", "taskstate", []string{"-parts", "words,killed"}},
 	{"groups", "groups", nil},
 	{"nexmark", "nexmark", nil},
 }

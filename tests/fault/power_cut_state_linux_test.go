@@ -26,7 +26,7 @@ func TestPowerCutState(t *testing.T) {
 		stop()
 		stateful.OtherBoot(t, v.data())
 		s = stateful.Start(t, v.data())
-		counted := l.AwaitCounted(t, s.Kafka())
+		l.AwaitCounted(t, s.Kafka())
 		stateful.AwaitCaughtUp(t, s)
 		s.Stop()
 		left := stateful.Left(t, v.data())
