@@ -43,11 +43,15 @@ func (x *transactor) asTask(name string, generation int32, offset record.Offset)
 	})
 }
 
-// put writes a record with a key to the first partition of a topic.
+// put writes a record with a key to the first partition of a topic; without a value it is a tombstone.
 func (x *transactor) put(topic, key, value string) {
 	x.t.Helper()
 	var b record.Builder
-	if err := b.Append(&record.Record{TimestampMs: time.Now().UnixMilli(), Key: []byte(key), Value: []byte(value)}); err != nil {
+	r := record.Record{TimestampMs: time.Now().UnixMilli(), Key: []byte(key)}
+	if value != "" {
+		r.Value = []byte(value)
+	}
+	if err := b.Append(&r); err != nil {
 		x.t.Fatal(err)
 	}
 	surely(x.t, func() error {
@@ -199,7 +203,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 		}
 		after(2*time.Minute, 20, "a=18", "a=open")
 		slow.end(false)
-		after(2*time.Minute, 21, "a=18")
+		after(2*time.Minute, 11, "a=18") // those that abort
 		after(9*time.Minute, 0, "a=18")
 		// The store decides when a pass is worth it: after three hours at the latest.
 		for end := time.Now().Add(4 * time.Hour); ; <-time.After(10 * time.Minute) {
@@ -225,5 +229,55 @@ func TestCompactionOfTransactions(t *testing.T) {
 		p.put("changelog", "b", "new")
 		p.end(true)
 		after(time.Second, 1, "a=18", "b=new")
+	})
+}
+
+// Goal: under the default settings commit markers go within minutes, from a changelog and from the positions, while a tombstone and
+// an abort marker stay; then the logs rest. Method: a member in fake time commits ten times a second, and is restarted at once.
+func TestCommitMarkersGoWithinMinutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := Config{DataDir: t.TempDir()}
+		m := startGroups(t, c)
+		n := client.NewTopic{Name: "changelog", Configs: map[string]string{"cleanup.policy": "compact"}}
+		if _, err := m.Client().CreateTopic(t.Context(), n); err != nil {
+			t.Fatal(err)
+		}
+		p := newTransactor(t, m.Member, "x", time.Minute, true)
+		p.put("changelog", "b", "aborted")
+		p.end(false)
+		p.put("changelog", "gone", "")
+		for i := range record.Offset(200) {
+			p.put("changelog", "a", fmt.Sprint(i))
+			surely(t, func() error { return p.asTask("app", 1, i) })
+			p.end(true)
+			<-time.After(100 * time.Millisecond)
+		}
+		if err := m.Close(); err != nil {
+			t.Fatal(err)
+		}
+		m = startGroups(t, c)
+		<-time.After(10 * time.Minute)
+		if got, want := m.shown("changelog", 0), []string{"marker", "gone=", "a=199"}; !slices.Equal(got, want) {
+			t.Errorf("%v, want %v", got, want)
+		}
+		if rows := m.shown(config.OffsetsTopic, group.PartitionOf("app", config.OffsetsPartitions)); len(rows) != 1 {
+			t.Errorf("%d rows of positions", len(rows))
+		}
+		standsAt(t, m.Member, "app", 199, false)
+		entries := func() (sum uint64) {
+			for _, r := range m.directory.here.Load().byID {
+				if v := r.view.Load(); r.topic != nil && r.topic.Name == n.Name {
+					if sum += v.LastIndex(); v.Tombstones > 0 || v.Aborts.Len() != 1 {
+						t.Errorf("tombstones may go through %d, %d transactions are aborted", v.Tombstones, v.Aborts.Len())
+					}
+				}
+			}
+			return sum
+		}
+		before := entries()
+		<-time.After(10 * time.Minute)
+		if now := entries(); now != before {
+			t.Errorf("the idle log grew from entry %d to %d", before, now)
+		}
 	})
 }

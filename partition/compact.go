@@ -17,6 +17,10 @@ const (
 	cleanRowVersion = 1
 	cleanRowHeader  = 17 // version, cleaned, waiting
 	idleChecks      = 10 // idle and damaged logs are looked at this many times less often
+
+	// While commit markers wait, the row has another version, and them behind its header. Earlier builds read every other.
+	commitsRowVersion = 2
+	commitsRowHeader  = cleanRowHeader + 24 // last, append time, bytes
 )
 
 // cleaning is how far log compaction has come. What is on the disk of this replica is its own matter; marks
@@ -35,6 +39,8 @@ type cleaning struct {
 
 	stable record.Offset // where transactions were open from when the last pass began
 	held   bool          // and it came as far as that
+
+	commits compaction.Commits // the commit markers that the last pass has left
 }
 
 // lasting is what the store has made durable: a pass must not go beyond it, or a restart would lack what
@@ -114,8 +120,11 @@ func (r *Replica) planCompaction(in Measured) {
 		Spans: in.Spans, Bound: min(r.commit, r.applied),
 		Cleaned: c.cleaned, Waiting: c.waiting, Tombstones: c.marks.Tombstones,
 	}
+	if c.commits.Last <= c.marks.Commits {
+		l.Released = c.commits
+	}
 	if c.waited { // for no more than it takes, and whatever the topic says by now
-		policy, l.Bound = compaction.Policy{Open: in.Open}, min(l.Bound, c.marks.Tombstones)
+		policy, l.Bound = compaction.Policy{Open: in.Open}, min(l.Bound, c.marks.Horizon())
 	}
 	stable := r.producers.Stable(r.commitEnd)
 	if c.held = c.held && stable == c.stable; c.held { // no pass would come further
@@ -148,7 +157,7 @@ func (r *Replica) planCompaction(in Measured) {
 	c.underWay, c.dirt, c.stable = true, state.Dirt{}, stable
 	r.eff.Compact = &Compact{
 		First: r.tail.First, Cleaned: c.cleaned, Through: work.Through, Tombstones: l.Tombstones, End: r.commitEnd,
-		Stable: stable, Aborts: r.producers.Aborts(),
+		Commits: c.marks.Commits, Stable: stable, Aborts: r.producers.Aborts(),
 	}
 	if policy.MinLagMs > 0 {
 		r.eff.Compact.SpareMs = now - s.MinLagMs
@@ -159,6 +168,7 @@ func (r *Replica) planCompaction(in Measured) {
 func (k Compact) Builder(limitBytes int) *compaction.Builder {
 	b := compaction.NewBuilder(k.Cleaned, limitBytes)
 	b.Spare(k.SpareMs)
+	b.Release(k.Commits)
 	b.Decided(k.Stable, k.Aborts.In)
 	return b
 }
@@ -190,7 +200,7 @@ func (r *Replica) onCompacted(in Compacted) {
 	c.told, c.waited = false, false
 	r.reread()
 	if in.Through >= c.cleaned { // a pass that was cut short has not seen all that wait
-		c.cleaned, c.waiting = in.Through, in.Facts.Waiting
+		c.cleaned, c.waiting, c.commits = in.Through, in.Facts.Waiting, in.Facts.Commits
 		r.viewStale = true
 	}
 	c.held = c.held || in.Facts.HeldAt == in.Through+1
@@ -233,7 +243,7 @@ func (r *Replica) compactionFailed(err error) {
 
 // markClean proposes what a leader has to say about compaction: how far its log is clean while tombstones
 // wait in it, and through where they may go, once every replica has what they hide and readers had their
-// time.
+// time. Commit markers wait for the replicas only.
 func (r *Replica) markClean() {
 	c := &r.clean
 	if !r.ready || !r.cfg.Settings.Compact {
@@ -246,6 +256,11 @@ func (r *Replica) markClean() {
 	// A replica that joins while the mark is on its way would not have been asked.
 	if t, ok := c.marks.Ripe(r.logNowMs(), r.cfg.Settings.DeleteRetentionMs, r.minMatch()); ok && r.members.coming == 0 {
 		say.Tombstones = t
+	}
+	if c.commits.Last > c.marks.Commits && r.members.coming == 0 {
+		if all := min(c.cleaned, r.minMatch()); all > c.marks.Commits {
+			say.Commits = all
+		}
 	}
 	if say != (compaction.Clean{}) {
 		frame := say.Append(make([]byte, state.FrameRoom, state.FrameRoom+32))
@@ -276,22 +291,37 @@ func (r *Replica) applyClean(e state.Entry) error {
 	return nil
 }
 
-// carryClean puts what is known of compaction into the next write: version, cleaned, waiting, marks.
+// carryClean puts what is known of compaction into the next write: version, cleaned, waiting, perhaps commits, marks.
 func (r *Replica) carryClean() {
 	b := append(make([]byte, 0, 64), cleanRowVersion)
 	b = binary.BigEndian.AppendUint64(b, r.clean.cleaned)
 	b = binary.BigEndian.AppendUint64(b, r.clean.waiting)
+	if k := r.clean.commits; k.Last > 0 {
+		b[0] = commitsRowVersion
+		b = binary.BigEndian.AppendUint64(b, k.Last)
+		b = binary.BigEndian.AppendUint64(b, uint64(k.AppendTimeMs))
+		b = binary.BigEndian.AppendUint64(b, uint64(k.Bytes))
+	}
 	r.write.row(RowClean, r.clean.marks.Append(b))
 	r.write.dirty = true
 }
 
 // openClean reads what carryClean wrote. Error: fault.CorruptRecord.
 func (r *Replica) openClean(b []byte) (err error) {
-	if len(b) < cleanRowHeader || b[0] != cleanRowVersion {
-		return fault.New(fault.CorruptRecord, "compaction row of %d bytes, or not of version %d", len(b), cleanRowVersion)
+	header := cleanRowHeader
+	switch {
+	case len(b) >= cleanRowHeader && b[0] == cleanRowVersion:
+	case len(b) >= commitsRowHeader && b[0] == commitsRowVersion && binary.BigEndian.Uint64(b[cleanRowHeader:]) > 0:
+		k := b[cleanRowHeader:]
+		header, r.clean.commits = commitsRowHeader, compaction.Commits{
+			Last: binary.BigEndian.Uint64(k), AppendTimeMs: int64(binary.BigEndian.Uint64(k[8:])), Bytes: int64(binary.BigEndian.Uint64(k[16:])),
+		}
+	default:
+		return fault.New(fault.CorruptRecord, "compaction row of %d bytes, or not of version %d or %d",
+			len(b), cleanRowVersion, commitsRowVersion)
 	}
 	r.clean.cleaned, r.clean.waiting = binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:])
-	r.clean.marks, err = compaction.DecodeMarks(b[cleanRowHeader:])
+	r.clean.marks, err = compaction.DecodeMarks(b[header:])
 	return err
 }
 

@@ -18,6 +18,9 @@ func FuzzOpenClean(f *testing.F) {
 	r.clean.marks = compaction.Marks{Newest: compaction.Mark{Cleaned: 60, AppendTimeMs: 5}, Tombstones: 9}
 	r.carryClean()
 	f.Add(r.write.rows[0].Value)
+	r.clean.commits, r.clean.marks.Commits = compaction.Commits{Last: 65, AppendTimeMs: 6, Bytes: 300}, 50
+	r.carryClean()
+	f.Add(r.write.rows[0].Value)
 	f.Add([]byte{})
 	f.Add(make([]byte, cleanRowHeader))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -57,14 +57,16 @@ type Spans struct {
 
 // Compact asks for the log to be compacted: learn the newest offset of each key from the entries behind
 // Cleaned through Through, then let the store drop what is not the newest from all of them; the end comes
-// back as Compacted. The log begins with First. Tombstones may go through index Tombstones. End is the high
-// watermark. Entries that were appended after SpareMs are left as they are, unless it is 0. So are those from offset
+// back as Compacted. The log begins with First. Tombstones may go through index Tombstones, commit markers through
+// Commits. End is the high watermark.
+// Entries that were appended after SpareMs are left as they are, unless it is 0. So are those from offset
 // Stable on, where an open transaction begins; Aborts are the transactions below that did not commit.
 type Compact struct {
 	First      uint64
 	Cleaned    uint64
 	Through    uint64
 	Tombstones uint64
+	Commits    uint64
 	End        record.Offset
 	SpareMs    int64
 	Stable     record.Offset

@@ -120,7 +120,7 @@ func (r *Replica) install(snap *raftpb.Snapshot) {
 	r.conf, r.tail.Conf, r.tail.ConfIndex = at.ConfState, conf, r.members.index
 	r.log.Reset(at.Index, at.ConfState, s.terms, r.beginning())
 	r.applied, r.commit, r.commitEnd, r.stable = at.Index, at.Index, r.log.End().Next(), 0
-	r.clean.marks, r.clean.waiting = s.marks, 0
+	r.clean.marks, r.clean.waiting, r.clean.commits = s.marks, 0, compaction.Commits{}
 	r.reread()
 	r.carryClean()
 	// The peer may have held entries below its log start for others; they come here too.

@@ -107,7 +107,7 @@ func (r *Replica) openExisting() error {
 			t.Term, t.Index, r.tail.LastTerm, r.tail.Last)
 	}
 	r.log = raftlog.New(r.tail, r.conf, terms, r.beginning(), r.cfg.MaxTailCacheBytes)
-	r.log.Reread(r.clean.marks.Tombstones)
+	r.log.Reread(r.clean.marks.Horizon())
 	r.durable = lasting{commit: r.tail.Commit, snapshots: r.snapped}
 	from := r.has.producers
 	if r.cfg.Machine != nil {

@@ -27,6 +27,7 @@ type Builder struct {
 	stable    record.Offset                              // see Decided
 	aborted   AbortedIn
 	heldAt    uint64 // see Facts
+	commits   uint64 // see Release
 
 	reader record.Reader
 	batch  []keyAt // of the batch at hand
@@ -103,7 +104,7 @@ func (b *Builder) Keys() int { return b.keys.used }
 // so that readers come to the end.
 func (b *Builder) Plan(tombstones uint64, end record.Offset) *Plan {
 	p := &Plan{
-		keys: b.keys, through: b.through, tombstones: tombstones, end: end,
+		keys: b.keys, through: b.through, tombstones: tombstones, commits: b.commits, end: end,
 		producers: b.producers, newestMs: b.newestMs, opaque: b.opaque,
 		fences: b.fences, aborted: b.aborted, facts: Facts{HeldAt: b.heldAt},
 	}

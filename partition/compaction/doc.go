@@ -21,7 +21,8 @@
 //
 // A pass ends below the last stable offset, so it knows how each transaction in it has ended, and settles it: aborted
 // records go and hide nothing, committed batches become plain ones. A marker then ends nothing any more but for who has
-// read or copied the log as it was, and so it waits and goes as a tombstone does.
+// read or copied the log as it was, and so it waits and goes as a tombstone does. No reader needs one that commits: that goes
+// in the first pass after EntryClean{Commits: C}, which the leader says as soon as all have C.
 //
 // Invariants:
 //   - the newest record of a key never goes, a tombstone never before all that it hides;
@@ -29,7 +30,7 @@
 //   - a record that stays keeps index, term, offset, time and bytes;
 //   - the same entry gets the same answer from a plan whenever it is asked, and so do entries that an
 //     earlier pass went over: a plan applied twice changes nothing;
-//   - both numbers of a mark only grow.
+//   - the numbers of a mark only grow.
 //
 // A batch that cannot be decoded stays whole. What keys it holds is not known, so tombstones above it stay too.
 //

@@ -16,7 +16,7 @@ func TestMarks(t *testing.T) {
 	var m Marks
 	apply := func(cleaned, tombstones uint64, ms int64) {
 		t.Helper()
-		if err := m.Apply(Clean{cleaned, tombstones}.Append(nil), ms); err != nil {
+		if err := m.Apply(Clean{cleaned, tombstones, 0}.Append(nil), ms); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -93,12 +93,12 @@ func TestMarksOnlyGrow(t *testing.T) {
 // Goal: what is encoded is what is decoded, and other bytes are refused and change nothing. Method: there
 // and back; other lengths and versions.
 func TestMarksCodec(t *testing.T) {
-	want := Marks{Mark{1, 2}, Mark{3, 4}, 5}
+	want := Marks{Mark{1, 2}, Mark{3, 4}, 5, 0}
 	b := want.Append([]byte("before"))
 	if got, err := DecodeMarks(b[6:]); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)
 	}
-	c := Clean{6, 7}
+	c := Clean{6, 7, 0}
 	p := c.Append([]byte("before"))
 	if got, err := DecodeClean(p[6:]); err != nil || got != c {
 		t.Errorf("%+v, %v", got, err)
@@ -116,10 +116,29 @@ func TestMarksCodec(t *testing.T) {
 	}
 }
 
+// Goal: the horizon of commit markers only grows, moves no other, and costs a new version only where there is one. Method: marks
+// with and without it, there and back.
+func TestMarksOfCommits(t *testing.T) {
+	var m Marks
+	if p, b := (Clean{1, 2, 0}).Append(nil), m.Append(nil); p[0] != 1 || len(p) != 17 || b[0] != 1 || len(b) != 41 {
+		t.Errorf("earlier builds cannot read %x or %x", p, b)
+	}
+	for _, commits := range []uint64{9, 4, 0} {
+		if err := m.Apply(Clean{Commits: commits}.Append([]byte("x"))[1:], 5); err != nil || m != (Marks{Commits: 9}) {
+			t.Errorf("after %d: %+v, %v", commits, m, err)
+		}
+	}
+	if got, err := DecodeMarks(m.Append([]byte("x"))[1:]); err != nil || got != m {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
 // Goal: no bytes make the decoders panic, and what they take encodes to the same bytes. Method: fuzz.
 func FuzzMarks(f *testing.F) {
-	f.Add(Clean{1, 2}.Append(nil))
-	f.Add(Marks{Mark{1, 2}, Mark{3, 4}, 5}.Append(nil))
+	f.Add(Clean{1, 2, 0}.Append(nil))
+	f.Add(Clean{1, 2, 3}.Append(nil))
+	f.Add(Marks{Commits: 6}.Append(nil))
+	f.Add(Marks{Mark{1, 2}, Mark{3, 4}, 5, 0}.Append(nil))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, p []byte) {
 		if c, err := DecodeClean(p); err == nil && !bytes.Equal(c.Append(nil), p) {

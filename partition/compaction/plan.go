@@ -14,6 +14,7 @@ type Plan struct {
 	keys       keyMap
 	through    uint64
 	tombstones uint64
+	commits    uint64
 	end        record.Offset
 	producers  map[record.ProducerID]record.Offset
 	newestMs   int64
@@ -40,8 +41,10 @@ type Facts struct {
 	Waiting       uint64 // lowest index of a tombstone or marker that goes as soon as it may; 0: there is none
 	Before, After int64  // bytes of frames, without what a store writes in the place of what went
 
-	HeldAt   uint64 // index of the entry with an open transaction in front of which the pass ends; 0: it ends otherwise
-	Unmarked Place  // of the last marker that went; the zero value where none did
+	HeldAt   uint64  // index of the entry with an open transaction in front of which the pass ends; 0: it ends otherwise
+	Unmarked Place   // of the last marker that went as a tombstone does; the zero value where none did
+	Released int64   // commit markers that went before that
+	Commits  Commits // those that stay
 }
 
 // Place is where a batch lies in a log.
@@ -126,7 +129,7 @@ func (p *Plan) keepRecords(e state.Entry) (state.Entry, bool, error) {
 func (p *Plan) appendBatch(dst []byte, e state.Entry, b record.Batch) (out []byte, same bool) {
 	switch {
 	case b.Control():
-		return p.appendMarker(dst, b)
+		return p.appendMarker(dst, e, b)
 	case b.Transactional():
 		return p.appendSettled(dst, e, b), false
 	}
@@ -217,6 +220,10 @@ func (p *Plan) count(e state.Entry) {
 	f.Tombstones += n.Tombstones
 	f.Before += n.Before
 	f.After += n.After
+	f.Released += n.Released
+	if n.Commits.Last > 0 {
+		f.Commits = Commits{n.Commits.Last, n.Commits.AppendTimeMs, f.Commits.Bytes + n.Commits.Bytes}
+	}
 	if n.Unmarked.Index > 0 {
 		f.Unmarked = n.Unmarked
 	}

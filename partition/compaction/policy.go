@@ -16,13 +16,15 @@ type Policy struct {
 // Log is a log as a policy sees it. Spans are in order. Bound is the last index that may be gone over:
 // committed, applied, and below what the newest durable snapshot covers. Cleaned is the index through which
 // this replica's log is clean, Waiting the lowest index of a tombstone in it that waits (0: none;
-// Facts.Waiting of the last pass), and Tombstones the index through which tombstones may go.
+// Facts.Waiting of the last pass), and Tombstones the index through which tombstones may go. Released are the
+// commit markers in the clean part, if all of them may go by now: they count as dirty.
 type Log struct {
 	Spans      []state.Span
 	Bound      uint64
 	Cleaned    uint64
 	Waiting    uint64
 	Tombstones uint64
+	Released   Commits
 }
 
 // Work is what a pass would do: go through index Through, at least what is clean. It is Worth it where enough is dirty,
@@ -63,13 +65,19 @@ func (p Policy) Weigh(nowMs int64, l Log) Work {
 		}
 		w.Through = max(w.Through, last)
 	}
+	// Unlike tombstones they force no pass: in a busy log every pass leaves some, and a large one would be rewritten without end.
+	released := min(float64(l.Released.Bytes), clean)
+	clean, dirty = clean-released, dirty+released
 	w.Dirty = int64(dirty)
 	w.Overdue = w.Through > l.Cleaned && p.MaxLagMs > 0 && nowMs-w.SinceMs >= p.MaxLagMs
+	if released > 0 {
+		w.SinceMs = min(w.SinceMs, l.Released.AppendTimeMs)
+	}
 	if l.Waiting > 0 && l.Waiting <= min(l.Tombstones, l.Cleaned) {
 		w.Worth, w.Overdue = true, true // nothing else would ever pay for it
 		return w
 	}
-	w.Worth = w.Through > l.Cleaned && (w.Overdue || dirty >= p.MinDirtyRatio*(dirty+clean))
+	w.Worth = (w.Through > l.Cleaned || released > 0) && (w.Overdue || dirty >= p.MinDirtyRatio*(dirty+clean))
 	return w
 }
 

@@ -17,6 +17,18 @@ func (b *Builder) Decided(stable record.Offset, aborted AbortedIn) {
 	b.stable, b.aborted = stable, aborted
 }
 
+// Release lets commit markers go through an index, however long tombstones stay. Who copies this log to another replica must not
+// give it a batch of that part before a pass has made it plain.
+func (b *Builder) Release(commits uint64) { b.commits = commits }
+
+// Commits are the commit markers that a pass has left: the index of the last one, when that was appended, in milliseconds since
+// 1970, and about how many bytes of the log all of them take. The zero value is none.
+type Commits struct {
+	Last         uint64
+	AppendTimeMs int64
+	Bytes        int64
+}
+
 // has reports whether a batch belongs to an aborted transaction.
 func (in AbortedIn) has(b record.Batch) bool {
 	if in == nil || !b.Transactional() {
@@ -44,14 +56,22 @@ func (p *Plan) appendSettled(dst []byte, e state.Entry, b record.Batch) []byte {
 	return dst
 }
 
-// appendMarker is appendBatch for a control batch, which waits and goes as a tombstone does.
-func (p *Plan) appendMarker(dst []byte, b record.Batch) (out []byte, same bool) {
-	if p.index > p.tombstones {
+// appendMarker is appendBatch for a control batch, which waits and goes as a tombstone does. One that commits may go sooner.
+func (p *Plan) appendMarker(dst []byte, e state.Entry, b record.Batch) (out []byte, same bool) {
+	m, err := b.Marker()
+	switch commits := err == nil && m.Commit; {
+	case p.index <= p.tombstones:
+		p.entry.Unmarked = Place{p.index, b.BaseOffset()}
+	case commits && p.index <= p.commits: // not Unmarked: abort markers in front of it stay
+		p.entry.Released++
+	case commits:
+		p.entry.Commits = Commits{p.index, e.AppendTimeMs, p.entry.Commits.Bytes + int64(state.FrameRoom+len(b))}
+		fallthrough
+	default:
 		p.entry.Waiting = p.index
 		return dst, true
 	}
 	// Invariant: no batch of its transaction is transactional any more, by an earlier pass or this one, which goes oldest first.
-	p.entry.Unmarked = Place{p.index, b.BaseOffset()}
 	if b.LastOffset()+1 < p.end {
 		return dst, false
 	}

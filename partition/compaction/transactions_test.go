@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
 )
 
 // Goal: each rule about transactions by itself. Method: short logs, one pass over all, and what is left in words.
@@ -49,6 +50,43 @@ func TestManyTransactionsLeaveLittle(t *testing.T) {
 		cleaned = l.last()
 		if n := len(l.batches(t)); n != 102 { // the markers of this round, the last committed records, the last header
 			t.Errorf("round %d: %d batches", round, n)
+		}
+	}
+}
+
+// Goal: only commit markers go before tombstones, and no aborted transaction is forgotten for them. Method: an abort and a tombstone,
+// then two commits in entries of their own, of which none, one or both are released.
+func TestCommitMarkersGoSooner(t *testing.T) {
+	by := func(id record.ProducerID, words string) record.Batch { return inside(plainly(t, words), id, 0) }
+	l := newLog().append(by(1, "a=1"), ending(1, false), by(2, "b="), ending(2, true))
+	first := l.last()
+	l.append(by(3, "c=1"), ending(3, true))
+	for _, c := range []struct {
+		commits, last uint64
+		want          string
+	}{
+		{0, l.last(), "0:-|1:marker|2:b=|3:marker 4:c=1|5:marker"},
+		{first, l.last(), "0:-|1:marker|2:b= 4:c=1|5:marker"},
+		{l.last(), 0, "0:-|1:marker|2:b= 4:c=1|5:-"},
+	} {
+		b := l.build(t, 0, l.last(), roomy)
+		b.Release(c.commits)
+		p := b.Plan(0, l.next())
+		got, f := strings.Join(l.rewrite(t, p).words(t), " "), p.Facts()
+		if got != c.want || f.Commits.Last != c.last || f.Unmarked != (Place{}) || f.Waiting != first {
+			t.Errorf("through %d: %s with %+v, want %s", c.commits, got, f, c.want)
+		}
+	}
+}
+
+// Goal: released markers pay for a pass as dirty bytes do, and force none. Method: a clean log of which they are little, and much.
+func TestReleasedMarkersCountAsDirty(t *testing.T) {
+	l := Log{Spans: []state.Span{{First: 1, Last: 10, Bytes: 1000, Sealed: true}}, Bound: 10, Cleaned: 10}
+	for bytes, worth := range map[int64]bool{0: false, 100: false, 600: true} {
+		l.Released = Commits{Last: 9, AppendTimeMs: 7, Bytes: bytes}
+		w := Policy{MinDirtyRatio: 0.5}.Weigh(50, l)
+		if w.Worth != worth || w.Overdue || w.Dirty != bytes || worth && w.SinceMs != 7 {
+			t.Errorf("%d bytes: %+v", bytes, w)
 		}
 	}
 }

@@ -129,6 +129,9 @@ func (h *host) rewrite(plan *compaction.Plan) {
 		if f := plan.Facts(); f.Dropped > 0 {
 			h.c.reached["records-dropped"]++
 		}
+		if err == nil && plan.Facts().Released > 0 {
+			h.c.reached["commit-markers-dropped"]++
+		}
 		if h.up && h.life == life {
 			h.live(0, func() {
 				h.step(partition.Compacted{

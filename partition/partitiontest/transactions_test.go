@@ -45,6 +45,7 @@ func TestTransactionSeeds(t *testing.T) {
 		"commit true, bump true", "commit false, bump true", "commit true, bump false", "commit false, bump false", "read-committed",
 		"late", "fenced", "recovered", "timed-out", "new-producer-id", "row-uncertain", "coordinator-stopped", "loaded-Ongoing",
 		"loaded-PrepareCommit", "loaded-PrepareAbort", "marker: invalid producer epoch", "committed-compacted", "trim", "installed",
+		"commit-markers-dropped",
 	} {
 		if last-first >= 99 && counts[what] == 0 {
 			t.Errorf("never reached: %s", what)
