@@ -30,6 +30,8 @@ type Transacted struct {
 	All, Committed []string      // values, in the order of the log
 	Position       record.Offset // of the last one that was committed
 	Open           string        // the transactional id whose transaction is open
+
+	Compacted string // a topic whose only record is "new", and whose commit markers may go; or none
 }
 
 // Topic is one topic with its settings and what was acknowledged. Records are in the order in which they were sent.
@@ -178,4 +180,18 @@ func Read(ctx context.Context, c *client.Client, topic string, n int) ([]client.
 		}
 	}
 	return all, nil
+}
+
+// FirstValue reads the oldest record of a topic with one partition.
+func FirstValue(ctx context.Context, c *client.Client, topic string) (string, error) {
+	k := c.Consumer()
+	defer k.Close()
+	err := k.Assign(ctx, topic, client.FromEarliest())
+	for err == nil {
+		records, failed := k.Poll(ctx)
+		if err = failed; len(records) > 0 {
+			return string(records[0].Value), err
+		}
+	}
+	return "", err
 }

@@ -19,6 +19,11 @@ func (x *Transacted) goesOn(t *testing.T, ctx context.Context, m *cluster.Member
 	if d, err := c.DescribeTransaction(ctx, x.Open); err != nil {
 		t.Fatalf("%+v, %v", d, err)
 	}
+	if x.Compacted != "" {
+		if value, err := FirstValue(ctx, c, x.Compacted); err != nil || value != "new" {
+			t.Errorf("topic %s begins with %q: %v", x.Compacted, value, err)
+		}
+	}
 	const later = "later"
 	if err := c.Transact(ctx, x.Open, func(tx *client.Tx) error {
 		for p := range record.Partition(Partitions) {

@@ -6,5 +6,5 @@
 //	cd ../released && go run ./tests/stored/write bf5240a
 //
 // With the word linked behind the commit, other members can reach the one that writes: its metadata is newer then. With the
-// word transactions some are committed, one is aborted, and one is open.
+// word transactions some are committed, one is aborted, and one is open; that waits half a minute for a pass of compaction.
 package main

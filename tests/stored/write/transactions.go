@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
@@ -29,6 +30,10 @@ func transact(ctx context.Context, m *cluster.Member, w stored.Written, pack fun
 	topic := client.NewTopic{Name: x.Topic, Partitions: stored.Partitions, Configs: map[string]string{"retention.ms": "-1"}}
 	if _, err := c.CreateTopic(ctx, topic); err != nil {
 		return err
+	}
+	x.Compacted = "settled"
+	if err := settle(ctx, c, x.Compacted); err != nil {
+		return fmt.Errorf("compact transactions: %w", err)
 	}
 	run := func(id, value string, then func() error) error {
 		x.All = append(x.All, value)
@@ -71,4 +76,26 @@ func transact(ctx context.Context, m *cluster.Member, w stored.Written, pack fun
 		return nil
 	}
 	return err
+}
+
+// settle commits two values of one key to a new compacted topic, and waits for the pass that takes the first.
+func settle(ctx context.Context, c *client.Client, topic string) error {
+	configs := map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "1"}
+	if _, err := c.CreateTopic(ctx, client.NewTopic{Name: topic, Partitions: 1, Configs: configs}); err != nil {
+		return err
+	}
+	for _, value := range []string{"old", "new"} {
+		if err := c.Transact(ctx, "steady", func(tx *client.Tx) error {
+			_, err := tx.Produce(ctx, client.Record{Topic: topic, Key: []byte("k"), Value: []byte(value)})
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	for {
+		if value, err := stored.FirstValue(ctx, c, topic); err != nil || value == "new" {
+			return err
+		}
+		<-time.After(time.Second)
+	}
 }
