@@ -157,7 +157,10 @@ func (m groupMember) shown(topic string, p record.Partition) (words []string) {
 			if err != nil {
 				m.t.Fatal(err)
 			}
-			for r := range b.Records(0) {
+			for r, err := range b.Records(0) {
+				if err != nil {
+					m.t.Fatal(err)
+				}
 				if words = append(words, fmt.Sprintf("%s=%s", r.Key, r.Value)); b.Control() {
 					words[len(words)-1] = "marker"
 				}

@@ -30,22 +30,31 @@ func TestWordCountExactlyOnce(t *testing.T) {
 
 // Goal: kill -9 neither makes nor loses money in a topology with ExactlyOnce, and books no transfer twice. Method: transfers
 // between accounts in several partitions; every balance that a reader of committed records sees is the one before and one of the
-// account's amounts, each of which comes once. The control is the same without ExactlyOnce.
+// account's amounts, each of which comes once.
 func TestBankExactlyOnce(t *testing.T) {
 	rng := rand.New(rand.NewPCG(22, uint64(*kills)))
-	transfer := func() string {
-		amount := 1 + rng.IntN(1_000_000)
-		return fmt.Sprintf("a%d=%d a%d=%d", rng.IntN(50), -amount, rng.IntN(50), amount)
-	}
-	transfers := entriesOf(10_000, transfer)
-	if faults := sumUnderKills(t, summing{ExactlyOnce: true}, transfers, rng); len(faults) > 0 {
+	if faults := sumUnderKills(t, summing{ExactlyOnce: true}, transfers(rng), rng); len(faults) > 0 {
 		t.Fatalf("%d faults, the first: %s", len(faults), faults[0])
 	}
-	for try := 0; len(sumUnderKills(t, summing{}, transfers[:len(transfers)/2], rng)) == 0; try++ { // a kill may fall on a commit
-		if try == 5 {
-			t.Fatal("the control repeats nothing")
+}
+
+// Goal: without ExactlyOnce updates come again after kill -9, and every sum is right all the same. Method: the same transfers; the last
+// update of each account is compared with the batch sum. That others are found twice is the control of the two tests above.
+func TestSumsAreExactByDefault(t *testing.T) {
+	rng := rand.New(rand.NewPCG(23, uint64(*kills)))
+	for range 5 { // all kills may fall on commits
+		if faults := sumUnderKills(t, summing{}, transfers(rng), rng); len(faults) > 0 {
+			return
 		}
 	}
+	t.Fatal("no update has come twice")
+}
+
+func transfers(rng *rand.Rand) []string {
+	return entriesOf(10_000, func() string {
+		amount := 1 + rng.IntN(1_000_000)
+		return fmt.Sprintf("a%d=%d a%d=%d", rng.IntN(50), -amount, rng.IntN(50), amount)
+	})
 }
 
 // entriesOf makes so many entries for each kill.
@@ -60,8 +69,9 @@ func entriesOf(each int, next func() string) []string {
 	return all
 }
 
-// sumUnderKills has entries summed up by members that kill themselves, and by a last one that does not. It returns what is wrong
-// with the updates. The entries come in parts, so that no life runs out of them before its kill.
+// sumUnderKills has entries summed up by members that kill themselves, and by a last one that does not. A wrong last sum fails the
+// test; what else is wrong with the updates is returned. The entries come in parts, so that no life runs out of them
+// before its kill.
 func sumUnderKills(t *testing.T, s summing, all []string, rng *rand.Rand) (faults []string) {
 	t.Helper()
 	s.Dir = t.TempDir()
@@ -79,7 +89,7 @@ func sumUnderKills(t *testing.T, s summing, all []string, rng *rand.Rand) (fault
 	s.KillAfter = 0
 	last := s.start(t)
 	defer last.Stop()
-	return judgeUpdates(all, readUpdates(t, last))
+	return judgeUpdates(t, all, readUpdates(t, last))
 }
 
 func writeEntries(t *testing.T, address string, part []string) {
@@ -150,7 +160,8 @@ func allCommitted(ctx context.Context, admin *kadm.Client, topic string) bool {
 }
 
 // judgeUpdates compares the steps between the sums of each key with its amounts. Their order depends on the partitions.
-func judgeUpdates(all []string, seen map[string][]int64) (faults []string) {
+func judgeUpdates(t *testing.T, all []string, seen map[string][]int64) (faults []string) {
+	t.Helper()
 	want := map[string][]int64{}
 	for _, entry := range all {
 		for key, amount := range amountsOf(entry) {
@@ -158,10 +169,17 @@ func judgeUpdates(all []string, seen map[string][]int64) (faults []string) {
 		}
 	}
 	if len(seen) != len(want) {
-		faults = append(faults, fmt.Sprintf("%d keys have updates, %d have amounts", len(seen), len(want)))
+		t.Fatalf("%d keys have updates, %d have amounts", len(seen), len(want))
 	}
 	for key, amounts := range want {
+		var sum int64
+		for _, amount := range amounts {
+			sum += amount
+		}
 		steps := slices.Clone(seen[key])
+		if last := steps[len(steps)-1]; last != sum {
+			t.Fatalf("the sum of %s is %d, its amounts make %d", key, last, sum)
+		}
 		for i := 1; i < len(steps); i++ {
 			steps[i] -= seen[key][i-1]
 		}

@@ -272,7 +272,10 @@ func TestDeadLettersStayInTheirTransaction(t *testing.T) {
 	for seed := range uint64(100) {
 		w := newExactWorld(t, rand.New(rand.NewPCG(seed, 4)), letters)
 		w.refuse = func(s task.Send) error {
-			for r := range s.Batch().Records(0) {
+			for r, err := range s.Batch().Records(0) {
+				if err != nil {
+					return err
+				}
 				if v, _ := serde.Int64.Decode(r.Value, serde.Info{}); s.Topic == results.Name && v%2 == 1 {
 					return fault.New(fault.InvalidRecord, "odd")
 				}
