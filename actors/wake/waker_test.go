@@ -19,7 +19,8 @@ type wakes struct {
 	silent  int          // how many times the log does not answer
 	room    atomic.Int64 // how many groups may live
 	woken   []string
-	refused []int // how many waited at each refusal that was told
+	count   atomic.Int64 // of woken, for who looks while more may come
+	refused []int        // how many waited at each refusal that was told
 }
 
 func (k *wakes) ports(actors.Identity) WakerPorts {
@@ -37,6 +38,7 @@ func (k *wakes) ports(actors.Identity) WakerPorts {
 				return fault.New(fault.ThrottlingQuotaExceeded, "full")
 			}
 			k.woken = append(k.woken, name)
+			k.count.Add(1)
 			return nil
 		},
 		Refused: func(waiting int, _ error) { k.refused = append(k.refused, waiting) },
@@ -97,8 +99,8 @@ func TestAgain(t *testing.T) {
 		synctest.Wait()
 		ref.Tell(Again{"g"})
 		ref.Tell(Again{"g"})
-		if synctest.Wait(); len(k.woken) > 0 {
-			t.Errorf("before the pause: %v", k.woken)
+		if synctest.Wait(); k.count.Load() > 0 {
+			t.Error("woken before the pause")
 		}
 		<-time.After(time.Minute)
 		if synctest.Wait(); !slices.Equal(k.woken, []string{"g"}) {

@@ -60,7 +60,8 @@ func TestKafkaNumbers(t *testing.T) {
 			t.Errorf("%s: number %d is none of Kafka's", c, c.Kafka())
 			continue
 		}
-		if c != Unknown && c.Retryable() && !k.Retriable {
+		// Kafka's table does not mark CONCURRENT_TRANSACTIONS, but every transactional producer asks again after it.
+		if c != Unknown && c != ConcurrentTransactions && c.Retryable() && !k.Retriable {
 			t.Errorf("%s is retryable, Kafka's %s is not", c, k.Message)
 		}
 	}
