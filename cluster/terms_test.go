@@ -177,13 +177,15 @@ func TestWaitingTopicsHearOfNewTerms(t *testing.T) {
 		m := startGroups(t, Config{})
 		defer func() { _ = m.Close() }()
 		p := m.directory.here.Load().byID[m.id.metadata]
-		for i := range 5 {
+		for i, refused := 0, 0; refused < 5; i++ {
 			name := fmt.Sprint("new-", i)
 			term := p.view.Load().Epoch
 			answer := m.makes(name)
 			m.restart(p)
-			if err := get(t, answer); fault.CodeOf(err) != fault.NotController {
-				t.Errorf("at the end of a term: %v", err)
+			if err := get(t, answer); fault.CodeOf(err) == fault.NotController {
+				refused++
+			} else if err != nil || i > 50 { // now and then the disk is quicker than the restart
+				t.Fatalf("at the end of a term: %v", err)
 			}
 			m.after(p, term)
 			err := get(t, m.makes(name))
