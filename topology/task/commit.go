@@ -16,6 +16,7 @@ type committer struct {
 	waiting *snapshot // not committed yet
 	flying  bool      // its Commit is on its way
 	retry   time.Time // not before, after an error
+	slow    bool      // the last Step that took records took long
 	overdue bool      // records wait for it
 }
 

@@ -98,6 +98,9 @@ func (c *Core) Step(now time.Time, in Input) (Effects, error) {
 		return Effects{Stopped: c.phase == phaseStopped && c.failure == nil}, c.over()
 	}
 	c.step = true
+	if c.taken > 0 {
+		c.commits.slow = c.long(now.Sub(c.now))
+	}
 	if now.After(c.now) {
 		c.now = now
 	}
@@ -249,6 +252,9 @@ func (c *Core) work() error {
 	}
 	if err := c.commit(); err != nil {
 		return err
+	}
+	if c.commits.overdue && !c.overdue() { // there was nothing to commit, so no answer will wake the records
+		c.commits.overdue, c.cut = false, true
 	}
 	if err := c.out.flush(c); err != nil {
 		return err

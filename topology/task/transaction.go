@@ -77,10 +77,16 @@ func (c *Core) commitTransaction(s *snapshot) (err error) {
 }
 
 // overdue reports whether records have to wait for the end of the open transaction. That takes several Steps, and with a slow record
-// in each of them it would never come in time.
+// in each of them it would never come in time. So what a slow record has written is committed before the next one begins.
 func (c *Core) overdue() bool {
 	s := c.commits.waiting
-	return s != nil && !s.ended && c.out.inTransaction && c.now.Sub(s.taken) > c.cfg.Graph.TransactionTimeout/overdueShare
+	ending := s != nil && !s.ended
+	return c.commits.slow && (ending || c.out.wrote) || ending && c.out.inTransaction && c.long(c.now.Sub(s.taken))
+}
+
+// long reports whether a time counts beside the timeout of a transaction.
+func (c *Core) long(d time.Duration) bool {
+	return c.exact && d > c.cfg.Graph.TransactionTimeout/overdueShare
 }
 
 // endTransaction lets what was held back leave.
