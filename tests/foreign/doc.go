@@ -32,6 +32,8 @@
 // What they wait for by themselves when a member of a cluster dies:
 //   - kafkajs 2.2.4 asks a coordinator that died until its retries are over, and then starts its consumer anew. By default
 //     that takes up to a minute.
+//   - aiokafka 0.14.0 does not look for a coordinator once it is told to stop, and repeats its last automatic commit for
+//     ever where the one it knew is gone (consumer/group_coordinator.py, ensure_coordinator_known). So its script commits first.
 //   - librdkafka goes back to a member that was away after up to 10 s (reconnect.backoff.max.ms), also when that one leads.
 //
 // Invariants: a test whose interpreter or library is not there skips and says so; every process listens on or talks

@@ -93,6 +93,7 @@ async def follow(address, group, topic):
             for records in (await c.getmany(timeout_ms=100)).values():
                 for m in records:
                     show(m)
+        await c.commit()  # finds the coordinator, which the commit in stop() does not: see doc.go
 
 
 class Owned(ConsumerRebalanceListener):
