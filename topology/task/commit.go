@@ -16,25 +16,32 @@ type committer struct {
 	waiting *snapshot // not committed yet
 	flying  bool      // its Commit is on its way
 	retry   time.Time // not before, after an error
-	slow    bool      // the last Step that took records took long
-	overdue bool      // records wait for it
+	endBy   time.Time // when what was written since the last snapshot is overdue; zero: nothing was, or not within a transaction
+	overdue bool      // user code waits for the end of a transaction
 }
 
 // snapshot is the positions at one moment. Outputs that were written before it have a round up to its own.
 type snapshot struct {
 	round     uint64
-	taken     time.Time
 	positions []record.Offset // by input
 	clock     plan.Clock
 	applied   bool // its rows are in the database
 
-	ending *Commit // that ends its transaction
-	staged bool
-	proof  string // in the notes of its positions, where staged rows depend on it
+	endBy  time.Time // when its transaction is overdue
+	ending *Commit   // that ends its transaction; nil until its rows are staged
+	proof  string    // in the notes of its positions, where staged rows depend on it
 	ended  bool
 }
 
 func (k *committer) busy() bool { return k.waiting != nil }
+
+// next is when a snapshot is due. However long the interval is, a transaction does not wait for it until its timeout.
+func (k *committer) next() time.Time {
+	if !k.endBy.IsZero() && k.endBy.Before(k.due) {
+		return k.endBy
+	}
+	return k.due
+}
 
 func (c *Core) dirty() bool {
 	for _, in := range c.inputs {
@@ -50,10 +57,10 @@ func (c *Core) dirty() bool {
 func (c *Core) snapshot() (taken bool, err error) {
 	k := &c.commits
 	if k.waiting != nil || !c.dirty() ||
-		c.phase == phaseRunning && c.now.Before(k.due) && !c.stores.full() {
+		c.phase == phaseRunning && c.now.Before(k.next()) && !c.stores.full() {
 		return false, nil
 	}
-	s := &snapshot{clock: c.Clock(), taken: c.now}
+	s := &snapshot{clock: c.Clock()}
 	c.observeClock(s.clock)
 	if c.stores.changed() {
 		c.stores.dirty.freeze()
@@ -62,8 +69,9 @@ func (c *Core) snapshot() (taken bool, err error) {
 		}
 	}
 	s.round = c.out.endRound()
-	if c.exact {
+	if c.transacts {
 		c.out.gate, c.out.wrote = s.round, false
+		s.endBy, k.endBy = c.endBy(), time.Time{}
 	}
 	for _, in := range c.inputs {
 		s.positions = append(s.positions, in.position)
@@ -84,7 +92,7 @@ func (c *Core) commit() error {
 	if k.waiting == nil || k.flying || c.now.Before(k.retry) || c.out.oldestRound() <= k.waiting.round {
 		return nil
 	}
-	if c.exact {
+	if c.transacts {
 		return c.commitTransaction(k.waiting)
 	}
 	if applied, err := c.apply(k.waiting); err != nil || !applied {
@@ -166,7 +174,7 @@ func (c *Core) takeCommitted(a Committed) error {
 	}
 	k.retry = time.Time{}
 	c.trim()
-	if c.exact {
+	if c.transacts {
 		return c.endTransaction(k.waiting)
 	}
 	k.waiting = nil
@@ -194,7 +202,7 @@ func (c *Core) trim() {
 func (c *Core) commitWake() time.Time {
 	switch k := &c.commits; {
 	case k.waiting == nil && c.dirty():
-		return k.due
+		return k.next()
 	case k.waiting != nil && !k.flying:
 		return k.retry
 	}

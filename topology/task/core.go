@@ -19,8 +19,8 @@ type Core struct {
 	out     *outbox
 	commits committer
 
-	exact    bool // its commits are transactions
-	takeOver takeOver
+	transacts bool // its commits are transactions
+	takeOver  takeOver
 
 	stores     *stores
 	view       *View // nil until it runs
@@ -69,7 +69,7 @@ func New(cfg Config) (*Core, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("make task %s: %w", cfg.ID, err)
 	}
-	c := &Core{cfg: cfg.withDefaults(), sub: cfg.Graph.Subs[cfg.ID.Sub], paused: cfg.Paused, exact: Transacts(cfg.Graph, cfg.ID)}
+	c := &Core{cfg: cfg.withDefaults(), sub: cfg.Graph.Subs[cfg.ID.Sub], paused: cfg.Paused, transacts: Transacts(cfg.Graph, cfg.ID)}
 	c.out, c.stores = newOutbox(c.cfg), newStores(c.sub, c.cfg.MaxDirtyBytes)
 	c.changelogs = newChangelogs(c.stores)
 	inst, err := c.sub.Open(runtimeOf{c})
@@ -98,9 +98,6 @@ func (c *Core) Step(now time.Time, in Input) (Effects, error) {
 		return Effects{Stopped: c.phase == phaseStopped && c.failure == nil}, c.over()
 	}
 	c.step = true
-	if c.taken > 0 {
-		c.commits.slow = c.long(now.Sub(c.now))
-	}
 	if now.After(c.now) {
 		c.now = now
 	}
@@ -247,14 +244,16 @@ func (c *Core) work() error {
 		return err
 	}
 	c.retryLocate()
-	if err := c.progress(); err != nil {
-		return err
-	}
-	if err := c.commit(); err != nil {
-		return err
-	}
-	if c.commits.overdue && !c.overdue() { // there was nothing to commit, so no answer will wake the records
-		c.commits.overdue, c.cut = false, true
+	for again := true; again; {
+		if err := c.progress(); err != nil {
+			return err
+		}
+		if err := c.commit(); err != nil {
+			return err
+		}
+		// Where there was nothing to commit, no answer will come to wake what has waited.
+		again = c.commits.overdue && !c.overdue()
+		c.commits.overdue = c.overdue()
 	}
 	if err := c.out.flush(c); err != nil {
 		return err
@@ -280,6 +279,9 @@ func (c *Core) progress() error {
 				}
 				c.drain(err)
 			}
+		}
+		if c.out.wrote {
+			c.commits.endBy = c.endBy()
 		}
 		early := c.stores.full()
 		if taken, err := c.snapshot(); !taken || !early {

@@ -60,7 +60,7 @@ func (c *Core) unstage(committed []Position) error {
 		return nil
 	}
 	row, there, err := db.Get(nil, stagedKey)
-	if err == nil && db.Mark() == nil && c.exact && slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
+	if err == nil && db.Mark() == nil && c.transacts && slices.ContainsFunc(c.stores.all, (*storeRows).onDiskAlone) {
 		return db.Apply(nil, c.restoredMark()) // only a mark tells another topology that what is staged is not its own
 	}
 	if err != nil || !there {

@@ -54,6 +54,7 @@ type stateWorld struct {
 	epoch   record.Epoch
 	core    *task.Core
 	now     time.Time
+	stepped time.Time // when the last Step began: slow user code moves now
 	wake    time.Time
 	jobs    []func()
 	zombies []func() // sends of former lives that may still arrive
@@ -70,11 +71,13 @@ type stateWorld struct {
 	crashed  bool
 	lastLife bool // none follows a RestartError
 	refuse   func(s task.Send) error
+	missing  string // a topic that does not exist
 	trims    []task.Trim
 
 	transactions transactions
-	checksWhole  bool // at each commit
-	transacts    bool // the task has taken them over
+	longest      time.Duration // that one was open
+	checksWhole  bool          // at each commit
+	transacts    bool          // the task has taken them over
 }
 
 func newStateWorld(t *testing.T, rng *rand.Rand, build func(*topology.Builder), opts ...topology.BuilderOption) *stateWorld {
@@ -163,6 +166,7 @@ func (w *stateWorld) step(i task.Input) {
 		return
 	}
 	was := w.running
+	w.stepped = w.now
 	e, err := w.core.Step(w.now, i)
 	if again := (*task.RestartError)(nil); errors.As(err, &again) && !w.lastLife {
 		w.crashes++
@@ -177,7 +181,7 @@ func (w *stateWorld) step(i task.Input) {
 		w.checkReplay()
 	}
 	w.wake, w.stopped = e.Wake, w.stopped || e.Stopped
-	if !e.Wake.IsZero() && !e.Wake.After(w.now) && len(e.Send) == 0 { // a batch that can leave cuts a Step short
+	if !e.Wake.IsZero() && !e.Wake.After(w.now) && len(e.Send) == 0 && !w.slow() { // a batch that can leave cuts a Step short
 		w.fail("wants to be woken %v ago: that would spin", w.now.Sub(e.Wake))
 	}
 	if w.event("stepped") {
@@ -195,6 +199,9 @@ func (w *stateWorld) step(i task.Input) {
 		})
 	})
 }
+
+// slow reports whether time has passed since the last Step began.
+func (w *stateWorld) slow() bool { return w.now.After(w.stepped) }
 
 // event lets the world crash now; true: it did.
 func (w *stateWorld) event(name string) bool {
@@ -295,11 +302,18 @@ func (w *stateWorld) settle() {
 func (w *stateWorld) advance(d time.Duration) {
 	end := w.now.Add(d)
 	for w.settle(); !w.stopped && !w.wake.IsZero() && !w.wake.After(end); w.settle() {
-		w.now = w.wake
+		w.pass(w.wake)
 		w.step(task.Tick{})
 	}
-	w.now = end
+	w.pass(end)
 	w.settle()
+}
+
+// pass moves the clock on to t.
+func (w *stateWorld) pass(t time.Time) {
+	if t.After(w.now) {
+		w.now = t
+	}
 }
 
 // statePorts is the world as one life of the task sees it.
@@ -344,7 +358,13 @@ func (p statePorts) Locate(_ task.ID, l task.Locate, done func(task.Located)) {
 }
 
 func (p statePorts) Describe(_ task.ID, d task.Describe, done func(task.Described)) {
-	p.w.later(func() { done(task.Described{Topic: d.Topic, Partitions: 1}) })
+	p.w.later(func() {
+		if d.Topic == p.w.missing {
+			done(task.Described{Topic: d.Topic, Err: fault.New(fault.UnknownTopicOrPartition, "there is no %s", d.Topic)})
+			return
+		}
+		done(task.Described{Topic: d.Topic, Partitions: 1})
+	})
 }
 
 func (p statePorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {

@@ -12,7 +12,7 @@ import (
 // everyRound lets all batches leave.
 const everyRound = math.MaxUint64
 
-// overdueShare is the part of its timeout, as a divisor, for which a transaction may end beside the records.
+// overdueShare is the part of its timeout, as a divisor, for which a transaction takes more records.
 const overdueShare = 10
 
 // takeOver is the request that makes the task's transactions those of this life.
@@ -25,7 +25,7 @@ type takeOver struct {
 // stand still, and fit each other.
 func (c *Core) tookOver() bool {
 	t := &c.takeOver
-	if !c.exact || t.done {
+	if !c.transacts || t.done {
 		return true
 	}
 	if !t.asked && t.pause.over(c.now) {
@@ -54,12 +54,12 @@ func (c *Core) takeTakenOver(a TakenOver) error {
 //
 // Invariant: the database has nothing that an abort could take back. So it is never wiped after a crash, and queries see
 // committed rows.
-func (c *Core) commitTransaction(s *snapshot) (err error) {
+func (c *Core) commitTransaction(s *snapshot) error {
 	if s.ended {
 		return c.applyEnded(s)
 	}
-	if !s.staged {
-		if s.staged, err = c.wroteRows(c.stage(s)); !s.staged {
+	if s.ending == nil {
+		if staged, err := c.wroteRows(c.stage(s)); !staged {
 			return err
 		}
 		s.ending = c.commitOf(s)
@@ -76,17 +76,23 @@ func (c *Core) commitTransaction(s *snapshot) (err error) {
 	return nil
 }
 
-// overdue reports whether records have to wait for the end of the open transaction. That takes several Steps, and with a slow record
-// in each of them it would never come in time. So what a slow record has written is committed before the next one begins.
-func (c *Core) overdue() bool {
-	s := c.commits.waiting
-	ending := s != nil && !s.ended
-	return c.commits.slow && (ending || c.out.wrote) || ending && c.out.inTransaction && c.long(c.now.Sub(s.taken))
+// endBy is when the transaction that is being written is overdue. Its time begins with the Step that first writes for it, and a
+// Step's time is from before its user code: a slow call counts against its own transaction.
+func (c *Core) endBy() time.Time {
+	if !c.commits.endBy.IsZero() {
+		return c.commits.endBy
+	}
+	return c.now.Add(c.cfg.Graph.TransactionTimeout / overdueShare)
 }
 
-// long reports whether a time counts beside the timeout of a transaction.
-func (c *Core) long(d time.Duration) bool {
-	return c.exact && d > c.cfg.Graph.TransactionTimeout/overdueShare
+// overdue reports whether user code has to wait for the end of a transaction. That takes several Steps, and with a slow call in
+// each of them it would never come in time.
+//
+// Invariant: no transaction is open for longer than its share of the timeout, one call of user code, and its commit.
+func (c *Core) overdue() bool {
+	passed := func(t time.Time) bool { return !t.IsZero() && !c.now.Before(t) }
+	s := c.commits.waiting
+	return passed(c.commits.endBy) || s != nil && !s.ended && passed(s.endBy)
 }
 
 // endTransaction lets what was held back leave.
@@ -114,7 +120,7 @@ func (c *Core) applyEnded(s *snapshot) error {
 // took too long, somebody aborted it by hand, or a former life came late with its TakeOver.
 func (c *Core) overtaken(err error) error {
 	switch code := fault.CodeOf(err); {
-	case !c.exact:
+	case !c.transacts:
 	case code == fault.ProducerFenced, code == fault.InvalidProducerEpoch, code == fault.InvalidTransactionState,
 		code == fault.TransactionAbortable, code == fault.InvalidProducerIDMapping:
 		return &RestartError{fmt.Errorf("its transaction was aborted (by hand, by another life of the task, or after %s): %w",

@@ -19,9 +19,10 @@ import (
 type transactions struct {
 	owner     record.Epoch // the life that may write; 0: none
 	open      []written
-	ending    bool // a Commit was asked for, and has not succeeded
-	ended     bool // but the transaction has
-	forgetful bool // negative control: an abort takes nothing back
+	began     time.Time // with the first of them
+	ending    bool      // a Commit was asked for, and has not succeeded
+	ended     bool      // but the transaction has
+	forgetful bool      // negative control: an abort takes nothing back
 }
 
 // written is a batch of the open transaction.
@@ -82,6 +83,9 @@ func (p statePorts) within(s task.Send, l *partLog) error {
 	case x.ending:
 		p.w.fail("a batch is sent while its transaction ends")
 	}
+	if len(x.open) == 0 {
+		x.began = p.w.now
+	}
 	x.open = append(x.open, written{l, len(l.batches)})
 	return nil
 }
@@ -97,6 +101,9 @@ func (p statePorts) end(c task.Commit) error {
 		return err
 	}
 	if !x.ended {
+		if len(x.open) > 0 {
+			p.w.longest = max(p.w.longest, p.w.now.Sub(x.began))
+		}
 		x.mark(true)
 		x.ended = true
 		for _, o := range c.Offsets {
