@@ -7,16 +7,19 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology"
 )
 
 const (
-	throughTopic = "end to end/through a topic"
-	throughState = "end to end/through a stateful topology"
-	flowBytes    = 100
+	throughTopic       = "end to end/through a topic"
+	throughState       = "end to end/through a stateful topology"
+	throughRepartition = "end to end/through a repartition topic"
+	flowBytes          = 100
 )
 
 // endToEnd writes at a rate, durably, and reads beside: the same topic, or what a topology makes of it that changes a
-// row for every record.
+// row for every record, or one that only repartitions.
 func (c settings) endToEnd(dir string, out *measure.Results, n int) error {
 	m, err := startMember(dir)
 	if err != nil {
@@ -24,9 +27,17 @@ func (c settings) endToEnd(dir string, out *measure.Results, n int) error {
 	}
 	x := newModifier("flow", true)
 	x.probe.Store(true)
-	err = m.create(1, "plain", x.app+"-changes", x.app+"-probes")
-	subjects := []struct{ name, from, to string }{
-		{throughTopic, "plain", "plain"}, {throughState, x.app + "-changes", x.app + "-probes"},
+	spread := topology.NewBuilder("spread")
+	topology.From(spread, topology.NewTopic("before", serde.Bytes, serde.Bytes)).Repartition("again").
+		To(topology.NewTopic("behind", serde.Bytes, serde.Bytes))
+	err = m.create(1, "plain", x.app+"-changes", x.app+"-probes", "before", "behind")
+	subjects := []struct {
+		name, from, to string
+		through        *topology.Builder
+	}{
+		{throughTopic, "plain", "plain", nil},
+		{throughState, x.app + "-changes", x.app + "-probes", x.builder()},
+		{throughRepartition, "before", "behind", spread},
 	}
 	for i := range subjects {
 		if err != nil {
@@ -34,12 +45,12 @@ func (c settings) endToEnd(dir string, out *measure.Results, n int) error {
 		}
 		s := subjects[(i+n)%len(subjects)]
 		run := func() error { return c.flowOnce(m, s.name, s.from, s.to, out, n) }
-		if s.from == s.to {
+		if s.through == nil {
 			err = run()
 			continue
 		}
 		var a app
-		if a, err = m.run(x.builder()); err == nil {
+		if a, err = m.run(s.through); err == nil {
 			err = errors.Join(run(), a.stop())
 		}
 	}

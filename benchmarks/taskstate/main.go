@@ -68,6 +68,7 @@ var parts = []struct {
 	{"flow", settings.endToEnd, func(_ settings, out *measure.Results) {
 		out.Ratio("p50_ms", throughState, throughTopic, "≤ 3")
 		out.Ratio("p99_ms", throughState, throughTopic, "≤ 3")
+		out.Ratio("p50_ms", throughRepartition, throughTopic, "")
 	}},
 	{"memory", settings.memory, func(c settings, out *measure.Results) {
 		out.Bar("anon_mb", c.fullName(), "≤ 500")

@@ -48,6 +48,7 @@ func TestQuick(t *testing.T) {
 		"# ratio changes_per_s read-modify-write/changelog/uniform / read-modify-write/no changelog/uniform = ",
 		"# records_per_s of restore through a member = ", "# first_output_ms of restart on the same disk = ",
 		"# ratio p99_ms end to end/through a stateful topology / end to end/through a topic = ",
+		"# ratio p50_ms end to end/through a repartition topic / ",
 		"# first_output_ms of exactly once/after kill -9 = ",
 		"# anon_mb of 4 tasks of 50 keys = ", "# anon_mb_each of 4 idle tasks = ",
 	} {
