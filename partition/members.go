@@ -225,6 +225,7 @@ func (r *Replica) applyMembers(e state.Entry) {
 	got := r.node.ApplyConfChange(change)
 	must(got.Equivalent(conf) == nil, "entry %d makes the membership %v, raft says %v", e.Index, conf, *got)
 	r.viewStale = true
+	r.askAnew()
 	r.cfg.Logger.Info("replicas changed", "partition", r.cfg.Name, "index", e.Index, "voters", conf.Voters,
 		"outgoing", conf.VotersOutgoing, "learners", conf.Learners)
 }

@@ -77,6 +77,17 @@ func (r *Replica) askReadIndex() {
 	r.node.ReadIndex(binary.BigEndian.AppendUint64(nil, r.reading.asked))
 }
 
+// askAnew gives up the round that is under way, for one more that all who wait share. Raft counts the answers to a round only when
+// one arrives, and none does once the peers have left.
+func (r *Replica) askAnew() {
+	r.reading.underWay = false
+	for i := range r.queries {
+		if q := &r.queries[i]; !q.known {
+			q.round = 0
+		}
+	}
+}
+
 func (r *Replica) takeReadIndex(round, index uint64) {
 	if round == r.reading.asked {
 		r.reading.underWay = false

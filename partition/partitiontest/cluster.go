@@ -84,6 +84,7 @@ type Cluster struct {
 	part      *part // not nil: it is one partition of several, and their clients are its only ones
 	hosts     []*host
 	mover     *mover
+	commander *commander // nil without a machine
 	net       network
 	clients   []*client
 	tasks     []*task
@@ -172,7 +173,8 @@ func newCluster(o Options, l *loop, p *part) *Cluster {
 		h.begin()
 	}
 	if o.Machine {
-		c.after(0, (&commander{c: c}).tick)
+		c.commander = &commander{c: c}
+		c.after(0, c.commander.tick)
 	}
 	if o.Trim {
 		c.scheduleTrims()
@@ -245,6 +247,7 @@ func (c *Cluster) Run() *History {
 	if !c.runUntil(2*time.Minute, c.quiet) {
 		c.history.fail("P9", "the clients were not done two minutes after the last fault: %s", c.state())
 	}
+	c.commander.checkAnswered()
 	for _, h := range c.hosts {
 		h.crash() // what is read below comes from what is durable
 	}

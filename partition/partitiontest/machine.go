@@ -92,6 +92,19 @@ type commander struct {
 	c     *Cluster
 	next  uint64
 	acked uint64
+
+	answered time.Time // when the last question was that has its answer
+}
+
+// checkAnswered: P9, in peace a question is answered, without a restart or an election that would clear what is stuck.
+func (m *commander) checkAnswered() {
+	if m == nil {
+		return
+	}
+	since := m.c.now
+	if !m.c.runUntil(30*time.Second, func() bool { return m.answered.After(since) }) {
+		m.c.history.fail("P9", "no question was answered for 30 s: %s", m.c.state())
+	}
 }
 
 func (m *commander) tick() {
@@ -124,7 +137,7 @@ func (m *commander) tick() {
 }
 
 func (m *commander) ask(h *host) {
-	floor := m.acked
+	floor, asked := m.acked, m.c.now
 	if m.c.o.Break == AskAnyone {
 		if h = m.c.hosts[m.c.rng.IntN(len(m.c.hosts))]; h.replica != nil && h.ledger.highest < floor {
 			m.c.history.fail("P10", "host %d answers %d, but %d was acknowledged before the question", h.id,
@@ -139,6 +152,7 @@ func (m *commander) ask(h *host) {
 			return
 		}
 		m.c.reached["query"]++
+		m.answered = asked
 		if got := r.Answer.(uint64); got < floor {
 			m.c.history.fail("P10", "host %d answers %d, but %d was acknowledged before the question", h.id, got, floor)
 		}

@@ -28,6 +28,38 @@ func (c *Cluster) change(t *testing.T, wanted ...record.ReplicaID) {
 	c.await(t, "all to be even", func() bool { return c.mover.done() && c.converged() })
 }
 
+// Goal: a leader whose peers leave while it asks them whether it still leads goes on answering questions. Method: a new question
+// behind every answer, so that one is under way at each step of the change.
+func TestQuestionsOutliveTheirPeers(t *testing.T) {
+	for s := range uint64(20) {
+		c := scripted(t, Options{Seed: s, Machine: true})
+		l, answers := c.leader(), 0
+		var ask func()
+		ask = func() {
+			l.ask(func(req partition.ReqID) partition.Input {
+				return partition.Query{Req: req, Deadline: c.now.Add(time.Second)}
+			}, func(r partition.Reply) {
+				if r.Err != nil {
+					t.Fatalf("seed %d: %v", s, r.Err)
+				}
+				answers++
+				c.after(100*time.Microsecond, ask)
+			})
+		}
+		ask()
+		c.mover.wanted = []record.ReplicaID{l.id}
+		l.ask(func(req partition.ReqID) partition.Input {
+			return partition.ChangeMembers{Req: req, Voters: c.mover.wanted, Deadline: c.now.Add(time.Second)}
+		}, func(partition.Reply) { c.mover.reached() })
+		c.await(t, "the change", l.agreesAlone)
+		before := answers
+		c.await(t, "more answers", func() bool { return answers > before+10 })
+	}
+}
+
+// agreesAlone reports whether a host knows that it is the only member.
+func (h *host) agreesAlone() bool { return len(h.c.mover.members) == 1 && h.agrees() }
+
 // Goal: a group grows from one replica to three and five, gives up four of them, its leader too, and goes on; what it
 // holds stays. Method: change the replicas step by step with a value before each.
 func TestGrowAndShrink(t *testing.T) {

@@ -138,6 +138,7 @@ func TestCheckersSee(t *testing.T) {
 		{"read behind the high watermark", "P4", "was read as", Options{Break: ReadAhead}},
 		{"forget the vote", "P5", "both lead", Options{Break: ForgetVote, Hunt: true}},
 		{"leave a majority cut off", "P9", "not done", Options{Break: NeverHeal}},
+		{"leave a majority cut off", "P9", "no question was answered", Options{Break: NeverHeal, Machine: true}},
 		{"ask anyone", "P10", "before the question", Options{Break: AskAnyone, Machine: true}},
 		{"forget the log start", "P4", "log start went back", Options{Break: ForgetStart, Trim: true}},
 		{"cut off too much", "P4", "can't read offset", Options{Break: TrimTooMuch, Trim: true}},
