@@ -149,7 +149,7 @@ func (j *journal) checkStable(h *host, v *segment.View) {
 	if end := v.HighWatermark; end > 0 && end <= j.end() {
 		// A follower that was sent a snapshot or a compacted log may know of ends that lie behind what it has.
 		want := max(j.lines[end-1].stable, v.LogStart)
-		if stable < want || stable > want && (v.Ready || !j.c.o.Compact && !j.c.o.Trim) {
+		if stable < want || stable > want && (v.Ready || !j.c.o.Compact && !j.c.o.Trim && !j.c.o.Move) {
 			j.fail("T4", "host %d calls %d of %d stable, open transactions begin at %d", h.id, stable, end, want)
 		}
 	}

@@ -20,7 +20,7 @@ const (
 )
 
 // Transactions is a run of a partition of coordinators and some of records, each with replicas and faults of its own. Of
-// Options it takes Seed, Replicas, Chaos (default 10 s), Trim, Compact and Break. Not safe for concurrent use.
+// Options it takes Seed, Replicas, Chaos (default 10 s), Trim, Compact, Move and Break. Not safe for concurrent use.
 //
 // The last transactional id speaks the protocol before version 2. That is safe only while no message arrives after its sender
 // has given up, so the network spares it that. What belongs to the others may come at any time, and twice.
@@ -53,7 +53,7 @@ func (p *part) stepped(h *host, eff partition.Effects) {
 func NewTransactions(o Options) *Transactions {
 	o.Chaos = orDefault(o.Chaos, 10*time.Second)
 	w := &Transactions{loop: newLoop(o.Seed), o: o, coordinators: map[seat]*coordinator{}}
-	each := Options{Seed: o.Seed, Replicas: o.Replicas, Chaos: o.Chaos, Compact: o.Compact, BucketBytes: 6 << 10}
+	each := Options{Seed: o.Seed, Replicas: o.Replicas, Chaos: o.Chaos, Compact: o.Compact, Move: o.Move, BucketBytes: 6 << 10}
 	w.rows = newCluster(each, w.loop, &part{machine: func() partition.Machine { return txn.New() }, step: w.rowsStepped})
 	for i := range record.Partition(dataPartitions) {
 		each.Compact, each.Trim = o.Compact && i == 1, o.Trim && i == 2
@@ -94,10 +94,13 @@ func (w *Transactions) Run() []string {
 		c.heal()
 	}
 	if !w.await(30*time.Second, func() bool { return !slices.ContainsFunc(w.lives, (*transactor).busy) }) {
-		w.history.fail("P9", "producers were not done 30 s after the last fault")
+		w.history.fail("P9", "producers were not done 30 s after the last fault; coordinators: %s", w.rows.state())
 	}
 	w.runUntil(maxLate, nil)
 	w.await(20*time.Second, func() bool { return !slices.ContainsFunc(w.logs, (*journal).waits) })
+	if !w.await(2*time.Minute, func() bool { return !slices.ContainsFunc(all, func(c *Cluster) bool { return !c.mover.done() }) }) {
+		w.history.fail("P9", "replicas were still moving two minutes after the last fault")
+	}
 	for _, c := range all {
 		for _, h := range c.hosts {
 			h.crash() // what is read below comes from what is durable

@@ -12,7 +12,7 @@ import (
 var txnSeeds = flag.Int("txn-seeds", 12, "how many seeds TestTransactionSeeds runs")
 
 func transactionsFor(seed uint64) Options {
-	return Options{Seed: seed, Replicas: []int{5, 3, 3}[seed%3], Trim: seed%2 == 0, Compact: seed%4 < 2}
+	return Options{Seed: seed, Replicas: []int{5, 3, 3}[seed%3], Trim: seed%2 == 0, Compact: seed%4 < 2, Move: seed%5 < 2}
 }
 
 func transact(t *testing.T, o Options) (*Transactions, []string) {
@@ -22,7 +22,7 @@ func transact(t *testing.T, o Options) (*Transactions, []string) {
 }
 
 // Goal: transactions are atomic, durable and end, whatever happens to coordinators, partitions and producers. Method: seeds
-// with 3 and 5 replicas; so many of them must also reach the paths that the faults are there for. -txn-seeds and -seed choose.
+// with 3 and 5 replicas, which in some come and go; so many of them must also reach the paths that the faults are there for. -txn-seeds and -seed choose.
 func TestTransactionSeeds(t *testing.T) {
 	first, last := uint64(1), uint64(*txnSeeds)
 	if *seed != 0 {
@@ -45,7 +45,7 @@ func TestTransactionSeeds(t *testing.T) {
 		"commit true, bump true", "commit false, bump true", "commit true, bump false", "commit false, bump false", "read-committed",
 		"late", "fenced", "recovered", "timed-out", "new-producer-id", "row-uncertain", "coordinator-stopped", "loaded-Ongoing",
 		"loaded-PrepareCommit", "loaded-PrepareAbort", "marker: invalid producer epoch", "committed-compacted", "trim", "installed",
-		"commit-markers-dropped",
+		"commit-markers-dropped", "removed", "lost",
 	} {
 		if last-first >= 99 && counts[what] == 0 {
 			t.Errorf("never reached: %s", what)
