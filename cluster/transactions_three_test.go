@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -149,6 +151,46 @@ func transactUnderFaults(w *trio, rng *rand.Rand, bump bool) {
 	if at := stablePosition(w.t, x.at, "g"); at != last {
 		w.t.Errorf("the group is at %d, want %d", at, last)
 	}
+}
+
+// Goal: what a member alone knows of transactions reaches the replicas that it gets later: an aborted one stays hidden, and an open
+// one is committed by the others. Method: fake time; two members join, and the first is closed once all has three replicas.
+func TestTransactionsGoFromOneMemberToThree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMembers(t, 1, 1)
+		defer w.close()
+		w.spread(t.Context(), "t", []record.MemberID{1}, []record.MemberID{1})
+		x := newTransactor(t, w.member(1), "x", 10*time.Minute, true)
+		x.write(2, "a")
+		x.end(true)
+		x.write(2, "aborted")
+		x.end(false)
+		x.write(2, "b")
+		x.position("g", 7)
+
+		for w.size < 3 {
+			w.size++
+			w.start(w.size)
+		}
+		w.until("the vote of all", func() bool { return w.voters() == 3 })
+		refusedWith(t, "more replicas", answerOf(t, func(deadline time.Time, done func([]broker.TopicResult)) {
+			x.at.cluster.AlterReplicas(broker.Who{}, []broker.ReplicaCount{{Topic: "t", Replicas: 3}}, false, deadline, done)
+		})[0].Err, fault.None)
+		w.until("three replicas of all", func() bool {
+			return !slices.ContainsFunc(w.member(2).table.Load().TopicsByName(), func(topic *placement.Topic) bool {
+				return slices.ContainsFunc(topic.Partitions, func(p placement.Partition) bool { return len(p.Replicas) < 3 || p.Next != nil })
+			})
+		})
+
+		w.stop(1)
+		x.at = w.member(2)
+		x.write(2, "c")
+		x.end(true)
+		settles(t, w.member(3), 2, "a", "b", "c")
+		if at := stablePosition(t, w.member(3), "g"); at != 7 {
+			t.Errorf("the group is at %d", at)
+		}
+	})
 }
 
 // Goal: in the middle of an upgrade transactions are refused at once, with a reason and so that clients try again, and nothing
