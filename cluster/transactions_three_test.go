@@ -193,23 +193,48 @@ func TestTransactionsGoFromOneMemberToThree(t *testing.T) {
 	})
 }
 
+// runsBuild has member 3 register as of a build that reads the metadata up to a version.
+func (w *trio) runsBuild(ctx context.Context, newest uint32) {
+	m := w.member(3)
+	if err := m.askController(ctx, func(d time.Time) any {
+		r := m.registration("m3:9092", d)
+		r.Newest = newest
+		return r
+	}); err != nil {
+		w.t.Fatal(err)
+	}
+	for n := 1; n <= w.size; n++ {
+		w.until("the news", func() bool { return w.member(n).table.Load().Members[3].Newest == newest })
+	}
+}
+
+// Goal: in the middle of an upgrade a host takes no tasks that would stand still with it, says so once, and can end at once; it
+// begins when the upgrade is over. Method: a member registers as of the build before.
+func TestHostsWaitForAnUpgrade(t *testing.T) {
+	withHosts(t, 1, func(w *hosts) {
+		w.runsBuild(w.ctx, 6)
+		w.run(1, 2)
+		<-time.After(time.Minute)
+		if a, said := w.table(), w.logged("member 3 reads up to 6; finish the upgrade"); len(a.Hosts)+len(a.Tasks) > 0 || said != 2 {
+			w.t.Errorf("%d hosts have %d tasks, and said %d times why they wait", len(a.Hosts), len(a.Tasks), said)
+		}
+		began := time.Now()
+		if w.stop(2); time.Since(began) > time.Second {
+			w.t.Errorf("a Run that waits ends after %s", time.Since(began))
+		}
+		w.runsBuild(w.ctx, meta.Newest)
+		w.shared(salesTasks, 0, 0)
+		w.sell(1, "x")
+		w.counted(w.member(2))
+	})
+}
+
 // Goal: in the middle of an upgrade transactions are refused at once, with a reason and so that clients try again, and nothing
 // is written that the earlier build cannot read; afterwards they work. Method: a member registers as of the build before.
 func TestTransactionsWaitForAnUpgrade(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		t := w.t
-		runs := func(newest uint32) {
-			m := w.member(3)
-			if err := m.askController(ctx, func(d time.Time) any {
-				r := m.registration("m3:9092", d)
-				r.Newest = newest
-				return r
-			}); err != nil {
-				t.Fatal(err)
-			}
-			w.until("the news", func() bool { return w.member(2).table.Load().Members[3].Newest == newest })
-		}
-		runs(6)
+		w.runsBuild(ctx, 6)
 		begin := time.Now()
 		err := tryInit(t, w.member(2), "x", time.Minute).Err
 		if !fault.CodeOf(err).Retryable() || !strings.Contains(err.Error(), "member 3") || time.Since(begin) > time.Second {
@@ -218,7 +243,7 @@ func TestTransactionsWaitForAnUpgrade(t *testing.T) {
 		if synctest.Wait(); w.member(1).table.Load().Topics[config.TransactionsTopic] != nil {
 			t.Error("the topic was made")
 		}
-		runs(meta.Newest)
+		w.runsBuild(ctx, meta.Newest)
 		refusedWith(t, "afterwards", tryInit(t, w.member(2), "x", time.Minute).Err, fault.None)
 		if made := w.member(2).table.Load().Topics[config.TransactionsTopic]; len(made.Partitions[0].Replicas) != 3 || !made.Config.Compact {
 			t.Errorf("%+v", made)

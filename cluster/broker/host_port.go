@@ -185,6 +185,9 @@ func (p *HostPort) Commit(who Who, c host.Commit, deadline time.Time, done func(
 	p.Cluster.Commit(commit, done)
 }
 
+// Upgrading implements host.Port.
+func (p *HostPort) Upgrading() error { return upgrading(p.Broker.Table()) }
+
 // TakeOver implements host.Port.
 func (p *HostPort) TakeOver(who Who, id string, timeout time.Duration, deadline time.Time, done func(host.Transactor, error)) {
 	ask := InitProducer{Who: who, TransactionalID: &id, Timeout: timeout, ID: record.NoProducer, Epoch: -1, Deadline: deadline}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -278,18 +279,31 @@ func (b *Broker) transactionsTopic(id string, deadline time.Time, done func(*pla
 		done(t, err)
 		return
 	}
-	made := func(t *placement.Topic, err error) {
-		if fault.CodeOf(err) == fault.UnsupportedVersion {
-			err = fault.New(fault.CoordinatorNotAvailable, "transactions begin when every member has a build that knows them: %w", err).
-				WithHint("finish the upgrade of all members, then try again")
-		}
-		done(t, Coordination(err))
-	}
-	if err := meta.KnowTransactions(table); err != nil { // a controller of an earlier build would make the topic
-		made(nil, err)
+	if err := upgrading(table); err != nil { // a controller of an earlier build would make the topic
+		done(nil, err)
 		return
 	}
-	b.internalTopic(config.TransactionsTopic, config.TransactionsPartitions, deadline, made)
+	b.internalTopic(config.TransactionsTopic, config.TransactionsPartitions, deadline, func(t *placement.Topic, err error) {
+		done(t, Coordination(afterUpgrade(err)))
+	})
+}
+
+// upgrading refuses while transactions wait for a member with an earlier build. Error: fault.CoordinatorNotAvailable.
+func upgrading(table *placement.Table) error {
+	if table.Topics[config.TransactionsTopic] != nil {
+		return nil
+	}
+	return afterUpgrade(meta.KnowTransactions(table))
+}
+
+// afterUpgrade turns the refusal of the topic of transactions for a member's build into one at which clients ask again.
+func afterUpgrade(err error) error {
+	var refusal *fault.Error
+	if !errors.As(err, &refusal) || refusal.Code != fault.UnsupportedVersion {
+		return err
+	}
+	return fault.New(fault.CoordinatorNotAvailable, "transactions begin when every member has a build that knows them: %s", refusal.Message).
+		WithHint("finish the upgrade of all members, then try again")
 }
 
 func (b *Broker) by(deadline time.Time) time.Time {

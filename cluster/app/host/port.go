@@ -171,6 +171,8 @@ type Groups struct {
 
 // Transactions make batches and positions count together. One begins with the first of them.
 type Transactions interface {
+	// Upgrading says why there can be none yet: a member has a build without them. It does not block.
+	Upgrading() error
 	// TakeOver fences who had a transactional id before, and answers when what they have left open has ended.
 	TakeOver(who caller.Who, id string, timeout time.Duration, deadline time.Time, done func(Transactor, error))
 	// End commits or aborts, and is answered when readers see that. It tells who writes the next transaction, whose sequences

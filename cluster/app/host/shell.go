@@ -189,6 +189,10 @@ func (s *shell) carryStandbys(v *view, e effects) {
 
 // offer sends an offer. One that gets lost has to leave time for another within the lease.
 func (s *shell) offer(c actors.Context, v *view, o placement.Offer) {
+	if err := s.h.unfit(v); err != nil && !o.Gone {
+		s.h.tell(v, offered{err: err})
+		return
+	}
 	within := stopTimeout
 	if v.shared {
 		within = placement.HostTrust / 2

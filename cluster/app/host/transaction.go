@@ -10,6 +10,16 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
+// unfit says why this host must not ask for tasks yet: they would stand still here, while a host of an earlier build works on them.
+func (h *Host) unfit(v *view) error {
+	for sub := range v.graph.Subs {
+		if v.shared && task.Transacts(v.graph, task.ID{Sub: sub}) {
+			return h.c.Port.Upgrading()
+		}
+	}
+	return nil
+}
+
 // TakeOver implements task.Ports. The transactional id is the name of the task.
 func (p *taskPorts) TakeOver(id task.ID, t task.TakeOver, done func(task.TakenOver)) {
 	if err := p.life.Err(); err != nil { // it would fence the life that follows

@@ -1,0 +1,212 @@
+package real
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/stateful"
+)
+
+var upgradeFrom = flag.String("upgrade-from", "", "upgrade a cluster from this commit, which has no transactions; the last such is 8434e65")
+
+// Goal: a cluster of a build without transactions becomes one of this build member by member, and a member can go back until the
+// last one has come. Meanwhile producers and groups go on, and whoever needs a transaction is told to wait and why. Nothing is lost,
+// and nothing is counted twice. Method: three programs with a stateful topology, under load; each is stopped in good order and
+// started on its directory as the other build. At the end the store is compared with a batch; the control lacks an order.
+func TestRollingUpgrade(t *testing.T) {
+	if *upgradeFrom == "" || testing.Short() {
+		t.Skip("only with -upgrade-from COMMIT and without -short: it builds that commit")
+	}
+	earlier, this := harness.EarlierTests(t, *upgradeFrom, "./tests/real"), os.Args[0]
+	u := startUpgrade(t, earlier)
+	stopLoad := load(t, u.Brokers(), 0, &u.acked, kgo.MaxBufferedRecords(20))
+	defer stopLoad()
+	leave := u.group.consume(t, u.Brokers(), "readers")
+	defer leave()
+	stopOrders := u.ledger.Feed(t, u.Kafka[0], 0)
+	defer stopOrders()
+	u.awaitTraffic()
+	for _, step := range []struct {
+		member int
+		build  string
+	}{{0, this}, {0, earlier}, {0, this}, {1, this}} {
+		if u.replace(step.member, step.build); step.build == earlier {
+			stateful.AwaitShared(t, u.Servers[0], 3)
+		} else {
+			u.awaitWaiting(step.member)
+		}
+		u.awaitTraffic()
+	}
+	u.replace(2, this)
+	stateful.AwaitShared(t, u.Servers[0], 3)
+	u.awaitTraffic()
+	stopOrders()
+	stopLoad()
+
+	u.checkTransactions()
+	harness.Await(t, limit, func() bool { return u.group.caughtUp(&u.acked) }, "the group to read everything")
+	if faults := append(check(t, u.Brokers(), &u.acked), u.group.missing(&u.acked)...); len(faults) > 0 {
+		t.Errorf("%d faults, the first ones %v", len(faults), faults[:min(5, len(faults))])
+	}
+	leave()
+	u.checkCounts()
+	t.Logf("%d records and %d orders acknowledged", u.acked.len(), u.ledger.Acked())
+}
+
+// upgrade is a cluster whose members change their builds, and what its clients were told.
+type upgrade struct {
+	*harness.Cluster
+	t      *testing.T
+	builds [3]string
+	lives  []*harness.Server // that have ended
+
+	acked  journal
+	group  *reading
+	ledger *stateful.Ledger
+}
+
+func startUpgrade(t *testing.T, build string) *upgrade {
+	u := &upgrade{t: t, builds: [3]string{build, build, build}, group: newReading(), ledger: stateful.NewLedger()}
+	u.Cluster = stateful.StartBuilds(t, func(i int) string { return u.builds[i] })
+	t.Cleanup(func() {
+		for _, s := range slices.Concat(u.lives, u.Servers[:]) {
+			if log := s.Log(); t.Failed() {
+				t.Logf("the log of process %d ends with:\n%s", s.Pid(), log[max(0, len(log)-8000):])
+			}
+			_ = os.WriteFile(fmt.Sprintf("/tmp/ms/upgrade-old/%d.log", s.Pid()), []byte(s.Log()), 0o600) // DEBUG
+		}
+	})
+	createWith(t, u.Brokers(), 3)
+	stateful.AwaitShared(t, u.Servers[0], 3)
+	return u
+}
+
+// replace stops a member, sees the others go on, and starts it as a build.
+func (u *upgrade) replace(i int, build string) {
+	u.t.Helper()
+	u.t.Log("DEBUG replace", i, build, time.Now())
+	u.stop(i)
+	u.awaitTraffic()
+	u.lives, u.builds[i] = append(u.lives, u.Servers[i]), build
+	u.Start(i)
+}
+
+// stop fails the test for a member that has ended by itself, has met a bug, or does not end well.
+func (u *upgrade) stop(i int) {
+	u.t.Helper()
+	s := u.Servers[i]
+	running := s.Running()
+	s.Stop()
+	if !running || s.End() != 0 || strings.Contains(s.Log(), "panic") {
+		u.t.Fatalf("process %d: it was running: %v, it has ended with %d, or its log tells of a panic", s.Pid(), running, s.End())
+	}
+}
+
+// awaitTraffic waits until more is written to every partition, and the group has read and committed it.
+func (u *upgrade) awaitTraffic() {
+	u.t.Helper()
+	u.ledger.AwaitMore(u.t, 400)
+	u.group.mu.Lock()
+	before := maps.Clone(u.group.committed)
+	u.group.mu.Unlock()
+	u.acked.awaitAll(u.t, 100)
+	harness.Await(u.t, limit, func() bool {
+		u.group.mu.Lock()
+		defer u.group.mu.Unlock()
+		for p := range int32(partitions) {
+			if u.group.committed[p] < before[p]+100 {
+				return false
+			}
+		}
+		return true
+	}, "the group to commit more of every partition")
+}
+
+// earlierBuild is how a refusal names the member that it waits for.
+const earlierBuild = "reads up to 6"
+
+// awaitWaiting waits until a task on a member of this build says what it waits for, and sees a producer told the same.
+func (u *upgrade) awaitWaiting(i int) {
+	u.t.Helper()
+	harness.Await(u.t, limit, func() bool { return strings.Contains(u.Servers[i].Log(), earlierBuild) }, "a task to say why it waits")
+	c := connect(u.t, u.Kafka[i])
+	defer c.Close()
+	find, begin := kmsg.NewPtrFindCoordinatorRequest(), kmsg.NewPtrInitProducerIDRequest()
+	find.CoordinatorType, find.CoordinatorKeys = 1, []string{"early"}
+	begin.TransactionalID, begin.TransactionTimeoutMillis = kmsg.StringPtr("early"), 10_000
+	found, err1 := find.RequestWith(u.t.Context(), c.SeedBrokers()[0])
+	begun, err2 := begin.RequestWith(u.t.Context(), c.SeedBrokers()[0])
+	if err := errors.Join(err1, err2); err != nil {
+		u.t.Fatal(err)
+	}
+	answer, want := found.Coordinators[0], kerr.CoordinatorNotAvailable.Code
+	if answer.ErrorCode != want || begun.ErrorCode != want {
+		u.t.Fatalf("a transactional producer hears %v and %v", kerr.ErrorForCode(answer.ErrorCode), kerr.ErrorForCode(begun.ErrorCode))
+	}
+	if why := answer.ErrorMessage; why == nil || !strings.Contains(*why, earlierBuild) {
+		u.t.Fatal("a transactional producer is not told which member it waits for")
+	}
+	u.t.Log("DEBUG", *answer.ErrorMessage, time.Now())
+}
+
+// checkTransactions aborts one transaction and commits the next; a reader of committed records sees the second.
+func (u *upgrade) checkTransactions() {
+	u.t.Helper()
+	ctx, cancel := context.WithTimeout(u.t.Context(), limit)
+	defer cancel()
+	c := connect(u.t, u.Brokers(), kgo.TransactionalID("early"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("decided"))
+	defer c.Close()
+	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+		r := kgo.KeyStringRecord("one partition", fmt.Sprint(end))
+		if err := errors.Join(c.BeginTransaction(), c.ProduceSync(ctx, r).FirstErr(), c.EndTransaction(ctx, end)); err != nil {
+			u.t.Fatal(err)
+		}
+	}
+	reader := connect(u.t, u.Brokers(), kgo.ConsumeTopics("decided"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer reader.Close()
+	var got []*kgo.Record
+	for len(got) == 0 && ctx.Err() == nil {
+		got = reader.PollFetches(ctx).Records()
+	}
+	if len(got) != 1 || string(got[0].Value) != fmt.Sprint(kgo.TryCommit) {
+		u.t.Errorf("a reader of committed records gets %v", got)
+	}
+}
+
+// checkCounts compares the changelog of the counts with a batch, stops all members, and compares their rows with the changelogs.
+func (u *upgrade) checkCounts() {
+	u.t.Helper()
+	u.ledger.AwaitCounted(u.t, u.Kafka[0])
+	var batch map[string]stateful.Progress
+	var logs map[string]*stateful.Changelog
+	var faults []error
+	defer func() {
+		if len(faults) > 0 {
+			u.t.Errorf("%d faults, the first ones %v", len(faults), faults[:min(5, len(faults))])
+		}
+	}()
+	// What is written out may be ahead of its commit, and an order that nobody acknowledged may come late.
+	harness.Await(u.t, limit, func() bool {
+		batch, logs = stateful.Batch(u.t, u.Kafka[0]), stateful.Changelogs(u.t, u.Kafka[0])
+		faults = append(u.ledger.Judge(batch), stateful.CompareCounts(batch, logs)...)
+		return len(faults) == 0
+	}, "the counts to be those of the batch")
+	if batch["counter of k0"].Seen[0]--; len(stateful.CompareCounts(batch, logs)) != 1 {
+		u.t.Error("the control passes")
+	}
+	u.stop(2)
+	faults = stateful.Compare(stateful.Left(u.t, u.Dirs[2]), stateful.Changelogs(u.t, u.Kafka[0]), false)
+}
