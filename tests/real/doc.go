@@ -1,6 +1,7 @@
 // Package real tests the built binary on a real disk with real faults: kill -9 under load, with
 // and without a topology that keeps state, and rows on disk that are gone, damaged, or of another boot; transactions whose clients are
 // killed too; and clusters of three whose members are killed, frozen, or cut off from each other in network namespaces, which needs root.
+// With -upgrade-from a cluster of an earlier commit becomes one of this build, member by member.
 //
 // Invariants: every acknowledgement is written down before the fault, every record is read back after it; a
 // checker that finds nothing wrong has a negative control that it does find.

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,9 +22,10 @@ import (
 var upgradeFrom = flag.String("upgrade-from", "", "upgrade a cluster from this commit, which has no transactions; the last such is 8434e65")
 
 // Goal: a cluster of a build without transactions becomes one of this build member by member, and a member can go back until the
-// last one has come. Meanwhile producers and groups go on, and whoever needs a transaction is told to wait and why. Nothing is lost,
-// and nothing is counted twice. Method: three programs with a stateful topology, under load; each is stopped in good order and
-// started on its directory as the other build. At the end the store is compared with a batch; the control lacks an order.
+// last one has come. Meanwhile producers and groups go on, the earlier members keep the tasks, and whoever needs a transaction is
+// told to wait and why. Nothing is lost or counted twice. Method: three programs with a stateful topology, under load; each is stopped
+// in good order and started on its directory as the other build. At the end the store is compared with a batch; the control lacks
+// an order.
 func TestRollingUpgrade(t *testing.T) {
 	if *upgradeFrom == "" || testing.Short() {
 		t.Skip("only with -upgrade-from COMMIT and without -short: it builds that commit")
@@ -34,7 +34,7 @@ func TestRollingUpgrade(t *testing.T) {
 	u := startUpgrade(t, earlier)
 	stopLoad := load(t, u.Brokers(), 0, &u.acked, kgo.MaxBufferedRecords(20))
 	defer stopLoad()
-	leave := u.group.consume(t, u.Brokers(), "readers")
+	leave := u.group.consume(t, u.Brokers(), "readers", kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer leave()
 	stopOrders := u.ledger.Feed(t, u.Kafka[0], 0)
 	defer stopOrders()
@@ -42,17 +42,15 @@ func TestRollingUpgrade(t *testing.T) {
 	for _, step := range []struct {
 		member int
 		build  string
-	}{{0, this}, {0, earlier}, {0, this}, {1, this}} {
-		if u.replace(step.member, step.build); step.build == earlier {
-			stateful.AwaitShared(t, u.Servers[0], 3)
-		} else {
+		hosts  int // that have the tasks afterwards
+	}{{0, this, 2}, {0, earlier, 3}, {0, this, 2}, {1, this, 1}, {2, this, 3}} {
+		if u.replace(step.member, step.build); step.hosts < 3 {
 			u.awaitWaiting(step.member)
 		}
+		stateful.AwaitShared(t, u.Servers[step.member], step.hosts)
 		u.awaitTraffic()
+		u.ledger.AwaitProgress(t, u.Kafka[step.member])
 	}
-	u.replace(2, this)
-	stateful.AwaitShared(t, u.Servers[0], 3)
-	u.awaitTraffic()
 	stopOrders()
 	stopLoad()
 
@@ -63,6 +61,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	leave()
 	u.checkCounts()
+	u.checkNoWayBack(earlier, this)
 	t.Logf("%d records and %d orders acknowledged", u.acked.len(), u.ledger.Acked())
 }
 
@@ -86,7 +85,6 @@ func startUpgrade(t *testing.T, build string) *upgrade {
 			if log := s.Log(); t.Failed() {
 				t.Logf("the log of process %d ends with:\n%s", s.Pid(), log[max(0, len(log)-8000):])
 			}
-			_ = os.WriteFile(fmt.Sprintf("/tmp/ms/upgrade-old/%d.log", s.Pid()), []byte(s.Log()), 0o600) // DEBUG
 		}
 	})
 	createWith(t, u.Brokers(), 3)
@@ -97,7 +95,6 @@ func startUpgrade(t *testing.T, build string) *upgrade {
 // replace stops a member, sees the others go on, and starts it as a build.
 func (u *upgrade) replace(i int, build string) {
 	u.t.Helper()
-	u.t.Log("DEBUG replace", i, build, time.Now())
 	u.stop(i)
 	u.awaitTraffic()
 	u.lives, u.builds[i] = append(u.lives, u.Servers[i]), build
@@ -111,7 +108,7 @@ func (u *upgrade) stop(i int) {
 	running := s.Running()
 	s.Stop()
 	if !running || s.End() != 0 || strings.Contains(s.Log(), "panic") {
-		u.t.Fatalf("process %d: it was running: %v, it has ended with %d, or its log tells of a panic", s.Pid(), running, s.End())
+		u.t.Fatalf("process %d was running: %v, has ended with %d, or logs a panic", s.Pid(), running, s.End())
 	}
 }
 
@@ -135,13 +132,13 @@ func (u *upgrade) awaitTraffic() {
 	}, "the group to commit more of every partition")
 }
 
-// earlierBuild is how a refusal names the member that it waits for.
+// earlierBuild is what refusals say of a build without transactions.
 const earlierBuild = "reads up to 6"
 
-// awaitWaiting waits until a task on a member of this build says what it waits for, and sees a producer told the same.
+// awaitWaiting waits until a member of this build says why it takes no tasks, and sees a producer told the same.
 func (u *upgrade) awaitWaiting(i int) {
 	u.t.Helper()
-	harness.Await(u.t, limit, func() bool { return strings.Contains(u.Servers[i].Log(), earlierBuild) }, "a task to say why it waits")
+	harness.Await(u.t, limit, func() bool { return strings.Contains(u.Servers[i].Log(), earlierBuild) }, "a member to say why it waits")
 	c := connect(u.t, u.Kafka[i])
 	defer c.Close()
 	find, begin := kmsg.NewPtrFindCoordinatorRequest(), kmsg.NewPtrInitProducerIDRequest()
@@ -154,12 +151,11 @@ func (u *upgrade) awaitWaiting(i int) {
 	}
 	answer, want := found.Coordinators[0], kerr.CoordinatorNotAvailable.Code
 	if answer.ErrorCode != want || begun.ErrorCode != want {
-		u.t.Fatalf("a transactional producer hears %v and %v", kerr.ErrorForCode(answer.ErrorCode), kerr.ErrorForCode(begun.ErrorCode))
+		u.t.Fatalf("a transactional producer hears the codes %d and %d", answer.ErrorCode, begun.ErrorCode)
 	}
 	if why := answer.ErrorMessage; why == nil || !strings.Contains(*why, earlierBuild) {
 		u.t.Fatal("a transactional producer is not told which member it waits for")
 	}
-	u.t.Log("DEBUG", *answer.ErrorMessage, time.Now())
 }
 
 // checkTransactions aborts one transaction and commits the next; a reader of committed records sees the second.
@@ -186,7 +182,7 @@ func (u *upgrade) checkTransactions() {
 	}
 }
 
-// checkCounts compares the changelog of the counts with a batch, stops all members, and compares their rows with the changelogs.
+// checkCounts compares the changelog of the counts with a batch, stops a member, and compares its rows with the changelogs.
 func (u *upgrade) checkCounts() {
 	u.t.Helper()
 	u.ledger.AwaitCounted(u.t, u.Kafka[0])
@@ -208,5 +204,25 @@ func (u *upgrade) checkCounts() {
 		u.t.Error("the control passes")
 	}
 	u.stop(2)
-	faults = stateful.Compare(stateful.Left(u.t, u.Dirs[2]), stateful.Changelogs(u.t, u.Kafka[0]), false)
+	left := stateful.Left(u.t, u.Dirs[2])
+	if faults = stateful.Compare(left, stateful.Changelogs(u.t, u.Kafka[0]), false); len(left) == 0 {
+		u.t.Error("the member has left no rows")
+	}
+}
+
+// checkNoWayBack has the earlier build refuse the directory of the member that is stopped, and this build take it again.
+func (u *upgrade) checkNoWayBack(earlier, this string) {
+	u.t.Helper()
+	u.builds[2] = earlier
+	s, err := u.TryMember(2, u.Dirs[2])
+	u.lives = append(u.lives, u.Servers[2], s)
+	if err == nil || s.End() != 1 || !strings.Contains(s.Log(), earlierBuild) {
+		u.t.Fatalf("the earlier build does not refuse the directory: %v", err)
+	}
+	u.builds[2] = this
+	u.Start(2)
+	stateful.AwaitShared(u.t, u.Servers[2], 3)
+	for i := range u.Servers {
+		u.stop(i)
+	}
 }

@@ -31,7 +31,7 @@ func CompareCounts(batch map[string]Progress, logs map[string]*Changelog) (fault
 	last := map[string][]byte{}
 	for p := range int32(Partitions) {
 		for _, r := range logs[nameOf(countedChangelog, p)].Records {
-			last[string(r.Key)] = r.Value
+			last[string(r.Key)] = r.Value[timeBytes:]
 		}
 	}
 	if len(last) != len(batch) {

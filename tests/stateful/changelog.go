@@ -18,7 +18,9 @@ import (
 )
 
 // changelogTopics are those of the application.
-var changelogTopics = []string{"ledger-counted-changelog", "ledger-customers-changelog", "ledger-windows-changelog"}
+var changelogTopics = []string{countedChangelog, "ledger-customers-changelog", "ledger-windows-changelog"}
+
+const countedChangelog = "ledger-counted-changelog"
 
 // Changelog is what is committed of one partition of a changelog, read at one moment.
 type Changelog struct {

@@ -3,6 +3,8 @@ package stateful
 import (
 	"context"
 	"fmt"
+	"maps"
+	"math"
 	"sync"
 	"testing"
 	"time"
@@ -141,6 +143,18 @@ func (l *Ledger) AwaitCounted(t testing.TB, address string) map[string]Progress 
 			}
 		}
 	}
+}
+
+// AwaitProgress is AwaitCounted for the orders that are acknowledged by now, while more are fed.
+func (l *Ledger) AwaitProgress(t testing.TB, address string) {
+	t.Helper()
+	l.mu.Lock()
+	now := &Ledger{sent: map[keyInRound]int{}, acked: maps.Clone(l.acked)}
+	l.mu.Unlock()
+	for of := range now.acked {
+		now.sent[of] = math.MaxInt
+	}
+	now.AwaitCounted(t, address)
 }
 
 func connect(t testing.TB, address string, opts ...kgo.Opt) *kgo.Client {

@@ -80,9 +80,17 @@ func StartIdle(t testing.TB, dir string) *harness.Server {
 // StartCluster runs the application on three members.
 func StartCluster(t testing.TB) *harness.Cluster {
 	t.Helper()
+	return StartBuilds(t, func(int) string { return os.Args[0] })
+}
+
+// StartBuilds is StartCluster with a test binary for each member, which is asked for at each of its starts. That may be one of
+// an earlier commit.
+func StartBuilds(t testing.TB, binary func(i int) string) *harness.Cluster {
+	t.Helper()
 	c := harness.NewCluster(t)
 	c.Program = func(i int, dir string) *exec.Cmd {
-		return command(dirVariable+"="+dir, fmt.Sprint(addressesVariable, "=", c.Kafka[i], " ", c.Link[i], " ", strings.Join(c.Link[:], " ")))
+		addresses := fmt.Sprint(c.Kafka[i], " ", c.Link[i], " ", strings.Join(c.Link[:], " "))
+		return command(binary(i), dirVariable+"="+dir, addressesVariable+"="+addresses)
 	}
 	c.Found()
 	return c
@@ -125,15 +133,15 @@ func awaitTasks(t testing.TB, s *harness.Server, enough func(members int) bool) 
 
 func start(t testing.TB, variables ...string) *harness.Server {
 	t.Helper()
-	s, err := harness.TryProgram(t, command(variables...))
+	s, err := harness.TryProgram(t, command(os.Args[0], variables...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-func command(variables ...string) *exec.Cmd {
-	cmd := exec.Command(os.Args[0])
+func command(binary string, variables ...string) *exec.Cmd {
+	cmd := exec.Command(binary)
 	cmd.Env = append(os.Environ(), variables...)
 	return cmd
 }
