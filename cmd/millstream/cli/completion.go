@@ -147,6 +147,8 @@ func (s *shell) argumentsOf(
 		return s.appNames(ctx, addr, command, said)
 	case within("group"):
 		return s.groupNames(ctx, addr)
+	case within("txn"):
+		return s.txnNames(ctx, addr, command)
 	case takesTopic(command):
 		return s.topicNames(ctx, addr)
 	}
@@ -181,6 +183,22 @@ func (s *shell) groupNames(ctx context.Context, addr string) (names []string) {
 		groups, _ := cl.Groups(ctx)
 		for _, g := range groups {
 			names = append(names, g.Name)
+		}
+	})
+	return names
+}
+
+// txnNames asks a member for transactional ids; to abort, for those that can be.
+func (s *shell) txnNames(ctx context.Context, addr string, command *urfave.Command) (names []string) {
+	if command.Name == "ls" {
+		return nil
+	}
+	s.quickly(ctx, addr, func(ctx context.Context, cl *client.Client) {
+		all, _ := cl.Transactions(ctx)
+		for _, t := range all {
+			if command.Name != "abort" || t.State == "Ongoing" {
+				names = append(names, t.ID)
+			}
 		}
 	})
 	return names

@@ -49,6 +49,9 @@ func TestTxn(t *testing.T) {
 		told := commandLine(t, "", env, "txn", "ls", "--output", "json").must(t, 0).stdout +
 			commandLine(t, "", env, "txn", "describe", "stuck", "--output", "json").must(t, 0).stdout
 		golden(t, "txn.txt", regexp.MustCompile(`("producer"|"age_ms"): \d+`).ReplaceAllString(told, "$1: N"))
+		prints(`^stuck\n$`, "__complete txn describe s")
+		prints(`^$`, "__complete txn describe t") // a topic
+		prints(`^stuck\n$`, "__complete txn abort s")
 		prints(`(?s)^id: stuck\n.*holds:`, "txn describe stuck --output yaml")
 		d, err := cl.DescribeTransaction(t.Context(), "stuck")
 		fails(exitNotFound, "aborted by that", fmt.Sprint("txn abort --yes --producer ", d.Producer))
