@@ -254,7 +254,7 @@ func (s *shell) quickly(ctx context.Context, option string, ask func(context.Con
 func matching(words []string, prefix string) []string {
 	var out []string
 	for _, w := range words {
-		if strings.HasPrefix(w, prefix) {
+		if strings.HasPrefix(w, prefix) && printable(w) == w { // the shell takes a line for a word
 			out = append(out, w)
 		}
 	}

@@ -72,12 +72,12 @@ func (s *shell) report(ctx context.Context, err error) int {
 	if f.what == "" { // all has been said
 		return f.code
 	}
-	s.sayf("error: %s", f.what)
+	s.sayf("error: %s", printable(f.what))
 	if f.why != "" {
-		s.sayf("  why: %s", f.why)
+		s.sayf("  why: %s", printable(f.why))
 	}
 	if f.try != "" {
-		s.sayf("  try: %s", f.try)
+		s.sayf("  try: %s", printable(f.try))
 	}
 	return f.code
 }

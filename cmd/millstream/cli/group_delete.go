@@ -55,7 +55,7 @@ func (s *shell) groupDelete(c *urfave.Context) error {
 }
 
 func (s *shell) deleteGroup(ctx context.Context, cl *client.Client, name string, offsets int, dry, ask bool) error {
-	what := fmt.Sprintf("group %s with %s", name, count(int64(offsets), "committed offset"))
+	what := fmt.Sprintf("group %s with %s", printable(name), count(int64(offsets), "committed offset"))
 	if dry {
 		fmt.Fprintf(s.Stdout, "would delete %s\n", what)
 		return nil
@@ -66,7 +66,7 @@ func (s *shell) deleteGroup(ctx context.Context, cl *client.Client, name string,
 	if err := cl.DeleteGroup(ctx, name); err != nil {
 		return groupRefused(fmt.Sprintf("group %q was not deleted", name), err)
 	}
-	fmt.Fprintf(s.Stdout, "deleted group %s\n", name)
+	fmt.Fprintf(s.Stdout, "deleted group %s\n", printable(name))
 	return nil
 }
 

@@ -74,7 +74,7 @@ func (s *shell) groupDescribe(c *urfave.Context) error {
 			return s.show(form, l)
 		}
 		fmt.Fprintf(s.Stdout, "group       %s\nstate       %s\ntype        %s\nprotocol    %s\ncoordinator %d\nmembers     %d\n",
-			d.Name, d.State, orDash(d.Type), orDash(d.Protocol), d.Coordinator, len(d.Members))
+			printable(d.Name), d.State, orDash(printable(d.Type)), orDash(printable(d.Protocol)), d.Coordinator, len(d.Members))
 		if len(l.rows) > 0 {
 			fmt.Fprintln(s.Stdout)
 			if err := s.show(form, l); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 	urfave "github.com/urfave/cli/v2"
@@ -45,20 +46,26 @@ func checkOutput(form string) error {
 func (s *shell) show(form string, l listing) error {
 	switch form {
 	case "json":
-		e := json.NewEncoder(s.Stdout)
+		var b strings.Builder
+		e := json.NewEncoder(&b)
 		e.SetIndent("", "  ")
 		e.SetEscapeHTML(false)
-		return e.Encode(l.value)
+		if err := e.Encode(l.value); err != nil {
+			return fmt.Errorf("write json: %w", err)
+		}
+		_, err := io.WriteString(s.Stdout, printableJSON(b.String()))
+		return err
 	case "yaml":
-		b, err := yaml.MarshalWithOptions(l.value, yaml.UseJSONMarshaler())
+		node, err := yaml.ValueToNode(l.value, yaml.UseJSONMarshaler())
 		if err != nil {
 			return fmt.Errorf("write yaml: %w", err)
 		}
-		_, err = s.Stdout.Write(b)
+		ast.Walk(printableYAML{}, node)
+		_, err = fmt.Fprintln(s.Stdout, node)
 		return err
 	case "name":
 		for _, n := range l.names {
-			fmt.Fprintln(s.Stdout, n)
+			fmt.Fprintln(s.Stdout, printable(n))
 		}
 		return nil
 	}
@@ -85,7 +92,7 @@ func drawTable(w io.Writer, l listing) error {
 func tableRow(cells []string) table.Row {
 	out := make(table.Row, len(cells))
 	for i, c := range cells {
-		out[i] = c
+		out[i] = printable(c)
 	}
 	return out
 }
@@ -95,7 +102,11 @@ func plainColumns(w io.Writer, l listing) error {
 	var b strings.Builder
 	b.WriteString(strings.ToUpper(strings.Join(l.columns, "\t")) + "\n")
 	for _, r := range l.rows {
-		b.WriteString(strings.Join(r, "\t") + "\n")
+		cells := make([]string, len(r))
+		for i, c := range r {
+			cells[i] = printable(c)
+		}
+		b.WriteString(strings.Join(cells, "\t") + "\n")
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

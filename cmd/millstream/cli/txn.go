@@ -179,8 +179,8 @@ func (s *shell) txnDescribe(c *urfave.Context) error {
 			return s.show(form, l)
 		}
 		fmt.Fprintf(s.Stdout, "id          %s\nstate       %s\nproducer    %d\nepoch       %d\nclient      %s\nage         %s\n"+
-			"timeout     %s\ncoordinator %d\npartitions  %s\n", d.ID, d.State, d.Producer, d.Epoch, orDash(d.Client), d.age(), t.Timeout,
-			d.Coordinator, orDash(partitionsText(d.Partitions)))
+			"timeout     %s\ncoordinator %d\npartitions  %s\n", printable(d.ID), d.State, d.Producer, d.Epoch, orDash(printable(d.Client)),
+			d.age(), t.Timeout, d.Coordinator, orDash(partitionsText(d.Partitions)))
 		if len(d.Holds) == 0 {
 			return nil
 		}

@@ -78,7 +78,7 @@ func openAbortion(ctx context.Context, cl *client.Client, id string) (abortion, 
 	if d.State != "Ongoing" {
 		return abortion{}, fail(exitConflict, not).because("it is %s: only one that is Ongoing can be", d.State).hint("`millstream txn ls`")
 	}
-	what := fmt.Sprintf("the transaction of %s in %s", id, partitionsText(txnRowOf(d, time.Now()).Partitions))
+	what := fmt.Sprintf("the transaction of %s in %s", printable(id), partitionsText(txnRowOf(d, time.Now()).Partitions))
 	return abortion{what, func(ctx context.Context, cl *client.Client) error {
 		now, err := transactionOf(ctx, cl, id)
 		if err != nil {
