@@ -112,6 +112,15 @@ func hangingAbortion(ctx context.Context, cl *client.Client, producer record.Pro
 	}
 	what := fmt.Sprintf("the transaction of producer %d in %s", producer, partitionsText(where))
 	return abortion{what, func(ctx context.Context, cl *client.Client) error {
+		// A producer that keeps its epoch may have taken a partition into a transaction of its coordinator while a person was asked.
+		still, err := cl.HangingTransactions(ctx)
+		if err != nil {
+			return refused("the transactions that hang could not be found", err)
+		}
+		if slices.ContainsFunc(hanging, func(o client.OpenTransaction) bool { return !slices.Contains(still, o) }) {
+			return fail(exitConflict, fmt.Sprintf("the transaction of producer %d was not aborted", producer)).
+				because("it has gone on or ended meanwhile").hint("`millstream txn ls`")
+		}
 		for i, o := range hanging {
 			if err := cl.AbortInPartition(ctx, o); err != nil {
 				f := refused(fmt.Sprintf("the transaction was not aborted in partition %d of topic %q", o.Partition, o.Topic), err)

@@ -90,11 +90,12 @@ func TestDumpOfTransactions(t *testing.T) {
 	}
 }
 
-// forgetful is a cluster whose coordinators know none of the transactions that are open in its topic t.
+// forgetful is a cluster whose coordinators know, of the transactions that are open in its topic t, only those in known.
 type forgetful struct {
 	client.Transport
 	client.TransactionTransport
 	open, aborted []client.OpenTransaction
+	known         []client.TransactionDescription
 }
 
 func (f *forgetful) Metadata(context.Context, bool, ...string) ([]client.TopicMetadata, error) {
@@ -102,7 +103,7 @@ func (f *forgetful) Metadata(context.Context, bool, ...string) ([]client.TopicMe
 }
 
 func (f *forgetful) ListTransactions(context.Context) ([]client.TransactionDescription, error) {
-	return nil, nil
+	return f.known, nil
 }
 
 func (f *forgetful) OpenTransactions(context.Context, []client.TopicPartition) ([]client.OpenTransaction, error) {
@@ -138,4 +139,25 @@ func TestTxnHanging(t *testing.T) {
 	if err != nil || fmt.Sprint(f.aborted) != fmt.Sprint(f.open[1:]) {
 		t.Errorf("aborted %v: %v", f.aborted, err)
 	}
+}
+
+// Goal: what has stopped hanging while a person was asked is not aborted: that would tear a transaction that has a coordinator.
+// Method: between question and answer the producer begins another one in the same epoch.
+func TestTxnHangingEndsMeanwhile(t *testing.T) {
+	f := &forgetful{open: []client.OpenTransaction{{TopicPartition: client.TopicPartition{Topic: "t"}, Producer: 7, First: 5}}}
+	cl := client.New(f)
+	defer func() { _ = cl.Close() }()
+	a, err := hangingAbortion(t.Context(), cl, 7)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.known = []client.TransactionDescription{ongoing("pay", 7, f.open[0].TopicPartition)}
+	var refusal *failure
+	if err := a.do(t.Context(), cl); !errors.As(err, &refusal) || refusal.code != exitConflict || len(f.aborted) > 0 {
+		t.Errorf("aborted %v: %v", f.aborted, err)
+	}
+}
+
+func ongoing(id string, producer record.ProducerID, in ...client.TopicPartition) client.TransactionDescription {
+	return client.TransactionDescription{Transactor: client.Transactor{ID: id, Producer: producer}, State: "Ongoing", Partitions: in}
 }
