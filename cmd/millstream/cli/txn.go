@@ -170,26 +170,34 @@ func (s *shell) txnDescribe(c *urfave.Context) error {
 		if err != nil {
 			return err
 		}
-		d := txnDetail{txnRow: txnRowOf(t, time.Now())}
-		if d.Holds, err = holdsOf(ctx, cl, d.txnRow); err != nil {
-			return err
-		}
-		l := listing{columns: []string{"topic", "partition", "readers stop at"}, names: []string{id}, value: d}
-		if form != "table" {
-			return s.show(form, l)
-		}
-		fmt.Fprintf(s.Stdout, "id          %s\nstate       %s\nproducer    %d\nepoch       %d\nclient      %s\nage         %s\n"+
-			"timeout     %s\ncoordinator %d\npartitions  %s\n", printable(d.ID), d.State, d.Producer, d.Epoch, orDash(printable(d.Client)),
-			d.age(), t.Timeout, d.Coordinator, orDash(partitionsText(d.Partitions)))
-		if len(d.Holds) == 0 {
-			return nil
-		}
-		for _, h := range d.Holds {
-			l.rows = append(l.rows, []string{h.Topic, strconv.Itoa(int(h.Partition)), fmt.Sprint(h.Offset)})
-		}
-		fmt.Fprintln(s.Stdout)
-		return s.show(form, l)
+		return s.describeTxn(ctx, cl, form, t)
 	})
+}
+
+// describeTxn shows what the coordinator has said also where a topic does not answer: that may be why the transaction does not end.
+func (s *shell) describeTxn(ctx context.Context, cl *client.Client, form string, t client.TransactionDescription) error {
+	d := txnDetail{txnRow: txnRowOf(t, time.Now())}
+	var unasked error
+	d.Holds, unasked = holdsOf(ctx, cl, d.txnRow)
+	return cmp.Or(s.showTxn(form, d), unasked)
+}
+
+func (s *shell) showTxn(form string, d txnDetail) error {
+	l := listing{columns: []string{"topic", "partition", "readers stop at"}, names: []string{d.ID}, value: d}
+	if form != "table" {
+		return s.show(form, l)
+	}
+	fmt.Fprintf(s.Stdout, "id          %s\nstate       %s\nproducer    %d\nepoch       %d\nclient      %s\nage         %s\n"+
+		"timeout     %s\ncoordinator %d\npartitions  %s\n", printable(d.ID), d.State, d.Producer, d.Epoch, orDash(printable(d.Client)),
+		d.age(), time.Duration(d.TimeoutMs)*time.Millisecond, d.Coordinator, orDash(partitionsText(d.Partitions)))
+	if len(d.Holds) == 0 {
+		return nil
+	}
+	for _, h := range d.Holds {
+		l.rows = append(l.rows, []string{h.Topic, strconv.Itoa(int(h.Partition)), fmt.Sprint(h.Offset)})
+	}
+	fmt.Fprintln(s.Stdout)
+	return s.show(form, l)
 }
 
 // transactionOf returns one transactional id, or the failure that there is none.
@@ -204,13 +212,15 @@ func transactionOf(ctx context.Context, cl *client.Client, id string) (client.Tr
 	return d, nil
 }
 
-// holdsOf asks the topics of a transaction where it begins in them.
+// holdsOf asks the topics of a transaction where it begins in them. With an error it returns what it has heard until then.
 func holdsOf(ctx context.Context, cl *client.Client, r txnRow) ([]txnHold, error) {
 	holds := []txnHold{} // an empty list is [] in JSON
 	for _, topic := range slices.Sorted(maps.Keys(r.Partitions)) {
 		open, err := cl.OpenTransactions(ctx, topic)
 		if err != nil && !errors.Is(err, fault.UnknownTopicOrPartition) { // a deleted topic has no readers
-			return nil, refused(fmt.Sprintf("topic %q does not tell its transactions", topic), err)
+			f := refused(fmt.Sprintf("topic %q does not tell its transactions", topic), err)
+			f.code = exitPartial
+			return holds, f
 		}
 		for _, o := range open {
 			if o.Producer == r.Producer {

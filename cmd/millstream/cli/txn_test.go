@@ -161,3 +161,24 @@ func TestTxnHangingEndsMeanwhile(t *testing.T) {
 func ongoing(id string, producer record.ProducerID, in ...client.TopicPartition) client.TransactionDescription {
 	return client.TransactionDescription{Transactor: client.Transactor{ID: id, Producer: producer}, State: "Ongoing", Partitions: in}
 }
+
+// mute is forgetful, and its partitions do not answer.
+type mute struct{ forgetful }
+
+func (*mute) OpenTransactions(context.Context, []client.TopicPartition) ([]client.OpenTransaction, error) {
+	return nil, fault.New(fault.Unknown, "no answer") // which is not asked for again
+}
+
+// Goal: a transaction is described also where one of its topics does not answer, and the exit code says that a part is missing.
+// Method: a stand-in for the cluster.
+func TestTxnDescribeInPart(t *testing.T) {
+	cl := client.New(&mute{})
+	defer func() { _ = cl.Close() }()
+	var out strings.Builder
+	s := &shell{Process: Process{Stdout: &out}}
+	err := s.describeTxn(t.Context(), cl, "table", ongoing("pay", 7, client.TopicPartition{Topic: "t"}))
+	var f *failure
+	if !errors.As(err, &f) || f.code != exitPartial || !strings.Contains(out.String(), "partitions  t 0") {
+		t.Errorf("printed %q: %v", out.String(), err)
+	}
+}
