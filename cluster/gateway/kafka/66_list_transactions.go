@@ -87,7 +87,7 @@ func compilePattern(pattern string) *regexp.Regexp {
 		return nil
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
-	if err != nil {
+	if err != nil || unrolled(parsed) > maxPatternInstructions {
 		return nil
 	}
 	if program, err := syntax.Compile(parsed.Simplify()); err != nil || len(program.Inst) > maxPatternInstructions {
@@ -99,6 +99,24 @@ func compilePattern(pattern string) *regexp.Regexp {
 	}
 	compiled.Longest()
 	return compiled
+}
+
+// unrolled is about how many instructions a pattern has once its repetitions are written out. To find that out by compiling
+// would take 200 MB for a pattern of 1,000 bytes. The parser bounds the product of nested repetitions.
+func unrolled(r *syntax.Regexp) int {
+	n := 0
+	for _, sub := range r.Sub {
+		n += unrolled(sub)
+	}
+	switch r.Op {
+	case syntax.OpLiteral:
+		return len(r.Rune)
+	case syntax.OpRepeat:
+		return n * max(r.Min, r.Max, 1)
+	case syntax.OpConcat:
+		return n
+	}
+	return n + 1
 }
 
 func setOf[T comparable](list []T) map[T]bool {

@@ -3,6 +3,7 @@ package kafka
 import (
 	"fmt"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -305,6 +306,29 @@ func TestListTransactionsFilters(t *testing.T) {
 		}
 		if got != tt.want {
 			t.Errorf("%+v: %s", tt, got)
+		}
+	}
+}
+
+// Goal: a pattern that is too dear is refused before it has cost anything, and those at the bound are taken. Method: short ones
+// that stand for up to a million instructions; what is allocated is counted.
+func TestDearPatternIsNotCompiled(t *testing.T) {
+	long := strings.Repeat("a", 980)
+	for _, pattern := range []string{
+		"(?:" + long + "){1000}", "(?:" + long + "){1000,}", "(?:" + long + "){0,1000}", "(?:(?:" + long + "){30}){30}",
+		strings.Repeat("(a){999}", 120),
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		compiled := compilePattern(pattern)
+		runtime.ReadMemStats(&after)
+		if spent := after.TotalAlloc - before.TotalAlloc; compiled != nil || spent > maxPatternInstructions*elementBytes {
+			t.Errorf("…%s: taken: %v, at %d bytes", pattern[len(pattern)-12:], compiled != nil, spent)
+		}
+	}
+	for _, pattern := range []string{long, "a{1000}b{998}", ".{0,999}", "(?:ab){999}"} {
+		if compilePattern(pattern) == nil {
+			t.Errorf("%.20s is refused", pattern)
 		}
 	}
 }
