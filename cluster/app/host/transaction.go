@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -75,20 +76,31 @@ func (h *Host) abortOrphans(v *view) {
 	if v.ctx.Err() != nil {
 		return
 	}
+	again := sync.OnceFunc(func() { time.AfterFunc(maxSendPause, func() { h.abortOrphans(v) }) })
 	h.c.Port.Open(v.who, h.c.Now().Add(taskRequestTime), func(open []string, err error) {
 		for _, name := range open {
 			id, notOurs := task.ParseID(name)
 			if notOurs == nil && id.App == v.graph.App && (id.Sub >= len(v.graph.Subs) || !task.Transacts(v.graph, id)) {
 				h.c.Logger.Info("transaction of an earlier topology is aborted", "txn", name)
 				h.c.Port.Abort(v.who, name, h.c.Now().Add(taskRequestTime), func(err error) {
-					if err != nil {
+					switch {
+					case isOver(err):
+					case fault.CodeOf(err).Retryable():
+						again()
+					default:
 						h.c.Logger.Warn("transaction of an earlier topology is left to its timeout", "txn", name, "err", err)
 					}
 				})
 			}
 		}
 		if fault.CodeOf(err).Retryable() {
-			time.AfterFunc(maxSendPause, func() { h.abortOrphans(v) })
+			again()
 		}
 	})
+}
+
+// isOver reports whether the answer to an abort says that the transaction is not open any more, whoever has ended it.
+func isOver(err error) bool {
+	code := fault.CodeOf(err)
+	return err == nil || code == fault.InvalidTransactionState || code == fault.TransactionalIDNotFound
 }
