@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
@@ -162,6 +163,44 @@ func TestOrphanedTransactionsAreAborted(t *testing.T) {
 		w.until("the abort", func() bool { return describeTransaction(w.t, w.member(2), "app/1_0").State == "CompleteAbort" })
 		if state := describeTransaction(w.t, w.member(2), "other/1_0").State; state != "Ongoing" {
 			w.t.Errorf("that of another application is %s", state)
+		}
+	})
+}
+
+// Goal: a skip does not wait for the timeout of what a dead task has left open, and leaves other transactions alone. Method: one
+// under the name of a task is about to move a position, as after a kill; the application has not run here. Others are open under
+// the names of another partition and another application.
+func TestSkipAbortsWhatADeadTaskLeft(t *testing.T) {
+	alone(t, Config{}, func(t *testing.T, m *Member) {
+		dead := newTransactor(t, m, "app/0_0", 15*time.Minute, true)
+		dead.write(1, "a")
+		dead.write(1, "poison")
+		dead.position("app", 1)
+		dead.end(true)
+		dead.position("app", 2)
+		others := []string{"app/0_1", "other/0_0"}
+		for _, id := range others {
+			newTransactor(t, m, id, 15*time.Minute, true).write(1, "open")
+		}
+		skip := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			_, err := m.SkipRecord(ctx, "app", "t", 0, 1, true)
+			return err
+		}
+		if err := skip(); err != nil {
+			t.Fatal(err)
+		}
+		refusedWith(t, "a late commit of the dead task", dead.tryEnd(true), fault.ProducerFenced)
+		if at := stablePosition(t, m, "app"); at != 1 {
+			t.Errorf("the application is at %d", at)
+		}
+		newTransactor(t, m, "stranger", 15*time.Minute, true).position("app", 2)
+		refusedWith(t, "behind the transaction of a stranger", skip(), fault.UnstableOffsetCommit)
+		for _, id := range append(others, "stranger") {
+			if state := describeTransaction(t, m, id).State; state != "Ongoing" {
+				t.Errorf("that of %s is %s", id, state)
+			}
 		}
 	})
 }

@@ -18,13 +18,17 @@ import (
 // skipAgain is when a task that has not noted a skip yet is told once more.
 const skipAgain = 50 * time.Millisecond
 
+// skipSettle is how long a skip waits for a transaction that is about to move the position, and that it may not or cannot abort.
+const skipSettle = 2 * time.Second
+
 // SkipRecord has an application pass one record that it cannot get over: the record goes to the application's dead-letter
 // topic, and what follows it is processed. Without execute it only says what would be passed. The application may run, be
 // about to try again, or not run: then its next run passes the record, and a task that is stopped because it crashed too
 // often begins again. Rows and positions stay as they are. SkipRecord returns when the request is on the disk, beside the
-// committed position. Where the log itself is damaged at the record, the damaged range is passed. Errors:
-// fault.UnknownApp, fault.UnknownTopicOrPartition, fault.InvalidRequest for a record that the application does not read
-// or has passed, fault.OffsetOutOfRange where there is none, and the end of ctx.
+// committed position. Where the log itself is damaged at the record, the damaged range is passed. A transaction in which a
+// dead task has left the position is aborted. Errors: fault.UnknownApp, fault.UnknownTopicOrPartition, fault.InvalidRequest
+// for a record that the application does not read or has passed, fault.OffsetOutOfRange where there is none,
+// fault.UnstableOffsetCommit where another transaction holds the position, and the end of ctx.
 func (h *Host) SkipRecord(
 	ctx context.Context, who caller.Who, name, topic string, p record.Partition, at record.Offset, execute bool,
 ) (app.Skip, error) {
@@ -49,6 +53,9 @@ type skipper struct {
 	who  caller.Who
 	skip *app.Skip
 	task string // within the application; "": not known
+
+	held    time.Time // since when a transaction holds the position while no task is alive; zero: none does
+	cleared bool      // what dead tasks had left has been aborted since then
 }
 
 // plan checks the request against the application and the log.
@@ -184,7 +191,7 @@ func (k *skipper) note(ctx context.Context) error {
 	s := k.skip
 	span := task.Span{From: s.From, To: s.To}
 	for {
-		life := k.newest()
+		life := k.newest(k.task)
 		if on := k.h.c.Port.App(s.App).Tasks[k.task].Member; on != 0 && on != k.h.c.Self {
 			return fault.New(fault.TaskNotRunning, "task %s has moved to member %d", k.task, on).WithHint("ask again")
 		}
@@ -197,16 +204,20 @@ func (k *skipper) note(ctx context.Context) error {
 		case life.alive && noted && stands.Generation == int32(life.epoch):
 			return nil
 		case life.alive:
+			k.held = time.Time{}
 			if ref, ok := k.h.c.System.Lookup(taskactor.KindName, s.App+"/"+k.task); ok {
 				ref.Tell(task.Skip{Topic: s.Topic, Span: span})
 			}
 		case stands.Unstable: // the last life has left a transaction, which may still commit
+			if err := k.settle(ctx); err != nil {
+				return err
+			}
 		case !noted:
 			if err := k.commit(ctx, stands, span); err != nil && fault.CodeOf(err) != fault.IllegalGeneration {
 				return err
 			}
 			continue // and look whether a task has begun meanwhile
-		case k.newest() == life:
+		case k.newest(k.task) == life:
 			if v := k.h.find(s.App); v != nil {
 				k.h.tell(v, revive{k.task})
 			}
@@ -216,6 +227,57 @@ func (k *skipper) note(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// settle sees to it that the transaction ends which is about to move the position. One that is decided already ends by itself.
+func (k *skipper) settle(ctx context.Context) error {
+	if k.held.IsZero() {
+		k.held, k.cleared = k.h.c.Now(), false
+	}
+	late := k.h.c.Now().Sub(k.held) >= skipSettle
+	if !k.cleared {
+		err := k.abortLeft(ctx)
+		if k.cleared = err == nil; !k.cleared && (late || ctx.Err() != nil || !fault.CodeOf(err).Retryable()) {
+			return fmt.Errorf("abort the transaction that its task has left open: %w", err)
+		}
+		return nil
+	}
+	if !late {
+		return nil
+	}
+	return fault.New(fault.UnstableOffsetCommit, "an open transaction is about to move its position").
+		WithHint("wait for its end, or abort it: millstream txn ls")
+}
+
+// abortLeft aborts what dead tasks of the partition's number have left open, as their next lives would. Which of them read the
+// topic is not known where the application has not run here, or had another topology. A life that begins just now may lose its
+// first transaction, and then begins again.
+func (k *skipper) abortLeft(ctx context.Context) error {
+	type listed struct {
+		ids []string
+		err error
+	}
+	s, port := k.skip, k.h.c.Port
+	open, err := caller.Await(ctx, func(done func(listed)) {
+		port.Open(k.who, k.h.by(ctx), func(ids []string, err error) { done(listed{ids, err}) })
+	})
+	if err != nil {
+		return err
+	}
+	for _, name := range open.ids {
+		id, notOurs := task.ParseID(name)
+		if notOurs != nil || id.App != s.App || id.Partition != s.Partition {
+			continue
+		}
+		if on := port.App(s.App).Tasks[taskPart(id)].Member; on != 0 && on != k.h.c.Self || k.newest(taskPart(id)).alive {
+			continue
+		}
+		k.h.c.Logger.Info("transaction of a dead task is aborted", "txn", name)
+		if err := wait(ctx, func(done func(error)) { port.Abort(k.who, name, k.h.by(ctx), done) }); !isOver(err) {
+			return err
+		}
+	}
+	return open.err
 }
 
 // pause gives a task time to answer.
@@ -250,9 +312,9 @@ type lifeOf struct {
 	alive bool
 }
 
-func (k *skipper) newest() lifeOf {
+func (k *skipper) newest(name string) lifeOf {
 	if v := k.h.find(k.skip.App); v != nil {
-		if t := v.task(k.task); t != nil {
+		if t := v.task(name); t != nil {
 			return lifeOf{t.epoch, t.alive}
 		}
 	}
