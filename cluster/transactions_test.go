@@ -72,6 +72,26 @@ func TestTransactionsEnd(t *testing.T) {
 	}
 }
 
+// Goal: the metrics show how near the fullest partition is to its limits of open and of aborted transactions. Method: two
+// partitions with different numbers of each; then one transaction ends.
+func TestTransactionsOfPartitionsAreMeasured(t *testing.T) {
+	alone(t, Config{}, func(t *testing.T, m *Member) {
+		x, y := newTransactor(t, m, "x", time.Minute, true), newTransactor(t, m, "y", time.Minute, true)
+		tells(t, m, "partition_max_open_transactions 0", "partition_max_aborted_transactions 0")
+		for _, partitions := range []record.Partition{2, 1, 1} {
+			x.write(partitions, "aborted")
+			x.end(false)
+		}
+		x.write(2, "open")
+		y.write(1, "open")
+		synctest.Wait()
+		tells(t, m, "partition_max_open_transactions 2", "partition_max_aborted_transactions 3")
+		y.end(true)
+		synctest.Wait()
+		tells(t, m, "partition_max_open_transactions 1", "partition_max_aborted_transactions 3")
+	})
+}
+
 // Goal: a producer that vanishes holds readers up until its timeout and no longer, also where its coordinator fails and a
 // term ends meanwhile; it can be seen, and aborted by hand before. Method: fake time; nobody asks the coordinator.
 func TestAbandonedTransactions(t *testing.T) {

@@ -32,7 +32,7 @@ func partitionsOf(topic string, n int) func(yield func(Partition) bool) {
 			p := Partition{
 				Replica: record.ReplicaID(i + 1), Topic: topic, Partition: record.Partition(i),
 				Serving: true, Leader: i%2 == 0, ReadOnly: true, DamagedRanges: 2, Epoch: 7,
-				LogStart: 10, HighWatermark: 20, LastStable: 19, LogEnd: 21,
+				LogStart: 10, HighWatermark: 20, LastStable: 19, LogEnd: 21, OpenTransactions: i, AbortedTransactions: 2 * i,
 			}
 			if !yield(p) {
 				return
@@ -434,6 +434,24 @@ func TestObserversDoNotAllocate(t *testing.T) {
 		call() // the first one makes the entry
 		if n := testing.AllocsPerRun(100, call); n != 0 {
 			t.Errorf("%s allocates %v times", name, n)
+		}
+	}
+}
+
+// Goal: the fullest partition shows also where it has no series of its own, and one without transactions has none of them. Method:
+// five partitions, each with more than the one before, and room for three.
+func TestTransactionsOfPartitions(t *testing.T) {
+	m := busy(5, Options{MaxPartitions: 3})
+	for name, want := range map[string]float64{
+		"txn_partition_max_open": 4, "txn_partition_max_aborted": 8, "partition_open": 1 + 2, "partition_aborted": 2 + 4,
+	} {
+		if got := sum(t, m, "millstream_"+name+"_transactions"); got != want {
+			t.Errorf("%s is %v, want %v", name, got, want)
+		}
+	}
+	for _, f := range gather(t, m.registry) {
+		if strings.HasPrefix(f.name, "millstream_partition_") && strings.HasSuffix(f.name, "_transactions") && f.series != 2 {
+			t.Errorf("%s has %d series", f.name, f.series)
 		}
 	}
 }

@@ -50,6 +50,8 @@ type Partition struct {
 	DamagedRanges int // of its entries, that readers found
 
 	LogStart, HighWatermark, LastStable, LogEnd record.Offset
+
+	OpenTransactions, AbortedTransactions int // as they count for its limits
 }
 
 // snapshotCollector asks for a Snapshot at each scrape.
@@ -127,6 +129,7 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 		memberInfo, ready, topics, hosted, serving, leading, unlisted, hostedTasks, jobs, free, fenced, lost, ranges,
 		logStart, watermark, stable, logEnd, epoch, isLeader, entries, batches, bytes, stalls, leaders, readOnly,
 		damaged, compactions, compactRead, compactLeft, dirty, stateMemory, stateOpen, stateIdle, openTransactions, oldestTransaction,
+		openIn, abortedIn, mostOpen, mostAborted,
 	} {
 		to <- d
 	}
@@ -171,10 +174,11 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	if s.States != nil {
 		c.state.collectStates(out, s.States)
 	}
-	var n struct{ all, serving, leading, unlisted int }
+	var n struct{ all, serving, leading, unlisted, open, aborted int }
 	meters, shared := c.partitions.now()
 	for p := range s.Partitions {
 		n.all++
+		n.open, n.aborted = max(n.open, p.OpenTransactions), max(n.aborted, p.AbortedTransactions)
 		if p.Serving {
 			n.serving++
 		}
@@ -194,6 +198,8 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.gauge(serving, float64(n.serving))
 	out.gauge(leading, float64(n.leading))
 	out.gauge(unlisted, float64(n.unlisted))
+	out.gauge(mostOpen, float64(n.open))
+	out.gauge(mostAborted, float64(n.aborted))
 }
 
 func collectPartition(out sink, p Partition, m *partitionMeter) {
@@ -214,6 +220,12 @@ func collectPartition(out sink, p Partition, m *partitionMeter) {
 	out.gauge(logEnd, float64(p.LogEnd), p.Topic, number)
 	out.gauge(epoch, float64(p.Epoch), p.Topic, number)
 	out.gauge(isLeader, truth(p.Leader), p.Topic, number)
+	if p.OpenTransactions > 0 {
+		out.gauge(openIn, float64(p.OpenTransactions), p.Topic, number)
+	}
+	if p.AbortedTransactions > 0 {
+		out.gauge(abortedIn, float64(p.AbortedTransactions), p.Topic, number)
+	}
 }
 
 func collectCounts(out sink, m *partitionMeter, labels ...string) {

@@ -59,6 +59,17 @@ var (
 	oldestTransaction = describe("millstream_txn_oldest_open_seconds", "Age of the oldest of them; 0 where there is none.")
 )
 
+// The metrics of what a partition limits. The greatest are of all partitions, also of those without series of their own.
+var (
+	openIn    = perPartition("millstream_partition_open_transactions", "Transactions without a marker; left out where there is none.")
+	abortedIn = perPartition("millstream_partition_aborted_transactions",
+		"Aborted transactions that the log still holds; left out where there is none.")
+	mostOpen = describe("millstream_txn_partition_max_open_transactions",
+		"The most open transactions in one partition on this member. At its limit a partition lets no more begin.")
+	mostAborted = describe("millstream_txn_partition_max_aborted_transactions",
+		"The most aborted transactions in the log of one partition on this member. At its limit a partition lets no more begin.")
+)
+
 func (t *Transactions) collect(out sink, nowMs int64) {
 	t.mu.Lock()
 	n, oldestMs := len(t.open), nowMs

@@ -38,6 +38,9 @@ func (s *State) Stable(end record.Offset) record.Offset {
 	return min(end, s.open[0].first)
 }
 
+// OpenTransactions counts the transactions without a marker, as MaxOpen bounds them.
+func (s *State) OpenTransactions() int { return len(s.open) }
+
 // Aborts returns the aborted transactions as of now, without a copy.
 func (s *State) Aborts() Aborts { return s.aborts }
 

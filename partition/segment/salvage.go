@@ -32,5 +32,6 @@ func (v *View) Salvage(store state.LogStore, table *producer.State, from uint64)
 	}
 	salvaged := *v
 	salvaged.LastStable, salvaged.Aborts = max(table.Stable(stable), v.LogStart), table.Aborts()
+	salvaged.Open = table.OpenTransactions()
 	return &salvaged, nil
 }

@@ -31,6 +31,7 @@ type View struct {
 	Epochs        []EpochStart    // ascending; immutable
 	Tombstones    uint64          // the index through which compaction may have taken them
 	Aborts        producer.Aborts // all that begin below LastStable and have records in the log, and perhaps more
+	Open          int             // how many transactions are open
 
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed
