@@ -22,7 +22,8 @@ func transact(t *testing.T, o Options) (*Transactions, []string) {
 }
 
 // Goal: transactions are atomic, durable and end, whatever happens to coordinators, partitions and producers. Method: seeds
-// with 3 and 5 replicas, which in some come and go; so many of them must also reach the paths that the faults are there for. -txn-seeds and -seed choose.
+// with 3 and 5 replicas, which in some come and go; so many of them must also reach the paths that the faults are there for.
+// -txn-seeds and -seed choose.
 func TestTransactionSeeds(t *testing.T) {
 	first, last := uint64(1), uint64(*txnSeeds)
 	if *seed != 0 {
