@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,12 +18,15 @@ import (
 
 var franzGo = flag.String("franz-go", "", "run franz-go's own tests against members, each with so many records; 50000 is enough")
 
-// transactions is franz-go's test of a chain of GroupTransactSessions. No member dies while it runs: it fails at any error,
-// and one of its many clients nearly always gives up as gaveUp says.
+// transactions is franz-go's test of a chain of GroupTransactSessions. It fails at any error, and where members die without end
+// one of its many clients nearly always gives up as gaveUp says. So it runs apart from the others.
 const transactions = "^TestTxnEtl$"
 
 // killEvery is the time between two deaths of a member of a cluster.
 const killEvery = 20 * time.Second
+
+// killTransactionsEvery is that time for the test of transactions, which takes 5 s at least.
+const killTransactionsEvery = 4 * time.Second
 
 // Goal: franz-go's own tests of producing, consuming, groups and transactions pass against a member. Method: they are
 // built from the module cache and get the member's address in their environment; only with the option -franz-go, because it
@@ -45,6 +49,38 @@ func TestFranzGoSuiteWhileMembersDie(t *testing.T) {
 		t.Error("the tests ended before a member was killed")
 	}
 	c.Stop()
+}
+
+// Goal: franz-go's chain of transactions reads every record once although members die. Method: each is killed once, and started
+// again. Then they are left alone: a session begins anew with each coordinator, so that of a client which has vanished would never end.
+func TestFranzGoTransactionsWhileMembersDie(t *testing.T) {
+	suite := franzGoSuite(t)
+	c := harness.StartCluster(t)
+	for tries := 1; ; tries++ {
+		kills := 0
+		out, err := runWhile(t, against(suite("-test.run", transactions), c.Brokers(), 3), killTransactionsEvery, func() {
+			if kills < len(c.Servers) {
+				c.Servers[kills].Kill()
+				c.Start(kills)
+				kills++
+			}
+		})
+		if tries < 5 && onlyLostSessions(out) {
+			t.Log("franz-go gave up a session, so its test runs again")
+			continue
+		}
+		if err != nil || kills == 0 || !bytes.Contains(out, []byte("--- PASS: TestTxnEtl/")) {
+			t.Fatalf("%v with %d members killed:\n%s", err, kills, excerpt(out))
+		}
+		c.Stop()
+		return
+	}
+}
+
+// against tells franz-go's tests where the members are.
+func against(cmd *exec.Cmd, addresses string, replicas int) *exec.Cmd {
+	cmd.Env = append(os.Environ(), "KGO_SEEDS="+addresses, "KGO_TEST_RF="+strconv.Itoa(replicas), "KGO_TEST_RECORDS="+*franzGo)
+	return cmd
 }
 
 // franzGoSuite builds franz-go's tests and returns what makes a command of them, or skips the test.
@@ -78,9 +114,7 @@ func franzGoSuite(t *testing.T) func(args ...string) *exec.Cmd {
 func runSuite(t *testing.T, suite func(args ...string) *exec.Cmd, addresses string, replicas int, kill func()) {
 	t.Helper()
 	run := func(kill func(), args ...string) ([]byte, error) {
-		cmd := suite(args...)
-		cmd.Env = append(os.Environ(), "KGO_SEEDS="+addresses, "KGO_TEST_RF="+strconv.Itoa(replicas), "KGO_TEST_RECORDS="+*franzGo)
-		return runWhile(t, cmd, kill)
+		return runWhile(t, against(suite(args...), addresses, replicas), killEvery, kill)
 	}
 	began := time.Now()
 	if out, err := run(nil, "-test.run", transactions); err != nil || !bytes.Contains(out, []byte("--- PASS: TestTxnEtl/")) {
@@ -105,7 +139,7 @@ func excerpt(out []byte) []byte {
 }
 
 // runWhile returns what a command says.
-func runWhile(t *testing.T, cmd *exec.Cmd, kill func()) ([]byte, error) {
+func runWhile(t *testing.T, cmd *exec.Cmd, every time.Duration, kill func()) ([]byte, error) {
 	t.Helper()
 	var said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &said, &said
@@ -114,7 +148,7 @@ func runWhile(t *testing.T, cmd *exec.Cmd, kill func()) ([]byte, error) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	next := time.NewTicker(killEvery)
+	next := time.NewTicker(every)
 	defer next.Stop()
 	for {
 		select {
@@ -142,6 +176,38 @@ var (
 func onlyGaveUp(out []byte) bool {
 	n := len(failed.FindAll(out, -1))
 	return n > 0 && n == len(gaveUp.FindAll(out, -1)) && bytes.Count(out, []byte("\n--- FAIL")) == 1
+}
+
+var (
+	// complaint is whatever the test of transactions or one of its clients finds wrong, and tidying what it says besides.
+	complaint = regexp.MustCompile(`(?m)^( +testConsumer sendErr|panic:| +\w+_test\.go:\d+:) .*$`)
+	tidying   = regexp.MustCompile(`: (deleting|unable to delete|FAILED TESTING --|broker does not support|\S+ completed in) `)
+	// lostSession is gaveUp, or a join whose time is over when it hears that the coordinator has moved.
+	lostSession = regexp.MustCompile(`poll got unexpected errs: .* unable to join group session: ([a-z]|EOF|NOT_COORDINATOR)`)
+)
+
+// onlyLostSessions reports whether the test of transactions has complaints, and all are about sessions that franz-go gave up.
+func onlyLostSessions(out []byte) bool {
+	complaints := slices.DeleteFunc(complaint.FindAll(out, -1), tidying.Match)
+	return len(complaints) > 0 && !slices.ContainsFunc(complaints, func(line []byte) bool { return !lostSession.Match(line) })
+}
+
+// Goal: the test of transactions is not run again when it has found something. Method: a lost session, alone and with more.
+func TestOnlyLostSessions(t *testing.T) {
+	const tidy = "    helpers_test.go:921: FAILED TESTING -- NOT DELETING GROUP g\n    helpers_test.go:855: TestTxnEtl/range completed in 4s\n"
+	const lost = "    helpers_test.go:978: poll got unexpected errs: [{ 0 unable to join group session: NOT_COORDINATOR: This is not}]\n"
+	for out, want := range map[string]bool{
+		lost + tidy: true,
+		tidy:        false,
+		lost + "    testConsumer sendErr group=g: saw double offset t a p0o1\n": false,
+		lost + "    helpers_test.go:996: consumers 1: got 3 keys != exp 4\n":    false,
+		lost + "panic: invalid: consumed too much\n":                            false,
+		strings.Replace(lost, "NOT_COORDINATOR", "UNKNOWN_MEMBER_ID", 1):        false,
+	} {
+		if onlyLostSessions([]byte(out)) != want {
+			t.Errorf("%v for %q", !want, out)
+		}
+	}
 }
 
 // Goal: only tests that franz-go itself lets fail are run again. Method: such an output, and others with one fault more.
