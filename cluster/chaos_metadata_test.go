@@ -104,17 +104,24 @@ func (h *history) add(client int, a act, called int64, e end) {
 // verdictWithin is how long the judge may think. It needs milliseconds, unless very many acts have no answer.
 const verdictWithin = time.Minute
 
-func (h *history) check(t *testing.T) {
+// checkTried demands that every verb has succeeded in one of several histories. In a single one chance may leave a verb out.
+func checkTried(t *testing.T, histories []*history) {
 	t.Helper()
 	done := map[verb]int{}
-	for _, o := range h.all {
-		if !o.Output.(end).open {
-			done[o.Input.(act).verb]++
+	for _, h := range histories {
+		for _, o := range h.all {
+			if !o.Output.(end).open {
+				done[o.Input.(act).verb]++
+			}
 		}
 	}
-	if done[create]*done[alter]*done[remove]*done[look] == 0 {
+	if len(histories) > 1 && len(done) <= int(look) {
 		t.Errorf("not everything was tried: %v", done)
 	}
+}
+
+func (h *history) check(t *testing.T) {
+	t.Helper()
 	if result := porcupine.CheckOperationsTimeout(metadataModel, h.all, verdictWithin); result != porcupine.Ok {
 		t.Errorf("whether the metadata is linearisable: %s", result)
 		for _, o := range h.all {

@@ -36,15 +36,20 @@ func TestChaos(t *testing.T) {
 	if *chaosSeed != 0 {
 		first, last = *chaosSeed, *chaosSeed
 	}
+	var histories []*history
+	t.Cleanup(func() { checkTried(t, histories) })
 	for seed := first; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
 			changes := &history{}
+			histories = append(histories, changes)
+			t.Parallel()
+			defer func() {
+				if t.Failed() {
+					t.Logf("once more: go test ./cluster -run 'TestChaos$' -args -chaos-seed %d", seed)
+				}
+			}()
 			synctest.Test(t, func(t *testing.T) { newChaos(t, seed, changes).run() })
 			changes.check(t) // it may take too long, and fake time would not tell
-			if t.Failed() {
-				t.Logf("once more: go test ./cluster -run 'TestChaos$' -args -chaos-seed %d", seed)
-			}
 		})
 	}
 }

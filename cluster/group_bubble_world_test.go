@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -478,11 +477,16 @@ func write(cl *kgo.Client, topic string, partitions int32, n int) error {
 }
 
 func (w *groupWorld) lags(group string) map[part]kadm.GroupMemberLag {
-	return w.wire().lags(w.t, group)
+	w.t.Helper()
+	lags, err := w.wire().lags(w.t, group)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return lags
 }
 
 // lags returns how far a group is behind, by partition.
-func (l *wire) lags(t *testing.T, group string) map[part]kadm.GroupMemberLag {
+func (l *wire) lags(t *testing.T, group string) (map[part]kadm.GroupMemberLag, error) {
 	t.Helper()
 	cl := l.client(t)
 	defer cl.Close()
@@ -490,16 +494,11 @@ func (l *wire) lags(t *testing.T, group string) map[part]kadm.GroupMemberLag {
 	defer cancel()
 	all, err := kadm.NewClient(cl).Lag(ctx, group)
 	lag := all[group]
-	if err := errors.Join(err, lag.Error()); errors.Is(err, kerr.GroupIDNotFound) {
-		return nil // nobody has come yet
-	} else if err != nil {
-		t.Fatal(err)
-	}
 	out := map[part]kadm.GroupMemberLag{}
 	for _, p := range lag.Lag.Sorted() {
 		out[part{p.Topic, p.Partition}] = p
 	}
-	return out
+	return out, errors.Join(err, lag.Error())
 }
 
 func (w *groupWorld) caughtUp(group string, partitions int, patience time.Duration) {
@@ -507,22 +506,38 @@ func (w *groupWorld) caughtUp(group string, partitions int, patience time.Durati
 	w.wire().caughtUp(w.t, group, partitions, patience)
 }
 
-// caughtUp waits until everything that a group has not read is read and committed, in fake time.
+// caughtUp waits until everything that a group has not read is read and committed, in fake time. A question that fails is asked
+// again: members learn one after the other that one of them is back.
 func (l *wire) caughtUp(t *testing.T, group string, partitions int, patience time.Duration) {
 	t.Helper()
 	for deadline := time.Now().Add(patience); ; <-time.After(time.Second) {
-		behind, lags := int64(0), l.lags(t, group)
-		for _, p := range lags {
-			if behind += p.Lag; p.Lag < 0 || p.Commit.At < 0 {
-				behind++
-			}
-		}
-		if len(lags) == partitions && behind == 0 {
+		lags, err := l.lags(t, group)
+		done := atTheEnd(lags)
+		if done == partitions {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("group %s is behind after %s: %d of %d partitions have a position, %d records are left",
-				group, patience, len(lags), partitions, behind)
+			t.Fatalf("group %s is behind after %s: %d of %d partitions are read: %+v, %v", group, patience, done, partitions, lags, err)
 		}
+	}
+}
+
+// atTheEnd counts the partitions of which all is known to be committed.
+func atTheEnd(lags map[part]kadm.GroupMemberLag) (n int) {
+	for _, p := range lags {
+		if p.Lag == 0 && p.Commit.At >= 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// Goal: a partition whose end or position is not known does not count as read. Method: one of each kind.
+func TestAtTheEnd(t *testing.T) {
+	at := func(position int64) kadm.Offset { return kadm.Offset{At: position} }
+	if n := atTheEnd(map[part]kadm.GroupMemberLag{
+		{n: 0}: {Commit: at(5)}, {n: 1}: {Commit: at(5), Lag: 1}, {n: 2}: {Commit: at(5), Lag: -1}, {n: 3}: {Commit: at(-1)},
+	}); n != 1 {
+		t.Errorf("%d partitions count", n)
 	}
 }
