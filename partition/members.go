@@ -212,6 +212,8 @@ func (r *Replica) applyMembers(e state.Entry) {
 			m.known = e.Index
 		}
 	}
+	// Others may commit an entry before the own disk has it. Then it is applied in a later Step, which shows nothing else that is new.
+	r.viewStale = r.viewStale || e.Index == r.members.index+1 // see votersSettled
 	if e.Type != state.EntryConf || e.Index <= r.members.index {
 		return
 	}

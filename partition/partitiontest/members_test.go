@@ -28,6 +28,20 @@ func (c *Cluster) change(t *testing.T, wanted ...record.ReplicaID) {
 	c.await(t, "all to be even", func() bool { return c.mover.done() && c.converged() })
 }
 
+// Goal: a leader shows that its new voters need nobody else, also where they commit the last entry before its own disk has it and
+// nothing follows. Method: a lone replica with a slow disk grows to three.
+func TestSlowLeaderShowsSettledVoters(t *testing.T) {
+	for s := range uint64(20) {
+		c := scripted(t, Options{Seed: s, Replicas: 1})
+		l := c.leader()
+		l.slow = true
+		c.change(t, l.id, c.join(), c.join())
+		if !l.view.VotersSettled {
+			t.Fatalf("seed %d: the voters %v are not shown as settled", s, l.view.Voters)
+		}
+	}
+}
+
 // Goal: a leader whose peers leave while it asks them whether it still leads goes on answering questions. Method: a new question
 // behind every answer, so that one is under way at each step of the change.
 func TestQuestionsOutliveTheirPeers(t *testing.T) {
