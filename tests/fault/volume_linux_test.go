@@ -123,12 +123,14 @@ func (v *volume) fill(free int64) {
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	take := v.free() - free
-	switch {
-	case take < 0:
-		err = f.Truncate(max(0, fi.Size()+take))
-	case take > 0:
-		err = unix.Fallocate(int(f.Fd()), 0, fi.Size(), take)
+	size, take := fi.Size(), v.free()-free
+	if take < 0 {
+		err = f.Truncate(max(0, size+take))
+	}
+	for ; take > 0 && err == nil; take = v.free() - free { // in pieces: a member that writes meanwhile takes room too
+		piece := min(take, 8<<20)
+		err = unix.Fallocate(int(f.Fd()), 0, size, piece)
+		size += piece
 	}
 	if errors.Is(err, unix.ENOSPC) && free == 0 { // blocks that describe blocks take room too
 		err = nil
