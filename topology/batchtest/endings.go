@@ -19,6 +19,8 @@ type ending struct {
 	name  string
 	apply func(l, r numbersStream, grace time.Duration)
 	batch func(l, r []fact) Result
+
+	lasting bool // it gives out results only when stream time has moved on
 }
 
 // Finals is where every scenario writes its table.
@@ -89,40 +91,41 @@ var perKey = topology.WindowKV("per-key", serde.String, serde.Int64)
 func plus(a, b int64) int64  { return a + b }
 func minus(a, b int64) int64 { return a - b }
 
-var endings = slices.Concat(plainEndings, aggregateEndings, joinEndings, chainedEndings)
+var endings = slices.Concat(plainEndings, aggregateEndings, joinEndings, chainedEndings,
+	windowEndings, moreJoinEndings, globalEndings, asyncEndings)
 
 var plainEndings = []ending{
-	{"count", func(l, _ numbersStream, _ time.Duration) { shownTable(l.GroupByKey().Count(kv("s"))) },
-		func(l, _ []fact) Result { return fold(l, own, count) }},
-	{"reduce", func(l, _ numbersStream, _ time.Duration) { shownTable(l.GroupByKey().Reduce(plus, kv("s"))) },
-		func(l, _ []fact) Result { return fold(l, own, add) }},
-	{"groupBy", func(l, _ numbersStream, _ time.Duration) {
+	{name: "count", apply: func(l, _ numbersStream, _ time.Duration) { shownTable(l.GroupByKey().Count(kv("s"))) },
+		batch: func(l, _ []fact) Result { return fold(l, own, count) }},
+	{name: "reduce", apply: func(l, _ numbersStream, _ time.Duration) { shownTable(l.GroupByKey().Reduce(plus, kv("s"))) },
+		batch: func(l, _ []fact) Result { return fold(l, own, add) }},
+	{name: "groupBy", apply: func(l, _ numbersStream, _ time.Duration) {
 		shownTable(topology.GroupBy(l, serde.String, byValue).Reduce(plus, kv("s")))
-	}, func(l, _ []fact) Result {
+	}, batch: func(l, _ []fact) Result {
 		return fold(l, func(f fact) []string { return []string{byValue(f.key, f.v)} }, add)
 	}},
-	{"tumbling", func(l, _ numbersStream, grace time.Duration) {
+	{name: "tumbling", apply: func(l, _ numbersStream, grace time.Duration) {
 		w := topology.Tumbling(25 * ms).Grace(grace)
 		shownWindows(topology.CountWindowed(l.GroupByKey(), w, perKey).ToStream())
-	}, func(l, _ []fact) Result { return fold(l, windowsOf(25, 25), count) }},
-	{"hopping", func(l, _ numbersStream, grace time.Duration) {
+	}, batch: func(l, _ []fact) Result { return fold(l, windowsOf(25, 25), count) }},
+	{name: "hopping", apply: func(l, _ numbersStream, grace time.Duration) {
 		w := topology.Hopping(25*ms, 10*ms).Grace(grace)
 		shownWindows(topology.ReduceWindowed(l.GroupByKey(), w, plus, perKey).ToStream())
-	}, func(l, _ []fact) Result { return fold(l, windowsOf(25, 10), add) }},
-	{"groupTableBy", func(l, _ numbersStream, _ time.Duration) {
+	}, batch: func(l, _ []fact) Result { return fold(l, windowsOf(25, 10), add) }},
+	{name: "groupTableBy", apply: func(l, _ numbersStream, _ time.Duration) {
 		shownTable(topology.GroupTableBy(l.ToTable(kv("t")), serde.String, func(k string, v int64) (string, int64) {
 			return byValue(k, v), v
 		}).Reduce(plus, minus, kv("s")).Filter(func(_ string, v int64) bool { return v != 0 }))
-	}, func(l, _ []fact) Result {
+	}, batch: func(l, _ []fact) Result {
 		sums := map[string]int64{}
 		for k, v := range newest(l) {
 			sums[byValue(k, v)] += v
 		}
 		return shownSums(sums)
 	}},
-	{"joinTables", func(l, r numbersStream, _ time.Duration) {
+	{name: "joinTables", apply: func(l, r numbersStream, _ time.Duration) {
 		shownTable(topology.OuterJoinTables(l.ToTable(kv("l")), r.ToTable(kv("r")), pairUp))
-	}, func(l, r []fact) Result {
+	}, batch: func(l, r []fact) Result {
 		out, lt, rt := Result{}, newest(l), newest(r)
 		for _, k := range slices.Concat(slices.Collect(maps.Keys(lt)), slices.Collect(maps.Keys(rt))) {
 			lv, lok := lt[k]
@@ -132,10 +135,10 @@ var plainEndings = []ending{
 		}
 		return out
 	}},
-	{"joinStream", func(l, r numbersStream, g time.Duration) { shownPairs(l, r, false, g) },
-		func(l, r []fact) Result { return pairCounts(l, r, false) }},
-	{"leftJoinStream", func(l, r numbersStream, g time.Duration) { shownPairs(l, r, true, g) },
-		func(l, r []fact) Result { return pairCounts(l, r, true) }},
+	{name: "joinStream", apply: func(l, r numbersStream, g time.Duration) { shownPairs(l, r, false, g) },
+		batch: func(l, r []fact) Result { return pairCounts(l, r, false) }},
+	{name: "leftJoinStream", lasting: true, apply: func(l, r numbersStream, g time.Duration) { shownPairs(l, r, true, g) },
+		batch: func(l, r []fact) Result { return pairCounts(l, r, true) }},
 }
 
 func shownSums(sums map[string]int64) Result {
@@ -212,10 +215,10 @@ func highestOf(_ string, v, so int64) int64 { return max(v, so) }
 func byLength(k string, n int64) (string, int64) { return fmt.Sprint(len(k)), n }
 
 var aggregateEndings = []ending{
-	{"aggregate", func(l, _ numbersStream, _ time.Duration) {
+	{name: "aggregate", apply: func(l, _ numbersStream, _ time.Duration) {
 		s := topology.KV("s", serde.String, serde.String)
 		topology.Aggregate(l.GroupByKey(), noExtremes, extremes, s).ToStream().To(Finals)
-	}, func(l, _ []fact) Result {
+	}, batch: func(l, _ []fact) Result {
 		out := Result{}
 		for _, x := range l {
 			if !x.null {
@@ -224,41 +227,41 @@ var aggregateEndings = []ending{
 		}
 		return out
 	}},
-	{"aggregateWindowed", func(l, _ numbersStream, grace time.Duration) {
+	{name: "aggregateWindowed", apply: func(l, _ numbersStream, grace time.Duration) {
 		w := topology.Tumbling(25 * ms).Grace(grace)
 		begin := func() int64 { return 0 }
 		shownWindows(topology.AggregateWindowed(l.GroupByKey(), w, begin, highestOf, perKey).ToStream())
-	}, func(l, _ []fact) Result {
+	}, batch: func(l, _ []fact) Result {
 		return fold(l, windowsOf(25, 25), func(sum int64, _ bool, v int64) int64 { return max(sum, v) })
 	}},
-	{"finalWindows", func(l, _ numbersStream, grace time.Duration) {
+	{name: "finalWindows", lasting: true, apply: func(l, _ numbersStream, grace time.Duration) {
 		w := topology.Hopping(25*ms, 10*ms).Grace(grace)
 		store := topology.WindowKV("final", serde.String, serde.Int64)
 		shownWindows(topology.CountWindowed(l.GroupByKey(), w, store, topology.EmitFinal()).ToStream())
-	}, func(l, _ []fact) Result { return fold(l, windowsOf(25, 10), count) }},
+	}, batch: func(l, _ []fact) Result { return fold(l, windowsOf(25, 10), count) }},
 }
 
 var joinEndings = []ending{
-	{"innerJoinTables", func(l, r numbersStream, _ time.Duration) {
+	{name: "innerJoinTables", apply: func(l, r numbersStream, _ time.Duration) {
 		shownTable(topology.JoinTables(l.ToTable(kv("l")), r.ToTable(kv("r")), func(l, r int64) int64 {
 			return pairUp(some(l), some(r))
 		}))
-	}, func(l, r []fact) Result { return tablePairs(l, r, func(lok, rok bool) bool { return lok && rok }) }},
-	{"leftJoinTables", func(l, r numbersStream, _ time.Duration) {
+	}, batch: func(l, r []fact) Result { return tablePairs(l, r, func(lok, rok bool) bool { return lok && rok }) }},
+	{name: "leftJoinTables", apply: func(l, r numbersStream, _ time.Duration) {
 		shownTable(topology.LeftJoinTables(l.ToTable(kv("l")), r.ToTable(kv("r")), func(l, r int64, ok bool) int64 {
 			return pairUp(some(l), topology.Opt[int64]{Value: r, Ok: ok})
 		}))
-	}, func(l, r []fact) Result { return tablePairs(l, r, func(lok, _ bool) bool { return lok }) }},
-	{"joinTable", func(l, r numbersStream, _ time.Duration) {
+	}, batch: func(l, r []fact) Result { return tablePairs(l, r, func(lok, _ bool) bool { return lok }) }},
+	{name: "joinTable", apply: func(l, r numbersStream, _ time.Duration) {
 		shownCounts(topology.JoinTable(l, r.ToTable(kv("r")), func(l, r int64) string {
 			return fmt.Sprint(l, r, true)
 		}))
-	}, func(l, r []fact) Result { return lookUps(l, r, false) }},
-	{"leftJoinTable", func(l, r numbersStream, _ time.Duration) {
+	}, batch: func(l, r []fact) Result { return lookUps(l, r, false) }},
+	{name: "leftJoinTable", apply: func(l, r numbersStream, _ time.Duration) {
 		shownCounts(topology.LeftJoinTable(l, r.ToTable(kv("r")), func(l, r int64, ok bool) string {
 			return fmt.Sprint(l, r, ok)
 		}))
-	}, func(l, r []fact) Result { return lookUps(l, r, true) }},
+	}, batch: func(l, r []fact) Result { return lookUps(l, r, true) }},
 }
 
 func some(v int64) topology.Opt[int64] { return topology.Opt[int64]{Value: v, Ok: true} }
@@ -291,12 +294,12 @@ func lookUps(l, r []fact, left bool) Result {
 }
 
 var chainedEndings = []ending{
-	{"countTwice", func(l, _ numbersStream, _ time.Duration) {
+	{name: "countTwice", apply: func(l, _ numbersStream, _ time.Duration) {
 		updates := l.GroupByKey().Count(kv("s")).ToStream()
 		shownTable(topology.GroupBy(updates, serde.String, func(_ string, n int64) string {
 			return fmt.Sprint(n % 3)
 		}).Count(kv("twice")))
-	}, func(l, _ []fact) Result {
+	}, batch: func(l, _ []fact) Result {
 		counts, twice := map[string]int64{}, map[string]int64{}
 		for _, x := range l {
 			if !x.null {
@@ -306,11 +309,11 @@ var chainedEndings = []ending{
 		}
 		return shownSums(twice)
 	}},
-	{"regroupedCounts", func(l, _ numbersStream, _ time.Duration) {
+	{name: "regroupedCounts", apply: func(l, _ numbersStream, _ time.Duration) {
 		counts := l.GroupByKey().Count(kv("s")).Filter(func(_ string, n int64) bool { return n%3 != 0 })
 		shownTable(topology.GroupTableBy(counts, serde.String, byLength).Reduce(plus, minus, kv("sums")).
 			Filter(func(_ string, v int64) bool { return v != 0 }))
-	}, func(l, _ []fact) Result {
+	}, batch: func(l, _ []fact) Result {
 		counts, sums := map[string]int64{}, map[string]int64{}
 		for _, x := range l {
 			if !x.null {
@@ -324,12 +327,12 @@ var chainedEndings = []ending{
 		}
 		return shownSums(sums)
 	}},
-	{"regroupedWindows", func(l, _ numbersStream, grace time.Duration) {
+	{name: "regroupedWindows", apply: func(l, _ numbersStream, grace time.Duration) {
 		counts := topology.CountWindowed(l.GroupByKey(), topology.Hopping(25*ms, 10*ms).Grace(grace), perKey)
 		byKey := topology.GroupTableBy(counts.Table, serde.String,
 			func(w topology.Windowed[string], n int64) (string, int64) { return w.Key, n * n })
 		shownTable(byKey.Reduce(plus, minus, kv("squares")))
-	}, func(l, _ []fact) Result {
+	}, batch: func(l, _ []fact) Result {
 		counts, squares := map[string]int64{}, map[string]int64{}
 		for _, x := range l {
 			for _, w := range windowsOf(25, 10)(x) {

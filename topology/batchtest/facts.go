@@ -2,6 +2,7 @@ package batchtest
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 
 	"pgregory.net/rapid"
@@ -61,7 +62,10 @@ func mapFacts(f func(fact) (fact, bool)) func([]fact) []fact {
 	}
 }
 
-var stages = []stage{
+// stages are drawn for the first place in front of an ending; the first four also for the second.
+var stages = slices.Concat(plainStages, windowStages, joinStages, globalStages, asyncStages)
+
+var plainStages = []stage{
 	{"nothing", func(s numbersStream) numbersStream { return s }, func(f []fact) []fact { return f }},
 	{"filter", func(s numbersStream) numbersStream {
 		return s.Filter(func(_ string, v int64) bool { return v%3 != 0 })

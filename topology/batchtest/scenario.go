@@ -52,9 +52,7 @@ func (s Scenario) String() string {
 }
 
 // Lasting reports whether it gives out results when a window is over: somebody has to move the stream time on in the end.
-func (s Scenario) Lasting() bool {
-	return s.end.name == "leftJoinStream" || s.end.name == "finalWindows"
-}
+func (s Scenario) Lasting() bool { return s.end.lasting }
 
 // Build makes its topology, named app, with a grace for windows and joins.
 func (s Scenario) Build(grace time.Duration, opts ...topology.BuilderOption) (*topology.Topology, error) {

@@ -1,0 +1,5 @@
+package batchtest
+
+var asyncEndings []ending
+
+var asyncStages []stage

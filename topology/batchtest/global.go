@@ -1,0 +1,5 @@
+package batchtest
+
+var globalEndings []ending
+
+var globalStages []stage

@@ -1,0 +1,5 @@
+package batchtest
+
+var moreJoinEndings []ending
+
+var joinStages []stage

@@ -1,0 +1,5 @@
+package batchtest
+
+var windowEndings []ending
+
+var windowStages []stage
