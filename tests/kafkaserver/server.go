@@ -1,0 +1,231 @@
+package kafkaserver
+
+import (
+	"cmp"
+	"context"
+	_ "embed" // the launcher
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// startLimit is how long Kafka may take to be ready; generous, because the machine may be busy.
+const startLimit = 3 * time.Minute
+
+// ErrMissing says that Java or the jars are not there. A test skips then.
+var ErrMissing = errors.New("no Apache Kafka here")
+
+//go:embed Server.java
+var launcher []byte
+
+// properties takes the broker's address, the controller's, and the folder. Nothing waits longer than it must, and topics are
+// made only by those who ask for it.
+const properties = `process.roles=broker,controller
+node.id=1
+listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s
+advertised.listeners=PLAINTEXT://%[1]s
+controller.quorum.voters=1@%[2]s
+controller.listener.names=CONTROLLER
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
+log.dirs=%[3]s
+auto.create.topics.enable=false
+offsets.topic.replication.factor=1
+offsets.topic.num.partitions=2
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=2
+transaction.abort.timed.out.transaction.cleanup.interval.ms=1000
+share.coordinator.state.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
+group.initial.rebalance.delay.ms=0
+group.min.session.timeout.ms=500
+broker.session.timeout.ms=120000
+log.cleaner.dedupe.buffer.size=8388608
+log.index.size.max.bytes=1048576
+`
+
+// Options choose a Kafka. The zero value is what tests use.
+type Options struct {
+	// Version is one that tests/foreign/fetch gets. The default is $KAFKA_VERSION, or else 4.4.0.
+	Version string
+	// Fast gives the JVM its optimizing compiler and a larger heap: for benchmarks. It starts more slowly.
+	Fast bool
+}
+
+// Server is a running Kafka.
+type Server struct {
+	// Address is where clients reach it.
+	Address string
+
+	dir   string
+	cmd   *exec.Cmd // nil where it is somebody else's
+	alive io.Closer // the JVM halts when this closes, as it does when this process dies
+	ended chan struct{}
+}
+
+// Start returns the address of a Kafka that ends with the test. It skips the test, with the reason, where none can be had.
+func Start(t testing.TB) (address string) {
+	t.Helper()
+	s, err := Launch(Options{})
+	if errors.Is(err, ErrMissing) {
+		t.Skip(err)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Stop)
+	return s.Address
+}
+
+// Launch starts a Kafka on a new folder and waits until it serves; the caller stops it. Errors: ErrMissing, or one that
+// holds the log.
+func Launch(o Options) (*Server, error) {
+	if address := os.Getenv("KAFKA_ADDRESS"); address != "" {
+		return &Server{Address: address}, nil
+	}
+	jars, err := Jars("kafka", o.Version)
+	if err != nil {
+		return nil, err
+	}
+	s := &Server{ended: make(chan struct{})}
+	if s.dir, err = os.MkdirTemp("", "millstream-kafka-"); err != nil {
+		return nil, err
+	}
+	if err = s.launch(jars, o.Fast); err == nil {
+		err = s.await()
+	}
+	if err != nil {
+		err = fmt.Errorf("start Apache Kafka: %w\n%s", err, s.Log())
+		s.Stop()
+		return nil, err
+	}
+	return s, nil
+}
+
+// Jars returns the class path of a part of $FOREIGN_CLIENTS: "kafka" is the server, "java" the clients with Kafka Streams. The
+// version is as in Options. Errors: ErrMissing, also where there is no Java to run them.
+func Jars(part, version string) (string, error) {
+	base := os.Getenv("FOREIGN_CLIENTS")
+	if base == "" {
+		return "", fmt.Errorf("%w: FOREIGN_CLIENTS is not set; it names the folder that tests/foreign/fetch prints", ErrMissing)
+	}
+	folder := filepath.Join(part, cmp.Or(version, os.Getenv("KAFKA_VERSION"), "4.4.0"))
+	if _, err := os.Stat(filepath.Join(base, folder)); err != nil {
+		return "", fmt.Errorf("%w: %s is not in $FOREIGN_CLIENTS; tests/foreign/fetch puts it there", ErrMissing, folder)
+	}
+	for _, program := range []string{"java", "javac"} {
+		if _, err := exec.LookPath(program); err != nil {
+			return "", fmt.Errorf("%w: %s is not installed", ErrMissing, program)
+		}
+	}
+	return filepath.Join(base, folder, "*"), nil
+}
+
+// Stop ends the process, waits for its end and removes its folder. It is idempotent.
+func (s *Server) Stop() {
+	if s.cmd != nil {
+		_ = s.cmd.Process.Kill() // it may have ended
+		<-s.ended
+		_ = s.alive.Close()
+	}
+	if s.dir != "" {
+		_ = os.RemoveAll(s.dir)
+	}
+}
+
+// Log is the warnings and errors that Kafka has logged.
+func (s *Server) Log() string {
+	if s.dir == "" {
+		return ""
+	}
+	text, _ := os.ReadFile(filepath.Join(s.dir, "log")) // none is an empty one
+	return string(text)
+}
+
+func (s *Server) launch(jars string, fast bool) error {
+	addresses, err := freeAddresses(2)
+	if err != nil {
+		return err
+	}
+	s.Address = addresses[0]
+	settings := fmt.Appendf(nil, properties, addresses[0], addresses[1], filepath.ToSlash(filepath.Join(s.dir, "data")))
+	err = errors.Join(os.WriteFile(filepath.Join(s.dir, "server.properties"), settings, 0o600),
+		os.WriteFile(filepath.Join(s.dir, "Server.java"), launcher, 0o600))
+	if err != nil {
+		return err
+	}
+	log, err := os.Create(filepath.Join(s.dir, "log"))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = log.Close() }() // the child has its own
+	flags := []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
+	if fast {
+		flags = []string{"-Xmx1g"}
+	}
+	cmd := exec.Command("java", append(flags, "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+		"-cp", jars, "Server.java", "server.properties")...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
+	if s.alive, err = cmd.StdinPipe(); err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	s.cmd = cmd
+	go func() {
+		_ = cmd.Wait() // why it ended is in its log
+		close(s.ended)
+	}()
+	return nil
+}
+
+// await waits until the broker names coordinators of groups and of transactions. Their topics are made when somebody first asks,
+// which no test should have to wait for.
+func (s *Server) await() error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Address), kgo.RequestRetries(0))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), startLimit)
+	defer cancel()
+	for kind := int8(0); kind <= 1; {
+		q := kmsg.NewPtrFindCoordinatorRequest()
+		q.CoordinatorType, q.CoordinatorKey = kind, "ready"
+		if answer, err := q.RequestWith(ctx, client); err == nil && answer.ErrorCode == 0 {
+			kind++
+			continue
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-s.ended:
+			return errors.New("it ended before it was ready")
+		case <-ctx.Done():
+			return fmt.Errorf("it was not ready within %s", startLimit)
+		}
+	}
+	return nil
+}
+
+// freeAddresses are ports of loopback that were free a moment ago.
+func freeAddresses(n int) (addresses []string, err error) {
+	for range n {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = l.Close() }() // held until all are chosen, so that they differ
+		addresses = append(addresses, l.Addr().String())
+	}
+	return addresses, nil
+}
