@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -133,6 +134,16 @@ func (m groupMember) beat(name string, a group.Joined) error {
 		Who: group.Identity{ID: a.Member}, Generation: a.Generation,
 	}}, func(err error) { answer <- err })
 	return get(m.t, answer)
+}
+
+func (m groupMember) leave(name string, a group.Joined) {
+	m.t.Helper()
+	answer := make(chan error, 1)
+	m.broker.LeaveGroup(broker.LeaveGroup{Group: name, Deadline: m.soon(), Leave: group.Leave{Members: []group.Identity{{ID: a.Member}}}},
+		func(errs []error, err error) { answer <- errors.Join(append(errs, err)...) })
+	if err := get(m.t, answer); err != nil {
+		m.t.Fatal(err)
+	}
 }
 
 func (m groupMember) commit(name string, a group.Joined, topic string) error {

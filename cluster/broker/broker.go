@@ -45,6 +45,9 @@ type Config struct {
 	Logger    *slog.Logger // says when the disk is full, and when it is not any more
 	Apps      Applications // this member's
 
+	// Runs reports whether this member runs an application. It must not block. Nil: it runs none.
+	Runs func(app string) bool
+
 	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
 	Ahead func(now time.Time) time.Duration
 

@@ -124,8 +124,12 @@ func (b *Broker) JoinGroup(j JoinGroup, done func(group.Joined, error)) (cancel 
 	for _, p := range j.Protocols {
 		size += len(p.Name) + len(p.Metadata)
 	}
-	if !b.c.Directory.Room(size) {
-		answer(group.Joined{Member: j.Join.Who.ID, Generation: -1}, fullOfGroups(j.Group))
+	refusal := b.runsInside(j.Group, fault.InconsistentGroupProtocol)
+	if refusal == nil && !b.c.Directory.Room(size) {
+		refusal = fullOfGroups(j.Group)
+	}
+	if refusal != nil {
+		answer(group.Joined{Member: j.Join.Who.ID, Generation: -1}, refusal)
 		return cancel
 	}
 	wait := waitBeyond + 2*time.Duration(j.RebalanceMs)*time.Millisecond
@@ -137,6 +141,15 @@ func (b *Broker) JoinGroup(j JoinGroup, done func(group.Joined, error)) (cancel 
 		answer(a, r.Err)
 	})
 	return cancel
+}
+
+// runsInside refuses a request for a group while members run an application of that name: its tasks own the positions.
+func (b *Broker) runsInside(name string, code fault.Code) error {
+	if len(b.Table().App(name).Hosts) == 0 && (b.c.Runs == nil || !b.c.Runs(name)) {
+		return nil
+	}
+	return fault.New(code, "%q is the name of an application that runs inside a member", name).
+		WithHint("stop it there first, or set another group.id")
 }
 
 func fullOfGroups(name string) error {
@@ -164,6 +177,10 @@ func (b *Broker) SyncGroup(s SyncGroup, done func(group.Synced, error)) (cancel 
 
 // Heartbeat implements Port.
 func (b *Broker) Heartbeat(h Heartbeat, done func(error)) {
+	if err := b.runsInside(h.Group, fault.RebalanceInProgress); err != nil { // who joins again is told why
+		done(err)
+		return
+	}
 	b.askGroup(h.Group, h.Deadline, h.Heartbeat, func(r group.Reply) { done(r.Err) })
 }
 
@@ -200,9 +217,12 @@ func (b *Broker) CommitGroup(c CommitGroup, done func([]error)) {
 		}
 		done(errs)
 	}
-	switch {
+	switch taken := b.runsInside(c.Group, fault.IllegalGeneration); {
 	case len(m.Positions) == 0:
 		done(errs)
+		return
+	case taken != nil:
+		refuse(taken)
 		return
 	case !b.room(group.MaxMetadataBytes):
 		refuse(Coordination(diskFull()))

@@ -231,6 +231,11 @@ func (p *HostPort) Groups(who Who, deadline time.Time, done func(host.Groups)) {
 	})
 }
 
+// Members implements host.Outsiders.
+func (p *HostPort) Members(who Who, name string, deadline time.Time, done func(int)) {
+	p.Cluster.DescribeGroups(who, []string{name}, deadline, func(g []DescribedGroup) { done(len(g[0].Members)) })
+}
+
 // App implements host.Port.
 func (p *HostPort) App(name string) *placement.App { return p.Broker.Table().App(name) }
 

@@ -31,6 +31,9 @@ func (h *Host) ResetApp(ctx context.Context, who caller.Who, name string, execut
 		return app.Reset{}, err
 	}
 	defer h.ref.Tell(endReset{name})
+	if err := h.noOutsiders(ctx, who, name); err != nil {
+		return app.Reset{}, err
+	}
 	if err := h.hold(ctx, who, name, h.by(ctx)); err != nil {
 		return app.Reset{}, err
 	}

@@ -19,11 +19,14 @@ var ErrClosed = errors.New("the member was closed")
 // returns nil. It returns the reason when a task stops by an error, after stopping the others, and ErrClosed when the host
 // is closed. A panic in user code costs a life of its task only; a task that crashes too often is stopped, while the others
 // go on, and Run returns the reasons when all of them are, or at the end. A second Run of the same application is refused
-// while the first one lasts.
+// while the first one lasts, and one inside a member while its group has members (fault.NonEmptyGroup).
 func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	v := newView(caller.Local(t.App()), t.Graph())
 	v.self, v.shared = h.c.Self, h.c.Shared
 	defer v.revoke()
+	if err := h.noOutsiders(ctx, v.who, t.App()); err != nil && !over(ctx) {
+		return err
+	}
 	if err := h.ask(add{v}); err != nil {
 		return err
 	}

@@ -34,7 +34,10 @@ func (h *Host) SkipRecord(
 ) (app.Skip, error) {
 	s := app.Skip{App: name, Topic: topic, Partition: p, From: at, To: at + 1}
 	k := &skipper{h: h, who: who, skip: &s}
-	err := k.plan(ctx)
+	err := h.noOutsiders(ctx, who, name)
+	if err == nil {
+		err = k.plan(ctx)
+	}
 	if err == nil && execute {
 		err = k.note(ctx)
 	}

@@ -46,6 +46,15 @@ type Commit struct {
 	ExpiresMs  int64
 	Positions  []Position
 	Within     *Within // nil: they count at once
+
+	fences map[TopicPartition]int32 // generations that positions keep
+}
+
+func (c *Commit) generationOf(p TopicPartition) int32 {
+	if fence, ok := c.fences[p]; ok {
+		return fence
+	}
+	return max(c.Generation, NoGeneration)
 }
 
 // Frame encodes a commit as one uncompressed batch behind state.FrameRoom bytes of room, in a new buffer
@@ -63,7 +72,7 @@ func Frame(c Commit) ([]byte, error) {
 			Key:         appendKey(nil, c.Group, p.TopicPartition),
 			Value: appendValue(nil, value{
 				offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: p.Metadata, timeMs: c.TimeMs,
-				generation: max(c.Generation, NoGeneration), expiresMs: c.ExpiresMs,
+				generation: c.generationOf(p.TopicPartition), expiresMs: c.ExpiresMs,
 			}),
 		}
 		if err := b.Append(&row); err != nil {

@@ -95,7 +95,8 @@ type Coordinator struct {
 	stored       bool      // its metadata is in the log
 	deleting     bool      // it is on its way out of there
 	forgetting   int       // deletions on their way
-	tasks        bool      // tasks of an application commit under this name
+
+	fences map[TopicPartition]int32 // see Stored
 
 	members []*member // in the order in which they came
 	byID    map[string]*member
@@ -138,13 +139,12 @@ type kept struct {
 // session from now. id returns what makes a member id unique; it is called in Step.
 func NewCoordinator(name string, set Settings, s Stored, now time.Time, id func() string) *Coordinator {
 	g := &Coordinator{
-		name: name, set: set, id: id, now: now, since: now,
+		name: name, set: set, id: id, now: now, since: now, fences: s.Fences,
 		byID: map[string]*member{}, static: map[string]*member{}, pending: map[string]time.Time{},
 		rows: map[TopicPartition]kept{}, appends: map[uint64]func(error){}, transacts: map[uint64]bool{},
 	}
 	for _, p := range s.Positions {
 		g.rows[p.TopicPartition] = kept{p.TimeMs, p.Fenced, p.ExpiresMs}
-		g.tasks = g.tasks || p.Fenced
 	}
 	if s.Metadata != nil {
 		g.load(s.Metadata)

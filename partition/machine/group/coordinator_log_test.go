@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
 )
 
 // Goal: a static member that starts again keeps its place: no rebalance, its assignment is there, and whoever
@@ -228,24 +229,39 @@ func TestTopicsGo(t *testing.T) {
 	}
 }
 
-// Goal: who joins a group that is named as an application with tasks is told so once and for all, instead of joining
-// and being fenced for ever. Method: a position of a task that is in the log when the coordinator starts, and one that
-// a member's commit meets.
-func TestMemberOfApplication(t *testing.T) {
+// Goal: a group takes over from the tasks that committed under its name, and their fence stays. Method: a task commits behind the
+// back of the coordinator; a tool, then a member commit the same position; then an older and a newer task.
+func TestHeirOfTasks(t *testing.T) {
 	d := newDesk(t)
-	all := d.form(2)
-	d.want(fault.InconsistentGroupProtocol, joining("", "other")) // with no strategy in common, as ever
-	task, err := Frame(Commit{Group: "g", Generation: 3, TimeMs: 1, Positions: committing(all[0], 1).Positions})
-	must(err == nil && d.machine.Apply(records(task)) == nil, "apply")
+	tool := committing(Joined{Generation: NoGeneration}, 7)
+	task := func(epoch int32) error {
+		frame, err := Frame(Commit{Group: "g", Generation: epoch, TimeMs: 1, Positions: tool.Positions})
+		must(err == nil, "frame")
+		if err := d.machine.Admit(state.EntryRecords, frame[state.FrameRoom:]); err != nil {
+			return err
+		}
+		return d.machine.Apply(records(frame))
+	}
+	must(task(3) == nil, "apply")
 	d.failing = fault.New(fault.IllegalGeneration, "as the replica says")
-	d.want(fault.IllegalGeneration, committing(all[0], 1))
+	d.want(fault.IllegalGeneration, tool)
 	d.failing = nil
-	d.want(fault.InconsistentGroupProtocol, joining(all[0].Member))
-	d.want(fault.None, Leave{Members: []Identity{{ID: all[0].Member}, {ID: all[1].Member}}})
-	d.want(fault.InconsistentGroupProtocol, joining(""))
+	member := d.form(1)[0]
+	d.hold = true
+	d.send(committing(member, 8))
+	refusal := d.machine.Admit(state.EntryRecords, d.held[0].Frame[state.FrameRoom:])
+	if e := d.g.Step(d.now, Appended{d.held[0].Token, refusal}); fault.CodeOf(e.Stop) != fault.NotCoordinator {
+		t.Fatalf("a coordinator that knows no fence goes on after %v: %+v", refusal, e)
+	}
+	d.hold, d.held = false, nil
 	d.start()
-	d.want(fault.InconsistentGroupProtocol, joining(""))
-	d.want(fault.None, Describe{})
+	d.want(fault.None, committing(member, 8))
+	if at := d.machine.Query(Question{Group: "g"}).(Answer); len(at) != 1 || at[0].Metadata != "8" || at[0].Generation != 3 {
+		t.Errorf("%+v", at)
+	}
+	if older, newer := task(2), task(4); fault.CodeOf(older) != fault.IllegalGeneration || newer != nil {
+		t.Errorf("an older task: %v; a newer one: %v", older, newer)
+	}
 }
 
 // Goal: a failed deletion leaves the group as it is. Method: fail the append.

@@ -22,12 +22,8 @@ func (g *Coordinator) refuseJoin(req ReqID, id string, err error) {
 
 func (g *Coordinator) onJoin(in Join) {
 	err := g.checkJoin(in)
-	switch {
-	case g.deleting:
+	if g.deleting {
 		err = g.beingDeleted()
-	case g.tasks: // its commits would be refused for ever, and it would join for ever
-		err = fault.New(fault.InconsistentGroupProtocol, "%q is the name of an application whose tasks commit positions", g.name).
-			WithHint("set another group.id: an application is no group that can be joined")
 	}
 	if err != nil {
 		g.refuseJoin(in.Req, in.Who.ID, err)

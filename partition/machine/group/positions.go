@@ -18,9 +18,11 @@ func (g *Coordinator) onCommit(in CommitOffsets) {
 		return
 	}
 	at := g.wall().UnixMilli()
-	frame, err := Frame(Commit{
-		Group: g.name, Generation: NoGeneration, TimeMs: at, ExpiresMs: in.ExpiresMs, Positions: in.Positions, Within: in.Within,
-	})
+	c := Commit{Group: g.name, Generation: NoGeneration, TimeMs: at, ExpiresMs: in.ExpiresMs, Positions: in.Positions, Within: in.Within}
+	if g.heir() {
+		c.fences = g.fences
+	}
+	frame, err := Frame(c)
 	if err != nil {
 		g.refuse(in.Req, err)
 		return
@@ -32,6 +34,9 @@ func (g *Coordinator) onCommit(in CommitOffsets) {
 	g.keep(in, at)
 	g.append(frame, func(err error) { g.committed(in.Req, err) })
 }
+
+// heir reports whether the group takes over from tasks that have committed under its name: it has or had members.
+func (g *Coordinator) heir() bool { return g.stored || len(g.members) > 0 }
 
 // keep notes the positions of a commit.
 func (g *Coordinator) keep(in CommitOffsets, atMs int64) {
@@ -48,9 +53,9 @@ func (g *Coordinator) committed(req ReqID, err error) {
 		g.reply(req, nil)
 	case fault.CodeOf(err) == fault.DiskFull: // clients know what to do without a coordinator
 		g.refuse(req, g.notStored(err))
-	case fault.CodeOf(err) == fault.IllegalGeneration: // a task's position is newer than this coordinator
-		g.tasks = true
-		g.refuse(req, err)
+	case fault.CodeOf(err) == fault.IllegalGeneration && g.heir(): // the next coordinator reads the fences anew
+		g.eff.Stop = fault.New(fault.NotCoordinator, "group %q: tasks have committed since its coordinator began", g.name).
+			WithHint("find the coordinator again")
 	default:
 		g.refuse(req, err)
 	}
@@ -240,10 +245,6 @@ func (g *Coordinator) forgotten(gone []TopicPartition, was []kept, all bool, err
 	if err == nil {
 		if all {
 			g.stored, g.generation, g.protocolType = false, 0, ""
-		}
-		g.tasks = false
-		for _, r := range g.rows {
-			g.tasks = g.tasks || r.fenced
 		}
 		return
 	}

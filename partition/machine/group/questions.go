@@ -13,10 +13,14 @@ type Load struct{ Group string }
 type Stored struct {
 	Metadata  *Metadata
 	Positions []StoredPosition
+
+	// Fences are the generations below which the log takes no position, where tasks have set one. A group that takes over from them
+	// commits under the same: their former lives stay shut out, and a later one gets in.
+	Fences map[TopicPartition]int32
 }
 
 // StoredPosition says that a position is stored, since when (milliseconds since 1970), and whether it is
-// fenced by a generation: then it belongs to a task, and its group's coordinator leaves it alone. ExpiresMs is
+// fenced by a generation: then it belongs to a task, and its group's coordinator never forgets it. ExpiresMs is
 // as in Commit.
 type StoredPosition struct {
 	TopicPartition
@@ -67,6 +71,14 @@ func (m *Machine) load(group string) Stored {
 	for _, p := range slices.SortedFunc(maps.Keys(rows), compare) {
 		v := rows[p]
 		s.Positions = append(s.Positions, StoredPosition{p, v.timeMs, v.generation != NoGeneration, v.expiresMs})
+	}
+	for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(rows)), maps.Keys(m.pending[group])) {
+		if fence := m.generation(key{group: group, TopicPartition: p}); fence != NoGeneration {
+			if s.Fences == nil {
+				s.Fences = map[TopicPartition]int32{}
+			}
+			s.Fences[p] = fence
+		}
 	}
 	return s
 }
