@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/actors/link/mem"
-	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
+	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 )
 
 // heavy is a message that travels by the bulk lane.
@@ -46,10 +46,10 @@ func TestBulk(t *testing.T) {
 // Goal: a letter is read as protobuf has it, wherever its body stands, and a body at its end is not copied. Method: letters
 // that protobuf has written, with and without something behind the body.
 func TestReadLetter(t *testing.T) {
-	ends := &peerv1.Letter{Kind: peerv1.Letter_KIND_ASK, Id: 7, Actor: "k/one@1", Type: 3, Body: []byte("body")}
-	inside := proto.Clone(ends).(*peerv1.Letter)
+	ends := &letterv1.Letter{Kind: letterv1.Letter_KIND_ASK, Id: 7, Actor: "k/one@1", Type: 3, Body: []byte("body")}
+	inside := proto.Clone(ends).(*letterv1.Letter)
 	inside.Body = []byte("other")
-	for _, want := range []*peerv1.Letter{ends, inside, {}} {
+	for _, want := range []*letterv1.Letter{ends, inside, {}} {
 		b, err := proto.Marshal(want)
 		if err != nil {
 			t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/proto/fault"
-	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
+	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 )
 
 // Codec says how the messages of one type travel to other members. A message without one stays on its member.
@@ -30,7 +30,7 @@ type Codec struct {
 // LetterRoom is the room in bytes that Encode leaves in front of the messages of a bulk codec.
 const LetterRoom = 256
 
-// Protobuf is the codec of a protobuf message, as in Protobuf[peerv1.Example](1); actors see *peerv1.Example.
+// Protobuf is the codec of a protobuf message, as in Protobuf[pb.Example](1); actors see *pb.Example.
 func Protobuf[T any, P interface {
 	*T
 	proto.Message
@@ -67,7 +67,7 @@ func (s *System) RegisterCodec(c Codec) {
 }
 
 // encode writes a letter that says m. No message has the number 0.
-func (c *codecs) encode(l *peerv1.Letter, m any) (letter []byte, bulk bool, err error) {
+func (c *codecs) encode(l *letterv1.Letter, m any) (letter []byte, bulk bool, err error) {
 	if m == nil {
 		letter, err = proto.Marshal(l)
 		return letter, false, err
@@ -94,7 +94,7 @@ func (c *codecs) encode(l *peerv1.Letter, m any) (letter []byte, bulk bool, err 
 const letterBody protowire.Number = 6
 
 // around writes a letter in the room in front of its body.
-func around(b []byte, l *peerv1.Letter) ([]byte, error) {
+func around(b []byte, l *letterv1.Letter) ([]byte, error) {
 	head, err := proto.Marshal(l)
 	if err != nil {
 		return nil, err
@@ -110,8 +110,8 @@ func around(b []byte, l *peerv1.Letter) ([]byte, error) {
 }
 
 // readLetter reads a letter. The body that ends it is not copied.
-func readLetter(b []byte) (*peerv1.Letter, error) {
-	l := new(peerv1.Letter)
+func readLetter(b []byte) (*letterv1.Letter, error) {
+	l := new(letterv1.Letter)
 	for rest := b; len(rest) > 0; {
 		num, typ, n := protowire.ConsumeTag(rest)
 		if n < 0 {
@@ -145,4 +145,19 @@ func (c *codecs) decode(number uint32, b []byte) (m any, known bool, err error) 
 		return nil, true, fmt.Errorf("decode %T: %w", k.Type, err)
 	}
 	return m, true, nil
+}
+
+func refusalOf(err error) *letterv1.Refusal {
+	if err == nil {
+		return nil
+	}
+	w := fault.WordsOf(err)
+	return &letterv1.Refusal{Code: w.Reason, Message: w.Message, Hint: w.Hint}
+}
+
+func errorOf(r *letterv1.Refusal) error {
+	if r == nil {
+		return nil
+	}
+	return fault.Words{Reason: r.Code, Message: r.Message, Hint: r.Hint}.Err()
 }

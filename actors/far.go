@@ -5,7 +5,7 @@ import (
 	"unique"
 
 	"github.com/millstream-io/millstream/proto/fault"
-	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
+	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 )
 
 // far is an activation on another member. Equal ones share a handle, so that a Ref stays small and comparable.
@@ -30,7 +30,7 @@ func (f far) here() (r Ref, here bool) {
 }
 
 // letter encodes what is said to the activation.
-func (f far) letter(l *peerv1.Letter, m any) (b []byte, bulk bool, err error) {
+func (f far) letter(l *letterv1.Letter, m any) (b []byte, bulk bool, err error) {
 	l.Actor = f.id.String()
 	if b, bulk, err = f.m.sys.codecs.Load().encode(l, m); err != nil {
 		return nil, false, fault.New(fault.InvalidRequest, "tell %s: %w", f, err)
@@ -48,7 +48,7 @@ func (f far) tell(m any) {
 		r.Tell(m)
 		return
 	}
-	b, bulk, err := f.letter(&peerv1.Letter{Kind: peerv1.Letter_KIND_TELL}, m)
+	b, bulk, err := f.letter(&letterv1.Letter{Kind: letterv1.Letter_KIND_TELL}, m)
 	if err != nil {
 		s.o.Logger.Error("message not sent", "kind", f.id.Kind, "identity", f.id.Name, "peer", f.m.id, "err", err)
 	}
@@ -83,7 +83,7 @@ func (f far) ask(deadline time.Time, m any, reply func(any, error)) {
 		return
 	}
 	n := w.msg.(*distant).n
-	b, bulk, err := f.letter(&peerv1.Letter{Kind: peerv1.Letter_KIND_ASK, Id: n, LeftUs: uint64(left.Microseconds())}, m)
+	b, bulk, err := f.letter(&letterv1.Letter{Kind: letterv1.Letter_KIND_ASK, Id: n, LeftUs: uint64(left.Microseconds())}, m)
 	if err == nil {
 		err = f.m.post(b, bulk)
 	}
@@ -99,7 +99,7 @@ func (f far) watch(ended func(error)) (stop func()) {
 	}
 	n, err := f.m.watch(ended)
 	if err == nil {
-		err = f.m.send(&peerv1.Letter{Kind: peerv1.Letter_KIND_WATCH, Id: n, Actor: f.id.String()}, false)
+		err = f.m.send(&letterv1.Letter{Kind: letterv1.Letter_KIND_WATCH, Id: n, Actor: f.id.String()}, false)
 	}
 	if err != nil {
 		f.m.ended(n, err)
@@ -108,7 +108,7 @@ func (f far) watch(ended func(error)) (stop func()) {
 	return func() {
 		if f.m.unwatch(n) != nil {
 			// When it does not arrive, the member is gone, and its watch with it.
-			_ = f.m.send(&peerv1.Letter{Kind: peerv1.Letter_KIND_UNWATCH, Id: n}, true)
+			_ = f.m.send(&letterv1.Letter{Kind: letterv1.Letter_KIND_UNWATCH, Id: n}, true)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/actors/link/mem"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/proto/fault"
-	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
+	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -393,7 +393,7 @@ func FuzzLetter(f *testing.F) {
 	s.Attach(nobody{})
 	r := far{s.member(2), Identity{Kind: "k", Name: "one", Epoch: 1}}
 	for kind := range int32(8) {
-		l, _, err := r.letter(&peerv1.Letter{Kind: peerv1.Letter_Kind(kind), Id: 1, LeftUs: 1e6}, text("hello"))
+		l, _, err := r.letter(&letterv1.Letter{Kind: letterv1.Letter_Kind(kind), Id: 1, LeftUs: 1e6}, text("hello"))
 		if err != nil {
 			f.Fatal(err)
 		}

@@ -5,9 +5,8 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/identity"
-	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
-	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
+	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -24,17 +23,17 @@ func (s *System) Letter(from record.MemberID, letter []byte) error {
 	}
 	m := s.member(from)
 	switch l.Kind {
-	case peerv1.Letter_KIND_TELL:
+	case letterv1.Letter_KIND_TELL:
 		err = m.told(l)
-	case peerv1.Letter_KIND_ASK:
+	case letterv1.Letter_KIND_ASK:
 		err = m.asked(l)
-	case peerv1.Letter_KIND_ANSWER, peerv1.Letter_KIND_REFUSE:
+	case letterv1.Letter_KIND_ANSWER, letterv1.Letter_KIND_REFUSE:
 		err = m.answered(l)
-	case peerv1.Letter_KIND_WATCH:
+	case letterv1.Letter_KIND_WATCH:
 		err = m.watchedBy(l)
-	case peerv1.Letter_KIND_UNWATCH:
+	case letterv1.Letter_KIND_UNWATCH:
 		m.unwatchedBy(l.Id)
-	case peerv1.Letter_KIND_ENDED:
+	case letterv1.Letter_KIND_ENDED:
 		m.ended(l.Id, nil)
 	default:
 		err = fmt.Errorf("kind %d is not known", l.Kind)
@@ -63,7 +62,7 @@ func (s *System) holder(id Identity) Ref {
 	return r
 }
 
-func (m *member) told(l *peerv1.Letter) error {
+func (m *member) told(l *letterv1.Letter) error {
 	r, id, err := m.find(l.Actor)
 	if err != nil {
 		return err
@@ -80,7 +79,7 @@ func (m *member) told(l *peerv1.Letter) error {
 	return nil
 }
 
-func (m *member) asked(l *peerv1.Letter) error {
+func (m *member) asked(l *letterv1.Letter) error {
 	r, id, err := m.find(l.Actor)
 	if err != nil {
 		return err
@@ -108,7 +107,7 @@ func (m *member) reply(n uint64, answer any, err error) {
 	if err == nil {
 		var b []byte
 		var bulk bool
-		b, bulk, err = m.sys.codecs.Load().encode(&peerv1.Letter{Kind: peerv1.Letter_KIND_ANSWER, Id: n}, answer)
+		b, bulk, err = m.sys.codecs.Load().encode(&letterv1.Letter{Kind: letterv1.Letter_KIND_ANSWER, Id: n}, answer)
 		if err == nil {
 			err = m.post(b, bulk)
 		}
@@ -120,11 +119,11 @@ func (m *member) reply(n uint64, answer any, err error) {
 
 // refuse answers with an error. If that does not arrive, the member has gone, and knows.
 func (m *member) refuse(n uint64, why error) {
-	_ = m.send(&peerv1.Letter{Kind: peerv1.Letter_KIND_REFUSE, Id: n, Error: wire.ErrorOf(why)}, true)
+	_ = m.send(&letterv1.Letter{Kind: letterv1.Letter_KIND_REFUSE, Id: n, Error: refusalOf(why)}, true)
 }
 
 // answered takes the answer to a question of ours.
-func (m *member) answered(l *peerv1.Letter) error {
+func (m *member) answered(l *letterv1.Letter) error {
 	w := m.settle(l.Id)
 	if w == nil {
 		m.sys.o.Observer.dropped("member", DropLate, 1)
@@ -132,9 +131,9 @@ func (m *member) answered(l *peerv1.Letter) error {
 	}
 	f := w.msg.(*distant).far
 	answer, known, bad := m.sys.codecs.Load().decode(l.Type, l.Body)
-	err := wire.Refusal(l.Error)
+	err := errorOf(l.Error)
 	switch {
-	case l.Kind == peerv1.Letter_KIND_REFUSE && err == nil:
+	case l.Kind == letterv1.Letter_KIND_REFUSE && err == nil:
 		err = fault.New(fault.Unknown, "ask %s: refused without a reason", f)
 	case bad != nil:
 		answer, err = nil, fault.New(fault.Unknown, "ask %s: its answer cannot be read: %w", f, bad)
@@ -148,7 +147,7 @@ func (m *member) answered(l *peerv1.Letter) error {
 }
 
 // watchedBy has the member hear when an activation here ends.
-func (m *member) watchedBy(l *peerv1.Letter) error {
+func (m *member) watchedBy(l *letterv1.Letter) error {
 	r, _, err := m.find(l.Actor)
 	if err != nil {
 		return err
@@ -181,7 +180,7 @@ func (m *member) watchedBy(l *peerv1.Letter) error {
 }
 
 func (m *member) tellEnded(n uint64) {
-	_ = m.send(&peerv1.Letter{Kind: peerv1.Letter_KIND_ENDED, Id: n}, true)
+	_ = m.send(&letterv1.Letter{Kind: letterv1.Letter_KIND_ENDED, Id: n}, true)
 }
 
 func (m *member) unwatchedBy(n uint64) {

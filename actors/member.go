@@ -11,7 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/identity"
 	"github.com/millstream-io/millstream/proto/fault"
-	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
+	letterv1 "github.com/millstream-io/millstream/proto/letter/v1"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -67,7 +67,7 @@ func (m *member) alone() error {
 	return fault.New(fault.Unreachable, "%s cannot be reached: this member is not connected to others", m.name)
 }
 
-func (m *member) send(l *peerv1.Letter, owed bool) error {
+func (m *member) send(l *letterv1.Letter, owed bool) error {
 	b, err := proto.Marshal(l)
 	if err != nil {
 		return fault.New(fault.InvalidRequest, "write to %s: %w", m.name, err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"strconv"
-	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
@@ -25,39 +24,13 @@ const (
 	keyKafka     = "kafka_code"
 )
 
-// maxText bounds the text of a refusal in bytes: it may quote a name as long as the client likes, and a status
-// travels in headers, which clients bound.
-const maxText = 1500
-
 // ErrorOf is a refusal inside an answer, nil for nil.
 func ErrorOf(err error) *apiv1.Error {
 	if err == nil {
 		return nil
 	}
-	code := fault.CodeOf(err)
-	e := &apiv1.Error{
-		Code: code.Reason(), Message: cut(err.Error()), Retryable: code.Retryable(), KafkaCode: int32(code.Kafka()),
-	}
-	var f *fault.Error
-	if errors.As(err, &f) {
-		e.Message, e.Hint = cut(messageOf(err, f)), cut(f.Hint)
-	}
-	return e
-}
-
-// messageOf is what an error says, without the hint of the refusal in it.
-func messageOf(err error, f *fault.Error) string {
-	if f.Hint == "" {
-		return err.Error()
-	}
-	return strings.TrimSuffix(err.Error(), "; "+f.Hint)
-}
-
-func cut(s string) string {
-	if len(s) > maxText {
-		s = s[:maxText] + "…"
-	}
-	return strings.ToValidUTF8(s, "?")
+	code, w := fault.CodeOf(err), fault.WordsOf(err)
+	return &apiv1.Error{Code: w.Reason, Message: w.Message, Hint: w.Hint, Retryable: code.Retryable(), KafkaCode: int32(code.Kafka())}
 }
 
 // Refusal is the error that an Error stands for, nil for nil. A code of a newer build is fault.Unknown.
@@ -65,20 +38,7 @@ func Refusal(e *apiv1.Error) error {
 	if e == nil {
 		return nil
 	}
-	return refusal(e.Code, e.Message, e.Hint)
-}
-
-func refusal(reason, message, hint string) error {
-	code, ok := fault.CodeOfReason(reason)
-	if !ok {
-		code = fault.Unknown
-		message = strings.TrimPrefix(reason+": "+message, ": ")
-	}
-	f := fault.New(code, "%s", message)
-	if hint != "" {
-		f = f.WithHint("%s", hint)
-	}
-	return f
+	return fault.Words{Reason: e.Code, Message: e.Message, Hint: e.Hint}.Err()
 }
 
 // StatusOf is the error that ends a call, nil for nil: a status whose details hold an ErrorInfo. The end of the
@@ -120,7 +80,7 @@ func RefusalOf(err error) error {
 	}
 	for _, d := range s.Details() {
 		if info, ok := d.(*errdetails.ErrorInfo); ok && info.Domain == Domain {
-			return refusal(info.Reason, s.Message(), info.Metadata[keyHint])
+			return fault.Words{Reason: info.Reason, Message: s.Message(), Hint: info.Metadata[keyHint]}.Err()
 		}
 	}
 	return err

@@ -7,7 +7,6 @@
 package peerv1
 
 import (
-	v1 "github.com/millstream-io/millstream/proto/api/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -21,74 +20,6 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
-
-type Letter_Kind int32
-
-const (
-	Letter_KIND_UNSPECIFIED Letter_Kind = 0
-	// A message that nobody waits for.
-	Letter_KIND_TELL Letter_Kind = 1
-	// A question: an answer or a refusal with the same id comes back.
-	Letter_KIND_ASK    Letter_Kind = 2
-	Letter_KIND_ANSWER Letter_Kind = 3
-	Letter_KIND_REFUSE Letter_Kind = 4
-	// Asks to be told when an activation ends, and takes that back.
-	Letter_KIND_WATCH   Letter_Kind = 5
-	Letter_KIND_UNWATCH Letter_Kind = 6
-	// The activation that was watched under this id has ended.
-	Letter_KIND_ENDED Letter_Kind = 7
-)
-
-// Enum value maps for Letter_Kind.
-var (
-	Letter_Kind_name = map[int32]string{
-		0: "KIND_UNSPECIFIED",
-		1: "KIND_TELL",
-		2: "KIND_ASK",
-		3: "KIND_ANSWER",
-		4: "KIND_REFUSE",
-		5: "KIND_WATCH",
-		6: "KIND_UNWATCH",
-		7: "KIND_ENDED",
-	}
-	Letter_Kind_value = map[string]int32{
-		"KIND_UNSPECIFIED": 0,
-		"KIND_TELL":        1,
-		"KIND_ASK":         2,
-		"KIND_ANSWER":      3,
-		"KIND_REFUSE":      4,
-		"KIND_WATCH":       5,
-		"KIND_UNWATCH":     6,
-		"KIND_ENDED":       7,
-	}
-)
-
-func (x Letter_Kind) Enum() *Letter_Kind {
-	p := new(Letter_Kind)
-	*p = x
-	return p
-}
-
-func (x Letter_Kind) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (Letter_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_proto_peer_v1_link_proto_enumTypes[0].Descriptor()
-}
-
-func (Letter_Kind) Type() protoreflect.EnumType {
-	return &file_proto_peer_v1_link_proto_enumTypes[0]
-}
-
-func (x Letter_Kind) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use Letter_Kind.Descriptor instead.
-func (Letter_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_proto_peer_v1_link_proto_rawDescGZIP(), []int{2, 0}
-}
 
 // Greeting says who speaks. Both sides check it before anything else is sent.
 type Greeting struct {
@@ -238,7 +169,7 @@ type Batch struct {
 	Raft [][]byte `protobuf:"bytes,2,rep,name=raft,proto3" json:"raft,omitempty"`
 	// The data of entries. On the wire, those of a message follow that message.
 	Frames [][]byte `protobuf:"bytes,3,rep,name=frames,proto3" json:"frames,omitempty"`
-	// What actors say to each other: a Letter each.
+	// What actors say to each other: a millstream.letter.v1.Letter each.
 	Letters       [][]byte `protobuf:"bytes,4,rep,name=letters,proto3" json:"letters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -302,109 +233,11 @@ func (x *Batch) GetLetters() [][]byte {
 	return nil
 }
 
-// Letter is one message between actors of two members.
-type Letter struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Kind  Letter_Kind            `protobuf:"varint,1,opt,name=kind,proto3,enum=millstream.peer.v1.Letter_Kind" json:"kind,omitempty"`
-	// Chosen by the member that asks or watches.
-	Id uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
-	// The activation that it is for: kind/name@epoch.
-	Actor string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
-	// What is left until the deadline of a question: clocks of members differ.
-	LeftUs uint64 `protobuf:"varint,4,opt,name=left_us,json=leftUs,proto3" json:"left_us,omitempty"`
-	// The number of the message's type, 0 for none, and the message.
-	Type uint32 `protobuf:"varint,5,opt,name=type,proto3" json:"type,omitempty"`
-	Body []byte `protobuf:"bytes,6,opt,name=body,proto3" json:"body,omitempty"`
-	// Why a question was refused.
-	Error         *v1.Error `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Letter) Reset() {
-	*x = Letter{}
-	mi := &file_proto_peer_v1_link_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Letter) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Letter) ProtoMessage() {}
-
-func (x *Letter) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_peer_v1_link_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Letter.ProtoReflect.Descriptor instead.
-func (*Letter) Descriptor() ([]byte, []int) {
-	return file_proto_peer_v1_link_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *Letter) GetKind() Letter_Kind {
-	if x != nil {
-		return x.Kind
-	}
-	return Letter_KIND_UNSPECIFIED
-}
-
-func (x *Letter) GetId() uint64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-func (x *Letter) GetActor() string {
-	if x != nil {
-		return x.Actor
-	}
-	return ""
-}
-
-func (x *Letter) GetLeftUs() uint64 {
-	if x != nil {
-		return x.LeftUs
-	}
-	return 0
-}
-
-func (x *Letter) GetType() uint32 {
-	if x != nil {
-		return x.Type
-	}
-	return 0
-}
-
-func (x *Letter) GetBody() []byte {
-	if x != nil {
-		return x.Body
-	}
-	return nil
-}
-
-func (x *Letter) GetError() *v1.Error {
-	if x != nil {
-		return x.Error
-	}
-	return nil
-}
-
 var File_proto_peer_v1_link_proto protoreflect.FileDescriptor
 
 const file_proto_peer_v1_link_proto_rawDesc = "" +
 	"\n" +
-	"\x18proto/peer/v1/link.proto\x12\x12millstream.peer.v1\x1a\x18proto/api/v1/error.proto\"\xa1\x02\n" +
+	"\x18proto/peer/v1/link.proto\x12\x12millstream.peer.v1\"\xa1\x02\n" +
 	"\bGreeting\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x16\n" +
@@ -423,26 +256,7 @@ const file_proto_peer_v1_link_proto_rawDesc = "" +
 	"\bgreeting\x18\x01 \x01(\v2\x1c.millstream.peer.v1.GreetingR\bgreeting\x12\x12\n" +
 	"\x04raft\x18\x02 \x03(\fR\x04raft\x12\x16\n" +
 	"\x06frames\x18\x03 \x03(\fR\x06frames\x12\x18\n" +
-	"\aletters\x18\x04 \x03(\fR\aletters\"\xe4\x02\n" +
-	"\x06Letter\x123\n" +
-	"\x04kind\x18\x01 \x01(\x0e2\x1f.millstream.peer.v1.Letter.KindR\x04kind\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x14\n" +
-	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x17\n" +
-	"\aleft_us\x18\x04 \x01(\x04R\x06leftUs\x12\x12\n" +
-	"\x04type\x18\x05 \x01(\rR\x04type\x12\x12\n" +
-	"\x04body\x18\x06 \x01(\fR\x04body\x12.\n" +
-	"\x05error\x18\a \x01(\v2\x18.millstream.api.v1.ErrorR\x05error\"\x8d\x01\n" +
-	"\x04Kind\x12\x14\n" +
-	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
-	"\tKIND_TELL\x10\x01\x12\f\n" +
-	"\bKIND_ASK\x10\x02\x12\x0f\n" +
-	"\vKIND_ANSWER\x10\x03\x12\x0f\n" +
-	"\vKIND_REFUSE\x10\x04\x12\x0e\n" +
-	"\n" +
-	"KIND_WATCH\x10\x05\x12\x10\n" +
-	"\fKIND_UNWATCH\x10\x06\x12\x0e\n" +
-	"\n" +
-	"KIND_ENDED\x10\a2L\n" +
+	"\aletters\x18\x04 \x03(\fR\aletters2L\n" +
 	"\x04Link\x12D\n" +
 	"\x05Carry\x12\x19.millstream.peer.v1.Batch\x1a\x1c.millstream.peer.v1.Greeting(\x010\x01B:Z8github.com/millstream-io/millstream/proto/peer/v1;peerv1b\x06proto3"
 
@@ -458,26 +272,20 @@ func file_proto_peer_v1_link_proto_rawDescGZIP() []byte {
 	return file_proto_peer_v1_link_proto_rawDescData
 }
 
-var file_proto_peer_v1_link_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_proto_peer_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_proto_peer_v1_link_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_proto_peer_v1_link_proto_goTypes = []any{
-	(Letter_Kind)(0), // 0: millstream.peer.v1.Letter.Kind
-	(*Greeting)(nil), // 1: millstream.peer.v1.Greeting
-	(*Batch)(nil),    // 2: millstream.peer.v1.Batch
-	(*Letter)(nil),   // 3: millstream.peer.v1.Letter
-	(*v1.Error)(nil), // 4: millstream.api.v1.Error
+	(*Greeting)(nil), // 0: millstream.peer.v1.Greeting
+	(*Batch)(nil),    // 1: millstream.peer.v1.Batch
 }
 var file_proto_peer_v1_link_proto_depIdxs = []int32{
-	1, // 0: millstream.peer.v1.Batch.greeting:type_name -> millstream.peer.v1.Greeting
-	0, // 1: millstream.peer.v1.Letter.kind:type_name -> millstream.peer.v1.Letter.Kind
-	4, // 2: millstream.peer.v1.Letter.error:type_name -> millstream.api.v1.Error
-	2, // 3: millstream.peer.v1.Link.Carry:input_type -> millstream.peer.v1.Batch
-	1, // 4: millstream.peer.v1.Link.Carry:output_type -> millstream.peer.v1.Greeting
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	0, // 0: millstream.peer.v1.Batch.greeting:type_name -> millstream.peer.v1.Greeting
+	1, // 1: millstream.peer.v1.Link.Carry:input_type -> millstream.peer.v1.Batch
+	0, // 2: millstream.peer.v1.Link.Carry:output_type -> millstream.peer.v1.Greeting
+	2, // [2:3] is the sub-list for method output_type
+	1, // [1:2] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_proto_peer_v1_link_proto_init() }
@@ -490,14 +298,13 @@ func file_proto_peer_v1_link_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_peer_v1_link_proto_rawDesc), len(file_proto_peer_v1_link_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   3,
+			NumEnums:      0,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_proto_peer_v1_link_proto_goTypes,
 		DependencyIndexes: file_proto_peer_v1_link_proto_depIdxs,
-		EnumInfos:         file_proto_peer_v1_link_proto_enumTypes,
 		MessageInfos:      file_proto_peer_v1_link_proto_msgTypes,
 	}.Build()
 	File_proto_peer_v1_link_proto = out.File
