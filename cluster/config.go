@@ -92,8 +92,8 @@ type Config struct {
 	// DefaultPartitions is the partition count of a topic whose creator names none.
 	DefaultPartitions int
 
-	// DefaultReplicas is how many replicas a topic gets whose creator names no number: 1, or 3 and more. Zero means 3 where
-	// three members are there, else 1.
+	// DefaultReplicas is how many replicas a topic gets whose creator names no number: 1, or 3 and more. Zero means 3 with
+	// three members or more, else 1.
 	DefaultReplicas int
 
 	// TaskWorkers is how many steps of stream tasks, which is where user code runs, may run at the same time. Disk

@@ -14,8 +14,11 @@ import (
 
 	"github.com/millstream-io/millstream/actors/link"
 	"github.com/millstream-io/millstream/actors/link/mem"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology"
 )
 
 // pipeListener is a listener of net.Pipe ends.
@@ -238,5 +241,34 @@ func TestThree(t *testing.T) {
 			t.Errorf("others lead after %v", took)
 		}
 		produce(100)
+	})
+}
+
+// Goal: a topic that is made while a member is away has its three replicas, and outlives another member once that one is back.
+// Method: fake time; the third member is stopped until its lease is over, then started, and the first one stopped.
+func TestTopicMadeWhileOneIsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, ctx := newTrio(t), t.Context()
+		defer w.close()
+		w.until("the vote of all", func() bool { return w.voters() == 3 })
+		w.stop(3)
+		w.until("the end of its lease", func() bool { return w.member(1).table.Load().Members[3].Away })
+		if _, err := w.member(1).Client().CreateTopic(ctx, client.NewTopic{Name: "t", Partitions: 3}); err != nil {
+			t.Fatal(err)
+		}
+		topic := topology.NewTopic("t", serde.String, serde.String)
+		send := func(through int, value string) {
+			t.Helper()
+			if err := client.SendPairs(ctx, w.member(through).Client(), topic, client.P("a", value+"a"), client.P("d", value+"d")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		send(1, "before")
+		w.start(3)
+		w.stop(1)
+		send(3, "after")
+		if got := readAll(ctx, t, w.member(3).Client(), "t", 3, 4); len(got) != 4 {
+			t.Errorf("%v", got)
+		}
 	})
 }

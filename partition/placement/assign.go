@@ -2,7 +2,7 @@ package placement
 
 import (
 	"cmp"
-	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -25,14 +25,14 @@ type Wanted struct {
 	Assignment map[record.Partition][]record.MemberID
 }
 
-// Defaults is what -1 stands for. Partitions below 1 count as 1. Replicas below 1 leave it to the cluster: 3 where at least
-// three members are there, else 1.
+// Defaults is what -1 stands for. Partitions below 1 count as 1. Replicas below 1 leave it to the cluster: 3 where it has
+// three members or more, else 1.
 type Defaults struct {
 	Partitions int32
 	Replicas   int16
 }
 
-// ReplicasIn is how many replicas a topic gets in a cluster if nobody says.
+// ReplicasIn is how many replicas a topic can grow to now if nobody has said: members that are away do not count.
 func (d Defaults) ReplicasIn(t *Table) int {
 	switch {
 	case d.Replicas > 0:
@@ -43,10 +43,18 @@ func (d Defaults) ReplicasIn(t *Table) int {
 	return 1
 }
 
+// ofNew is how many replicas a new topic gets if nobody says. A member that is away for a while does not cost it its copies.
+func (d Defaults) ofNew(t *Table) int {
+	if d.Replicas < 1 && checkReplicas(t, 3) == nil {
+		return 3
+	}
+	return d.ReplicasIn(t)
+}
+
 // Assign plans a new topic: for each partition the members that get a replica, preferred leader first.
 // Partitions go round robin over the members that are there, beginning with the one that has the fewest replicas, and those
-// of one partition to as many racks as members name. Errors:
-// fault.InvalidPartitions, fault.InvalidReplicationFactor, fault.InvalidReplicaAssignment,
+// of one partition to as many racks as members name. Where too few are there, members that are away make up a minority.
+// Errors: fault.InvalidPartitions, fault.InvalidReplicationFactor, fault.InvalidReplicaAssignment,
 // fault.InvalidRequest,
 // fault.PolicyViolation where a member would hold too many replicas.
 func Assign(t *Table, w Wanted, d Defaults) ([][]record.MemberID, error) {
@@ -58,7 +66,7 @@ func Assign(t *Table, w Wanted, d Defaults) ([][]record.MemberID, error) {
 		partitions = max(d.Partitions, 1)
 	}
 	if replicas == -1 {
-		replicas = int16(d.ReplicasIn(t))
+		replicas = int16(d.ofNew(t))
 	}
 	if err := checkPartitions(partitions); err != nil {
 		return nil, err
@@ -134,7 +142,7 @@ func checkPartitions(n int32) error {
 
 // checkReplicas refuses counts that cannot be placed, and the count of two.
 func checkReplicas(t *Table, n int) error {
-	members := len(present(t))
+	there, members := len(present(t)), len(t.MembersByID())
 	switch {
 	case n < 1:
 		return fault.New(fault.InvalidReplicationFactor, "replication factor %d is below 1", n).
@@ -144,13 +152,11 @@ func checkReplicas(t *Table, n int) error {
 			"replication factor 2 is refused: a majority of two is both, so either failure stops the partition").
 			WithHint("use 1 (no copy) or 3 (survives one failure)")
 	case n > members:
-		away := ""
-		if t != nil && len(t.Members) > members {
-			away = fmt.Sprintf(" that are there, %d are away", len(t.Members)-members)
-		}
-		return fault.New(fault.InvalidReplicationFactor,
-			"replication factor %d is more than the %d members%s", n, members, away).
+		return fault.New(fault.InvalidReplicationFactor, "replication factor %d is more than the %d members", n, members).
 			WithHint("use 1, or add members first")
+	case there <= n/2:
+		return fault.New(fault.InvalidReplicationFactor, "replication factor %d needs %d members that are there, and %d of %d are away",
+			n, n/2+1, members-there, members).WithHint("start them first")
 	}
 	return nil
 }
@@ -206,9 +212,11 @@ func checkLoad(load map[record.MemberID]int, plan [][]record.MemberID) error {
 func roundRobin(t *Table, partitions, replicas int) ([][]record.MemberID, error) {
 	load := loads(t)
 	ring := byRack(t, byLoad(t, load))
+	away := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Members)), func(m record.MemberID) bool { return !t.Members[m].Away })
 	plan := make([][]record.MemberID, partitions)
 	for p := range plan {
 		plan[p] = pick(t, ring, p, replicas)
+		plan[p] = append(plan[p], pick(t, away, p, replicas-len(plan[p]))...)
 	}
 	return plan, checkLoad(load, plan)
 }

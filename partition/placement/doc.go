@@ -8,7 +8,7 @@
 //
 // How many replicas a partition has:
 //   - What somebody names: 1, 3 or more. Two would stop when either is away.
-//   - Else what the members are told as a default. Without that, 3 where three members are there, and 1 in smaller clusters.
+//   - Else what the members are told as a default. Without that, 3 with three members or more, and 1 in smaller clusters.
 //   - When the default goes up, the topics of the cluster itself follow it, and so do those that were made without a number in a
 //     cluster that others could join. Topics made before that do not tell whether somebody wanted one replica, and stay
 //     until somebody names another number. No number goes down by itself.

@@ -25,8 +25,8 @@ func away(t *Table, members ...record.MemberID) *Table {
 	return t
 }
 
-// Goal: without a word a topic has three replicas where they can be, on members that are there and in as many racks as there are.
-// Method: a table of clusters.
+// Goal: without a word a topic has three replicas where they can be, first on members that are there, and in as many racks as
+// there are. Method: a table of clusters.
 func TestAssignOfSeveral(t *testing.T) {
 	for name, c := range map[string]struct {
 		table    *Table
@@ -36,7 +36,8 @@ func TestAssignOfSeveral(t *testing.T) {
 		"one member":       {cluster(1), Defaults{}, []ids{{1}, {1}}},
 		"two":              {cluster(2), Defaults{}, []ids{{1}, {2}}},
 		"three":            {cluster(3), Defaults{}, []ids{{1, 2, 3}, {2, 3, 1}}},
-		"one is away":      {away(cluster(3), 2), Defaults{}, []ids{{1}, {3}}},
+		"one is away":      {away(cluster(3), 2), Defaults{}, []ids{{1, 3, 2}, {3, 1, 2}}},
+		"two of four away": {away(cluster(4), 2, 4), Defaults{}, []ids{{1, 3, 2}, {3, 1, 4}}},
 		"one of four away": {away(cluster(4), 2), Defaults{}, []ids{{1, 3, 4}, {3, 4, 1}}},
 		"said otherwise":   {cluster(3), Defaults{Replicas: 1}, []ids{{1}, {2}}},
 		"three racks":      {in(cluster(5), "a", "a", "a", "b", "c"), Defaults{}, []ids{{1, 4, 5}, {4, 5, 2}}},
@@ -48,8 +49,8 @@ func TestAssignOfSeveral(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, plan, err)
 		}
 	}
-	_, err := Assign(away(cluster(3), 2), Wanted{Partitions: 1, Replicas: 3}, Defaults{})
-	if fault.CodeOf(err) != fault.InvalidReplicationFactor || !strings.Contains(err.Error(), "1 are away") {
+	_, err := Assign(away(cluster(3), 2, 3), Wanted{Partitions: 1, Replicas: 3}, Defaults{})
+	if fault.CodeOf(err) != fault.InvalidReplicationFactor || !strings.Contains(err.Error(), "2 of 3 are away") {
 		t.Error(err)
 	}
 	own := Wanted{-1, -1, map[record.Partition]ids{0: {2}}}
