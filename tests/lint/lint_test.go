@@ -85,7 +85,7 @@ func readAny(dir, name string) (string, bool) {
 // linkRule says what a package must not link, however far down.
 type linkRule struct {
 	pkg  string
-	bans []string
+	bans []string // each with all below it; behind "=", alone
 	why  string
 }
 
@@ -97,6 +97,10 @@ var linkRules = []linkRule{
 	{"cluster/app/host", []string{"github.com/dgraph-io/badger", "go.etcd.io/raft", module + "/state/engine",
 		module + "/partition/machine", module + "/partition/segment", module + "/partition/compaction", module + "/partition/producer",
 		module + "/cluster/broker"}, "a program without a log can host applications"},
+	{"cluster/host", []string{"go.etcd.io/raft", "google.golang.org/grpc", "=" + module + "/state/engine", "=" + module + "/partition",
+		module + "/partition/machine", module + "/partition/segment", module + "/partition/raftlog", "=" + module + "/cluster",
+		module + "/cluster/broker", module + "/cluster/gateway"}, "a job has no log, and is small"},
+	{"cmd/millstream", []string{module + "/cluster/host"}, "the first build of the server must stay short"},
 	{"proto/fault", []string{module + "/proto/record", module + "/state"}, "the error table knows nobody"},
 }
 
@@ -145,7 +149,7 @@ func banned(linked, bans []string) []string {
 	var out []string
 	for _, p := range linked {
 		for _, b := range bans {
-			if covers(b, p) {
+			if covers(b, p) || b == "="+p {
 				out = append(out, p)
 			}
 		}

@@ -211,6 +211,9 @@ func TestNegativeControlLinked(t *testing.T) {
 	if got := banned(all, []string{"github.com/dgraph-io/badger"}); len(got) != 1 {
 		t.Errorf("banned %v, want the one", got)
 	}
+	if got := banned(all, []string{"=" + module, "=" + module + "/state"}); len(got) != 1 {
+		t.Errorf("banned %v, want the one that is named alone", got)
+	}
 	dir, err := root()
 	if err != nil {
 		t.Fatal(err)
