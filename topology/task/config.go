@@ -66,6 +66,9 @@ type Config struct {
 	// waits for nothing at all.
 	MaxTaskIdle time.Duration
 
+	// MaxTransactionTimeout is what the cluster allows: it counts where the graph asks for more. 0: any.
+	MaxTransactionTimeout time.Duration
+
 	warm *Warm // see Warm.Into
 }
 

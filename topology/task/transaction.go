@@ -30,7 +30,7 @@ func (c *Core) tookOver() bool {
 	}
 	if !t.asked && t.pause.over(c.now) {
 		t.asked, t.pause.until = true, time.Time{}
-		c.effects.TakeOver = &TakeOver{Timeout: c.cfg.Graph.TransactionTimeout}
+		c.effects.TakeOver = &TakeOver{Timeout: c.cfg.transactionTimeout()}
 	}
 	return false
 }
@@ -76,13 +76,20 @@ func (c *Core) commitTransaction(s *snapshot) error {
 	return nil
 }
 
+func (c *Config) transactionTimeout() time.Duration {
+	if c.MaxTransactionTimeout > 0 {
+		return min(c.Graph.TransactionTimeout, c.MaxTransactionTimeout)
+	}
+	return c.Graph.TransactionTimeout
+}
+
 // endBy is when the transaction that is being written is overdue. Its time begins with the Step that first writes for it, and a
 // Step's time is from before its user code: a slow call counts against its own transaction.
 func (c *Core) endBy() time.Time {
 	if !c.commits.endBy.IsZero() {
 		return c.commits.endBy
 	}
-	return c.now.Add(c.cfg.Graph.TransactionTimeout / overdueShare)
+	return c.now.Add(c.cfg.transactionTimeout() / overdueShare)
 }
 
 // overdue reports whether user code has to wait for the end of a transaction. That takes several Steps, and with a slow call in
@@ -124,7 +131,7 @@ func (c *Core) overtaken(err error) error {
 	case code == fault.ProducerFenced, code == fault.InvalidProducerEpoch, code == fault.InvalidTransactionState,
 		code == fault.TransactionAbortable, code == fault.InvalidProducerIDMapping:
 		return &RestartError{fmt.Errorf("its transaction was aborted (by hand, by another life of the task, or after %s): %w",
-			c.cfg.Graph.TransactionTimeout, err)}
+			c.cfg.transactionTimeout(), err)}
 	}
 	return err
 }

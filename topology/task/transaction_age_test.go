@@ -77,6 +77,19 @@ func TestTransactionsEndInTime(t *testing.T) {
 	}
 }
 
+// Goal: the timeout that counts is the cluster's limit, where that is lower. Method: a long commit interval and a twentieth as the limit.
+func TestTransactionsEndWithinTheLimit(t *testing.T) {
+	const limit = shortTimeout / 20
+	w := newStateWorld(t, nil, func(b *topology.Builder) { topology.From(b, numbers).To(results) },
+		topology.ExactlyOnce(), topology.TransactionTimeout(shortTimeout))
+	w.tune = func(c *task.Config) { c.CommitInterval, c.MaxTransactionTimeout = time.Minute, limit }
+	w.put("numbers", "k", 10, 1, 2, 3)
+	w.start()
+	if w.advance(limit); w.failed != nil || w.offsets["numbers"] != 3 {
+		t.Fatalf("committed up to %d: %v", w.offsets["numbers"], w.failed)
+	}
+}
+
 // Goal: user code that has waited for a transaction goes on also where there was nothing to commit, and so no answer comes. Method:
 // slow punctuations whose outputs are skipped, since their topic does not exist.
 func TestWaitEndsWithoutACommit(t *testing.T) {

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -27,8 +26,7 @@ func (p *taskPorts) TakeOver(id task.ID, t task.TakeOver, done func(task.TakenOv
 		done(task.TakenOver{Err: fault.New(fault.Closing, "this life of task %s is over", id)})
 		return
 	}
-	timeout := min(t.Timeout, cmp.Or(p.h.c.MaxTransactionTimeout, t.Timeout))
-	p.port.TakeOver(p.who, id.String(), timeout, p.deadline(), func(by Transactor, err error) {
+	p.port.TakeOver(p.who, id.String(), t.Timeout, p.deadline(), func(by Transactor, err error) {
 		if err == nil {
 			p.out.transactor.Store(&by)
 			context.AfterFunc(p.life, p.abandon)
