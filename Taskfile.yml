@@ -22,9 +22,8 @@ tasks:
     cmds: [go test ./...]
 
   race:
-    desc: every test under the race detector (needs a C compiler)
-    env: {CGO_ENABLED: "1"}
-    cmds: [go test -race -short ./...]
+    desc: the tests under the race detector (needs a C compiler)
+    cmds: [.ci/run race]
 
   sim:
     desc: "the replicated log from many seeds in one loop; task sim -- -seed 7 replays one"
