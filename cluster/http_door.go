@@ -170,6 +170,9 @@ func (m *Member) snapshot() observe.Snapshot {
 
 // appOf is the application that a task belongs to, by the name of the task.
 func appOf(name string) string {
+	if of, _, ok := task.ParseGlobalName(name); ok {
+		return of
+	}
 	id, err := task.ParseID(name)
 	must(err == nil, "task %q", name)
 	return id.App

@@ -31,6 +31,7 @@ type Builder struct {
 	sources            map[string]*node // by topic, repartition topics too
 	stores             map[string]*declared
 	uses               []use
+	globals            []*global
 	internal           []*repartition
 	faults             []error
 	built              bool
@@ -71,6 +72,7 @@ func (b *Builder) Build() (*Topology, error) {
 			WithHint("keep the Topology: it can be run many times"))
 		return nil, errors.Join(b.faults...)
 	}
+	b.settleGlobals()
 	b.settleUses()
 	b.built = true
 	b.checkApp()

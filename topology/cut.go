@@ -47,6 +47,7 @@ func (b *Builder) graph() *plan.Graph {
 		sub.Stores = append(sub.Stores, s)
 		g.Stores = append(g.Stores, s)
 	}
+	b.addGlobals(g)
 	for _, r := range b.internal {
 		g.Repartitions = append(g.Repartitions, r.Repartition)
 	}

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -39,7 +40,7 @@ func Open[K, V any](ctx StoreContext, store Store[K, V]) (*KeyValue[K, V], error
 // connectedStore finds a store that the processor of ctx is connected to.
 func connectedStore(ctx StoreContext, name string) (*instance, *plan.Store, error) {
 	in, n := ctx.opener()
-	for _, s := range n.Stores {
+	for _, s := range slices.Concat(n.Stores, n.Globals) {
 		if s.Name == name {
 			return in, s, nil
 		}

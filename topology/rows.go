@@ -24,6 +24,9 @@ type rowsOf[K, V any] struct {
 
 func openRows[K, V any](in *instance, s *plan.Store, d decl[K, V]) *rowsOf[K, V] {
 	topic := changelogOf(in.app, s.Name)
+	if s.Global() {
+		topic = s.Node.Topic
+	}
 	return &rowsOf[K, V]{
 		Rows: in.rows(s), store: s, key: newEncoder(d.key), value: newEncoder(d.value),
 		keySerde: d.key, serde: d.value,
@@ -33,7 +36,11 @@ func openRows[K, V any](in *instance, s *plan.Store, d decl[K, V]) *rowsOf[K, V]
 
 // rows opens a store for the operators. The first error fails the opening of the instance.
 func (in *instance) rows(s *plan.Store) plan.Rows {
-	rows, err := in.rt.Rows(s)
+	open := in.rt.Rows
+	if s.Global() {
+		open = in.globalRows
+	}
+	rows, err := open(s)
 	if err != nil && in.openErr == nil {
 		in.openErr = fmt.Errorf("open store %s of %s: %w", s.Name, s.Node, err)
 	}

@@ -134,12 +134,12 @@ type Sub struct {
 // they were not counted.
 type Store struct {
 	Name        string `json:"name"`
-	Kind        string `json:"kind"` // key-value or window
+	Kind        string `json:"kind"` // key-value, window, or global: one copy on every host, in sub-topology -1
 	Sub         int    `json:"subtopology"`
 	KeyFormat   string `json:"key_format"` // as serde.Format names it; "": not known
 	ValueFormat string `json:"value_format"`
 	InMemory    bool   `json:"in_memory"`
-	Changelog   string `json:"changelog"`          // topic; "": none
+	Changelog   string `json:"changelog"`          // topic; "": none; of a global table the one that it is a copy of
 	WindowMs    int64  `json:"window_ms"`          // size of its windows, 0: none
 	Calendar    string `json:"calendar,omitempty"` // "days in Europe/Berlin": its windows differ in size
 	RetentionMs int64  `json:"retention_ms"`       // 0: for ever

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
 )
 
 // reportTime is how long a host may take for what it knows from memory.
@@ -175,6 +176,9 @@ func addPart(d *app.Description, part app.Description) (caughtUp []string) {
 		d.Name, d.State, d.Subs, d.Stores, d.RowsCounted = part.Name, part.State, part.Subs, part.Stores, part.RowsCounted
 	} else if d.RowsCounted {
 		for i := range min(len(d.Stores), len(part.Stores)) {
+			if d.Stores[i].Kind == plan.GlobalKind { // every host has the same rows
+				continue
+			}
 			d.Stores[i].Rows += part.Stores[i].Rows
 			d.Stores[i].Bytes += part.Stores[i].Bytes
 		}

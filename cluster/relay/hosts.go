@@ -105,6 +105,9 @@ func left(err error) bool {
 
 // hostOf is the member that has a task. Where there is no such task, any host says what is wrong.
 func (r *Relay) hostOf(a *placement.App, task string) record.MemberID {
+	if _, here := a.Hosts[r.o.Self]; here && task == "" { // of a global table, which every host has
+		return r.o.Self
+	}
 	to := a.Tasks[task].Member
 	if _, ok := a.Hosts[to]; !ok {
 		return r.hosts(a)[0]

@@ -18,6 +18,9 @@ func ASCII(g *Graph) string {
 			drawTree(&s, n, "", "", drawn)
 		}
 	}
+	for _, t := range g.Globals {
+		fmt.Fprintf(&s, "\nglobal table %s <== %s (%s)\n", t.Name, t.Node.Topic, t.Node.Place())
+	}
 	return s.String()
 }
 
@@ -38,6 +41,9 @@ func drawTree(s *strings.Builder, n *Node, first, rest string, drawn map[*Node]b
 	}
 	if len(n.Stores) > 0 {
 		fmt.Fprintf(s, " [%s]", strings.Join(storeNames(n.Stores), ", "))
+	}
+	if len(n.Globals) > 0 {
+		fmt.Fprintf(s, " [global %s]", strings.Join(storeNames(n.Globals), ", "))
 	}
 	fmt.Fprintf(s, " (%s)\n", n.Place())
 	for i, next := range n.Next {

@@ -8,6 +8,7 @@ type GraphJSON struct {
 	DeadLetter   string            `json:"deadLetterTopic"`
 	Subs         []SubJSON         `json:"subtopologies"`
 	Repartitions []RepartitionJSON `json:"repartitions"`
+	Globals      []GlobalJSON      `json:"globalTables,omitempty"`
 }
 
 // SubJSON is one sub-topology.
@@ -28,6 +29,7 @@ type NodeJSON struct {
 	Internal bool     `json:"internal,omitempty"`
 	Dynamic  bool     `json:"dynamic,omitempty"`
 	Stores   []string `json:"stores,omitempty"`
+	Globals  []string `json:"globalTables,omitempty"`
 	Next     []int    `json:"next"`
 }
 
@@ -58,6 +60,7 @@ func describe(g *Graph) GraphJSON {
 	for _, sub := range g.Subs {
 		out.Subs = append(out.Subs, describeSub(sub))
 	}
+	out.Globals = describeGlobals(g)
 	for _, r := range g.Repartitions {
 		out.Repartitions = append(out.Repartitions,
 			RepartitionJSON{Topic: r.Topic, Sink: r.Sink.ID, Source: r.Source.ID, Partitions: r.Partitions})
@@ -71,6 +74,9 @@ func describeSub(sub *Sub) SubJSON {
 		node := NodeJSON{
 			ID: n.ID, Name: n.Name, Kind: n.Kind, Place: n.Place(), Topic: n.Topic, Internal: n.Internal,
 			Dynamic: n.Dynamic, Stores: storeNames(n.Stores), Next: []int{},
+		}
+		if len(n.Globals) > 0 {
+			node.Globals = storeNames(n.Globals)
 		}
 		for _, next := range n.Next {
 			node.Next = append(node.Next, next.ID)

@@ -59,6 +59,7 @@ func diagramOf(g *Graph) *diagram {
 			d.edges = append(d.edges, edge{nodeID(n), d.topic(name)})
 		}
 	}
+	d.drawGlobals(g)
 	return d
 }
 

@@ -28,6 +28,7 @@ type Graph struct {
 
 	Stores       []*Store       // by name
 	Repartitions []*Repartition // by topic
+	Globals      []*Store       // of global tables, by name; neither they nor their nodes are among the others
 }
 
 // Node is one operator as the user wrote it.
@@ -44,6 +45,7 @@ type Node struct {
 	Internal bool     // a source or sink whose topic belongs to the application: a repartition topic
 	Dynamic  bool     // a sink that chooses its topic per record
 	Stores   []*Store // that it reads or writes, by name
+	Globals  []*Store // of the global tables that it reads
 	Start    Start    // sources: where a task without committed offsets begins
 	OnError  OnError  // nil: Fail
 }
@@ -63,6 +65,7 @@ type Sub struct {
 	Nodes   []*Node  // by ID
 	Sources []*Node  // by ID; each has a topic of its own
 	Stores  []*Store // by name
+	Globals []*Store // of the global tables that its nodes read, by name
 
 	// CoPartitioned are sources whose topics must have the same number of partitions, because records with the
 	// same key meet behind them. A source is in at most one of the groups; each has at least two, by ID.

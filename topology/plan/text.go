@@ -23,6 +23,9 @@ func Text(g *Graph) string {
 		}
 		s.WriteByte('\n')
 	}
+	for _, t := range g.Globals {
+		fmt.Fprintf(&s, "global table %s topic=%s (%s)\n", t.Name, t.Node.Topic, t.Node.Place())
+	}
 	return s.String()
 }
 
@@ -38,6 +41,9 @@ func textOf(s *strings.Builder, n *Node) {
 	}
 	if len(n.Stores) > 0 {
 		fmt.Fprintf(s, " stores=[%s]", strings.Join(storeNames(n.Stores), ", "))
+	}
+	if len(n.Globals) > 0 {
+		fmt.Fprintf(s, " globals=[%s]", strings.Join(storeNames(n.Globals), ", "))
 	}
 	for i, next := range n.Next {
 		sep := ", "

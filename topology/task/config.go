@@ -22,6 +22,9 @@ type Config struct {
 	// the disk then. A sub-topology without such stores needs none.
 	States state.States
 
+	// Globals has the copies of the global tables that the sub-topology reads.
+	Globals GlobalCopies
+
 	// Publish is told, when the task begins to run, where its committed rows can be read; nil: nobody reads them. It
 	// is called within a Step and must not block.
 	Publish func(*View)

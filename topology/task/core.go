@@ -25,6 +25,7 @@ type Core struct {
 	stores     *stores
 	view       *View // nil until it runs
 	changelogs changelogs
+	globals    globalWait
 	loaded     mark             // that stood beside the rows on disk
 	restoredMs int64            // highest time of a restored record, in milliseconds
 	movedBy    plan.TimedRecord // the record that moved stream time in an earlier life
@@ -324,7 +325,7 @@ func (c *Core) full() bool { return c.out.full() || c.stores.full() || c.commits
 // room reports whether user code may be called once more in this Step. A full batch that can leave ends it: what
 // makes it durable goes on beside the records that follow.
 func (c *Core) room() bool {
-	if c.full() || c.out.asking {
+	if c.full() || c.out.asking || c.sub.Globals != nil && !c.globalsThere() {
 		return false
 	}
 	c.cut = c.cut || c.cfg.Interrupted() || c.out.ready || c.out.queued > 0 && c.cfg.Answered()
@@ -380,6 +381,9 @@ func (c *Core) wake() {
 	soonest(w, c.located.until)
 	soonest(w, c.out.wake())
 	soonest(w, c.commitWake())
+	if c.now.Before(c.globals.again) {
+		soonest(w, c.globals.again)
+	}
 	switch c.phase {
 	case phaseFencing, phaseOpening, phaseRestoring:
 		soonest(w, c.takeOver.pause.until)
@@ -390,7 +394,7 @@ func (c *Core) wake() {
 			}
 		}
 	case phaseRunning:
-		if c.paused || c.full() || c.out.asking {
+		if c.paused || c.full() || c.out.asking || c.now.Before(c.globals.again) {
 			return // the next answer wakes the task; a time that has passed would do so for nothing
 		}
 		if c.cut {

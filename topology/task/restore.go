@@ -91,7 +91,7 @@ func (c *Core) prepare() error {
 		}
 	}
 	if c.phase == phaseRestoring {
-		if !c.standby && c.changelogs.read() {
+		if !c.standby && c.changelogs.read() && c.globalsLoaded() {
 			for _, l := range c.changelogs {
 				if l != nil {
 					l.keys, l.changes = nil, nil

@@ -22,6 +22,8 @@ type Driver struct {
 	log     *memoryLog
 	states  *mem.States
 	tasks   []*running
+	globals []*task.Global
+	copies  task.GlobalCopies
 	epoch   record.Epoch
 	events  []func()
 	crashIn int // events until a crash; 0: none planned
@@ -165,6 +167,7 @@ func (d *Driver) start() {
 	d.t.Helper()
 	d.epoch++
 	d.tasks = nil
+	d.startGlobals()
 	for _, id := range task.IDs(d.topo.Graph(), d.log.partitions) {
 		r := &running{id: id}
 		d.tasks = append(d.tasks, r)
@@ -177,7 +180,7 @@ func (d *Driver) start() {
 func (d *Driver) live(r *running) {
 	d.t.Helper()
 	cfg := task.Config{
-		ID: r.id, Graph: d.topo.Graph(), Epoch: d.epoch, Context: d.t.Context(), States: d.states,
+		ID: r.id, Graph: d.topo.Graph(), Epoch: d.epoch, Context: d.t.Context(), States: d.states, Globals: d.copies,
 	}
 	if d.options.tune != nil {
 		d.options.tune(&cfg)
@@ -198,6 +201,7 @@ func (d *Driver) kill() {
 		}
 		r.over = true
 	}
+	d.closeGlobals()
 	d.events, d.crashIn = nil, 0
 	d.log.forgetWatches()
 }

@@ -23,7 +23,7 @@ func (p ports) TakeOver(id task.ID, _ task.TakeOver, done func(task.TakenOver)) 
 func (p ports) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
 	p.d.later(func() {
 		part, err := p.d.log.partition(f.Topic, f.Partition)
-		if err == nil {
+		if err == nil && !f.OnlyLook {
 			err = part.shutOut(f.Epoch)
 		}
 		if err != nil {

@@ -123,6 +123,9 @@ func (d *Driver) rows(store string, f func(key, row []byte) error) {
 func (d *Driver) stores(name string) (all []plan.Rows) {
 	d.t.Helper()
 	d.settle()
+	if rows, ok := d.globalRows(name); ok {
+		return []plan.Rows{rows}
+	}
 	known := ""
 	for _, s := range d.topo.Graph().Stores {
 		known += fmt.Sprintf(" %s", s.Name)

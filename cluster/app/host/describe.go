@@ -89,7 +89,9 @@ func (h *Host) DescribeApp(ctx context.Context, who caller.Who, name string, cou
 		}
 		d.Stores = append(d.Stores, described)
 	}
-	return d, nil
+	globals, err := v.describeGlobals(ctx, countRows)
+	d.Stores = append(d.Stores, globals...)
+	return d, err
 }
 
 func orEmpty(names []string) []string {
@@ -114,25 +116,35 @@ func (v *view) countRows(ctx context.Context, s *plan.Store) (rows, size int64, 
 		if committed == nil || !strings.HasPrefix(name, fmt.Sprintf("%d_", s.Sub)) {
 			continue
 		}
-		var lo []byte // pages, so that no walk stays open for long
-		for more := true; more; {
-			if err := ctx.Err(); err != nil {
-				return 0, 0, err
+		n, bytes, err := countIn(ctx, committed, s)
+		if err != nil {
+			return 0, 0, err
+		}
+		rows, size = rows+n, size+bytes
+	}
+	return rows, size, nil
+}
+
+// countIn counts in pages, so that no walk stays open for long.
+func countIn(ctx context.Context, committed *task.View, s *plan.Store) (rows, size int64, err error) {
+	var lo []byte
+	for more := true; more; {
+		if err := ctx.Err(); err != nil {
+			return 0, 0, err
+		}
+		n := 0
+		more = false
+		err := committed.Range(s, lo, nil, false, func(key, value []byte) bool {
+			if n++; n > countPage {
+				lo, more = append([]byte(nil), key...), true
+				return false
 			}
-			n := 0
-			more = false
-			err := committed.Range(s, lo, nil, false, func(key, value []byte) bool {
-				if n++; n > countPage {
-					lo, more = append([]byte(nil), key...), true
-					return false
-				}
-				rows++
-				size += int64(len(key) + len(value))
-				return true
-			})
-			if err != nil {
-				return 0, 0, err
-			}
+			rows++
+			size += int64(len(key) + len(value))
+			return true
+		})
+		if err != nil {
+			return 0, 0, err
 		}
 	}
 	return rows, size, nil

@@ -64,8 +64,8 @@ func (h *Host) rowsOf(name string) (tasks []string, err error) {
 	return tasks, err
 }
 
-// WipeRows deletes the rows that an application has on this member, and names their tasks. Without execute it only names
-// them. It blocks on the disk. Error: fault.StorageError, also for rows that are in use.
+// WipeRows deletes the rows that an application has on this member, and names their tasks and global tables.
+// Without execute it only names them. It blocks on the disk. Error: fault.StorageError, also for rows that are in use.
 func (h *Host) WipeRows(_ caller.Who, name string, execute bool) ([]string, error) {
 	tasks, err := h.rowsOf(name)
 	all := make([]string, len(tasks))
@@ -74,5 +74,11 @@ func (h *Host) WipeRows(_ caller.Who, name string, execute bool) ([]string, erro
 			err = h.c.States.Wipe(all[i])
 		}
 	}
-	return all, err
+	globals, listErr := h.globalsOf(name)
+	for _, g := range globals {
+		if execute && err == nil {
+			err = h.c.States.Wipe(g)
+		}
+	}
+	return append(all, globals...), first(err, listErr)
 }

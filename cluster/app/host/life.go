@@ -53,7 +53,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	return taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)),
 		Config: l.warm.Into(task.Config{
-			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States,
+			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States, Globals: v.globals,
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom, MaxTransactionTimeout: h.c.MaxTransactionTimeout,
 			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared, LeaveRows: leave,
 		}),

@@ -89,7 +89,12 @@ func (h *Host) queried(ctx context.Context, want query.Target) (*queried, error)
 	if err != nil {
 		return nil, err
 	}
-	at := slices.IndexFunc(v.graph.Stores, func(s *plan.Store) bool { return s.Name == want.Store })
+	named := func(s *plan.Store) bool { return s.Name == want.Store }
+	if at := slices.IndexFunc(v.graph.Globals, named); at >= 0 { // the copy is this host's also without a lease
+		s := v.graph.Globals[at]
+		return &queried{app: v, store: s, tasks: 1, spread: 1}, fits(s, want)
+	}
+	at := slices.IndexFunc(v.graph.Stores, named)
 	if at < 0 {
 		return nil, unknownStore(v.graph, want.Store)
 	}
@@ -120,7 +125,7 @@ func (h *Host) queried(ctx context.Context, want query.Target) (*queried, error)
 
 func unknownStore(g *plan.Graph, name string) error {
 	var names []string
-	for _, s := range g.Stores {
+	for _, s := range slices.Concat(g.Stores, g.Globals) {
 		names = append(names, s.Name)
 	}
 	hint := "it keeps none"
@@ -186,6 +191,9 @@ func (t *queried) view(p record.Partition) (*task.View, error) {
 		return nil, fault.New(fault.InvalidRequest, "store %q of %q has no partition %d, it has %d",
 			t.store.Name, t.app.graph.App, p, t.tasks).WithHint("partitions count from 0")
 	}
+	if t.store.Global() {
+		return t.globalView()
+	}
 	name := placement.TaskName(t.store.Sub, p)
 	s := t.app.task(name)
 	if rows := s.rows(); rows != nil {
@@ -243,6 +251,9 @@ func (t *queried) failed(p record.Partition, err error) error {
 
 // notRunning says why the task of a partition could not be read just now.
 func (t *queried) notRunning(p record.Partition) error {
+	if t.store.Global() {
+		return t.globalNotRead()
+	}
 	name := placement.TaskName(t.store.Sub, p)
 	s := t.app.task(name)
 	if s.rows() != nil { // the next life is there already

@@ -30,6 +30,7 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	if err := h.ask(add{v}); err != nil {
 		return err
 	}
+	defer h.keepGlobals(v)()
 	done, closed := ctx.Done(), h.closed
 	for {
 		select {
@@ -76,6 +77,7 @@ func (p prepare) do(ctx context.Context, h *Host, v *view) any {
 	}
 	if err == nil && p.first {
 		h.abortOrphans(v)
+		h.wipeFormerGlobals(v.graph)
 	}
 	var rows []string
 	if err == nil && p.first && v.shared {

@@ -58,5 +58,8 @@ func fingerprintOf(g *plan.Graph) string {
 			all = fmt.Appendln(all, next.ID)
 		}
 	}
+	for _, s := range g.Globals {
+		all = fmt.Appendln(all, s.Node.Name, s.Node.Topic)
+	}
 	return fmt.Sprintf("%.6x", sha256.Sum256(all))
 }

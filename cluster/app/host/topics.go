@@ -29,11 +29,11 @@ const (
 // ensureTopics makes the topics that a topology names, or says which are missing and where they are named.
 func (h *Host) ensureTopics(ctx context.Context, v *view) error {
 	var missing []NewTopic
-	names := slices.Concat(v.graph.SourceTopics(), v.graph.SinkTopics())
+	names := slices.Concat(v.graph.SourceTopics(), v.graph.SinkTopics(), v.graph.GlobalTopics())
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if _, ok := h.c.Port.Topic(v.who, name); !ok {
-			missing = append(missing, NewTopic{Name: name, Partitions: h.partitionsBeside(v.graph, name)})
+			missing = append(missing, NewTopic{Name: name, Partitions: h.partitionsBeside(v.graph, name), Configs: globalConfigs(v.graph, name)})
 		}
 	}
 	if len(missing) == 0 {
@@ -73,6 +73,11 @@ func placeOf(g *plan.Graph, topic string) string {
 	for _, n := range g.Nodes {
 		if n.Topic == topic {
 			return n.String()
+		}
+	}
+	for _, s := range g.Globals {
+		if s.Node.Topic == topic {
+			return s.Node.String()
 		}
 	}
 	return g.App

@@ -23,6 +23,8 @@ type view struct {
 	revoke context.CancelFunc
 	jobs   chan job // for the goroutine of Run, which has one at a time, and then the last one
 
+	globals task.GlobalCopies // immutable
+
 	self   record.MemberID
 	shared bool // others may host it too
 
@@ -50,7 +52,7 @@ type shown struct {
 }
 
 func newView(who caller.Who, g *plan.Graph) *view {
-	v := &view{graph: g, who: who, jobs: make(chan job, 2)}
+	v := &view{graph: g, who: who, jobs: make(chan job, 2), globals: task.NewGlobalCopies(g)}
 	v.ctx, v.revoke = context.WithCancel(context.Background())
 	v.tasks.Store(&map[string]*atomic.Pointer[shown]{})
 	v.table.Store(&placement.App{})

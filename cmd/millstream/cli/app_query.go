@@ -167,6 +167,11 @@ func storeQueryOf(c *urfave.Context, cl *client.Client) (*storeQuery, error) {
 			}
 		}
 	}
+	for _, t := range g.Globals {
+		if names = append(names, t.Store.Name); t.Store.Name == name {
+			q.store = t.Store
+		}
+	}
 	if q.store.Name == "" {
 		f := fail(exitNotFound, fmt.Sprintf("application %q has no store %q", q.app, name))
 		return nil, f.because("it has: %s", orDash(joined(names))).hint("millstream app describe %s", q.app)
