@@ -199,6 +199,9 @@ func (b *Builder) checkOptions(at callSite, who string, o *nodeOptions, knows sp
 	for _, f := range o.faults {
 		b.fault(at, "%s", f)
 	}
+	if o.calls != nil {
+		b.fault(at, "%s does not take the options of Async", who)
+	}
 	for s := optEmitFinal; s <= optLate; s <<= 1 {
 		if o.given&s&^knows != 0 {
 			b.fault(at, "%s does not take the option %s", who, specialNames[s])

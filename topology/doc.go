@@ -46,8 +46,8 @@
 //   - Build reports every wrong use of the DSL at once, each with the user's file:line. Only what belongs to no
 //     builder panics at the call: a Stream, Table or Grouped that is a zero value, and From without a builder.
 //   - A Topology is immutable and can be run by many tasks at once; user functions are called by one
-//     goroutine per task, so functions that share state between tasks must guard it.
-//   - Every operator keeps the order of the records of a partition.
+//     goroutine per task, so functions that share state between tasks must guard it. Only the calls of Async run at once.
+//   - Every operator keeps the order of the records of a partition; Async keeps that of each key.
 //   - A store belongs to one operator, or to the processors that share it; names are never positional.
 //   - Changes that somebody compares with what was before carry the row before; user functions that change a
 //     result in place do not change that one.

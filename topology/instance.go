@@ -21,6 +21,7 @@ type instance struct {
 	inits  []func() error
 	closes []func() error
 	closed bool
+	calls  *callSet // nil without an Async
 
 	schedules []*schedule
 	timers    []func(streamTime int64) error // called when stream time, in ms, has moved on

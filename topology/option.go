@@ -68,6 +68,7 @@ type nodeOptions struct {
 	start   plan.Start
 	started bool // start was given
 	faults  []string
+	calls   *callOptions // nil: no option of Async was given
 
 	given      special // which of these were
 	emitFinal  bool

@@ -40,6 +40,9 @@ func (in *instance) move(t time.Time, source *plan.Node, offset record.Offset) {
 		in.lastAhead = plan.TimedRecord{Topic: source.Topic, Offset: offset, Time: t}
 		return
 	}
+	if in.calls != nil && in.calls.holdsBack(t, source, offset) {
+		return
+	}
 	in.streamTime, in.source, in.offset = t, source, offset
 }
 

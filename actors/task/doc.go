@@ -7,6 +7,9 @@
 // flight per task. While it runs, the mailbox stays responsive: what arrives waits for the next job. A Pause or a
 // Halt ends the job behind the record that user code is at, and goes in front of everything that waits.
 //
+// Calls of an Async run on goroutines of their own, and a job takes all their ends that are there. Their context ends with the life,
+// which waits a second for them and tells of those that stay.
+//
 // Invariants: the core is touched by one job at a time, and by nobody but the one that closes it after Stopping; a
 // panic of user code ends this life only, and whoever hosts the task begins the next, at the committed offsets and
 // with an epoch of its own.

@@ -24,6 +24,9 @@ type Halt struct{}
 type Ports struct {
 	Config task.Config
 	Ports  task.Ports
+
+	// Abandoned hears, on any goroutine, how many calls have not returned a second after the end of the life. May be nil.
+	Abandoned func(calls int)
 }
 
 // Crash is how a life ended that another one may follow: user code panicked, or the rows on disk were lost. Who
@@ -78,6 +81,7 @@ type shell struct {
 	revoke  context.CancelFunc // tells user code to give up
 	alarm   actors.Alarm
 	post    func(any)
+	calls   calls
 }
 
 // Who closes the core when the life ends: a job that is still running, else the shell.
@@ -116,6 +120,12 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.take(c, m)
 	case stepped:
 		s.finish(c, m)
+	case callsEnded:
+		s.run(c)
+	case *Crash:
+		s.end(c, m)
+	case callsOver:
+		c.Stop(m.err)
 	case task.Pause:
 		s.interrupt(c, m)
 	case task.Skip:
@@ -160,7 +170,13 @@ func (s *shell) interrupt(c actors.Context, in task.Input) {
 }
 
 func (s *shell) run(c actors.Context) {
-	if s.running || len(s.urgent)+len(s.queue) == 0 || s.over {
+	if s.running || s.over {
+		return
+	}
+	if s.calls.ended.Load() != nil {
+		s.queue = append(s.queue, s.calls.take())
+	}
+	if len(s.urgent)+len(s.queue) == 0 {
 		return
 	}
 	s.running = true
@@ -243,15 +259,20 @@ func release(queue []task.Input) {
 func (s *shell) finish(c actors.Context, m stepped) {
 	s.running = false
 	s.slice()
+	if s.over { // a call has panicked meanwhile
+		return
+	}
 	stopped := false
 	for _, e := range m.effects {
 		task.Carry(s.p.Ports, s.p.Config.ID, e, func(in task.Input) { s.post(arrived{in}) })
+		for _, call := range e.Call {
+			s.call(call)
+		}
 		stopped = stopped || e.Stopped
 	}
 	switch {
 	case m.err != nil || stopped:
-		s.over = true
-		c.Stop(m.err)
+		s.end(c, m.err)
 	default:
 		if n := len(m.effects); n > 0 {
 			s.alarm.Set(c, m.effects[n-1].Wake, task.Tick{})
@@ -273,6 +294,9 @@ func (s *shell) stop() {
 		if err := s.submit(func() { closeCore(core) }); err != nil {
 			closeCore(core) // no worker is left to do it
 		}
+	}
+	if !s.calls.waited && s.calls.crew.Busy() > 0 {
+		s.awaitCalls(func() {})
 	}
 	s.release()
 }

@@ -27,6 +27,8 @@ type snapshot struct {
 	clock     plan.Clock
 	applied   bool // its rows are in the database
 
+	unfinished []record.Offset // by input, the oldest record that waits for a call, or the position; nil without calls
+
 	endBy  time.Time // when its transaction is overdue
 	ending *Commit   // that ends its transaction; nil until its rows are staged
 	proof  string    // in the notes of its positions, where staged rows depend on it
@@ -49,6 +51,9 @@ func (c *Core) dirty() bool {
 			return true
 		}
 	}
+	if c.calls != nil && c.calls.Unkept() {
+		return true
+	}
 	return c.stores.changed() || c.out.wrote // nobody would read what a punctuation has written
 }
 
@@ -62,6 +67,9 @@ func (c *Core) snapshot() (taken bool, err error) {
 	}
 	s := &snapshot{clock: c.Clock()}
 	c.observeClock(s.clock)
+	if err := c.keepCalls(s); err != nil {
+		return false, err
+	}
 	if c.stores.changed() {
 		c.stores.dirty.freeze()
 		if err := c.writeChangelogs(s.clock.StreamTime); err != nil {
@@ -114,7 +122,7 @@ func (c *Core) commitOf(s *snapshot) *Commit {
 	commit := &Commit{Epoch: c.cfg.Epoch}
 	for i, in := range c.inputs {
 		next := s.positions[i]
-		in.noting = encodeSkips(in.skips, next)
+		in.noting = encodeOpen(in.skips, s.finished(i), next)
 		if in.there && (in.committed != next || in.noted != in.noting || s.proof != "") {
 			commit.Offsets = append(commit.Offsets, Committable{
 				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Next: next,
@@ -169,7 +177,8 @@ func (c *Core) takeCommitted(a Committed) error {
 	for i, in := range c.inputs {
 		if in.there {
 			in.committed, in.noted = k.waiting.positions[i], in.noting
-			in.skips = openSpans(in.skips, in.committed)
+			in.finished = k.waiting.finished(i)
+			in.skips = openSpans(in.skips, in.finished)
 		}
 	}
 	k.retry = time.Time{}
@@ -189,10 +198,10 @@ func (c *Core) trim() {
 	}
 	c.trimDue = c.now.Add(c.cfg.TrimInterval)
 	for _, in := range c.inputs {
-		if in.there && in.source.Internal && in.committed > in.trimmed {
-			in.trimmed = in.committed
+		if in.there && in.source.Internal && in.finished > in.trimmed {
+			in.trimmed = in.finished
 			c.effects.Trim = append(c.effects.Trim, Trim{
-				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Before: in.committed,
+				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Before: in.finished,
 			})
 		}
 	}

@@ -33,6 +33,10 @@ type Core struct {
 	openBy     time.Time        // when that is given up
 	trimDue    time.Time
 
+	calls   plan.Calls    // nil where no operator makes any
+	callsBy time.Time     // until when a graceful stop waits for them
+	resumed record.Record // the input record of a result: scratch
+
 	phase   phase
 	standby bool // it never gets beyond restoring, and has no operators
 	paused  bool // no record is taken and none is asked for
@@ -78,6 +82,9 @@ func New(cfg Config) (*Core, error) {
 		return nil, fmt.Errorf("open task %s: %w", cfg.ID, err)
 	}
 	c.inst = inst
+	if calling, ok := inst.(plan.Calling); ok {
+		c.calls = calling.Calls()
+	}
 	for i, chain := range inst.Chains() {
 		c.inputs = append(c.inputs, &inputPartition{
 			source: c.sub.Sources[i], chain: chain, committed: NotCommitted,
@@ -198,6 +205,8 @@ func (c *Core) take(in Input) error {
 		return c.overtaken(c.out.takeSent(c, in))
 	case Committed:
 		return c.takeCommitted(in)
+	case Called:
+		c.takeCalled(in)
 	case Flush:
 		c.commits.due = c.now
 	case Pause:
@@ -229,7 +238,7 @@ func (c *Core) drain(err error) {
 	if c.phase == phaseDraining {
 		return
 	}
-	c.phase = phaseDraining
+	c.phase, c.callsBy = phaseDraining, c.now.Add(CallGrace)
 	if c.failure = err; err != nil {
 		c.drainBy = c.now.Add(c.cfg.DrainTimeout)
 	}
@@ -264,6 +273,9 @@ func (c *Core) work() error {
 	}
 	if c.phase == phaseRunning && !c.paused {
 		c.fetch()
+		if c.calls != nil {
+			c.effects.Call = c.calls.Start(c.now, nil)
+		}
 	}
 	c.wake()
 	return nil
@@ -274,11 +286,15 @@ func (c *Core) work() error {
 func (c *Core) progress() error {
 	for {
 		if c.phase == phaseRunning {
-			if err := c.process(); err != nil {
+			if err := c.processAll(); err != nil {
 				if c.stores.lost != nil {
 					return c.loseStores(c.stores.lost)
 				}
 				c.drain(err)
+			}
+		} else if c.lingers() {
+			if err := c.linger(); err != nil {
+				return err
 			}
 		}
 		if c.out.wrote {
@@ -324,7 +340,10 @@ func (c *Core) full() bool { return c.out.full() || c.stores.full() || c.commits
 
 // room reports whether user code may be called once more in this Step. A full batch that can leave ends it: what
 // makes it durable goes on beside the records that follow.
-func (c *Core) room() bool {
+func (c *Core) room() bool { return !c.callsFull() && c.roomToWrite() }
+
+// roomToWrite is room for the result of a call.
+func (c *Core) roomToWrite() bool {
 	if c.full() || c.out.asking || c.sub.Globals != nil && !c.globalsThere() {
 		return false
 	}
@@ -344,6 +363,9 @@ func (c *Core) undone(err error) error {
 	if c.stores.lost != nil {
 		return c.stores.lost // whatever became of it on the way through user code
 	}
+	if c.calls != nil {
+		c.calls.Settle(err == nil)
+	}
 	if err == nil {
 		return nil
 	}
@@ -356,7 +378,7 @@ func (c *Core) undone(err error) error {
 
 // drained waits for a TakeOver too: if that came late, it would abort the work of the next life.
 func (c *Core) drained() bool {
-	return c.out.empty() && !c.commits.busy() && !c.dirty() && !c.takeOver.asked
+	return c.out.empty() && !c.commits.busy() && !c.dirty() && !c.takeOver.asked && !c.lingers()
 }
 
 func (c *Core) outOfTime() bool {
@@ -384,6 +406,7 @@ func (c *Core) wake() {
 	if c.now.Before(c.globals.again) {
 		soonest(w, c.globals.again)
 	}
+	c.wakeForCalls(w)
 	switch c.phase {
 	case phaseFencing, phaseOpening, phaseRestoring:
 		soonest(w, c.takeOver.pause.until)
@@ -394,7 +417,7 @@ func (c *Core) wake() {
 			}
 		}
 	case phaseRunning:
-		if c.paused || c.full() || c.out.asking || c.now.Before(c.globals.again) {
+		if c.paused || c.full() || c.out.asking || c.callsFull() || c.now.Before(c.globals.again) {
 			return // the next answer wakes the task; a time that has passed would do so for nothing
 		}
 		if c.cut {

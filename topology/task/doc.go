@@ -23,6 +23,9 @@
 // Where nothing comes and Graph.IdleAfter is set, stream time goes on with the clock, as far as something waits for it and
 // the ends of the inputs say that there is nothing to read.
 //
+// Calls of an Async are effects, and their ends inputs. Positions go on past their records: a snapshot puts those that are unfinished
+// into a store, and notes the oldest with the position.
+//
 // Invariants:
 //   - A store is the replay of what is committed of its changelog, up to the offset in the mark.
 //   - The changelogs have the changes of exactly the records before the committed positions.
@@ -31,7 +34,7 @@
 //     frozen the task stops reading.
 //   - An input offset is committed only when every output of every record before it has been acknowledged.
 //   - A position only moves past a record when the operators are done with it: its outputs are in the outbox,
-//     or its error policy let it go.
+//     it waits for a call, or its error policy let it go.
 //   - Outputs that are not acknowledged are bounded: at the limit the task stops reading, in the middle of a
 //     batch if need be.
 //   - After a Step that failed or panicked no Step does anything more. What was not committed is done again

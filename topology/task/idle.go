@@ -76,7 +76,7 @@ func (c *Core) quiet() bool {
 			return false
 		}
 	}
-	return true
+	return !c.Unfinished()
 }
 
 // confirm takes the ends of the inputs into account, as they were asked for.

@@ -19,6 +19,7 @@ type inputPartition struct {
 	there     bool          // the topic has this partition
 	position  record.Offset // the first record that is not processed
 	committed record.Offset // as acknowledged; NotCommitted where nothing has been
+	finished  record.Offset // committed, or a record before it that waited for a call then
 	dirty     bool          // position is worth a commit
 	trimmed   record.Offset // asked to be trimmed before
 	skips     []Span        // records that are passed
@@ -118,6 +119,7 @@ func (c *Core) takeLocated(a Located) error {
 	if err := c.inst.Init(); err != nil {
 		return err
 	}
+	c.initCalls()
 	if c.stores.lost != nil {
 		return c.loseStores(c.stores.lost)
 	}
@@ -150,7 +152,8 @@ func (c *Core) inputOf(topic string) int {
 func (in *inputPartition) begin(p Position, m mark) {
 	in.there, in.end = true, p.End
 	in.committed = p.Committed
-	in.noted = encodeSkips(decodeSkips(p.Note), p.Committed)
+	in.finished = Finished(p.Note, p.Committed)
+	in.noted = encodeOpen(decodeSkips(p.Note), in.finished, p.Committed)
 	in.dirty = len(in.skips) > 0 // told before the position was known
 	for _, s := range decodeSkips(p.Note) {
 		in.skips = addSpan(in.skips, s)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
 )
 
 // Ports carries out what a task wants. Every call returns at once; its function runs exactly once, on any
@@ -53,6 +54,10 @@ type Effects struct {
 	Send     []Send // at most one per output partition, and only when the one before has been answered
 	Commit   *Commit
 	Trim     []Trim
+
+	// Call is user code to run beside the task, all at once, each with a context that ends at its Timeout and with the life of
+	// the task. Called answers.
+	Call []plan.Call
 
 	// Wake is when the next Step is due if nothing happens before, by Tick; zero: never. It replaces the one
 	// before.
@@ -135,8 +140,8 @@ type Committable struct {
 	Note      string        // stored with the position, and comes back with it; at most 2 KiB
 }
 
-// Input is what a Step takes: Open, TakenOver, Fenced, Located, Described, Fetched, Sent, Committed, Tick, Flush, Pause,
-// Skip or Stop.
+// Input is what a Step takes: Open, TakenOver, Fenced, Located, Described, Fetched, Sent, Committed, Called, Tick, Flush,
+// Pause, Skip or Stop.
 type Input interface{ input() }
 
 // Open is the first input of a task.
@@ -235,8 +240,8 @@ func (Tick) input()      {}
 func (Pause) input()     {}
 func (Stop) input()      {}
 
-// Carry hands effects to the ports; answers go to deliver, once each, on any goroutine. Wake and Stopped are
-// left to the caller.
+// Carry hands effects to the ports; answers go to deliver, once each, on any goroutine. Call, Wake and Stopped
+// are left to the caller.
 func Carry(p Ports, id ID, e Effects, deliver func(Input)) {
 	if e.TakeOver != nil {
 		p.TakeOver(id, *e.TakeOver, func(a TakenOver) { deliver(a) })

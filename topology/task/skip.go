@@ -38,6 +38,7 @@ const skipNote = " skip="
 // NoteSkip adds a span to what a task has stored with a committed position. Spans that end at or before next, the
 // position, are over. It reports false where there is no room for another one.
 func NoteSkip(note string, next record.Offset, s Span) (string, bool) {
+	next = Finished(note, next)
 	spans := openSpans(addSpan(decodeSkips(note), s), next)
 	time, _, _ := strings.Cut(note, skipNote)
 	return time + encodeSkips(spans, next), len(spans) <= MaxSkips
@@ -99,15 +100,16 @@ func addSpan(spans []Span, s Span) []Span {
 // Before the positions are known there is nothing to commit yet.
 func (c *Core) takeSkip(s Skip) {
 	for _, in := range c.inputs {
-		if in.source.Topic != s.Topic || s.To <= in.position || len(in.skips) >= MaxSkips {
+		if in.source.Topic != s.Topic || s.To <= in.position && c.calls == nil || len(in.skips) >= MaxSkips {
 			continue
 		}
 		in.skips = addSpan(in.skips, s.Span)
-		in.noted, in.dirty = "", in.dirty || in.there
+		in.noted, in.dirty = skipNote, in.dirty || in.there // no note is that: the next one differs
 		if in.hasHead && in.skipped(in.head.Offset) {
 			in.again = c.now // its policy may have wanted to try it again later
 		}
 	}
+	c.skipCalls()
 }
 
 func (in *inputPartition) skipped(o record.Offset) bool {

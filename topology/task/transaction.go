@@ -69,7 +69,7 @@ func (c *Core) commitTransaction(s *snapshot) error {
 	}
 	applied := map[string]record.Offset{}
 	for _, in := range c.inputs {
-		applied[in.source.Topic] = in.committed
+		applied[in.source.Topic] = min(in.committed, in.finished)
 	}
 	c.view.behind.Store(&applied)
 	c.commits.flying, c.effects.Commit = true, s.ending

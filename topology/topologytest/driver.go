@@ -26,6 +26,7 @@ type Driver struct {
 	copies  task.GlobalCopies
 	epoch   record.Epoch
 	events  []func()
+	calls   []*openCall
 	crashIn int // events until a crash; 0: none planned
 	failure error
 	passed  map[string]int // see Passed
@@ -83,6 +84,9 @@ func (d *Driver) Advance(by time.Duration) {
 	for {
 		d.settle()
 		r := d.nextWake()
+		if d.endNextCall(r, end) {
+			continue
+		}
 		if r == nil || r.wake.After(end) {
 			break
 		}
@@ -119,7 +123,7 @@ func (d *Driver) LoseState() {
 func (d *Driver) CrashAfter(n int) { d.crashIn = n }
 
 // Stop ends every task gracefully: outputs are written, offsets committed, processors closed. Restart starts
-// them again.
+// them again. While calls are open the clock moves on by task.CallGrace.
 func (d *Driver) Stop() {
 	d.t.Helper()
 	d.settle()
@@ -130,7 +134,9 @@ func (d *Driver) Stop() {
 				d.deliver(r, task.Stop{})
 			}
 		}
-		d.settle()
+		if d.settle(); len(d.openCalls()) > 0 {
+			d.Advance(task.CallGrace)
+		}
 	}
 	for _, r := range d.tasks {
 		if !r.over {
@@ -253,6 +259,7 @@ func (d *Driver) step(r *running, in task.Input) {
 		d.fail(errors.Join(err, d.log.end(r.id, false)))
 		return
 	}
+	d.beginCalls(r, e.Call)
 	task.Carry(ports{d, r}, r.id, e, func(a task.Input) { d.deliver(r, a) })
 }
 

@@ -191,7 +191,7 @@ func (h *Host) taskDetails(ctx context.Context, who caller.Who, v *view, tasks [
 			}
 			if b.Err == nil {
 				in.End = b.End
-				in.LagRecords = int64(max(0, b.End-max(in.Committed, b.Start)))
+				in.LagRecords = int64(max(0, b.End-max(task.Finished(committed[n].Note, in.Committed), b.Start)))
 			}
 			out[i].LagRecords += in.LagRecords
 			n++

@@ -52,6 +52,9 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	}
 	return taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)),
+		Abandoned: func(calls int) {
+			h.c.Logger.Error("calls outlive their task: they do not return when their context ends", "task", id.Name, "calls", calls)
+		},
 		Config: l.warm.Into(task.Config{
 			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States, Globals: v.globals,
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom, MaxTransactionTimeout: h.c.MaxTransactionTimeout,

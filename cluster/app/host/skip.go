@@ -75,7 +75,7 @@ func (k *skipper) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.Committed = max(stands.Offset, -1); s.Committed > s.From {
+	if s.Committed = max(stands.Offset, -1); task.Finished(stands.Note, s.Committed) > s.From {
 		return fault.New(fault.InvalidRequest, "it is behind that record already, it stands at offset %d", s.Committed).
 			WithHint("the error of its task names the record that it cannot get over")
 	}
@@ -199,7 +199,7 @@ func (k *skipper) note(ctx context.Context) error {
 			return fault.New(fault.TaskNotRunning, "task %s has moved to member %d", k.task, on).WithHint("ask again")
 		}
 		stands, err := k.committed(ctx)
-		if err != nil || stands.Offset >= s.To {
+		if err != nil || task.Finished(stands.Note, stands.Offset) >= s.To {
 			return err
 		}
 		noted := slices.Contains(task.Skips(stands.Note), span)

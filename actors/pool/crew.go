@@ -1,0 +1,62 @@
+package pool
+
+import (
+	"sync"
+	"time"
+)
+
+// Crew runs jobs that mostly wait, each at once on a goroutine of its own: who gives them limits their number. The zero value
+// is useful. Safe for concurrent use.
+type Crew struct {
+	mu    sync.Mutex
+	busy  int
+	quiet chan struct{} // closed when the last job returns; nil while nobody waits for that
+}
+
+// Start runs a job and returns at once. A panic is the job's own matter.
+func (c *Crew) Start(job func()) {
+	c.mu.Lock()
+	c.busy++
+	c.mu.Unlock()
+	go func() {
+		defer c.leave()
+		job()
+	}()
+}
+
+func (c *Crew) leave() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.busy--; c.busy == 0 && c.quiet != nil {
+		close(c.quiet)
+		c.quiet = nil
+	}
+}
+
+// Busy returns the number of jobs that have not returned.
+func (c *Crew) Busy() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.busy
+}
+
+// Wait blocks until all jobs have returned, but no longer than patience, and returns how many have not.
+func (c *Crew) Wait(patience time.Duration) (left int) {
+	c.mu.Lock()
+	if c.busy == 0 {
+		c.mu.Unlock()
+		return 0
+	}
+	if c.quiet == nil {
+		c.quiet = make(chan struct{})
+	}
+	quiet := c.quiet
+	c.mu.Unlock()
+	over := time.NewTimer(patience)
+	defer over.Stop()
+	select {
+	case <-quiet:
+	case <-over.C:
+	}
+	return c.Busy()
+}

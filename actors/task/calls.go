@@ -1,0 +1,112 @@
+package task
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/pool"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// patience is how long the end of a life waits for calls whose context has ended.
+const patience = time.Second
+
+// calls are those of one life. Their ends pile up until a job takes them all; only the first of a pile sends a message.
+type calls struct {
+	crew   pool.Crew
+	ended  atomic.Pointer[callEnd] // the newest
+	waited bool                    // somebody waits for the crew, or has
+}
+
+type callEnd struct {
+	task.CallEnd
+	before *callEnd
+}
+
+// callsEnded says that there is a pile.
+type callsEnded struct{}
+
+// callsOver says that the calls of a life that ends with err have returned, or are given up.
+type callsOver struct{ err error }
+
+// call makes a call beside the task. A panic in it ends the life.
+func (s *shell) call(call plan.Call) {
+	life, id, post, all := s.p.Config.Context, s.p.Config.ID, s.post, &s.calls
+	all.crew.Start(func() {
+		ctx, cancel := context.WithTimeout(life, call.Timeout)
+		defer cancel()
+		var end *callEnd
+		defer func() {
+			if end != nil {
+				return
+			}
+			err := errors.New("user code ended the goroutine of its call")
+			if r := recover(); r != nil {
+				err = fmt.Errorf("user code panicked: %v", r)
+			}
+			post(&Crash{Task: id, Err: err, Stack: debug.Stack(), Topic: call.Topic, Partition: id.Partition, Offset: call.Offset})
+		}()
+		result, err := call.Run(ctx)
+		end = &callEnd{CallEnd: task.CallEnd{ID: call.ID, Result: result, Err: err}}
+		if (err == nil || life.Err() == nil) && all.add(end) { // what fails because the life ends is not the record's fault
+			post(callsEnded{})
+		}
+	})
+}
+
+// add piles an end up, and reports whether it is the first.
+func (c *calls) add(end *callEnd) bool {
+	for {
+		before := c.ended.Load()
+		if end.before = before; c.ended.CompareAndSwap(before, end) {
+			return before == nil
+		}
+	}
+}
+
+// take returns the pile, the oldest first.
+func (c *calls) take() (a task.Called) {
+	for end := c.ended.Swap(nil); end != nil; end = end.before {
+		a.Ends = append(a.Ends, end.CallEnd)
+	}
+	slices.Reverse(a.Ends)
+	return a
+}
+
+// end ends the life, once its calls have heard of that and returned.
+func (s *shell) end(c actors.Context, err error) {
+	if s.over {
+		return
+	}
+	s.over = true
+	if s.calls.crew.Busy() == 0 {
+		c.Stop(err)
+		return
+	}
+	s.revoke()
+	s.hurry.Store(true)
+	post := s.post
+	s.awaitCalls(func() { post(callsOver{err}) })
+}
+
+// awaitCalls has a worker wait for the calls, whose context has ended, tell of those that do not return, and then call done.
+func (s *shell) awaitCalls(done func()) {
+	s.calls.waited = true
+	crew, abandoned := &s.calls.crew, s.p.Abandoned
+	wait := func(patience time.Duration) {
+		if left := crew.Wait(patience); left > 0 && abandoned != nil {
+			abandoned(left)
+		}
+		done()
+	}
+	if err := s.submit(func() { wait(patience) }); err != nil {
+		wait(0) // no worker is left to do it
+	}
+}

@@ -1,0 +1,284 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// callSet is all Asyncs of an instance, and the stream time that their records hold back.
+//
+// Invariant: where somebody behind an Async minds stream time, that is not later when a result comes than it would be if the
+// call had been made on the spot.
+type callSet struct {
+	in      *instance
+	queues  []*callQueue // those further behind first
+	running map[uint64]*pendingCall
+	id      uint64 // of the last call
+
+	holding callHeap   // by the stream time that they allow
+	ahead   heldTime   // where stream time would be without them; it counts where it is later
+	atMs    int64      // the hold of the result that is being passed on
+	passing bool       // one is
+	keeper  *callQueue // whose store has the row for ahead; nil: nobody minds stream time
+	kept    time.Time  // in that row; zero: there is none
+}
+
+// heldTime is a stream time with the record that has brought it.
+type heldTime struct {
+	time   time.Time
+	source *plan.Node
+	offset record.Offset
+}
+
+// Calls implements plan.Calling.
+func (in *instance) Calls() plan.Calls {
+	if in.calls == nil {
+		return nil
+	}
+	return in.calls
+}
+
+func (in *instance) newCallQueue(store *plan.Store, how callOptions, typed typedCalls) *callQueue {
+	if in.calls == nil {
+		in.calls = &callSet{in: in, running: map[uint64]*pendingCall{}}
+		in.inits = slices.Insert(in.inits, 0, in.calls.load)
+	}
+	s, n := in.calls, store.Node
+	rt, ok := in.rt.(plan.CallRuntime)
+	if !ok && in.openErr == nil {
+		in.openErr = fmt.Errorf("open %s: what runs the topology makes no calls", n)
+	}
+	q := &callQueue{
+		callOptions: how, all: s, rt: rt, node: n, store: store, rows: in.rows(store), partition: in.rt.Partition(), typed: typed,
+		holds: mindsTime(n, map[*plan.Node]bool{}), last: map[string]*pendingCall{},
+	}
+	s.queues = append(s.queues, q)
+	slices.SortFunc(s.queues, func(a, b *callQueue) int { return cmp.Compare(b.node.ID, a.node.ID) })
+	if q.holds && s.keeper == nil {
+		s.keeper = q
+	}
+	return q
+}
+
+func (s *callSet) load() error {
+	for _, q := range s.queues {
+		if err := q.load(); err != nil {
+			return err
+		}
+	}
+	if s.keeper == nil {
+		return nil
+	}
+	row, ok, err := s.keeper.rows.Get(callKey(0))
+	if err != nil || !ok {
+		return storeError(s.keeper.store, "read", err)
+	}
+	ms, _, err := splitTime(row)
+	if s.kept = time.UnixMilli(ms); !s.in.tooFar(s.kept) {
+		s.ahead.time = s.kept
+	}
+	return storeError(s.keeper.store, "decode a row of", err)
+}
+
+// Settle implements plan.Calls.
+func (s *callSet) Settle(done bool) {
+	for _, q := range s.queues {
+		q.settle(done)
+	}
+}
+
+// Start implements plan.Calls.
+func (s *callSet) Start(now time.Time, calls []plan.Call) []plan.Call {
+	for _, q := range s.queues {
+		calls = q.start(now, calls)
+	}
+	return calls
+}
+
+// begin names a call.
+func (s *callSet) begin(p *pendingCall) uint64 {
+	s.id++
+	s.running[s.id] = p
+	return s.id
+}
+
+// Ended implements plan.Calls.
+func (s *callSet) Ended(now time.Time, id uint64, result any, err error) {
+	p := s.running[id]
+	must(p != nil, "call %d of task %s has ended and was not running", id, s.in.rt.Task())
+	delete(s.running, id)
+	p.queue.ended(now, p, result, err)
+}
+
+// next returns the record that is finished next, or nil. A full queue lets those in front of it wait, and nobody the last.
+func (s *callSet) next(now time.Time) *pendingCall {
+	for _, q := range s.queues {
+		if p := q.finishable(); p != nil && !now.Before(q.again) {
+			return p
+		}
+		if q.full() {
+			break
+		}
+	}
+	return nil
+}
+
+// Finishable implements plan.Calls.
+func (s *callSet) Finishable(now time.Time) bool { return s.next(now) != nil }
+
+// Finish implements plan.Calls.
+func (s *callSet) Finish(now time.Time) error {
+	p := s.next(now)
+	s.passing, p.queue.again = true, time.Time{}
+	err := p.queue.finish(now, p)
+	s.passing = false
+	if retry, ok := err.(*plan.RetryError); ok {
+		p.queue.again = now.Add(retry.After)
+	}
+	return err
+}
+
+// Wake implements plan.Calls.
+func (s *callSet) Wake(finishing bool) (first time.Time) {
+	note := func(at time.Time) {
+		if first.IsZero() || at.Before(first) {
+			first = at
+		}
+	}
+	for _, q := range s.queues {
+		if len(q.resting) > 0 {
+			note(time.Unix(0, q.resting[0].rank))
+		}
+		if finishing && !q.again.IsZero() && q.finishable() != nil {
+			note(q.again)
+		}
+		finishing = finishing && !q.full()
+	}
+	return first
+}
+
+// Unfinished implements plan.Calls.
+func (s *callSet) Unfinished() (n int) {
+	for _, q := range s.queues {
+		n += q.order.Len()
+	}
+	return n
+}
+
+// Running implements plan.Calls.
+func (s *callSet) Running() int { return len(s.running) }
+
+// Full implements plan.Calls.
+func (s *callSet) Full() bool { return slices.ContainsFunc(s.queues, (*callQueue).full) }
+
+// Unkept implements plan.Calls.
+func (s *callSet) Unkept() bool { return slices.ContainsFunc(s.queues, (*callQueue).unkept) }
+
+// Keep implements plan.Calls.
+func (s *callSet) Keep() error {
+	for _, q := range s.queues {
+		if err := q.keep(); err != nil {
+			return err
+		}
+	}
+	var ahead time.Time
+	if s.ahead.time.After(s.in.streamTime) {
+		ahead = s.ahead.time
+	}
+	if ahead.Equal(s.kept) {
+		return nil
+	}
+	if s.kept = ahead; ahead.IsZero() {
+		return storeError(s.keeper.store, "delete from", s.keeper.rows.Delete(callKey(0)))
+	}
+	return storeError(s.keeper.store, "write", s.keeper.rows.Put(callKey(0), appendTime(nil, ahead.UnixMilli())))
+}
+
+// Oldest implements plan.Calls.
+func (s *callSet) Oldest(topic string, next record.Offset) record.Offset {
+	for _, q := range s.queues {
+		for e := q.order.Front(); e != nil; e = e.Next() {
+			if row := &e.Value.(*pendingCall).row; row.topic == topic && row.offset >= 0 {
+				next = min(next, row.offset)
+			}
+		}
+	}
+	return next
+}
+
+// Skip implements plan.Calls.
+func (s *callSet) Skip(skipped func(topic string, offset record.Offset) bool) {
+	for _, q := range s.queues {
+		q.skip(skipped)
+	}
+}
+
+// holdFor is the latest stream time at which the result for a record may come. For one that is made of the record which is being
+// processed, that is where stream time would be now; what a window gives out is from earlier.
+func (s *callSet) holdFor(eventTime time.Time, direct bool) int64 {
+	now := s.in.streamMs()
+	ahead := max(now, s.ahead.time.UnixMilli())
+	switch {
+	case !direct:
+		return max(now, min(eventTime.UnixMilli(), ahead))
+	case s.passing:
+		return max(now, s.atMs)
+	}
+	return ahead
+}
+
+func (s *callSet) hold(p *pendingCall) {
+	if p.queue.holds {
+		s.holding.push(p, &p.hold, p.row.holdMs)
+	}
+}
+
+func (s *callSet) unhold(p *pendingCall) {
+	if p.queue.holds {
+		p.hold.leave()
+	}
+}
+
+// holdsBack reports whether stream time has to wait for unfinished records, and then moves it as far towards t as they allow.
+func (s *callSet) holdsBack(t time.Time, source *plan.Node, offset record.Offset) bool {
+	if len(s.holding) == 0 {
+		return false
+	}
+	if t.After(s.ahead.time) {
+		s.ahead = heldTime{t, source, offset}
+	}
+	s.catchUp()
+	return true
+}
+
+// catchUp moves stream time as far as the unfinished records allow.
+func (s *callSet) catchUp() {
+	to := s.ahead
+	if len(s.holding) > 0 && s.holding[0].rank < to.time.UnixMilli() {
+		to = heldTime{time: time.UnixMilli(s.holding[0].rank)}
+	}
+	if in := s.in; to.time.After(in.streamTime) {
+		in.streamTime, in.source, in.offset = to.time, to.source, to.offset
+	}
+}
+
+// release ends the work on a record: stream time goes on, and what that makes due is done. After an error the record holds
+// it as before.
+func (s *callSet) release(p *pendingCall) error {
+	before := s.in.clock
+	s.unhold(p)
+	s.catchUp()
+	err := s.in.end()
+	if err != nil {
+		s.in.clock = before
+		s.hold(p)
+	}
+	return err
+}
+
+var _ plan.Calling = (*instance)(nil)

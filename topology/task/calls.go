@@ -1,0 +1,207 @@
+package task
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// CallGrace is how long a graceful stop waits for the calls that run. Those that take longer are made again by the next life.
+const CallGrace = time.Second
+
+// Called answers calls of Effects.Call, any number of them, each once.
+type Called struct{ Ends []CallEnd }
+
+func (Called) input() {}
+
+// CallEnd is what the Run of a call has returned.
+type CallEnd struct {
+	ID     uint64
+	Result any
+	Err    error
+}
+
+// Unfinished reports whether operators still work on records that the positions have passed. Such records are in stores, so
+// nothing has to wait for them to commit or to stop; who wants all results of the input so far does.
+func (c *Core) Unfinished() bool { return c.calls != nil && c.calls.Unfinished() > 0 }
+
+func (c *Core) takeCalled(a Called) {
+	for _, e := range a.Ends {
+		c.calls.Ended(c.now, e.ID, e.Result, e.Err)
+	}
+}
+
+// initCalls takes in what Init has found in the stores, and what processors have forwarded in it.
+func (c *Core) initCalls() {
+	if c.calls != nil {
+		c.calls.Settle(true)
+		c.skipCalls()
+	}
+}
+
+// skipCalls passes the requests to skip on to the unfinished records.
+func (c *Core) skipCalls() {
+	if c.calls == nil || c.phase != phaseRunning {
+		return
+	}
+	c.calls.Skip(func(topic string, offset record.Offset) bool {
+		i := c.inputOf(topic)
+		return i >= 0 && c.inputs[i].skipped(offset)
+	})
+}
+
+// processAll is process with the results of calls, which come first: they make room for records.
+func (c *Core) processAll() error {
+	if c.calls == nil {
+		return c.process()
+	}
+	for {
+		if err := c.finishCalls(); err != nil {
+			return err
+		}
+		if err := c.process(); err != nil || !c.finishable() {
+			return err
+		}
+	}
+}
+
+// finishable reports whether a result can be passed on now.
+func (c *Core) finishable() bool {
+	c.commits.overdue = c.overdue()
+	return !c.paused && c.calls.Finishable(c.now) && c.roomToWrite()
+}
+
+// finishCalls passes results on. Each is done or undone as a whole, as a record is.
+func (c *Core) finishCalls() error {
+	for c.finishable() {
+		c.begin()
+		err := c.undone(c.calls.Finish(c.now))
+		c.current, c.raw = nil, nil
+		if _, again := err.(*plan.RetryError); err != nil && !again {
+			return err
+		}
+		c.idle.looked = false // there may be more that waits now
+	}
+	return nil
+}
+
+// lingers reports whether a graceful stop still waits for calls that run, or has their results to pass on.
+func (c *Core) lingers() bool {
+	return c.calls != nil && c.phase == phaseDraining && c.failure == nil && !c.paused && c.now.Before(c.callsBy) &&
+		(c.calls.Running() > 0 || c.calls.Finishable(c.now))
+}
+
+// linger passes on the results that come during a graceful stop.
+func (c *Core) linger() error {
+	err := c.finishCalls()
+	if c.stores.lost != nil {
+		return c.loseStores(c.stores.lost)
+	}
+	if err != nil {
+		c.failure, c.drainBy = err, c.now.Add(c.cfg.DrainTimeout)
+	}
+	return nil
+}
+
+// callsFull reports whether records have to wait until others are finished.
+func (c *Core) callsFull() bool { return c.calls != nil && c.calls.Full() }
+
+// keepCalls brings the unfinished records into the rows that a snapshot is about to freeze.
+//
+// Invariant: a record before the positions of a snapshot is finished, or in its rows.
+func (c *Core) keepCalls(s *snapshot) error {
+	if c.calls == nil {
+		return nil
+	}
+	for _, in := range c.inputs {
+		s.unfinished = append(s.unfinished, c.calls.Oldest(in.source.Topic, in.position))
+	}
+	if err := c.calls.Keep(); err != nil {
+		return fmt.Errorf("task %s: %w", c.cfg.ID, err)
+	}
+	return nil
+}
+
+// finished is the offset before which all records of input i are finished.
+func (s *snapshot) finished(i int) record.Offset {
+	if s.unfinished == nil {
+		return s.positions[i]
+	}
+	return s.unfinished[i]
+}
+
+// wakeForCalls adds the times at which unfinished records need a Step.
+func (c *Core) wakeForCalls(w *time.Time) {
+	finishing := !c.full() && !c.out.asking && !c.now.Before(c.globals.again)
+	switch {
+	case c.lingers():
+		soonest(w, c.callsBy)
+	case c.calls == nil || c.paused || c.phase != phaseRunning:
+		return
+	default:
+		soonest(w, c.calls.Wake(finishing))
+	}
+	if finishing && c.calls.Finishable(c.now) {
+		soonest(w, c.now)
+	}
+}
+
+// unfinishedNote begins the offset of the oldest unfinished record in a note. It stands in front of the skips.
+const unfinishedNote = " unfinished="
+
+// Finished is the offset before which a task is done with all records, by a committed position and what is noted with it. It
+// is lower than next where calls for records are still to be made.
+func Finished(note string, next record.Offset) record.Offset {
+	_, rest, ok := strings.Cut(note, unfinishedNote)
+	digits, _, _ := strings.Cut(rest, " ")
+	if at, err := strconv.ParseInt(digits, 10, 64); ok && err == nil && at >= 0 {
+		return min(next, record.Offset(at))
+	}
+	return next
+}
+
+// encodeOpen writes what is left to do before a position, next: the oldest unfinished record and the skips.
+func encodeOpen(skips []Span, finished, next record.Offset) string {
+	if finished >= next {
+		return encodeSkips(skips, next)
+	}
+	return unfinishedNote + strconv.FormatInt(int64(finished), 10) + encodeSkips(skips, finished)
+}
+
+// Origin implements plan.CallRuntime.
+func (r runtimeOf) Origin() plan.Origin {
+	if c := r.c; c.current != nil {
+		return plan.Origin{Topic: c.current.source.Topic, Offset: c.raw.Offset, Record: c.raw}
+	}
+	return plan.Origin{}
+}
+
+// Resume implements plan.CallRuntime.
+func (r runtimeOf) Resume(o plan.Origin) {
+	c := r.c
+	c.resumed = *o.Record
+	c.resumed.Offset, c.current, c.raw = o.Offset, nil, &c.resumed
+	if i := c.inputOf(o.Topic); i >= 0 {
+		c.current = c.inputs[i]
+	}
+}
+
+// LetGo implements plan.CallRuntime.
+func (r runtimeOf) LetGo(n *plan.Node) error {
+	c := r.c
+	e := c.recordError(c.current, c.raw.Offset, errSkipped)
+	e.Stage, e.Node, e.Record = plan.StageProcess, n, c.raw
+	c.cfg.Observer.Refused(e, plan.DeadLetter)
+	return c.out.add(c.cfg.Graph.DeadLetter, deadLetter(e), &origin{node: n, input: c.current, offset: c.raw.Offset, dead: true})
+}
+
+// CountRetried implements plan.CallRuntime.
+func (r runtimeOf) CountRetried(n *plan.Node, err error) {
+	r.c.cfg.Observer.Retried(r.c.cfg.ID, "call of "+n.Name, err)
+}
+
+var _ plan.CallRuntime = runtimeOf{}
