@@ -11,7 +11,7 @@ import (
 // the composition root and starts what it joins in Close.
 var goroutineFolders = []string{
 	"actors/pool/...", "actors/link/...", "state/engine/...", "state/statetest", "cluster", "cluster/gateway/...",
-	"cluster/client/...", "cluster/membership", "cmd/...", "tests/...", "benchmarks/...",
+	"cluster/client/...", "cluster/host/...", "cluster/membership", "cmd/...", "tests/...", "benchmarks/...",
 }
 
 // coreFolders hold the pure state machines.

@@ -33,7 +33,7 @@ func (p *taskPorts) Fence(_ task.ID, f task.Fence, done func(task.Fenced)) {
 // may still work on another member: from now on it can neither commit nor trim. A life with transactions must not: they
 // shut the others out, and a position outside of them could undo one that has committed.
 func (p *taskPorts) claim(id task.ID, positions []Position, done func(error)) {
-	former := slices.DeleteFunc(slices.Clone(positions), func(at Position) bool { return at.Generation >= p.generation })
+	former := slices.DeleteFunc(slices.Clone(positions), func(at Position) bool { return at.Guarded || at.Generation >= p.generation })
 	if !p.h.c.Shared || len(former) == 0 || p.out.transactor.Load() != nil {
 		done(nil)
 		return

@@ -76,12 +76,19 @@ type Records interface {
 	Damage(who caller.Who, p Partition, at record.Offset) (to record.Offset, found bool)
 }
 
+// Forgetter is a Port that keeps something for each Producer.
+type Forgetter interface {
+	// Forget tells that the life of a producer is over. Its last batches may still come. It does not block.
+	Forget(Producer)
+}
+
 // Fetch asks for whole batches from an offset on: MaxBytes at most, but one at least.
 type Fetch struct {
 	Partition
 	From      record.Offset
 	MaxBytes  int
 	Committed bool // leave out what transactions have not committed
+	Changelog bool // rows are restored from it
 }
 
 // Fetched answers Fetch. Batches are read-only, and valid until Release, which is called once, also with an error.
@@ -147,6 +154,7 @@ type Position struct {
 	Note        string
 	Generation  int32 // under which it was committed
 	Unstable    bool  // an open transaction is about to move it
+	Guarded     bool  // the group itself refuses the commits of former lives, and keeps no Generation
 }
 
 // Committed answers Positions.Committed.

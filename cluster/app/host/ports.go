@@ -37,6 +37,9 @@ var _ task.Ports = (*taskPorts)(nil)
 
 // Ports is what one life of a task works with. When life ends, what it still sends is given up.
 func (h *Host) Ports(life context.Context, p Placed) task.Ports {
+	if f, ok := h.c.Port.(Forgetter); ok && p.Producer.ID != 0 {
+		context.AfterFunc(life, func() { f.Forget(p.Producer) })
+	}
 	return &taskPorts{h: h, port: h.c.Port, who: caller.Local(p.App), life: life, out: newOutput(p.Producer), generation: int32(p.Epoch)}
 }
 
@@ -131,7 +134,7 @@ func (p *taskPorts) Describe(_ task.ID, d task.Describe, done func(task.Describe
 // Fetch implements task.Ports.
 func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 	p.port.Fetch(p.who, Fetch{
-		Partition: Partition{f.Topic, f.Partition}, From: f.From, MaxBytes: f.MaxBytes, Committed: true,
+		Partition: Partition{f.Topic, f.Partition}, From: f.From, MaxBytes: f.MaxBytes, Committed: true, Changelog: f.Changelog,
 	}, p.h.c.Now().Add(taskFetchWait), func(a Fetched) {
 		got := task.Fetched{Topic: f.Topic, Batches: a.Batches, End: a.HighWatermark, Release: a.Release, Err: a.Err}
 		if f.Changelog {

@@ -1,0 +1,110 @@
+package kafka
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Where all formats of Kafka have their length and their number.
+const (
+	lengthAt  = 8
+	lengthEnd = 12
+	magicAt   = 16
+)
+
+type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
+
+// readable returns the whole batches in what a broker has sent of a partition, with only the headers of those that were aborted.
+// What stays is not copied. It ends before a batch that is cut short or cannot be read; the second is an error where it comes
+// first: fault.CorruptRecord, fault.UnsupportedFormat.
+func readable(sent []byte, aborted []abortedTransaction) ([][]byte, error) {
+	s := newSieve(aborted)
+	var out [][]byte
+	var headers []byte // of the aborted batches since the last that stays
+	from, at := 0, 0
+	flush := func() {
+		if len(headers) > 0 {
+			out, headers = append(out, headers), nil
+		}
+		if at > from {
+			out = append(out, sent[from:at:at])
+		}
+	}
+	for {
+		b, err := whole(sent[at:])
+		if err != nil && at == 0 {
+			return nil, err
+		}
+		if b == nil {
+			flush()
+			return out, nil
+		}
+		if s.drops(b) {
+			if at > from {
+				flush()
+			}
+			headers, from = b.AppendEmptied(headers), at+len(b)
+		}
+		at += len(b)
+	}
+}
+
+// whole returns the first batch, checked; nil where it is not all there.
+func whole(sent []byte) (record.Batch, error) {
+	if len(sent) <= magicAt {
+		return nil, nil
+	}
+	offset := int64(binary.BigEndian.Uint64(sent))
+	if magic := sent[magicAt]; magic < 2 {
+		return nil, fault.New(fault.UnsupportedFormat, "the records at offset %d have message format %d, of Kafka before 0.11", offset, magic).
+			WithHint("copy them to a new topic with a Kafka client, or begin behind them")
+	}
+	if int(int32(binary.BigEndian.Uint32(sent[lengthAt:]))) > len(sent)-lengthEnd {
+		return nil, nil
+	}
+	b, _, err := record.Next(sent)
+	if err == nil {
+		err = b.Check()
+	}
+	if err != nil {
+		return nil, fault.New(fault.CodeOf(err), "the batch at offset %d: %w", offset, err)
+	}
+	return b, nil
+}
+
+// sieve finds the aborted among batches that are shown to it in the order of the log: all that a producer has written from the
+// first offset of an aborted transaction up to its marker.
+type sieve struct {
+	ahead []abortedTransaction // ascending
+	open  map[record.ProducerID]bool
+}
+
+func newSieve(aborted []abortedTransaction) sieve {
+	if len(aborted) == 0 {
+		return sieve{}
+	}
+	byOffset := func(a, b abortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) }
+	return sieve{ahead: slices.SortedFunc(slices.Values(aborted), byOffset), open: map[record.ProducerID]bool{}}
+}
+
+func (s *sieve) drops(b record.Batch) bool {
+	for ; len(s.ahead) > 0 && record.Offset(s.ahead[0].FirstOffset) <= b.LastOffset(); s.ahead = s.ahead[1:] {
+		s.open[record.ProducerID(s.ahead[0].ProducerID)] = true
+	}
+	if !b.Transactional() || !s.open[b.ProducerID()] {
+		return false
+	}
+	if !b.Control() {
+		return true
+	}
+	if m, err := b.Marker(); err == nil && !m.Commit {
+		delete(s.open, b.ProducerID())
+	}
+	return false
+}

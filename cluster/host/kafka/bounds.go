@@ -1,0 +1,133 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The times that ask for the ends of a log.
+const (
+	latest   = -1
+	earliest = -2
+)
+
+// Bounds implements host.Records.
+func (p *Port) Bounds(_ caller.Who, parts []host.Partition, deadline time.Time, done func([]host.Bounds)) {
+	p.start(deadline, func(ctx context.Context) { done(p.bounds(ctx, parts)) })
+}
+
+// bounds asks for the offsets from the lowest to the highest, since all only grow.
+func (p *Port) bounds(ctx context.Context, parts []host.Partition) []host.Bounds {
+	start, noStart := p.offsets(ctx, parts, earliest, 0)
+	stable, noStable := p.offsets(ctx, parts, latest, readCommitted)
+	end, noEnd := p.offsets(ctx, parts, latest, 0)
+	out := make([]host.Bounds, len(parts))
+	for i := range out {
+		out[i] = host.Bounds{Start: start[i], Stable: stable[i], End: end[i], Err: cmp.Or(noStart[i], noStable[i], noEnd[i])}
+	}
+	return out
+}
+
+// offsets looks a time up in partitions, with one request for each leader.
+func (p *Port) offsets(ctx context.Context, parts []host.Partition, timeMs int64, isolation int8) ([]record.Offset, []error) {
+	found := make([]record.Offset, len(parts))
+	return found, eachOf(ctx, len(parts), func(open []int, errs []error) error {
+		led := map[int32]map[host.Partition][]int{}
+		for _, i := range open {
+			broker, err := p.leader(ctx, parts[i])
+			if err != nil {
+				errs[i] = err
+				continue
+			}
+			if led[broker] == nil {
+				led[broker] = map[host.Partition][]int{}
+			}
+			led[broker][parts[i]] = append(led[broker][parts[i]], i)
+		}
+		for broker, asked := range led {
+			resp, err := ask[*kmsg.ListOffsetsResponse](ctx, p, broker, offsetsRequest(asked, timeMs, isolation))
+			if err != nil {
+				return p.rerouted(ctx, err)
+			}
+			for _, t := range resp.Topics {
+				for _, a := range t.Partitions {
+					for _, i := range asked[host.Partition{Topic: t.Topic, Number: record.Partition(a.Partition)}] {
+						found[i] = record.Offset(a.Offset)
+						errs[i] = p.rerouted(ctx, refusal(a.ErrorCode, nil, "look up the offsets of %s/%d", t.Topic, a.Partition))
+					}
+				}
+			}
+		}
+		return nil
+	})
+}
+
+func offsetsRequest(asked map[host.Partition][]int, timeMs int64, isolation int8) *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel = isolation
+	for at := range asked {
+		i := slices.IndexFunc(req.Topics, func(t kmsg.ListOffsetsRequestTopic) bool { return t.Topic == at.Topic })
+		if i < 0 {
+			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: at.Topic})
+		}
+		part := kmsg.NewListOffsetsRequestTopicPartition()
+		part.Partition, part.Timestamp = int32(at.Number), timeMs
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
+	}
+	return req
+}
+
+// Fence implements host.Records, but only looks: the protocol has no way to shut a producer out of one partition. End is the
+// high watermark, also where an open transaction holds readers back before it: what the task has committed may lie behind that.
+func (p *Port) Fence(who caller.Who, f host.Fence, deadline time.Time, done func(host.Fenced)) {
+	p.start(deadline, func(ctx context.Context) {
+		asked := time.Now()
+		if !f.OnlyLook { // the topic may have been made anew a moment ago
+			if err := p.Watch(ctx, f.Topic); err != nil {
+				done(host.Fenced{Err: err})
+				return
+			}
+		}
+		b := p.bounds(ctx, []host.Partition{f.Partition})[0]
+		t, _ := p.topics.watch(f.Topic)
+		if t != nil && t.settings == nil && p.refresh(ctx, false) == nil {
+			t, _ = p.topics.watch(f.Topic)
+		}
+		if b.Err != nil || t == nil {
+			done(host.Fenced{Err: cmp.Or(b.Err, unanswered("topic "+f.Topic))})
+			return
+		}
+		tombstones := min(p.noteEnd(who, f.Partition, moment{asked, b.Stable}), b.Stable)
+		done(host.Fenced{Start: b.Start, End: b.End, Tombstones: tombstones, Topic: t.id})
+	})
+}
+
+// Trim implements host.Records.
+func (p *Port) Trim(_ caller.Who, part host.Partition, before record.Offset, deadline time.Time, done func(error)) {
+	p.start(deadline, func(ctx context.Context) {
+		done(retry(ctx, func() error {
+			return p.withLeader(ctx, part, func(broker int32) error {
+				req := kmsg.NewPtrDeleteRecordsRequest()
+				req.TimeoutMillis, req.Topics = millisLeft(ctx), []kmsg.DeleteRecordsRequestTopic{{
+					Topic: part.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: int32(part.Number), Offset: int64(before)}},
+				}}
+				resp, err := ask[*kmsg.DeleteRecordsResponse](ctx, p, broker, req)
+				if err != nil {
+					return err
+				}
+				if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+					return unanswered("partition " + nameOf(part))
+				}
+				return refusal(resp.Topics[0].Partitions[0].ErrorCode, nil, "delete the records of %s before offset %d", nameOf(part), before)
+			})
+		}))
+	})
+}

@@ -1,0 +1,186 @@
+package kafka
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// transaction is what the port keeps of a transactional id on a cluster without protocol 2. There the producer names each
+// partition to the coordinator before it writes, and its epoch and sequences go on over all its transactions, while those of
+// the host begin at 0 in each.
+type transaction struct {
+	by     host.Transactor
+	asking turn // for the coordinator, which takes one change at a time
+
+	mu    sync.Mutex
+	open  bool // the coordinator may know of one
+	parts map[host.Partition]*enlisted
+}
+
+type enlisted struct {
+	wanted, added bool            // in the open transaction
+	first, next   record.Sequence // of the open transaction, and behind the last batch that was taken
+}
+
+func newTransaction(by host.Transactor) *transaction {
+	return &transaction{by: by, asking: newTurn(), parts: map[host.Partition]*enlisted{}}
+}
+
+func (p *Port) transactionOf(by host.Transactor) (*transaction, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t := p.transactions[by.ID]; t != nil && t.by == by {
+		return t, nil
+	}
+	return nil, fault.New(fault.ProducerFenced, "transactional id %q has been taken over from producer %d at epoch %d",
+		by.ID, by.Producer, by.Epoch)
+}
+
+// deliverEnlisted adds the partition of a batch to its transaction, and sends the batch with the sequence that is due there.
+func (p *Port) deliverEnlisted(ctx context.Context, s *parcel) error {
+	t, err := p.transactionOf(host.Transactor{ID: s.transaction, Producer: s.batch.ProducerID(), Epoch: s.batch.ProducerEpoch()})
+	if err != nil {
+		return err
+	}
+	if _, err := p.leader(ctx, s.to); err != nil { // one that does not exist would keep the others out
+		return err
+	}
+	t.mu.Lock()
+	if t.parts[s.to] == nil {
+		t.parts[s.to] = &enlisted{}
+	}
+	part := t.parts[s.to]
+	part.wanted = true
+	added, first := part.added, part.first
+	t.mu.Unlock()
+	if !added {
+		if err := retry(ctx, func() error { return p.enlist(ctx, t, s.to) }); err != nil {
+			return err
+		}
+	}
+	sequence := first.Plus(int32(s.batch.BaseSequence()))
+	if first != 0 {
+		s.batch.StampTransactional(t.by.Producer, t.by.Epoch, sequence)
+	}
+	err = p.deliver(ctx, s)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch fault.CodeOf(err) {
+	case fault.None, fault.DuplicateSequence:
+		part.next = sequence.Plus(s.batch.Count())
+	case fault.OutOfOrderSequence, fault.UnknownProducer: // the partition has forgotten the producer, and the host begins at 0
+		part.first, part.next = 0, 0
+	}
+	return err
+}
+
+// enlist adds a partition to the transaction, and with it all that wait for the same.
+func (p *Port) enlist(ctx context.Context, t *transaction, own host.Partition) error {
+	if err := t.asking.take(ctx); err != nil {
+		return err
+	}
+	defer t.asking.give()
+	req := t.addRequest(own)
+	if req == nil {
+		return nil
+	}
+	resp, err := ask[*kmsg.AddPartitionsToTxnResponse](ctx, p, anyBroker, req)
+	if err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	err = unanswered("partition " + nameOf(own))
+	for _, topic := range resp.Topics {
+		for _, a := range topic.Partitions {
+			at := host.Partition{Topic: topic.Topic, Number: record.Partition(a.Partition)}
+			refused := refusal(a.ErrorCode, nil, "add %s to the transaction of %q", nameOf(at), t.by.ID)
+			if fault.CodeOf(refused) == fault.OperationNotAttempted { // another was refused, and stays out the next time
+				refused = unanswered("partition " + nameOf(at))
+			}
+			if part := t.parts[at]; part != nil {
+				part.added, part.wanted = refused == nil, passing(refused)
+			}
+			if at == own {
+				err = refused
+			}
+		}
+	}
+	return err
+}
+
+// addRequest is nil where own has been added meanwhile.
+func (t *transaction) addRequest(own host.Partition) *kmsg.AddPartitionsToTxnRequest {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.parts[own].added {
+		return nil
+	}
+	t.open = true
+	req := kmsg.NewPtrAddPartitionsToTxnRequest()
+	req.TransactionalID, req.ProducerID, req.ProducerEpoch = t.by.ID, int64(t.by.Producer), int16(t.by.Epoch)
+	for at, part := range t.parts {
+		if part.added || !part.wanted && at != own {
+			continue
+		}
+		i := slices.IndexFunc(req.Topics, func(t kmsg.AddPartitionsToTxnRequestTopic) bool { return t.Topic == at.Topic })
+		if i < 0 {
+			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.AddPartitionsToTxnRequestTopic{Topic: at.Topic})
+		}
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, int32(at.Number))
+	}
+	return req
+}
+
+// enlistGroup adds the positions of a group to a transaction.
+func (p *Port) enlistGroup(ctx context.Context, by host.Transactor, group string) error {
+	t, err := p.transactionOf(by)
+	if err != nil {
+		return err
+	}
+	t.mu.Lock()
+	t.open = true
+	t.mu.Unlock()
+	req := kmsg.NewPtrAddOffsetsToTxnRequest()
+	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = by.ID, int64(by.Producer), int16(by.Epoch), group
+	a, err := ask[*kmsg.AddOffsetsToTxnResponse](ctx, p, anyBroker, req)
+	if err != nil {
+		return err
+	}
+	return refusal(a.ErrorCode, nil, "add group %q to the transaction of %q", group, by.ID)
+}
+
+// endEnlisted ends the open transaction, if there is one. The sequences of the next go on behind its own.
+func (p *Port) endEnlisted(ctx context.Context, by host.Transactor, commit bool) error {
+	t, err := p.transactionOf(by)
+	if err != nil {
+		return err
+	}
+	if err := t.asking.take(ctx); err != nil {
+		return err
+	}
+	defer t.asking.give()
+	t.mu.Lock()
+	open := t.open
+	t.mu.Unlock()
+	if !open {
+		return nil
+	}
+	if _, err := p.end(ctx, by, commit); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.open = false
+	for _, part := range t.parts {
+		*part = enlisted{first: part.next, next: part.next}
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// codes are those of Kafka's numbers. Where several share a number, the first is the one that Kafka means.
+var codes = func() map[int16]fault.Code {
+	m := map[int16]fault.Code{
+		kerr.NotEnoughReplicasAfterAppend.Code: fault.NotEnoughReplicas,
+		kerr.BrokerNotAvailable.Code:           fault.LeaderNotAvailable,
+		kerr.ReplicaNotAvailable.Code:          fault.LeaderNotAvailable,
+		kerr.TopicAuthorizationFailed.Code:     fault.PolicyViolation,
+		kerr.GroupAuthorizationFailed.Code:     fault.PolicyViolation,
+		kerr.ClusterAuthorizationFailed.Code:   fault.PolicyViolation,
+		kerr.SaslAuthenticationFailed.Code:     fault.PolicyViolation,
+		kerr.UnsupportedSaslMechanism.Code:     fault.PolicyViolation,
+		kerr.IllegalSaslState.Code:             fault.PolicyViolation,
+		kerr.TopicDeletionDisabled.Code:        fault.PolicyViolation,
+	}
+	for c := fault.None; c <= fault.TransactionAbortable; c++ {
+		if _, taken := m[c.Kafka()]; !taken {
+			m[c.Kafka()] = c
+		}
+	}
+	return m
+}()
+
+var hints = map[int16]string{
+	kerr.TopicAuthorizationFailed.Code: "allow this user to read the inputs, to write the outputs, and everything on the topics " +
+		"whose names begin with the application's",
+	kerr.GroupAuthorizationFailed.Code:           "allow this user to read the group that is named as the application",
+	kerr.ClusterAuthorizationFailed.Code:         "allow this user to do that on the cluster; before Kafka 2.8 writing needs IdempotentWrite",
+	kerr.TransactionalIDAuthorizationFailed.Code: "allow this user to write the transactional ids that begin with the application's name",
+	kerr.SaslAuthenticationFailed.Code:           "check the user's name and password",
+	kerr.UnsupportedSaslMechanism.Code:           "choose a SASL mechanism that the broker has enabled",
+	kerr.IllegalSaslState.Code:                   "leave SASL out, or give the address of a listener that wants a login",
+	kerr.MessageTooLarge.Code:                    "raise max.message.bytes of the topic, or write smaller records",
+	kerr.RecordListTooLarge.Code:                 "raise segment.bytes of the topic, or write smaller records",
+	kerr.InvalidReplicationFactor.Code:           "set Replicas to no more than there are brokers",
+	kerr.NotEnoughReplicas.Code:                  "see that the topic has min.insync.replicas replicas, and that their brokers run",
+	kerr.PolicyViolation.Code:                    "see what the cluster demands of topics; a hosted one often wants Replicas to be 3",
+	kerr.InvalidTimestamp.Code:                   "raise message.timestamp.after.max.ms or message.timestamp.before.max.ms of the topic",
+	kerr.OffsetMetadataTooLarge.Code:             "raise offset.metadata.max.bytes of the brokers",
+	kerr.InvalidTransactionTimeout.Code: "give the topology a shorter transaction timeout, or raise transaction.max.timeout.ms " +
+		"of the brokers",
+	kerr.CoordinatorNotAvailable.Code: "if it lasts: with fewer than three brokers Kafka needs lower offsets.topic.replication.factor, " +
+		"transaction.state.log.replication.factor and transaction.state.log.min.isr",
+}
+
+// refusal is the fault for a number that a broker has answered with, nil for 0. said are the broker's own words, if any.
+func refusal(number int16, said *string, format string, args ...any) error {
+	if number == 0 {
+		return nil
+	}
+	known := kerr.TypedErrorForCode(number)
+	code, ok := codes[number]
+	switch {
+	case ok:
+	case known.Retriable:
+		code = fault.RequestTimedOut
+	default:
+		code = fault.Unknown
+	}
+	why := strings.ToLower(strings.ReplaceAll(known.Message, "_", " "))
+	if known.Code != number {
+		why = fmt.Sprintf("error %d", number)
+	}
+	if said != nil && *said != "" {
+		why += ": " + *said
+	}
+	return fault.New(code, "%s: %s", fmt.Sprintf(format, args...), why).WithHint("%s", hints[number])
+}
+
+// broken is the fault for a request that had no answer.
+func broken(err error, what string) error {
+	var refused *kerr.Error
+	switch {
+	case errors.As(err, &refused):
+		return refusal(refused.Code, nil, "%s", what)
+	case errors.Is(err, context.Canceled), errors.Is(err, kgo.ErrClientClosed):
+		return fault.New(fault.Closing, "%s: %w", what, err)
+	case errors.Is(err, context.DeadlineExceeded):
+		return fault.New(fault.RequestTimedOut, "%s: no answer in time", what)
+	case strings.Contains(err.Error(), "broker is too old"): // franz-go does not export it
+		return fault.New(fault.UnsupportedVersion, "%s: the broker does not know it", what).WithHint("use Kafka 3.0 or later")
+	}
+	return fault.New(fault.Unreachable, "%s: %w", what, err)
+}
+
+// unanswered is the fault for something that an answer has left out, as those of a broker that throttles do.
+func unanswered(what string) error {
+	return fault.New(fault.RequestTimedOut, "the broker's answer says nothing of %s", what)
+}
+
+func nameOf(p host.Partition) string { return fmt.Sprintf("%s/%d", p.Topic, p.Number) }

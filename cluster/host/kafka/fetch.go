@@ -1,0 +1,133 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	maxAnswerBytes = 8 << 20 // of one fetch request, over all its partitions
+	readCommitted  = 1
+)
+
+// Fetch implements host.Records. Where there are no records it may answer up to half a second before the deadline.
+func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func(host.Fetched)) {
+	began := time.Now()
+	if deadline.Before(began) {
+		deadline = began
+	}
+	p.start(deadline.Add(requestTime), func(ctx context.Context) {
+		w := &waiter{Fetch: f, deadline: deadline, answered: make(chan struct{}, 1)}
+		err := retry(ctx, func() error {
+			return p.withLeader(ctx, f.Partition, func(broker int32) error {
+				p.poller(broker).add(w)
+				<-w.answered
+				return w.got.Err
+			})
+		})
+		if err != nil {
+			w.got = host.Fetched{Err: err}
+		} else if f.Changelog && f.From <= w.start {
+			p.noteEnd(who, f.Partition, moment{began, 0})
+		}
+		w.got.Release = func() {} // the bytes are the collector's
+		done(w.got)
+	})
+}
+
+// waiter is a fetch that has no answer yet.
+type waiter struct {
+	host.Fetch
+	deadline time.Time
+	answered chan struct{}
+
+	got     host.Fetched
+	start   record.Offset // of the log
+	crowded bool          // it has records, but others have filled the answer
+}
+
+// pollRequest asks for what waiters want, in their order as far as topics allow. Those of one partition want the same.
+func pollRequest(waiters []*waiter, wait time.Duration) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32((wait+time.Millisecond-1)/time.Millisecond), 1, maxAnswerBytes
+	if waiters[0].Committed {
+		req.IsolationLevel = readCommitted
+	}
+	topics, asked := map[string]int{}, map[host.Partition]bool{}
+	for _, w := range waiters {
+		if asked[w.Partition] {
+			continue
+		}
+		asked[w.Partition] = true
+		i, ok := topics[w.Topic]
+		if !ok {
+			i, topics[w.Topic] = len(req.Topics), len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: w.Topic})
+		}
+		part := kmsg.NewFetchRequestTopicPartition()
+		part.Partition, part.FetchOffset, part.PartitionMaxBytes = int32(w.Number), int64(w.From), int32(min(max(w.MaxBytes, 1), maxAnswerBytes))
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
+	}
+	return req
+}
+
+// hear gives each waiter what an answer says of its partition, and reports whether any has got records.
+//
+// Only the first partition with records is sure to get a whole batch. So no batches do not mean that there are none, and a task
+// that is restored would take them for the end of its changelog: such a waiter is crowded, and goes first the next time.
+func hear(waiters []*waiter, resp *kmsg.FetchResponse) (records bool) {
+	said := make(map[host.Partition]*kmsg.FetchResponseTopicPartition, len(waiters))
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			said[host.Partition{Topic: t.Topic, Number: record.Partition(t.Partitions[i].Partition)}] = &t.Partitions[i]
+			records = records || len(t.Partitions[i].RecordBatches) > 0
+		}
+	}
+	for i, w := range waiters {
+		a := said[w.Partition]
+		switch w.crowded = false; {
+		case a == nil:
+			w.got = host.Fetched{Err: unanswered("partition " + nameOf(w.Partition))}
+		case a.ErrorCode != 0:
+			w.got = host.Fetched{Err: refusal(a.ErrorCode, nil, "fetch %s at offset %d", nameOf(w.Partition), w.From)}
+		default:
+			w.take(a)
+			w.crowded = w.empty() && w.behind() && records && i > 0
+		}
+	}
+	return records
+}
+
+func (w *waiter) take(a *kmsg.FetchResponseTopicPartition) {
+	w.start = record.Offset(a.LogStartOffset)
+	w.got = host.Fetched{HighWatermark: record.Offset(a.HighWatermark), LastStable: record.Offset(a.LastStableOffset)}
+	if a.LastStableOffset < 0 {
+		w.got.LastStable = w.got.HighWatermark
+	}
+	var err error
+	if w.got.Batches, err = readable(a.RecordBatches, a.AbortedTransactions); err != nil {
+		w.got.Err = fmt.Errorf("fetch %s: %w", nameOf(w.Partition), err)
+	}
+}
+
+func (w *waiter) empty() bool { return w.got.Err == nil && len(w.got.Batches) == 0 }
+
+// behind reports whether the log goes on where the waiter wants to read.
+func (w *waiter) behind() bool {
+	if w.Committed {
+		return w.From < w.got.LastStable
+	}
+	return w.From < w.got.HighWatermark
+}
+
+// Damage implements host.Records. The protocol does not tell of any.
+func (p *Port) Damage(caller.Who, host.Partition, record.Offset) (to record.Offset, found bool) {
+	return 0, false
+}

@@ -1,0 +1,164 @@
+package kafka
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+)
+
+const (
+	roundTime  = 500 * time.Millisecond // all long polls to a broker end together, this often
+	gatherTime = 2 * time.Millisecond   // for the fetches that follow those which a round has ended
+	shortPoll  = 5 * time.Millisecond   // the wait on the last lane that is free
+	middlePoll = 50 * time.Millisecond  // and on the last but one
+)
+
+// poller has the fetches for one broker share its lanes.
+//
+// A poll that is under way cannot take another partition, so a fetch that comes takes a free lane, with all that wait. When a
+// poll brings records for some, the others go on together. So busy partitions come to have lanes of their own, and idle ones
+// share one. The last lane never waits long: no fetch stands behind another's wait for more than shortPoll.
+type poller struct {
+	p      *Port
+	broker int32
+
+	mu       sync.Mutex
+	queue    []*waiter // a task has one fetch for each of its partitions at most
+	busy     [lanes]bool
+	starting bool                    // a lane is about to take the queue
+	short    int                     // polls under way that wait for shortPoll
+	round    time.Time               // when it ends
+	idle     map[host.Partition]bool // had nothing in a whole poll: they are not worth a lane each
+	gather   time.Time               // until when those wait for each other
+}
+
+func (p *Port) poller(broker int32) *poller {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pollers[broker] == nil {
+		p.pollers[broker] = &poller{p: p, broker: broker, idle: map[host.Partition]bool{}}
+	}
+	return p.pollers[broker]
+}
+
+// add is called on a goroutine that Close waits for.
+func (o *poller) add(w *waiter) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.queue = append(o.queue, w)
+	o.dispatch()
+}
+
+// dispatch has a free lane take the queue.
+func (o *poller) dispatch() {
+	lane := slices.Index(o.busy[:], false)
+	if lane < 0 || o.starting || len(o.queue) == 0 {
+		return
+	}
+	var pause time.Duration
+	if !slices.ContainsFunc(o.queue, func(w *waiter) bool { return !o.idle[w.Partition] }) {
+		if o.short > 0 { // they go on with those
+			return
+		}
+		pause = time.Until(o.gather)
+	}
+	o.busy[lane], o.starting = true, true
+	o.p.work.Go(func() {
+		if pause > 0 {
+			sleep(o.p.ctx, pause)
+		}
+		o.poll(lane)
+	})
+}
+
+func (o *poller) poll(lane int) {
+	waiters, wait, short := o.take(time.Now())
+	ctx, cancel := context.WithTimeout(o.p.ctx, wait+requestTime)
+	resp, err := askOn[*kmsg.FetchResponse](ctx, o.p.clients.all[lane], o.broker, pollRequest(waiters, wait))
+	cancel()
+	if err == nil {
+		err = refusal(resp.ErrorCode, nil, "fetch from broker %d", o.broker)
+	}
+	records := false
+	if err == nil {
+		records = hear(waiters, resp)
+	} else {
+		for _, w := range waiters {
+			w.got, w.crowded = host.Fetched{Err: err}, false
+		}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.busy[lane] = false; short {
+		o.short--
+	}
+	o.settle(waiters, records, time.Now())
+	o.dispatch()
+}
+
+// take returns the waiters that fit into one request, and how long it may wait.
+func (o *poller) take(now time.Time) (waiters []*waiter, wait time.Duration, short bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.round.Sub(now) < gatherTime {
+		o.round = now.Add(roundTime)
+	}
+	wait = o.round.Sub(now)
+	first, asked := o.queue[0], map[host.Partition]host.Fetch{}
+	o.queue = slices.DeleteFunc(o.queue, func(w *waiter) bool {
+		if other, twice := asked[w.Partition]; w.Committed != first.Committed || twice && other != w.Fetch {
+			return false
+		}
+		asked[w.Partition], waiters, wait = w.Fetch, append(waiters, w), min(wait, w.deadline.Sub(now))
+		return true
+	})
+	free := 0
+	for _, busy := range o.busy {
+		if !busy {
+			free++
+		}
+	}
+	switch short = free == 0; {
+	case short:
+		wait = min(wait, shortPoll)
+		o.short++
+	case free == 1:
+		wait = min(wait, middlePoll)
+	}
+	o.starting = false
+	o.dispatch()
+	return waiters, max(wait, 0), short
+}
+
+// settle answers the waiters that have something or have waited enough; the others go back into the queue.
+func (o *poller) settle(waiters []*waiter, records bool, now time.Time) {
+	enough := now
+	if !records {
+		o.gather = now.Add(gatherTime)
+		if left := o.round.Sub(now); left < gatherTime || left > roundTime-5*gatherTime { // a round has just ended
+			enough = now.Add(roundTime)
+		}
+	}
+	var crowded []*waiter
+	for _, w := range waiters {
+		if !w.empty() || w.crowded {
+			delete(o.idle, w.Partition)
+		} else if !records {
+			o.idle[w.Partition] = true
+		}
+		switch {
+		case w.crowded:
+			crowded = append(crowded, w)
+		case !w.empty(), !w.deadline.After(now), !w.behind() && !w.deadline.After(enough):
+			w.answered <- struct{}{}
+		default:
+			o.queue = append(o.queue, w)
+		}
+	}
+	o.queue = slices.Insert(o.queue, 0, crowded...)
+}

@@ -1,0 +1,206 @@
+package kafka
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Times of the port.
+const (
+	requestTime   = 10 * time.Second // for a request whose caller names no deadline, and beyond the wait of a fetch
+	closeTime     = time.Second      // that Close leaves to transactions which are being ended
+	firstPause    = time.Millisecond // between two tries
+	maxPause      = 200 * time.Millisecond
+	maxBriefPause = 10 * time.Millisecond // while the markers of a transaction are written
+)
+
+// Config says how to reach a cluster. Only Seeds is needed.
+type Config struct {
+	Seeds    []string       // host:port of some brokers
+	TLS      *tls.Config    // nil: plain text
+	SASL     sasl.Mechanism // nil: no login
+	Replicas int            // of the topics that are made; 0: the broker's default
+	Logger   *slog.Logger   // nil: silent
+
+	// Dir is a folder that lasts as long as the rows of the tasks. The port keeps one small file there, which says since when
+	// they follow their changelogs. Without it, rows that are behind their changelog after a restart are restored anew.
+	Dir string
+
+	// Changed is called when a topic that was watched or asked for has come, gone or grown. It must not block.
+	Changed func()
+
+	// Credentials is asked before each try of a commit, and must not block. It gives the present id and generation of the group's
+	// member while the tasks of those positions are this host's at c.Generation, a retryable fault while the group is
+	// rebalancing, and fault.IllegalGeneration otherwise. nil: commits come from outside the group, which has to be empty.
+	Credentials func(c host.Commit) (memberID string, generation int32, err error)
+}
+
+// Port is a cluster behind the Kafka protocol. It is safe for concurrent use.
+type Port struct {
+	c       Config
+	bumps   bool // transaction protocol 2 (KIP-890): each transaction has an epoch of its own
+	clients clients
+	topics  metadata
+	ends    *ends
+
+	ctx    context.Context // ends with the port
+	cancel context.CancelFunc
+	work   sync.WaitGroup // all goroutines
+	ending sync.WaitGroup // those that end a transaction
+
+	mu           sync.Mutex
+	closed       bool
+	pollers      map[int32]*poller // by broker
+	senders      map[int32]*sender
+	producers    map[host.Producer]*producer
+	transactions map[string]*transaction // by id, without protocol 2
+}
+
+var (
+	_ host.Topics       = (*Port)(nil)
+	_ host.Records      = (*Port)(nil)
+	_ host.Positions    = (*Port)(nil)
+	_ host.Transactions = (*Port)(nil)
+	_ host.Forgetter    = (*Port)(nil)
+)
+
+// Dial reaches a cluster and learns its topics; ctx limits only that. It does not wait for a broker that is not there yet.
+// Errors: fault.Unreachable, fault.PolicyViolation for a login that is refused, fault.InvalidConfig.
+func Dial(ctx context.Context, c Config) (*Port, error) {
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	bumps, err := greet(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return open(ctx, c, bumps)
+}
+
+func open(ctx context.Context, c Config, bumps bool) (*Port, error) {
+	p := &Port{
+		c: c, bumps: bumps, ends: loadEnds(c.Dir, c.Logger), pollers: map[int32]*poller{}, senders: map[int32]*sender{},
+		producers: map[host.Producer]*producer{}, transactions: map[string]*transaction{},
+	}
+	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	p.topics.init()
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	err := p.clients.open(c, bumps)
+	if err == nil {
+		err = retry(ctx, func() error { return p.refresh(ctx, true) })
+	}
+	if err != nil {
+		p.Close()
+		return nil, err
+	}
+	p.work.Go(p.keepFresh)
+	return p, nil
+}
+
+// Close answers what is under way with fault.Closing, and returns when all is quiet. It may be called again.
+func (p *Port) Close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	late := time.AfterFunc(closeTime, p.cancel)
+	p.ending.Wait() // readers would else wait for the timeout of what a task has given up
+	late.Stop()
+	p.cancel()
+	p.work.Wait()
+	p.clients.close()
+}
+
+// start runs f on a goroutine that Close waits for, with a context that ends at the deadline. Once the port is closed, f runs at
+// once with a context that has ended.
+func (p *Port) start(deadline time.Time, f func(context.Context)) { p.startIn(&p.work, deadline, f) }
+
+func (p *Port) startIn(group *sync.WaitGroup, deadline time.Time, f func(context.Context)) {
+	if deadline.IsZero() {
+		deadline = time.Now().Add(requestTime)
+	}
+	ctx, cancel := context.WithDeadline(p.ctx, deadline)
+	p.mu.Lock()
+	closed := p.closed
+	if !closed {
+		group.Go(func() {
+			defer cancel()
+			f(ctx)
+		})
+	}
+	p.mu.Unlock()
+	if closed {
+		cancel()
+		f(ctx)
+	}
+}
+
+// retry calls try until it succeeds, fails in a way that does not pass, or ctx ends. It returns what the cluster said last.
+func retry(ctx context.Context, try func() error) error {
+	var last error
+	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+		err := try()
+		if !passing(err) {
+			return err
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		if fault.CodeOf(err) == fault.ConcurrentTransactions {
+			pause = min(pause, maxBriefPause)
+		}
+		sleep(ctx, pause)
+	}
+	if last == nil || ctx.Err() == context.Canceled {
+		return broken(ctx.Err(), "ask the cluster")
+	}
+	return last
+}
+
+// passing reports whether the port itself tries again after err. Topics that are missing and damage are for the caller.
+func passing(err error) bool {
+	code := fault.CodeOf(err)
+	return code.Retryable() && code != fault.UnknownTopicOrPartition && code != fault.CorruptRecord && code != fault.Closing
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-ctx.Done():
+	}
+}
+
+// turn is a lock that one can give up waiting for.
+type turn chan struct{}
+
+func newTurn() turn { return make(turn, 1) }
+
+func (t turn) take(ctx context.Context) error {
+	select {
+	case t <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return broken(ctx.Err(), "wait for an earlier request")
+	}
+}
+
+func (t turn) give() { <-t }
+
+// millisLeft is the time until ctx ends, as requests tell it to a broker.
+func millisLeft(ctx context.Context) int32 {
+	left := requestTime
+	if deadline, ok := ctx.Deadline(); ok {
+		left = min(time.Until(deadline), time.Minute)
+	}
+	return int32(max(left.Milliseconds(), 1))
+}

@@ -1,0 +1,89 @@
+package kafka
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// lingerTime is how long the producer of a life that is over stays known: its last batches may be sent again.
+const lingerTime = 5 * time.Minute
+
+// producer is the idempotent producer that the cluster has given out for one life of a task.
+type producer struct {
+	asking turn
+	is     *host.Transactor // nil until then; who has the turn may look
+
+	over time.Time // under the port's lock; zero while the life lasts
+}
+
+func (p *Port) producerOf(name host.Producer) *producer {
+	name.Former = 0
+	if p.producers[name] == nil {
+		p.producers[name] = &producer{asking: newTurn()}
+	}
+	return p.producers[name]
+}
+
+// stampProducer puts the real producer in the place of a life's name. The sequences stay: both begin at 0.
+func (p *Port) stampProducer(ctx context.Context, b record.Batch) error {
+	if b.ProducerID() == record.NoProducer {
+		return nil
+	}
+	p.mu.Lock()
+	r := p.producerOf(host.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()})
+	p.mu.Unlock()
+	if err := r.asking.take(ctx); err != nil {
+		return err
+	}
+	if r.is == nil {
+		is, err := p.initProducer(ctx, "", 0)
+		if err != nil {
+			r.asking.give()
+			return err
+		}
+		r.is = &is
+	}
+	is := r.is
+	r.asking.give()
+	b.StampProducer(is.Producer, is.Epoch, b.BaseSequence())
+	return nil
+}
+
+// Forget implements host.Forgetter.
+func (p *Port) Forget(name host.Producer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.producerOf(name).over = time.Now()
+}
+
+func (p *Port) sweepProducers(now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.producers, func(_ host.Producer, r *producer) bool { return !r.over.IsZero() && now.Sub(r.over) > lingerTime })
+}
+
+// initProducer gets a new producer. With a transactional id that fences the one before, and waits for the end of what it has left.
+func (p *Port) initProducer(ctx context.Context, id string, timeout time.Duration) (is host.Transactor, err error) {
+	err = retry(ctx, func() error {
+		req := kmsg.NewPtrInitProducerIDRequest()
+		if id != "" {
+			req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(min(timeout.Milliseconds(), 1<<31-1))
+		}
+		a, err := ask[*kmsg.InitProducerIDResponse](ctx, p, anyBroker, req)
+		if err != nil {
+			return err
+		}
+		is = host.Transactor{ID: id, Producer: record.ProducerID(a.ProducerID), Epoch: record.ProducerEpoch(a.ProducerEpoch)}
+		if id == "" {
+			return refusal(a.ErrorCode, nil, "get a producer id")
+		}
+		return refusal(a.ErrorCode, nil, "take transactional id %q over with a timeout of %s", id, timeout)
+	})
+	return is, err
+}

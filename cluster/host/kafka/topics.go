@@ -1,0 +1,225 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Keys of the settings of topics.
+const (
+	keyCleanup        = "cleanup.policy"
+	keyRetentionMs    = "retention.ms"
+	keyRetentionBytes = "retention.bytes"
+	keyDeletionsMs    = "delete.retention.ms"
+	keyTimestampAfter = "message.timestamp.after.max.ms"
+	keyTimestampType  = "message.timestamp.type"
+)
+
+// dispensable are the settings that a topic is made without where the cluster refuses it, one more with each try. The defaults
+// of Kafka do for them; those for the cleanup policy and the time of retention would lose records.
+var dispensable = []string{keyTimestampAfter, keyTimestampType, keyRetentionBytes}
+
+// CreateTopics implements host.Topics. When done is called, Topic knows those that exist, whoever has made them.
+func (p *Port) CreateTopics(_ caller.Who, topics []host.NewTopic, deadline time.Time, done func([]error)) {
+	p.start(deadline, func(ctx context.Context) {
+		errs := p.create(ctx, topics)
+		for _, t := range topics {
+			_, _ = p.topics.watch(t.Name)
+		}
+		err := retry(ctx, func() error {
+			err := p.refresh(ctx, false)
+			for i, t := range topics {
+				if errs[i] == nil || fault.CodeOf(errs[i]) == fault.TopicAlreadyExists {
+					err = cmp.Or(err, p.ready(t.Name))
+				}
+			}
+			return err
+		})
+		for i, t := range topics {
+			if known, _ := p.topics.watch(t.Name); known == nil && errs[i] == nil {
+				errs[i] = err
+			}
+		}
+		done(errs)
+	})
+}
+
+// ready says why a topic that was made cannot be used yet.
+func (p *Port) ready(name string) error {
+	t, refused := p.topics.watch(name)
+	if refused == nil && (t == nil || t.settings == nil || slices.Min(t.leaders) < 0) {
+		return fault.New(fault.LeaderNotAvailable, "topic %q is made, but its partitions have no leaders yet", name)
+	}
+	return refused
+}
+
+func (p *Port) create(ctx context.Context, topics []host.NewTopic) []error {
+	configs := make([]map[string]string, len(topics))
+	for i, t := range topics {
+		configs[i] = maps.Clone(t.Configs)
+		if _, eventTime := t.Configs[keyTimestampAfter]; eventTime && t.Configs[keyTimestampType] == "" {
+			configs[i][keyTimestampType] = "CreateTime" // the broker's default may be its own clock
+		}
+	}
+	return eachOf(ctx, len(topics), func(open []int, errs []error) error {
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.TimeoutMillis = millisLeft(ctx)
+		for _, i := range open {
+			t := kmsg.CreateTopicsRequestTopic{
+				Topic: topics[i].Name, NumPartitions: int32(topics[i].Partitions), ReplicationFactor: int16(cmp.Or(p.c.Replicas, -1)),
+			}
+			for key, value := range configs[i] {
+				t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+			}
+			req.Topics = append(req.Topics, t)
+		}
+		resp, err := ask[*kmsg.CreateTopicsResponse](ctx, p, anyBroker, req)
+		if err != nil {
+			return err
+		}
+		for _, i := range open {
+			for _, a := range resp.Topics {
+				if a.Topic == topics[i].Name {
+					errs[i] = p.withLess(a.Topic, configs[i], refusal(a.ErrorCode, a.ErrorMessage, "topic %q", a.Topic))
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// withLess takes a setting away after a refusal that may be for it, and then returns a fault that has the topic asked for again.
+func (p *Port) withLess(name string, configs map[string]string, err error) error {
+	if code := fault.CodeOf(err); code != fault.InvalidConfig && code != fault.PolicyViolation && code != fault.InvalidRequest {
+		return err
+	}
+	for _, key := range dispensable {
+		if _, ok := configs[key]; ok {
+			delete(configs, key)
+			p.c.Logger.Info("topic is asked for again without a setting", "topic", name, "setting", key, "err", err)
+			return fault.New(fault.RequestTimedOut, "%s", err.Error())
+		}
+	}
+	return err
+}
+
+// eachOf has one request made for n things, and again for those whose fault may pass. try gives each that is open its fault, or
+// returns one for all.
+func eachOf(ctx context.Context, n int, try func(open []int, errs []error) error) []error {
+	errs, open := make([]error, n), make([]int, n)
+	for i := range open {
+		open[i] = i
+	}
+	if n == 0 {
+		return errs
+	}
+	silent := unanswered("what was asked")
+	err := retry(ctx, func() error {
+		for _, i := range open {
+			errs[i] = silent
+		}
+		if err := try(open, errs); err != nil {
+			return err
+		}
+		if open = slices.DeleteFunc(open, func(i int) bool { return !passing(errs[i]) }); len(open) > 0 {
+			return errs[open[0]]
+		}
+		return nil
+	})
+	for _, i := range open {
+		errs[i] = err
+	}
+	return errs
+}
+
+// Retain implements host.Topics.
+func (p *Port) Retain(_ caller.Who, topics []host.Retention, deadline time.Time, done func([]error)) {
+	p.start(deadline, func(ctx context.Context) {
+		done(eachOf(ctx, len(topics), func(open []int, errs []error) error {
+			req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+			for _, i := range open {
+				req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+					ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topics[i].Topic,
+					Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{
+						Name: keyRetentionMs, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(strconv.FormatInt(topics[i].RetentionMs, 10)),
+					}},
+				})
+			}
+			resp, err := ask[*kmsg.IncrementalAlterConfigsResponse](ctx, p, anyBroker, req)
+			if err != nil {
+				return err
+			}
+			for _, i := range open {
+				for _, a := range resp.Resources {
+					if a.ResourceName != topics[i].Topic {
+						continue
+					}
+					if errs[i] = refusal(a.ErrorCode, a.ErrorMessage, "topic %q", a.ResourceName); errs[i] == nil {
+						p.topics.settle(a.ResourceName, func(s *settings) { s.retentionMs = topics[i].RetentionMs })
+					}
+				}
+			}
+			return nil
+		}))
+	})
+}
+
+// DeleteTopics implements host.Topics. When done is called, Topic does not know those that are gone.
+func (p *Port) DeleteTopics(_ caller.Who, names []string, deadline time.Time, done func([]error)) {
+	p.start(deadline, func(ctx context.Context) {
+		errs := eachOf(ctx, len(names), func(open []int, errs []error) error {
+			req := kmsg.NewPtrDeleteTopicsRequest()
+			req.TimeoutMillis = millisLeft(ctx)
+			for _, i := range open {
+				req.TopicNames = append(req.TopicNames, names[i])
+			}
+			resp, err := ask[*kmsg.DeleteTopicsResponse](ctx, p, anyBroker, req)
+			if err != nil {
+				return err
+			}
+			for _, i := range open {
+				for _, a := range resp.Topics {
+					if a.Topic != nil && *a.Topic == names[i] {
+						errs[i] = refusal(a.ErrorCode, a.ErrorMessage, "topic %q", names[i])
+					}
+				}
+			}
+			return nil
+		})
+		for i, name := range names {
+			if errs[i] == nil {
+				p.awaitGone(ctx, name)
+			}
+		}
+		done(errs)
+	})
+}
+
+// awaitGone waits until the cluster does not tell of a deleted topic any more, or ctx ends.
+func (p *Port) awaitGone(ctx context.Context, name string) {
+	was, _ := p.topics.watch(name)
+	if was == nil {
+		return
+	}
+	p.topics.mu.Lock()
+	old := *was
+	old.since, p.topics.known[name] = time.Time{}, &old // no broker is late who says that it is not there
+	p.topics.mu.Unlock()
+	_ = retry(ctx, func() error {
+		err := p.refresh(ctx, false)
+		if is, _ := p.topics.watch(name); err == nil && is != nil && is.id == was.id {
+			return unanswered("the end of topic " + name)
+		}
+		return err
+	})
+}
