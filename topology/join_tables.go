@@ -119,6 +119,7 @@ func joinTables[K, L, R, O any](
 		return Table[K, O]{out}
 	}
 	sameKeys(l.b, n, l.from, l.key, r.from, r.key)
+	out.over = overBoth(l.over, r.over)
 	l.wantOld()
 	r.wantOld()
 	out.look = func(in *instance) lookup[K, O] {

@@ -53,7 +53,7 @@ func mapTable[K, V, W any](t Table[K, V], how tableMap[K, V, W], opts []Option) 
 	n := t.operator(how.kind, opts, 0)
 	t.b.needs(n, how.f)
 	out := newTable[K, W](t.b, n, t.key, nil, t.name)
-	out.ask = t.wantOld
+	out.ask, out.over = t.wantOld, t.over
 	out.look = func(in *instance) lookup[K, W] {
 		look := t.look(in)
 		return func(k K) (w W, ms int64, ok bool, err error) {

@@ -158,10 +158,10 @@ func (s WindowStore[K, V]) AppendKey(dst []byte, app string, k K, start time.Tim
 	return s.appendKey(window.AppendStart(dst, start.UnixMilli()), app, k)
 }
 
-// DecodeKey returns the key of a row and the start of its window. ok is false for the one row with which an
+// DecodeKey returns the key of a row and the start of its window. ok is false for the rows with which an
 // operator keeps its place.
 func (s WindowStore[K, V]) DecodeKey(app string, row []byte) (k K, start time.Time, ok bool, err error) {
-	if string(row) == string(window.Mark()) {
+	if window.Inner(row) {
 		return k, start, false, nil
 	}
 	ms, key, err := window.SplitKey(row)

@@ -21,6 +21,9 @@ type table[K, V any] struct {
 	// look makes the function that finds the current row of a key.
 	look func(*instance) lookup[K, V]
 
+	// over is the stream time, in milliseconds, from which the row of a key changes no more; nil: keys have no windows.
+	over func(K) int64
+
 	// old says that somebody behind needs the row before the change; ask tells it to the table in front.
 	old bool
 	ask func()
@@ -189,6 +192,7 @@ func filterTable[K, V any](
 	t.b.needs(n, f)
 	t.wantOld()
 	out := newTable[K, V](t.b, n, t.key, t.value, t.name)
+	out.over = t.over
 	out.look = func(in *instance) lookup[K, V] {
 		look := t.look(in)
 		return func(k K) (v V, ms int64, ok bool, err error) {

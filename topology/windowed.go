@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/topology/window"
 )
 
-// Windows is how event time is divided into windows; see Tumbling and Hopping, Daily, Weekly and Monthly, and the
-// methods Grace and Retention.
+// Windows is how event time is divided into windows; see Tumbling, Hopping and Sliding, Daily, Weekly and Monthly, and
+// the methods Grace and Retention.
 type Windows = window.Windows
 
 // Tumbling returns windows of one size that follow each other without a gap.

@@ -45,6 +45,8 @@ type StoreJSON struct {
 	WindowMs    int64  `json:"windowMs,omitempty"`
 	AdvanceMs   int64  `json:"advanceMs,omitempty"`
 	Calendar    string `json:"calendar,omitempty"` // "days in Europe/Berlin": the windows differ in size
+	Sliding     bool   `json:"sliding,omitempty"`
+	GapMs       int64  `json:"gapMs,omitempty"` // of sessions
 }
 
 // RepartitionJSON is one repartition topic, with the IDs of its nodes.
@@ -88,7 +90,7 @@ func describeSub(sub *Sub) SubJSON {
 		out.Stores = append(out.Stores, StoreJSON{
 			Name: s.Name, Kind: s.Kind.String(), KeyFormat: s.KeyFormat, ValueFormat: s.ValueFormat, InMemory: s.InMemory, Changelog: s.Changelog,
 			RetentionMs: ms(s.Retention), WindowMs: ms(s.Window), AdvanceMs: ms(s.Advance),
-			Calendar: s.Windows.Calendar(),
+			Calendar: s.Windows.Calendar(), Sliding: s.Windows.Slides(), GapMs: ms(s.Gap),
 		})
 	}
 	for _, group := range sub.CoPartitioned {

@@ -13,9 +13,11 @@ type StoreKind uint8
 const (
 	StoreKeyValue StoreKind = iota // one row a key
 	StoreWindow                    // rows of windows and of join buffers; they expire by stream time
+	StoreSession                   // one row a key and session; the operator deletes those that expire
+	StoreSuppress                  // changes of a table that are held back
 )
 
-var storeKindNames = [...]string{"key-value", "window"}
+var storeKindNames = [...]string{"key-value", "window", "session", "suppress"}
 
 // String returns the kind's name.
 func (k StoreKind) String() string {
@@ -52,6 +54,10 @@ type Store struct {
 
 	// Windows says where those begin and end; they differ in size where they follow a calendar.
 	Windows window.Windows
+
+	// Gap is the longest time between two records of a session, for a StoreSession. Its Retention counts from the end of
+	// a session, and its changelog keeps rows until they are deleted: a session may last for any time.
+	Gap time.Duration
 }
 
 // Repartition is an internal topic between two sub-topologies, "<app>-<name>-repartition".

@@ -60,7 +60,7 @@ type Answer struct {
 type Scan struct {
 	Target
 	Lo, Hi    []byte           // nil: from the first, to the last
-	Of        []byte           // not nil: only windows of this key, whose task alone is asked; Lo and Hi are starts
+	Of        []byte           // not nil: only windows of this key, whose task alone is asked; Lo and Hi are starts, or rows of sessions
 	Partition record.Partition // AnyPartition: all tasks, one after the other
 	Reverse   bool             // each task's rows from the last to the first
 	From      Cursor           // zero: the first page

@@ -30,4 +30,9 @@ func SplitKey(row []byte) (start int64, key []byte, err error) {
 
 // Mark is a row key that no window has and that stands behind those of all windows: the operator keeps its
 // place under it.
-func Mark() []byte { return []byte{0xff} }
+func Mark() []byte { return []byte{markByte} }
+
+const markByte = 0xff
+
+// Inner reports whether a row key is Mark or stands behind it: such a row is the operator's own, and no result.
+func Inner(row []byte) bool { return len(row) > 0 && row[0] == markByte }

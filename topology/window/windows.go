@@ -11,6 +11,7 @@ import (
 type Windows struct {
 	size, advance, grace, retention time.Duration
 	calendar                        *calendar // nil: all windows have one size
+	sliding                         bool
 }
 
 // Tumbling returns windows of one size that follow each other without a gap.
@@ -32,7 +33,7 @@ const DefaultRetention = 24 * time.Hour
 // for that long after the start of their window, in stream time, so that newer records let older results go. It
 // does not move the moment from which a window takes no more records; that is the grace. Without it a result
 // stays for a day behind the end of its window and the grace. The least is size + grace: then a result is gone as
-// soon as its window is over. What a store keeps takes room on the disk, or in memory, and in its changelog.
+// soon as its window is over. Sliding windows need their size once more. What a store keeps takes room on the disk, or in memory, and in its changelog.
 func (w Windows) Retention(d time.Duration) Windows {
 	w.retention = d
 	return w
@@ -50,9 +51,17 @@ func (w Windows) Wait() time.Duration { return w.grace }
 // Kept is the retention.
 func (w Windows) Kept() time.Duration {
 	if w.retention == 0 {
-		return w.size + w.grace + DefaultRetention
+		return max(w.size+w.grace+DefaultRetention, w.leastKept())
 	}
 	return w.retention
+}
+
+// leastKept is the least retention. A sliding window may begin as a copy of one that is over.
+func (w Windows) leastKept() time.Duration {
+	if w.sliding {
+		return 2*w.size + w.grace
+	}
+	return w.size + w.grace
 }
 
 // Same reports whether two Windows are alike. The operator == tells calendars apart that are.
@@ -68,16 +77,21 @@ func (w Windows) Check() error {
 	if w.calendar != nil {
 		errs = append(errs, w.calendar.check())
 	}
-	if w.size < time.Millisecond {
+	if apart := w.size - time.Millisecond; w.sliding && apart < time.Millisecond {
+		errs = append(errs, fmt.Errorf("records of sliding windows are %s apart, a millisecond is the least", apart))
+	} else if w.size < time.Millisecond {
 		errs = append(errs, fmt.Errorf("size of windows is %s, a millisecond is the least", w.size))
 	}
-	if w.advance < time.Millisecond || w.advance > w.size {
+	if !w.sliding && (w.advance < time.Millisecond || w.advance > w.size) {
 		errs = append(errs, fmt.Errorf("windows advance by %s: a millisecond up to their size may be", w.advance))
 	}
 	if w.grace < 0 {
 		errs = append(errs, fmt.Errorf("grace of windows is %s", w.grace))
 	}
-	if least := w.size + w.grace; w.Kept() < least {
+	if least := w.leastKept(); w.Kept() < least && w.sliding {
+		errs = append(errs, fmt.Errorf("sliding windows are kept for %s, %s is the least: twice their size, and the grace",
+			w.Kept(), least))
+	} else if w.Kept() < least {
 		errs = append(errs, fmt.Errorf("windows are kept for %s, %s is the least: their size and grace",
 			w.Kept(), least))
 	}

@@ -138,6 +138,10 @@ func unknownStore(g *plan.Graph, name string) error {
 // fits says why a store is not what somebody takes it for, or nil.
 func fits(s *plan.Store, want query.Target) error {
 	const hint = "use the handle that the application declares the store with"
+	if s.Kind == plan.StoreSuppress {
+		return fault.New(fault.InvalidRequest, "store %q of %q has what Suppress holds back: it has no rows to be asked for",
+			s.Name, want.App).WithHint("ask the store of the table in front of it")
+	}
 	if s.Kind != want.Kind {
 		return fault.New(fault.InvalidRequest, "store %q of %q is a %s store, not a %s store",
 			s.Name, want.App, s.Kind, want.Kind).WithHint(hint)

@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/query"
 	"github.com/millstream-io/millstream/topology/task"
 	"github.com/millstream-io/millstream/topology/window"
@@ -34,7 +35,7 @@ func (h *Host) QueryPage(ctx context.Context, _ caller.Who, s query.Scan) (query
 
 // page answers a scan.
 func (t *queried) page(ctx context.Context, s query.Scan) (query.Page, error) {
-	if s.Of != nil && t.store.Window == 0 {
+	if s.Of != nil && t.store.Window == 0 && t.store.Kind != plan.StoreSession {
 		return query.Page{}, fault.New(fault.InvalidRequest, "store %q has no windows to look for a key in", s.Store).
 			WithHint("ask for the row of the key")
 	}
@@ -102,7 +103,7 @@ func (p *pager) take(at record.Partition, after []byte) error {
 	if hi != nil && bytes.Compare(lo, hi) >= 0 {
 		return nil
 	}
-	if p.s.Of != nil {
+	if p.s.Of != nil && p.t.store.Window > 0 {
 		err = p.windowsOf(view, at, lo, hi)
 	} else {
 		err = view.Range(p.t.store, lo, hi, p.s.Reverse, func(key, value []byte) bool { return p.add(at, key, value) })

@@ -35,6 +35,10 @@ func formOf(s *plan.Store) string {
 	switch {
 	case s.Windows.Calendar() != "":
 		form += ", " + s.Windows.Calendar()
+	case s.Kind == plan.StoreSession:
+		form += fmt.Sprintf(", a gap of %s", s.Gap)
+	case s.Windows.Slides():
+		form += fmt.Sprintf(", sliding windows of %s", s.Window)
 	case s.Window > 0:
 		form += fmt.Sprintf(", windows of %s every %s", s.Window, s.Advance)
 	case s.Kind == plan.StoreWindow:

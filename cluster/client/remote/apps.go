@@ -154,7 +154,8 @@ func (t *transport) SkipRecord(ctx context.Context, name, topic string, p record
 
 func target(q query.Target) *apiv1.StoreTarget {
 	return &apiv1.StoreTarget{
-		App: q.App, Store: q.Store, Window: q.Kind == plan.StoreWindow, KeyFormat: q.KeyFormat, ValueFormat: q.ValueFormat,
+		App: q.App, Store: q.Store, KeyFormat: q.KeyFormat, ValueFormat: q.ValueFormat,
+		Window: q.Kind == plan.StoreWindow || q.Kind == plan.StoreSession,
 	}
 }
 

@@ -246,7 +246,9 @@ func (q *storeQuery) keyBounds() (bounds [2][]byte, err error) {
 	return bounds, nil
 }
 
-func (q *storeQuery) windowed() bool { return q.store.Kind == plan.StoreWindow.String() }
+func (q *storeQuery) windowed() bool {
+	return q.store.Kind == plan.StoreWindow.String() || q.store.Kind == plan.StoreSession.String()
+}
 
 func (q *storeQuery) windows(ctx context.Context) (iter.Seq2[queriedRow, error], error) {
 	for _, flag := range []string{"from", "to"} {
@@ -265,6 +267,9 @@ func (q *storeQuery) windows(ctx context.Context) (iter.Seq2[queriedRow, error],
 		}
 		bounds[i] = at
 	}
+	if q.store.Kind == plan.StoreSession.String() {
+		return q.sessions(ctx, bounds[0], bounds[1]), nil
+	}
 	st := topology.WindowKV[[]byte, []byte](q.store.Name, rawBytes{}, rawBytes{})
 	rows := topology.WindowScan(ctx, q.q, q.app, st, bounds[0], bounds[1], q.opts...)
 	if q.key != nil {
@@ -280,4 +285,22 @@ func (q *storeQuery) windows(ctx context.Context) (iter.Seq2[queriedRow, error],
 			}
 		}
 	}, nil
+}
+
+func (q *storeQuery) sessions(ctx context.Context, since, until time.Time) iter.Seq2[queriedRow, error] {
+	st := topology.SessionKV[[]byte, []byte](q.store.Name, rawBytes{}, rawBytes{})
+	rows := topology.SessionScan(ctx, q.q, q.app, st, since, until, q.opts...)
+	if q.key != nil {
+		rows = topology.SessionRange(ctx, q.q, q.app, st, q.key, since, until, q.opts...)
+	}
+	return func(yield func(queriedRow, error) bool) {
+		for r, err := range rows {
+			row := queriedRow{
+				key: r.Key.Key, value: r.Value, time: r.Time, partition: r.Partition, start: r.Key.Start, end: r.Key.End,
+			}
+			if !yield(row, err) {
+				return
+			}
+		}
+	}
 }
