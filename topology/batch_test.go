@@ -29,7 +29,9 @@ func runScenario(t tester, s batchtest.Scenario, grace time.Duration) (got, want
 			send(rig, in.To, in.Time.UnixMilli(), in.Key, in.Value)
 		}
 	}
-	finish(rig)
+	if s.Lasting() {
+		finish(rig)
+	}
 	return finalTable(rig), s.Want()
 }
 
@@ -58,6 +60,8 @@ func TestBatchSeesLateRecords(t *testing.T) {
 		timed := slices.Contains([]string{
 			"tumbling", "hopping", "joinStream", "leftJoinStream", "aggregateWindowed", "finalWindows",
 			"regroupedWindows",
+			"sessions", "finalSessions", "regroupedSessions", "suppressedSessions", "cogroupSessions",
+			"sliding", "finalSliding", "cogroupSliding",
 		}, name)
 		if differ[name] != timed {
 			t.Errorf("%s differs: %v", name, differ[name])
@@ -69,7 +73,7 @@ func TestBatchSeesLateRecords(t *testing.T) {
 // are skipped.
 func finish(r *rig) {
 	for _, k := range r.order {
-		if k.stores["j-left"] == nil && k.stores["final"] == nil {
+		if len(k.stores) == 0 {
 			continue
 		}
 		if err := k.process(0, &record.Record{TimestampMs: 1 << 40}); err != nil {

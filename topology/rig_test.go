@@ -350,6 +350,9 @@ func shown(v any, null bool) string {
 	if w, ok := v.(topology.Windowed[string]); ok {
 		return fmt.Sprintf("%s[%d,%d)", w.Key, w.Start.UnixMilli(), w.End.UnixMilli())
 	}
+	if s, ok := v.(topology.Session[string]); ok {
+		return fmt.Sprintf("%s[%d,%d]", s.Key, s.Start.UnixMilli(), s.End.UnixMilli())
+	}
 	return fmt.Sprint(v)
 }
 

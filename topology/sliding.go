@@ -45,7 +45,7 @@ const edge = -1
 func sliderOf[K, V, A any](a *windowAggregator[K, V, A]) flow[K, V] {
 	s := &slider[K, V, A]{windowAggregator: a, ends: newAgenda(a.in, a.rows.store, 'e')}
 	s.visit = s.forget
-	a.in.timers = append(a.in.timers, func(now int64) error { return s.ends.work(s.windows.FirstOpen(now), s.visit) })
+	a.in.timers = append(a.in.timers, func(now int64) error { return s.ends.work(s.windows.FirstOpen(now)-1, s.visit) })
 	return s.slide
 }
 

@@ -1,8 +1,8 @@
 package batchtest
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -50,15 +50,11 @@ var windowEndings = []ending{
 	}, batch: func(l, _ []fact) Result { return givenOnce(fold(l, sessionsOf(l), count)) }},
 	{name: "suppressedTable", lasting: true, apply: func(l, _ numbersStream, _ time.Duration) {
 		until := topology.UntilTimeLimit(40 * ms).EmitEarlyAbove(topology.BufferBound{Keys: 2})
-		shownTable(topology.GroupTableBy(l.ToTable(kv("t")).Suppress("held", until), serde.String, func(_ string, v int64) (string, int64) {
-			return fmt.Sprint(v), 1
-		}).Reduce(plus, minus, kv("s")).Filter(func(_ string, n int64) bool { return n != 0 }))
+		shownTable(l.ToTable(kv("t")).Suppress("held", until).Filter(func(_ string, v int64) bool { return v%3 != 0 }))
 	}, batch: func(l, _ []fact) Result {
-		table := Result{}
-		for k, v := range newest(l) {
-			table[k] = fmt.Sprint(v)
-		}
-		return tally(table)
+		table := newest(l)
+		maps.DeleteFunc(table, func(_ string, v int64) bool { return v%3 == 0 })
+		return shownSums(table)
 	}},
 	{name: "cogroup", apply: func(l, r numbersStream, _ time.Duration) { shownTable(bothSides(l, r).Aggregate(kv("s"))) },
 		batch: func(l, r []fact) Result { return fold(weighed(l, r), own, add) }},
@@ -127,7 +123,7 @@ func timesOf(facts []fact, key string) (times []int64) {
 			times = append(times, f.ms)
 		}
 	}
-	slices.SortFunc(times, cmp.Compare)
+	slices.Sort(times)
 	return slices.Compact(times)
 }
 
