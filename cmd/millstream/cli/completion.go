@@ -74,7 +74,7 @@ var fixedValues = map[string][]string{
 	"output": {"table", "json", "yaml", "name"}, "acks": {"0", "1", "all"},
 	"compression": {"none", "gzip", "snappy", "lz4", "zstd"}, "offset": {"start", "end"}, "o": {"start", "end"},
 	"input": {"lines", "json", "binary"}, "encoding": {"utf-8", "utf-16le", "utf-16be", "latin1", "none"},
-	"to": {"end"}, "door": {"kafka", "grpc"},
+	"to": {"end"}, "door": {"kafka", "grpc"}, "speed": {"0.5x", "1x", "10x", "max"},
 }
 
 // complete returns what the last word could become, given the words before it.
@@ -113,6 +113,8 @@ func (s *shell) complete(ctx context.Context, app *urfave.App, words []string) [
 		found = s.groupNames(ctx, addr)
 	case wants == "context":
 		found = s.contextNames()
+	case wants == "to" && command.Name == "replay":
+		found = s.topicNames(ctx, addr)
 	case wants != "":
 		found = fixedValues[wants]
 	case strings.HasPrefix(last, "-"):
@@ -158,7 +160,7 @@ func (s *shell) argumentsOf(
 // takesTopic reports whether a command's words are names of topics that are there.
 func takesTopic(c *urfave.Command) bool {
 	switch c.Name {
-	case "consume", "produce", "e2e", "describe", "delete", "add-partitions", "alter", "trim":
+	case "consume", "produce", "replay", "e2e", "describe", "delete", "add-partitions", "alter", "trim":
 		return true
 	}
 	return false

@@ -93,7 +93,7 @@ func (s *shell) app() *urfave.App {
 		DisableSliceFlagSeparator: true,
 		ExitErrHandler:            func(*urfave.Context, error) {}, // report does it
 		Commands: []*urfave.Command{
-			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(),
+			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(), s.replayCommand(),
 			s.groupCommand(), s.txnCommand(), s.appCommand(), s.clusterCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
 			s.debugCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
 		},
