@@ -17,3 +17,6 @@ func (t *Topology) Graph() *plan.Graph { return t.graph }
 // String prints the graph, one node a line: number, kind, name, topic, stores, who receives, and the user's
 // file:line.
 func (t *Topology) String() string { return plan.Text(t.graph) }
+
+// JSON describes the topology without its code, for `millstream app diff`; see plan.GraphJSON and plan.Compare.
+func (t *Topology) JSON() ([]byte, error) { return plan.JSON(t.graph) }

@@ -4,6 +4,9 @@ import "time"
 
 // GraphJSON is a graph without code, as JSON writes it.
 type GraphJSON struct {
+	Version     int  `json:"version"` // JSONVersion; 0: of a build that wrote too little for Compare
+	ExactlyOnce bool `json:"exactlyOnce"`
+
 	App          string            `json:"app"`
 	DeadLetter   string            `json:"deadLetterTopic"`
 	Subs         []SubJSON         `json:"subtopologies"`
@@ -31,11 +34,16 @@ type NodeJSON struct {
 	Stores   []string `json:"stores,omitempty"`
 	Globals  []string `json:"globalTables,omitempty"`
 	Next     []int    `json:"next"`
+
+	FromLatest bool `json:"fromLatest,omitempty"` // a source that begins behind the newest record
 }
 
 // StoreJSON is one store. Durations are in milliseconds.
 type StoreJSON struct {
-	Name        string `json:"name"`
+	Name  string   `json:"name"`
+	Form  string   `json:"form,omitempty"`  // Store.Form
+	FedBy []string `json:"fedBy,omitempty"` // Sub.Feeds
+
 	Kind        string `json:"kind"`
 	KeyFormat   string `json:"keyFormat,omitempty"`
 	ValueFormat string `json:"valueFormat,omitempty"`
@@ -59,6 +67,7 @@ type RepartitionJSON struct {
 
 func describe(g *Graph) GraphJSON {
 	out := GraphJSON{App: g.App, DeadLetter: g.DeadLetter, Subs: []SubJSON{}, Repartitions: []RepartitionJSON{}}
+	out.Version, out.ExactlyOnce = JSONVersion, g.ExactlyOnce
 	for _, sub := range g.Subs {
 		out.Subs = append(out.Subs, describeSub(sub))
 	}
@@ -75,7 +84,7 @@ func describeSub(sub *Sub) SubJSON {
 	for _, n := range sub.Nodes {
 		node := NodeJSON{
 			ID: n.ID, Name: n.Name, Kind: n.Kind, Place: n.Place(), Topic: n.Topic, Internal: n.Internal,
-			Dynamic: n.Dynamic, Stores: storeNames(n.Stores), Next: []int{},
+			Dynamic: n.Dynamic, Stores: storeNames(n.Stores), Next: []int{}, FromLatest: n.Start == StartLatest,
 		}
 		if len(n.Globals) > 0 {
 			node.Globals = storeNames(n.Globals)
@@ -92,6 +101,9 @@ func describeSub(sub *Sub) SubJSON {
 			RetentionMs: ms(s.Retention), WindowMs: ms(s.Window), AdvanceMs: ms(s.Advance),
 			Calendar: s.Windows.Calendar(), Sliding: s.Windows.Slides(), GapMs: ms(s.Gap),
 		})
+	}
+	for i, s := range sub.Stores {
+		out.Stores[i].Form, out.Stores[i].FedBy = s.Form(), sub.Feeds(s)
 	}
 	for _, group := range sub.CoPartitioned {
 		var topics []string

@@ -1,10 +1,8 @@
 package host
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"slices"
 
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -16,13 +14,7 @@ func shapeOf(g *plan.Graph) []placement.Sub {
 	for n, sub := range g.Subs {
 		subs[n].Inputs = sub.SourceTopics()
 		for _, s := range sub.Stores {
-			is := placement.Store{Name: s.Name, Form: formOf(s), Logged: s.Changelog != ""}
-			for _, source := range sub.Sources {
-				if reaches(source, s.Node, map[*plan.Node]bool{}) {
-					is.Feeds = append(is.Feeds, source.Topic)
-				}
-			}
-			slices.Sort(is.Feeds)
+			is := placement.Store{Name: s.Name, Form: formOf(s), Logged: s.Changelog != "", Feeds: sub.Feeds(s)}
 			subs[n].Stores = append(subs[n].Stores, is)
 		}
 	}
@@ -31,19 +23,7 @@ func shapeOf(g *plan.Graph) []placement.Sub {
 
 // formOf says what the rows of a store mean. Hosts of different builds compare these words, so they stay as they are.
 func formOf(s *plan.Store) string {
-	form := fmt.Sprintf("%s, keys %s, values %s", s.Kind, cmp.Or(s.KeyFormat, "unnamed"), cmp.Or(s.ValueFormat, "unnamed"))
-	switch {
-	case s.Windows.Calendar() != "":
-		form += ", " + s.Windows.Calendar()
-	case s.Kind == plan.StoreSession:
-		form += fmt.Sprintf(", a gap of %s", s.Gap)
-	case s.Windows.Slides():
-		form += fmt.Sprintf(", sliding windows of %s", s.Window)
-	case s.Window > 0:
-		form += fmt.Sprintf(", windows of %s every %s", s.Window, s.Advance)
-	case s.Kind == plan.StoreWindow:
-		form += fmt.Sprintf(", a join over %s", s.Retention)
-	}
+	form := s.Form()
 	if s.Changelog == "" {
 		form += ", no changelog"
 	}

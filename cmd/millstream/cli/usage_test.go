@@ -229,7 +229,7 @@ func TestEveryJSONIsGolden(t *testing.T) {
 		"bench produce": "bench.txt", "bench consume": "bench.txt", "bench e2e": "bench.txt",
 		"debug dump-log": "debug_dump_log.txt",
 		"app ls":         "app.txt", "app describe": "app.txt", "app tasks": "app.txt", "app reset": "app.txt", "app query": "app.txt",
-		"app skip": "app_skip.txt", "cluster ls": "cluster.txt", "cluster health": "cluster.txt",
+		"app diff": "app_diff.txt", "app skip": "app_skip.txt", "cluster ls": "cluster.txt", "cluster health": "cluster.txt",
 		"txn ls": "txn.txt", "txn describe": "txn.txt",
 	}
 	s := &shell{Process: Process{Stdout: io.Discard, Stderr: io.Discard}}

@@ -1,0 +1,45 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Form says what the rows of a store mean: rows of one form are of no use to a store of another. Hosts of different builds
+// compare these words, and descriptions in files have them, so they stay as they are.
+func (s *Store) Form() string {
+	form := fmt.Sprintf("%s, keys %s, values %s", s.Kind, cmp.Or(s.KeyFormat, "unnamed"), cmp.Or(s.ValueFormat, "unnamed"))
+	switch {
+	case s.Windows.Calendar() != "":
+		form += ", " + s.Windows.Calendar()
+	case s.Kind == StoreSession:
+		form += fmt.Sprintf(", a gap of %s", s.Gap)
+	case s.Windows.Slides():
+		form += fmt.Sprintf(", sliding windows of %s", s.Window)
+	case s.Window > 0:
+		form += fmt.Sprintf(", windows of %s every %s", s.Window, s.Advance)
+	case s.Kind == StoreWindow:
+		form += fmt.Sprintf(", a join over %s", s.Retention)
+	}
+	return form
+}
+
+// Feeds returns the topics whose records reach one of the sub-topology's stores, sorted: its keys are spread as theirs.
+func (s *Sub) Feeds(store *Store) (topics []string) {
+	for _, source := range s.Sources {
+		if source.reaches(store.Node, map[*Node]bool{}) {
+			topics = append(topics, source.Topic)
+		}
+	}
+	slices.Sort(topics)
+	return topics
+}
+
+func (n *Node) reaches(to *Node, seen map[*Node]bool) bool {
+	if n == to || seen[n] {
+		return n == to
+	}
+	seen[n] = true
+	return slices.ContainsFunc(n.Next, func(next *Node) bool { return next.reaches(to, seen) })
+}
