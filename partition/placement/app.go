@@ -70,6 +70,7 @@ const (
 	HostLeft  Reason = "its host has ended its run"
 	HostDown  Reason = "the process of its host is gone"
 	LeaseOver Reason = "the lease of its host is over"
+	HostOut   Reason = "its host has left the group, or was not heard of"
 )
 
 // RetiredEpoch is above every epoch that a task is given: a fence at it shuts a former producer of the task out.

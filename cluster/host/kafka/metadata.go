@@ -124,6 +124,13 @@ func (p *Port) Watch(ctx context.Context, topics ...string) error {
 	return errors.Join(refused...)
 }
 
+// Survey returns when TopicNames has all topics that there were at the call.
+func (p *Port) Survey(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	return retry(ctx, func() error { return p.refresh(ctx, true) })
+}
+
 // keepFresh does what is due from time to time, until the port closes.
 func (p *Port) keepFresh() {
 	tick := time.NewTicker(refreshEvery)

@@ -1,0 +1,179 @@
+package assignor
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Entry is a member of the group as its leader is told of it.
+type Entry struct {
+	ID  string // that the coordinator has given it
+	Bid []byte
+}
+
+// Assigned is the leader's answer to an Entry.
+type Assigned struct {
+	ID    string
+	Host  record.MemberID // 0: its bid could not be read
+	Share Share
+}
+
+// maxPlans bounds the plans of one generation. A move takes two before it needs anything of a host.
+const maxPlans = 8
+
+// Assign is the work of the leader: the table of a generation, for all whose topology fits the one that runs. Lives that
+// begin in it have its revision as their epoch. That is the generation, unless a host has seen a higher one: generations
+// begin again when a group is deleted.
+func Assign(app string, generation int32, entries []Entry) []Assigned {
+	all, bids := read(app, entries)
+	was, revision := &placement.App{}, uint64(max(generation, 1))
+	for _, b := range bids {
+		if revision = max(revision, b.Floor+1); b.Table != nil && b.Table.Revision > was.Revision {
+			was = b.Table
+		}
+	}
+	welcomeBack(was, bids)
+	was, lost := present(was, bids)
+	offers, refused := admit(app, was, bids)
+	is := plan(app, was, placement.Heard{Offers: offers, Lost: lost}, revision)
+	addresses := map[record.MemberID]string{}
+	for m := range is.Hosts {
+		if at := bids[m].Address; at != "" {
+			addresses[m] = at
+		}
+	}
+	for i := range all {
+		switch a := &all[i]; {
+		case a.Share.Refusal != nil:
+		case refused[a.Host] != nil:
+			a.Share.Refusal = Refuse(refused[a.Host])
+		default:
+			a.Share.Table, a.Share.Addresses = is, addresses
+		}
+	}
+	return all
+}
+
+// read decodes the bids, and refuses those that are of no use.
+func read(app string, entries []Entry) ([]Assigned, map[record.MemberID]Bid) {
+	all, bids := make([]Assigned, len(entries)), map[record.MemberID]Bid{}
+	for i, e := range entries {
+		b, err := DecodeBid(e.Bid)
+		m := b.Offer.Member
+		all[i] = Assigned{ID: e.ID, Host: m, Share: Share{Turn: b.Turn}}
+		switch _, twice := bids[m]; {
+		case err != nil:
+			err = fault.New(fault.InvalidRequest, "the leader of group %q cannot read this copy's offer: %w", app, err)
+		case twice:
+			err = sameDir(app)
+		case len(bids) == maxHosts:
+			err = fault.New(fault.PolicyViolation, "application %q has %d copies already", app, maxHosts)
+		default:
+			bids[m] = b
+			continue
+		}
+		all[i].Share.Refusal = Refuse(err)
+	}
+	return all, bids
+}
+
+func sameDir(app string) error {
+	return fault.New(fault.PolicyViolation, "another copy of application %q has the id of this one", app).
+		WithHint("give each copy a Dir of its own; in one that was copied, delete the file \"id\"")
+}
+
+// welcomeBack counts a copy that has started again as a host at once, with the rows of the tasks that it had. Else they would
+// be restored elsewhere in the moment that it takes to look at its topics and its disk.
+func welcomeBack(a *placement.App, bids map[record.MemberID]Bid) {
+	for m := range a.Hosts {
+		b := bids[m]
+		if !b.Offer.Preparing {
+			continue
+		}
+		b.Offer.Preparing, b.Offer.Rows = false, map[string]placement.Rows{}
+		for name, t := range a.Tasks {
+			if t.Member == m {
+				b.Offer.Rows[name] = placement.OldRows
+			}
+		}
+		bids[m] = b
+	}
+}
+
+// present is a table with only those of its hosts that are still there, and why the others are not. One that comes without
+// a table has ended all its lives, whatever the others think.
+func present(a *placement.App, bids map[record.MemberID]Bid) (*placement.App, map[record.MemberID]placement.Reason) {
+	is, lost := *a, map[record.MemberID]placement.Reason{}
+	is.Hosts = map[record.MemberID]placement.Host{}
+	for m, h := range a.Hosts {
+		switch b, there := bids[m]; {
+		case !there:
+			lost[m] = placement.HostOut
+		case b.Table != nil && b.Offer.Host.Run == h.Run:
+			is.Hosts[m] = h
+		}
+	}
+	return &is, lost
+}
+
+// admit hears the offers as a controller does, those first that have been here longer.
+func admit(app string, was *placement.App, bids map[record.MemberID]Bid) (
+	offers map[record.MemberID]placement.Offer, refused map[record.MemberID]error,
+) {
+	rank := func(m record.MemberID) int {
+		switch _, runs := was.Hosts[m]; {
+		case runs:
+			return 0
+		case bids[m].Table != nil:
+			return 1
+		}
+		return 2
+	}
+	offers, refused = map[record.MemberID]placement.Offer{}, map[record.MemberID]error{}
+	hosting, t := placement.NewHosting(time.Time{}, app), tableOf(app, was, nil)
+	for _, m := range slices.SortedFunc(maps.Keys(bids), func(a, b record.MemberID) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b))
+	}) {
+		if _, refused[m] = hosting.Hear(time.Time{}, t, bids[m].Offer); refused[m] == nil {
+			offers[m] = bids[m].Offer
+		} else {
+			delete(was.Hosts, m)
+		}
+	}
+	return offers, refused
+}
+
+// plan goes on until a step needs something of a host: each further one would cost a rebalance.
+func plan(app string, was *placement.App, heard placement.Heard, revision uint64) (is *placement.App) {
+	for range maxPlans {
+		is = placement.PlanTasks(tableOf(app, was, heard.Offers), app, heard)
+		is.Revision = revision
+		for name, t := range is.Tasks {
+			t.Epoch = cmp.Or(t.Epoch, revision)
+			is.Tasks[name] = t
+		}
+		if reflect.DeepEqual(is, was) {
+			break
+		}
+		was = is
+	}
+	return is
+}
+
+// tableOf is the cluster as the planner is to see it: hosts are all the members that it has.
+func tableOf(app string, a *placement.App, offers map[record.MemberID]placement.Offer) *placement.Table {
+	t := &placement.Table{Apps: map[string]*placement.App{app: a}, Members: map[record.MemberID]*placement.Member{}}
+	for m, o := range offers {
+		if !o.Preparing {
+			t.Members[m] = &placement.Member{ID: m}
+		}
+	}
+	return t
+}

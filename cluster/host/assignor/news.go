@@ -1,0 +1,49 @@
+package assignor
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/partition/placement"
+)
+
+// How long news wait for more of their kind before they cost a rebalance.
+const (
+	gatherMoves = 25 * time.Millisecond
+	// gatherLeaving lets a host that stops finish all its tasks and leave, unless one of them is slow.
+	gatherLeaving = time.Second
+)
+
+// news reports whether a plan would come out differently now that a host offers this, and how long that may wait. What
+// else has changed, that a standby has caught up for example, is told with the next join: every plan has one of each host.
+func news(a *placement.App, o placement.Offer) (wait time.Duration, there bool) {
+	if o.Preparing {
+		return 0, false
+	}
+	if !o.Host.Leaving && (a.Hosts[o.Member].Run != o.Host.Run || grown(a.Subs, o.Subs)) {
+		return 0, true
+	}
+	for name, t := range a.Tasks {
+		l, said := o.Lives[name]
+		switch {
+		case t.Next == o.Member && !t.Release && o.Rows[name] == placement.CurrentRows:
+			there = true
+		case t.Member != o.Member || !said || l.Epoch != t.Epoch:
+		case l.Released && (t.Release || o.Host.Leaving), l.Again && !t.Release, l.Crashes == 0 && t.Crashes > 0:
+			there = true
+		}
+	}
+	if o.Host.Leaving {
+		return gatherLeaving, there
+	}
+	return gatherMoves, there
+}
+
+// grown reports whether a host has found more tasks than the table has.
+func grown(was, is []placement.Sub) bool {
+	for n := range min(len(was), len(is)) {
+		if is[n].Tasks > was[n].Tasks {
+			return true
+		}
+	}
+	return false
+}

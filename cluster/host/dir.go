@@ -1,0 +1,95 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/engine/dirlock"
+)
+
+// What is in Config.Dir.
+const (
+	lockFile = "LOCK"
+	idFile   = "id" // the id of the copy, in decimal
+	stateDir = "state"
+)
+
+// maxSlots is how many copies of a program on one machine can do without Config.Dir.
+const maxSlots = 256
+
+// maxID keeps ids short enough to be read, and exact in any JSON.
+const maxID = 1e14
+
+// home is the directory of a host, which it has for itself.
+type home struct {
+	dir  string
+	lock *dirlock.Lock
+	id   record.MemberID
+}
+
+// takeHome takes dir, or where that is "" the first free one of the directories for name.
+func takeHome(dir, name string) (*home, error) {
+	if dir != "" {
+		return takeDir(dir)
+	}
+	if cache, err := os.UserCacheDir(); err == nil {
+		if h, err := takeSlot(filepath.Join(cache, "millstream", name)); err == nil {
+			return h, nil
+		}
+	}
+	return takeSlot(filepath.Join(os.TempDir(), fmt.Sprint("millstream-", os.Getuid()), name)) // a user without a home, as in containers
+}
+
+func takeSlot(below string) (h *home, err error) {
+	for slot := range maxSlots {
+		if h, err = takeDir(filepath.Join(below, strconv.Itoa(slot))); !errors.Is(err, dirlock.ErrTaken) {
+			break
+		}
+	}
+	return h, err
+}
+
+func takeDir(dir string) (*home, error) {
+	h := &home{dir: dir}
+	err := os.MkdirAll(dir, 0o700)
+	if err == nil {
+		h.lock, err = dirlock.Take(filepath.Join(dir, lockFile))
+	}
+	if err != nil {
+		return nil, fault.New(fault.StorageError, "take the directory %s: %w", dir, err).
+			WithHint("give each copy a Config.Dir of its own that it may write to")
+	}
+	if h.id, err = idIn(filepath.Join(dir, idFile)); err != nil {
+		return nil, errors.Join(fault.New(fault.StorageError, "keep the id of this copy: %w", err), h.lock.Release())
+	}
+	return h, nil
+}
+
+// idIn reads an id, or makes one. One that is lost costs only a wait for the session of the old one, so it is not synced.
+func idIn(file string) (record.MemberID, error) {
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, err
+	}
+	if id, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err == nil && id != 0 {
+		return record.MemberID(id), nil
+	}
+	id := 1 + rand.Uint64N(maxID)
+	return record.MemberID(id), os.WriteFile(file, fmt.Appendln(nil, id), 0o600)
+}
+
+// programName is the name of the running program.
+func programName() string {
+	if path, err := os.Executable(); err == nil {
+		return filepath.Base(path)
+	}
+	return "program"
+}

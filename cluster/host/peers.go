@@ -1,0 +1,192 @@
+package host
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	apphost "github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/host/assignor"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Copies ask each other by POST, with the JSON of a question, and get that of an answer.
+const (
+	rowPath  = "/v1/row"
+	pagePath = "/v1/page"
+)
+
+// The limits of that.
+const (
+	maxQuestionBytes = 1 << 20
+	maxAnswerBytes   = 128 << 20 // a page has one row at least, whatever its size
+	maxQuestions     = 64        // that are answered at a time; more wait
+	peerTime         = 10 * time.Second
+	peerIdle         = time.Minute
+)
+
+// question names the copy that it is meant for: another program may have its address by now.
+type question[Q any] struct {
+	To    record.MemberID
+	Query Q
+}
+
+type answer[A any] struct {
+	Answer  A
+	Refusal *assignor.Refusal
+}
+
+// peers is how a host asks the other copies for rows, and is asked.
+type peers struct {
+	client   *http.Transport
+	listener net.Listener // nil: it is not asked
+	address  string       // of that, as the others reach it
+	log      *slog.Logger
+	server   *http.Server
+
+	turns   chan struct{} // has one for each question that is being answered
+	serving sync.WaitGroup
+}
+
+// listen opens the listener, if there is to be one.
+func listen(c Config) (*peers, error) {
+	p := &peers{
+		client: &http.Transport{MaxIdleConnsPerHost: maxQuestions, IdleConnTimeout: peerIdle / 2, DisableCompression: true},
+		log:    c.Logger, turns: make(chan struct{}, maxQuestions),
+	}
+	if c.Listen == "" {
+		return p, nil
+	}
+	l, err := net.Listen("tcp", c.Listen)
+	if err != nil {
+		return nil, fault.New(fault.InvalidConfig, "host.Config.Listen: %w", err).WithHint("give each copy a port of its own, or port 0")
+	}
+	at := l.Addr().(*net.TCPAddr)
+	name := at.IP.String()
+	if machine, err := os.Hostname(); err == nil && at.IP.IsUnspecified() {
+		name = machine
+	}
+	p.listener, p.address = l, cmp.Or(c.Advertise, net.JoinHostPort(name, strconv.Itoa(at.Port)))
+	return p, nil
+}
+
+// serve begins to answer for the tasks that are here. It passes no question on.
+func (p *peers) serve(self record.MemberID, apps *apphost.Host) {
+	if p.listener == nil {
+		return
+	}
+	mux := http.NewServeMux()
+	mux.Handle("POST "+rowPath, answering(p.turns, self, apps.QueryRow))
+	mux.Handle("POST "+pagePath, answering(p.turns, self, apps.QueryPage))
+	p.server = &http.Server{
+		Handler: mux, ReadTimeout: peerTime, WriteTimeout: 2 * peerTime, IdleTimeout: peerIdle, MaxHeaderBytes: 8 << 10,
+		ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
+	}
+	p.serving.Go(func() {
+		if err := p.server.Serve(p.listener); err != http.ErrServerClosed {
+			p.log.Error("queries of other copies are not answered any more", "err", err)
+		}
+	})
+}
+
+func answering[Q, A any](turns chan struct{}, self record.MemberID, read func(context.Context, caller.Who, Q) (A, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case turns <- struct{}{}:
+			defer func() { <-turns }()
+		case <-r.Context().Done():
+			return
+		}
+		var q question[Q]
+		var a answer[A]
+		err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxQuestionBytes)).Decode(&q)
+		switch {
+		case err != nil:
+			err = fault.New(fault.InvalidRequest, "the question cannot be read: %w", err)
+		case q.To != self:
+			err = fault.New(fault.Unreachable, "another copy answers there")
+		default:
+			a.Answer, err = read(r.Context(), caller.Who{Remote: r.RemoteAddr}, q.Query)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		if err != nil {
+			a.Refusal = assignor.Refuse(err)
+			w.WriteHeader(fault.CodeOf(err).HTTP())
+		}
+		_ = json.NewEncoder(w).Encode(a) // who has asked is gone
+	}
+}
+
+// askPeer puts a query to the copy that has its task.
+func askPeer[A, Q any](ctx context.Context, p *peers, at place, path string, q Q) (A, error) {
+	var a answer[A]
+	if at.address == "" {
+		return a.Answer, fault.New(fault.InvalidConfig, "task %s lives at copy %d, which answers no queries", at.task, at.member).
+			WithHint("set Config.Listen in every copy, and Config.Advertise where the others reach it by another address")
+	}
+	err := p.post(ctx, "http://"+at.address+path, question[Q]{at.member, q}, &a)
+	if err == nil && a.Refusal != nil {
+		err = a.Refusal.Err()
+	}
+	switch code := fault.CodeOf(err); {
+	case err != nil && ctx.Err() != nil:
+		err = ctx.Err()
+	case code == fault.Unreachable, code == fault.UnknownApp, code == fault.Closing:
+		err = fault.New(fault.TaskNotRunning, "task %s lives at copy %d, which does not answer for it at %s: %v", at.task, at.member,
+			at.address, err).WithHint("ask again in a moment; if that copy runs, see to its Config.Advertise")
+	}
+	return a.Answer, err
+}
+
+func (p *peers) post(ctx context.Context, url string, question, answer any) error {
+	ctx, cancel := context.WithTimeout(ctx, peerTime)
+	defer cancel()
+	body, err := json.Marshal(question)
+	if err != nil {
+		return fmt.Errorf("encode a query: %w", err)
+	}
+	q, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
+	if err != nil {
+		return fault.New(fault.Unreachable, "%w", err)
+	}
+	q.Header["Idempotency-Key"] = nil // it is sent again where an idle connection was closed in that moment
+	a, err := p.client.RoundTrip(q)
+	if err != nil {
+		return fault.New(fault.Unreachable, "%w", err)
+	}
+	defer func() { _ = a.Body.Close() }()
+	if body, err = io.ReadAll(io.LimitReader(a.Body, maxAnswerBytes)); err == nil {
+		err = json.Unmarshal(body, answer)
+	}
+	if err != nil {
+		return fault.New(fault.Unreachable, "its answer (%s) cannot be read: %w", a.Status, err)
+	}
+	return nil
+}
+
+// close returns when no question reads rows any more.
+func (p *peers) close() {
+	switch {
+	case p.server != nil:
+		_ = p.server.Close()
+		p.serving.Wait()
+		for range maxQuestions {
+			p.turns <- struct{}{}
+		}
+	case p.listener != nil:
+		_ = p.listener.Close()
+	}
+	p.client.CloseIdleConnections()
+}

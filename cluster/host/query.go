@@ -1,0 +1,101 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/query"
+)
+
+var _ topology.Querier = (*Host)(nil)
+
+// waitPause is the time between two tries of a query that waits for its task.
+const waitPause = 20 * time.Millisecond
+
+// QueryRow reads one committed row of a store of an application that runs on this host; see topology.Get, which has types. A
+// row of another copy's task is asked for there. Errors are those of topology.Querier, and fault.InvalidConfig where that
+// copy has no Config.Listen.
+func (h *Host) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
+	return patiently(ctx, h, g.Wait, func() (query.Got, error) {
+		if at := h.placeOf(g.Target, g.Partition, g.Owner); at.member != 0 {
+			return askPeer[query.Got](ctx, h.peers, at, rowPath, g)
+		}
+		return h.apps.QueryRow(ctx, local, g)
+	})
+}
+
+// QueryPage reads one page of committed rows; see topology.Scan, which has types. A page ends where the tasks of its copy do.
+// Errors are those of QueryRow.
+func (h *Host) QueryPage(ctx context.Context, s query.Scan) (query.Page, error) {
+	first := s.Partition
+	if first == query.AnyPartition && s.Of == nil {
+		first = max(s.From.Partition, 0)
+	}
+	return patiently(ctx, h, s.Wait, func() (query.Page, error) {
+		if at := h.placeOf(s.Target, first, s.Of); at.member != 0 {
+			return askPeer[query.Page](ctx, h.peers, at, pagePath, s)
+		}
+		return h.apps.QueryPage(ctx, local, s)
+	})
+}
+
+// patiently asks again while the application or the task does not run, if it is to wait.
+func patiently[A any](ctx context.Context, h *Host, wait bool, ask func() (A, error)) (a A, err error) {
+	for {
+		last := err
+		if a, err = ask(); err != nil && last != nil && ctx.Err() != nil {
+			return a, last
+		}
+		code := fault.CodeOf(err)
+		if !wait || code != fault.UnknownApp && code != fault.TaskNotRunning || h.closing.Err() != nil || !pause(ctx, waitPause) {
+			return a, err
+		}
+	}
+}
+
+// pause waits; false: ctx has ended.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// place is a task at another copy.
+type place struct {
+	task    string
+	member  record.MemberID // 0: it is for this host to answer, or to say what is wrong
+	address string
+}
+
+// placeOf finds the task that has a partition of a store, or a key of it.
+func (h *Host) placeOf(of query.Target, p record.Partition, key []byte) place {
+	s := h.groups.standing(of.App)
+	for n, sub := range s.Table.Subs {
+		i := slices.IndexFunc(sub.Stores, func(s placement.Store) bool { return s.Name == of.Store })
+		if i < 0 {
+			continue
+		}
+		if p == query.AnyPartition {
+			spread := 0
+			for _, name := range sub.Stores[i].Feeds {
+				t, _ := h.kafka.Topic(local, name)
+				spread = max(spread, t.Partitions)
+			}
+			p = record.PartitionFor(key, cmp.Or(spread, sub.Tasks, 1))
+		}
+		name := placement.TaskName(n, p)
+		if m := s.Table.Tasks[name].Member; m != s.Self {
+			return place{of.App + "/" + name, m, s.Addresses[m]}
+		}
+	}
+	return place{}
+}

@@ -1,0 +1,136 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	apphost "github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/host/assignor"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Reset gives up all that an application has kept: its changelogs and repartition topics, its committed positions, and its
+// rows in this host's directory. Other copies wipe theirs when they meet the new changelogs. Its next Run begins like the first
+// one; output topics stay as they are. Without execute it only says what would be given up. An error may leave a part undone:
+// calling it again does the rest. Errors: fault.NonEmptyGroup while it runs anywhere, fault.UnknownApp where nothing is left.
+func (h *Host) Reset(ctx context.Context, name string, execute bool) (app.Reset, error) {
+	if name == "" {
+		return app.Reset{}, fault.New(fault.InvalidRequest, "no application is named")
+	}
+	held, err := h.groups.take(ctx, name)
+	if err != nil {
+		return app.Reset{}, err
+	}
+	defer h.groups.giveBack(held)
+	ctx, cancel := context.WithTimeout(ctx, holdTime)
+	defer cancel()
+	defer context.AfterFunc(h.closing, cancel)()
+	if err := h.kafka.Survey(ctx); err != nil {
+		return app.Reset{}, fmt.Errorf("list topics: %w", err)
+	}
+	return h.apps.ResetApp(ctx, local, name, execute)
+}
+
+// Commit implements apphost.Positions. A reset has no positions to take back in topics that it has deleted: they go with those.
+func (p *port) Commit(who caller.Who, c apphost.Commit, deadline time.Time, done func(error)) {
+	if _, reset := p.holder(c.Group); reset {
+		c.Positions = slices.DeleteFunc(slices.Clone(c.Positions), func(at apphost.Position) bool {
+			_, there := p.Topic(who, at.Topic)
+			return !there
+		})
+	}
+	p.Port.Commit(who, c, deadline, done)
+}
+
+// holdTime is the session of who resets an application. It sends no heartbeats, and has to be done by then.
+const holdTime = time.Minute
+
+// hold is a group that has one member whose protocol nobody else knows. So no host can join it, and it cannot be had while one is there.
+type hold struct {
+	to  *coordinator
+	who assignor.Who
+}
+
+// Hold implements apphost.Placement. Reset has the group before it asks.
+func (g *groups) Hold(_ caller.Who, app string, _, _ time.Time, done func(error)) {
+	if _, ok := g.holder(app); !ok {
+		done(fault.New(fault.NonEmptyGroup, "the group of application %q is not held", app))
+		return
+	}
+	done(nil)
+}
+
+func (g *groups) holder(app string) (assignor.Who, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if h := g.held[app]; h != nil {
+		return h.who, true
+	}
+	return assignor.Who{}, false
+}
+
+// take holds the group of an application.
+func (g *groups) take(ctx context.Context, app string) (*hold, error) {
+	g.mu.Lock()
+	if g.closed {
+		g.mu.Unlock()
+		return nil, ErrClosed
+	}
+	g.all.Add(1)
+	g.mu.Unlock()
+	to, err := g.coordinatorOf(app)
+	if err != nil {
+		g.all.Done()
+		return nil, err
+	}
+	to.protocol, to.session = fmt.Sprintf("millstream-reset-%x", rand.Uint64()), holdTime
+	to.instance = to.protocol
+	h := &hold{to: to}
+	if err := h.join(ctx); err != nil {
+		g.giveBack(h)
+		return nil, err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.held[app] = h
+	return h, nil
+}
+
+func (h *hold) join(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	nothing := kmsg.NewConsumerMemberMetadata()
+	for {
+		j := h.to.join(ctx, h.who.ID, nothing.AppendTo(nil))
+		err := j.Err
+		if err == nil {
+			h.who = j.Who
+			err = h.to.sync(ctx, assignor.Sync{Who: j.Who}).Err
+		}
+		switch code := fault.CodeOf(err); {
+		case code == fault.InconsistentGroupProtocol, err == nil && len(j.Entries) != 1:
+			return fault.New(fault.NonEmptyGroup, "application %q runs, or its group has other members", h.to.group).
+				WithHint("stop it everywhere first; a copy that was killed counts until its session is over")
+		case !code.Retryable() || !pause(ctx, assignor.Beat):
+			return err
+		}
+	}
+}
+
+func (g *groups) giveBack(h *hold) {
+	defer g.all.Done()
+	g.mu.Lock()
+	if g.held[h.to.group] == h {
+		delete(g.held, h.to.group)
+	}
+	g.mu.Unlock()
+	_ = h.to.leave(context.Background(), h.who) // else its session ends by itself
+	h.to.client.Close()
+}
