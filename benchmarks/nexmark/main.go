@@ -84,7 +84,7 @@ func (c settings) one(q query.Query) (map[string]float64, error) {
 	g := event.Defaults(c.seed)
 	return measured(topo, "event", func(p *player) error {
 		for n := range c.events {
-			if err := p.add(q, g.At(n)); err != nil {
+			if err := p.add(g.At(n)); err != nil {
 				return err
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ const batchRecords = 1000
 // player gives records to a topology that does not run yet.
 type player struct {
 	driver *topologytest.Driver
+	reads  []string                   // topics
 	ready  map[string][]record.Record // of each topic, that no batch holds yet
 	sent   map[string]int64
 }
@@ -43,7 +45,7 @@ func measured(
 	defer func() { err = errors.Join(err, t.end()) }()
 	d := topologytest.New(t, topo, topologytest.Tune(func(c *task.Config) { c.MaxDirtyBytes = dirtyBytes }))
 	d.Stop()
-	p := &player{driver: d, ready: map[string][]record.Record{}, sent: map[string]int64{}}
+	p := &player{driver: d, reads: topo.Graph().SourceTopics(), ready: map[string][]record.Record{}, sent: map[string]int64{}}
 	if err := fill(p); err != nil {
 		return nil, err
 	}
@@ -70,6 +72,11 @@ func measured(
 			return nil, fmt.Errorf("topic %s: %d of %d records are done", topic, c, n)
 		}
 	}
+	for why, n := range d.Passed() {
+		if strings.HasSuffix(why, ": late") {
+			return nil, fmt.Errorf("%d records were not worked on: %s", n, why)
+		}
+	}
 	// A run that is shorter than the kernel's tick is taken for one tick.
 	cpu := max(after-before, 10*time.Millisecond)
 	return map[string]float64{
@@ -80,12 +87,14 @@ func measured(
 }
 
 // add gives an event to the topic of its kind, if the query reads that.
-func (p *player) add(q query.Query, ev event.Event) error {
+func (p *player) add(ev event.Event) error {
 	switch {
-	case ev.Kind == event.KindBid:
+	case ev.Kind == event.KindBid && slices.Contains(p.reads, query.Bids.Name):
 		return put(p, query.Bids, ev.Bid.Auction, ev.Bid, ev.TimeMs)
-	case ev.Kind == event.KindAuction && q.Auctions:
+	case ev.Kind == event.KindAuction && slices.Contains(p.reads, query.Auctions.Name):
 		return put(p, query.Auctions, ev.Auction.ID, ev.Auction, ev.TimeMs)
+	case ev.Kind == event.KindPerson && slices.Contains(p.reads, query.Persons.Name):
+		return put(p, query.Persons, ev.Person.ID, ev.Person, ev.TimeMs)
 	}
 	return nil
 }

@@ -62,6 +62,9 @@ type Bid struct {
 	Extra   string
 }
 
+// Time is the event time; zero for the zero Person.
+func (p Person) Time() time.Time { return timeOf(p.TimeMs) }
+
 // Time is the event time; zero for the zero Auction.
 func (a Auction) Time() time.Time { return timeOf(a.TimeMs) }
 

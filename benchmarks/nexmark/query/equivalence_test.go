@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -39,6 +40,7 @@ var outputs = map[string]output{
 	"q5": {read: reading(OutQ5), table: true, repeats: func(got, want any) bool {
 		return got.(Hottest).Bids >= want.(Hottest).Bids
 	}},
+	"q8": {read: reading(OutQ8)}, "q11": {read: reading(OutQ11)}, "q19": {read: reading(OutQ19), table: true},
 	"q7": {read: reading(OutQ7), table: true},
 	"q17": {read: reading(OutQ17), table: true, repeats: func(got, want any) bool {
 		g, w := got.(Statistic), want.(Statistic)
@@ -125,6 +127,7 @@ func newWorld(group int64) world {
 	g.Rate, g.Group, g.Base = 200, group, time.Date(2015, 7, 15, 23, 59, 50, 0, time.UTC)
 	w := world{settings: Defaults(), partitions: 1, seed: 1}
 	w.settings.Grace, w.settings.Apart = g.Disorder()+5*time.Second, time.Hour
+	w.settings.Gap = time.Second // so that bidders have several sessions
 	for n := range int64(count) {
 		w.events = append(w.events, g.At(n))
 	}
@@ -150,7 +153,7 @@ func (w world) run(t *testing.T, q Query) []line {
 		if w.crashes && rng.IntN(20) == 0 {
 			d.LoseState()
 		}
-		send(d, q, left[:n])
+		send(d, topo.Graph().SourceTopics(), left[:n])
 		d.Advance(time.Duration(rng.IntN(60)) * time.Millisecond)
 		left = left[n:]
 	}
@@ -162,26 +165,37 @@ func (w world) run(t *testing.T, q Query) []line {
 			topologytest.SendRecord(d, Bids, over)
 		}
 	}
+	if q.Name == "q8" || q.Name == "q11" {
+		w.closeRepartitioned(d, topo)
+	}
 	d.Advance(time.Second)
 	return outputs[q.Name].read(d)
 }
 
-func send(d *topologytest.Driver, q Query, events []event.Event) {
+func send(d *topologytest.Driver, reads []string, events []event.Event) {
 	var bids []topology.Record[int64, event.Bid]
 	var auctions []topology.Record[int64, event.Auction]
+	var persons []topology.Record[int64, event.Person]
 	for _, ev := range events {
 		switch at := (topology.Meta{Time: time.UnixMilli(ev.TimeMs)}); ev.Kind {
 		case event.KindBid:
 			bids = append(bids, topology.Record[int64, event.Bid]{Key: ev.Bid.Auction, Value: ev.Bid, Meta: at})
+		case event.KindPerson:
+			persons = append(persons, topology.Record[int64, event.Person]{Key: ev.Person.ID, Value: ev.Person, Meta: at})
 		case event.KindAuction:
 			auctions = append(auctions,
 				topology.Record[int64, event.Auction]{Key: ev.Auction.ID, Value: ev.Auction, Meta: at})
 		}
 	}
-	if q.Auctions {
+	if slices.Contains(reads, Persons.Name) {
+		topologytest.SendBatch(d, Persons, persons...)
+	}
+	if slices.Contains(reads, Auctions.Name) {
 		topologytest.SendBatch(d, Auctions, auctions...)
 	}
-	topologytest.SendBatch(d, Bids, bids...)
+	if slices.Contains(reads, Bids.Name) {
+		topologytest.SendBatch(d, Bids, bids...)
+	}
 }
 
 // Goal: every query gives what an evaluator gets that sees all events at once; with disorder inside the
@@ -251,7 +265,7 @@ func TestEquivalenceControl(t *testing.T) {
 	}
 	w.settings.Grace, w.settings.Apart = 0, time.Second
 	for _, q := range All {
-		if q.Name != "q5" && q.Name != "q20" {
+		if q.Name != "q5" && q.Name != "q11" && q.Name != "q20" {
 			continue
 		}
 		want := evaluators[q.Name](w.events, w.settings)

@@ -28,9 +28,12 @@ var evaluators = map[string]func(events []event.Event, s Settings) []line{
 	}),
 	"q5":  hotItems,
 	"q7":  highestBids,
+	"q8":  newSellers,
+	"q11": userSessions,
 	"q14": eachBid(calculated),
 	"q17": statistics,
 	"q18": lastBids,
+	"q19": topTens,
 	"q20": expanded,
 	"q21": eachBid(channelled),
 	"q22": eachBid(func(b event.Bid) (any, bool) {

@@ -11,6 +11,8 @@ import (
 // The inputs. A bid has the key of its auction, so that both are in partitions of the same number. Their
 // time is that of the event.
 var (
+	Persons = topology.NewTopic("persons", serde.Int64, event.PersonSerde).
+		EventTime(func(r topology.Record[int64, event.Person]) time.Time { return r.Value.Time() })
 	Auctions = topology.NewTopic("auctions", serde.Int64, event.AuctionSerde).
 			EventTime(func(r topology.Record[int64, event.Auction]) time.Time { return r.Value.Time() })
 	Bids = topology.NewTopic("bids", serde.Int64, event.BidSerde).
@@ -19,8 +21,9 @@ var (
 
 // Settings say how the windows are.
 type Settings struct {
-	Window  time.Duration // of q5 and q7
+	Window  time.Duration // of q5, q7 and q8
 	Advance time.Duration // of q5
+	Gap     time.Duration // of q11's sessions
 	Grace   time.Duration // how far an event may come behind a later one and still count
 	Apart   time.Duration // how far an auction and its bids are apart at most, for q20
 }
@@ -28,28 +31,32 @@ type Settings struct {
 // Defaults are the settings that are usual, for events at 10,000 a second in order: all that is open at a
 // time are the last hundred auctions.
 func Defaults() Settings {
-	return Settings{Window: 10 * time.Second, Advance: 2 * time.Second, Grace: 4 * time.Second, Apart: 2 * time.Second}
+	return Settings{
+		Window: 10 * time.Second, Advance: 2 * time.Second, Gap: 10 * time.Second, Grace: 4 * time.Second, Apart: 2 * time.Second,
+	}
 }
 
-// Query is one query.
+// Query is one query. Its topology tells which inputs it reads.
 type Query struct {
-	Name     string
-	What     string
-	Auctions bool // it reads auctions too, not bids alone
-	Build    func(Settings) (*topology.Topology, error)
+	Name  string
+	What  string
+	Build func(Settings) (*topology.Topology, error)
 }
 
 // All is every query there is.
 var All = []Query{
-	{"q0", "pass every bid on", false, PassOn},
-	{"q1", "every bid in another currency", false, Convert},
-	{"q2", "bids on some auctions", false, Select},
-	{"q5", "auctions with the most bids, of the last windows", false, HotItems},
-	{"q7", "the highest bid of each window", false, HighestBid},
-	{"q14", "filter, and functions of a bid", false, Calculate},
-	{"q17", "statistics of an auction and day", false, Statistics},
-	{"q18", "the last bid of a bidder on an auction", false, LastBid},
-	{"q20", "bids with their auctions, of one category", true, Expand},
-	{"q21", "channel id by pattern", false, ChannelID},
-	{"q22", "directories of the URL", false, Directories},
+	{"q0", "pass every bid on", PassOn},
+	{"q1", "every bid in another currency", Convert},
+	{"q2", "bids on some auctions", Select},
+	{"q5", "auctions with the most bids, of the last windows", HotItems},
+	{"q7", "the highest bid of each window", HighestBid},
+	{"q8", "persons who open auctions in the window in which they register", NewSellers},
+	{"q11", "bids of each session of a bidder", UserSessions},
+	{"q14", "filter, and functions of a bid", Calculate},
+	{"q17", "statistics of an auction and day", Statistics},
+	{"q18", "the last bid of a bidder on an auction", LastBid},
+	{"q19", "the ten highest bids of each auction", TopTen},
+	{"q20", "bids with their auctions, of one category", Expand},
+	{"q21", "channel id by pattern", ChannelID},
+	{"q22", "directories of the URL", Directories},
 }

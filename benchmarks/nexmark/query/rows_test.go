@@ -33,6 +33,7 @@ func FuzzDecode(f *testing.F) {
 		&Hottest{Bids: 3, Auctions: []int64{1000, 1001}}, &Split{1, 2, 3, "a", "b", "c", "d"}, &Statistic{Bids: 1},
 		&Expanded{event.Bid{Auction: 1, Extra: "x"}, event.Auction{ID: 1, Extra: "y"}}, &AuctionDay{-1, 1},
 		&Calculated{Auction: 1, When: "dayTime", Extra: "c", Cs: 1},
+		&NewSeller{Name: "a", Auctions: 1}, &Visit{1, 2, 3}, &TopBids{[]event.Bid{{Cents: 2, Extra: "x"}, {Cents: 1}}},
 	}
 	for _, r := range rows {
 		f.Add(r.AppendTo(nil))
@@ -42,6 +43,9 @@ func FuzzDecode(f *testing.F) {
 		again(t, event.Serde[Split](), b)
 		again(t, event.Serde[Statistic](), b)
 		again(t, event.Serde[Expanded](), b)
+		again(t, event.Serde[NewSeller](), b)
+		again(t, event.Serde[Visit](), b)
+		again(t, event.Serde[TopBids](), b)
 		again(t, auctionDays, b)
 		again(t, bidderAuctions, b)
 		again(t, event.Serde[Calculated](), b)
