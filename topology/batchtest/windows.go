@@ -15,11 +15,7 @@ const gap = 15
 
 var perSession = topology.SessionKV("per-session", serde.String, serde.Int64)
 
-// sessions have MaxDisorder and the gap as their grace: so none is over while a record can come that belongs to it.
 func sessions(grace time.Duration) topology.SessionWindows {
-	if grace > 0 {
-		grace += gap * ms
-	}
 	return topology.Sessions(gap * ms).Grace(grace)
 }
 
