@@ -1,0 +1,44 @@
+package venue
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"time"
+)
+
+// Process is Start for a job in another process, which has to end when its standard input does: then it does not outlive this one.
+// stop ends that input, or with kill the process. What the process prints goes to the standard error.
+func (v *Venue) Process(ctx context.Context, name string, cmd *exec.Cmd, kill bool) (stop func() error) {
+	return v.Go(ctx, name, func(ctx context.Context) error {
+		cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
+		cmd.Env = append(cmd.Environ(), "TMPDIR="+v.dir) // one that is killed leaves nothing behind
+		input, err := cmd.StdinPipe()
+		if err != nil {
+			return err
+		}
+		if err := cmd.Start(); err != nil {
+			return err
+		}
+		ended := make(chan error, 1)
+		go func() { ended <- cmd.Wait() }()
+		select {
+		case err := <-ended:
+			return errors.Join(errors.New("it has ended by itself"), err)
+		case <-ctx.Done():
+		}
+		if !kill {
+			_ = input.Close() // it fails only where the process has ended
+			select {
+			case err := <-ended:
+				return err
+			case <-time.After(Patience):
+				err = errors.New("it did not end with its input, and was killed")
+			}
+		}
+		_ = cmd.Process.Kill() // the same
+		<-ended
+		return err
+	})
+}
