@@ -62,6 +62,7 @@ func TestBatchSeesLateRecords(t *testing.T) {
 			"regroupedWindows",
 			"sessions", "finalSessions", "regroupedSessions", "suppressedSessions", "cogroupSessions",
 			"sliding", "finalSliding", "cogroupSliding",
+			"outerJoinStream", "versionedTable", "joinAsOf",
 		}, name)
 		if differ[name] != timed {
 			t.Errorf("%s differs: %v", name, differ[name])

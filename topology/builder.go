@@ -202,7 +202,7 @@ func (b *Builder) checkOptions(at callSite, who string, o *nodeOptions, knows sp
 	if o.calls != nil {
 		b.fault(at, "%s does not take the options of Async", who)
 	}
-	for s := optEmitFinal; s <= optLate; s <<= 1 {
+	for s := optEmitFinal; s != 0; s <<= 1 {
 		if o.given&s&^knows != 0 {
 			b.fault(at, "%s does not take the option %s", who, specialNames[s])
 		}

@@ -50,6 +50,10 @@ func GlobalTableFrom[K, V any](b *Builder, t Topic[K, V], store Store[K, V]) Glo
 		b.faults = append(b.faults, refused(at, "the global table of topic %s has no store with a usable name: %w", t.Name, err).
 			WithHint("declare one with topology.KV"))
 	}
+	if store.spec.versioned {
+		b.faults = append(b.faults, refused(at, "the store of %s is versioned, but a global table follows no event time", n.Name).
+			WithHint("declare one with topology.KV"))
+	}
 	missing := store.missing(b.json)
 	for _, err := range missing {
 		b.fault(at, "%s: %w", n.Name, err)

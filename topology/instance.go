@@ -23,6 +23,8 @@ type instance struct {
 	closed bool
 	calls  *callSet // nil without an Async
 
+	versioned map[*plan.Store]*versions // see versionsOf
+
 	schedules []*schedule
 	timers    []func(streamTime int64) error // called when stream time, in ms, has moved on
 	resets    []func() error                 // called before a record is tried again

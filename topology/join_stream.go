@@ -27,7 +27,7 @@ func Within(d time.Duration) JoinWindows { return join.Within(d) }
 func JoinStream[K, L, R, O any](
 	l Stream[K, L], r Stream[K, R], w JoinWindows, name string, f func(L, R) O, opts ...Option,
 ) Stream[K, O] {
-	call := func(_ *instance, l *Record[K, L], r *Record[K, R], _ bool) (O, error) {
+	call := func(_ *instance, l *Record[K, L], r *Record[K, R], _, _ bool) (O, error) {
 		return f(l.Value, r.Value), nil
 	}
 	return joinStreams(l, r, w, name, streamJoin[K, L, R, O]{kind: "joinStream", f: f, call: call}, opts)
@@ -39,7 +39,7 @@ func JoinStream[K, L, R, O any](
 func LeftJoinStream[K, L, R, O any](
 	l Stream[K, L], r Stream[K, R], w JoinWindows, name string, f func(l L, r R, ok bool) O, opts ...Option,
 ) Stream[K, O] {
-	call := func(_ *instance, l *Record[K, L], r *Record[K, R], ok bool) (O, error) {
+	call := func(_ *instance, l *Record[K, L], r *Record[K, R], _, ok bool) (O, error) {
 		return f(l.Value, r.Value, ok), nil
 	}
 	how := streamJoin[K, L, R, O]{kind: "leftJoinStream", left: true, f: f, call: call}
@@ -52,7 +52,7 @@ func TryJoinStream[K, L, R, O any](
 	l Stream[K, L], r Stream[K, R], w JoinWindows, name string,
 	f func(context.Context, Record[K, L], Record[K, R]) (O, error), opts ...Option,
 ) Stream[K, O] {
-	call := func(in *instance, l *Record[K, L], r *Record[K, R], _ bool) (O, error) {
+	call := func(in *instance, l *Record[K, L], r *Record[K, R], _, _ bool) (O, error) {
 		return f(in.ctx, *l, *r)
 	}
 	return joinStreams(l, r, w, name, streamJoin[K, L, R, O]{kind: "tryJoinStream", f: f, call: call}, opts)
@@ -63,20 +63,44 @@ func TryLeftJoinStream[K, L, R, O any](
 	l Stream[K, L], r Stream[K, R], w JoinWindows, name string,
 	f func(ctx context.Context, l Record[K, L], r Record[K, R], ok bool) (O, error), opts ...Option,
 ) Stream[K, O] {
-	call := func(in *instance, l *Record[K, L], r *Record[K, R], ok bool) (O, error) {
+	call := func(in *instance, l *Record[K, L], r *Record[K, R], _, ok bool) (O, error) {
 		return f(in.ctx, *l, *r, ok)
 	}
 	how := streamJoin[K, L, R, O]{kind: "tryLeftJoinStream", left: true, f: f, call: call}
 	return joinStreams(l, r, w, name, how, opts)
 }
 
-// streamJoin is what the forms of a join of streams differ in. call gets an empty right record where ok is
-// false.
+// OuterJoinStream is JoinStream with a result for the records of either side that meet nobody, too: f is called once with
+// such a record alone when its window is over, and the result has its time. A record without a key meets nobody at once.
+func OuterJoinStream[K, L, R, O any](
+	l Stream[K, L], r Stream[K, R], w JoinWindows, name string, f func(Opt[L], Opt[R]) O, opts ...Option,
+) Stream[K, O] {
+	call := func(_ *instance, l *Record[K, L], r *Record[K, R], hasL, hasR bool) (O, error) {
+		return f(Opt[L]{l.Value, hasL}, Opt[R]{r.Value, hasR}), nil
+	}
+	how := streamJoin[K, L, R, O]{kind: "outerJoinStream", left: true, right: true, f: f, call: call}
+	return joinStreams(l, r, w, name, how, opts)
+}
+
+// TryOuterJoinStream is OuterJoinStream with whole records and an error; see TryJoinStream.
+func TryOuterJoinStream[K, L, R, O any](
+	l Stream[K, L], r Stream[K, R], w JoinWindows, name string,
+	f func(context.Context, Opt[Record[K, L]], Opt[Record[K, R]]) (O, error), opts ...Option,
+) Stream[K, O] {
+	call := func(in *instance, l *Record[K, L], r *Record[K, R], hasL, hasR bool) (O, error) {
+		return f(in.ctx, Opt[Record[K, L]]{*l, hasL}, Opt[Record[K, R]]{*r, hasR})
+	}
+	how := streamJoin[K, L, R, O]{kind: "tryOuterJoinStream", left: true, right: true, f: f, call: call}
+	return joinStreams(l, r, w, name, how, opts)
+}
+
+// streamJoin is what the forms of a join of streams differ in: left and right say that a record of that side alone is
+// enough. call gets an empty record for a side that is not there.
 type streamJoin[K, L, R, O any] struct {
-	kind string
-	left bool
-	f    any // the user's function
-	call func(in *instance, l *Record[K, L], r *Record[K, R], ok bool) (O, error)
+	kind        string
+	left, right bool
+	f           any // the user's function
+	call        func(in *instance, l *Record[K, L], r *Record[K, R], hasL, hasR bool) (O, error)
 }
 
 func joinStreams[K, L, R, O any](

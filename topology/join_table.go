@@ -12,6 +12,9 @@ import (
 //
 // Where the key was changed before, the stream goes through a repartition topic, named by Named or else
 // "<table's store>-join". Topic and table have to have the same number of partitions.
+//
+// In a table of VersionedKV a record finds the row that held at its own event time. One from before the history, of whose
+// time the table has nothing left, is late: it is counted and goes to the output of LateTo. See also JoinGrace.
 func JoinTable[K, L, R, O any](s Stream[K, L], t Table[K, R], f func(L, R) O, opts ...Option) Stream[K, O] {
 	call := func(_ *instance, l *Record[K, L], r R, _ bool) (O, error) { return f(l.Value, r), nil }
 	return joinTable(s, t, tableJoin[K, L, R, O]{kind: "joinTable", f: f, call: call}, opts)
@@ -59,7 +62,7 @@ func joinTable[K, L, R, O any](
 	o := gather(opts)
 	learnKey(s, t.key)
 	s = partitioned(s, o.after(t.name+"-join"))
-	n := s.b.add(how.kind, o, optPartitions)
+	n := s.b.add(how.kind, o, optPartitions|optLateTo|optJoinGrace)
 	n.pure, n.meets = true, true
 	s.b.needs(n, how.f)
 	out := Stream[K, O]{&stream[K, O]{b: s.b, from: n, key: s.key}}
@@ -68,10 +71,19 @@ func joinTable[K, L, R, O any](
 		return out
 	}
 	sameKeys(s.b, n, s.from, s.key, t.from, t.key)
-	s.attach(n, func(in *instance) flow[K, L] {
-		j := &tableJoiner[K, L, R, O]{in: in, node: n.Node, how: how, look: t.look(in), next: out.flow(in)}
-		return j.take
-	})
+	open := func(in *instance) *tableJoiner[K, L, R, O] {
+		return &tableJoiner[K, L, R, O]{in: in, node: n.Node, how: how, look: t.look(in), next: out.flow(in)}
+	}
+	switch {
+	case t.past != nil:
+		joinAsOf(s, t, n, o, open)
+	case o.given&(optLateTo|optJoinGrace) != 0:
+		s.b.faults = append(s.b.faults, refused(n.at, "%s takes JoinGrace and LateTo only with a table that keeps versions", n.Name).
+			WithHint("declare the store of the table with topology.VersionedKV"))
+		fallthrough
+	default:
+		s.attach(n, func(in *instance) flow[K, L] { return open(in).take })
+	}
 	t.feeds(n)
 	return out
 }
@@ -107,6 +119,11 @@ func (j *tableJoiner[K, L, R, O]) take(l *Record[K, L]) error {
 	case !j.how.left:
 		return j.in.skip(j.node, whyNullKey)
 	}
+	return j.result(l, r, found)
+}
+
+// result gives out what comes of a record and of what it has found.
+func (j *tableJoiner[K, L, R, O]) result(l *Record[K, L], r R, found bool) error {
 	if !found && !j.how.left {
 		return nil
 	}

@@ -64,6 +64,7 @@ func mapTable[K, V, W any](t Table[K, V], how tableMap[K, V, W], opts []Option) 
 			return w, ms, ok, err
 		}
 	}
+	out.past = derivedPast(t.past, func(in *instance, k K, v V) (W, bool, error) { return how.row(in, n, k, v, false) })
 	t.attach(n, func(in *instance) tableFlow[K, V] {
 		next := out.flow(in)
 		var mapped change[K, W]

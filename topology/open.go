@@ -32,6 +32,9 @@ func Open[K, V any](ctx StoreContext, store Store[K, V]) (*KeyValue[K, V], error
 	if err != nil {
 		return nil, err
 	}
+	if s.Versions != nil {
+		return nil, fault.New(fault.InvalidRequest, "store %q keeps versions", s.Name).WithHint("open it with topology.OpenVersioned")
+	}
 	return &KeyValue[K, V]{
 		in: in, rows: openRows(in, s, store.decl), lo: newEncoder(store.key), hi: newEncoder(store.key),
 	}, in.openErr

@@ -76,21 +76,25 @@ type nodeOptions struct {
 	uses       []StoreHandle
 	lateLeft   any // *Stream[K, V] to fill in
 	lateRight  any
+	joinGrace  time.Duration
 }
 
 // special is options that only some operators know.
-type special uint8
+type special uint16
 
 const (
 	optEmitFinal special = 1 << iota
 	optPartitions
 	optUsing
 	optLate
+	optLateTo
+	optJoinGrace
+	optSameKey
 )
 
 var specialNames = map[special]string{
 	optEmitFinal: "EmitFinal", optPartitions: "Partitions", optUsing: "Using",
-	optLate: "LateLeft or LateRight",
+	optLate: "LateLeft or LateRight", optLateTo: "LateTo", optJoinGrace: "JoinGrace", optSameKey: "SameKey",
 }
 
 func specialOption(s special, f func(*nodeOptions)) Option {

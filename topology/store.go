@@ -36,6 +36,9 @@ type decl[K, V any] struct {
 type storeSpec struct {
 	inMemory, changelogOff bool
 	windows                Windows // zero: not given
+
+	versioned bool // see VersionedKV
+	history   time.Duration
 }
 
 func (s storeSpec) same(o storeSpec) bool {
@@ -318,6 +321,9 @@ func (b *Builder) own(n *node, h StoreHandle, retention time.Duration) *declared
 	}
 	b.stores[h.Name()] = d
 	n.Stores = append(n.Stores, d.Store)
+	if h.kept().versioned {
+		b.ownHistory(n, d)
+	}
 	return d
 }
 

@@ -12,7 +12,7 @@ import (
 // Flags of a buffered record, the first byte of its row.
 const (
 	flagMet     = 0 // it has met somebody, or does not wait for anybody
-	flagWaiting = 1 // a left record that has met nobody yet; the index has it too
+	flagWaiting = 1 // it has met nobody yet, and is given out if that stays so; the index has it too
 )
 
 // noTime is later than any record, and far from the end of the numbers.
@@ -26,21 +26,25 @@ type buffer[K, V any] struct {
 	side   join.Side
 	layout join.Layout
 	late   flow[K, V]
+	alone  flow[K, V] // takes the records that have met nobody; nil: the join has no use for them
 
 	row     []byte // a row key
 	value   []byte // a row
 	lo, hi  []byte // bounds of a range
 	rec     Record[K, V]
 	expired int64 // the first segment that has not expired
+	waiting int64 // no record before this time waits for a partner
 	number  uint32
 	failed  error // within a walk
 
 	visitLast, visitExpired func(key, row []byte) bool
+	visitIndex, visitNext   func(key, row []byte) bool
 }
 
 func newBuffer[K, V any](rows *rowsOf[K, V], side join.Side, late flow[K, V]) *buffer[K, V] {
 	b := &buffer[K, V]{rows: rows, side: side, layout: join.LayoutFor(side.Retention()), late: late}
 	b.visitLast, b.visitExpired = b.noteLast, b.expireRow
+	b.visitIndex, b.visitNext = b.giveUpRow, b.noteNext
 	return b
 }
 
@@ -149,32 +153,25 @@ type streamJoiner[K, L, R, O any] struct {
 	met     bool
 	refused bool
 
-	waiting               int64 // no left record before this time waits for a partner
-	nobody                Record[K, R]
+	noLeft                Record[K, L]
+	noRight               Record[K, R]
 	visitRight, visitLeft func(key, row []byte) bool
-	visitIndex, visitNext func(key, row []byte) bool
 }
 
 func (j *streamJoiner[K, L, R, O]) start() {
 	j.visitRight, j.visitLeft = j.meetRight, j.meetLeft
-	j.visitIndex, j.visitNext = j.giveUpRow, j.noteNext
 	j.in.timers, j.in.resets = append(j.in.timers, j.advance), append(j.in.resets, j.reset)
 	if j.how.left {
-		j.in.waits = append(j.in.waits, j.due)
+		j.left.alone, j.in.waits = j.leftAlone, append(j.in.waits, j.left.due)
 	}
-}
-
-// due is when the first left record that has met nobody is given out.
-func (j *streamJoiner[K, L, R, O]) due() (ms int64, ok bool, err error) {
-	if err := j.findWaiting(0); err != nil || j.waiting == noTime {
-		return 0, false, err
+	if j.how.right {
+		j.right.alone, j.in.waits = j.rightAlone, append(j.in.waits, j.right.due)
 	}
-	return j.left.side.OverAt(j.waiting), true, nil
 }
 
 // reset forgets how far rows have been given out and removed: the next walks find out.
 func (j *streamJoiner[K, L, R, O]) reset() error {
-	j.waiting, j.left.expired, j.right.expired = 0, 0, 0
+	j.left.waiting, j.right.waiting, j.left.expired, j.right.expired = 0, 0, 0, 0
 	return nil
 }
 
@@ -207,197 +204,133 @@ func prepare[K, V, L, R, O any](
 }
 
 func (j *streamJoiner[K, L, R, O]) takeLeft(l *Record[K, L]) error {
-	if j.how.left && l.NullKey && !l.NullValue {
-		j.nobody = Record[K, R]{Key: l.Key, NullKey: true, Meta: Meta{Offset: -1}}
-		return j.result(l, &j.nobody, false, &l.Meta)
-	}
-	ok, err := prepare(j, j.left, l)
-	if err != nil || !ok {
-		return err
-	}
-	ms := l.Time.UnixMilli()
 	j.newL, j.newR = l, nil
-	if err := j.right.find(j.key, j.left.side, ms, j.visitRight); err != nil || j.refused {
-		return err
-	}
-	number, err := j.left.place(j.key, ms)
-	if err != nil {
-		return err
-	}
-	flag := byte(flagMet)
-	if j.how.left && !j.met {
-		flag = flagWaiting
-	}
-	if err := j.left.keep(flag, l.Value); err != nil || flag == flagMet {
-		return j.stopped(err)
-	}
-	j.waiting = min(j.waiting, ms)
-	j.left.row = join.AppendIndex(j.left.row[:0], j.key, ms, number)
-	return j.left.rows.wrap("write", j.left.rows.Put(j.left.row, []byte{}))
+	return takeSide(j, j.left, j.right, l, j.visitRight)
 }
 
 func (j *streamJoiner[K, L, R, O]) takeRight(r *Record[K, R]) error {
-	ok, err := prepare(j, j.right, r)
+	j.newL, j.newR = nil, r
+	return takeSide(j, j.right, j.left, r, j.visitLeft)
+}
+
+// takeSide lets a record meet those of the other side, and keeps it in its own.
+func takeSide[K, V, W, L, R, O any](
+	j *streamJoiner[K, L, R, O], own *buffer[K, V], other *buffer[K, W], r *Record[K, V], meet func(key, row []byte) bool,
+) error {
+	if own.alone != nil && r.NullKey && !r.NullValue {
+		return own.alone(r)
+	}
+	ok, err := prepare(j, own, r)
 	if err != nil || !ok {
 		return err
 	}
 	ms := r.Time.UnixMilli()
-	j.newL, j.newR = nil, r
-	if err := j.left.find(j.key, j.right.side, ms, j.visitLeft); err != nil || j.refused {
+	if err := other.find(j.key, own.side, ms, meet); err != nil || j.refused {
 		return err
 	}
-	if _, err := j.right.place(j.key, ms); err != nil {
+	number, err := own.place(j.key, ms)
+	if err != nil {
 		return err
 	}
-	return j.stopped(j.right.keep(flagMet, r.Value))
-}
-
-func (j *streamJoiner[K, L, R, O]) stopped(err error) error {
-	if err == nil {
+	flag := byte(flagMet)
+	if own.alone != nil && !j.met {
+		flag = flagWaiting
+	}
+	if err := own.keep(flag, r.Value); err != nil {
+		return j.in.stopped(j.node, err)
+	}
+	if flag == flagMet {
 		return nil
 	}
-	return j.in.stopped(j.node, err)
+	return own.wait(j.key, ms, number)
 }
 
 // meetRight joins the left record that came with a right one that was there.
 func (j *streamJoiner[K, L, R, O]) meetRight(rowKey, row []byte) bool {
-	ms, _, err := join.SplitKey(rowKey)
-	if err == nil {
-		if j.right.side.Over(ms, j.in.streamMs()) {
-			return true
-		}
-		if err = j.right.read(j.newL.Key, ms, row); err == nil {
-			err = j.result(j.newL, &j.right.rec, true, &j.right.rec.Meta)
-		}
+	open, err := j.right.meet(j.newL.Key, j.key, rowKey, row, j.in.streamMs())
+	if open {
+		j.met, err = true, j.pair(j.newL, &j.right.rec, &j.right.rec.Meta)
 	}
-	j.met, j.right.failed = true, err
+	j.right.failed = err
 	return err == nil && !j.refused
 }
 
-// meetLeft joins the right record that came with a left one that was there, which need not wait any more.
+// meetLeft joins the right record that came with a left one that was there.
 func (j *streamJoiner[K, L, R, O]) meetLeft(rowKey, row []byte) bool {
-	j.left.failed = j.meetOneLeft(rowKey, row)
-	return j.left.failed == nil && !j.refused
+	open, err := j.left.meet(j.newR.Key, j.key, rowKey, row, j.in.streamMs())
+	if open {
+		j.met, err = true, j.pair(&j.left.rec, j.newR, &j.left.rec.Meta)
+	}
+	j.left.failed = err
+	return err == nil && !j.refused
 }
 
-func (j *streamJoiner[K, L, R, O]) meetOneLeft(rowKey, row []byte) error {
-	b := j.left
+// meet makes rec the record of a row, which need not wait any more. open is false where its window is over.
+func (b *buffer[K, V]) meet(k K, key, rowKey, row []byte, streamTime int64) (open bool, err error) {
 	ms, number, err := join.SplitKey(rowKey)
-	if err != nil {
-		return b.rows.wrap("walk", err)
+	if err != nil || b.side.Over(ms, streamTime) {
+		return false, b.rows.wrap("walk", err)
 	}
-	if b.side.Over(ms, j.in.streamMs()) {
-		return nil
+	if err := b.read(k, ms, row); err != nil || row[0] != flagWaiting {
+		return err == nil, err
 	}
-	if err := b.read(j.newR.Key, ms, row); err != nil {
-		return err
+	b.value = append(b.value[:0], row...)
+	b.value[0] = flagMet
+	if err := b.rows.Put(rowKey, b.value); err != nil {
+		return false, b.rows.wrap("write", err)
 	}
-	if row[0] == flagWaiting {
-		b.value = append(b.value[:0], row...)
-		b.value[0] = flagMet
-		if err := b.rows.Put(rowKey, b.value); err != nil {
-			return b.rows.wrap("write", err)
-		}
-		b.row = join.AppendIndex(b.row[:0], j.key, ms, number)
-		if err := b.rows.remove(b.row); err != nil {
-			return err
-		}
-	}
-	return j.result(&b.rec, j.newR, true, &b.rec.Meta)
+	b.row = join.AppendIndex(b.row[:0], key, ms, number)
+	err = b.rows.remove(b.row)
+	return err == nil, err
 }
 
-// result gives out one pair, or a left record alone. It carries what the record carries that came, and the
-// later time; other is the meta of the record that was there.
-func (j *streamJoiner[K, L, R, O]) result(l *Record[K, L], r *Record[K, R], ok bool, other *Meta) error {
-	v, err := j.how.call(j.in, l, r, ok)
-	if err != nil {
+// pair gives out one pair. It carries what the record carries that came, and the later time; other is the meta of the
+// record that was there.
+func (j *streamJoiner[K, L, R, O]) pair(l *Record[K, L], r *Record[K, R], other *Meta) error {
+	j.out = Record[K, O]{Key: l.Key, Meta: *j.meta}
+	if other.Time.After(j.out.Time) {
+		j.out.Time = other.Time
+	}
+	return j.result(l, r, true, true)
+}
+
+func (j *streamJoiner[K, L, R, O]) leftAlone(l *Record[K, L]) error {
+	j.noRight = Record[K, R]{Key: l.Key, NullKey: l.NullKey, Meta: Meta{Offset: -1}}
+	j.out = Record[K, O]{Key: l.Key, NullKey: l.NullKey, Meta: l.Meta}
+	return j.result(l, &j.noRight, true, false)
+}
+
+func (j *streamJoiner[K, L, R, O]) rightAlone(r *Record[K, R]) error {
+	j.noLeft = Record[K, L]{Key: r.Key, NullKey: r.NullKey, Meta: Meta{Offset: -1}}
+	j.out = Record[K, O]{Key: r.Key, NullKey: r.NullKey, Meta: r.Meta}
+	return j.result(&j.noLeft, r, false, true)
+}
+
+// result completes out by the user's function, and gives it out.
+func (j *streamJoiner[K, L, R, O]) result(l *Record[K, L], r *Record[K, R], hasL, hasR bool) (err error) {
+	if j.out.Value, err = j.how.call(j.in, l, r, hasL, hasR); err != nil {
 		j.refused = true
 		return j.in.rt.Refuse(StageProcess, j.node, err)
-	}
-	j.out = Record[K, O]{Key: l.Key, Value: v, NullKey: l.NullKey, Meta: l.Meta}
-	if ok {
-		j.out.Meta = *j.meta
-		if other.Time.After(j.out.Time) {
-			j.out.Time = other.Time
-		}
 	}
 	return j.next(&j.out)
 }
 
-// advance gives out left records whose window is over, and removes what has expired.
-func (j *streamJoiner[K, L, R, O]) advance(streamTime int64) error {
-	if j.how.left && j.left.side.Over(j.waiting, streamTime) {
-		if err := j.giveUp(streamTime); err != nil {
-			return err
+// advance gives out the records that have met nobody and whose window is over, those of both sides in the order of their
+// times, and removes what has expired.
+func (j *streamJoiner[K, L, R, O]) advance(streamTime int64) (err error) {
+	for err == nil {
+		l, r := j.left.overdue(streamTime), j.right.overdue(streamTime)
+		switch {
+		case l == noTime && r == noTime:
+			if err := j.left.expire(streamTime); err != nil {
+				return err
+			}
+			return j.right.expire(streamTime)
+		case l <= r:
+			err = j.left.giveUp(streamTime, r)
+		default:
+			err = j.right.giveUp(streamTime, l-1)
 		}
 	}
-	if err := j.left.expire(streamTime); err != nil {
-		return err
-	}
-	return j.right.expire(streamTime)
-}
-
-// giveUp gives out the left records that have met nobody, in the order of their times and of their keys'
-// bytes, and finds out which of the others is the next.
-func (j *streamJoiner[K, L, R, O]) giveUp(streamTime int64) error {
-	b := j.left
-	over := b.side.LastOver(streamTime) + 1
-	b.lo, b.hi = join.AppendIndexTime(b.lo[:0], 0), join.AppendIndexTime(b.hi[:0], over)
-	b.failed = nil
-	if err := b.rows.Range(b.lo, b.hi, false, j.visitIndex); err != nil {
-		return b.rows.wrap("walk", err)
-	}
-	if b.failed != nil {
-		return b.failed
-	}
-	return j.findWaiting(over)
-}
-
-// findWaiting finds the first left record from a time on that has met nobody.
-func (j *streamJoiner[K, L, R, O]) findWaiting(from int64) error {
-	b := j.left
-	j.waiting, b.lo = noTime, join.AppendIndexTime(b.lo[:0], from)
-	return b.rows.wrap("walk", b.rows.Range(b.lo, nil, false, j.visitNext))
-}
-
-func (j *streamJoiner[K, L, R, O]) noteNext(index, _ []byte) bool {
-	if _, ms, _, err := join.SplitIndex(index); err == nil {
-		j.waiting = ms
-	}
-	return false
-}
-
-func (j *streamJoiner[K, L, R, O]) giveUpRow(index, _ []byte) bool {
-	j.left.failed = j.giveUpOne(index)
-	return j.left.failed == nil
-}
-
-func (j *streamJoiner[K, L, R, O]) giveUpOne(index []byte) error {
-	b := j.left
-	key, ms, number, err := join.SplitIndex(index)
-	if err != nil {
-		return b.rows.wrap("walk", err)
-	}
-	b.row = b.layout.AppendKey(b.row[:0], key, ms, number)
-	row, ok, err := b.rows.Get(b.row)
-	if err != nil {
-		return b.rows.wrap("read", err)
-	}
-	if ok {
-		k, err := b.rows.keySerde.Decode(key, b.rows.keyInfo)
-		if err != nil {
-			return b.rows.wrap("decode a key of", err)
-		}
-		if err := b.read(k, ms, row); err != nil {
-			return err
-		}
-		if err := b.rows.remove(b.row); err != nil {
-			return err
-		}
-	}
-	if err := b.rows.remove(index); err != nil || !ok {
-		return err
-	}
-	j.nobody = Record[K, R]{Key: b.rec.Key, Meta: Meta{Offset: -1}}
-	return j.result(&b.rec, &j.nobody, false, nil)
+	return err
 }

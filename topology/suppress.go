@@ -105,8 +105,8 @@ func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Ta
 	return Table[K, V]{out}
 }
 
-// WithValue returns the same table with a serde for its values: that with which Suppress, and sinks that name none, write
-// them. It is what a table of structs needs behind MapTableValues or a join.
+// WithValue returns the same table with a serde for its values: that with which Suppress, JoinForeign, and sinks that name
+// none, write them. It is what a table of structs needs behind MapTableValues or a join.
 func (t Table[K, V]) WithValue(value serde.Serde[V]) Table[K, V] {
 	must(t.table != nil, "WithValue is called on a Table that no operator made")
 	out := *t.table

@@ -20,6 +20,7 @@ type table[K, V any] struct {
 
 	// look makes the function that finds the current row of a key.
 	look func(*instance) lookup[K, V]
+	past *pastRows[K, V] // nil: it keeps no versions
 
 	// over is the stream time, in milliseconds, from which the row of a key changes no more; nil: keys have no windows.
 	over func(K) int64
@@ -34,11 +35,15 @@ type lookup[K, V any] = func(k K) (v V, ms int64, ok bool, err error)
 
 // ToTable keeps the newest value of each key in a store, and returns it as a table. A null value deletes the
 // row; records without a key are skipped and counted. Where the key was changed before, the stream goes
-// through a repartition topic, named after the store or by Named.
+// through a repartition topic, named after the store or by Named. Newest is what came last, or in a store of
+// VersionedKV what has the latest event time.
 func (s Stream[K, V]) ToTable(store Store[K, V], opts ...Option) Table[K, V] {
 	must(s.stream != nil, "ToTable is called on a Stream that no source made")
 	o := gather(opts)
 	s = partitioned(s, o.after(store.name))
+	if store.spec.versioned {
+		return toVersionedTable(s, store, o)
+	}
 	n := s.b.add("toTable", o, optPartitions)
 	n.meets = true
 	d := s.b.own(n, store, 0)
@@ -200,6 +205,7 @@ func filterTable[K, V any](
 			return v, ms, ok && f(k, v) == want, err
 		}
 	}
+	out.past = derivedPast(t.past, func(_ *instance, k K, v V) (V, bool, error) { return v, f(k, v) == want, nil })
 	t.attach(n, func(in *instance) tableFlow[K, V] {
 		next := out.flow(in)
 		var seen change[K, V]

@@ -41,7 +41,7 @@ func AppendSegment(dst []byte, segment int64) []byte {
 
 // AppendPrefix appends what every row key of a key in a segment has in front.
 func AppendPrefix(dst []byte, segment int64, key []byte) []byte {
-	return appendSized(AppendSegment(dst, segment), key)
+	return AppendSized(AppendSegment(dst, segment), key)
 }
 
 // AppendKey appends the row key of a record: its key, its time in milliseconds, which is not negative, and a
@@ -66,7 +66,7 @@ func SplitKey(row []byte) (ms int64, number uint32, err error) {
 
 // AppendIndex appends the index key of a record that AppendKey gave a row key.
 func AppendIndex(dst, key []byte, ms int64, number uint32) []byte {
-	dst = appendSized(AppendIndexTime(dst, ms), key)
+	dst = AppendSized(AppendIndexTime(dst, ms), key)
 	return binary.BigEndian.AppendUint32(dst, number)
 }
 
@@ -90,9 +90,4 @@ func SplitIndex(row []byte) (key []byte, ms int64, number uint32, err error) {
 		return nil, 0, 0, fault.New(fault.CorruptRecord, "index key of a join has a key of the wrong size")
 	}
 	return rest[n:], ms, binary.BigEndian.Uint32(row[len(row)-numberSize:]), nil
-}
-
-// appendSized appends a key behind its length, so that no key is the beginning of another.
-func appendSized(dst, key []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(key))), key...)
 }

@@ -49,6 +49,7 @@ type StoreJSON struct {
 	ValueFormat string `json:"valueFormat,omitempty"`
 	InMemory    bool   `json:"inMemory"`
 	Changelog   string `json:"changelog"`
+	HistoryMs   int64  `json:"historyMs,omitempty"` // of a versioned store
 	RetentionMs int64  `json:"retentionMs,omitempty"`
 	WindowMs    int64  `json:"windowMs,omitempty"`
 	AdvanceMs   int64  `json:"advanceMs,omitempty"`
@@ -98,8 +99,8 @@ func describeSub(sub *Sub) SubJSON {
 	for _, s := range sub.Stores {
 		out.Stores = append(out.Stores, StoreJSON{
 			Name: s.Name, Kind: s.Kind.String(), KeyFormat: s.KeyFormat, ValueFormat: s.ValueFormat, InMemory: s.InMemory, Changelog: s.Changelog,
-			RetentionMs: ms(s.Retention), WindowMs: ms(s.Window), AdvanceMs: ms(s.Advance),
 			Calendar: s.Windows.Calendar(), Sliding: s.Windows.Slides(), GapMs: ms(s.Gap),
+			HistoryMs: ms(s.History), RetentionMs: ms(s.Retention), WindowMs: ms(s.Window), AdvanceMs: ms(s.Advance),
 		})
 	}
 	for i, s := range sub.Stores {

@@ -48,6 +48,10 @@ type Node struct {
 	Globals  []*Store // of the global tables that it reads
 	Start    Start    // sources: where a task without committed offsets begins
 	OnError  OnError  // nil: Fail
+
+	// Follows marks the sources of a foreign-key join, over which two sub-topologies feed each other. Their topics take the
+	// number of partitions of those that they meet, and a task does not wait for their records to keep the order of time.
+	Follows bool
 }
 
 // Start says where a task begins to read a topic in which it has committed no offset yet.

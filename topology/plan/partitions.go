@@ -2,6 +2,7 @@ package plan
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -107,7 +108,9 @@ func (c *counter) free(n *Node) int {
 	}
 	most := 0
 	for _, other := range group {
-		most = max(most, c.tasks(c.graph.Subs[c.repartitions[other].Sink.Sub]))
+		if !other.Follows {
+			most = max(most, c.tasks(c.graph.Subs[c.repartitions[other].Sink.Sub]))
+		}
 	}
 	for _, other := range group {
 		c.known[other] = most
@@ -119,13 +122,16 @@ func (c *counter) free(n *Node) int {
 func (c *counter) tasks(s *Sub) int {
 	most := 0
 	for _, n := range s.Sources {
-		most = max(most, c.partitions(n))
+		if !n.Follows { // has as many as one of the others
+			most = max(most, c.partitions(n))
+		}
 	}
 	return most
 }
 
 // check compares the sources that have to meet.
 func (c *counter) check(group []*Node) {
+	group = slices.DeleteFunc(slices.Clone(group), func(n *Node) bool { return n.Follows })
 	first := group[0]
 	for _, n := range group[1:] {
 		p, q := c.partitions(first), c.partitions(n)

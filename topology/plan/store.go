@@ -45,6 +45,11 @@ type Store struct {
 	// and a day more. 0: for ever.
 	Retention time.Duration
 
+	// Versions is the store that has the older versions of a versioned StoreKeyValue, else nil, and History how far back from
+	// stream time. The operator deletes those that expire, so both changelogs are compacted and never cut by time.
+	Versions *Store
+	History  time.Duration
+
 	// KeyFormat and ValueFormat name the encodings of keys and values, as serde.Format does; "": not known.
 	KeyFormat, ValueFormat string
 

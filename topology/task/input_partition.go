@@ -292,7 +292,7 @@ func (c *Core) waits() bool {
 	waits := false
 	for _, in := range c.inputs {
 		switch {
-		case !in.there:
+		case !in.there, in.source.Follows:
 		case in.hasHead:
 			in.idle = time.Time{}
 		case in.position < in.end:

@@ -1,0 +1,222 @@
+package topology
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/join"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// whyDuplicate is why de-duplication skips a record.
+const whyDuplicate = "duplicate"
+
+// Deduplicate drops the records whose key has passed before, with an event time at most within apart; they are counted as
+// skipped. A duplicate does not make that time longer. Records without a key or a value pass, and are not remembered.
+//
+// seen has a row for each key that is remembered: how many records had it, and the time of the one that passed. The row goes
+// when stream time has passed that by twice within. A record that is more than within behind stream time is late, unless it
+// is known to be a duplicate: it is counted and not remembered, and passes, or goes to the output of LateTo instead.
+//
+// Where the key was changed before, the stream goes through a repartition topic, named after the store or by Named.
+func (s Stream[K, V]) Deduplicate(within time.Duration, seen Store[K, int64], opts ...Option) Stream[K, V] {
+	must(s.stream != nil, "Deduplicate is called on a Stream that no source made")
+	o := gather(opts)
+	s = partitioned(s, o.after(seen.name))
+	n := s.b.add("deduplicate", o, optPartitions|optLateTo)
+	return deduplicateInPlace(s, n, o, within, seen, func(r *Record[K, V]) (K, bool) { return r.Key, !r.NullKey })
+}
+
+// DeduplicateBy is Stream.Deduplicate by an id that f takes from each record with a value; where ok is false the record has
+// none, and passes. Records keep their keys. They go through a repartition topic by their ids, named after the store or by
+// Named, so that duplicates are found whatever their keys and partitions are. Behind it records of one key are in order only
+// if they have the same id; SameKey spares the topic and keeps the order.
+func DeduplicateBy[K, V, I any](
+	s Stream[K, V], f func(K, V) (id I, ok bool), within time.Duration, seen Store[I, int64], opts ...Option,
+) Stream[K, V] {
+	must(s.stream != nil, "DeduplicateBy is called on a Stream that no source made")
+	b, o := s.b, gather(opts)
+	idOf := func(r *Record[K, V]) (I, bool) { return f(r.Key, r.Value) }
+	if o.given&optSameKey != 0 {
+		s = partitioned(s, o.after(seen.name))
+		n := b.add("deduplicateBy", o, optPartitions|optLateTo|optSameKey)
+		b.needs(n, f)
+		return deduplicateInPlace(s, n, o, within, seen, idOf)
+	}
+	byID := through(keyedByID(s, o, seen, f), o.after(seen.name))
+	n := b.add("deduplicateBy", o, optPartitions|optLateTo)
+	like := s.emittedBy(n)
+	like.rekeyed = true
+	out, open := deduplicating(like, n, o, within, seen)
+	byID.attach(n, func(in *instance) flow[I, Record[K, V]] {
+		d := open(in)
+		var rec Record[K, V]
+		return func(r *Record[I, Record[K, V]]) error {
+			if r.NullValue { // not written by keyedByID
+				return in.skip(n.Node, whyNullValue)
+			}
+			rec = r.Value
+			rec.Meta = r.Meta
+			return d.take(&rec, r.Key, !r.NullKey)
+		}
+	})
+	return out
+}
+
+// SameKey tells DeduplicateBy that records with the same id have the same key, as those have that a producer sends again.
+func SameKey() Option { return specialOption(optSameKey, func(*nodeOptions) {}) }
+
+// keyedByID returns the records of s, whole, under their ids.
+func keyedByID[K, V, I any](s Stream[K, V], o nodeOptions, seen Store[I, int64], f func(K, V) (I, bool)) Stream[I, Record[K, V]] {
+	n := s.b.add("selectId", nodeOptions{onError: o.onError}, 0)
+	n.meets = true // for the hint of resolve alone
+	whole := packedSerde[K, V]{resolve(s.b, n, "key", s.key), resolve(s.b, n, "value", s.value)}
+	n.meets, n.pure = false, true
+	s.b.needs(n, f)
+	return rekey(s, n, seen.key, whole, func(_ *instance, next flow[I, Record[K, V]]) flow[K, V] {
+		var out Record[I, Record[K, V]]
+		return func(r *Record[K, V]) error {
+			ok := false
+			if out.Value, out.Meta = *r, r.Meta; !r.NullValue {
+				out.Key, ok = f(r.Key, r.Value)
+			}
+			out.NullKey = !ok
+			return next(&out)
+		}
+	})
+}
+
+// packedSerde writes the key and the value of a record as a join.Packed.
+type packedSerde[K, V any] struct {
+	key   serde.Serde[K]
+	value serde.Serde[V]
+}
+
+// Append implements serde.Serde.
+func (s packedSerde[K, V]) Append(dst []byte, info serde.Info, r Record[K, V]) (_ []byte, err error) {
+	var p join.Packed
+	if !r.NullKey {
+		p.Key, err = serde.Encode(s.key, nil, packedKeyInfo(info), r.Key)
+	}
+	if err == nil && !r.NullValue {
+		p.Value, err = serde.Encode(s.value, nil, info, r.Value)
+	}
+	return p.Append(dst), err
+}
+
+// Decode implements serde.Serde.
+func (s packedSerde[K, V]) Decode(b []byte, info serde.Info) (r Record[K, V], err error) {
+	p, err := join.Unpack(b)
+	if err == nil {
+		r.Key, r.NullKey, err = serde.Decode(s.key, p.Key, packedKeyInfo(info))
+	}
+	if err == nil {
+		r.Value, r.NullValue, err = serde.Decode(s.value, p.Value, info)
+	}
+	return r, err
+}
+
+// packedKeyInfo keeps a serde that has a schema for each topic from taking a key within a value for the topic's own.
+func packedKeyInfo(of serde.Info) serde.Info {
+	return serde.Info{Topic: of.Topic + "-packed", IsKey: true}
+}
+
+// deduplicateInPlace lets n de-duplicate a stream whose records with the same id are in one task.
+func deduplicateInPlace[K, V, I any](
+	s Stream[K, V], n *node, o nodeOptions, within time.Duration, seen Store[I, int64], idOf func(*Record[K, V]) (I, bool),
+) Stream[K, V] {
+	out, open := deduplicating(s, n, o, within, seen)
+	s.attach(n, func(in *instance) flow[K, V] {
+		d := open(in)
+		return func(r *Record[K, V]) error {
+			if r.NullValue {
+				return d.next(r)
+			}
+			id, ok := idOf(r)
+			return d.take(r, id, ok)
+		}
+	})
+	return out
+}
+
+// deduplicating gives n its stores, and returns what it emits, a stream like s, and what makes it in an instance.
+func deduplicating[K, V, I any](
+	s Stream[K, V], n *node, o nodeOptions, within time.Duration, seen Store[I, int64],
+) (Stream[K, V], func(*instance) *deduplicator[K, V, I]) {
+	n.pure, n.meets = true, true
+	if within < 0 || within%time.Millisecond != 0 {
+		s.b.fault(n.at, "%s finds duplicates within %s: that counts in whole milliseconds, from 0 on", n.Name, within)
+	}
+	ids, expiry := s.b.own(n, seen, 0), s.b.own(n, besideStore(seen, "-expiry"), 0)
+	out, late := s.emittedBy(n), lateOutput(s, n, o.lateLeft, "LateTo")
+	return out, func(in *instance) *deduplicator[K, V, I] {
+		d := &deduplicator[K, V, I]{
+			in: in, node: n.Node, within: within.Milliseconds(), ids: openRows(in, ids.Store, seen.decl),
+			timeline: newTimeline(in, expiry.Store), next: out.flow(in),
+		}
+		if d.late = d.next; o.lateLeft != nil {
+			d.late = late.flow(in)
+		}
+		forget := d.forget
+		in.timers = append(in.timers, func(streamTime int64) error { return d.timeline.run(streamTime-2*d.within, forget) })
+		return d
+	}
+}
+
+// deduplicator is de-duplication as one task runs it. The store "<name>-expiry" is a timeline with the id of each record that
+// has passed.
+//
+// Invariant: a record that is not late is at most within behind stream time, and so behind any that has passed. If it is
+// within reach of one of them, it is within reach of the last: one row an id is enough.
+type deduplicator[K, V, I any] struct {
+	in         *instance
+	node       *plan.Node
+	within     int64
+	ids        *rowsOf[I, int64]
+	timeline   *timeline
+	next, late flow[K, V]
+}
+
+func (d *deduplicator[K, V, I]) take(r *Record[K, V], id I, has bool) error {
+	if !has {
+		return d.next(r)
+	}
+	key, err := d.ids.keyOf(id)
+	if err != nil {
+		return d.in.stopped(d.node, err)
+	}
+	if key == nil {
+		return d.next(r)
+	}
+	count, passed, ok, err := d.ids.get(key)
+	if err != nil {
+		return err
+	}
+	ms := r.Time.UnixMilli()
+	if ok && passed-d.within <= ms && ms <= passed+d.within {
+		if _, err := d.ids.put(key, count+1, passed); err != nil {
+			return d.in.stopped(d.node, err)
+		}
+		return d.in.skip(d.node, whyDuplicate)
+	}
+	if ms < max(d.in.streamMs()-d.within, 0) {
+		d.in.rt.CountLate(d.node)
+		return d.late(r)
+	}
+	if _, err := d.ids.put(key, 1, ms); err != nil {
+		return d.in.stopped(d.node, err)
+	}
+	if err := d.timeline.add(ms, key, nil); err != nil {
+		return err
+	}
+	return d.next(r)
+}
+
+// forget removes an id that passed at a time, unless it has passed again since.
+func (d *deduplicator[K, V, I]) forget(ms int64, id, _ []byte) error {
+	_, passed, ok, err := d.ids.get(id)
+	if err != nil || !ok || passed != ms {
+		return err
+	}
+	return d.ids.remove(id)
+}

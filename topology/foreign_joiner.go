@@ -1,0 +1,267 @@
+package topology
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/join"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// whyStale is why a foreign-key join skips a response: its row is gone, or has another foreign key by now.
+const whyStale = "stale response"
+
+// foreignLeft is the left side of a foreign-key join as one task runs it. As a plan.Chain it takes the responses.
+//
+// Invariant: a result is always made of the left row as it is now, and of a response for the foreign key that it has now.
+// Those of one foreign key come in order, and one follows every subscription, so the last result is the right one.
+type foreignLeft[K, L, F, R, O any] struct {
+	*foreignJoin[K, L, F, R, O]
+	in   *instance
+	look lookup[K, L]
+	rows *rowsOf[K, O]
+	next tableFlow[K, O]
+
+	key                           encoder[K]
+	oldForeign, newForeign        encoder[F]
+	keyInfo, foreignInfo, rowInfo serde.Info
+	sent                          record.Record
+	change                        change[K, O]
+}
+
+func newForeignLeft[K, L, F, R, O any](in *instance, j *foreignJoin[K, L, F, R, O]) *foreignLeft[K, L, F, R, O] {
+	return &foreignLeft[K, L, F, R, O]{
+		foreignJoin: j, in: in, look: j.l.look(in), rows: openRows(in, j.results, j.store.decl), next: j.out.flow(in),
+		key: newEncoder(j.l.key), oldForeign: newEncoder(j.r.key), newForeign: newEncoder(j.r.key),
+		keyInfo: serde.Info{Topic: j.responses.Topic, IsKey: true}, rowInfo: serde.Info{Topic: j.responses.Topic},
+		foreignInfo: serde.Info{Topic: j.subscriptions.Topic, IsKey: true},
+	}
+}
+
+// foreignKey returns the foreign key of a row, if there is a row; nil: it has none.
+func (j *foreignLeft[K, L, F, R, O]) foreignKey(e *encoder[F], k K, l L, has bool) ([]byte, error) {
+	if !has {
+		return nil, nil
+	}
+	key, ok := j.foreign(k, l)
+	return e.encode(j.foreignInfo, key, !ok)
+}
+
+// take moves the subscription of a left row that has changed. A row that names no right one has nobody to wait for.
+func (j *foreignLeft[K, L, F, R, O]) take(c *change[K, L]) error {
+	key, err := j.key.encode(j.keyInfo, c.Key, false)
+	if err != nil {
+		return j.in.rt.Refuse(StageEncode, j.asks.Node, err)
+	}
+	is, err := j.foreignKey(&j.newForeign, c.Key, c.New, c.HasNew)
+	if err != nil {
+		if err := j.in.rt.Refuse(StageEncode, j.asks.Node, err); err != nil {
+			return err
+		}
+	}
+	was, _ := j.foreignKey(&j.oldForeign, c.Key, c.Old, c.HasOld) // one that has no encoding was never asked for
+	if was != nil && (is == nil || !bytes.Equal(was, is)) {
+		if err := j.subscribe(was, join.Subscription{Left: key}, &c.Meta); err != nil {
+			return err
+		}
+	}
+	if is != nil {
+		return j.subscribe(is, join.Subscription{Wanted: true, Left: key}, &c.Meta)
+	}
+	return j.settle(c.Key, Opt[L]{c.New, c.HasNew}, Opt[R]{}, &c.Meta)
+}
+
+func (j *foreignLeft[K, L, F, R, O]) subscribe(foreign []byte, s join.Subscription, m *Meta) error {
+	j.sent = record.Record{Key: foreign, Value: s.Append(j.sent.Value[:0]), TimestampMs: m.Time.UnixMilli(), Headers: m.Headers}
+	return j.in.rt.Send(j.subscriptions.Sink, j.subscriptions.Topic, &j.sent)
+}
+
+// Process implements plan.Chain.
+func (j *foreignLeft[K, L, F, R, O]) Process(raw *record.Record) error {
+	source := j.responses.Source
+	var k K
+	var r Opt[R]
+	response, err := join.SplitResponse(raw.Value)
+	if err == nil {
+		k, err = j.l.key.Decode(raw.Key, j.keyInfo)
+	}
+	if r.Ok = response.Value != nil; err == nil && r.Ok {
+		r.Value, err = j.right.Decode(response.Value, j.rowInfo)
+	}
+	if err != nil {
+		return j.in.rt.Refuse(StageDecode, source, err)
+	}
+	m := Meta{Time: time.UnixMilli(raw.TimestampMs), Topic: source.Topic, Partition: j.in.rt.Partition(), Offset: raw.Offset}
+	if len(raw.Headers) > 0 {
+		m.Headers = ownHeaders(raw.Headers)
+	}
+	if err := j.in.begin(m.Time, source, raw.Offset); err != nil {
+		return err
+	}
+	if err := j.answered(k, response.Foreign, r, &m); err != nil {
+		return err
+	}
+	return j.in.end()
+}
+
+// answered takes what the row of a foreign key is.
+func (j *foreignLeft[K, L, F, R, O]) answered(k K, foreign []byte, r Opt[R], m *Meta) error {
+	l, ms, has, err := j.look(k)
+	if err != nil {
+		return j.in.stopped(j.joins.Node, err)
+	}
+	if is, _ := j.foreignKey(&j.newForeign, k, l, has); is == nil || !bytes.Equal(is, foreign) {
+		return j.in.skip(j.joins.Node, whyStale)
+	}
+	if ms > m.Time.UnixMilli() {
+		m.Time = time.UnixMilli(ms)
+	}
+	return j.settle(k, Opt[L]{l, true}, r, m)
+}
+
+// settle makes the result of a key, and tells the change unless value and time are what they were.
+func (j *foreignLeft[K, L, F, R, O]) settle(k K, l Opt[L], r Opt[R], m *Meta) error {
+	v, ok, err := j.how.row(j.in, j.joins, k, l, r, true)
+	if err != nil {
+		return err
+	}
+	var row []byte
+	key, err := j.rows.keyOf(k)
+	if err == nil && ok {
+		row, err = j.rows.rowOf(v, m.Time.UnixMilli())
+	}
+	if err != nil || key == nil {
+		return j.in.stopped(j.joins.Node, err)
+	}
+	before, had, err := j.rows.Get(key)
+	if err != nil || !had && row == nil || had && bytes.Equal(before, row) {
+		return j.rows.wrap("read", err)
+	}
+	j.change = change[K, O]{Key: k, HasNew: row != nil, HasOld: had && j.out.old, Meta: *m}
+	if j.change.HasOld {
+		if j.change.Old, _, err = j.rows.decode(before); err != nil {
+			return err
+		}
+	}
+	if row == nil {
+		err = j.rows.remove(key)
+	} else {
+		j.change.New, err = v, j.rows.wrap("write", j.rows.Put(key, row))
+	}
+	if err != nil {
+		return err
+	}
+	return j.next(&j.change)
+}
+
+// foreignRight is the right side of a foreign-key join as one task runs it. As a plan.Chain it takes the subscriptions,
+// and keeps them:
+//
+//	[length of foreign key][foreign key][left key] → [time, 8 bytes]
+type foreignRight[F, R any] struct {
+	in           *instance
+	node         *plan.Node
+	source, sink *plan.Node
+	store        *plan.Store
+	rows         plan.Rows
+	look         lookup[F, R]
+
+	key              encoder[F]
+	value            encoder[R]
+	keyInfo, rowInfo serde.Info
+	row, hi, at      []byte
+	sent             record.Record
+	failed           error // within a walk
+	visit            func(key, row []byte) bool
+}
+
+func newForeignRight[K, L, F, R, O any](in *instance, j *foreignJoin[K, L, F, R, O]) *foreignRight[F, R] {
+	r := &foreignRight[F, R]{
+		in: in, node: j.answers.Node, source: j.subscriptions.Source, sink: j.responses.Sink,
+		store: j.subscribed, rows: in.rows(j.subscribed), look: j.r.look(in), key: newEncoder(j.r.key), value: newEncoder(j.right),
+		keyInfo: serde.Info{Topic: j.subscriptions.Topic, IsKey: true}, rowInfo: serde.Info{Topic: j.responses.Topic},
+	}
+	r.visit = r.tell
+	return r
+}
+
+// Process implements plan.Chain. A subscription has the time of the other table, and is nothing to what else the task
+// does: it leaves stream time as it is, and so makes nothing due.
+func (j *foreignRight[F, R]) Process(raw *record.Record) error {
+	var k F
+	s, err := join.SplitSubscription(raw.Value)
+	if err == nil {
+		k, err = j.key.serde.Decode(raw.Key, j.keyInfo)
+	}
+	if err != nil {
+		return j.in.rt.Refuse(StageDecode, j.source, err)
+	}
+	if err := j.in.begin(time.Time{}, j.source, raw.Offset); err != nil {
+		return err
+	}
+	if err := j.note(k, s, raw); err != nil {
+		return err
+	}
+	j.in.within = false
+	return nil
+}
+
+// note keeps a subscription and answers it, or ends it.
+func (j *foreignRight[F, R]) note(k F, s join.Subscription, raw *record.Record) error {
+	j.row = append(join.AppendSized(j.row[:0], raw.Key), s.Left...)
+	if !s.Wanted {
+		return storeError(j.store, "delete from", j.rows.Delete(j.row))
+	}
+	j.at = appendTime(j.at[:0], raw.TimestampMs)
+	if err := j.rows.Put(j.row, j.at); err != nil {
+		return storeError(j.store, "write", err)
+	}
+	v, ms, ok, err := j.look(k)
+	if err != nil {
+		return j.in.stopped(j.node, err)
+	}
+	if !ok || ms < raw.TimestampMs {
+		ms = raw.TimestampMs
+	}
+	if err := j.prepare(raw.Key, v, ok, ms, raw.Headers); err != nil {
+		return err
+	}
+	j.sent.Key = s.Left
+	return j.in.rt.Send(j.sink, j.sink.Topic, &j.sent)
+}
+
+// prepare makes sent a response, but for its key. A value that has no encoding, and that the policy lets go, is no row.
+func (j *foreignRight[F, R]) prepare(foreign []byte, v R, has bool, ms int64, headers []record.Header) error {
+	value, err := j.value.encode(j.rowInfo, v, !has)
+	if err != nil {
+		err = j.in.rt.Refuse(StageEncode, j.node, err)
+	}
+	response := join.Response{Foreign: foreign, Value: value}
+	j.sent = record.Record{Value: response.Append(j.sent.Value[:0]), TimestampMs: ms, Headers: headers}
+	return err
+}
+
+// take tells a change of a right row to all who have subscribed to it.
+func (j *foreignRight[F, R]) take(c *change[F, R]) error {
+	key, err := j.key.encode(j.keyInfo, c.Key, false)
+	if err != nil {
+		return j.in.rt.Refuse(StageEncode, j.node, err)
+	}
+	if err := j.prepare(key, c.New, c.HasNew, c.Time.UnixMilli(), c.Headers); err != nil {
+		return err
+	}
+	j.row = join.AppendSized(j.row[:0], key)
+	j.hi, j.failed = join.AppendBehind(j.hi[:0], j.row), nil
+	if err := j.rows.Range(j.row, j.hi, false, j.visit); err != nil {
+		return storeError(j.store, "walk", err)
+	}
+	return j.failed
+}
+
+func (j *foreignRight[F, R]) tell(row, _ []byte) bool {
+	j.sent.Key = row[len(j.row):]
+	j.failed = j.in.rt.Send(j.sink, j.sink.Topic, &j.sent)
+	return j.failed == nil
+}

@@ -1,0 +1,87 @@
+package join
+
+import (
+	"encoding/binary"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// AppendSized appends bytes behind their length, a varint, so that none are the beginning of others.
+func AppendSized(dst, b []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+}
+
+// CutSized is the inverse of AppendSized; both parts alias b. ok is false where b ends too early.
+func CutSized(b []byte) (sized, rest []byte, ok bool) {
+	size, n := binary.Uvarint(b)
+	if n <= 0 || size > uint64(len(b)-n) {
+		return nil, nil, false
+	}
+	end := n + int(size)
+	return b[n:end:end], b[end:], true
+}
+
+// AppendBehind appends the least key that is behind all which begin with prefix. A prefix that AppendSized has made
+// always has one.
+func AppendBehind(dst, prefix []byte) []byte {
+	for n := len(prefix); n > 0; n-- {
+		if last := prefix[n-1]; last != 0xff {
+			return append(append(dst, prefix[:n-1]...), last+1)
+		}
+	}
+	return nil
+}
+
+// Subscription is what a left row of a foreign-key join says to the task that has its foreign key. The foreign key is the
+// key of the record, and its value is
+//
+//	[1: tell me of it | 0: no longer][left key]
+type Subscription struct {
+	Wanted bool
+	Left   []byte
+}
+
+// Append appends the value of the record.
+func (s Subscription) Append(dst []byte) []byte { return append(appendBool(dst, s.Wanted), s.Left...) }
+
+// SplitSubscription is the inverse of Subscription.Append; the result aliases b. The error is fault.InvalidRecord.
+func SplitSubscription(b []byte) (Subscription, error) {
+	if len(b) == 0 || b[0] > 1 {
+		return Subscription{}, fault.New(fault.InvalidRecord, "value of %d bytes is no subscription of a foreign-key join", len(b))
+	}
+	return Subscription{Wanted: b[0] == 1, Left: b[1:]}, nil
+}
+
+// Response is what a left row is told of a right one. The left key is the key of the record, and its value is
+//
+//	[1: there is a row | 0: none][length of foreign key][foreign key][right value]
+type Response struct {
+	Foreign []byte
+	Value   []byte // nil: there is no row
+}
+
+// Append appends the value of the record.
+func (r Response) Append(dst []byte) []byte {
+	return append(AppendSized(appendBool(dst, r.Value != nil), r.Foreign), r.Value...)
+}
+
+// SplitResponse is the inverse of Response.Append; the result aliases b. The error is fault.InvalidRecord.
+func SplitResponse(b []byte) (Response, error) {
+	if len(b) > 0 {
+		foreign, value, ok := CutSized(b[1:])
+		switch {
+		case ok && b[0] == 1:
+			return Response{Foreign: foreign, Value: value}, nil
+		case ok && b[0] == 0 && len(value) == 0:
+			return Response{Foreign: foreign}, nil
+		}
+	}
+	return Response{}, fault.New(fault.InvalidRecord, "value of %d bytes is no response of a foreign-key join", len(b))
+}
+
+func appendBool(dst []byte, is bool) []byte {
+	if is {
+		return append(dst, 1)
+	}
+	return append(dst, 0)
+}

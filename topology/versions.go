@@ -1,0 +1,217 @@
+package topology
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/join"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// historySuffix makes the name of the store that has the older versions of a versioned one.
+const historySuffix = "-history"
+
+// versionMark is the first byte of the row keys of versions, below timelineMark.
+const versionMark = 0
+
+// versions is a versioned store as one task keeps it, in bytes. The newest value of a key is a plain row of the store
+// itself, so whatever reads a key-value store reads this one. The store "<name>-history" has all other versions, and
+// deletions:
+//
+//	[versionMark][length of key][key][time, 8 bytes] → [time, 8 bytes][1][value], or [time, 8 bytes][0] for a deletion
+//
+// Its timeline has, under the key, the times at which a version follows another or is a deletion. When the history has
+// passed such a time, what is older goes, and so does the deletion.
+//
+// Invariant: the versions of a key that are kept are its newest ones without a gap. So one that is found for a time is
+// the right one, however old the time is.
+type versions struct {
+	in       *instance
+	store    *plan.Store
+	latest   plan.Rows
+	history  plan.Rows
+	timeline *timeline
+
+	key, hi, row []byte
+	found        []byte  // the row that a walk has met; empty: none
+	times        []int64 // of the rows that a walk has met
+	failed       error   // within a walk
+
+	visitOne, visitOver func(key, row []byte) bool
+	expireKey           func(ms int64, key, note []byte) error
+}
+
+// versionsOf returns the one versions of a store in an instance.
+func (in *instance) versionsOf(s *plan.Store) *versions {
+	if v := in.versioned[s]; v != nil {
+		return v
+	}
+	v := &versions{in: in, store: s, latest: in.rows(s), history: in.rows(s.Versions), timeline: newTimeline(in, s.Versions)}
+	v.visitOne, v.visitOver, v.expireKey = v.noteOne, v.noteOver, v.expire
+	in.timers = append(in.timers, func(int64) error { return v.timeline.run(v.horizon()+1, v.expireKey) })
+	if in.versioned == nil {
+		in.versioned = map[*plan.Store]*versions{}
+	}
+	in.versioned[s] = v
+	return v
+}
+
+// horizon is the first time of the history, in milliseconds since 1970.
+func (v *versions) horizon() int64 { return v.in.streamMs() - v.store.History.Milliseconds() }
+
+func appendVersionKey(dst, key []byte, ms uint64) []byte {
+	return binary.BigEndian.AppendUint64(join.AppendSized(append(dst, versionMark), key), ms)
+}
+
+// splitVersion cuts a row of the history into its time and its value, which is nil for a deletion.
+func splitVersion(row []byte) (ms int64, value []byte, err error) {
+	ms, rest, err := splitTime(row)
+	switch {
+	case err != nil:
+		return 0, nil, err
+	case len(rest) > 0 && rest[0] == 1:
+		return ms, rest[1:], nil
+	case len(rest) == 1 && rest[0] == 0:
+		return ms, nil, nil
+	}
+	return 0, nil, fault.New(fault.CorruptRecord, "row of %d bytes is no version", len(row))
+}
+
+// put makes a value, or nil for a deletion, the version of a key at a time that is within the history. newest says that no
+// version is later.
+func (v *versions) put(key, value []byte, ms int64) (newest bool, err error) {
+	at, before, has, err := v.newest(key)
+	if err != nil {
+		return false, err
+	}
+	if has && at < ms {
+		if err := v.keep(key, before, at); err != nil {
+			return false, err
+		}
+	} else if !has || ms < at {
+		next, ok, err := v.makeRoom(key, ms)
+		if err != nil {
+			return false, err
+		}
+		if ok {
+			return false, v.insert(key, value, ms, next)
+		}
+		if has {
+			return false, v.insert(key, value, ms, at)
+		}
+	}
+	if value == nil || has && at < ms {
+		if err := v.timeline.add(ms, key, nil); err != nil {
+			return false, err
+		}
+	}
+	if value != nil {
+		v.row = append(appendTime(v.row[:0], ms), value...)
+		return true, storeError(v.store, "write", v.latest.Put(key, v.row))
+	}
+	if err := v.latest.Delete(key); err != nil {
+		return false, storeError(v.store, "delete from", err)
+	}
+	return true, v.keep(key, nil, ms)
+}
+
+// newest reads the row of the store itself. The value is valid until the next call.
+func (v *versions) newest(key []byte) (ms int64, value []byte, ok bool, err error) {
+	row, ok, err := v.latest.Get(key)
+	if err == nil && ok {
+		ms, value, err = splitTime(row)
+	}
+	return ms, value, ok, storeError(v.store, "read", err)
+}
+
+// makeRoom removes what the history has of a key at a time, and finds the time of the next version there.
+func (v *versions) makeRoom(key []byte, ms int64) (next int64, ok bool, err error) {
+	if next, _, ok, err = v.find(key, uint64(ms), math.MaxUint64, false); err != nil || !ok || next > ms {
+		return next, ok, err
+	}
+	if err := v.remove(key, ms); err != nil {
+		return 0, false, err
+	}
+	next, _, ok, err = v.find(key, uint64(ms)+1, math.MaxUint64, false)
+	return next, ok, err
+}
+
+// insert keeps a version that is in front of the one at next.
+func (v *versions) insert(key, value []byte, ms, next int64) error {
+	if err := v.keep(key, value, ms); err != nil {
+		return err
+	}
+	if err := v.timeline.add(ms, key, nil); err != nil {
+		return err
+	}
+	return v.timeline.add(next, key, nil)
+}
+
+// keep writes a version to the history.
+func (v *versions) keep(key, value []byte, ms int64) error {
+	v.key = appendVersionKey(v.key[:0], key, uint64(ms))
+	if v.row = append(appendTime(v.row[:0], ms), 0); value != nil {
+		v.row[timeSize] = 1
+		v.row = append(v.row, value...)
+	}
+	return storeError(v.store.Versions, "write", v.history.Put(v.key, v.row))
+}
+
+func (v *versions) remove(key []byte, ms int64) error {
+	v.key = appendVersionKey(v.key[:0], key, uint64(ms))
+	return storeError(v.store.Versions, "delete from", v.history.Delete(v.key))
+}
+
+// asOf finds the version of a key that holds at a time; its value is nil for a deletion, and valid until the next call.
+// Where there is none, known says whether there was none either before old versions went.
+func (v *versions) asOf(key []byte, ms int64) (since int64, value []byte, known bool, err error) {
+	if ms < 0 {
+		return 0, nil, ms >= v.horizon(), nil
+	}
+	since, value, ok, err := v.newest(key)
+	if err == nil && (!ok || since > ms) {
+		since, value, ok, err = v.find(key, 0, uint64(ms)+1, true)
+	}
+	return since, value, ok || ms >= v.horizon(), err
+}
+
+// find returns the first or the last version of a key in the history with from ≤ time < to.
+func (v *versions) find(key []byte, from, to uint64, last bool) (ms int64, value []byte, ok bool, err error) {
+	v.key, v.hi, v.found = appendVersionKey(v.key[:0], key, from), appendVersionKey(v.hi[:0], key, to), v.found[:0]
+	err = v.history.Range(v.key, v.hi, last, v.visitOne)
+	if ok = err == nil && len(v.found) > 0; ok {
+		ms, value, err = splitVersion(v.found)
+	}
+	return ms, value, ok, storeError(v.store.Versions, "walk", err)
+}
+
+func (v *versions) noteOne(_, row []byte) bool {
+	v.found = append(v.found, row...)
+	return false
+}
+
+// expire removes the versions of a key before a time at which another one begins, and that one if it is a deletion.
+func (v *versions) expire(ms int64, key, _ []byte) error {
+	v.key, v.hi = appendVersionKey(v.key[:0], key, 0), appendVersionKey(v.hi[:0], key, uint64(ms)+1)
+	v.times, v.failed = append(v.times[:0], ms), nil
+	err := v.history.Range(v.key, v.hi, false, v.visitOver)
+	if err == nil {
+		err = v.failed
+	}
+	for _, over := range v.times[1:] {
+		if err := v.remove(key, over); err != nil {
+			return err
+		}
+	}
+	return storeError(v.store.Versions, "walk", err)
+}
+
+// noteOver adds the time of a row to times if it is to go; the first of times is the one that the history has passed.
+func (v *versions) noteOver(_, row []byte) bool {
+	ms, value, err := splitVersion(row)
+	if v.failed = err; err == nil && (ms < v.times[0] || value == nil) {
+		v.times = append(v.times, ms)
+	}
+	return err == nil
+}
