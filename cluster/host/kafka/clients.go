@@ -126,11 +126,10 @@ func askOn[R kmsg.Response](ctx context.Context, client *kgo.Client, broker int3
 	case broker == anyBroker:
 		resp, err = client.Request(ctx, req)
 	default:
-		if resp, err = client.Broker(int(broker)).Request(ctx, req); err != nil {
-			client.ForceMetadataRefresh() // the broker may have another address now
-		}
+		resp, err = client.Broker(int(broker)).Request(ctx, req)
 	}
 	if err != nil {
+		client.ForceMetadataRefresh() // the broker may have another address now
 		return none, broken(err, "request "+kmsg.NameForKey(req.Key()))
 	}
 	return resp.(R), nil
@@ -211,7 +210,7 @@ func ungreeted(ctx context.Context, c Config, at string, err error) error {
 	case c.SASL == nil:
 		hint += "see that it speaks TLS with a certificate that is trusted here, and set SASL if it wants a login"
 	default:
-		hint += "see that it speaks TLS with a certificate that is trusted here, and knows the SASL mechanism"
+		hint += "see that it speaks TLS with a certificate that is trusted here, and check SASL mechanism, name and password"
 	}
 	return fault.New(fault.Unreachable, "no Kafka broker answers at %s: %w", at, err).WithHint("%s", hint)
 }

@@ -24,13 +24,14 @@ const (
 	refreshGap   = 10 * time.Millisecond // at least, between two requests
 	spreadTime   = 5 * time.Second       // in which all brokers hear of a new topic
 	maxWatched   = 10_000                // beyond that a topic is watched only in another's place
+	maxNameBytes = 249                   // a longer name is no topic's, and could spoil the request for all
 )
 
 // topic is what is known of one. It does not change.
 type topic struct {
 	id       record.TopicID
-	leaders  []int32 // by partition; below 0: none
-	since    time.Time
+	leaders  []int32   // by partition; below 0: none
+	since    time.Time // when it was new, and some brokers may not have heard of it
 	settings *settings // nil: not asked for yet
 }
 
@@ -65,7 +66,7 @@ func (m *metadata) watch(name string) (*topic, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	refused, watched := m.watched[name]
-	if !watched && name != "" {
+	if !watched && name != "" && len(name) <= maxNameBytes {
 		for other := range m.watched {
 			if len(m.watched) < maxWatched {
 				break
@@ -207,6 +208,9 @@ func (m *metadata) learn(resp *kmsg.MetadataResponse, all bool, now time.Time) (
 		listed[name] = true
 		was := m.known[name]
 		is, refused := learned(was, said, now)
+		if is != nil && is != was && (all && was == nil || len(resp.Brokers) == 1) {
+			is.since = time.Time{}
+		}
 		if m.known[name] = is; is == nil {
 			delete(m.known, name)
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -51,6 +52,8 @@ type Port struct {
 	topics  metadata
 	ends    *ends
 
+	undescribed atomic.Bool // the cluster does not describe transactions to this user
+
 	ctx    context.Context // ends with the port
 	cancel context.CancelFunc
 	work   sync.WaitGroup // all goroutines
@@ -61,7 +64,9 @@ type Port struct {
 	pollers      map[int32]*poller // by broker
 	senders      map[int32]*sender
 	producers    map[host.Producer]*producer
-	transactions map[string]*transaction // by id, without protocol 2
+	writers      map[host.Partition]host.Producer // the life that has fenced it last
+	flying       map[*parcel]struct{}             // batches outside transactions
+	transactions map[string]*transaction          // by id, without protocol 2
 }
 
 var (
@@ -89,6 +94,7 @@ func open(ctx context.Context, c Config, bumps bool) (*Port, error) {
 	p := &Port{
 		c: c, bumps: bumps, ends: loadEnds(c.Dir, c.Logger), pollers: map[int32]*poller{}, senders: map[int32]*sender{},
 		producers: map[host.Producer]*producer{}, transactions: map[string]*transaction{},
+		writers: map[host.Partition]host.Producer{}, flying: map[*parcel]struct{}{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	p.topics.init()

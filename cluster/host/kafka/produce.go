@@ -30,9 +30,7 @@ func (p *Port) Produce(_ caller.Who, b host.Produce, deadline time.Time, done fu
 		var err error
 		switch {
 		case s.transaction == "":
-			if err = p.stampProducer(ctx, s.batch); err == nil {
-				err = p.deliver(ctx, s)
-			}
+			err = p.deliverIdempotent(ctx, s)
 		case p.bumps:
 			err = p.deliver(ctx, s)
 		default:
@@ -47,7 +45,8 @@ type parcel struct {
 	to          host.Partition
 	batch       record.Batch
 	transaction string
-	answered    chan struct{}
+	answered    chan struct{} // for each try
+	landed      chan struct{} // closed after the last, outside transactions
 
 	ctx  context.Context // of its call
 	base record.Offset

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -30,14 +31,56 @@ func (p *Port) producerOf(name host.Producer) *producer {
 	return p.producers[name]
 }
 
-// stampProducer puts the real producer in the place of a life's name. The sequences stay: both begin at 0.
-func (p *Port) stampProducer(ctx context.Context, b record.Batch) error {
-	if b.ProducerID() == record.NoProducer {
-		return nil
+// deliverIdempotent sends a batch with the real producer in the place of a life's name. The sequences stay: both begin at 0.
+func (p *Port) deliverIdempotent(ctx context.Context, s *parcel) error {
+	name := host.Producer{ID: s.batch.ProducerID(), Epoch: s.batch.ProducerEpoch()}
+	if name.ID == record.NoProducer {
+		return p.deliver(ctx, s)
 	}
+	s.landed = make(chan struct{})
 	p.mu.Lock()
-	r := p.producerOf(host.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()})
+	r := p.producerOf(name)
+	writer, fenced := p.writers[s.to]
+	fenced = fenced && writer != name && !r.over.IsZero()
+	p.flying[s] = struct{}{}
 	p.mu.Unlock()
+	defer func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.flying, s)
+		close(s.landed)
+	}()
+	if fenced {
+		return fault.New(fault.ProducerFenced, "a newer life of its task writes to %s", nameOf(s.to))
+	}
+	if err := p.stamp(ctx, r, s.batch); err != nil {
+		return err
+	}
+	return p.deliver(ctx, s)
+}
+
+// shutOut keeps the lives that have ended in this process from writing to a partition, and waits for what they have under way.
+func (p *Port) shutOut(ctx context.Context, f host.Fence) error {
+	var flying []*parcel
+	p.mu.Lock()
+	p.writers[f.Partition] = host.Producer{ID: f.Producer, Epoch: f.Epoch}
+	for s := range p.flying {
+		if s.to == f.Partition {
+			flying = append(flying, s)
+		}
+	}
+	p.mu.Unlock()
+	for _, s := range flying {
+		select {
+		case <-s.landed:
+		case <-ctx.Done():
+			return broken(ctx.Err(), "wait for what an earlier life writes to "+nameOf(f.Partition))
+		}
+	}
+	return nil
+}
+
+func (p *Port) stamp(ctx context.Context, r *producer, b record.Batch) error {
 	if err := r.asking.take(ctx); err != nil {
 		return err
 	}

@@ -123,10 +123,10 @@ func eachOf(ctx context.Context, n int, try func(open []int, errs []error) error
 	if n == 0 {
 		return errs
 	}
-	silent := unanswered("what was asked")
+	left := unanswered("what was asked")
 	err := retry(ctx, func() error {
 		for _, i := range open {
-			errs[i] = silent
+			errs[i] = left
 		}
 		if err := try(open, errs); err != nil {
 			return err

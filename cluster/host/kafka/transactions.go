@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -44,29 +45,59 @@ func (p *Port) End(_ caller.Who, by host.Transactor, commit bool, deadline time.
 	})
 }
 
-// end decides a transaction and waits for its markers. A coordinator answers once the decision is durable, and writes them
-// afterwards; asked for the same again, it says that the transaction is busy until they are all there.
+// end decides a transaction and waits for its markers: a coordinator answers once the decision is durable, and writes them
+// afterwards.
 func (p *Port) end(ctx context.Context, by host.Transactor, commit bool) (next host.Transactor, err error) {
-	decided := false
-	try := func() error {
-		req := kmsg.NewPtrEndTxnRequest()
-		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = by.ID, int64(by.Producer), int16(by.Epoch), commit
-		a, err := ask[*kmsg.EndTxnResponse](ctx, p, anyBroker, req)
-		if err != nil {
-			return err
-		}
-		if a.ErrorCode == 0 && !decided {
-			decided, next = true, host.Transactor{ID: by.ID, Producer: record.ProducerID(a.ProducerID), Epoch: record.ProducerEpoch(a.ProducerEpoch)}
-		}
-		return refusal(a.ErrorCode, nil, "end the transaction of %q", by.ID)
-	}
-	if err := retry(ctx, try); err != nil {
+	err = retry(ctx, func() (err error) {
+		next, err = p.decide(ctx, by, commit)
+		return err
+	})
+	if err != nil {
 		return next, err
 	}
-	if err := retry(ctx, try); fault.CodeOf(err).Retryable() {
+	sleep(ctx, firstPause)
+	err = retry(ctx, func() error {
+		if !p.undescribed.Load() {
+			err := p.marked(ctx, by.ID)
+			if err == nil || passing(err) || ctx.Err() != nil {
+				return err
+			}
+			p.undescribed.Store(true)
+		}
+		_, err := p.decide(ctx, by, commit) // asked for the same again, Kafka says that the transaction is busy until then
+		return err
+	})
+	if fault.CodeOf(err).Retryable() {
 		return next, err
 	}
 	return next, nil // also where the id was taken over meanwhile: that waits for the markers
+}
+
+func (p *Port) decide(ctx context.Context, by host.Transactor, commit bool) (host.Transactor, error) {
+	req := kmsg.NewPtrEndTxnRequest()
+	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = by.ID, int64(by.Producer), int16(by.Epoch), commit
+	a, err := ask[*kmsg.EndTxnResponse](ctx, p, anyBroker, req)
+	if err != nil {
+		return by, err
+	}
+	next := host.Transactor{ID: by.ID, Producer: record.ProducerID(a.ProducerID), Epoch: record.ProducerEpoch(a.ProducerEpoch)}
+	return next, refusal(a.ErrorCode, nil, "end the transaction of %q", by.ID)
+}
+
+// marked is fault.ConcurrentTransactions while the markers of an id's last transaction are being written.
+func (p *Port) marked(ctx context.Context, id string) error {
+	req := kmsg.NewPtrDescribeTransactionsRequest()
+	req.TransactionalIDs = []string{id}
+	a, err := ask[*kmsg.DescribeTransactionsResponse](ctx, p, anyBroker, req)
+	switch {
+	case err != nil:
+		return err
+	case len(a.TransactionStates) == 0:
+		return unanswered("transactional id " + id)
+	case strings.HasPrefix(a.TransactionStates[0].State, "Prepare"):
+		return fault.New(fault.ConcurrentTransactions, "the transaction of %q is decided, and not all its partitions have heard of it", id)
+	}
+	return refusal(a.TransactionStates[0].ErrorCode, nil, "look at the transaction of %q", id)
 }
 
 // Open implements host.Transactions. A cluster names only the ids that this user may see.

@@ -1,0 +1,188 @@
+package kafka
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// What is hard to have of a real cluster is played by franz-go's stand-in for one.
+func fake(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
+	c, err := kfake.NewCluster(opts...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+// Goal: calls follow their partition from broker to broker. Method: move it before each, and at last to a broker that has come back at
+// another address.
+func TestLeadersMove(t *testing.T) {
+	c := fake(t, kfake.NumBrokers(3))
+	r := newRig(t, Config{Seeds: c.ListenAddrs()}, false)
+	part := r.topic("", 1)[0]
+	move := func(to int) { r.ok(c.MoveTopicPartition(part.Topic, 0, int32(to%3))) }
+	for i := range 4 {
+		move(i)
+		same(t, "written", r.send(part, life(1), record.Sequence(i), fmt.Sprint(i)), host.Produced{Base: record.Offset(i)})
+		move(i + 1)
+		same(t, "end", r.boundsOf(part).End, record.Offset(i+1))
+		move(i + 2)
+		values, _ := valuesOf(t, r.fetch(host.Fetch{Partition: part, From: record.Offset(i), MaxBytes: 1}, soon()).Batches)
+		same(t, "read", fmt.Sprint(values), fmt.Sprint([]int{i}))
+	}
+	r.ok(c.RemoveNode(1))
+	_, _, err := c.AddNode(1, 0)
+	r.ok(err)
+	move(1)
+	r.ok(r.send(part, life(1), 4, "4").Err)
+	same(t, "all", r.read(part, true), "0 1 2 3 4")
+}
+
+// Goal: TLS and both kinds of login work, and what is wrong with either is told. Method: a cluster that wants both.
+func TestTLSAndSASL(t *testing.T) {
+	web := httptest.NewTLSServer(nil) // for its certificate
+	web.Close()
+	trusting := &tls.Config{RootCAs: x509.NewCertPool()}
+	trusting.RootCAs.AddCert(web.Certificate())
+	seeds := fake(t, kfake.NumBrokers(1), kfake.TLS(&tls.Config{Certificates: web.TLS.Certificates}), kfake.EnableSASL(),
+		kfake.Superuser("PLAIN", "ann", "right"), kfake.Superuser("SCRAM-SHA-256", "bob", "right")).ListenAddrs()
+	ann := plain.Auth{User: "ann", Pass: "right"}.AsMechanism()
+	for _, c := range []Config{{SASL: ann}, {SASL: scram.Auth{User: "bob", Pass: "right"}.AsSha256Mechanism()}} {
+		c.Seeds, c.TLS = seeds, trusting
+		r := newRig(t, c, false)
+		part := r.topic("", 1)[0]
+		r.ok(r.send(part, life(1), 0, "a").Err)
+		same(t, "read", r.read(part, true), "a")
+	}
+	for words, c := range map[string]Config{
+		"set TLS":  {SASL: ann},
+		"trusted":  {SASL: ann, TLS: &tls.Config{RootCAs: x509.NewCertPool()}},
+		"set SASL": {TLS: trusting},
+		"password": {TLS: trusting, SASL: plain.Auth{User: "ann", Pass: "wrong"}.AsMechanism()},
+	} {
+		c.Seeds = seeds
+		if _, err := Dial(t.Context(), c); err == nil || !strings.Contains(err.Error(), words) {
+			t.Errorf("got %v, want %q", err, words)
+		}
+	}
+}
+
+// Goal: a topic is made without the settings that a cluster refuses, but never without those that keep its records. Method: a cluster
+// that refuses one key.
+func TestRefusedSettings(t *testing.T) {
+	c := fake(t, kfake.NumBrokers(1))
+	var refused, asked atomic.Value
+	c.ControlKey(kmsg.CreateTopics.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		topic, resp := req.(*kmsg.CreateTopicsRequest).Topics[0], req.ResponseKind().(*kmsg.CreateTopicsResponse)
+		var keys []string
+		for _, config := range topic.Configs {
+			keys = append(keys, config.Name)
+		}
+		slices.Sort(keys)
+		asked.Store(strings.Join(keys, " "))
+		resp.Topics = []kmsg.CreateTopicsResponseTopic{{Topic: topic.Topic, ErrorCode: kerr.PolicyViolation.Code, ErrorMessage: new("not here")}}
+		req.(*kmsg.CreateTopicsRequest).Topics[0].Configs = nil
+		return resp, nil, slices.Contains(keys, refused.Load().(string))
+	})
+	r := newRig(t, Config{Seeds: c.ListenAddrs()}, false)
+	configs := map[string]string{keyCleanup: "delete", keyRetentionMs: "-1", keyRetentionBytes: "-1", keyTimestampAfter: "1"}
+	for key, want := range map[string]string{
+		keyTimestampAfter: "cleanup.policy message.timestamp.type retention.bytes retention.ms",
+		keyRetentionBytes: "cleanup.policy retention.ms",
+	} {
+		refused.Store(key)
+		r.ok(r.make(host.NewTopic{Name: key, Partitions: 1, Configs: configs}))
+		same(t, "made with", asked.Load().(string), want)
+	}
+	refused.Store(keyRetentionMs)
+	r.refused(r.make(host.NewTopic{Name: "t", Partitions: 1, Configs: configs}), "not here", fault.PolicyViolation)
+}
+
+// Goal: a job that may not look at transactions still ends them, and waits for their markers. Method: a cluster that refuses to
+// describe, and calls the transaction busy once after the decision.
+func TestTransactionsThatAreNotDescribed(t *testing.T) {
+	c := fake(t, kfake.NumBrokers(1))
+	c.ControlKey(kmsg.DescribeTransactions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind().(*kmsg.DescribeTransactionsResponse)
+		resp.TransactionStates = []kmsg.DescribeTransactionsResponseTransactionState{{
+			TransactionalID: req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs[0], ErrorCode: kerr.TransactionalIDAuthorizationFailed.Code,
+		}}
+		return resp, nil, true
+	})
+	var ends atomic.Int32
+	c.ControlKey(kmsg.EndTxn.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		resp := req.ResponseKind().(*kmsg.EndTxnResponse)
+		resp.ErrorCode = kerr.ConcurrentTransactions.Code
+		return resp, nil, ends.Add(1) == 2
+	})
+	r := newRig(t, Config{Seeds: c.ListenAddrs()}, false)
+	part := r.topic("", 1)[0]
+	by, err := r.takeOver(patience)
+	r.ok(err)
+	r.ok(r.send(part, by, 0, "a").Err)
+	_, err = r.finish(by, true)
+	r.ok(err)
+	same(t, "times that the end was asked for", ends.Load(), 3)
+	same(t, "read", r.read(part, true), "a")
+}
+
+// Goal: the end that Fence tells is behind all that an ended life of this process writes. Method: the broker holds its batch back while
+// the next life fences; then it sends another.
+func TestFenceShutsOutEndedLives(t *testing.T) {
+	c := fake(t, kfake.NumBrokers(1))
+	r := newRig(t, Config{Seeds: c.ListenAddrs()}, false)
+	part := r.topic("", 1)[0]
+	arrived, letGo := make(chan struct{}), make(chan struct{})
+	c.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		c.DropControl()
+		close(arrived)
+		c.SleepControl(func() { <-letGo })
+		return nil, nil, false
+	})
+	r.Produce(who, host.Produce{Partition: part, Frame: frame(t, record.CodecNone, life(1), 0, "slow")}, soon(), func(host.Produced) {})
+	<-arrived
+	r.Forget(host.Producer{ID: 1, Epoch: life(1).Epoch})
+	next := host.Fence{Partition: part, Producer: 2, Epoch: life(2).Epoch}
+	early := await(func(done func(host.Fenced)) { r.Fence(who, next, time.Now().Add(50*time.Millisecond), done) })
+	close(letGo)
+	r.refused(early.Err, "earlier life", fault.RequestTimedOut)
+	same(t, "end", await(func(done func(host.Fenced)) { r.Fence(who, next, soon(), done) }).End, 1)
+	r.refused(r.send(part, life(1), 1, "late").Err, "newer life", fault.ProducerFenced)
+	r.ok(r.send(part, life(2), 0, "new").Err)
+	r.sweepProducers(time.Now().Add(2 * lingerTime))
+	same(t, "producers that are kept", len(r.producers), 1)
+}
+
+// Goal: every number that a broker can answer with is a fault of the right kind. Method: all of franz-go's table.
+func TestRefusals(t *testing.T) {
+	for number := int16(-1); number < 200; number++ {
+		err := refusal(number, nil, "do")
+		same(t, fmt.Sprint("a fault for ", number), err != nil, number != 0)
+		if known := kerr.TypedErrorForCode(number); known != nil && known.Retriable {
+			same(t, known.Message+" may pass", fault.CodeOf(err).Retryable(), true)
+		}
+	}
+	same(t, "not leader", fault.CodeOf(refusal(kerr.NotLeaderForPartition.Code, nil, "do")), fault.NotLeader)
+	denied := refusal(kerr.TopicAuthorizationFailed.Code, nil, "do")
+	same(t, denied.Error(), !passing(denied) && strings.Contains(denied.Error(), "allow this user"), true)
+}
