@@ -20,6 +20,7 @@ type settings struct {
 	keys       int // in the store that is modified
 	changes    int // of each read-modify-write
 	valueBytes int
+	calls      int           // of a slow service, by Async
 	rate       float64       // records a second, end to end
 	flow       time.Duration // how long end to end is measured
 	tasks      int           // of the memory figures
@@ -36,6 +37,7 @@ func (c *settings) register(f *flag.FlagSet) {
 	f.IntVar(&c.words, "words", 10_000, "different words")
 	f.IntVar(&c.keys, "keys", 1_000_000, "keys in the store that is modified")
 	f.IntVar(&c.changes, "changes", 1_000_000, "changes of each read-modify-write")
+	f.IntVar(&c.calls, "calls", 16_000, "calls of a slow service by Async; one at a time makes a 64th of them")
 	f.IntVar(&c.valueBytes, "value", 100, "bytes of a value")
 	f.Float64Var(&c.rate, "rate", 5000, "records a second, end to end")
 	f.DurationVar(&c.flow, "flow", 10*time.Second, "how long end to end is measured")
@@ -70,13 +72,16 @@ var parts = []struct {
 		out.Ratio("p99_ms", throughState, throughTopic, "≤ 3")
 		out.Ratio("p50_ms", throughRepartition, throughTopic, "")
 	}},
+	{"calls", settings.slowCalls, func(_ settings, out *measure.Results) {
+		out.Ratio("calls_per_s", callsAtOnce, callsInTurn, "≥ 50")
+	}},
 	{"memory", settings.memory, func(c settings, out *measure.Results) {
 		out.Bar("anon_mb", c.fullName(), "≤ 500")
 		out.Bar("anon_mb_each", c.idleName(), "≤ 1")
 	}},
 }
 
-const allParts = "words,killed,modify,flow,memory"
+const allParts = "words,killed,modify,flow,calls,memory"
 
 func main() {
 	var c settings
@@ -108,7 +113,7 @@ func run(c settings, w io.Writer) error {
 	defer restore()
 	if c.Quick {
 		c.lines, c.words, c.keys, c.changes, c.rate, c.tasks, c.eachKeys = 500, 50, 1000, 1000, 500, 4, 50
-		c.flow, c.idle = 200*time.Millisecond, 20*time.Millisecond
+		c.flow, c.idle, c.calls = 200*time.Millisecond, 20*time.Millisecond, 4*atOnce
 	}
 	out := measure.NewResults(w, fmt.Sprintf("stateful tasks, %d lines, %d keys, %d bytes a value", c.lines, c.keys,
 		c.valueBytes), c.Dir)

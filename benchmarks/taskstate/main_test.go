@@ -29,6 +29,14 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// Goal: the check of the order of each key finds what it is there for. Method: a gap and a repeat.
+func TestKeyOrder(t *testing.T) {
+	o := keyOrder{}
+	if o.next("a", "1") != nil || o.next("b", "2") == nil || o.next("a", "1") == nil || o.next("a", "2") != nil {
+		t.Errorf("it stands at %v", o)
+	}
+}
+
 // The program runs through with tiny sizes and prints every figure that it is there for.
 func TestQuick(t *testing.T) {
 	if _, err := measure.AnonymousMemory(os.Getpid()); err != nil {
@@ -50,6 +58,7 @@ func TestQuick(t *testing.T) {
 		"# ratio p99_ms end to end/through a stateful topology / end to end/through a topic = ",
 		"# ratio p50_ms end to end/through a repartition topic / ",
 		"# first_output_ms of exactly once/after kill -9 = ",
+		"# ratio calls_per_s slow calls/Async(64) / slow calls/one at a time = ",
 		"# anon_mb of 4 tasks of 50 keys = ", "# anon_mb_each of 4 idle tasks = ",
 	} {
 		if !strings.Contains(out.String(), want) {
