@@ -29,6 +29,7 @@ func runScenario(t tester, s batchtest.Scenario, grace time.Duration) (got, want
 			send(rig, in.To, in.Time.UnixMilli(), in.Key, in.Value)
 		}
 	}
+	rig.finishCalls()
 	if s.Lasting() {
 		finish(rig)
 	}
@@ -59,7 +60,7 @@ func TestBatchSeesLateRecords(t *testing.T) {
 	for name := range differ {
 		timed := slices.Contains([]string{
 			"tumbling", "hopping", "joinStream", "leftJoinStream", "aggregateWindowed", "finalWindows",
-			"regroupedWindows",
+			"regroupedWindows", "asyncWindows",
 			"sessions", "finalSessions", "regroupedSessions", "suppressedSessions", "cogroupSessions",
 			"sliding", "finalSliding", "cogroupSliding",
 			"outerJoinStream", "versionedTable", "joinAsOf",

@@ -119,6 +119,7 @@ func (k *rigTask) start(streamTime time.Time) {
 // restart gives every task a new life on the same stores; stream time is kept or lost.
 func (r *rig) restart(keepStreamTime bool) {
 	for _, k := range r.order {
+		k.keepCalls()
 		at := k.inst.StreamTime()
 		if err := k.inst.Close(); err != nil {
 			r.t.Fatal(err)
@@ -196,6 +197,9 @@ func (r *rig) process(next rigRecord) error {
 			continue
 		}
 		if err := k.process(i, &next.rec); err != nil {
+			return err
+		}
+		if err := k.makeCalls(); err != nil {
 			return err
 		}
 		for _, s := range k.sent {
