@@ -23,6 +23,7 @@ type Builder struct {
 	idleAfter  time.Duration // 0: stream time stands still without records
 	standbys   int           // as plan.Graph has it
 	json       bool          // see StructsAsJSON
+	bounds     *plan.Bounds  // of sources without their own; nil: a run has no end
 	at         callSite
 
 	exactlyOnce        bool
@@ -73,6 +74,7 @@ func (b *Builder) Build() (*Topology, error) {
 		return nil, errors.Join(b.faults...)
 	}
 	b.settleGlobals()
+	b.settleBounds()
 	b.settleUses()
 	b.built = true
 	b.checkApp()
@@ -178,7 +180,7 @@ func (b *Builder) add(kind string, o nodeOptions, knows special) *node {
 	at := caller()
 	n := &node{at: at, Node: &plan.Node{
 		ID: len(b.nodes), Name: o.name, Kind: kind, File: at.file, Line: at.line,
-		OnError: o.onError, Start: o.start,
+		OnError: o.onError, Start: o.start, Bounds: o.bounds,
 	}}
 	if n.Name == "" {
 		n.Name = fmt.Sprintf("%s-%d", kind, n.ID)

@@ -30,6 +30,7 @@ type instance struct {
 	resets    []func() error                 // called before a record is tried again
 	waits     []wait                         // what waits for stream time
 	within    bool                           // a record has begun and not come to its end
+	finishing bool                           // its input is over
 	timersAt  int64                          // stream time of their last call
 	failed    error                          // of a Forward, whose caller cannot return it
 	clock

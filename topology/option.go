@@ -67,6 +67,7 @@ type nodeOptions struct {
 	onError plan.OnError
 	start   plan.Start
 	started bool // start was given
+	bounds  *plan.Bounds
 	faults  []string
 	calls   *callOptions // nil: no option of Async was given
 

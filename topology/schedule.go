@@ -27,6 +27,7 @@ type schedule struct {
 	due       time.Time // zero: by stream time, and no record has come yet
 	call      func(time.Time) error
 	cancelled bool
+	last      bool // its next turn is: the input is over
 }
 
 // Punctuate implements plan.Instance.
@@ -81,6 +82,7 @@ func (s *schedule) turn(in *instance, now time.Time) error {
 	if err != nil {
 		s.due = due // it has not had its turn, if the record is tried again
 	}
+	s.cancelled = s.cancelled || s.last && err == nil
 	return err
 }
 

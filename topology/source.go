@@ -70,7 +70,7 @@ func again[K, V any](b *Builder, first *node, t Topic[K, V], o nodeOptions) Stre
 	if !sameFunc(t.eventTime, first.events) {
 		b.fault(at, "topic %s is read with another event time at %s", t.Name, first.at)
 	}
-	if o.name != "" && o.name != first.Name || o.onError != nil ||
+	if o.name != "" && o.name != first.Name || o.onError != nil || o.bounds != nil && !reflect.DeepEqual(o.bounds, first.Bounds) ||
 		o.started && (!first.start || o.start != first.Start) {
 		b.fault(at, "topic %s is read with other options at %s", t.Name, first.at)
 	}

@@ -126,6 +126,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.end(c, m)
 	case callsOver:
 		c.Stop(m.err)
+	case task.Finish:
+		s.take(c, m)
 	case task.Pause:
 		s.interrupt(c, m)
 	case task.Skip:

@@ -137,6 +137,23 @@ func (p *HostPort) Bounds(who Who, parts []host.Partition, deadline time.Time, d
 	})
 }
 
+// OffsetsAt implements host.Times.
+func (p *HostPort) OffsetsAt(who Who, parts []host.Partition, t, deadline time.Time, done func([]host.OffsetAt)) {
+	ask := make([]OffsetQuery, len(parts))
+	for i, part := range parts {
+		ask[i] = OffsetQuery{Topic: part.Topic, Partition: part.Number, Epoch: record.NoEpoch, TimestampMs: t.UnixMilli()}
+	}
+	p.Cluster.ListOffsets(who, ask, deadline, func(found []OffsetAnswer) {
+		out := make([]host.OffsetAt, len(found))
+		for i, a := range found {
+			out[i] = host.OffsetAt{Offset: a.Offset, Err: a.Err}
+		}
+		done(out)
+	})
+}
+
+var _ host.Times = (*HostPort)(nil)
+
 // Trim implements host.Port.
 func (p *HostPort) Trim(who Who, part host.Partition, before record.Offset, deadline time.Time, done func(error)) {
 	ask := []DeleteRecords{{Topic: part.Topic, Partition: part.Number, To: before}}

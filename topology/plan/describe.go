@@ -33,6 +33,7 @@ type NodeJSON struct {
 	Dynamic  bool     `json:"dynamic,omitempty"`
 	Stores   []string `json:"stores,omitempty"`
 	Globals  []string `json:"globalTables,omitempty"`
+	Bounds   string   `json:"bounds,omitempty"`
 	Next     []int    `json:"next"`
 
 	FromLatest bool `json:"fromLatest,omitempty"` // a source that begins behind the newest record
@@ -86,6 +87,9 @@ func describeSub(sub *Sub) SubJSON {
 		node := NodeJSON{
 			ID: n.ID, Name: n.Name, Kind: n.Kind, Place: n.Place(), Topic: n.Topic, Internal: n.Internal,
 			Dynamic: n.Dynamic, Stores: storeNames(n.Stores), Next: []int{}, FromLatest: n.Start == StartLatest,
+		}
+		if n.Bounds != nil {
+			node.Bounds = n.Bounds.String()
 		}
 		if len(n.Globals) > 0 {
 			node.Globals = storeNames(n.Globals)

@@ -23,6 +23,9 @@ type Graph struct {
 	ExactlyOnce        bool
 	TransactionTimeout time.Duration
 
+	// Bounded says that a run ends by itself. Every source has Bounds then, but for those whose topic the topology writes.
+	Bounded bool
+
 	Nodes []*Node // by ID
 	Subs  []*Sub  // by ID
 
@@ -47,6 +50,7 @@ type Node struct {
 	Stores   []*Store // that it reads or writes, by name
 	Globals  []*Store // of the global tables that it reads
 	Start    Start    // sources: where a task without committed offsets begins
+	Bounds   *Bounds  // sources: what a bounded run reads; nil: all that comes
 	OnError  OnError  // nil: Fail
 
 	// Follows marks the sources of a foreign-key join, over which two sub-topologies feed each other. Their topics take the

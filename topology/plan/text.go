@@ -39,6 +39,9 @@ func textOf(s *strings.Builder, n *Node) {
 	case n.Topic != "":
 		fmt.Fprintf(s, " topic=%s", n.Topic)
 	}
+	if n.Bounds != nil {
+		fmt.Fprintf(s, " bounds=[%s]", n.Bounds)
+	}
 	if len(n.Stores) > 0 {
 		fmt.Fprintf(s, " stores=[%s]", strings.Join(storeNames(n.Stores), ", "))
 	}

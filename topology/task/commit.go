@@ -25,6 +25,7 @@ type snapshot struct {
 	round     uint64
 	positions []record.Offset // by input
 	clock     plan.Clock
+	last      bool // nothing waits in the task any more: see Finish
 	applied   bool // its rows are in the database
 
 	unfinished []record.Offset // by input, the oldest record that waits for a call, or the position; nil without calls
@@ -65,7 +66,7 @@ func (c *Core) snapshot() (taken bool, err error) {
 		c.phase == phaseRunning && c.now.Before(k.next()) && !c.stores.full() {
 		return false, nil
 	}
-	s := &snapshot{clock: c.Clock()}
+	s := &snapshot{clock: c.Clock(), last: c.finished()}
 	c.observeClock(s.clock)
 	if err := c.keepCalls(s); err != nil {
 		return false, err
@@ -122,7 +123,7 @@ func (c *Core) commitOf(s *snapshot) *Commit {
 	commit := &Commit{Epoch: c.cfg.Epoch}
 	for i, in := range c.inputs {
 		next := s.positions[i]
-		in.noting = encodeOpen(in.skips, s.finished(i), next)
+		in.noting = c.noteRun(s, in) + encodeOpen(in.skips, s.finished(i), next)
 		if in.there && (in.committed != next || in.noted != in.noting || s.proof != "") {
 			commit.Offsets = append(commit.Offsets, Committable{
 				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Next: next,

@@ -25,6 +25,9 @@ type Config struct {
 	// Globals has the copies of the global tables that the sub-topology reads.
 	Globals GlobalCopies
 
+	// Run is the bounded run that the task belongs to; nil unless Graph.Bounded.
+	Run *Run
+
 	// Publish is told, when the task begins to run, where its committed rows can be read; nil: nobody reads them. It
 	// is called within a Step and must not block.
 	Publish func(*View)

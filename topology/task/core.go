@@ -46,14 +46,15 @@ type Core struct {
 	drainBy time.Time
 	effects Effects
 
-	inOrder bool            // records are taken by time over all inputs, as far as these are known to have any
-	current *inputPartition // whose record is being processed
-	raw     *record.Record  // that record
-	from    origin          // of what Send was last called with: scratch
-	idle    idleness
-	taken   int   // records of this Step
-	cut     bool  // this Step was interrupted
-	located pause // between Locates that failed
+	inOrder   bool            // records are taken by time over all inputs, as far as these are known to have any
+	current   *inputPartition // whose record is being processed
+	raw       *record.Record  // that record
+	from      origin          // of what Send was last called with: scratch
+	idle      idleness
+	finishing finishing
+	taken     int   // records of this Step
+	cut       bool  // this Step was interrupted
+	located   pause // between Locates that failed
 }
 
 type phase uint8
@@ -207,6 +208,8 @@ func (c *Core) take(in Input) error {
 		return c.takeCommitted(in)
 	case Called:
 		c.takeCalled(in)
+	case Finish:
+		c.finishing.told = c.finishing.told || c.phase == phaseRunning && c.cfg.Run != nil && !c.finishing.outside
 	case Flush:
 		c.commits.due = c.now
 	case Pause:

@@ -24,6 +24,10 @@ type idleness struct {
 
 // goOn moves stream time on with the clock where nothing comes.
 func (c *Core) goOn() error {
+	if c.finishing.told {
+		c.idle = idleness{}
+		return c.finish()
+	}
 	after := c.cfg.Graph.IdleAfter
 	inst, ok := c.inst.(plan.Waiting)
 	if after == 0 || !ok || c.inst.StreamTime().IsZero() {
@@ -72,7 +76,7 @@ func (c *Core) goOn() error {
 // quiet reports whether there is nothing to read or to process, as far as the task knows.
 func (c *Core) quiet() bool {
 	for _, in := range c.inputs {
-		if in.there && (!in.empty() || in.hasHead || in.reset || in.position < in.end) {
+		if in.there && !in.reached() && (!in.empty() || in.hasHead || in.reset || in.position < in.end) {
 			return false
 		}
 	}

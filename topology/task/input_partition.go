@@ -26,6 +26,8 @@ type inputPartition struct {
 	noted     string        // what of skips is stored with committed
 	noting    string        // the same of the commit that is on its way
 	end       record.Offset // behind the newest record that is known to be there
+	bounded   bool          // no record is read from to on
+	to        record.Offset
 
 	asked   bool // a Fetch is on its way
 	pause   pause
@@ -97,6 +99,7 @@ func (c *Core) takeLocated(a Located) error {
 		}
 		if c.phase == phaseLocating {
 			c.inputs[i].begin(p, c.loaded)
+			c.bound(c.inputs[i], p)
 		} else if c.inputs[i].reset {
 			c.resetPosition(c.inputs[i], p)
 		} else {
@@ -184,6 +187,7 @@ func (c *Core) resetPosition(in *inputPartition, p Position) {
 		in.position = p.End - p.Pending
 	}
 	in.dirty = true
+	in.within(p.End)
 	c.cfg.Observer.Reset(c.cfg.ID, in.source.Topic, from, in.position)
 }
 
@@ -194,7 +198,7 @@ func (c *Core) fetch() {
 		return
 	}
 	for _, in := range c.inputs {
-		if !in.there || in.asked || in.reset || !in.empty() || !in.pause.over(c.now) {
+		if !in.there || in.asked || in.reset || !in.empty() || !in.pause.over(c.now) || in.reached() {
 			continue
 		}
 		in.asked = true
@@ -235,6 +239,9 @@ func (c *Core) takeFetched(a Fetched) error {
 	if in.chunks = a.Batches; len(a.Batches) == 0 {
 		in.drop()
 		in.end = in.position // what was there is compacted away, or in a transaction that takes long
+		if in.bounded && a.Stable >= in.to {
+			in.reach()
+		}
 	}
 	return nil
 }
@@ -292,7 +299,7 @@ func (c *Core) waits() bool {
 	waits := false
 	for _, in := range c.inputs {
 		switch {
-		case !in.there, in.source.Follows:
+		case !in.there, in.source.Follows, in.reached():
 		case in.hasHead:
 			in.idle = time.Time{}
 		case in.position < in.end:
@@ -342,8 +349,16 @@ func (c *Core) peek(in *inputPartition) error {
 	if in.hasHead {
 		return nil
 	}
+	if in.reached() {
+		in.drop()
+		return nil
+	}
 	if err := in.read(); err != nil || !in.hasHead {
 		return err
+	}
+	if in.bounded && in.head.Offset >= in.to {
+		in.reach()
+		return nil
 	}
 	in.headMs = in.head.TimestampMs
 	if timed, ok := in.chain.(plan.Timed); ok && c.inOrder && (in.skips == nil || !in.skipped(in.head.Offset)) {

@@ -117,6 +117,7 @@ func encodeNote(streamTime time.Time, movedBy record.Offset) string {
 func decodeNote(note string) (streamTime time.Time, movedBy record.Offset, known bool) {
 	note, _, _ = strings.Cut(note, skipNote)
 	note, _, _ = strings.Cut(note, unfinishedNote)
+	note, _, _ = strings.Cut(note, runNotePrefix)
 	note, _, _ = strings.Cut(note, proofNote)
 	rest, ours := strings.CutPrefix(note, notePrefix)
 	digits, offset, moved := strings.Cut(rest, "@")

@@ -194,6 +194,7 @@ type Fetched struct {
 	Topic   string
 	Batches [][]byte      // each one or more whole batches, ascending
 	End     record.Offset // the offset behind the newest record; of a changelog, behind the newest that can be read
+	Stable  record.Offset // behind the newest record that can be read; 0: not known
 	Release func()
 	Err     error
 

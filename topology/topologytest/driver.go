@@ -24,6 +24,7 @@ type Driver struct {
 	tasks   []*running
 	globals []*task.Global
 	copies  task.GlobalCopies
+	run     *task.Run // of a bounded topology; nil: none is under way
 	epoch   record.Epoch
 	events  []func()
 	calls   []*openCall
@@ -48,6 +49,7 @@ type running struct {
 const maxEvents = 10_000_000
 
 // New starts a driver with every task of the topology. When the test ends the tasks are stopped gracefully.
+// Those of a bounded topology begin with RunToEnd.
 func New(t testing.TB, topo *topology.Topology, opts ...Option) *Driver {
 	t.Helper()
 	d := &Driver{t: t, topo: topo, options: defaults(), passed: map[string]int{}}
@@ -63,7 +65,9 @@ func New(t testing.TB, topo *topology.Topology, opts ...Option) *Driver {
 		}
 		d.log.own = own
 	}
-	d.start()
+	if !topo.Graph().Bounded {
+		d.start()
+	}
 	t.Cleanup(func() {
 		d.Stop()
 		if d.failure != nil {
@@ -174,6 +178,7 @@ func (d *Driver) start() {
 	d.epoch++
 	d.tasks = nil
 	d.startGlobals()
+	d.beginRun()
 	for _, id := range task.IDs(d.topo.Graph(), d.log.partitions) {
 		r := &running{id: id}
 		d.tasks = append(d.tasks, r)
@@ -186,7 +191,7 @@ func (d *Driver) start() {
 func (d *Driver) live(r *running) {
 	d.t.Helper()
 	cfg := task.Config{
-		ID: r.id, Graph: d.topo.Graph(), Epoch: d.epoch, Context: d.t.Context(), States: d.states, Globals: d.copies,
+		ID: r.id, Graph: d.topo.Graph(), Epoch: d.epoch, Context: d.t.Context(), States: d.states, Globals: d.copies, Run: d.run,
 	}
 	if d.options.tune != nil {
 		d.options.tune(&cfg)

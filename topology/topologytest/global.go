@@ -54,7 +54,7 @@ func (d *Driver) closeGlobals() {
 // globalRows returns the rows of a global table, if there is one of that name.
 func (d *Driver) globalRows(name string) (plan.Rows, bool) {
 	for _, s := range d.topo.Graph().Globals {
-		if s.Name == name {
+		if s.Name == name && d.copies != nil {
 			return d.copies[name].Rows(s), true
 		}
 	}

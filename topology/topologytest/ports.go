@@ -48,12 +48,8 @@ func (p ports) Locate(_ task.ID, l task.Locate, done func(task.Located)) {
 	p.d.later(func() {
 		var a task.Located
 		for _, topic := range l.Topics {
-			if part, err := p.d.log.partition(topic, l.Partition); err == nil {
-				a.Positions = append(a.Positions, task.Position{
-					Topic: topic, Committed: p.d.log.committed(topic, l.Partition), Start: part.start, End: part.end,
-					Pending: part.end - part.stable(),
-					Note:    p.d.log.offsets[inputPartition{topic, l.Partition}].note,
-				})
+			if _, err := p.d.log.partition(topic, l.Partition); err == nil {
+				a.Positions = append(a.Positions, p.d.log.position(topic, l.Partition))
 			}
 		}
 		done(a)

@@ -29,9 +29,13 @@ func (h *Host) beside(v *view, work func() error) (wait func()) {
 	return func() { <-over }
 }
 
-// keepGlobals keeps the copies of an application's global tables. It returns what ends that, and waits until their rows are closed.
-func (h *Host) keepGlobals(v *view) (stop func()) {
+// accompany keeps the copies of an application's global tables, and watches a bounded run. It returns what ends that, and waits until
+// the rows are closed.
+func (h *Host) accompany(v *view) (stop func()) {
 	var waits []func()
+	if v.graph.Bounded {
+		waits = append(waits, h.beside(v, func() error { return h.watchRun(v) }))
+	}
 	for _, s := range v.graph.Globals {
 		waits = append(waits, h.beside(v, func() error { return h.keepGlobal(v, s) }))
 	}

@@ -56,7 +56,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 			h.c.Logger.Error("calls outlive their task: they do not return when their context ends", "task", id.Name, "calls", calls)
 		},
 		Config: l.warm.Into(task.Config{
-			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States, Globals: v.globals,
+			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States, Globals: v.globals, Run: v.run.Load(),
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom, MaxTransactionTimeout: h.c.MaxTransactionTimeout,
 			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared, LeaveRows: leave,
 		}),

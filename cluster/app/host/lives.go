@@ -220,6 +220,9 @@ func (a *application) revive(name string) {
 // overWith returns why the application has to end: what was not a crash, or that all of its tasks are stopped. Beside other
 // hosts it stays with those: its end would send them round.
 func (a *application) overWith(inputs map[string]int) error {
+	if a.failed == nil && a.view.graph.Bounded { // it could never come to its end
+		return a.stoppedTasks()
+	}
 	if a.failed != nil || len(inputs) == 0 || len(a.table.Hosts) > 1 {
 		return a.failed
 	}

@@ -136,7 +136,7 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 	p.port.Fetch(p.who, Fetch{
 		Partition: Partition{f.Topic, f.Partition}, From: f.From, MaxBytes: f.MaxBytes, Committed: true, Changelog: f.Changelog,
 	}, p.h.c.Now().Add(taskFetchWait), func(a Fetched) {
-		got := task.Fetched{Topic: f.Topic, Batches: a.Batches, End: a.HighWatermark, Release: a.Release, Err: a.Err}
+		got := task.Fetched{Topic: f.Topic, Batches: a.Batches, End: a.HighWatermark, Stable: a.LastStable, Release: a.Release, Err: a.Err}
 		if f.Changelog {
 			got.End = a.LastStable
 		}

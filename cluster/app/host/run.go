@@ -20,6 +20,9 @@ var ErrClosed = errors.New("the member was closed")
 // is closed. A panic in user code costs a life of its task only; a task that crashes too often is stopped, while the others
 // go on, and Run returns the reasons when all of them are, or at the end. A second Run of the same application is refused
 // while the first one lasts, and one inside a member while its group has members (fault.NonEmptyGroup).
+//
+// A bounded run (topology.Between) returns nil by itself at its end, an error that wraps that of ctx where that ends first, and the
+// reason as soon as one task has crashed too often.
 func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	v := newView(caller.Local(t.App()), t.Graph())
 	v.self, v.shared = h.c.Self, h.c.Shared
@@ -30,7 +33,7 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	if err := h.ask(add{v}); err != nil {
 		return err
 	}
-	defer h.keepGlobals(v)()
+	defer h.accompany(v)()
 	done, closed := ctx.Done(), h.closed
 	for {
 		select {
@@ -43,6 +46,7 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 		case j := <-v.jobs:
 			if f, ok := j.(finish); ok {
 				h.shelf.Clear(t.App() + "/")
+				f.err = first(f.err, v.unfinished(ctx))
 				h.c.Logger.Info("application stopped", "app", t.App(), "err", f.err)
 				return f.err
 			}
@@ -78,6 +82,9 @@ func (p prepare) do(ctx context.Context, h *Host, v *view) any {
 	if err == nil && p.first {
 		h.abortOrphans(v)
 		h.wipeFormerGlobals(v.graph)
+	}
+	if err == nil && p.first {
+		err = h.beginRun(ctx, v)
 	}
 	var rows []string
 	if err == nil && p.first && v.shared {

@@ -25,6 +25,9 @@ type view struct {
 
 	globals task.GlobalCopies // immutable
 
+	run      atomic.Pointer[task.Run] // of a bounded topology, before its first task begins
+	complete atomic.Bool              // that run has come to its end
+
 	self   record.MemberID
 	shared bool // others may host it too
 

@@ -36,6 +36,20 @@ func (p *Port) bounds(ctx context.Context, parts []host.Partition) []host.Bounds
 	return out
 }
 
+// OffsetsAt implements host.Times.
+func (p *Port) OffsetsAt(_ caller.Who, parts []host.Partition, t, deadline time.Time, done func([]host.OffsetAt)) {
+	p.start(deadline, func(ctx context.Context) {
+		found, errs := p.offsets(ctx, parts, t.UnixMilli(), 0)
+		out := make([]host.OffsetAt, len(parts))
+		for i := range out {
+			out[i] = host.OffsetAt{Offset: found[i], Err: errs[i]}
+		}
+		done(out)
+	})
+}
+
+var _ host.Times = (*Port)(nil)
+
 // offsets looks a time up in partitions, with one request for each leader.
 func (p *Port) offsets(ctx context.Context, parts []host.Partition, timeMs int64, isolation int8) ([]record.Offset, []error) {
 	found := make([]record.Offset, len(parts))

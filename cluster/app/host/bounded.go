@@ -1,0 +1,186 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	taskactor "github.com/millstream-io/millstream/actors/task"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// Times is a Port that finds records by their timestamps. Runs with topology.AtTime need one.
+type Times interface {
+	// OffsetsAt tells for partitions, in the order asked, the first offset whose record has a time or a later one.
+	OffsetsAt(who caller.Who, p []Partition, t time.Time, deadline time.Time, done func([]OffsetAt))
+}
+
+// OffsetAt answers Times.OffsetsAt. Offset is -1 where there is no such record.
+type OffsetAt struct {
+	Offset record.Offset
+	Err    error
+}
+
+// The time between two surveys of a bounded run is a share of how long it has lasted, within limits.
+const (
+	surveyShare        = 100
+	leastSurveyPause   = 20 * time.Millisecond
+	highestSurveyPause = time.Second
+)
+
+// beginRun finds the bounds of a bounded run, before any task of it begins. Topics that were just made may have no leaders yet.
+func (h *Host) beginRun(ctx context.Context, v *view) error {
+	for by := h.c.Now().Add(h.c.RequestTime); v.graph.Bounded && v.run.Load() == nil; {
+		run, err := h.findBounds(ctx, v)
+		if err != nil && (!fault.CodeOf(err).Retryable() || h.closing() || !h.c.Now().Before(by) || !pause(ctx, coordinatorPause)) {
+			return fmt.Errorf("find the bounds of the run: %w", err)
+		}
+		v.run.Store(run)
+	}
+	return nil
+}
+
+// timedPlace is a time in a partition.
+type timedPlace struct {
+	Partition
+	ms int64
+}
+
+func (h *Host) findBounds(ctx context.Context, v *view) (*task.Run, error) {
+	all, err := h.standings(ctx, v, func(*plan.Node) bool { return true })
+	if err != nil {
+		return nil, err
+	}
+	offsets := map[timedPlace]record.Offset{}
+	for _, n := range v.graph.Nodes {
+		if n.Bounds == nil {
+			continue
+		}
+		for _, b := range []plan.Bound{n.Bounds.From, n.Bounds.To} {
+			if b.Kind == plan.BoundTime && err == nil {
+				err = h.offsetsAt(ctx, v, n, b.Time, offsets)
+			}
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return task.BeginRun(v.graph, all, func(topic string, p record.Partition, t time.Time) record.Offset {
+		return offsets[timedPlace{Partition{topic, p}, t.UnixMilli()}]
+	}), nil
+}
+
+// offsetsAt looks a time up in all partitions of a source.
+func (h *Host) offsetsAt(ctx context.Context, v *view, n *plan.Node, t time.Time, into map[timedPlace]record.Offset) error {
+	port, ok := h.c.Port.(Times)
+	if !ok {
+		return fault.New(fault.InvalidRequest, "this host cannot find a time in topic %q of %s", n.Topic, n).WithHint("name offsets")
+	}
+	parts := h.partitionsOf(n.Topic)
+	found, err := caller.Await(ctx, func(done func([]OffsetAt)) { port.OffsetsAt(v.who, parts, t, h.by(ctx), done) })
+	for i, at := range found {
+		into[timedPlace{parts[i], t.UnixMilli()}], err = at.Offset, first(err, at.Err)
+	}
+	return err
+}
+
+func (h *Host) partitionsOf(topic string) (all []Partition) {
+	for p := range record.Partition(h.partitions(topic)) {
+		all = append(all, Partition{topic, p})
+	}
+	return all
+}
+
+// standings reads the positions in all that an application reads, and after them the ends of some sources.
+func (h *Host) standings(ctx context.Context, v *view, withEnds func(*plan.Node) bool) ([]task.Standing, error) {
+	var parts, others []Partition
+	for _, sub := range v.graph.Subs {
+		for _, n := range sub.Sources {
+			switch of := h.partitionsOf(n.Topic); {
+			case len(of) == 0:
+				return nil, fault.New(fault.UnknownTopicOrPartition, "topic %q of %s does not exist", n.Topic, n)
+			case withEnds(n):
+				parts = append(parts, of...)
+			default:
+				others = append(others, of...)
+			}
+		}
+	}
+	positions, err := h.committed(ctx, v.who, v.graph.App, slices.Concat(parts, others))
+	var ends []Bounds
+	if err == nil && len(parts) > 0 {
+		ends, err = caller.Await(ctx, func(done func([]Bounds)) { h.c.Port.Bounds(v.who, parts, h.by(ctx), done) })
+	}
+	if err != nil {
+		return nil, err
+	}
+	a := located(positions, append(ends, make([]Bounds, len(others))...))
+	all := make([]task.Standing, len(a.Positions))
+	for i, p := range a.Positions {
+		all[i] = task.Standing{Position: p, Partition: positions[i].Number}
+	}
+	return all, a.Err
+}
+
+// watchRun tells the tasks of a bounded run when their input is over, and ends the application here when the run is.
+func (h *Host) watchRun(v *view) error {
+	log := h.c.Logger.With("app", v.graph.App)
+	warned := false
+	for began := h.c.Now(); pause(v.ctx, min(max(h.c.Now().Sub(began)/surveyShare, leastSurveyPause), highestSurveyPause)); {
+		run := v.run.Load()
+		if run == nil {
+			continue
+		}
+		all, err := h.standings(v.ctx, v, func(n *plan.Node) bool { return n.Bounds == nil })
+		if err != nil { // what will not pass ends the tasks too
+			if !warned && v.ctx.Err() == nil {
+				log.Warn("progress of a bounded run not known", "err", err)
+			}
+			warned = true
+			continue
+		}
+		warned = false
+		p, err := run.Survey(all)
+		if err != nil {
+			return err
+		}
+		if p.Done {
+			log.Info("bounded run has come to its end")
+			v.complete.Store(true)
+			h.tell(v, leave{})
+			break
+		}
+		for name := range v.each {
+			id := v.id(name)
+			if ref, ok := h.c.System.Lookup(taskactor.KindName, id.String()); ok && slices.Contains(p.Finish, id.Sub) {
+				ref.Tell(task.Finish{})
+			}
+		}
+	}
+	return nil
+}
+
+// unfinished is why a Run that has met no error did not do its work; nil unless it was bounded and told to stop before its end.
+func (v *view) unfinished(ctx context.Context) error {
+	if !v.graph.Bounded || v.complete.Load() {
+		return nil
+	}
+	return fmt.Errorf("bounded run of %s was stopped before its end, the next one goes on with it: %w",
+		v.graph.App, cmp.Or(ctx.Err(), context.DeadlineExceeded))
+}
+
+// pause waits; false: ctx has ended.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

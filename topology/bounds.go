@@ -1,0 +1,150 @@
+package topology
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// Bound is a place in each partition of a topic, where a bounded run begins or ends.
+type Bound = plan.Bound
+
+// AtStart is the oldest record that is still there.
+func AtStart() Bound { return Bound{Kind: plan.BoundStart} }
+
+// AtEnd is the place behind the newest record that a reader of committed records can see when the run begins.
+func AtEnd() Bound { return Bound{Kind: plan.BoundEnd} }
+
+// AtOffset is the same offset in every partition.
+func AtOffset(o record.Offset) Bound { return Bound{Kind: plan.BoundOffset, Offset: o} }
+
+// AtOffsets is an offset for each partition. One that is not named is read from its start, or to its end.
+func AtOffsets(by map[record.Partition]record.Offset) Bound {
+	return Bound{Kind: plan.BoundOffsets, Offsets: maps.Clone(by)}
+}
+
+// AtTime is, in each partition, the first record whose timestamp is t or later. The log is asked for it: Topic.EventTime plays no part.
+func AtTime(t time.Time) Bound {
+	return Bound{Kind: plan.BoundTime, Time: t.Truncate(time.Millisecond)}
+}
+
+// BoundsOption is what Between returns: it can be given to NewBuilder, for all sources, and to a source, for that one.
+type BoundsOption interface {
+	BuilderOption
+	SourceOption
+}
+
+// Between makes a run bounded: it reads from one place up to another, which is left out, and then ends by itself, with nil, once all
+// that follows from those records is committed. Windows, joins and suppressed rows that still wait are given out before. Sources
+// without bounds of their own have those of the builder, else they are read to their ends.
+//
+// No bound lies beyond the end that a partition has when the run begins. A run that is interrupted goes on with the same bounds. An
+// application never goes back: where it has committed a position beyond from, it begins there.
+func Between(from, to Bound) BoundsOption { return boundsOption{From: from, To: to} }
+
+// UntilEnd is Between(AtStart(), AtEnd()): each run reads what has come since the one before.
+func UntilEnd() BoundsOption { return Between(AtStart(), AtEnd()) }
+
+type boundsOption plan.Bounds
+
+func (o boundsOption) applyBuilder(b *Builder) {
+	if b.bounds = (*plan.Bounds)(&o); o.fault() != "" {
+		b.fault(b.at, "%s", o.fault())
+	}
+}
+
+func (o boundsOption) applySource(n *nodeOptions) {
+	if n.bounds = (*plan.Bounds)(&o); o.fault() != "" {
+		n.faults = append(n.faults, o.fault())
+	}
+}
+
+// fault says what is wrong with the bounds; "": nothing.
+func (o boundsOption) fault() string {
+	from, to := o.From, o.To
+	backwards := from.Kind == plan.BoundEnd || to.Kind == plan.BoundStart ||
+		from.Kind == to.Kind && (from.Offset > to.Offset || from.Time.After(to.Time))
+	negative := func(b Bound) bool {
+		return b.Offset < 0 || b.Kind == plan.BoundTime && b.Time.UnixMilli() < 0 ||
+			slices.ContainsFunc(slices.Collect(maps.Values(b.Offsets)), func(o record.Offset) bool { return o < 0 })
+	}
+	for p, end := range to.Offsets {
+		backwards = backwards || from.Offsets[p] > end
+	}
+	switch {
+	case negative(from) || negative(to):
+		return "the bounds " + plan.Bounds(o).String() + " name a negative offset, or a time before 1970"
+	case backwards:
+		return "the bounds " + plan.Bounds(o).String() + " end before they begin"
+	}
+	return ""
+}
+
+// settleBounds gives every source of a bounded topology its bounds. One whose topic the topology writes itself has none: it is read
+// for as long as that goes on.
+func (b *Builder) settleBounds() {
+	if b.bounds == nil && slices.ContainsFunc(b.nodes, func(n *node) bool { return n.Bounds != nil }) {
+		b.bounds = &plan.Bounds{To: AtEnd()}
+	}
+	for _, n := range b.nodes {
+		if b.bounds == nil || n.Kind != kindSource {
+			continue
+		}
+		if n.Bounds == nil && !slices.ContainsFunc(b.nodes, func(to *node) bool { return to.Kind == kindSink && to.Topic == n.Topic }) {
+			n.Bounds = b.bounds
+		}
+		if n.Bounds != nil && n.Start == plan.StartLatest {
+			b.faults = append(b.faults, refused(n.at, "%s begins behind the newest record, where a bounded run ends", n.Name).
+				WithHint("leave FromLatest out: Between says where it begins"))
+		}
+	}
+}
+
+// Finish implements plan.Finishing. Stream time goes from one thing that waits to the next, so that nothing which one operator gives
+// out is late for another.
+func (in *instance) Finish(lastTurns bool) (did bool, err error) {
+	if in.within {
+		if err := in.undo(); err != nil {
+			return false, err
+		}
+		in.within = false
+	}
+	if !in.finishing && lastTurns {
+		in.planLastTurns()
+	}
+	in.finishing = true
+	for _, s := range in.schedules { // also those that a last turn has made
+		s.cancelled = s.cancelled || !s.last
+	}
+	if at := in.NextPunctuation(); !at.IsZero() {
+		in.within = true
+		err := in.Punctuate(in.rt.Now())
+		in.within = err != nil
+		return true, err
+	}
+	at, waits, err := in.Due()
+	if err != nil || !waits {
+		return false, err
+	}
+	if !at.After(in.streamTime) && in.timersAt >= in.streamMs() { // operators are called once for each stream time
+		at = in.streamTime.Add(time.Millisecond)
+	}
+	return true, in.Advance(at)
+}
+
+// planLastTurns has every schedule called once more: at once, or when stream time has come to it.
+func (in *instance) planLastTurns() {
+	for _, s := range in.schedules {
+		switch s.last = true; {
+		case s.by == WallClockTime:
+			s.due = in.rt.Now()
+		case s.due.IsZero() && !in.streamTime.IsZero(): // no record has come in this life
+			s.due = in.streamTime.Add(s.every)
+		}
+	}
+}
+
+var _ plan.Finishing = (*instance)(nil)
