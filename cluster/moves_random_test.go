@@ -42,17 +42,14 @@ func (w *hosts) play(s batchtest.Scenario, rng *rand.Rand) {
 	w.topo, err = s.Build(batchtest.MaxDisorder*time.Millisecond, opts[:1+rng.IntN(2)]...)
 	w.ok(err)
 	w.slow(time.Millisecond)
+	for _, in := range s.Known() {
+		w.produce(in)
+	}
 	w.run(1, 2)
 	w.quiet()
 	cuts, inputs := rng.IntN(2) == 0, s.Inputs()
 	for _, in := range inputs {
-		r, err := client.Encode(in.To, in.Key, in.Value)
-		w.ok(err)
-		if r.TimestampMs = in.Time.UnixMilli(); in.NullValue {
-			r.Value = nil
-		}
-		_, err = w.member(1).Client().Produce(w.ctx, r)
-		w.ok(err)
+		w.produce(in)
 		if rng.IntN(len(inputs)) < 5 {
 			<-time.After(time.Duration(rng.IntN(15)) * time.Millisecond)
 			w.upset(1+rng.IntN(3), cuts && rng.IntN(2) == 0)
@@ -65,6 +62,16 @@ func (w *hosts) play(s batchtest.Scenario, rng *rand.Rand) {
 	if got := w.finalTable(); !maps.Equal(got, s.Want()) {
 		w.t.Errorf("%s, cuts: %t\ngot      %v\nexpected %v", s, cuts, got, s.Want())
 	}
+}
+
+func (w *hosts) produce(in batchtest.Input) {
+	r, err := client.Encode(in.To, in.Key, in.Value)
+	w.ok(err)
+	if r.TimestampMs = in.Time.UnixMilli(); in.NullValue {
+		r.Value = nil
+	}
+	_, err = w.member(1).Client().Produce(w.ctx, r)
+	w.ok(err)
 }
 
 // upset cuts a member off for longer than its lease, or has it begin or end its run.

@@ -22,6 +22,9 @@ func playScenario(
 		t.Fatal(err)
 	}
 	d := topologytest.New(t, topo, topologytest.Partitions(s.Partitions))
+	for _, in := range s.Known() {
+		topologytest.SendRecord(d, in.To, in.Record)
+	}
 	for i, in := range s.Inputs() {
 		disturb(d, i)
 		topologytest.SendRecord(d, in.To, in.Record)

@@ -1,6 +1,7 @@
 package topology_test
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 	"testing"
@@ -19,6 +20,12 @@ func runScenario(t tester, s batchtest.Scenario, grace time.Duration) (got, want
 		t.Fatal(err)
 	}
 	rig := rigOf(t, topo, s.Partitions)
+	rig.global.rows = map[string][]byte{}
+	for _, in := range s.Known() {
+		if delete(rig.global.rows, in.Key); !in.NullValue {
+			rig.global.rows[in.Key] = binary.BigEndian.AppendUint64(make([]byte, 8), uint64(in.Value))
+		}
+	}
 	for i, in := range s.Inputs() {
 		if i == s.Restart {
 			rig.restart(s.Keep)

@@ -229,12 +229,15 @@ func TestBoundsFaults(t *testing.T) {
 func TestBatchAsBoundedRun(t *testing.T) {
 	for seed := range 300 {
 		s := batchtest.Scenarios.Example(seed)
+		if !s.AnyOrder() {
+			continue
+		}
 		topo, err := s.Build(time.Minute, topology.UntilEnd())
 		if err != nil {
 			t.Fatal(err)
 		}
 		d := tt.New(t, topo, tt.Partitions(s.Partitions), tt.Tune(func(c *task.Config) { c.MaxFetchBytes = 300 }))
-		for _, in := range s.Inputs() {
+		for _, in := range slices.Concat(s.Known(), s.Inputs()) {
 			tt.SendRecord(d, in.To, in.Record)
 		}
 		d.CrashAfter(seed * 7 % 400)

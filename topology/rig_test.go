@@ -30,6 +30,7 @@ type rig struct {
 	now        time.Time
 	late       map[string]int // by node
 	skipped    map[string]int // by node and reason
+	global     mapRows        // of the one global table
 	retries    int
 	offset     record.Offset
 	err        error
@@ -267,6 +268,8 @@ func (k *rigTask) Rows(s *plan.Store) (plan.Rows, error) {
 	}
 	return rows, nil
 }
+
+func (k *rigTask) GlobalRows(*plan.Store) (plan.Rows, error) { return &k.r.global, nil }
 
 func (k *rigTask) CountLate(n *plan.Node)                { k.r.late[n.Name]++ }
 func (k *rigTask) CountSkipped(n *plan.Node, why string) { k.r.skipped[n.Name+": "+why]++ }

@@ -20,6 +20,8 @@ type ending struct {
 	apply func(l, r numbersStream, grace time.Duration)
 	batch func(l, r []fact) Result
 
+	global func(l numbersStream, t topology.GlobalTable[string, int64]) // in the place of apply: the right facts are a global table
+
 	lasting bool // it gives out results only when stream time has moved on
 }
 

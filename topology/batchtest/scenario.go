@@ -61,7 +61,11 @@ func (s Scenario) Build(grace time.Duration, opts ...topology.BuilderOption) (*t
 	for _, f := range s.front {
 		ls = f.apply(ls)
 	}
-	s.end.apply(ls, rs, grace)
+	if s.end.global != nil {
+		s.end.global(ls, topology.GlobalTableFrom(b, known, kv("known")))
+	} else {
+		s.end.apply(ls, rs, grace)
+	}
 	rs.ForEach(func(string, int64) {})
 	return b.Build()
 }
