@@ -62,7 +62,8 @@ func newScene(t *testing.T) *scene {
 		t.Cleanup(func() { s.must(s.member.Close()) })
 		s.address = s.member.KafkaAddr()
 	}
-	s.client, err = kgo.NewClient(kgo.SeedBrokers(s.address), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(0))
+	s.client, err = kgo.NewClient(kgo.SeedBrokers(s.address), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(0),
+		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(100*time.Millisecond))
 	s.must(err)
 	t.Cleanup(s.client.Close)
 	_, err = kadm.NewClient(s.client).CreateTopic(ctx, partitions, -1, nil, s.app+"-lines")
