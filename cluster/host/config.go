@@ -59,7 +59,9 @@ type Config struct {
 	// Logger takes what the host has to say. Nil is silent.
 	Logger *slog.Logger
 
-	cutOff func() bool // from the coordinators of its groups; tests only
+	// For tests only.
+	cutOff   func() bool   // from the coordinators of its groups
+	patience time.Duration // see assignor.Config
 }
 
 // SASL is a user of the cluster.
@@ -76,6 +78,7 @@ func (c Config) withDefaults() Config {
 	c.SessionTimeout = cmp.Or(c.SessionTimeout, 10*time.Second)
 	c.CommitInterval = cmp.Or(c.CommitInterval, 100*time.Millisecond)
 	c.StateCleanupDelay = cmp.Or(c.StateCleanupDelay, 10*time.Minute)
+	c.patience = cmp.Or(c.patience, 5*time.Second)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

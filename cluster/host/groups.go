@@ -48,7 +48,9 @@ func (g *groups) add(app string) (*membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	core := assignor.NewMember(assignor.Config{App: app, Self: g.self, Address: g.address, Session: g.c.SessionTimeout, Floor: g.floor})
+	core := assignor.NewMember(assignor.Config{
+		App: app, Self: g.self, Address: g.address, Session: g.c.SessionTimeout, Patience: g.c.patience, Floor: g.floor,
+	})
 	g.running[app] = startMembership(core, to, g.c.Logger, g.changed)
 	g.all.Add(1)
 	return g.running[app], nil

@@ -89,15 +89,17 @@ func (h *Host) start(ctx context.Context, name string) (err error) {
 	if h.home, err = takeHome(c.Dir, name); err != nil {
 		return err
 	}
-	h.states, err = statedb.OpenStates(statedb.Options{Dir: filepath.Join(h.home.dir, stateDir), Logger: c.Logger, MemoryBytes: c.StateBytes})
+	h.states, err = statedb.OpenStates(statedb.Options{
+		Dir: filepath.Join(h.home.dir, stateDir), Logger: c.Logger, MemoryBytes: c.StateBytes,
+	})
 	if err != nil {
 		return fmt.Errorf("open the state of tasks in %s: %w", h.home.dir, err)
 	}
 	if h.peers, err = listen(c); err != nil {
 		return err
 	}
-	port := &port{}
 	h.groups = newGroups(c, h.home.id, h.peers.address)
+	port := &port{groups: h.groups}
 	if err := h.startApps(port); err != nil {
 		return err
 	}
@@ -110,7 +112,7 @@ func (h *Host) start(ctx context.Context, name string) (err error) {
 	}
 	h.groups.kafka, h.groups.changed = h.kafka, h.apps.Changed
 	port.Port = h.kafka
-	h.peers.serve(h.home.id, h.apps)
+	h.peers.serve(h.closing, h.home.id, h.apps)
 	return nil
 }
 
@@ -120,10 +122,9 @@ type port struct {
 	*groups
 }
 
-// startApps starts what hosts tasks. It does not use the port before an application runs, or has left rows for a while.
+// startApps starts what hosts tasks. It asks nothing of Kafka before an application runs.
 func (h *Host) startApps(p *port) error {
 	c := h.c
-	p.groups = h.groups
 	h.system = actors.New(actors.Options{
 		Logger: c.Logger, PoolSize: max(4, c.Workers), OnStopped: h.stopped,
 		OnUnknown: func(id actors.Identity, m any) {
@@ -131,8 +132,9 @@ func (h *Host) startApps(p *port) error {
 		},
 	})
 	h.apps = apphost.New(apphost.Config{
-		Port: p, System: h.system, States: h.states, Self: h.home.id, Shared: true, Workers: c.Workers, CleanupDelay: c.StateCleanupDelay,
-		Now: time.Now, Logger: c.Logger, CommitInterval: c.CommitInterval, RequestTime: requestTime, OnlyKnownTopics: c.OnlyKnownTopics,
+		Port: p, System: h.system, States: h.states, Self: h.home.id, Shared: true, Job: true, Workers: c.Workers,
+		Now: time.Now, Logger: c.Logger, CommitInterval: c.CommitInterval, RequestTime: requestTime,
+		CleanupDelay: c.StateCleanupDelay, OnlyKnownTopics: c.OnlyKnownTopics,
 	})
 	h.system.Register(taskactor.Kind(h.apps.Open, h.newPool("task").Submit))
 	h.system.Register(standby.Kind(h.apps.OpenStandby, h.newPool("standby").Submit))
@@ -169,15 +171,13 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 		return err
 	}
 	defer h.groups.remove(g)
-	if err = h.watch(ctx, topicsOf(t.Graph())); err == nil {
-		err = h.apps.Run(ctx, t)
-	} else if err = unlessEnded(ctx, err); err != nil && h.closing.Err() != nil {
-		return ErrClosed
+	if err := h.watch(ctx, topicsOf(t.Graph())); err != nil && h.closing.Err() == nil {
+		return unlessEnded(ctx, err)
 	}
-	if errors.Is(err, apphost.ErrClosed) {
-		return ErrClosed
+	if err := h.apps.Run(ctx, t); !errors.Is(err, apphost.ErrClosed) {
+		return err
 	}
-	return err
+	return ErrClosed
 }
 
 // watch has the port know topics from now on.

@@ -1,12 +1,16 @@
 package host
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,10 +21,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/query"
 )
 
 // Goal: a second copy takes half of the tasks while the others stay as they are, either copy answers for all rows, Kafka's tools
@@ -118,7 +124,8 @@ func TestMoveOutOfAMember(t *testing.T) {
 	inside, h := s.run(s.member.Run, s.wordCount()), s.open(Config{})
 	s.send(50)
 	s.counted(s.member)
-	if err := h.Run(s.ctx, s.wordCount()); !errors.Is(err, fault.PolicyViolation) || !strings.Contains(err.Error(), "a member of the cluster") {
+	err := s.open(Config{patience: time.Millisecond}).Run(s.ctx, s.wordCount())
+	if !errors.Is(err, fault.PolicyViolation) || !strings.Contains(err.Error(), "a member of the cluster") {
 		t.Fatalf("beside the member: %v", err)
 	}
 	if _, err := h.Reset(s.ctx, s.app, true); !errors.Is(err, fault.NonEmptyGroup) {
@@ -143,7 +150,8 @@ func TestGroupOfConsumers(t *testing.T) {
 	defer consumer.Close()
 	s.send(1)
 	s.must(consumer.PollFetches(s.ctx).Err())
-	if err := s.open(Config{}).Run(s.ctx, s.wordCount()); err == nil || !strings.Contains(err.Error(), "ordinary consumers") {
+	if err := s.open(Config{patience: time.Millisecond}).Run(s.ctx, s.wordCount()); err == nil ||
+		!strings.Contains(err.Error(), "ordinary consumers") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -222,7 +230,8 @@ func TestDirOfACopy(t *testing.T) {
 	}
 	cut.Store(false)
 	again := s.start(c, s.wordCount())
-	if has := s.runs(again, 2); again.ID() != first.ID() || has.Tasks[0].Task != had.Tasks[0].Task || has.Tasks[1].Task != had.Tasks[1].Task {
+	if has := s.runs(again, 2); again.ID() != first.ID() ||
+		has.Tasks[0].Task != had.Tasks[0].Task || has.Tasks[1].Task != had.Tasks[1].Task {
 		t.Errorf("it had %+v, and has %+v", had, has)
 	}
 	s.send(50)
@@ -234,6 +243,35 @@ func TestDirOfACopy(t *testing.T) {
 	other.counted(again)
 	if err := again.Run(s.ctx, s.wordCount()); err == nil || !strings.Contains(err.Error(), "already") {
 		t.Errorf("the same application twice: %v", err)
+	}
+}
+
+// Goal: a record that fails ends Run with advice that works for a job. Method: follow it.
+func TestRecordThatFails(t *testing.T) {
+	s := newScene(t)
+	numbers, b := topology.NewTopic(s.app+"-lines", serde.String, serde.Int64), topology.NewBuilder(s.app)
+	seen := make(chan int64, 1)
+	topology.From(b, numbers).ForEach(func(_ string, n int64) { seen <- n })
+	topo, err := b.Build()
+	s.must(err)
+	bad := &kgo.Record{Topic: s.app + "-lines", Value: []byte("bad")}
+	s.must(s.client.ProduceSync(s.ctx, bad).FirstErr())
+	h := s.open(Config{})
+	advice := fmt.Sprintf("set the position of group %s in %s/%d to 1", s.app, bad.Topic, bad.Partition)
+	if err := h.Run(s.ctx, topo); err == nil || !strings.Contains(err.Error(), advice) {
+		t.Fatalf("got %v", err)
+	}
+	var behind kadm.Offsets
+	behind.AddOffset(bad.Topic, bad.Partition, 1, -1)
+	s.must(kadm.NewClient(s.client).CommitAllOffsets(s.ctx, s.app, behind))
+	s.run(h.Run, topo)
+	for range partitions {
+		s.must(s.client.ProduceSync(s.ctx, &kgo.Record{Topic: bad.Topic, Value: make([]byte, 8)}).FirstErr())
+		select {
+		case <-seen:
+		case <-s.ctx.Done():
+			t.Fatal("it has not gone on")
+		}
 	}
 }
 
@@ -264,14 +302,21 @@ func TestDefaultDir(t *testing.T) {
 // Goal: every fault of a configuration is named, and a session that the cluster refuses too. Method: have them.
 func TestConfig(t *testing.T) {
 	s := newScene(t)
-	err := Run(s.ctx, Config{Address: "a:1,b", Advertise: "x:1", Workers: -1, SessionTimeout: 1, SASL: SASL{Mechanism: "GSSAPI"}}, s.wordCount())
+	bad := Config{Address: "a:1,b", Advertise: "x:1", Workers: -1, SessionTimeout: 1, SASL: SASL{Mechanism: "GSSAPI"}}
+	err := Run(s.ctx, bad, s.wordCount())
 	for _, field := range []string{"Address", "Advertise", "Workers", "SessionTimeout", "SASL"} {
 		if !errors.Is(err, fault.InvalidConfig) || !strings.Contains(err.Error(), "Config."+field) {
 			t.Errorf("%s is not named in %v", field, err)
 		}
 	}
+	for _, name := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
+		if m := (SASL{Mechanism: strings.ToLower(name)}).mechanism(); m == nil || m.Name() != name {
+			t.Errorf("%s is %v", name, m)
+		}
+	}
 	c := Config{Address: s.address, Dir: t.TempDir(), SessionTimeout: 45 * time.Minute}
-	if err := Run(s.ctx, c, s.wordCount()); !errors.Is(err, fault.InvalidSessionTimeout) || !strings.Contains(err.Error(), "Config.Session") {
+	if err := Run(s.ctx, c, s.wordCount()); !errors.Is(err, fault.InvalidSessionTimeout) ||
+		!strings.Contains(err.Error(), "Config.Session") {
 		t.Errorf("a long session: %v", err)
 	}
 	ended, cancel := context.WithCancel(s.ctx)
@@ -292,7 +337,29 @@ func TestListener(t *testing.T) {
 			t.Errorf("want %s: %+v", want, a.Refusal)
 		}
 	}
-	if err := h.peers.post(s.ctx, "http://"+h.peers.address, 1, new(int)); err == nil || !strings.Contains(err.Error(), fmt.Sprint(http.StatusNotFound)) {
+	if err := h.peers.post(s.ctx, "http://"+h.peers.address, 1, new(int)); err == nil ||
+		!strings.Contains(err.Error(), fmt.Sprint(http.StatusNotFound)) {
 		t.Errorf("another path: %v", err)
 	}
+}
+
+// Goal: whatever is posted gets an answer that can be read, and a scan travels as it is: no bound is not an empty one. Method: a
+// copy that answers with the question.
+func FuzzQuestion(f *testing.F) {
+	f.Add([]byte(`{"To":1,"Query":{"App":"a","Store":"s","Kind":1,"Lo":"","Hi":null,"Of":"aw==","From":{"Partition":1,"After":"AA=="}}}`))
+	f.Add([]byte(`{"To":2}`))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		var asked query.Scan
+		echo := answering(make(chan struct{}, 1), 1, func(_ context.Context, _ caller.Who, s query.Scan) (query.Scan, error) {
+			asked = s
+			return s, nil
+		})
+		w := httptest.NewRecorder()
+		echo(w, httptest.NewRequest(http.MethodPost, pagePath, bytes.NewReader(body)))
+		var a answer[query.Scan]
+		err := json.Unmarshal(w.Body.Bytes(), &a)
+		if err != nil || !reflect.DeepEqual(a.Answer, asked) || (a.Refusal == nil) != (w.Code == http.StatusOK) {
+			t.Fatalf("%d, %+v, %v; asked %+v", w.Code, a, err, asked)
+		}
+	})
 }

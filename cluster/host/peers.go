@@ -83,7 +83,7 @@ func listen(c Config) (*peers, error) {
 }
 
 // serve begins to answer for the tasks that are here. It passes no question on.
-func (p *peers) serve(self record.MemberID, apps *apphost.Host) {
+func (p *peers) serve(closing context.Context, self record.MemberID, apps *apphost.Host) {
 	if p.listener == nil {
 		return
 	}
@@ -92,7 +92,8 @@ func (p *peers) serve(self record.MemberID, apps *apphost.Host) {
 	mux.Handle("POST "+pagePath, answering(p.turns, self, apps.QueryPage))
 	p.server = &http.Server{
 		Handler: mux, ReadTimeout: peerTime, WriteTimeout: 2 * peerTime, IdleTimeout: peerIdle, MaxHeaderBytes: 8 << 10,
-		ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
+		BaseContext: func(net.Listener) context.Context { return closing },
+		ErrorLog:    slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
 	}
 	p.serving.Go(func() {
 		if err := p.server.Serve(p.listener); err != http.ErrServerClosed {
@@ -101,12 +102,15 @@ func (p *peers) serve(self record.MemberID, apps *apphost.Host) {
 	})
 }
 
-func answering[Q, A any](turns chan struct{}, self record.MemberID, read func(context.Context, caller.Who, Q) (A, error)) http.HandlerFunc {
+func answering[Q, A any](
+	turns chan struct{}, self record.MemberID, read func(context.Context, caller.Who, Q) (A, error),
+) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case turns <- struct{}{}:
 			defer func() { <-turns }()
 		case <-r.Context().Done():
+			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
 		var q question[Q]
@@ -119,6 +123,9 @@ func answering[Q, A any](turns chan struct{}, self record.MemberID, read func(co
 			err = fault.New(fault.Unreachable, "another copy answers there")
 		default:
 			a.Answer, err = read(r.Context(), caller.Who{Remote: r.RemoteAddr}, q.Query)
+		}
+		if err != nil && r.Context().Err() != nil {
+			err = fault.New(fault.Closing, "it is being closed")
 		}
 		w.Header().Set("Content-Type", "application/json")
 		if err != nil {

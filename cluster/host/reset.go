@@ -24,14 +24,14 @@ func (h *Host) Reset(ctx context.Context, name string, execute bool) (app.Reset,
 	if name == "" {
 		return app.Reset{}, fault.New(fault.InvalidRequest, "no application is named")
 	}
+	ctx, cancel := context.WithTimeout(ctx, holdTime)
+	defer cancel()
+	defer context.AfterFunc(h.closing, cancel)()
 	held, err := h.groups.take(ctx, name)
 	if err != nil {
 		return app.Reset{}, err
 	}
 	defer h.groups.giveBack(held)
-	ctx, cancel := context.WithTimeout(ctx, holdTime)
-	defer cancel()
-	defer context.AfterFunc(h.closing, cancel)()
 	if err := h.kafka.Survey(ctx); err != nil {
 		return app.Reset{}, fmt.Errorf("list topics: %w", err)
 	}
@@ -52,7 +52,8 @@ func (p *port) Commit(who caller.Who, c apphost.Commit, deadline time.Time, done
 // holdTime is the session of who resets an application. It sends no heartbeats, and has to be done by then.
 const holdTime = time.Minute
 
-// hold is a group that has one member whose protocol nobody else knows. So no host can join it, and it cannot be had while one is there.
+// hold is a group that has one member whose protocol nobody else knows. So no host can join it, and it cannot be had
+// while one is there.
 type hold struct {
 	to  *coordinator
 	who assignor.Who
@@ -104,8 +105,6 @@ func (g *groups) take(ctx context.Context, app string) (*hold, error) {
 }
 
 func (h *hold) join(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTime)
-	defer cancel()
 	nothing := kmsg.NewConsumerMemberMetadata()
 	for {
 		j := h.to.join(ctx, h.who.ID, nothing.AppendTo(nil))

@@ -138,8 +138,8 @@ func (s *scene) counted(q topology.Querier) {
 // saidOnce reads the committed counts: those of each word have to go up by one, to what was sent.
 func (s *scene) saidOnce() {
 	s.Helper()
-	reader, err := kgo.NewClient(kgo.SeedBrokers(s.address), kgo.ConsumeTopics(s.app+"-counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.FetchMaxWait(100*time.Millisecond))
+	reader, err := kgo.NewClient(kgo.SeedBrokers(s.address), kgo.ConsumeTopics(s.app+"-counts"),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
 	s.must(err)
 	defer reader.Close()
 	for got := map[string]int64{}; !maps.Equal(got, s.sent); {

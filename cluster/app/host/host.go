@@ -27,6 +27,7 @@ type Config struct {
 
 	Self         record.MemberID
 	Shared       bool          // others may host the same applications
+	Job          bool          // it is a process of its own, which no command of a member reaches
 	Workers      int           // that run tasks
 	CleanupDelay time.Duration // how long rows are kept of tasks that live elsewhere
 

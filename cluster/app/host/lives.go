@@ -144,7 +144,7 @@ func (a *application) endLife(e ended) {
 func (a *application) judge(name string, t *hostedTask, err error) {
 	full := a.full(name)
 	var crash *taskactor.Crash
-	err = advised(a.view.graph.App, err)
+	err = a.view.advised(err)
 	switch {
 	case err == nil || t.cut:
 		if t.state = app.TaskStopped; a.view.shared {

@@ -73,7 +73,7 @@ func (a *application) rest() {
 		return
 	}
 	if a.resting = !a.resting; unheard && len(a.tasks) > 0 {
-		a.log.Warn("tasks take no records until the controller hears this member", "app", a.view.graph.App)
+		a.log.Warn("tasks take no records until whoever places them hears this host", "app", a.view.graph.App)
 	}
 	for _, name := range a.alive() {
 		a.out.tell = append(a.out.tell, order{name, task.Pause{Paused: a.resting}})

@@ -110,11 +110,15 @@ func failedAt(err error) (topic string, p record.Partition, at record.Offset) {
 }
 
 // advised says, behind what ended a life at a record, how the application gets over that.
-func advised(name string, err error) error {
+func (v *view) advised(err error) error {
 	topic, p, at := failedAt(err)
 	if topic == "" {
 		return err
 	}
+	if v.job {
+		return fmt.Errorf("%w; to go on behind the record: stop all copies and set the position of group %s in %s/%d to %d, "+
+			"or topology.OnError for all like it", err, v.graph.App, topic, p, at+1)
+	}
 	return fmt.Errorf("%w; to go on behind the record: `millstream app skip %s %s/%d@%d`, or topology.OnError for all like it",
-		err, name, topic, p, at)
+		err, v.graph.App, topic, p, at)
 }

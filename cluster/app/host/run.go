@@ -25,7 +25,7 @@ var ErrClosed = errors.New("the member was closed")
 // reason as soon as one task has crashed too often.
 func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	v := newView(caller.Local(t.App()), t.Graph())
-	v.self, v.shared = h.c.Self, h.c.Shared
+	v.self, v.shared, v.job = h.c.Self, h.c.Shared, h.c.Job
 	defer v.revoke()
 	if err := h.noOutsiders(ctx, v.who, t.App()); err != nil && !over(ctx) {
 		return err

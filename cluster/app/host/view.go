@@ -30,6 +30,7 @@ type view struct {
 
 	self   record.MemberID
 	shared bool // others may host it too
+	job    bool // see Config.Job
 
 	table    atomic.Pointer[placement.App]
 	lease    atomic.Pointer[time.Time] // until then its tasks here are nobody else's, where it is shared

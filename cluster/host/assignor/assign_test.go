@@ -97,7 +97,7 @@ func TestGroupOfOthers(t *testing.T) {
 		"led by somebody else":         {Joined{Who: Who{"a", 1}}, Synced{Assigned: true}},
 		"has the id of this one":       {Joined{Err: fault.FencedInstanceID}},
 	} {
-		m, began := NewMember(Config{App: "shop", Self: 1, Session: session}), time.Unix(1000, 0)
+		m, began := NewMember(Config{App: "shop", Self: 1, Session: session, Patience: session}), time.Unix(1000, 0)
 		now, err := began, error(fault.RequestTimedOut)
 		for ; errors.Is(err, fault.RequestTimedOut) && now.Sub(began) < time.Minute; now = now.Add(holdOffer) {
 			for _, in := range append(append([]any{bidOf(1, nil).Offer}, answers...), Rang{}) {
@@ -106,10 +106,33 @@ func TestGroupOfOthers(t *testing.T) {
 				}
 			}
 		}
-		waited := now.Sub(began) >= Patience
-		if !errors.Is(err, fault.PolicyViolation) || !strings.Contains(err.Error(), want) || waited != errors.Is(err, fault.InconsistentGroupProtocol) {
+		waited := now.Sub(began) >= session
+		if !errors.Is(err, fault.PolicyViolation) || !strings.Contains(err.Error(), want) ||
+			waited != errors.Is(err, fault.InconsistentGroupProtocol) {
 			t.Errorf("%s: after %s: %v", want, now.Sub(began), err)
 		}
+	}
+}
+
+// Goal: what a coordinator stores of a large group fits into a record of a megabyte. Method: 20 copies, 1,000 tasks with standbys.
+func TestLargeGroup(t *testing.T) {
+	var table *placement.App
+	var bids []Bid
+	var shares []Assigned
+	for generation := range int32(2) {
+		bids = nil
+		for m := range record.MemberID(20) {
+			b := bidOf(99_999_999_999_999-m*4_321_987_654_321, table)
+			b.Offer.Subs = []placement.Sub{{Tasks: 1000, Inputs: shop[1].Inputs, Stores: shop[1].Stores}}
+			bids = append(bids, b)
+		}
+		shares = assign(generation+1, bids...)
+		table = shares[0].Share.Table
+	}
+	if size := len(bids) * (len(bids[0].Encode()) + len(shares[0].Share.Encode())); size > 800<<10 || len(table.Standbys) != 1000 {
+		t.Errorf("%d bytes, %d standbys", size, len(table.Standbys))
+	} else {
+		t.Log(size, "bytes")
 	}
 }
 

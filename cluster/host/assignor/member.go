@@ -17,8 +17,6 @@ const (
 	Beat = 200 * time.Millisecond
 	// MinSession is the shortest session that leaves room for a lease.
 	MinSession = 3 * time.Second
-	// Patience is how long it tries to join a group that is somebody else's: they may be about to leave.
-	Patience = 5 * time.Second
 
 	holdOffer  = placement.HostBeat / 2 // an offer that cannot be granted waits for a heartbeat
 	firstPause = 20 * time.Millisecond
@@ -31,7 +29,11 @@ type Config struct {
 	Self    record.MemberID
 	Address string        // where this host answers queries
 	Session time.Duration // that the coordinator is asked for; at least MinSession
-	Floor   uint64        // the highest revision that an earlier Member of this host has seen
+
+	// Patience is how long it tries to join a group that is somebody else's: they may be about to leave.
+	Patience time.Duration
+
+	Floor uint64 // the highest revision that an earlier Member of this host has seen
 }
 
 // Who is a member of the group in a generation.
@@ -301,7 +303,7 @@ func (m *Member) shutOutBy(err error) {
 	if m.shutOut.IsZero() {
 		m.shutOut = m.now
 	}
-	if m.pause = min(m.pause, Beat); m.now.Sub(m.shutOut) >= Patience {
+	if m.pause = min(m.pause, Beat); m.now.Sub(m.shutOut) >= m.c.Patience {
 		m.fail(fault.New(fault.PolicyViolation, "a member of the cluster runs application %q, or it is being reset, or "+
 			"ordinary consumers have a group of that name: %w", m.c.App, err).WithHint("stop those first, or give the topology another id"))
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"sync"
 
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -82,10 +83,18 @@ func DecodeShare(from []byte) (s Share, err error) {
 	return s, nil
 }
 
+// deflaters take a megabyte each, and a leader needs one for every member.
+var deflaters = sync.Pool{New: func() any {
+	w, _ := flate.NewWriter(nil, flate.BestSpeed) // the level is valid
+	return w
+}}
+
 func encode(v any) []byte {
 	b := bytes.NewBuffer(append([]byte(magic), version))
-	w, _ := flate.NewWriter(b, flate.BestSpeed) // the level is valid, all types have a JSON, and a buffer takes everything
-	_ = json.NewEncoder(w).Encode(v)
+	w := deflaters.Get().(*flate.Writer)
+	defer deflaters.Put(w)
+	w.Reset(b)
+	_ = json.NewEncoder(w).Encode(v) // all types have a JSON, and a buffer takes everything
 	_ = w.Close()
 	return b.Bytes()
 }
