@@ -154,3 +154,29 @@ func FuzzDescription(f *testing.F) {
 		}
 	})
 }
+
+// Goal: stores of sessions and of versions are judged as all others, by their form and by how much of the past they keep. Method:
+// versions with another gap, and with another history.
+func TestCompareKinds(t *testing.T) {
+	with := func(gap, history time.Duration) plan.GraphJSON {
+		return describedShop(t, func(v *shopVersion) {
+			v.beside = func(_ *topology.Builder, in topology.Stream[string, string]) {
+				topology.CountSessions(in.GroupByKey(), topology.Sessions(gap), topology.SessionKV("visits", serde.String, serde.Int64))
+				in.ToTable(topology.VersionedKV("price", serde.String, serde.String, history))
+			}
+		})
+	}
+	for _, tt := range []struct {
+		gap, history time.Duration
+		rollout      plan.Rollout
+		loses        bool
+	}{
+		{time.Minute, 2 * time.Hour, plan.RolloutRolling, false},
+		{time.Minute, time.Minute, plan.RolloutRolling, true},
+		{time.Second, time.Hour, plan.RolloutReset, true},
+	} {
+		if d := plan.Compare(with(time.Minute, time.Hour), with(tt.gap, tt.history)); d.Rollout != tt.rollout || d.Loses != tt.loses {
+			t.Errorf("%+v: %+v", tt, d)
+		}
+	}
+}

@@ -88,9 +88,9 @@ func fateOf(had, has *placed, sameDisk bool) Change {
 	if !slices.Equal(had.FedBy, has.FedBy) {
 		details = append(details, fedBy(had, has))
 	}
-	if had.RetentionMs != has.RetentionMs {
-		details = append(details, fmt.Sprintf("rows live %s instead of %s", lifeOf(has), lifeOf(had)))
-		c.Loses = has.RetentionMs > 0 && (had.RetentionMs == 0 || has.RetentionMs < had.RetentionMs)
+	if was, is := max(had.RetentionMs, had.HistoryMs), max(has.RetentionMs, has.HistoryMs); was != is {
+		details = append(details, fmt.Sprintf("it keeps the past %s instead of %s", howLong(is), howLong(was)))
+		c.Loses = is < was
 	}
 	c.Detail = strings.Join(details, "; ")
 	return c
@@ -123,9 +123,4 @@ func fedBy(had, has *placed) string {
 	return fmt.Sprintf("it is fed by %s instead of %s", strings.Join(has.FedBy, ", "), strings.Join(had.FedBy, ", "))
 }
 
-func lifeOf(s *placed) string {
-	if s.RetentionMs == 0 {
-		return "for ever"
-	}
-	return (time.Duration(s.RetentionMs) * time.Millisecond).String()
-}
+func howLong(ms int64) string { return (time.Duration(ms) * time.Millisecond).String() }

@@ -16,7 +16,8 @@ func storesAtRandom(rng *rand.Rand) *plan.Graph {
 			continue
 		}
 		sub := g.Subs[rng.IntN(5)/4]
-		s := &plan.Store{Name: name, Sub: sub.ID, Number: uint16(len(sub.Stores)), InMemory: rng.IntN(5) == 0, Kind: plan.StoreKind(rng.IntN(9) / 8)}
+		s := &plan.Store{Name: name, Sub: sub.ID, Number: uint16(len(sub.Stores)), InMemory: rng.IntN(5) == 0}
+		s.Kind = plan.StoreKind(rng.IntN(9) / 8)
 		if rng.IntN(5) > 0 {
 			s.Changelog = name + "-changelog"
 		}

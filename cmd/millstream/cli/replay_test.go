@@ -53,7 +53,8 @@ func TestReplay(t *testing.T) {
 	plays("--from end", "%v,", "")
 
 	do("topic create copy --partitions 2").must(t, 0)
-	if o := do("replay t --to copy --max-gap 1ms --keep-partition --keep-timestamps").must(t, 0); o.stdout != "replayed 5 records from t to copy\n" {
+	o := do("replay t --to copy --max-gap 1ms --keep-partition --keep-timestamps").must(t, 0)
+	if o.stdout != "replayed 5 records from t to copy\n" {
 		t.Errorf("it says %q", o.stdout)
 	}
 	for p := range 2 {
@@ -83,7 +84,8 @@ func TestReplayInterrupted(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	const rest = "--partition 0 --from 2:3"
-	if want := "replayed 4 records from t to to\nstopped at @2026-01-01T00:00:00.3Z\nnot played: " + rest + "\n"; !strings.HasSuffix(b.console.all(), want) {
+	want := "replayed 4 records from t to to\nstopped at @2026-01-01T00:00:00.3Z\nnot played: " + rest + "\n"
+	if !strings.HasSuffix(b.console.all(), want) {
 		t.Errorf("it says\n%swant\n%s", b.console.all(), want)
 	}
 	do("replay t --to to "+rest).must(t, 0)
