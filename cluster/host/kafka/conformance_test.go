@@ -130,6 +130,11 @@ func testRecords(r *rig) {
 		r.refused(r.boundsOf(missing).Err, "", fault.UnknownTopicOrPartition)
 	}
 
+	for at, want := range map[time.Time]record.Offset{time.UnixMilli(1): 2, soon(): -1} {
+		found := await(func(done func([]host.OffsetAt)) { r.OffsetsAt(who, []host.Partition{part}, at, soon(), done) })
+		same(r, "offset at a time", found[0], host.OffsetAt{Offset: want})
+	}
+
 	waiting := make(chan host.Fetched, 1)
 	r.Fetch(who, host.Fetch{Partition: part, From: 7, MaxBytes: 1, Committed: true}, soon(), func(a host.Fetched) { waiting <- a })
 	r.ok(r.send(part, life(2), 1, "awaited").Err)
@@ -202,7 +207,7 @@ func testTombstones(r *rig) {
 
 func testTransactions(r *rig) {
 	parts := r.topic("", 3)
-	_, err := r.takeOver(1000 * time.Hour / 2)
+	_, err := r.takeOver(500 * time.Hour)
 	r.refused(err, "transaction.max.timeout.ms", fault.InvalidTransactionTimeout)
 	by, err := r.takeOver(patience)
 	r.ok(err)

@@ -133,17 +133,18 @@ func (p *Port) startIn(group *sync.WaitGroup, deadline time.Time, f func(context
 	if deadline.IsZero() {
 		deadline = time.Now().Add(requestTime)
 	}
-	ctx, cancel := context.WithDeadline(p.ctx, deadline)
 	p.mu.Lock()
 	closed := p.closed
 	if !closed {
 		group.Go(func() {
+			ctx, cancel := context.WithDeadline(p.ctx, deadline)
 			defer cancel()
 			f(ctx)
 		})
 	}
 	p.mu.Unlock()
 	if closed {
+		ctx, cancel := context.WithCancel(p.ctx)
 		cancel()
 		f(ctx)
 	}
