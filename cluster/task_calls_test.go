@@ -130,3 +130,20 @@ func TestPanicInACall(t *testing.T) {
 		stopRun(t, r)
 	})
 }
+
+// Goal: a bounded run returns when its last call has, long after its position is at the end. Method: fake time, calls of seconds.
+func TestBoundedRunWaitsForCalls(t *testing.T) {
+	withCalls(t, func(t *testing.T, m *cluster.Member, _ *callsLog) {
+		put(t, m, "in", 0, "a", "b")
+		b := topology.NewBuilder("bounded")
+		in := topology.From(b, topology.NewTopic("in", serde.String, serde.String), topology.Between(topology.AtStart(), topology.AtEnd()))
+		topology.Async(in, "call", 1, func(_ context.Context, r topology.Record[string, string]) (string, error) {
+			<-time.After(5 * time.Second)
+			return r.Value, nil
+		}).To(topology.NewTopic("out", serde.String, serde.String))
+		if err := m.Run(testContext(t), built(t, b)); err != nil {
+			t.Fatal(err)
+		}
+		once(t, "after the run", await(t, m, "out", "a", "b"), 2)
+	})
+}

@@ -20,8 +20,9 @@ import (
 )
 
 type (
-	job  = topology.Record[string, string]
-	jobs = topology.Stream[string, string]
+	job      = topology.Record[string, string]
+	jobs     = topology.Stream[string, string]
+	inWindow = topology.Windowed[string]
 )
 
 var (
@@ -328,12 +329,17 @@ func TestAsyncStopAndPause(t *testing.T) {
 }
 
 // finalCounts counts records by key in windows of 10 ms without a grace, as "key@start" and the number.
-func finalCounts(s jobs) {
+func finalCounts(s jobs) topology.Stream[inWindow, string] {
 	store := topology.WindowKV("counts", serde.String, serde.Int64)
 	counts := topology.CountWindowed(s.GroupByKey(), topology.Tumbling(10*time.Millisecond), store, topology.EmitFinal())
-	topology.Map(counts.ToStream(), func(w topology.Windowed[string], n int64) (string, string) {
-		return w.Key, fmt.Sprint(w.Key, "@", w.Start.UnixMilli(), "=", n)
-	}).To(answered)
+	return topology.TryMapValues(counts.ToStream(), func(_ context.Context, r topology.Record[inWindow, int64]) (string, error) {
+		return fmt.Sprint(r.Key.Key, "@", r.Key.Start.UnixMilli(), "=", r.Value), nil
+	})
+}
+
+// answer writes the values of windows to answered.
+func answer(s topology.Stream[inWindow, string]) {
+	topology.SelectKey(s, serde.String, func(w inWindow, _ string) string { return w.Key }).To(answered)
 }
 
 func askAt(d *Driver, key string, ms int64) {
@@ -343,7 +349,7 @@ func askAt(d *Driver, key string, ms int64) {
 // Goal: a result that is overtaken is not late for that, also over a new life and while inputs are idle; stream time catches up
 // behind it, and what is late anyway stays so. Method: final windows behind a slow call.
 func TestAsyncHoldsStreamTime(t *testing.T) {
-	topo := callsTopology(t, func(in jobs) { finalCounts(topology.Async(in, "ask", 4, new(service).call)) },
+	topo := callsTopology(t, func(in jobs) { answer(finalCounts(topology.Async(in, "ask", 4, new(service).call))) },
 		topology.IdleAfter(time.Second))
 	d := New(t, topo, CallTime(func(c Call) time.Duration { return map[string]time.Duration{"s": time.Hour}[c.Key] }))
 	askAt(d, "a", 5)
