@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
@@ -118,6 +119,7 @@ func (o keyOrder) next(key, number string) error {
 // request before has its answer.
 type slowService struct {
 	server *httptest.Server
+	spent  atomic.Int64 // in calls, as those who ask see them: nanoseconds
 
 	mu       sync.Mutex
 	answered keyOrder
@@ -151,6 +153,7 @@ func (s *slowService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *slowService) ask(ctx context.Context, r topology.Record[string, string]) (string, error) {
+	defer func(begin time.Time) { s.spent.Add(int64(time.Since(begin))) }(time.Now())
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.server.URL+"?key="+r.Key+"&number="+r.Value, nil)
 	if err != nil {
 		return "", err
@@ -169,5 +172,8 @@ func (s *slowService) figures(records int) (map[string]float64, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	return s.watch.figures(records, "call")
+	figures, err := s.watch.figures(records, "call")
+	figures["call_ms"] = ms(time.Duration(s.spent.Load())) / float64(records)
+	figures["calls_at_once"] = figures["calls_per_s"] * figures["call_ms"] / 1000
+	return figures, err
 }
