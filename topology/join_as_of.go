@@ -56,7 +56,7 @@ func joinAsOf[K, L, R, O any](
 		}
 		j := open(in)
 		w.now, w.then, w.leave = j.take, j.takeWaited, w.release
-		// In front of all others: when stream time leaps, the table must not forget what the records have waited for.
+		// In front of all others: when its time leaps, the table must not forget what the records have waited for.
 		in.timers = slices.Insert(in.timers, 0, w.advance)
 		in.resets, in.waits = append(in.resets, w.reset), append(in.waits, w.due)
 		return w.take

@@ -11,7 +11,8 @@ import (
 )
 
 // VersionedKV declares a key-value store that also knows what its keys held at earlier event times, as far back as
-// history from stream time; see KV. The newest value of a key stays for ever, and is what Get, Range and Scan read.
+// history from the latest of its task's versions; see KV. The newest value of a key stays for ever, and is what Get, Range
+// and Scan read.
 //
 // TableFrom and ToTable make a table in it that follows event time instead of the order of arrival: a record that is older
 // than the newest of its key becomes an earlier version, and is no change of the table. One that is older than the history
@@ -104,9 +105,6 @@ func (t *versionKeeper[K, V]) take(r *Record[K, V]) error {
 		return in.skip(t.node, whyNullKey)
 	case ms < 0:
 		return in.skip(t.node, whyOldTime)
-	case ms < t.versions.horizon():
-		in.rt.CountLate(t.node)
-		return t.late(r)
 	}
 	key, err := t.rows.keyOf(r.Key)
 	if err != nil {
@@ -128,8 +126,14 @@ func (t *versionKeeper[K, V]) take(r *Record[K, V]) error {
 			return err
 		}
 	}
-	if newest, err := t.versions.put(key, value, ms); err != nil || !newest {
+	switch kept, newest, err := t.versions.put(key, value, ms); {
+	case err != nil:
 		return err
+	case !kept:
+		in.rt.CountLate(t.node)
+		return t.late(r)
+	case !newest:
+		return nil
 	}
 	return t.next(&t.out)
 }
@@ -177,11 +181,10 @@ func (s *Versioned[K, V]) Delete(k K, at time.Time) (kept bool, err error) {
 
 func (s *Versioned[K, V]) put(k K, value []byte, ms int64) (kept bool, err error) {
 	key, err := s.keyOf(k)
-	if err != nil || ms < max(s.versions.horizon(), 0) {
-		return false, err
+	if err == nil {
+		kept, _, err = s.versions.put(key, value, ms)
 	}
-	_, err = s.versions.put(key, value, ms)
-	return err == nil, err
+	return kept, err
 }
 
 // Get returns the newest value of a key, and the event time since which it holds.

@@ -22,7 +22,10 @@ const versionMark = 0
 //	[versionMark][length of key][key][time, 8 bytes] → [time, 8 bytes][1][value], or [time, 8 bytes][0] for a deletion
 //
 // Its timeline has, under the key, the times at which a version follows another or is a deletion. When the history has
-// passed such a time, what is older goes, and so does the deletion.
+// passed such a time, what is older goes, and so does the deletion. The history counts back from the store's own clock, the
+// latest time of a version, so that records of other topics make no version late:
+//
+//	[versionMark] → [time, 8 bytes]
 //
 // Invariant: the versions of a key that are kept are its newest ones without a gap. So one that is found for a time is
 // the right one, however old the time is.
@@ -49,7 +52,7 @@ func (in *instance) versionsOf(s *plan.Store) *versions {
 	}
 	v := &versions{in: in, store: s, latest: in.rows(s), history: in.rows(s.Versions), timeline: newTimeline(in, s.Versions)}
 	v.visitOne, v.visitOver, v.expireKey = v.noteOne, v.noteOver, v.expire
-	in.timers = append(in.timers, func(int64) error { return v.timeline.run(v.horizon()+1, v.expireKey) })
+	in.timers = append(in.timers, v.advance)
 	if in.versioned == nil {
 		in.versioned = map[*plan.Store]*versions{}
 	}
@@ -57,8 +60,26 @@ func (in *instance) versionsOf(s *plan.Store) *versions {
 	return v
 }
 
-// horizon is the first time of the history, in milliseconds since 1970.
-func (v *versions) horizon() int64 { return v.in.streamMs() - v.store.History.Milliseconds() }
+var versionClock = []byte{versionMark}
+
+// horizon is the first time of the history, in milliseconds since 1970. It is negative in a new store.
+func (v *versions) horizon() (int64, error) {
+	clock := int64(-1)
+	row, ok, err := v.history.Get(versionClock)
+	if err == nil && ok {
+		clock, _, err = splitTime(row)
+	}
+	return clock - v.store.History.Milliseconds(), storeError(v.store.Versions, "read", err)
+}
+
+// advance removes what the history has passed.
+func (v *versions) advance(int64) error {
+	horizon, err := v.horizon()
+	if err != nil {
+		return err
+	}
+	return v.timeline.run(horizon+1, v.expireKey)
+}
 
 func appendVersionKey(dst, key []byte, ms uint64) []byte {
 	return binary.BigEndian.AppendUint64(join.AppendSized(append(dst, versionMark), key), ms)
@@ -78,9 +99,32 @@ func splitVersion(row []byte) (ms int64, value []byte, err error) {
 	return 0, nil, fault.New(fault.CorruptRecord, "row of %d bytes is no version", len(row))
 }
 
-// put makes a value, or nil for a deletion, the version of a key at a time that is within the history. newest says that no
-// version is later.
-func (v *versions) put(key, value []byte, ms int64) (newest bool, err error) {
+// put makes a value, or nil for a deletion, the version of a key at a time. kept is false where that is before the history;
+// newest says that no version is later.
+func (v *versions) put(key, value []byte, ms int64) (kept, newest bool, err error) {
+	horizon, err := v.horizon()
+	if err != nil || ms < max(horizon, 0) {
+		return false, false, err
+	}
+	if newest, err = v.place(key, value, ms); err != nil {
+		return false, false, err
+	}
+	now := v.in.streamMs()
+	clock := min(ms, now) // a time that is too far ahead to move stream time does not move the clock either
+	if clock <= horizon+v.store.History.Milliseconds() {
+		return true, newest, nil
+	}
+	v.row = appendTime(v.row[:0], clock)
+	if err := v.history.Put(versionClock, v.row); err != nil {
+		return false, false, storeError(v.store.Versions, "write", err)
+	}
+	if v.in.timersAt == now { // no timer follows, and nobody who waits for a version is due
+		err = v.advance(now)
+	}
+	return true, newest, err
+}
+
+func (v *versions) place(key, value []byte, ms int64) (newest bool, err error) {
 	at, before, has, err := v.newest(key)
 	if err != nil {
 		return false, err
@@ -166,14 +210,15 @@ func (v *versions) remove(key []byte, ms int64) error {
 // asOf finds the version of a key that holds at a time; its value is nil for a deletion, and valid until the next call.
 // Where there is none, known says whether there was none either before old versions went.
 func (v *versions) asOf(key []byte, ms int64) (since int64, value []byte, known bool, err error) {
-	if ms < 0 {
-		return 0, nil, ms >= v.horizon(), nil
-	}
 	since, value, ok, err := v.newest(key)
 	if err == nil && (!ok || since > ms) {
-		since, value, ok, err = v.find(key, 0, uint64(ms)+1, true)
+		since, value, ok, err = v.find(key, 0, uint64(max(ms+1, 0)), true)
 	}
-	return since, value, ok || ms >= v.horizon(), err
+	if err != nil || ok {
+		return since, value, ok, err
+	}
+	horizon, err := v.horizon()
+	return 0, nil, ms >= horizon, err
 }
 
 // find returns the first or the last version of a key in the history with from ≤ time < to.

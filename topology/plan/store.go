@@ -46,7 +46,7 @@ type Store struct {
 	Retention time.Duration
 
 	// Versions is the store that has the older versions of a versioned StoreKeyValue, else nil, and History how far back from
-	// stream time. The operator deletes those that expire, so both changelogs are compacted and never cut by time.
+	// the latest. The operator deletes those that expire, so both changelogs are compacted and never cut by time.
 	Versions *Store
 	History  time.Duration
 
