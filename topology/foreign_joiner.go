@@ -49,7 +49,9 @@ func (j *foreignLeft[K, L, F, R, O]) foreignKey(e *encoder[F], k K, l L, has boo
 	return e.encode(j.foreignInfo, key, !ok)
 }
 
-// take moves the subscription of a left row that has changed. A row that names no right one has nobody to wait for.
+// take moves the subscription of a left row that has changed. One that is gone or names no right row waits for a response
+// too: were the result to change with the same record, a join of it with the left table would see both changed at once,
+// and could not tell what was before.
 func (j *foreignLeft[K, L, F, R, O]) take(c *change[K, L]) error {
 	key, err := j.key.encode(j.keyInfo, c.Key, false)
 	if err != nil {
@@ -67,10 +69,10 @@ func (j *foreignLeft[K, L, F, R, O]) take(c *change[K, L]) error {
 			return err
 		}
 	}
-	if is != nil {
-		return j.subscribe(is, join.Subscription{Wanted: true, Left: key}, &c.Meta)
+	if !c.HasNew && !c.HasOld {
+		return nil
 	}
-	return j.settle(c.Key, Opt[L]{c.New, c.HasNew}, Opt[R]{}, &c.Meta)
+	return j.subscribe(is, join.Subscription{Wanted: true, Left: key}, &c.Meta)
 }
 
 func (j *foreignLeft[K, L, F, R, O]) subscribe(foreign []byte, s join.Subscription, m *Meta) error {
@@ -112,13 +114,13 @@ func (j *foreignLeft[K, L, F, R, O]) answered(k K, foreign []byte, r Opt[R], m *
 	if err != nil {
 		return j.in.stopped(j.joins.Node, err)
 	}
-	if is, _ := j.foreignKey(&j.newForeign, k, l, has); is == nil || !bytes.Equal(is, foreign) {
+	if is, _ := j.foreignKey(&j.newForeign, k, l, has); (is == nil) != (foreign == nil) || !bytes.Equal(is, foreign) {
 		return j.in.skip(j.joins.Node, whyStale)
 	}
-	if ms > m.Time.UnixMilli() {
+	if has && ms > m.Time.UnixMilli() {
 		m.Time = time.UnixMilli(ms)
 	}
-	return j.settle(k, Opt[L]{l, true}, r, m)
+	return j.settle(k, Opt[L]{l, has}, r, m)
 }
 
 // settle makes the result of a key, and tells the change unless value and time are what they were.
@@ -192,7 +194,7 @@ func newForeignRight[K, L, F, R, O any](in *instance, j *foreignJoin[K, L, F, R,
 func (j *foreignRight[F, R]) Process(raw *record.Record) error {
 	var k F
 	s, err := join.SplitSubscription(raw.Value)
-	if err == nil {
+	if err == nil && raw.Key != nil {
 		k, err = j.key.serde.Decode(raw.Key, j.keyInfo)
 	}
 	if err != nil {
@@ -208,24 +210,27 @@ func (j *foreignRight[F, R]) Process(raw *record.Record) error {
 	return nil
 }
 
-// note keeps a subscription and answers it, or ends it.
-func (j *foreignRight[F, R]) note(k F, s join.Subscription, raw *record.Record) error {
-	j.row = append(join.AppendSized(j.row[:0], raw.Key), s.Left...)
-	if !s.Wanted {
-		return storeError(j.store, "delete from", j.rows.Delete(j.row))
+// note keeps a subscription and answers it, or ends it. One without a foreign key is only answered.
+func (j *foreignRight[F, R]) note(k F, s join.Subscription, raw *record.Record) (err error) {
+	var v Opt[R]
+	var ms int64
+	if raw.Key != nil {
+		j.row = append(join.AppendSized(j.row[:0], raw.Key), s.Left...)
+		if !s.Wanted {
+			return storeError(j.store, "delete from", j.rows.Delete(j.row))
+		}
+		j.at = appendTime(j.at[:0], raw.TimestampMs)
+		if err := j.rows.Put(j.row, j.at); err != nil {
+			return storeError(j.store, "write", err)
+		}
+		if v.Value, ms, v.Ok, err = j.look(k); err != nil {
+			return j.in.stopped(j.node, err)
+		}
 	}
-	j.at = appendTime(j.at[:0], raw.TimestampMs)
-	if err := j.rows.Put(j.row, j.at); err != nil {
-		return storeError(j.store, "write", err)
-	}
-	v, ms, ok, err := j.look(k)
-	if err != nil {
-		return j.in.stopped(j.node, err)
-	}
-	if !ok || ms < raw.TimestampMs {
+	if !v.Ok || ms < raw.TimestampMs {
 		ms = raw.TimestampMs
 	}
-	if err := j.prepare(raw.Key, v, ok, ms, raw.Headers); err != nil {
+	if err := j.prepare(raw.Key, v.Value, v.Ok, ms, raw.Headers); err != nil {
 		return err
 	}
 	j.sent.Key = s.Left

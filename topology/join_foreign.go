@@ -40,7 +40,7 @@ func LeftJoinForeign[K, L, F, R, O any](
 }
 
 // TryJoinForeign is JoinForeign with the task's context, the left key and an error, which goes to the node's policy. Where
-// that lets the record go, the key has no row in the result. The record is mostly one of the topic of responses.
+// that lets the record go, the key has no row in the result. The record is one of the topic of responses.
 func TryJoinForeign[K, L, F, R, O any](
 	l Table[K, L], r Table[F, R], foreign func(K, L) (key F, ok bool),
 	f func(ctx context.Context, k K, l L, r R) (O, error), store Store[K, O], opts ...Option,
@@ -136,7 +136,7 @@ func (j *foreignJoin[K, L, F, R, O]) connect(b *Builder) {
 	j.l.attach(j.asks, func(in *instance) tableFlow[K, L] { return left(in).take })
 	j.r.attach(j.answers, func(in *instance) tableFlow[F, R] { return right(in).take })
 	b.connect(j.asks, j.subscriptions.sink)
-	b.connect(j.asks, j.joins)
+	b.connect(j.asks, j.joins) // which looks into the left table
 	b.connect(j.subscriptions.source, j.answers)
 	b.connect(j.answers, j.responses.sink)
 	b.connect(j.responses.source, j.joins)

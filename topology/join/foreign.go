@@ -33,7 +33,7 @@ func AppendBehind(dst, prefix []byte) []byte {
 }
 
 // Subscription is what a left row of a foreign-key join says to the task that has its foreign key. The foreign key is the
-// key of the record, and its value is
+// key of the record, null for a row that has none or is gone, and its value is
 //
 //	[1: tell me of it | 0: no longer][left key]
 type Subscription struct {
@@ -55,13 +55,17 @@ func SplitSubscription(b []byte) (Subscription, error) {
 // Response is what a left row is told of a right one. The left key is the key of the record, and its value is
 //
 //	[1: there is a row | 0: none][length of foreign key][foreign key][right value]
+//	[2]   for a subscription without a foreign key
 type Response struct {
-	Foreign []byte
+	Foreign []byte // nil: there is none, and no value
 	Value   []byte // nil: there is no row
 }
 
 // Append appends the value of the record.
 func (r Response) Append(dst []byte) []byte {
+	if r.Foreign == nil {
+		return append(dst, 2)
+	}
 	return append(AppendSized(appendBool(dst, r.Value != nil), r.Foreign), r.Value...)
 }
 
@@ -70,6 +74,8 @@ func SplitResponse(b []byte) (Response, error) {
 	if len(b) > 0 {
 		foreign, value, ok := CutSized(b[1:])
 		switch {
+		case len(b) == 1 && b[0] == 2:
+			return Response{}, nil
 		case ok && b[0] == 1:
 			return Response{Foreign: foreign, Value: value}, nil
 		case ok && b[0] == 0 && len(value) == 0:
