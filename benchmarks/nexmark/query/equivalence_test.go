@@ -41,6 +41,7 @@ var outputs = map[string]output{
 		return got.(Hottest).Bids >= want.(Hottest).Bids
 	}},
 	"q8": {read: reading(OutQ8)}, "q11": {read: reading(OutQ11)}, "q19": {read: reading(OutQ19), table: true},
+	"q3": {read: reading(OutQ3), table: true},
 	"q7": {read: reading(OutQ7), table: true},
 	"q17": {read: reading(OutQ17), table: true, repeats: func(got, want any) bool {
 		g, w := got.(Statistic), want.(Statistic)

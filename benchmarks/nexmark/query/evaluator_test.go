@@ -26,6 +26,7 @@ var evaluators = map[string]func(events []event.Event, s Settings) []line{
 	"q2": eachBid(func(b event.Bid) (any, bool) {
 		return Selected{Auction: b.Auction, Cents: b.Cents}, b.Auction/123*123 == b.Auction
 	}),
+	"q3":  localItems,
 	"q5":  hotItems,
 	"q7":  highestBids,
 	"q8":  newSellers,
@@ -193,6 +194,20 @@ func expanded(events []event.Event, _ Settings) (lines []line) {
 	for _, b := range bidsOf(events) {
 		if a, ok := auctions[b.Auction]; ok {
 			lines = append(lines, line{b.Auction, Expanded{b, a}})
+		}
+	}
+	return lines
+}
+
+func localItems(events []event.Event, _ Settings) (lines []line) {
+	for _, a := range events {
+		if a.Kind != event.KindAuction || a.Auction.Category != 10 {
+			continue
+		}
+		for _, ev := range events {
+			if p := ev.Person; ev.Kind == event.KindPerson && p.ID == a.Auction.Seller && strings.Contains("OR ID CA", p.State) {
+				lines = append(lines, line{a.Auction.ID, LocalItem{p.Name, p.City, p.State}})
+			}
 		}
 	}
 	return lines

@@ -48,6 +48,7 @@ var All = []Query{
 	{"q0", "pass every bid on", PassOn},
 	{"q1", "every bid in another currency", Convert},
 	{"q2", "bids on some auctions", Select},
+	{"q3", "auctions of one category with their sellers, in three states", LocalItems},
 	{"q5", "auctions with the most bids, of the last windows", HotItems},
 	{"q7", "the highest bid of each window", HighestBid},
 	{"q8", "persons who open auctions in the window in which they register", NewSellers},

@@ -41,6 +41,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		again(t, event.Serde[Hottest](), b)
 		again(t, event.Serde[Split](), b)
+		again(t, event.Serde[LocalItem](), b)
 		again(t, event.Serde[Statistic](), b)
 		again(t, event.Serde[Expanded](), b)
 		again(t, event.Serde[NewSeller](), b)

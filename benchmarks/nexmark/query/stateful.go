@@ -142,7 +142,7 @@ func later(a, b event.Bid) event.Bid {
 	return either(a, b, a.Extra >= b.Extra)
 }
 
-// category is the one that q20 asks for.
+// category is the one that q3 and q20 ask for.
 const category = 10
 
 // Expand is q20: bids meet auctions that begin up to Apart before them, or after them, because one bids on
