@@ -28,7 +28,8 @@
 // A topology is cut at its repartition topics into sub-topologies, each with tasks of its own. A stream goes
 // through one where an operator needs all records of a key in one task and the key was changed since it was
 // read: behind Map, FlatMap, SelectKey, GroupBy, GroupTableBy, Process and their Try… forms. All operators on
-// one stream share it. Topics whose records meet must have as many partitions (see plan.Partitions).
+// one stream share it. Topics whose records meet must have as many partitions (see plan.Partitions). The two sides
+// of JoinForeign need not: they ask and answer over two such topics, so their sub-topologies feed each other.
 //
 // Meaning follows Kafka Streams. Null keys and values are skipped and counted where an operator has no use
 // for them; a null value deletes a row of a table; a filter on a table deletes what leaves it. Results carry
