@@ -69,9 +69,9 @@ func SameKey() Option { return specialOption(optSameKey, func(*nodeOptions) {}) 
 // keyedByID returns the records of s, whole, under their ids.
 func keyedByID[K, V, I any](s Stream[K, V], o nodeOptions, seen Store[I, int64], f func(K, V) (I, bool)) Stream[I, Record[K, V]] {
 	n := s.b.add("selectId", nodeOptions{onError: o.onError}, 0)
-	n.meets = true // for the hint of resolve alone
-	whole := packedSerde[K, V]{resolve(s.b, n, "key", s.key), resolve(s.b, n, "value", s.value)}
-	n.meets, n.pure = false, true
+	n.pure = true
+	hinted := &node{Node: n.Node, at: n.at, meets: true} // a serde that is missing is one of the stream, not of a topic
+	whole := packedSerde[K, V]{resolve(s.b, hinted, "key", s.key), resolve(s.b, hinted, "value", s.value)}
 	s.b.needs(n, f)
 	return rekey(s, n, seen.key, whole, func(_ *instance, next flow[I, Record[K, V]]) flow[K, V] {
 		var out Record[I, Record[K, V]]
