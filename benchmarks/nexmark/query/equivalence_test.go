@@ -40,7 +40,7 @@ var outputs = map[string]output{
 	"q5": {read: reading(OutQ5), table: true, repeats: func(got, want any) bool {
 		return got.(Hottest).Bids >= want.(Hottest).Bids
 	}},
-	"q8": {read: reading(OutQ8)}, "q11": {read: reading(OutQ11)}, "q19": {read: reading(OutQ19), table: true},
+	"q8": {read: reading(OutQ8), table: true}, "q11": {read: reading(OutQ11)}, "q19": {read: reading(OutQ19), table: true},
 	"q3": {read: reading(OutQ3), table: true},
 	"q7": {read: reading(OutQ7), table: true},
 	"q17": {read: reading(OutQ17), table: true, repeats: func(got, want any) bool {
@@ -166,7 +166,7 @@ func (w world) run(t *testing.T, q Query) []line {
 			topologytest.SendRecord(d, Bids, over)
 		}
 	}
-	if q.Name == "q8" || q.Name == "q11" {
+	if q.Name == "q11" {
 		w.closeRepartitioned(d, topo)
 	}
 	d.Advance(time.Second)

@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/nexmark/event"
 	"github.com/millstream-io/millstream/state/serde"
@@ -23,8 +24,11 @@ var (
 	Top     = topology.KV("top", serde.Int64, event.Serde[TopBids]())
 )
 
-// NewSellers is q8: persons and the auctions that they open go into the same windows, and when one is over those are
-// written who have both in it.
+// backlog is how far auctions, which go through a repartition topic, may fall behind the persons, which do not.
+const backlog = 24 * time.Hour
+
+// NewSellers is q8: persons and the auctions that they open go into the same windows. Who has both in one is written at once,
+// and again with each further auction there.
 func NewSellers(s Settings) (*topology.Topology, error) {
 	b := topology.NewBuilder("nexmark-q8")
 	bySeller := topology.GroupBy(topology.From(b, Auctions), serde.Int64, func(_ int64, a event.Auction) int64 { return a.Seller })
@@ -37,7 +41,7 @@ func NewSellers(s Settings) (*topology.Topology, error) {
 			so.Auctions++
 			return so
 		}))
-	sellers := topology.CogroupWindowed(both, topology.Tumbling(s.Window).Grace(s.Grace), Sellers, topology.EmitFinal()).
+	sellers := topology.CogroupWindowed(both, topology.Tumbling(s.Window).Grace(s.Grace+backlog), Sellers).
 		Filter(func(_ topology.Windowed[int64], so NewSeller) bool { return so.Name != "" && so.Auctions > 0 })
 	topology.Map(sellers.ToStream(), func(w topology.Windowed[int64], so NewSeller) (int64, NewSeller) {
 		so.StartMs = w.Start.UnixMilli()
