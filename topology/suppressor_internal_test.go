@@ -7,7 +7,9 @@ import (
 
 // Goal: no bytes make the decoder of changes that are held back panic, and what it reads is written alike. Method: any bytes.
 func FuzzHeld(f *testing.F) {
-	for _, h := range []heldChange{{due: 1}, {ms: 1, newValue: []byte{}}, {oldValue: []byte("a")}, {newValue: []byte("a"), oldValue: []byte{}}} {
+	for _, h := range []heldChange{
+		{due: 1}, {ms: 1, newValue: []byte{}}, {oldValue: []byte("a")}, {newValue: []byte("a"), oldValue: []byte{}},
+	} {
 		f.Add(h.append(nil))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

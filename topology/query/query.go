@@ -5,6 +5,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/window"
 )
 
 // Sizes of a page in bytes of keys and values. One row is always taken, whatever its size.
@@ -67,6 +68,9 @@ type Scan struct {
 	MaxBytes  int              // of a page; 0: DefaultPageBytes
 	Wait      bool             // as in Get
 }
+
+// AmongSessions reports whether its lower bound is among the row keys of sessions, where no window has one.
+func (s Scan) AmongSessions() bool { return window.OfSessions(s.Lo) }
 
 // Cursor is where the next page begins.
 type Cursor struct {

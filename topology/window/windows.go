@@ -33,7 +33,8 @@ const DefaultRetention = 24 * time.Hour
 // for that long after the start of their window, in stream time, so that newer records let older results go. It
 // does not move the moment from which a window takes no more records; that is the grace. Without it a result
 // stays for a day behind the end of its window and the grace. The least is size + grace: then a result is gone as
-// soon as its window is over. Sliding windows need their size once more. What a store keeps takes room on the disk, or in memory, and in its changelog.
+// soon as its window is over. Sliding windows need their size once more. What a store keeps takes room
+// on the disk, or in memory, and in its changelog.
 func (w Windows) Retention(d time.Duration) Windows {
 	w.retention = d
 	return w

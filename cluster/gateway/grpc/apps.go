@@ -9,7 +9,6 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/query"
-	"github.com/millstream-io/millstream/topology/window"
 )
 
 // apps serves apiv1.Apps.
@@ -206,7 +205,7 @@ func (s *apps) ScanRows(ctx context.Context, r *apiv1.ScanRowsRequest) (*apiv1.S
 		Target: targetOf(r.Target), Lo: r.Lo, Hi: r.Hi, Of: r.Of, Partition: partitionOr(r.Partition), Reverse: r.Reverse,
 		MaxBytes: int(min(r.MaxBytes, query.MaxPageBytes)),
 	}
-	if scan.Kind == plan.StoreWindow && window.OfSessions(scan.Lo) { // the protocol has one flag for both
+	if scan.Kind == plan.StoreWindow && scan.AmongSessions() { // the protocol has one flag for both
 		scan.Kind = plan.StoreSession
 	}
 	if r.From != nil {
