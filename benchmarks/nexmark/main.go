@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/nexmark/event"
 	"github.com/millstream-io/millstream/benchmarks/nexmark/query"
+	"github.com/millstream-io/millstream/topology/topologytest"
 )
 
 // settings say how much is measured.
@@ -83,6 +84,9 @@ func (c settings) one(q query.Query) (map[string]float64, error) {
 	}
 	g := event.Defaults(c.seed)
 	return measured(topo, "event", func(p *player) error {
+		if len(topo.Graph().Globals) > 0 {
+			topologytest.SendBatch(p.driver, query.Side, query.SideInput(query.Defaults())...)
+		}
 		for n := range c.events {
 			if err := p.add(g.At(n)); err != nil {
 				return err

@@ -1,4 +1,4 @@
-// Package query holds queries of Nexmark as topologies: q0 q1 q2 q3 q5 q7 q8 q11 q14 q17 q18 q19 q20 q21 q22.
+// Package query holds queries of Nexmark as topologies: q0 q1 q2 q3 q5 q7 q8 q11 q13 q14 q17 q18 q19 q20 q21 q22.
 //
 //	Bids, Auctions, Persons → operators → Out…
 //

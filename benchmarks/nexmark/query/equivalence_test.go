@@ -36,7 +36,7 @@ func reading[K, V any](t topology.Topic[K, V]) func(d *topologytest.Driver) []li
 var outputs = map[string]output{
 	"q0": {read: reading(OutQ0)}, "q1": {read: reading(OutQ1)}, "q2": {read: reading(OutQ2)},
 	"q14": {read: reading(OutQ14)}, "q20": {read: reading(OutQ20)}, "q21": {read: reading(OutQ21)},
-	"q22": {read: reading(OutQ22)},
+	"q22": {read: reading(OutQ22)}, "q13": {read: reading(OutQ13)},
 	"q5": {read: reading(OutQ5), table: true, repeats: func(got, want any) bool {
 		return got.(Hottest).Bids >= want.(Hottest).Bids
 	}},
@@ -129,6 +129,7 @@ func newWorld(group int64) world {
 	w := world{settings: Defaults(), partitions: 1, seed: 1}
 	w.settings.Grace, w.settings.Apart = g.Disorder()+5*time.Second, time.Hour
 	w.settings.Gap = time.Second // so that bidders have several sessions
+	w.settings.SideRows = 70     // fewer than there are auctions
 	for n := range int64(count) {
 		w.events = append(w.events, g.At(n))
 	}
@@ -146,6 +147,9 @@ func (w world) run(t *testing.T, q Query) []line {
 	rng := rand.New(rand.NewPCG(w.seed, 0))
 	small := topologytest.Tune(func(c *task.Config) { c.MaxFetchBytes, c.BatchBytes = 4<<10, 2<<10 })
 	d := topologytest.New(t, topo, topologytest.Partitions(w.partitions), small)
+	if q.Name == "q13" {
+		topologytest.SendBatch(d, Side, SideInput(w.settings)...)
+	}
 	for left := w.events; len(left) > 0; {
 		n := min(1+rng.IntN(200), len(left))
 		if w.crashes && rng.IntN(3) == 0 {

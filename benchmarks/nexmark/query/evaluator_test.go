@@ -2,6 +2,7 @@ package query
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,6 +32,7 @@ var evaluators = map[string]func(events []event.Event, s Settings) []line{
 	"q7":  highestBids,
 	"q8":  newSellers,
 	"q11": userSessions,
+	"q13": enriched,
 	"q14": eachBid(calculated),
 	"q17": statistics,
 	"q18": lastBids,
@@ -41,6 +43,12 @@ var evaluators = map[string]func(events []event.Event, s Settings) []line{
 		dirs := strings.Split(b.URL, "/")
 		return Split{b.Auction, b.Bidder, b.Cents, b.Channel, dirs[3], dirs[4], dirs[5]}, true
 	}),
+}
+
+func enriched(events []event.Event, s Settings) []line {
+	return eachBid(func(b event.Bid) (any, bool) {
+		return Enriched{b.Auction, b.Bidder, b.Cents, b.TimeMs, fmt.Sprint(b.Auction - b.Auction/s.SideRows*s.SideRows)}, true
+	})(events, s)
 }
 
 func eachBid(f func(event.Bid) (any, bool)) func([]event.Event, Settings) []line {

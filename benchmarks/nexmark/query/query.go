@@ -26,13 +26,15 @@ type Settings struct {
 	Gap     time.Duration // of q11's sessions
 	Grace   time.Duration // how far an event may come behind a later one and still count
 	Apart   time.Duration // how far an auction and its bids are apart at most, for q20
+
+	SideRows int64 // of q13's side input
 }
 
 // Defaults are the settings that are usual, for events at 10,000 a second in order: all that is open at a
 // time are the last hundred auctions.
 func Defaults() Settings {
 	return Settings{
-		Window: 10 * time.Second, Advance: 2 * time.Second, Gap: 10 * time.Second, Grace: 4 * time.Second, Apart: 2 * time.Second,
+		Window: 10 * time.Second, Advance: 2 * time.Second, Gap: 10 * time.Second, Grace: 4 * time.Second, Apart: 2 * time.Second, SideRows: 10_000,
 	}
 }
 
@@ -53,6 +55,7 @@ var All = []Query{
 	{"q7", "the highest bid of each window", HighestBid},
 	{"q8", "persons who open auctions in the window in which they register", NewSellers},
 	{"q11", "bids of each session of a bidder", UserSessions},
+	{"q13", "every bid with a row of a side input", Enrich},
 	{"q14", "filter, and functions of a bid", Calculate},
 	{"q17", "statistics of an auction and day", Statistics},
 	{"q18", "the last bid of a bidder on an auction", LastBid},

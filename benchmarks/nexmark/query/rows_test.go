@@ -53,6 +53,7 @@ func FuzzDecode(f *testing.F) {
 		again(t, event.Serde[Channelled](), b)
 		again(t, event.Serde[Converted](), b)
 		again(t, event.Serde[Selected](), b)
+		again(t, event.Serde[Enriched](), b)
 	})
 }
 
