@@ -54,13 +54,18 @@ func (c *Client) EnsureTopic(ctx context.Context, t NewTopic) (TopicMetadata, er
 }
 
 // EnsureTopics makes the topics that a topology reads and writes unless they are there, each with so many partitions, 0
-// for the cluster's default. Those that belong to the application are made when it runs. Errors: EnsureTopic's.
+// for the cluster's default. Those of global tables are compacted. Those that belong to the application are made when it runs.
+// Errors: EnsureTopic's.
 func (c *Client) EnsureTopics(ctx context.Context, t *topology.Topology, partitions int) error {
 	g := t.Graph()
-	names := slices.Concat(g.SourceTopics(), g.SinkTopics())
+	names := slices.Concat(g.SourceTopics(), g.SinkTopics(), g.GlobalTopics())
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		if _, err := c.EnsureTopic(ctx, NewTopic{Name: name, Partitions: partitions}); err != nil {
+		topic := NewTopic{Name: name, Partitions: partitions}
+		if slices.Contains(g.GlobalTopics(), name) {
+			topic.Configs = map[string]string{"cleanup.policy": "compact"}
+		}
+		if _, err := c.EnsureTopic(ctx, topic); err != nil {
 			return fmt.Errorf("make topic %s: %w", name, err)
 		}
 	}
