@@ -64,9 +64,12 @@ func (in *inputPartition) within(end record.Offset) {
 // reached reports whether the run has read all that it is to read of the input.
 func (in *inputPartition) reached() bool { return in.bounded && in.position >= in.to }
 
+// short reports whether the bound is still ahead.
+func (in *inputPartition) short() bool { return in.bounded && in.position < in.to }
+
 // reach goes to the bound, in front of which no record is left.
 func (in *inputPartition) reach() {
-	if in.drop(); in.position < in.to {
+	if in.drop(); in.short() {
 		in.passed(in.to)
 	}
 }
@@ -75,7 +78,7 @@ func (in *inputPartition) reach() {
 func (c *Core) finish() error {
 	inst, ok := c.inst.(plan.Finishing)
 	for did := ok; !c.finished(); {
-		if !c.quiet() || did && !c.room() {
+		if !c.quiet() || slices.ContainsFunc(c.inputs, (*inputPartition).short) || did && !c.room() {
 			return nil
 		}
 		if !did {
