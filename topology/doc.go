@@ -25,6 +25,8 @@
 //
 // Processors open the same handles, with Open and OpenWindow: the stores of operators beside them, or their own.
 //
+// A GlobalTable is a whole topic on every host, which any task can look into. Between gives a run an end.
+//
 // A topology is cut at its repartition topics into sub-topologies, each with tasks of its own. A stream goes
 // through one where an operator needs all records of a key in one task and the key was changed since it was
 // read: behind Map, FlatMap, SelectKey, GroupBy, GroupTableBy, Process and their Try… forms. All operators on

@@ -7,6 +7,8 @@
 // application is a pure core and decides; the host's actor carries out what does not wait, and the goroutine that called
 // Run what does. Who asks for a report or for rows reads what the core has published, and waits for nobody.
 //
+// Beside that, Run has one goroutine for each global table and one that watches a bounded run, and waits for them.
+//
 // Invariants: where a task lives is decided by whoever is behind Port, never here; every life of a task has an epoch of its
 // own, and what an older one still says changes nothing; Run returns when no task of the application is left here; a
 // placement that was told as released never works again; a host without a lease takes no records and answers no query.
