@@ -21,7 +21,8 @@ import (
 
 // lookingUp joins "in" with the global table of topic "rates", by the value.
 func lookingUp(b *topology.Builder) {
-	rates := topology.GlobalTableFrom(b, topology.NewTopic("rates", serde.String, serde.String), topology.KV("rate", serde.String, serde.String))
+	store := topology.KV("rate", serde.String, serde.String)
+	rates := topology.GlobalTableFrom(b, topology.NewTopic("rates", serde.String, serde.String), store)
 	topology.JoinGlobal(topology.From(b, in), rates, func(_, v string) string { return v }, func(_, r string) string { return r }).To(out)
 }
 

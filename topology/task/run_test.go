@@ -149,7 +149,9 @@ func TestSurvey(t *testing.T) {
 
 // Goal: no note that somebody else has stored makes a start or a survey panic, or ends a run without saying that it is of one.
 func FuzzRunNote(f *testing.F) {
-	for _, note := range []string{"", " run=1:2eda1d1f:1:10:true", "stream-time=1@2 run=18446744073709551615:0:-1:-5:t unfinished=3 skip=1-2"} {
+	for _, note := range []string{
+		"", " run=1:2eda1d1f:1:10:true", "stream-time=1@2 run=18446744073709551615:0:-1:-5:t unfinished=3 skip=1-2",
+	} {
 		f.Add(note)
 	}
 	f.Fuzz(func(t *testing.T, note string) {
