@@ -108,15 +108,22 @@ func welcomeBack(a *placement.App, bids map[record.MemberID]Bid) {
 }
 
 // present is a table with only those of its hosts that are still there, and why the others are not. One that comes without
-// a table has ended all its lives, whatever the others think.
+// a table has ended all lives that it has heard of, whatever the others think. Those that are newer than its bid go on: Kafka
+// keeps a static member whose join is late, and shows the leader its bid of before.
 func present(a *placement.App, bids map[record.MemberID]Bid) (*placement.App, map[record.MemberID]placement.Reason) {
 	is, lost := *a, map[record.MemberID]placement.Reason{}
 	is.Hosts = map[record.MemberID]placement.Host{}
+	ended := map[record.MemberID]bool{}
+	for _, t := range a.Tasks {
+		if b := bids[t.Member]; b.Table == nil && t.Epoch <= b.Floor {
+			ended[t.Member] = true
+		}
+	}
 	for m, h := range a.Hosts {
 		switch b, there := bids[m]; {
 		case !there:
 			lost[m] = placement.HostOut
-		case b.Table != nil && b.Offer.Host.Run == h.Run:
+		case !ended[m] && b.Offer.Host.Run == h.Run:
 			is.Hosts[m] = h
 		}
 	}

@@ -72,6 +72,31 @@ func TestEpochsOutliveGenerations(t *testing.T) {
 	}
 }
 
+// Goal: a host whose join is late keeps its lives: Kafka keeps a static member in the group, and shows the leader its bid of before.
+// Method: that is a first bid, which has no table.
+func TestBidOfBefore(t *testing.T) {
+	first := bidOf(2, nil)
+	table := assign(4, bidOf(1, nil), first)[0].Share.Table
+	if is := assign(5, bidOf(1, table), first)[0].Share.Table; !reflect.DeepEqual(is.Tasks, table.Tasks) {
+		t.Errorf("the lives were %+v, and are %+v", table.Tasks, is.Tasks)
+	}
+}
+
+// Goal: a host gives its tasks up as soon as it hears that a member of the cluster runs its application, whose coordinator goes on
+// answering its heartbeats. Method: refuse the join of one that has a table.
+func TestShutOutWithATable(t *testing.T) {
+	m, now := NewMember(Config{App: "shop", Self: 1, Session: session, Patience: session}), time.Unix(1000, 0)
+	bid := m.Step(now, bidOf(1, nil).Offer).Join.Bid
+	share := m.Step(now, Joined{Who: Who{"a", 1}, Entries: []Entry{{"a", bid.Encode()}}}).Sync.Assigned[0].Share
+	m.Step(now, Synced{Assigned: true, Share: share.Encode()})
+	if e := m.Step(now, Beaten{fault.RebalanceInProgress}); e.Join == nil || len(m.Standing().Table.Tasks) == 0 {
+		t.Fatalf("%+v, %+v", e, m.Standing())
+	}
+	if m.Step(now, Joined{Err: fault.InconsistentGroupProtocol}); len(m.Standing().Table.Tasks) > 0 {
+		t.Errorf("it keeps %+v", m.Standing().Table.Tasks)
+	}
+}
+
 // Goal: only the life that the table has may commit. Method: ask for it, for others, and during a sync.
 func TestMayCommit(t *testing.T) {
 	s := Standing{Self: 1, Table: assign(4, bidOf(1, nil), bidOf(2, nil))[0].Share.Table}

@@ -291,6 +291,7 @@ func (m *Member) again(err error) {
 	case code == fault.FencedInstanceID:
 		m.fail(sameDir(m.c.App))
 	case code == fault.InconsistentGroupProtocol:
+		m.drop() // a member of the cluster may run its tasks already
 		m.shutOutBy(err)
 	case code.Retryable():
 		m.trouble(err)
