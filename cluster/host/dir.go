@@ -45,7 +45,23 @@ func takeHome(dir, name string) (*home, error) {
 			return h, nil
 		}
 	}
-	return takeSlot(filepath.Join(os.TempDir(), fmt.Sprint("millstream-", os.Getuid()), name)) // a user without a home, as in containers
+	own := filepath.Join(os.TempDir(), fmt.Sprint("millstream-", os.Getuid())) // a user without a home, as in containers
+	if err := makePrivate(own); err != nil {
+		return nil, fault.New(fault.StorageError, "take the directory %s: %w", own, err).WithHint("set Config.Dir")
+	}
+	return takeSlot(filepath.Join(own, name))
+}
+
+// makePrivate makes a directory at a place where anybody may have been first.
+func makePrivate(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	is, err := os.Lstat(dir)
+	if err == nil && (!is.IsDir() || !private(is)) {
+		err = errors.New("it is a link, or is not this user's alone")
+	}
+	return err
 }
 
 func takeSlot(below string) (h *home, err error) {
