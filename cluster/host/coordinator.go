@@ -152,6 +152,7 @@ func ask[A kmsg.Response](ctx context.Context, c *coordinator, within time.Durat
 	got, err := at.Request(ctx, q)
 	if err != nil {
 		c.at.Store(nil)
+		c.client.ForceMetadataRefresh() // the same broker may have another address now
 		return a, c.failed(err)
 	}
 	return got.(A), nil

@@ -16,7 +16,9 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	apphost "github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/cluster/host/kafka"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/topology"
@@ -33,21 +35,24 @@ const requestTime = 30 * time.Second
 var local = caller.Local("host")
 
 // Run runs one topology and blocks: it is Open, Host.Run and Host.Close. When ctx ends, the tasks finish what they have read and
-// commit, other copies go on with them, and Run returns nil.
+// commit, other copies go on with them, and Run returns nil; see Host.Run for a bounded run.
 func Run(ctx context.Context, c Config, t *topology.Topology) error {
 	h, err := open(ctx, c, t.App())
 	if err != nil {
-		return unlessEnded(ctx, err)
+		return notBegun(ctx, t, err)
 	}
 	return errors.Join(h.Run(ctx, t), h.Close())
 }
 
-// unlessEnded drops an error that comes of the end of ctx.
-func unlessEnded(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return nil
+// notBegun is what a Run returns that has met err before it began. The end of ctx is no error, but where there was work to finish.
+func notBegun(ctx context.Context, t *topology.Topology, err error) error {
+	switch {
+	case ctx.Err() == nil:
+		return err
+	case t.Graph().Bounded:
+		return fmt.Errorf("bounded run of %s was stopped before it began: %w", t.App(), ctx.Err())
 	}
-	return err
+	return nil
 }
 
 // Host runs topologies in this process. It is safe for concurrent use.
@@ -162,6 +167,8 @@ func (h *Host) stopped(id actors.Identity, err error) {
 // whose members share the tasks, and makes the topics that are missing. When ctx ends, the tasks finish what they have read
 // and commit, this copy leaves the group, and Run returns nil. While the cluster cannot be reached it waits.
 //
+// A bounded run (topology.Between) returns nil by itself at its end, and an error that wraps that of ctx where that ends first.
+//
 // It returns the reason when a task stops by an error, and ErrClosed when the host is closed. A panic in user code costs a life
 // of its task only. fault.PolicyViolation says that the application runs with other inputs or stores, or inside a member of the
 // cluster, or that ordinary consumers have its group.
@@ -172,7 +179,7 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	}
 	defer h.groups.remove(g)
 	if err := h.watch(ctx, topicsOf(t.Graph())); err != nil && h.closing.Err() == nil {
-		return unlessEnded(ctx, err)
+		return notBegun(ctx, t, err)
 	}
 	if err := h.apps.Run(ctx, t); !errors.Is(err, apphost.ErrClosed) {
 		return err
@@ -180,15 +187,20 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	return ErrClosed
 }
 
-// watch has the port know topics from now on.
+// watch has the port know topics from now on. It waits for a cluster that does not answer.
 func (h *Host) watch(ctx context.Context, topics []string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.closing, cancel)()
-	if err := h.kafka.Watch(ctx, topics...); err != nil {
-		return fmt.Errorf("ask for topics: %w", err)
+	for {
+		err := h.kafka.Watch(ctx, topics...)
+		if err == nil {
+			return nil
+		}
+		if !fault.CodeOf(err).Retryable() || !pause(ctx, assignor.Beat) {
+			return fmt.Errorf("ask for topics: %w", err)
+		}
 	}
-	return nil
 }
 
 // topicsOf names the topics that a graph is known to read or write.

@@ -299,7 +299,8 @@ func TestDefaultDir(t *testing.T) {
 	}
 }
 
-// Goal: every fault of a configuration is named, and a session that the cluster refuses too. Method: have them.
+// Goal: every fault of a configuration is named, and a session that the cluster refuses too; the end of ctx before the start is none,
+// but for a bounded run. Method: have them.
 func TestConfig(t *testing.T) {
 	s := newScene(t)
 	bad := Config{Address: "a:1,b", Advertise: "x:1", Workers: -1, SessionTimeout: 1, SASL: SASL{Mechanism: "GSSAPI"}}
@@ -322,6 +323,12 @@ func TestConfig(t *testing.T) {
 	ended, cancel := context.WithCancel(s.ctx)
 	cancel()
 	s.must(Run(ended, c, s.wordCount()))
+	bounded := s.wordCount(topology.UntilEnd())
+	for _, err := range []error{Run(ended, c, bounded), s.open(Config{}).Run(ended, bounded)} {
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("a bounded run that has not begun: %v", err)
+		}
+	}
 }
 
 // Goal: the listener refuses what is no question, too long, or for another copy. Method: post each.
@@ -340,6 +347,18 @@ func TestListener(t *testing.T) {
 	if err := h.peers.post(s.ctx, "http://"+h.peers.address, 1, new(int)); err == nil ||
 		!strings.Contains(err.Error(), fmt.Sprint(http.StatusNotFound)) {
 		t.Errorf("another path: %v", err)
+	}
+}
+
+// Goal: what another program answers at the address of a copy is not taken for "no such row". Method: one that says some JSON.
+func TestStrangerAtTheAddress(t *testing.T) {
+	stranger := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"ok":true}`)) }))
+	defer stranger.Close()
+	p, _ := listen(Config{})
+	defer p.close()
+	_, err := askPeer[query.Got](t.Context(), p, place{"shop/0_0", 7, stranger.Listener.Addr().String()}, rowPath, query.Get{})
+	if !errors.Is(err, fault.TaskNotRunning) {
+		t.Errorf("got %v", err)
 	}
 }
 

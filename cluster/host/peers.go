@@ -43,9 +43,11 @@ type question[Q any] struct {
 	Query Q
 }
 
+// answer has Answered or a Refusal; what another program says has neither.
 type answer[A any] struct {
-	Answer  A
-	Refusal *assignor.Refusal
+	Answered bool
+	Answer   A
+	Refusal  *assignor.Refusal
 }
 
 // peers is how a host asks the other copies for rows, and is asked.
@@ -128,7 +130,7 @@ func answering[Q, A any](
 			err = fault.New(fault.Closing, "it is being closed")
 		}
 		w.Header().Set("Content-Type", "application/json")
-		if err != nil {
+		if a.Answered = err == nil; !a.Answered {
 			a.Refusal = assignor.Refuse(err)
 			w.WriteHeader(fault.CodeOf(err).HTTP())
 		}
@@ -144,8 +146,12 @@ func askPeer[A, Q any](ctx context.Context, p *peers, at place, path string, q Q
 			WithHint("set Config.Listen in every copy, and Config.Advertise where the others reach it by another address")
 	}
 	err := p.post(ctx, "http://"+at.address+path, question[Q]{at.member, q}, &a)
-	if err == nil && a.Refusal != nil {
+	switch {
+	case err != nil:
+	case a.Refusal != nil:
 		err = a.Refusal.Err()
+	case !a.Answered:
+		err = fault.New(fault.Unreachable, "another program answers there")
 	}
 	switch code := fault.CodeOf(err); {
 	case err != nil && ctx.Err() != nil:

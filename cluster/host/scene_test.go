@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -29,7 +30,10 @@ var (
 	logs   = flag.Bool("logs", false, "show what the hosts log")
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "8") // the tests mostly wait; the command line is read later, and wins
+	goleak.VerifyTestMain(m)
+}
 
 const partitions = 2 // so a word count has four tasks
 
@@ -40,6 +44,7 @@ type scene struct {
 	*testing.T
 	ctx     context.Context
 	member  *cluster.Member // nil with -kafka
+	data    string          // its directory
 	address string
 	client  *kgo.Client
 	app     string
@@ -55,20 +60,30 @@ func newScene(t *testing.T) *scene {
 	s := &scene{T: t, ctx: ctx, address: *broker, app: fmt.Sprintf("count%x", rand.Uint32()), sent: map[string]int64{}}
 	s.lines = topology.NewTopic(s.app+"-lines", serde.String, serde.String)
 	s.counts = topology.NewTopic(s.app+"-counts", serde.String, serde.Int64)
-	var err error
 	if s.address == "" {
-		s.member, err = cluster.Start(ctx, cluster.Config{DataDir: t.TempDir(), Kafka: "127.0.0.1:0"})
-		s.must(err)
+		s.data = t.TempDir()
+		s.serve()
 		t.Cleanup(func() { s.must(s.member.Close()) })
-		s.address = s.member.KafkaAddr()
 	}
+	s.connect()
+	_, err := kadm.NewClient(s.client).CreateTopic(ctx, partitions, -1, nil, s.app+"-lines")
+	s.must(err)
+	return s
+}
+
+// serve starts the member, at a new address.
+func (s *scene) serve() {
+	member, err := cluster.Start(s.ctx, cluster.Config{DataDir: s.data, Kafka: "127.0.0.1:0"})
+	s.must(err)
+	s.member, s.address = member, member.KafkaAddr()
+}
+
+func (s *scene) connect() {
+	var err error
 	s.client, err = kgo.NewClient(kgo.SeedBrokers(s.address), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(0),
 		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(100*time.Millisecond))
 	s.must(err)
-	t.Cleanup(s.client.Close)
-	_, err = kadm.NewClient(s.client).CreateTopic(ctx, partitions, -1, nil, s.app+"-lines")
-	s.must(err)
-	return s
+	s.Cleanup(s.client.Close)
 }
 
 func (s *scene) must(err error) {
@@ -87,9 +102,12 @@ func (s *scene) await(objection func() error) {
 	}
 }
 
+func (s *scene) split(b *topology.Builder) topology.Stream[string, string] {
+	return topology.FlatMapValues(topology.From(b, s.lines), strings.FieldsSeq)
+}
+
 func (s *scene) words(b *topology.Builder) topology.Grouped[string, string] {
-	split := topology.FlatMapValues(topology.From(b, s.lines), strings.FieldsSeq)
-	return topology.GroupBy(split, serde.String, func(_, word string) string { return word })
+	return topology.GroupBy(s.split(b), serde.String, func(_, word string) string { return word })
 }
 
 func (s *scene) wordCount(opts ...topology.BuilderOption) *topology.Topology {
@@ -163,7 +181,7 @@ type program struct {
 // open opens a host that listens, unless it is told of a Dir.
 func (s *scene) open(c Config) *Host {
 	s.Helper()
-	if c.Address, c.Workers, c.CommitInterval = s.address, 1, 20*time.Millisecond; c.Dir == "" {
+	if c.Address, c.Workers, c.CommitInterval = cmp.Or(c.Address, s.address), 1, 20*time.Millisecond; c.Dir == "" {
 		c.Dir, c.Listen = s.TempDir(), "127.0.0.1:0"
 	}
 	if *logs {
