@@ -84,7 +84,9 @@ func TestDeduplicateBy(t *testing.T) {
 		t.Errorf("counts %v, and the last id was seen %d times", counts, n)
 	}
 	meta := topology.Meta{Time: d.Now(), Headers: []record.Header{{Key: "h", Value: []byte("v")}}}
-	for _, r := range []texts{{Key: "k", Value: "no id"}, {Key: "k", Value: "no id"}, {Key: "k", NullValue: true}, {NullKey: true, Value: "7."}, {}} {
+	for _, r := range []texts{
+		{Key: "k", Value: "no id"}, {Key: "k", Value: "no id"}, {Key: "k", NullValue: true}, {NullKey: true, Value: "7."}, {},
+	} {
 		r.Meta = meta
 		tt.SendRecord(d, lefts, r)
 		got := tt.Read(d, pairsOut)

@@ -112,6 +112,19 @@ func TestJoinForeignSubscription(t *testing.T) {
 	r.want(fmt.Sprint(r.order[0].inst.StreamTime().UnixMilli()), "1")
 }
 
+// Goal: no task waits for the other side of a foreign-key join to keep the order of time. Method: tasks that wait an hour for
+// an input that has nothing.
+func TestJoinForeignHoldsNobodyUp(t *testing.T) {
+	d := tt.New(t, built(t, foreignJoined(false)), tt.Tune(func(c *task.Config) { c.MaxTaskIdle = time.Hour }))
+	tt.Send(d, rights, "p", "1")
+	tt.Send(d, lefts, "a", "p.")
+	if l, r := tt.StoreAll(d, textStore("l")), tt.StoreAll(d, textStore("r")); len(l) != 1 || len(r) != 1 {
+		t.Errorf("the tables have %v and %v", l, r)
+	}
+	d.Advance(2 * time.Hour)
+	tt.Expect(d, pairsOut, tt.P("a", "p.1"))
+}
+
 // Goal: a joiner that fails is asked again, or costs the key its row. Method: a policy that tells two errors apart.
 func TestTryJoinForeign(t *testing.T) {
 	failures, poison := 2, errors.New("poison")

@@ -246,7 +246,8 @@ func TestVersionedAgainstModel(t *testing.T) {
 // Goal: a store is opened only as what it is. Method: each of the two functions with the other's store.
 func TestOpenVersionedOrNot(t *testing.T) {
 	for want, p := range map[string]topology.Processor[string, string, string, string]{
-		"open it with topology.OpenVersioned": &stateful{store: versionedTexts}, "declare it with topology.VersionedKV": &historian{store: memory},
+		"open it with topology.OpenVersioned":  &stateful{store: versionedTexts},
+		"declare it with topology.VersionedKV": &historian{store: memory},
 	} {
 		d := drive(t, func(b *topology.Builder) {
 			topology.Process(topology.From(b, Lines), func() topology.Processor[string, string, string, string] { return p },
