@@ -52,6 +52,7 @@ func conform(t *testing.T, address string) {
 	for protocol, old := range map[string]bool{"newest": false, "first": true} {
 		run("transactions/"+protocol, old, testTransactions)
 		run("take over/"+protocol, old, testTakeOver)
+		run("abandoned/"+protocol, old, testAbandoned)
 		run("members/"+protocol, old, testMembers)
 	}
 }
@@ -240,7 +241,10 @@ func testTransactions(r *rig) {
 		again, err := r.finish(by, commit)
 		r.ok(err)
 		same(r, "asked again", again, next)
-		by = next
+		if by = next; !commit && !r.bumps {
+			by, err = r.takeOver(patience)
+			r.ok(err)
+		}
 	}
 	same(r, "what was aborted is there for others", strings.Contains(r.read(parts[0], false), "1a 1b 1c"), true)
 }
@@ -272,6 +276,27 @@ func testTakeOver(r *rig) {
 	r.ok(await(func(done func(error)) { r.Abort(who, r.name, soon(), done) }))
 	same(r, "bounds after the abort", r.boundsOf(part), host.Bounds{End: 6, Stable: 6})
 	same(r, "read", r.read(part, true), "kept")
+}
+
+// testAbandoned has a life end while its commit is on its way: the abort comes before the positions, or between them and the end.
+// The commit must neither move the position without the records, nor be told that it has.
+func testAbandoned(r *rig) {
+	part := r.topic("", 1)[0]
+	for _, positionsFirst := range []bool{false, true} {
+		by, err := r.takeOver(patience)
+		r.ok(err)
+		if r.ok(r.send(part, by, 0, "aborted").Err); positionsFirst {
+			r.ok(r.store(&by, part, 1, ""))
+		}
+		_, err = r.finish(by, false)
+		if r.ok(err); !positionsFirst {
+			_ = r.store(&by, part, 1, "") // it is the end that counts
+		}
+		_, err = r.finish(by, true)
+		same(r, "position", r.stored(part)[0].Offset, -1)
+		r.refused(err, "", fault.ProducerFenced, fault.InvalidProducerEpoch, fault.InvalidTransactionState)
+	}
+	same(r, "read", r.read(part, true), "")
 }
 
 // testMembers commits as a member of a group whose generation has moved on.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,9 +16,14 @@ import (
 // transaction is what the port keeps of a transactional id on a cluster without protocol 2. There the producer names each
 // partition to the coordinator before it writes, and its epoch and sequences go on over all its transactions, while those of
 // the host begin at 0 in each.
+//
+// Invariant: nothing commits after an abort. The epoch stays, so the coordinator would take positions that were on their way for
+// a new transaction, and commit them without their records.
 type transaction struct {
 	by     host.Transactor
 	asking turn // for the coordinator, which takes one change at a time
+
+	aborted atomic.Bool
 
 	mu    sync.Mutex
 	open  bool // the coordinator may know of one
@@ -43,9 +49,19 @@ func (p *Port) transactionOf(by host.Transactor) (*transaction, error) {
 		by.ID, by.Producer, by.Epoch)
 }
 
+func (t *transaction) usable() error {
+	if t.aborted.Load() {
+		return fault.New(fault.ProducerFenced, "the transaction of %q was aborted, and the id has not been taken over since", t.by.ID)
+	}
+	return nil
+}
+
 // deliverEnlisted adds the partition of a batch to its transaction, and sends the batch with the sequence that is due there.
 func (p *Port) deliverEnlisted(ctx context.Context, s *parcel) error {
 	t, err := p.transactionOf(host.Transactor{ID: s.transaction, Producer: s.batch.ProducerID(), Epoch: s.batch.ProducerEpoch()})
+	if err == nil {
+		err = t.usable()
+	}
 	if err != nil {
 		return err
 	}
@@ -142,6 +158,9 @@ func (t *transaction) addRequest(own host.Partition) *kmsg.AddPartitionsToTxnReq
 // enlistGroup adds the positions of a group to a transaction.
 func (p *Port) enlistGroup(ctx context.Context, by host.Transactor, group string) error {
 	t, err := p.transactionOf(by)
+	if err == nil {
+		err = t.usable()
+	}
 	if err != nil {
 		return err
 	}
@@ -167,6 +186,11 @@ func (p *Port) endEnlisted(ctx context.Context, by host.Transactor, commit bool)
 		return err
 	}
 	defer t.asking.give()
+	if !commit {
+		t.aborted.Store(true)
+	} else if err := t.usable(); err != nil {
+		return err
+	}
 	t.mu.Lock()
 	open := t.open
 	t.mu.Unlock()

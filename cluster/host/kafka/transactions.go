@@ -34,7 +34,7 @@ func (p *Port) TakeOver(_ caller.Who, id string, timeout time.Duration, deadline
 	})
 }
 
-// End implements host.Transactions.
+// End implements host.Transactions. Without protocol 2 an abort is the last that a transactor does: the next comes from TakeOver.
 func (p *Port) End(_ caller.Who, by host.Transactor, commit bool, deadline time.Time, done func(host.Transactor, error)) {
 	p.startIn(&p.ending, deadline, func(ctx context.Context) {
 		if p.bumps {
