@@ -99,14 +99,14 @@ func offsetsRequest(asked map[host.Partition][]int, timeMs int64, isolation int8
 	return req
 }
 
-// Fence implements host.Records. It shuts out only the lives of this process: the protocol has no way to keep a producer from one
-// partition. End is the high watermark, also where an open transaction holds readers back before it: what the task has committed
-// may lie behind that.
+// Fence implements host.Records. It shuts nobody out, for which the protocol has no way: changelogs are written within
+// transactions, and TakeOver has done that. End is the high watermark, also where an open transaction holds readers back before it:
+// what the task has committed may lie behind that.
 func (p *Port) Fence(who caller.Who, f host.Fence, deadline time.Time, done func(host.Fenced)) {
 	p.start(deadline, func(ctx context.Context) {
 		asked := time.Now()
 		if !f.OnlyLook {
-			if err := cmp.Or(p.shutOut(ctx, f), p.Watch(ctx, f.Topic)); err != nil { // the topic may have been made anew a moment ago
+			if err := p.Watch(ctx, f.Topic); err != nil { // the topic may have been made anew a moment ago
 				done(host.Fenced{Err: err})
 				return
 			}

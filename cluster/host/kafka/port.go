@@ -64,9 +64,7 @@ type Port struct {
 	pollers      map[int32]*poller // by broker
 	senders      map[int32]*sender
 	producers    map[host.Producer]*producer
-	writers      map[host.Partition]host.Producer // the life that has fenced it last
-	flying       map[*parcel]struct{}             // batches outside transactions
-	transactions map[string]*transaction          // by id, without protocol 2
+	transactions map[string]*transaction // by id, without protocol 2
 }
 
 var (
@@ -94,7 +92,6 @@ func open(ctx context.Context, c Config, bumps bool) (*Port, error) {
 	p := &Port{
 		c: c, bumps: bumps, ends: loadEnds(c.Dir, c.Logger), pollers: map[int32]*poller{}, senders: map[int32]*sender{},
 		producers: map[host.Producer]*producer{}, transactions: map[string]*transaction{},
-		writers: map[host.Partition]host.Producer{}, flying: map[*parcel]struct{}{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	p.topics.init()

@@ -56,13 +56,16 @@ func (p *Port) positions(ctx context.Context, group string, parts []host.Partiti
 	if err == nil {
 		err = refusal(resp.ErrorCode, nil, "read the positions of group %q", group)
 	}
+	var all []host.Position
 	if fault.CodeOf(err) == fault.GroupIDNotFound {
-		resp, err = &kmsg.OffsetFetchResponse{}, nil
+		for _, part := range parts {
+			all = append(all, noPosition(part))
+		}
+		return all, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	var all []host.Position
 	for _, t := range resp.Topics {
 		for _, a := range t.Partitions {
 			at := noPosition(host.Partition{Topic: t.Topic, Number: record.Partition(a.Partition)})
@@ -77,20 +80,20 @@ func (p *Port) positions(ctx context.Context, group string, parts []host.Partiti
 			all = append(all, at)
 		}
 	}
-	return inOrder(all, parts), nil
+	return inOrder(all, parts)
 }
 
 func noPosition(at host.Partition) host.Position {
 	return host.Position{Partition: at, Offset: -1, LeaderEpoch: record.NoEpoch, Guarded: true}
 }
 
-// inOrder returns the positions of parts; for nil all, ascending.
-func inOrder(all []host.Position, parts []host.Partition) []host.Position {
+// inOrder returns the positions of parts; for nil all, ascending. One that is left out is not "none": its task would begin again.
+func inOrder(all []host.Position, parts []host.Partition) ([]host.Position, error) {
 	if parts == nil {
 		slices.SortFunc(all, func(a, b host.Position) int {
 			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 		})
-		return all
+		return all, nil
 	}
 	found := make(map[host.Partition]host.Position, len(all))
 	for _, at := range all {
@@ -98,9 +101,13 @@ func inOrder(all []host.Position, parts []host.Partition) []host.Position {
 	}
 	out := make([]host.Position, len(parts))
 	for i, part := range parts {
-		out[i] = cmp.Or(found[part], noPosition(part))
+		at, ok := found[part]
+		if !ok {
+			return nil, unanswered("the position in " + nameOf(part))
+		}
+		out[i] = at
 	}
-	return out
+	return out, nil
 }
 
 // byTopic sorts things into one list for each topic.
@@ -174,12 +181,14 @@ func (p *Port) commit(ctx context.Context, c host.Commit, member string, generat
 	if err != nil {
 		return err
 	}
+	answers := 0
 	for _, t := range resp.Topics {
+		answers += len(t.Partitions)
 		for _, a := range t.Partitions {
 			err = cmp.Or(err, refusal(a.ErrorCode, nil, "commit the position of group %q in %s/%d", c.Group, t.Topic, a.Partition))
 		}
 	}
-	return err
+	return cmp.Or(err, leftOut(c, answers))
 }
 
 func (p *Port) commitWithin(ctx context.Context, c host.Commit, member string, generation int32) error {
@@ -199,13 +208,22 @@ func (p *Port) commitWithin(ctx context.Context, c host.Commit, member string, g
 	if err != nil {
 		return err
 	}
+	answers := 0
 	for _, t := range resp.Topics {
+		answers += len(t.Partitions)
 		for _, a := range t.Partitions {
 			err = cmp.Or(err, refusal(a.ErrorCode, nil, "add the position of group %q in %s/%d to the transaction of %q",
 				c.Group, t.Topic, a.Partition, c.Within.ID))
 		}
 	}
-	return err
+	return cmp.Or(err, leftOut(c, answers))
+}
+
+func leftOut(c host.Commit, answers int) error {
+	if answers < len(c.Positions) {
+		return unanswered("some positions of group " + c.Group)
+	}
+	return nil
 }
 
 // Groups implements host.Positions.

@@ -46,7 +46,6 @@ type parcel struct {
 	batch       record.Batch
 	transaction string
 	answered    chan struct{} // for each try
-	landed      chan struct{} // closed after the last, outside transactions
 
 	ctx  context.Context // of its call
 	base record.Offset

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/app/host"
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -37,47 +36,13 @@ func (p *Port) deliverIdempotent(ctx context.Context, s *parcel) error {
 	if name.ID == record.NoProducer {
 		return p.deliver(ctx, s)
 	}
-	s.landed = make(chan struct{})
 	p.mu.Lock()
 	r := p.producerOf(name)
-	writer, fenced := p.writers[s.to]
-	fenced = fenced && writer != name && !r.over.IsZero()
-	p.flying[s] = struct{}{}
 	p.mu.Unlock()
-	defer func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		delete(p.flying, s)
-		close(s.landed)
-	}()
-	if fenced {
-		return fault.New(fault.ProducerFenced, "a newer life of its task writes to %s", nameOf(s.to))
-	}
 	if err := p.stamp(ctx, r, s.batch); err != nil {
 		return err
 	}
 	return p.deliver(ctx, s)
-}
-
-// shutOut keeps the lives that have ended in this process from writing to a partition, and waits for what they have under way.
-func (p *Port) shutOut(ctx context.Context, f host.Fence) error {
-	var flying []*parcel
-	p.mu.Lock()
-	p.writers[f.Partition] = host.Producer{ID: f.Producer, Epoch: f.Epoch}
-	for s := range p.flying {
-		if s.to == f.Partition {
-			flying = append(flying, s)
-		}
-	}
-	p.mu.Unlock()
-	for _, s := range flying {
-		select {
-		case <-s.landed:
-		case <-ctx.Done():
-			return broken(ctx.Err(), "wait for what an earlier life writes to "+nameOf(f.Partition))
-		}
-	}
-	return nil
 }
 
 func (p *Port) stamp(ctx context.Context, r *producer, b record.Batch) error {

@@ -146,31 +146,39 @@ func TestTransactionsThatAreNotDescribed(t *testing.T) {
 	same(t, "read", r.read(part, true), "a")
 }
 
-// Goal: the end that Fence tells is behind all that an ended life of this process writes. Method: the broker holds its batch back while
-// the next life fences; then it sends another.
-func TestFenceShutsOutEndedLives(t *testing.T) {
+// Goal: a batch whose answer is lost is written once, also where its life has ended meanwhile, and that life's producer is not kept
+// for ever. Method: it is sent again after Forget.
+func TestProducersOfEndedLives(t *testing.T) {
+	r := newRig(t, Config{Seeds: fake(t, kfake.NumBrokers(1)).ListenAddrs()}, false)
+	part := r.topic("", 1)[0]
+	r.ok(r.send(part, life(1), 0, "old").Err)
+	r.Forget(host.Producer{ID: 1, Epoch: life(1).Epoch})
+	r.sweepProducers(time.Now())
+	r.ok(r.send(part, life(1), 0, "old").Err)
+	r.ok(r.send(part, life(2), 0, "new").Err)
+	same(t, "read", r.read(part, true), "old new")
+	r.sweepProducers(time.Now().Add(2 * lingerTime))
+	same(t, "producers that are kept", len(r.producers), 1)
+}
+
+// Goal: an answer that leaves a partition out is taken neither for a commit nor for "no position", from which a task would read
+// everything again. Method: a cluster that answers the first request of each kind with nothing.
+func TestPositionsThatAreLeftOut(t *testing.T) {
 	c := fake(t, kfake.NumBrokers(1))
 	r := newRig(t, Config{Seeds: c.ListenAddrs()}, false)
 	part := r.topic("", 1)[0]
-	arrived, letGo := make(chan struct{}), make(chan struct{})
-	c.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
-		c.DropControl()
-		close(arrived)
-		c.SleepControl(func() { <-letGo })
-		return nil, nil, false
-	})
-	r.Produce(who, host.Produce{Partition: part, Frame: frame(t, record.CodecNone, life(1), 0, "slow")}, soon(), func(host.Produced) {})
-	<-arrived
-	r.Forget(host.Producer{ID: 1, Epoch: life(1).Epoch})
-	next := host.Fence{Partition: part, Producer: 2, Epoch: life(2).Epoch}
-	early := await(func(done func(host.Fenced)) { r.Fence(who, next, time.Now().Add(50*time.Millisecond), done) })
-	close(letGo)
-	r.refused(early.Err, "earlier life", fault.RequestTimedOut)
-	same(t, "end", await(func(done func(host.Fenced)) { r.Fence(who, next, soon(), done) }).End, 1)
-	r.refused(r.send(part, life(1), 1, "late").Err, "newer life", fault.ProducerFenced)
-	r.ok(r.send(part, life(2), 0, "new").Err)
-	r.sweepProducers(time.Now().Add(2 * lingerTime))
-	same(t, "producers that are kept", len(r.producers), 1)
+	by, err := r.takeOver(patience)
+	r.ok(err)
+	for i, within := range []*host.Transactor{nil, &by} {
+		for _, key := range []kmsg.Key{[]kmsg.Key{kmsg.OffsetCommit, kmsg.TxnOffsetCommit}[i], kmsg.OffsetFetch} {
+			c.ControlKey(key.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) { return req.ResponseKind(), nil, true })
+		}
+		if r.ok(r.store(within, part, record.Offset(i), "")); within != nil {
+			_, err := r.finish(by, true)
+			r.ok(err)
+		}
+		same(t, "position", r.stored(part)[0].Offset, record.Offset(i))
+	}
 }
 
 // Goal: every number that a broker can answer with is a fault of the right kind. Method: all of franz-go's table.
