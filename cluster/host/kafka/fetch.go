@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -26,11 +27,17 @@ func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func
 	p.start(deadline.Add(requestTime), func(ctx context.Context) {
 		w := &waiter{Fetch: f, deadline: deadline, answered: make(chan struct{}, 1)}
 		err := retry(ctx, func() error {
-			return p.withLeader(ctx, f.Partition, func(broker int32) error {
+			err := p.withLeader(ctx, f.Partition, func(broker int32) error {
 				p.poller(broker).add(w)
 				<-w.answered
 				return w.got.Err
 			})
+			if err == nil && w.empty() && w.behind() { // compaction has taken the rest, or a broker has given up waiting for it
+				if t, _ := p.topics.watch(f.Topic); t != nil && t.set().tiered {
+					return fault.New(fault.RequestTimedOut, "fetch %s at offset %d: remote storage is slow", nameOf(f.Partition), f.From)
+				}
+			}
+			return err
 		})
 		if err != nil {
 			w.got = host.Fetched{Err: err}

@@ -38,6 +38,7 @@ type topic struct {
 type settings struct {
 	retentionMs int64
 	deletions   time.Duration // how long compaction keeps them at least; forEver where there is none
+	tiered      bool          // old records are in remote storage; such a topic is not compacted
 }
 
 const forEver = time.Duration(1<<63 - 1)
@@ -262,7 +263,8 @@ func (p *Port) askSettings(ctx context.Context, names []string) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{keyCleanup, keyRetentionMs, keyDeletionsMs},
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+			ConfigNames: []string{keyCleanup, keyRetentionMs, keyDeletionsMs, keyTiered},
 		})
 	}
 	resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, p, anyBroker, req)
@@ -300,6 +302,8 @@ func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig) settings {
 		switch ms, err := strconv.ParseInt(*c.Value, 10, 64); {
 		case c.Name == keyCleanup:
 			compacted = strings.Contains(*c.Value, "compact")
+		case c.Name == keyTiered:
+			s.tiered = *c.Value == "true"
 		case err != nil:
 		case c.Name == keyRetentionMs:
 			s.retentionMs = max(ms, host.KeepAll)
