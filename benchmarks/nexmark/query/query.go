@@ -34,7 +34,8 @@ type Settings struct {
 // time are the last hundred auctions.
 func Defaults() Settings {
 	return Settings{
-		Window: 10 * time.Second, Advance: 2 * time.Second, Gap: 10 * time.Second, Grace: 4 * time.Second, Apart: 2 * time.Second, SideRows: 10_000,
+		Window: 10 * time.Second, Advance: 2 * time.Second, Gap: 10 * time.Second, Grace: 4 * time.Second, Apart: 2 * time.Second,
+		SideRows: 10_000,
 	}
 }
 
