@@ -121,7 +121,7 @@ type Config struct {
 	CommitInterval time.Duration
 
 	// GroupRebalanceDelay is how long the first member of an empty consumer group waits for others before
-	// partitions are shared out. Zero does not wait.
+	// partitions are shared out. Zero does not wait, and jobs of cluster/host never do.
 	GroupRebalanceDelay time.Duration
 
 	// OffsetsRetention is how long the committed offsets of a group are kept that has no members, counted from

@@ -384,6 +384,16 @@ func TestRebalanceTimeouts(t *testing.T) {
 	d.want(fault.UnknownMember, beat(leader))
 }
 
+// Goal: the first copy of a job is not kept waiting for others. Method: it joins an empty group, and no time passes.
+func TestJobsHaveNoInitialDelay(t *testing.T) {
+	d := newDesk(t)
+	d.set.InitialDelay = 3 * time.Second
+	d.start()
+	if a := d.answer(d.send(joining("", jobProtocol))).Answer.(Joined); a.Generation != 1 {
+		t.Errorf("%+v", a)
+	}
+}
+
 // Goal: the first rebalance of an empty group waits for those who start together, each newcomer prolonging
 // it, up to the rebalance timeout. Method: members every two seconds.
 func TestInitialDelay(t *testing.T) {

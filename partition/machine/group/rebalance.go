@@ -17,12 +17,26 @@ func (g *Coordinator) prepare(member, why string) {
 	g.note(member, "rebalance: %s", why)
 	g.abandon()
 	g.state = Preparing
-	if was == Empty && g.set.InitialDelay > 0 {
+	if was == Empty && g.set.InitialDelay > 0 && !g.ofJobs() {
 		g.first = firstDelay{running: true, until: g.now.Add(min(g.set.InitialDelay, g.patience()))}
 		g.due(g.first.until)
 	}
 	g.joinBy = g.now.Add(g.patience())
 	g.due(g.joinBy)
+}
+
+// jobProtocol is what the copies of a job speak, those of cluster/host.
+const jobProtocol = "millstream-tasks"
+
+// ofJobs reports whether copies of a job are among the members. The first one need not wait for others: tasks move one by one,
+// so a copy that comes later holds up no other.
+func (g *Coordinator) ofJobs() bool {
+	for _, m := range g.members {
+		if m.protocols[0].Name == jobProtocol {
+			return true
+		}
+	}
+	return false
 }
 
 // abandon gives up the generation that was being completed: who waits for its assignment joins again.
