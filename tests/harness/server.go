@@ -78,6 +78,12 @@ func TryProgram(t testing.TB, cmd *exec.Cmd) (*Server, error) {
 	}
 }
 
+// LaunchProgram runs any program that logs to its standard error, and does not wait. It is killed when the test ends.
+func LaunchProgram(t testing.TB, cmd *exec.Cmd) *Server {
+	t.Helper()
+	return launch(t, cmd)
+}
+
 func launch(t testing.TB, cmd *exec.Cmd) *Server {
 	t.Helper()
 	s := &Server{t: t, cmd: cmd, ended: make(chan struct{}), ready: make(chan struct{})}

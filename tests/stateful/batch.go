@@ -13,7 +13,7 @@ import (
 func Batch(t testing.TB, address string) map[string]Progress {
 	t.Helper()
 	counted := map[string]Progress{}
-	for _, l := range readAll(t, address, OrdersTopic) {
+	for _, l := range ReadAll(t, address, OrdersTopic) {
 		for _, r := range l.Records {
 			key := "counter of " + string(r.Key)
 			p, err := count(t.Context(), topology.Record[string, string]{Value: string(r.Value)}, counted[key])

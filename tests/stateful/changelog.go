@@ -31,10 +31,11 @@ type Changelog struct {
 // Changelogs reads every partition of the changelogs up to its present end, by topic and partition.
 func Changelogs(t testing.TB, address string) map[string]*Changelog {
 	t.Helper()
-	return readAll(t, address, changelogTopics...)
+	return ReadAll(t, address, changelogTopics...)
 }
 
-func readAll(t testing.TB, address string, topics ...string) map[string]*Changelog {
+// ReadAll is Changelogs for any topics.
+func ReadAll(t testing.TB, address string, topics ...string) map[string]*Changelog {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()

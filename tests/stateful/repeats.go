@@ -36,7 +36,7 @@ func TakeCheckpoint(t testing.TB, address string) (k Checkpoint) {
 // Redone returns the orders that were committed at the checkpoint, and processed after it.
 func (k Checkpoint) Redone(t testing.TB, address string) (faults []error) {
 	t.Helper()
-	logs, committed := readAll(t, address, OrdersTopic, seenTopic), map[[2]string]bool{}
+	logs, committed := ReadAll(t, address, OrdersTopic, seenTopic), map[[2]string]bool{}
 	for p := range int32(Partitions) {
 		for _, r := range logs[nameOf(OrdersTopic, p)].Records {
 			committed[[2]string{string(r.Key), string(r.Value)}] = r.Offset < k.Committed[p]

@@ -1,0 +1,17 @@
+// Package jobs tests jobs in processes of their own, each test against the built `millstream server` and against a real
+// Apache Kafka, with the same expected results.
+//
+//	feed → server ← job, job (kill -9, SIGSTOP) … stop → their rows on disk, the topics read by franz-go → judge
+//
+// The program is tests/jobs/job, its topology tests/jobs/tally. Random topologies run in the test's own process.
+//
+// Plain `go test` runs what takes a moment, on Millstream alone. All of it:
+//
+//	export FOREIGN_CLIENTS=$(tests/foreign/fetch)
+//	go test ./tests/jobs -args -kills 10 -scenarios 100
+//
+// -long runs the long tests where there is no Kafka.
+//
+// Invariants: what is expected follows from what was sent, never from what a server or a job says; a checker has a
+// negative control; every process listens on or talks to loopback only, and ends with its test.
+package jobs
