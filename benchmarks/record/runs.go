@@ -37,6 +37,7 @@ var runs = []run{
 	{"statestore", "statestore", nil},
 	{"taskstate", "taskstate", nil},
 	{"taskstate-exact", "taskstate", []string{"-parts", "words,killed"}},
+	{"jobs", "jobs", nil},
 	{"groups", "groups", nil},
 	{"nexmark", "nexmark", nil},
 }

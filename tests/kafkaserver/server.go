@@ -27,7 +27,7 @@ var ErrMissing = errors.New("no Apache Kafka here")
 //go:embed Server.java
 var launcher []byte
 
-// properties takes the broker's address, the controller's, and the folder. Nothing waits longer than it must, and topics are
+// properties takes the broker's address and the controller's. Nothing waits longer than it must, and topics are
 // made only by those who ask for it.
 const properties = `process.roles=broker,controller
 node.id=1
@@ -36,7 +36,7 @@ advertised.listeners=PLAINTEXT://%[1]s
 controller.quorum.voters=1@%[2]s
 controller.listener.names=CONTROLLER
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
-log.dirs=%[3]s
+log.dirs=data
 auto.create.topics.enable=false
 offsets.topic.replication.factor=1
 offsets.topic.num.partitions=2
@@ -59,6 +59,8 @@ type Options struct {
 	Version string
 	// Fast gives the JVM its optimizing compiler and a larger heap: for benchmarks. It starts more slowly.
 	Fast bool
+	// Dir is where its folder is made. The default is the place for temporary files.
+	Dir string
 }
 
 // Server is a running Kafka.
@@ -97,7 +99,7 @@ func Launch(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{ended: make(chan struct{})}
-	if s.dir, err = os.MkdirTemp("", "millstream-kafka-"); err != nil {
+	if s.dir, err = os.MkdirTemp(o.Dir, "millstream-kafka-"); err != nil {
 		return nil, err
 	}
 	if err = s.launch(jars, o.Fast); err == nil {
@@ -157,7 +159,7 @@ func (s *Server) launch(jars string, fast bool) error {
 		return err
 	}
 	s.Address = addresses[0]
-	settings := fmt.Appendf(nil, properties, addresses[0], addresses[1], filepath.ToSlash(filepath.Join(s.dir, "data")))
+	settings := fmt.Appendf(nil, properties, addresses[0], addresses[1])
 	err = errors.Join(os.WriteFile(filepath.Join(s.dir, "server.properties"), settings, 0o600),
 		os.WriteFile(filepath.Join(s.dir, "Server.java"), launcher, 0o600))
 	if err != nil {

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/benchmarks/measure"
+)
+
+// The program runs through with tiny sizes and prints its ratios: those to Kafka Streams where that can be had.
+func TestQuick(t *testing.T) {
+	if _, err := measure.ResidentMemory(os.Getpid()); err != nil {
+		t.Skip(err)
+	}
+	if testing.Short() {
+		t.Skip("it builds two programs")
+	}
+	var out strings.Builder
+	if err := run(settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}, parts: allParts}, &out); err != nil {
+		t.Fatalf("%v\n%s", err, &out)
+	}
+	wanted := []string{"# ratio lines_per_s " + onServer + " / " + inMember + " = "}
+	if !strings.Contains(out.String(), "# left out: ") {
+		wanted = append(wanted, "# ratio lines_per_cpu_s "+onKafka+" / "+streams+" = ",
+			"# ratio resident_mb "+onKafkaExact+" / "+streamsExact+" = ")
+	}
+	for _, want := range wanted {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing in\n%s", want, &out)
+		}
+	}
+}
+
+// The check of the results finds a word that is missing, one that is counted too often, and one that nobody sent.
+func TestWrongCountsAreFound(t *testing.T) {
+	sent := map[string]int64{"a": 1, "b": 2}
+	if err := (counts{sent, sent}).differ(); err != nil {
+		t.Error(err)
+	}
+	for _, told := range []map[string]int64{{"a": 1}, {"a": 1, "b": 3}, {"a": 1, "b": 2, "c": 1}} {
+		if (counts{sent, told}).differ() == nil {
+			t.Errorf("%v passes for %v", told, sent)
+		}
+	}
+}
