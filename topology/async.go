@@ -65,6 +65,7 @@ const (
 	maxCalls        = 1 << 16
 	defaultBacklog  = 10_000
 	maxBacklogBytes = 16 << 20
+	maxRowWithInput = 900 << 10 // bytes: it still fits a batch of the changelog
 	defaultAttempts = 3
 	defaultBackoff  = 100 * time.Millisecond
 	longestBackoff  = 10 * time.Second

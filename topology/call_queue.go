@@ -36,7 +36,9 @@ type callQueue struct {
 	typed     typedCalls
 	holds     bool // its records hold stream time back
 
-	fresh   []*pendingCall          // brought by what is not settled yet
+	fresh      []*pendingCall // brought by what is not settled yet
+	freshBytes int
+
 	order   list.List               // of *pendingCall, by arrival; those that are in the store come first
 	last    map[string]*pendingCall // by key, the newest that is not done
 	ready   callHeap                // by number
@@ -72,7 +74,14 @@ func (q *callQueue) take(m *Meta, key, value []byte) error {
 	if from.Topic != m.Topic || from.Offset != m.Offset {
 		from.Record = nil // it only set off what had waited in a window or a processor
 	}
-	q.scratch = appendCallRow(q.scratch[:0], m, q.all.holdFor(m.Time, from.Record != nil), key, value, from.Record)
+	holdMs := q.all.holdFor(m.Time, from.Record != nil)
+	if q.freshBytes >= maxBacklogBytes { // one input has become many records, each with a copy of it
+		from.Record = nil
+	}
+	if q.scratch = appendCallRow(q.scratch[:0], m, holdMs, key, value, from.Record); len(q.scratch) > maxRowWithInput {
+		q.scratch = appendCallRow(q.scratch[:0], m, holdMs, key, value, nil)
+	}
+	q.freshBytes += len(q.scratch)
 	row, err := decodeCallRow(q.scratch)
 	if err != nil {
 		return err
@@ -92,7 +101,7 @@ func (q *callQueue) settle(done bool) {
 		}
 	}
 	clear(q.fresh)
-	q.fresh = q.fresh[:0]
+	q.fresh, q.freshBytes = q.fresh[:0], 0
 }
 
 // add puts a record behind the others of its key.

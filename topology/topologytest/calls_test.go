@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -454,6 +455,34 @@ func TestAsyncBuildFaults(t *testing.T) {
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is missing in %v", want, err)
+		}
+	}
+}
+
+// Goal: copies of an input record make no row too large for the changelog, and take no room beyond all bounds where it becomes
+// many records. Method: a large value that is changed, and one that is split; calls that last until both are stored.
+func TestAsyncBehindLargeInputs(t *testing.T) {
+	topo := callsTopology(t, func(in jobs) {
+		parts := topology.FlatMapValues(in, func(v string) iter.Seq[string] { return strings.SplitSeq(v[1:], " ") })
+		topology.Async(parts, "ask", 1, new(service).call).To(answered)
+	})
+	noise := make([]byte, 300<<10)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	for _, value := range []string{fmt.Sprintf("a%x", noise), "a" + strings.Repeat(strings.Repeat("x", 499)+" ", 400)} {
+		d := New(t, topo, byHand)
+		ask(d, value)
+		d.Advance(time.Second)
+		if err := d.Failed(); err != nil {
+			t.Errorf("%d bytes: %v", len(value), err)
+			continue
+		}
+		stored := 0
+		d.rows("ask-calls", func(_, row []byte) error {
+			stored += len(row)
+			return nil
+		})
+		if stored < len(value)-1 || stored > 17<<20 {
+			t.Errorf("an input of %d bytes waits in %d", len(value), stored)
 		}
 	}
 }
