@@ -27,6 +27,7 @@ type instance struct {
 
 	schedules []*schedule
 	timers    []func(streamTime int64) error // called when stream time, in ms, has moved on
+	releases  []func(streamTime int64) error // the timers of Suppress, which come last, in the order of the flow
 	resets    []func() error                 // called before a record is tried again
 	waits     []wait                         // what waits for stream time
 	within    bool                           // a record has begun and not come to its end
@@ -45,6 +46,7 @@ func open(b *Builder, rt plan.Runtime, sources []*node) (*instance, error) {
 	for _, s := range sources {
 		in.chains = append(in.chains, s.chain(in))
 	}
+	in.timers = append(in.timers, in.releases...)
 	return in, in.openErr
 }
 

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/state/serde"
@@ -91,7 +92,9 @@ func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Ta
 	d.KeyFormat, d.ValueFormat = serde.Format(held.key), serde.Format(held.value)
 	t.wantOld()
 	out := newTable[K, V](t.b, n, t.key, t.value, t.name)
-	out.over = t.over
+	if t.over != nil {
+		out.over = func(k K) int64 { return t.over(k) + until.limit.Milliseconds() }
+	}
 	out.look = func(in *instance) lookup[K, V] { return lookBehindHeld(openRows(in, d.Store, held), t.look(in)) }
 	t.attach(n, func(in *instance) tableFlow[K, V] {
 		s := &suppressor[K, V]{
@@ -99,7 +102,8 @@ func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Ta
 			next: out.flow(in), due: newAgenda(in, d.Store, 'd'),
 		}
 		s.visit = s.release
-		in.timers, in.waits = append(in.timers, s.advance), append(in.waits, s.due.first)
+		// Those behind it have been compiled by now, so it gets in front of them.
+		in.releases, in.waits = slices.Insert(in.releases, 0, s.advance), append(in.waits, s.due.first)
 		return s.take
 	})
 	return Table[K, V]{out}

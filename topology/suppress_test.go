@@ -144,3 +144,34 @@ func TestSuppressRows(t *testing.T) {
 	r.want(rowsInHex(r, "held"), "686b=00000000000000210000000000000011000000080000000000000002000000000000000102 "+
 		"686c=00000000000000200000000000000010 ff=00000000000000020000000000000012 ff6400000000000000206c= ff6400000000000000216b=")
 }
+
+// Goal: one result comes for a window also where operators in front give theirs out as late as it is over, or later. Method: a
+// join of two tables of final results, a left join with one, and a time limit that reaches beyond the window.
+func TestSuppressWaitsForThoseInFront(t *testing.T) {
+	type table = topology.Table[topology.Windowed[string], int64]
+	count := func(g topology.Grouped[string, int64], store string, opts ...topology.Option) table {
+		return topology.CountWindowed(g, topology.Tumbling(10*ms), topology.WindowKV(store, serde.String, serde.Int64), opts...).Table
+	}
+	for name, front := range map[string]func(topology.Grouped[string, int64]) table{
+		"final": func(g topology.Grouped[string, int64]) table {
+			return topology.JoinTables(count(g, "l", topology.EmitFinal()), count(g, "r", topology.EmitFinal()),
+				func(l, _ int64) int64 { return l })
+		},
+		"left": func(g topology.Grouped[string, int64]) table {
+			return topology.LeftJoinTables(count(g, "l"), count(g, "r", topology.EmitFinal()), func(_, r int64, _ bool) int64 { return r })
+		},
+		"limit": func(g topology.Grouped[string, int64]) table {
+			return count(g, "l").Suppress("calm", topology.UntilTimeLimit(5*ms))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, func(b *topology.Builder) {
+				front(topology.From(b, payments).GroupByKey()).Suppress("held", topology.UntilWindowsClose()).ToStream().To(windowed)
+			}, 1)
+			sendAt(r, "a", 1, 6, 9)
+			sendAt(r, "b", 10)
+			tick(r, 15)
+			r.want(got(r, windowed), "a[0,10)=3@9")
+		})
+	}
+}

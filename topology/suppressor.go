@@ -117,7 +117,10 @@ func (s *suppressor[K, V]) take(c *change[K, V]) error {
 	if err := s.hold(key, c); err != nil {
 		return s.in.stopped(s.node, err)
 	}
-	if err := s.advance(s.in.streamMs()); err != nil || !s.until.bounded {
+	if !s.until.windows { // a window waits for the timer: others in front may still have a last word on it
+		err = s.advance(s.in.streamMs())
+	}
+	if err != nil || !s.until.bounded {
 		return err
 	}
 	return s.bound()
@@ -219,19 +222,23 @@ func (s *suppressor[K, V]) advance(streamTime int64) error { return s.due.work(s
 
 // bound sees to it that no more is held back than may be.
 func (s *suppressor[K, V]) bound() error {
+	until := s.in.streamMs()
+	if s.until.early {
+		until = math.MaxInt64
+	}
 	for most := s.until.bound; ; {
 		held, err := s.totals()
 		if err != nil || (most.Keys == 0 || held.Keys <= most.Keys) && (most.Bytes == 0 || held.Bytes <= most.Bytes) {
 			return err
 		}
-		if !s.until.early {
+		ms, key, ok, err := s.due.take(until)
+		if err != nil {
+			return err
+		}
+		if !ok {
 			// No policy is asked: a change that is skipped would leave a wrong table, and waiting makes no room.
 			return fault.New(fault.InvalidRequest, "%s would hold back %d keys in %d bytes, more than its bound of %+v",
 				s.node, held.Keys, held.Bytes, most).WithHint("raise the bound of FailAbove: it goes on at this record")
-		}
-		ms, key, ok, err := s.due.take(math.MaxInt64)
-		if err != nil || !ok {
-			return err
 		}
 		if err := s.release(ms, key); err != nil {
 			return err
