@@ -219,7 +219,8 @@ func (a *sessionAggregator[K, V, A]) advance(streamTime int64) error {
 	return a.kept.work(streamTime-a.windows.Kept().Milliseconds()-1, a.drop)
 }
 
-// unchanged returns the row of a session that still has that end. One that has grown is listed as open at its present end.
+// unchanged returns the row of a session that still has that end. One that has grown is listed as open at its present end;
+// one that ends earlier is another session with the same start, which has its own entry.
 func (a *sessionAggregator[K, V, A]) unchanged(end int64, key []byte) (row []byte, ok bool, err error) {
 	row, ok, err = a.rows.Get(key)
 	if err != nil || !ok {
@@ -229,10 +230,10 @@ func (a *sessionAggregator[K, V, A]) unchanged(end int64, key []byte) (row []byt
 	switch {
 	case err != nil:
 		return nil, false, a.rows.wrap("decode a row of", err)
-	case present != end:
+	case present > end:
 		return nil, false, a.open.add(present, key)
 	}
-	return row, true, nil
+	return row, present == end, nil
 }
 
 func (a *sessionAggregator[K, V, A]) closeSession(end int64, rowKey []byte) error {

@@ -274,3 +274,20 @@ func FuzzSessionKey(f *testing.F) {
 		}
 	})
 }
+
+// Goal: a final result comes once, also where a longer session with the same start was there before and its result became
+// null. Method: a session that grows backwards, is wiped out, and begins again.
+func TestSessionBeginsAgain(t *testing.T) {
+	out := topology.NewTopic("out", topology.SessionSerde(serde.String), serde.Bytes)
+	r := newRig(t, func(b *topology.Builder) {
+		topology.AggregateSessions(topology.From(b, payments).GroupByKey(), topology.Sessions(10*ms).Grace(20*ms),
+			func() []byte { return nil }, func(_ string, v int64, _ []byte) []byte { return map[int64][]byte{1: {1}}[v] },
+			func(_ string, a, _ []byte) []byte { return a }, topology.SessionKV("s", serde.String, serde.Bytes), topology.EmitFinal(),
+		).ToStream().To(out)
+	}, 1)
+	sendAt(r, "k", 30, 20)
+	send(r, payments, 25, "k", 0)
+	sendAt(r, "k", 20)
+	tick(r, 100)
+	r.want(got(r, out), "k[20,20]=[1]@20")
+}
