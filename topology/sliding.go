@@ -60,6 +60,9 @@ func (s *slider[K, V, A]) slide(r *Record[K, V]) error {
 	}
 	ms := r.Time.UnixMilli()
 	left := max(ms+1-s.windows.Size().Milliseconds(), 0)
+	if s.windows.OverAt(ms+1) < 0 { // beyond what milliseconds can say: late, as for other windows
+		ms, left = -1, -1
+	}
 	if ms >= s.steps.From {
 		if taken, err := s.prepare(key, left, r); err != nil || !taken {
 			return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -124,4 +125,13 @@ func TestSlidingRows(t *testing.T) {
 	sendAt(r, "l", 31)
 	r.want(rowsInHex(r, "per-key"), fmt.Sprint("00000000000000166b=00000000000000200000000000000001 ",
 		"ff6500000000000000206c= ff6500000000000000216b= ff736b=1602000b ff736c=16010a000000000000001f0000000000000001"))
+}
+
+// Goal: a record at the end of time, whose windows cannot be counted, is late and leaves no damaged row. Method: two of them.
+func TestSlidingAtTheEndOfTime(t *testing.T) {
+	r := newRig(t, func(b *topology.Builder) {
+		topology.CountWindowed(topology.From(b, payments).GroupByKey(), topology.Sliding(10*ms), perKey).Late().To(lateOnes)
+	}, 1)
+	sendAt(r, "k", math.MaxInt64, math.MaxInt64)
+	r.want(got(r, lateOnes), "k=1@9223372036854775807 k=1@9223372036854775807")
 }
