@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/millstream-io/millstream/state/serde"
 )
@@ -106,6 +107,7 @@ type cogroup[K, A any] struct {
 
 func (c Cogrouped[K, A]) gather(store string) *cogroup[K, A] {
 	must(len(c.parts) > 0, "a Cogrouped is used that Cogroup did not make")
+	must(!slices.Contains(c.parts, nil), "Cogroup is given nil for a part: Adding makes them")
 	b := c.parts[0].builder()
 	var key serde.Serde[K]
 	for _, p := range c.parts {

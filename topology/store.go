@@ -300,7 +300,7 @@ func (b *Builder) own(n *node, h StoreHandle, retention time.Duration) *declared
 	}
 	if h.Name() == "" {
 		b.faults = append(b.faults, refused(n.at, "%s has no store", n.Name).
-			WithHint("declare one with topology.KV or topology.WindowKV, with a name of its own"))
+			WithHint("declare one with topology.KV, WindowKV or SessionKV, with a name of its own"))
 		return d
 	}
 	changelog := changelogOf(b.app, h.Name())
