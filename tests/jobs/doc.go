@@ -10,7 +10,7 @@
 //	export FOREIGN_CLIENTS=$(tests/foreign/fetch)
 //	go test ./tests/jobs -args -kills 10 -scenarios 100
 //
-// -long runs the long tests where there is no Kafka.
+// -long runs the long tests where there is no Kafka. -lose-members adds a job against three members that fail in turn.
 //
 // Invariants: what is expected follows from what was sent, never from what a server or a job says; a checker has a
 // negative control; every process listens on or talks to loopback only, and ends with its test.

@@ -35,7 +35,8 @@ func (r *run) changelogs() (topics []string) {
 func (r *run) gather(dir string) evidence {
 	r.t.Helper()
 	topics := append(r.changelogs(), r.app+tally.Seen, r.app+tally.Totals)
-	return evidence{stateful.ReadAll(r.t, r.address, topics...), stateful.Left(r.t, dir)}
+	first, _, _ := strings.Cut(r.address, ",")
+	return evidence{stateful.ReadAll(r.t, first, topics...), stateful.Left(r.t, dir)}
 }
 
 // records are those of a topic, partition after partition.

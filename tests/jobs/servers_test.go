@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -124,7 +125,8 @@ type onlooker struct {
 
 func look(t *testing.T, address string, opts ...kgo.Opt) *onlooker {
 	t.Helper()
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address), kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond),
+	seeds := kgo.SeedBrokers(strings.Split(address, ",")...)
+	c, err := kgo.NewClient(append(opts, seeds, kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.UnknownTopicRetries(-1))...)
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
@@ -135,7 +137,7 @@ func look(t *testing.T, address string, opts ...kgo.Opt) *onlooker {
 // create makes topics that keep records of any age, and waits until they are served.
 func (o *onlooker) create(partitions int, topics ...string) {
 	o.t.Helper()
-	made, err := o.admin.CreateTopics(o.ctx, int32(partitions), 1, map[string]*string{"retention.ms": new("-1")}, topics...)
+	made, err := o.admin.CreateTopics(o.ctx, int32(partitions), -1, map[string]*string{"retention.ms": new("-1")}, topics...)
 	ok(o.t, err, made.Error())
 	o.ends(topics...)
 }
@@ -169,7 +171,10 @@ func (o *onlooker) awaitCommitted(group string, want offsets) {
 	harness.Await(o.t, limit, func() bool {
 		<-time.After(pause) // a long wait costs the server few requests
 		pause = min(pause+time.Millisecond, 50*time.Millisecond)
-		committed, _ := o.admin.FetchOffsets(o.ctx, group) // none where it cannot be asked now
+		committed, err := o.admin.FetchOffsets(o.ctx, group) // none where it cannot be asked now
+		if err != nil {
+			o.client.ForceMetadataRefresh() // else it keeps to a coordinator that is gone
+		}
 		maps.DeleteFunc(behind, func(p partition, end int64) bool {
 			at, _ := committed.Lookup(p.topic, p.index)
 			return end == 0 || at.Err == nil && task.Finished(at.Metadata, record.Offset(at.At)) >= record.Offset(end)
