@@ -134,7 +134,7 @@ type Sub struct {
 // they were not counted.
 type Store struct {
 	Name        string `json:"name"`
-	Kind        string `json:"kind"` // key-value, window, or global: one copy on every host, in sub-topology -1
+	Kind        string `json:"kind"` // key-value, window, session, suppress, or global: one copy on every host, in sub-topology -1
 	Sub         int    `json:"subtopology"`
 	KeyFormat   string `json:"key_format"` // as serde.Format names it; "": not known
 	ValueFormat string `json:"value_format"`
@@ -142,6 +142,8 @@ type Store struct {
 	Changelog   string `json:"changelog"`          // topic; "": none; of a global table the one that it is a copy of
 	WindowMs    int64  `json:"window_ms"`          // size of its windows, 0: none
 	Calendar    string `json:"calendar,omitempty"` // "days in Europe/Berlin": its windows differ in size
+	Sliding     bool   `json:"sliding,omitempty"`  // its windows slide, and hold records that are at most WindowMs-1 apart
+	GapMs       int64  `json:"gap_ms,omitempty"`   // of its sessions
 	RetentionMs int64  `json:"retention_ms"`       // 0: for ever
 	Rows        int64  `json:"rows"`
 	Bytes       int64  `json:"bytes"`

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Form says what the rows of a store mean: rows of one form are of no use to a store of another. Hosts of different builds
@@ -16,7 +17,7 @@ func (s *Store) Form() string {
 	case s.Kind == StoreSession:
 		form += fmt.Sprintf(", a gap of %s", s.Gap)
 	case s.Windows.Slides():
-		form += fmt.Sprintf(", sliding windows of %s", s.Window)
+		form += fmt.Sprintf(", sliding windows of %s", s.Window-time.Millisecond)
 	case s.Window > 0:
 		form += fmt.Sprintf(", windows of %s every %s", s.Window, s.Advance)
 	case s.Kind == StoreWindow:

@@ -105,6 +105,7 @@ func describeStore(s *plan.Store) app.Store {
 	return app.Store{
 		Name: s.Name, Kind: s.Kind.String(), Sub: s.Sub, KeyFormat: s.KeyFormat, ValueFormat: s.ValueFormat,
 		InMemory: s.InMemory, Changelog: s.Changelog, WindowMs: s.Window.Milliseconds(),
+		Sliding: s.Windows.Slides(), GapMs: s.Gap.Milliseconds(),
 		RetentionMs: s.Retention.Milliseconds(), Calendar: s.Windows.Calendar(), Rows: -1, Bytes: -1,
 	}
 }

@@ -47,7 +47,7 @@ func (t *transport) DescribeApp(ctx context.Context, name string, countRows bool
 			return app.Store{
 				Name: s.Name, Kind: s.Kind, Sub: int(s.Subtopology), KeyFormat: s.KeyFormat, ValueFormat: s.ValueFormat,
 				InMemory: s.InMemory, Changelog: s.Changelog, WindowMs: s.WindowMs, RetentionMs: s.RetentionMs,
-				Rows: s.Rows, Bytes: s.Bytes, Calendar: s.Calendar,
+				Rows: s.Rows, Bytes: s.Bytes, Calendar: s.Calendar, Sliding: s.Sliding, GapMs: s.GapMs,
 			}
 		}),
 		Tasks: convert(a.Tasks, taskDetail),

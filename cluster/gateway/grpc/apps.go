@@ -53,7 +53,7 @@ func (s *apps) DescribeApp(ctx context.Context, r *apiv1.DescribeAppRequest) (*a
 		out.Stores = append(out.Stores, &apiv1.AppStore{
 			Name: st.Name, Kind: st.Kind, Subtopology: int32(st.Sub), KeyFormat: st.KeyFormat, ValueFormat: st.ValueFormat,
 			InMemory: st.InMemory, Changelog: st.Changelog, WindowMs: st.WindowMs, RetentionMs: st.RetentionMs,
-			Rows: st.Rows, Bytes: st.Bytes, Calendar: st.Calendar,
+			Rows: st.Rows, Bytes: st.Bytes, Calendar: st.Calendar, Sliding: st.Sliding, GapMs: st.GapMs,
 		})
 	}
 	for _, h := range d.Hosts {

@@ -143,12 +143,18 @@ func storesListing(d app.Description) listing {
 	return l
 }
 
-// windowsOf is how long the windows of a store are, or which calendar they follow.
+// windowsOf is how long the windows of a store are, which calendar they follow, or the gap of its sessions.
 func windowsOf(s app.Store) string {
-	if s.Calendar != "" || s.WindowMs == 0 {
+	size := time.Duration(s.WindowMs) * time.Millisecond
+	switch {
+	case s.GapMs > 0:
+		return "gap " + (time.Duration(s.GapMs) * time.Millisecond).String()
+	case s.Sliding:
+		return "sliding " + (size - time.Millisecond).String()
+	case s.Calendar != "" || size == 0:
 		return s.Calendar
 	}
-	return (time.Duration(s.WindowMs) * time.Millisecond).String()
+	return size.String()
 }
 
 func tasksListing(tasks []app.TaskDetail) listing {

@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: app query prints sessions with both ends: all, those of a key, and those that begin in a time. Method: two sessions of
-// one key and one of another.
+// Goal: app query prints sessions with both ends: all, those of a key, and those that begin in a time; app describe shows their
+// gap, and sliding windows as they were declared. Method: two sessions of one key and one of another.
 func TestAppQuerySessions(t *testing.T) {
 	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0"})
 	if err != nil {
@@ -21,8 +21,9 @@ func TestAppQuerySessions(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = m.Close() })
 	b := topology.NewBuilder("shop")
-	topology.CountSessions(topology.From(b, topology.NewTopic("clicks", serde.String, serde.String)).GroupByKey(),
-		topology.Sessions(time.Second), topology.SessionKV("stays", serde.String, serde.Int64))
+	clicks := topology.From(b, topology.NewTopic("clicks", serde.String, serde.String)).GroupByKey()
+	topology.CountSessions(clicks, topology.Sessions(time.Second), topology.SessionKV("stays", serde.String, serde.Int64))
+	topology.CountWindowed(clicks, topology.Sliding(time.Minute), topology.WindowKV("recent", serde.String, serde.Int64))
 	topo, err := b.Build()
 	if err != nil {
 		t.Fatal(err)
@@ -57,6 +58,10 @@ func TestAppQuerySessions(t *testing.T) {
 		if got := query(rest); got.stdout != want {
 			t.Errorf("%s: %+v, want %s", rest, got, want)
 		}
+	}
+	described := commandLine(t, "", []string{"MILLSTREAM_ADDR=" + m.GRPCAddr()}, "app", "describe", "shop")
+	if !strings.Contains(described.stdout, "gap 1s") || !strings.Contains(described.stdout, "sliding 1m0s") {
+		t.Errorf("described as %+v", described)
 	}
 	stop()
 	if err := <-done; err != nil {

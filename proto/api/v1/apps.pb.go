@@ -513,7 +513,11 @@ type AppStore struct {
 	Rows  int64 `protobuf:"varint,10,opt,name=rows,proto3" json:"rows,omitempty"`
 	Bytes int64 `protobuf:"varint,11,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Which days, weeks or months its windows are, "days in Europe/Berlin" for example; empty where all have one size.
-	Calendar      string `protobuf:"bytes,12,opt,name=calendar,proto3" json:"calendar,omitempty"`
+	Calendar string `protobuf:"bytes,12,opt,name=calendar,proto3" json:"calendar,omitempty"`
+	// Its windows slide. Both of their bounds belong to them, so records are at most window_ms - 1 apart.
+	Sliding bool `protobuf:"varint,13,opt,name=sliding,proto3" json:"sliding,omitempty"`
+	// The gap of its sessions, 0 for none.
+	GapMs         int64 `protobuf:"varint,14,opt,name=gap_ms,json=gapMs,proto3" json:"gap_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -630,6 +634,20 @@ func (x *AppStore) GetCalendar() string {
 		return x.Calendar
 	}
 	return ""
+}
+
+func (x *AppStore) GetSliding() bool {
+	if x != nil {
+		return x.Sliding
+	}
+	return false
+}
+
+func (x *AppStore) GetGapMs() int64 {
+	if x != nil {
+		return x.GapMs
+	}
+	return 0
 }
 
 // AppTask is one task.
@@ -2289,7 +2307,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x06inputs\x18\x02 \x03(\tR\x06inputs\x12\x18\n" +
 	"\aoutputs\x18\x03 \x03(\tR\aoutputs\x12\x16\n" +
 	"\x06stores\x18\x04 \x03(\tR\x06stores\x12\x14\n" +
-	"\x05tasks\x18\x05 \x01(\x05R\x05tasks\"\xd7\x02\n" +
+	"\x05tasks\x18\x05 \x01(\x05R\x05tasks\"\x88\x03\n" +
 	"\bAppStore\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12 \n" +
@@ -2304,7 +2322,9 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x04rows\x18\n" +
 	" \x01(\x03R\x04rows\x12\x14\n" +
 	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x1a\n" +
-	"\bcalendar\x18\f \x01(\tR\bcalendar\"\xe8\x04\n" +
+	"\bcalendar\x18\f \x01(\tR\bcalendar\x12\x18\n" +
+	"\asliding\x18\r \x01(\bR\asliding\x12\x15\n" +
+	"\x06gap_ms\x18\x0e \x01(\x03R\x05gapMs\"\xe8\x04\n" +
 	"\aAppTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
