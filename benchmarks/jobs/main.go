@@ -46,7 +46,7 @@ func main() {
 	c.Register(flag.CommandLine)
 	flag.IntVar(&c.lines, "lines", 200_000, "lines of eight words in a round")
 	flag.IntVar(&c.words, "words", 10_000, "different words")
-	flag.IntVar(&c.warm, "warm", 2, "rounds before those that are measured")
+	flag.IntVar(&c.warm, "warm", 4, "rounds before those that are measured")
 	flag.StringVar(&c.parts, "parts", allParts, "which parts run")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
