@@ -11,6 +11,8 @@
 //	go test ./tests/jobs -args -kills 10 -scenarios 100
 //
 // -long runs the long tests where there is no Kafka. -lose-members adds a job against three members that fail in turn.
+// Those that wait for sessions to end run last and side by side. The others run one after the other: all at once they would
+// starve the servers of two processors.
 //
 // Invariants: what is expected follows from what was sent, never from what a server or a job says; a checker has a
 // negative control; every process listens on or talks to loopback only, and ends with its test.

@@ -25,7 +25,6 @@ func TestExamples(t *testing.T) {
 	}
 	built := t.TempDir()
 	ok(t, build(built, args...))
-	t.Parallel() // only now: the linker would hold up the tests that take the time
 	onBoth(t, func(t *testing.T, address string) {
 		for _, output := range outputs {
 			name := filepath.Base(filepath.Dir(filepath.Dir(output)))

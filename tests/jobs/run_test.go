@@ -148,7 +148,7 @@ func (r *run) awaitRows(q topology.Querier) {
 }
 
 // routine are the lines of a job's log that explain no failure.
-var routine = regexp.MustCompile(`(?m)^(working|.*"store restored".*)\n`)
+var routine = regexp.MustCompile(`(?m)^(working|.*"store (is )?restored".*)\n`)
 
 // job is a process that runs the application.
 type job struct {

@@ -28,7 +28,6 @@ var (
 // for each stateful operator, record by record on a host in this process; that host is replaced in the middle, in half of them by one
 // without rows. Half work exactly once.
 func TestRandomTopologies(t *testing.T) {
-	t.Parallel()
 	seeds := scenarioSeeds()
 	onBoth(t, func(t *testing.T, address string) {
 		for _, seed := range seeds {

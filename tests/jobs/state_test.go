@@ -31,7 +31,6 @@ var (
 // repeats nothing after a stop in good order. Method: three lives with input for each, the last on an empty folder, and then
 // a host in this process that is asked for its rows. The judge is shown spoiled evidence too.
 func TestStopAndGoOn(t *testing.T) {
-	t.Parallel()
 	onBothBothWays(t, func(t *testing.T, address string, exact bool) {
 		r, kept := newRun(t, address, exact), t.TempDir()
 		var e evidence
