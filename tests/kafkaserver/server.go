@@ -57,7 +57,7 @@ log.index.size.max.bytes=1048576
 type Options struct {
 	// Version is one that tests/foreign/fetch gets. The default is $KAFKA_VERSION, or else 4.4.0.
 	Version string
-	// Fast gives the JVM its optimizing compiler and a larger heap: for benchmarks. It starts more slowly.
+	// Fast gives the JVM its optimizing compiler and its usual collector: for benchmarks. It starts more slowly.
 	Fast bool
 	// Dir is where its folder is made. The default is the place for temporary files.
 	Dir string
@@ -170,7 +170,7 @@ func (s *Server) launch(jars string, fast bool) error {
 		return err
 	}
 	defer func() { _ = log.Close() }() // the child has its own
-	flags := []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
+	flags := []string{"-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
 	if fast {
 		flags = []string{"-Xmx1g"}
 	}
