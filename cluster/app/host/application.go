@@ -237,7 +237,7 @@ func (a *application) takePrepared(p prepared) {
 		return
 	}
 	switch {
-	case changedInputs(p.err):
+	case changedInputs(p.err) && !a.view.graph.Bounded: // a bounded run would never end
 		a.block(p.err)
 	case p.err != nil:
 		a.refused(p.err)

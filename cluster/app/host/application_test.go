@@ -249,3 +249,16 @@ func TestPauses(t *testing.T) {
 		t.Errorf("when the inputs fit again %+v is told", last)
 	}
 }
+
+// Goal: a bounded run whose partitions no longer fit what it keeps ends with the reason, where another application would pause.
+func TestBoundedRunIsNotBlocked(t *testing.T) {
+	d := newDriver(t, map[string]int{})
+	d.a.view.graph.Bounded = true
+	d.settle()
+	d.step(lookAgain{})
+	d.jobs = nil
+	d.step(prepared{err: fault.New(fault.InvalidRequest, "a changelog has 2 partitions and needs 4")})
+	if err := d.end(); !errors.Is(err, fault.InvalidRequest) {
+		t.Error(err)
+	}
+}
