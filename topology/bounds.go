@@ -68,15 +68,22 @@ func (o boundsOption) fault() string {
 	backwards := from.Kind == plan.BoundEnd || to.Kind == plan.BoundStart ||
 		from.Kind == to.Kind && (from.Offset > to.Offset || from.Time.After(to.Time))
 	negative := func(b Bound) bool {
-		return b.Offset < 0 || b.Kind == plan.BoundTime && b.Time.UnixMilli() < 0 ||
-			slices.ContainsFunc(slices.Collect(maps.Values(b.Offsets)), func(o record.Offset) bool { return o < 0 })
+		for p, o := range b.Offsets {
+			if p < 0 || o < 0 {
+				return true
+			}
+		}
+		return b.Offset < 0 || b.Kind == plan.BoundTime && b.Time.UnixMilli() < 0
 	}
 	for p, end := range to.Offsets {
-		backwards = backwards || from.Offsets[p] > end
+		backwards = backwards || max(from.Offset, from.Offsets[p]) > end
+	}
+	for _, start := range from.Offsets {
+		backwards = backwards || to.Kind == plan.BoundOffset && start > to.Offset
 	}
 	switch {
 	case negative(from) || negative(to):
-		return "the bounds " + plan.Bounds(o).String() + " name a negative offset, or a time before 1970"
+		return "the bounds " + plan.Bounds(o).String() + " name a negative offset or partition, or a time before 1970"
 	case backwards:
 		return "the bounds " + plan.Bounds(o).String() + " end before they begin"
 	}

@@ -149,6 +149,27 @@ func TestEndClosesWindows(t *testing.T) {
 	}
 }
 
+// Goal: no window is closed by the clock while a run still has records for it. Method: a record in front of a repartition topic is
+// tried again for a minute.
+func TestNoIdleTimeInBoundedRun(t *testing.T) {
+	tries := 0
+	d := tt.New(t, bounded(t, func(b *topology.Builder) {
+		slow := topology.TryMapValues(topology.From(b, readings), func(_ context.Context, r topology.Record[string, int64]) (int64, error) {
+			if tries++; tries == 2 {
+				return 0, fmt.Errorf("not yet %d", r.Value)
+			}
+			return r.Value, nil
+		}, topology.OnError(topology.RetryAfter(time.Minute).Always))
+		all := topology.GroupBy(slow, serde.String, func(string, int64) string { return "all" })
+		sums := topology.ReduceWindowed(all, topology.Tumbling(10*ms).Grace(0), func(a, b int64) int64 { return a + b },
+			topology.WindowKV("sums", serde.String, serde.Int64), topology.EmitFinal())
+		topology.Map(sums.ToStream(), func(w topology.Windowed[string], v int64) (string, int64) { return w.Key, v }).To(summed)
+	}, topology.UntilEnd(), topology.IdleAfter(time.Second)))
+	measure(d, 1, 2)
+	d.RunToEnd()
+	expectSummed(t, d, 3)
+}
+
 // hoarder forwards the sum of what has come when its schedule says so.
 type hoarder struct {
 	by  topology.TimeKind
@@ -211,10 +232,14 @@ func TestFailureEndsBoundedRun(t *testing.T) {
 // Goal: bounds that make no sense are told by Build, with their line.
 func TestBoundsFaults(t *testing.T) {
 	at := topology.AtOffset
+	in := func(p record.Partition, o record.Offset) topology.Bound {
+		return topology.AtOffsets(map[record.Partition]record.Offset{p: o})
+	}
 	for i, opts := range [][]topology.SourceOption{
 		{topology.Between(at(2), at(1))}, {topology.Between(topology.AtEnd(), at(1))}, {topology.Between(at(0), topology.AtStart())},
 		{topology.Between(at(-1), at(1))}, {topology.Between(topology.AtTime(time.Time{}), topology.AtEnd())},
-		{topology.UntilEnd(), topology.FromLatest()},
+		{topology.UntilEnd(), topology.FromLatest()}, {topology.Between(at(0), in(-1, 1))},
+		{topology.Between(in(0, 2), in(0, 1))}, {topology.Between(in(0, 2), at(1))}, {topology.Between(at(2), in(0, 1))},
 	} {
 		b := topology.NewBuilder("app")
 		topology.From(b, readings, opts...).To(summed)

@@ -18,7 +18,7 @@ const shortestIdle = time.Second
 //
 // Time in which a task has records to read, is paused or does not run is no idle time, and a restart begins the wait
 // anew: what has piled up meanwhile is not late. after is at least a second; it should be longer than the pauses that
-// the producers make while they still have older records to send.
+// the producers make while they still have older records to send. A bounded run takes no notice of it.
 func IdleAfter(after time.Duration) BuilderOption {
 	return builderOption(func(b *Builder) {
 		if b.idleAfter = after; after < shortestIdle {
