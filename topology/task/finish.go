@@ -49,7 +49,9 @@ func (c *Core) bound(in *inputPartition, p Position) {
 		in.to = was.to
 	} else {
 		span := run.spans[place{p.Topic, c.cfg.ID.Partition}] // nothing of a partition that is newer than the run
-		in.position, in.to = max(in.position, span.From), span.To
+		if in.to = span.To; span.From > p.Start {             // else a position before the start is told of, when its fetch is refused
+			in.position = max(in.position, span.From)
+		}
 	}
 	in.within(p.End)
 }
@@ -71,6 +73,16 @@ func (in *inputPartition) short() bool { return in.bounded && in.position < in.t
 func (in *inputPartition) reach() {
 	if in.drop(); in.short() {
 		in.passed(in.to)
+	}
+}
+
+// passGap goes on behind records that compaction has taken, where a fetch has brought none up to stable. A run would wait for them.
+func (in *inputPartition) passGap(stable record.Offset) {
+	switch {
+	case in.bounded && stable >= in.to:
+		in.reach()
+	case !in.bounded && stable > in.position:
+		in.passed(stable)
 	}
 }
 
@@ -118,5 +130,5 @@ func (c *Core) noteRun(s *snapshot, in *inputPartition) string {
 	if run == nil {
 		return ""
 	}
-	return runNote{number: run.number, bounds: run.bounds, inputs: run.inputs, to: in.to, ended: s.last}.String()
+	return runNote{number: run.number, bounds: run.bounds, to: in.to, ended: s.last}.String()
 }

@@ -239,8 +239,8 @@ func (c *Core) takeFetched(a Fetched) error {
 	if in.chunks = a.Batches; len(a.Batches) == 0 {
 		in.drop()
 		in.end = in.position // what was there is compacted away, or in a transaction that takes long
-		if in.bounded && a.Stable >= in.to {
-			in.reach()
+		if c.cfg.Run != nil {
+			in.passGap(a.Stable)
 		}
 	}
 	return nil

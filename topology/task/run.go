@@ -40,24 +40,23 @@ type Standing struct {
 type runNote struct {
 	number uint64 // runs of an application count from 1
 	bounds uint32
-	inputs int
 	to     record.Offset // noBound: the run writes the topic itself
 	ended  bool          // the task has given out all that waited
 }
 
 const noBound record.Offset = -1
 
-// runNotePrefix begins it, as in " run=3:9f86d081:12:4711:true". It stands in front of the skips.
+// runNotePrefix begins it, as in " run=3:9f86d081:4711:true". It stands in front of the skips.
 const (
 	runNotePrefix = " run="
-	runNoteFormat = "%d:%x:%d:%d:%t"
+	runNoteFormat = "%d:%x:%d:%t"
 )
 
 func (n runNote) String() string {
 	if n.number == 0 {
 		return ""
 	}
-	return runNotePrefix + fmt.Sprintf(runNoteFormat, n.number, n.bounds, n.inputs, n.to, n.ended)
+	return runNotePrefix + fmt.Sprintf(runNoteFormat, n.number, n.bounds, n.to, n.ended)
 }
 
 // decodeRunNote returns the zero value where a note tells of no run.
@@ -67,7 +66,7 @@ func decodeRunNote(note string) (n runNote) {
 		return runNote{}
 	}
 	rest, _, _ = strings.Cut(rest, " ")
-	if _, err := fmt.Sscanf(rest, runNoteFormat, &n.number, &n.bounds, &n.inputs, &n.to, &n.ended); err != nil || n.number == 0 {
+	if _, err := fmt.Sscanf(rest, runNoteFormat, &n.number, &n.bounds, &n.to, &n.ended); err != nil || n.number == 0 {
 		return runNote{} // somebody else has stored the position
 	}
 	return n
@@ -88,7 +87,7 @@ func BeginRun(g *plan.Graph, all []Standing, offsetAt func(topic string, p recor
 			r.spans[place{at.Topic, at.Partition}] = Span{min(at.resolve(b.From, at.Start, offsetAt), to), to}
 		}
 	}
-	if r.number = last.number; last.number == 0 || last.bounds != r.bounds || r.over(last, all) {
+	if r.number = last.number; last.number == 0 || last.bounds != r.bounds || r.over(last.number, all) {
 		r.number++
 	}
 	return r
@@ -112,18 +111,13 @@ func (at Standing) resolve(
 	return max(at.Start, min(o, at.End-at.Pending))
 }
 
-// over reports whether a run has come to its end. Partitions that were added since do not count.
-func (r *Run) over(last runNote, all []Standing) bool {
-	ended := 0
-	for _, at := range all {
-		if n := decodeRunNote(at.Note); n.number == last.number {
-			if !n.ended || r.source(at.Topic).Internal && !at.drained(n) {
-				return false
-			}
-			ended++
-		}
-	}
-	return ended >= last.inputs
+// over reports whether a run has come to its end. Partitions without a note of it do not count: no task ends before all have one, so
+// these were added since, or have lost it.
+func (r *Run) over(number uint64, all []Standing) bool {
+	return !slices.ContainsFunc(all, func(at Standing) bool {
+		n := decodeRunNote(at.Note)
+		return n.number == number && (!n.ended || r.source(at.Topic).Internal && !at.drained(n))
+	})
 }
 
 // drained reports whether all is committed that there is to read.
@@ -182,13 +176,17 @@ type Progress struct {
 }
 
 // Survey tells how far the run is. all has every partition of every source; only those without bounds need their ends. A sub-topology
-// may finish when all that feed it have read what there is, and have finished; in a circle the lower ID goes first. Error:
-// fault.InvalidRequest, where somebody has begun a run with other bounds.
+// may finish when all tasks have begun, and all that feed it have read what there is and have finished; in a circle the lower ID goes
+// first. Error: fault.InvalidRequest, where somebody has begun a run with other bounds, or partitions are gone.
 //
 // Invariant: a position is committed when all outputs before it are in their topics. So if every position is at an end that was read
 // after all of them, no record is under way, in a circle either.
 func (r *Run) Survey(all []Standing) (Progress, error) {
-	busy, open := make([]bool, len(r.feeds)), make([]bool, len(r.feeds))
+	if len(all) < r.inputs {
+		return Progress{}, fault.New(fault.InvalidRequest, "the run of %q began with %d partitions, and %d are left: a topic was made anew",
+			r.graph.App, r.inputs, len(all)).WithHint("run it again")
+	}
+	begun, busy, open := true, make([]bool, len(r.feeds)), make([]bool, len(r.feeds))
 	for _, at := range all {
 		n, sub := decodeRunNote(at.Note), r.source(at.Topic).Sub
 		switch {
@@ -198,12 +196,16 @@ func (r *Run) Survey(all []Standing) (Progress, error) {
 		case n.number > r.number: // it would not have begun otherwise
 			return Progress{Done: true}, nil
 		}
-		busy[sub] = busy[sub] || n.number < r.number || !at.drained(n)
+		begun = begun && n.number == r.number
+		busy[sub] = busy[sub] || !at.drained(n)
 		open[sub] = open[sub] || !n.ended
 	}
-	p := Progress{Done: len(all) >= r.inputs && !slices.Contains(busy, true) && !slices.Contains(open, true)}
+	if !begun {
+		return Progress{}, nil
+	}
+	p := Progress{Done: !slices.Contains(busy, true) && !slices.Contains(open, true)}
 	for sub := range r.feeds {
-		may := open[sub] && len(all) >= r.inputs
+		may := open[sub]
 		for other := range r.feeds {
 			before := other < sub || !r.feeds[sub][other]
 			if r.feeds[other][sub] && (busy[other] || open[other] && before) {

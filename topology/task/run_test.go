@@ -79,18 +79,18 @@ func TestRunNotes(t *testing.T) {
 		topo       *topology.Topology
 		note, want string
 	}{
-		{untilEnd, "", " run=1:2eda1d1f:1:20:false"},
-		{untilEnd, " run=1:2eda1d1f:1:10:false", ""}, // it goes on, and has nothing to say
-		{untilEnd, "stream-time=5 run=1:2eda1d1f:1:10:true skip=11-12", "stream-time=5 run=2:2eda1d1f:1:20:false skip=11-12"},
-		{until7, " run=4:2eda1d1f:1:10:false", " run=5:e1459a71:1:7:false"},
-		{untilEnd, " run=of somebody else", " run=1:2eda1d1f:1:20:false"},
+		{untilEnd, "", " run=1:2eda1d1f:20:false"},
+		{untilEnd, " run=1:2eda1d1f:10:false", ""}, // it goes on, and has nothing to say
+		{untilEnd, "stream-time=5 run=1:2eda1d1f:10:true skip=11-12", "stream-time=5 run=2:2eda1d1f:20:false skip=11-12"},
+		{until7, " run=4:2eda1d1f:10:false", " run=5:e1459a71:7:false"},
+		{untilEnd, " run=of somebody else", " run=1:2eda1d1f:20:false"},
 	} {
 		if _, got := beginBounded(t, c.topo, task.Position{Committed: 5, End: 20, Note: c.note}); got != c.want {
 			t.Errorf("%q is followed by %q, expected %q", c.note, got, c.want)
 		}
 	}
 	h := newHarness(t, build(t, copying()), nil)
-	e := h.beginAt(task.Position{Topic: "in", Committed: 10, End: 10, Note: " run=1:2eda1d1f:1:10:false"})
+	e := h.beginAt(task.Position{Topic: "in", Committed: 10, End: 10, Note: " run=1:2eda1d1f:10:false"})
 	if wantCommit(t, e, 10); e.Commit.Offsets[0].Note != "" {
 		t.Errorf("a run without bounds leaves %+v", e.Commit)
 	}
@@ -122,7 +122,7 @@ func TestSurvey(t *testing.T) {
 			if strings.ContainsAny(state[i:i+1], "eE") {
 				ended = ":true"
 			}
-			at.Note = " run=" + run + ":4" + to + ended
+			at.Note = " run=" + run + to + ended
 			all = append(all, task.Standing{Position: at})
 		}
 		return all
@@ -150,7 +150,7 @@ func TestSurvey(t *testing.T) {
 // Goal: no note that somebody else has stored makes a start or a survey panic, or ends a run without saying that it is of one.
 func FuzzRunNote(f *testing.F) {
 	for _, note := range []string{
-		"", " run=1:2eda1d1f:1:10:true", "stream-time=1@2 run=18446744073709551615:0:-1:-5:t unfinished=3 skip=1-2",
+		"", " run=1:2eda1d1f:10:true", "stream-time=1@2 run=18446744073709551615:0:-5:t unfinished=3 skip=1-2",
 	} {
 		f.Add(note)
 	}
@@ -161,4 +161,53 @@ func FuzzRunNote(f *testing.F) {
 			t.Errorf("%q ends a run", note)
 		}
 	})
+}
+
+// Goal: a run that was over stays so where some of its positions are gone, as after a new version that has a repartition topic less:
+// the next one reads what has come since. For that nobody finishes before all have begun.
+func TestRunWithPositionsGone(t *testing.T) {
+	g := build(t, func(b *topology.Builder) {
+		topology.From(b, in, topology.UntilEnd()).ForEach(func(string, string) {})
+		topology.From(b, out).ForEach(func(string, string) {})
+	}).Graph()
+	all := []task.Standing{
+		{Position: task.Position{Topic: "in", Committed: 5, End: 5}}, {Position: task.Position{Topic: "out", Committed: 5, End: 5}},
+	}
+	run := task.BeginRun(g, all, nil)
+	h := newHarness(t, boundedReader(t, topology.UntilEnd()), func(c *task.Config) { c.Run = run })
+	all[0].Note = h.beginAt(all[0].Position).Commit.Offsets[0].Note
+	if p, err := run.Survey(all); err != nil || p.Finish != nil {
+		t.Errorf("before all have begun: %+v, %v", p, err)
+	}
+	all[0].Note, all[0].End = strings.Replace(all[0].Note, "false", "true", 1), 9
+	next := task.BeginRun(g, all, nil)
+	h = newHarness(t, boundedReader(t, topology.UntilEnd()), func(c *task.Config) { c.Run = next })
+	if e := h.beginAt(all[0].Position); len(e.Fetch) != 1 {
+		t.Errorf("the next run reads nothing: %+v", e)
+	}
+	if _, err := next.Survey(all[:1]); !errors.Is(err, fault.InvalidRequest) {
+		t.Errorf("a partition is gone: %v", err)
+	}
+}
+
+// Goal: records that retention has taken between two runs are told of, as they are without bounds.
+func TestRetentionBetweenRuns(t *testing.T) {
+	at := task.Position{Topic: "in", Committed: 5, Start: 8, End: 14}
+	h, _ := beginBounded(t, boundedReader(t, topology.UntilEnd()), at)
+	for _, a := range outOfRange(at) {
+		h.step(a)
+	}
+	if !slices.Equal(h.seen.resets, []record.Offset{8}) {
+		t.Errorf("told of %v", h.seen.resets)
+	}
+}
+
+// Goal: a topic that the run writes itself comes to its end although compaction has taken its last records.
+func TestOwnTopicWithoutLastRecords(t *testing.T) {
+	topo := build(t, func(b *topology.Builder) {
+		topology.From(b, in).ForEach(func(string, string) {})
+		topology.From(b, out, topology.UntilEnd()).To(in)
+	})
+	h, _ := beginBounded(t, topo, task.Position{Committed: 5, End: 14, Pending: 4})
+	wantCommit(t, h.after(time.Second, task.Fetched{Topic: "in", End: 14, Stable: 10}), 10)
 }
