@@ -1,6 +1,7 @@
 package topology_test
 
 import (
+	"flag"
 	"maps"
 	"testing"
 	"time"
@@ -12,7 +13,9 @@ import (
 	"github.com/millstream-io/millstream/topology/topologytest"
 )
 
-// play runs a scenario on whole tasks. disturb is called before each record with its number.
+var batchSeeds = flag.Int("batch-seeds", 300, "how many scenarios the batch tests play on whole tasks")
+
+// playScenario runs a scenario on whole tasks. disturb is called before each record with its number.
 func playScenario(
 	t *testing.T, s batchtest.Scenario, disturb func(d *topologytest.Driver, i int),
 ) (got, want batchtest.Result) {
@@ -29,7 +32,9 @@ func playScenario(
 		disturb(d, i)
 		topologytest.SendRecord(d, in.To, in.Record)
 		// Tasks with several inputs take what is there in the order of time.
-		d.Advance(time.Millisecond)
+		if d.Advance(time.Millisecond); s.Racing() {
+			d.Advance(2 * task.DefaultCommitInterval) // a crash may cut the first commit off
+		}
 	}
 	d.CrashAfter(0)
 	if s.Lasting() {
@@ -63,7 +68,7 @@ func closeWindows(d *topologytest.Driver, topo *topology.Topology, partitions in
 // Goal: whole tasks give what the batch evaluator does, over graceful restarts. Method: scenarios of
 // TestBatch.
 func TestBatchOnTasks(t *testing.T) {
-	for seed := range 300 {
+	for seed := range *batchSeeds {
 		s := batchtest.Scenarios.Example(seed)
 		got, want := playScenario(t, s, func(d *topologytest.Driver, i int) {
 			if i == s.Restart {
@@ -80,7 +85,7 @@ func TestBatchOnTasks(t *testing.T) {
 // Goal: crashes lose nothing and count nothing twice. Method: scenarios with crashes at random events, some of which
 // also lose the disk; final tables are what the batch evaluator gets.
 func TestBatchWithCrashes(t *testing.T) {
-	for seed := range 300 {
+	for seed := range *batchSeeds {
 		s := batchtest.Scenarios.Example(seed)
 		got, want := playScenario(t, s, func(d *topologytest.Driver, i int) {
 			if i%7 == s.Restart%7 {

@@ -23,6 +23,7 @@ type ending struct {
 	global func(l numbersStream, t topology.GlobalTable[string, int64]) // in the place of apply: the right facts are a global table
 
 	lasting bool // it gives out results only when stream time has moved on
+	racing  bool // its results depend on whether a left or a right fact is taken first
 }
 
 // Finals is where every scenario writes its table.
@@ -254,12 +255,12 @@ var joinEndings = []ending{
 			return pairUp(some(l), topology.Opt[int64]{Value: r, Ok: ok})
 		}))
 	}, batch: func(l, r []fact) Result { return tablePairs(l, r, func(lok, _ bool) bool { return lok }) }},
-	{name: "joinTable", apply: func(l, r numbersStream, _ time.Duration) {
+	{name: "joinTable", racing: true, apply: func(l, r numbersStream, _ time.Duration) {
 		shownCounts(topology.JoinTable(l, r.ToTable(kv("r")), func(l, r int64) string {
 			return fmt.Sprint(l, r, true)
 		}))
 	}, batch: func(l, r []fact) Result { return lookUps(l, r, false) }},
-	{name: "leftJoinTable", apply: func(l, r numbersStream, _ time.Duration) {
+	{name: "leftJoinTable", racing: true, apply: func(l, r numbersStream, _ time.Duration) {
 		shownCounts(topology.LeftJoinTable(l, r.ToTable(kv("r")), func(l, r int64, ok bool) string {
 			return fmt.Sprint(l, r, ok)
 		}))

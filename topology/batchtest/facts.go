@@ -1,6 +1,7 @@
 package batchtest
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sort"
@@ -73,10 +74,15 @@ var plainStages = []stage{
 	{"mapValues", func(s numbersStream) numbersStream {
 		return topology.MapValues(s, func(v int64) int64 { return v * 2 })
 	}, mapFacts(func(f fact) (fact, bool) { f.v *= 2; return f, true })},
-	{"selectKey", func(s numbersStream) numbersStream { return topology.SelectKey(s, serde.String, byValue) },
+	{"selectKey", func(s numbersStream) numbersStream { return topology.SelectKey(keyed(s), serde.String, byValue) },
 		mapFacts(func(f fact) (fact, bool) { f.key = byValue(f.key, f.v); return f, true })},
 	{"repartition", func(s numbersStream) numbersStream { return s.Repartition("spread") },
 		func(f []fact) []fact { return f }},
+}
+
+// keyed drops the records with which tests close windows. They have neither key nor value, and with a key they would be deletions.
+func keyed(s numbersStream) numbersStream {
+	return topology.TryFilter(s, func(_ context.Context, r topology.Record[string, int64]) (bool, error) { return !r.NullKey, nil })
 }
 
 func byValue(k string, v int64) string { return fmt.Sprint(len(k), "-", v%4) }

@@ -54,6 +54,18 @@ func (s Scenario) String() string {
 // Lasting reports whether it gives out results when a window is over: somebody has to move the stream time on in the end.
 func (s Scenario) Lasting() bool { return s.end.lasting }
 
+// Racing reports whether its final table depends on the order of records over both topics. The batch evaluator goes by their
+// arrival. A task that finds several there, as after a crash, cannot know that and goes by their times: so a test has each
+// record committed before the next comes, or plays InTimeOrder.
+func (s Scenario) Racing() bool { return s.end.racing }
+
+// InTimeOrder is the same with times that go up as the records arrive.
+func (s Scenario) InTimeOrder() Scenario {
+	byArrival := mapFacts(func(f fact) (fact, bool) { f.ms = 100 + int64(f.at); return f, true })
+	s.l, s.r = byArrival(s.l), byArrival(s.r)
+	return s
+}
+
 // Build makes its topology, named app, with a grace for windows and joins.
 func (s Scenario) Build(grace time.Duration, opts ...topology.BuilderOption) (*topology.Topology, error) {
 	b := topology.NewBuilder("app", opts...)
