@@ -37,12 +37,10 @@ type versions struct {
 	timeline *timeline
 
 	key, hi, row []byte
-	found        []byte  // the row that a walk has met; empty: none
-	times        []int64 // of the rows that a walk has met
-	failed       error   // within a walk
+	found        []byte // the row that a walk has met; empty: none
 
-	visitOne, visitOver func(key, row []byte) bool
-	expireKey           func(ms int64, key, note []byte) error
+	visitOne  func(key, row []byte) bool
+	expireKey func(ms int64, key, note []byte) error
 }
 
 // versionsOf returns the one versions of a store in an instance.
@@ -51,7 +49,7 @@ func (in *instance) versionsOf(s *plan.Store) *versions {
 		return v
 	}
 	v := &versions{in: in, store: s, latest: in.rows(s), history: in.rows(s.Versions), timeline: newTimeline(in, s.Versions)}
-	v.visitOne, v.visitOver, v.expireKey = v.noteOne, v.noteOver, v.expire
+	v.visitOne, v.expireKey = v.noteOne, v.expire
 	in.timers = append(in.timers, v.advance)
 	if in.versioned == nil {
 		in.versioned = map[*plan.Store]*versions{}
@@ -236,27 +234,20 @@ func (v *versions) noteOne(_, row []byte) bool {
 	return false
 }
 
-// expire removes the versions of a key before a time at which another one begins, and that one if it is a deletion.
+// expire removes the version of a key before a time at which another one begins, and that one if it is a deletion. Older ones have
+// gone in their turn: to walk from the first time on would pass all their deleted rows again.
 func (v *versions) expire(ms int64, key, _ []byte) error {
-	v.key, v.hi = appendVersionKey(v.key[:0], key, 0), appendVersionKey(v.hi[:0], key, uint64(ms)+1)
-	v.times, v.failed = append(v.times[:0], ms), nil
-	err := v.history.Range(v.key, v.hi, false, v.visitOver)
-	if err == nil {
-		err = v.failed
-	}
-	for _, over := range v.times[1:] {
-		if err := v.remove(key, over); err != nil {
-			return err
+	at, value, ok, err := v.find(key, 0, uint64(ms)+1, true)
+	if ok && err == nil && at == ms {
+		if value == nil {
+			err = v.remove(key, ms)
+		}
+		if err == nil {
+			at, _, ok, err = v.find(key, 0, uint64(ms), true)
 		}
 	}
-	return storeError(v.store.Versions, "walk", err)
-}
-
-// noteOver adds the time of a row to times if it is to go; the first of times is the one that the history has passed.
-func (v *versions) noteOver(_, row []byte) bool {
-	ms, value, err := splitVersion(row)
-	if v.failed = err; err == nil && (ms < v.times[0] || value == nil) {
-		v.times = append(v.times, ms)
+	if err != nil || !ok {
+		return err
 	}
-	return err == nil
+	return v.remove(key, at)
 }
