@@ -45,6 +45,10 @@ type node struct {
 	taken bool // somebody receives what it emits
 	pure  bool // it is of no use unless somebody receives what it emits
 	meets bool // records with the same key meet there: all of them have to come to the same task
+	table bool // it emits the changes of a table
+	final bool // rows of that table are there as soon as stream time has passed them, and a timer tells of them
+
+	gates []func(*instance) gate // of a table: the joins that its changes reach on both sides
 
 	events any                        // of a source: its topic's eventTime
 	stream any                        // of a source: its *stream[K, V]

@@ -13,6 +13,13 @@ import (
 // whyStale is why a foreign-key join skips a response: its row is gone, or has another foreign key by now.
 const whyStale = "stale response"
 
+// What a right row writes in one step is held in memory, and cannot be cut into transactions. So after tellBytes, counting each
+// response with tellOverhead, its other subscribers wait for a further turn.
+const (
+	tellBytes    = 4 << 20
+	tellOverhead = 32
+)
+
 // foreignLeft is the left side of a foreign-key join as one task runs it. As a plan.Chain it takes the responses.
 //
 // Invariant: a result is always made of the left row as it is now, and of a response for the foreign key that it has now.
@@ -175,7 +182,9 @@ type foreignRight[F, R any] struct {
 	keyInfo, rowInfo serde.Info
 	row, hi, at      []byte
 	sent             record.Record
-	failed           error // within a walk
+	room             int    // bytes that a walk may still write
+	rest             []byte // the subscription with which the next walk begins; empty: none
+	failed           error  // within a walk
 	visit            func(key, row []byte) bool
 }
 
@@ -203,7 +212,12 @@ func (j *foreignRight[F, R]) Process(raw *record.Record) error {
 	if err := j.in.begin(time.Time{}, j.source, raw.Offset); err != nil {
 		return err
 	}
-	if err := j.note(k, s, raw); err != nil {
+	if s.GoOn {
+		err = j.goOn(k, s.Left, raw)
+	} else {
+		err = j.note(k, s, raw)
+	}
+	if err != nil {
 		return err
 	}
 	j.in.within = false
@@ -257,16 +271,49 @@ func (j *foreignRight[F, R]) take(c *change[F, R]) error {
 	if err := j.prepare(key, c.New, c.HasNew, c.Time.UnixMilli(), c.Headers); err != nil {
 		return err
 	}
-	j.row = join.AppendSized(j.row[:0], key)
-	j.hi, j.failed = join.AppendBehind(j.hi[:0], j.row), nil
-	if err := j.rows.Range(j.row, j.hi, false, j.visit); err != nil {
+	return j.tellFrom(key, nil)
+}
+
+// goOn tells further subscribers what a row is by now: the last that each of them hears is then right.
+func (j *foreignRight[F, R]) goOn(k F, from []byte, raw *record.Record) error {
+	v, ms, ok, err := j.look(k)
+	if err != nil {
+		return j.in.stopped(j.node, err)
+	}
+	if !ok || ms < raw.TimestampMs {
+		ms = raw.TimestampMs
+	}
+	if err := j.prepare(raw.Key, v, ok, ms, raw.Headers); err != nil {
+		return err
+	}
+	return j.tellFrom(raw.Key, from)
+}
+
+// tellFrom sends the prepared response to the subscribers of a foreign key from a left key on, as far as one step may.
+func (j *foreignRight[F, R]) tellFrom(foreign, from []byte) error {
+	j.row = join.AppendSized(j.row[:0], foreign)
+	j.at, j.hi = append(append(j.at[:0], j.row...), from...), join.AppendBehind(j.hi[:0], j.row)
+	j.room, j.rest, j.failed = tellBytes, j.rest[:0], nil
+	if err := j.rows.Range(j.at, j.hi, false, j.visit); err != nil {
 		return storeError(j.store, "walk", err)
 	}
-	return j.failed
+	if j.failed != nil || len(j.rest) == 0 {
+		return j.failed
+	}
+	j.sent.Key, j.sent.Value = foreign, join.Subscription{GoOn: true, Left: j.rest[len(j.row):]}.Append(j.sent.Value[:0])
+	return j.in.rt.Send(j.sink, j.source.Topic, &j.sent)
 }
 
 func (j *foreignRight[F, R]) tell(row, _ []byte) bool {
+	if j.room <= 0 {
+		j.rest = append(j.rest, row...)
+		return false
+	}
 	j.sent.Key = row[len(j.row):]
+	j.room -= tellOverhead + len(j.sent.Key) + len(j.sent.Value)
+	for _, h := range j.sent.Headers {
+		j.room -= len(h.Key) + len(h.Value)
+	}
 	j.failed = j.in.rt.Send(j.sink, j.sink.Topic, &j.sent)
 	return j.failed == nil
 }

@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -24,10 +25,11 @@ type instance struct {
 	calls  *callSet // nil without an Async
 
 	versioned map[*plan.Store]*versions // see versionsOf
+	gates     []gate                    // joins of which both sides can change at once
 
 	schedules []*schedule
 	timers    []func(streamTime int64) error // called when stream time, in ms, has moved on
-	releases  []func(streamTime int64) error // the timers of Suppress, which come last, in the order of the flow
+	releases  []lastTimer                    // of Suppress and of joins behind final results: they come last, in the order of the flow
 	resets    []func() error                 // called before a record is tried again
 	waits     []wait                         // what waits for stream time
 	within    bool                           // a record has begun and not come to its end
@@ -46,7 +48,10 @@ func open(b *Builder, rt plan.Runtime, sources []*node) (*instance, error) {
 	for _, s := range sources {
 		in.chains = append(in.chains, s.chain(in))
 	}
-	in.timers = append(in.timers, in.releases...)
+	slices.SortFunc(in.releases, func(a, b lastTimer) int { return a.node - b.node })
+	for _, t := range in.releases {
+		in.timers = append(in.timers, t.run)
+	}
 	return in, in.openErr
 }
 
@@ -99,6 +104,7 @@ func (in *instance) begin(t time.Time, source *plan.Node, offset record.Offset) 
 	if t.After(in.streamTime) {
 		in.move(t, source, offset)
 	}
+	in.holdForTimers()
 	return nil
 }
 
@@ -106,6 +112,7 @@ func (in *instance) begin(t time.Time, source *plan.Node, offset record.Offset) 
 // operators forget what they had noted about rows.
 func (in *instance) undo() error {
 	in.failed, in.timersAt = nil, 0
+	in.resetGates()
 	for _, f := range in.resets {
 		if err := f(); err != nil {
 			return err
@@ -118,6 +125,7 @@ func (in *instance) undo() error {
 func (in *instance) end() error {
 	if len(in.timers) > 0 {
 		if now := in.streamTime.UnixMilli(); now > in.timersAt {
+			in.holdForTimers()
 			for _, f := range in.timers {
 				if err := f(now); err != nil {
 					return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -282,6 +283,51 @@ func TestBuildJoinFaults(t *testing.T) {
 		build(b)
 		if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "join_foreign_test.go:") {
 			t.Errorf("error %v, expected %q", err, want)
+		}
+	}
+}
+
+// Goal: a right row with many subscribers writes a bounded amount in one step, and all of them get its last value, also over crashes
+// and in a bounded run. Method: values so long that a change takes three turns; one step on its own, then two changes on whole tasks.
+func TestJoinForeignHotKey(t *testing.T) {
+	const subscribers = 40
+	long := strings.Repeat("-", 256<<10)
+	define := func(b *topology.Builder) {
+		l, r := bothTables(b)
+		topology.JoinForeign(l, r, beforeDot, func(_, r string) string { return r[:1] }, textStore("j")).ToStream().To(pairsOut)
+	}
+	r := newRig(t, define, 1)
+	for i := range subscribers {
+		send(r, lefts, 1, fmt.Sprint(i), "p.")
+	}
+	right := r.order[1]
+	source := slices.IndexFunc(right.sub.Sources, func(n *plan.Node) bool { return n.Topic == rights.Name })
+	if err := right.process(source, &record.Record{Key: []byte("p"), Value: []byte(long)}); err != nil || len(right.sent) != 17 {
+		t.Errorf("%d records in one step, expected 16 responses and a note: %v", len(right.sent), err)
+	}
+	for _, crashAfter := range []int{0, 150, 170, 190, 210} {
+		b := topology.NewBuilder("app", topology.UntilEnd())
+		define(b)
+		topo, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		d := tt.New(t, topo, tt.Partitions(2))
+		for i := range subscribers {
+			tt.Send(d, lefts, fmt.Sprint(i), "p.")
+		}
+		d.RunToEnd()
+		tt.Send(d, rights, "p", "1"+long)
+		tt.Send(d, rights, "p", "2"+long)
+		d.CrashAfter(crashAfter)
+		d.RunToEnd()
+		d.CrashAfter(0)
+		last := map[string]string{}
+		for _, rec := range tt.Read(d, pairsOut) {
+			last[rec.Key] = rec.Value
+		}
+		if all := strings.Join(slices.Collect(maps.Values(last)), ""); all != strings.Repeat("2", subscribers) {
+			t.Errorf("crash after %d events: results are %s", crashAfter, all)
 		}
 	}
 }

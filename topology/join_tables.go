@@ -15,7 +15,7 @@ type Opt[T any] struct {
 
 // JoinTables joins two tables: a row for every key that both have, and none where one of them has lost it. A
 // change on either side is a change of the result, with the later time of the two rows. Topics of both have
-// to have the same number of partitions.
+// to have the same number of partitions. Where both come from one table, a change of that is one change of the result.
 func JoinTables[K, L, R, O any](l Table[K, L], r Table[K, R], f func(L, R) O, opts ...Option) Table[K, O] {
 	return joinTables(l, r, tablesJoin[K, L, R, O]{kind: "joinTables", f: f, call: func(
 		_ *instance, _ K, l Opt[L], r Opt[R],
@@ -136,6 +136,10 @@ func joinTables[K, L, R, O any](
 			v, ok, err = how.row(in, n, k, Opt[L]{lv, lok}, Opt[R]{rv, rok}, false)
 			return v, max(lms, rms), ok, err
 		}
+	}
+	if tables, byTime := l.b.commonCauses(l.from, r.from); (tables != nil || byTime) && !l.b.built {
+		joinGathering(l, r, out, &how, tables, byTime)
+		return Table[K, O]{out}
 	}
 	l.attach(n, func(in *instance) tableFlow[K, L] {
 		j := &tablesJoiner[K, L, R, O]{in: in, node: n.Node, next: onceFlow(in, n, out), look: r.look(in)}

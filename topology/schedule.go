@@ -31,7 +31,10 @@ type schedule struct {
 }
 
 // Punctuate implements plan.Instance.
-func (in *instance) Punctuate(now time.Time) error { return in.punctuate(WallClockTime, now) }
+func (in *instance) Punctuate(now time.Time) error {
+	in.resetGates() // it may come between two tries of a record
+	return in.punctuate(WallClockTime, now)
+}
 
 // NextPunctuation implements plan.Instance.
 func (in *instance) NextPunctuation() time.Time {

@@ -132,6 +132,7 @@ func aggregateSessions[K, V, A any](
 		key = SessionSerde(store.key)
 	}
 	t := newTable[Session[K], A](s.b, n, key, store.value, store.name)
+	n.final = o.emitFinal
 	t.over = func(k Session[K]) int64 { return w.OverAt(k.End.UnixMilli()) }
 	t.look = func(in *instance) lookup[Session[K], A] {
 		return lookInSessions(in, openRows(in, d.Store, store.decl), w, o.emitFinal)

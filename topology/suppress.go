@@ -2,7 +2,6 @@ package topology
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/state/serde"
@@ -102,8 +101,7 @@ func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Ta
 			next: out.flow(in), due: newAgenda(in, d.Store, 'd'),
 		}
 		s.visit = s.release
-		// Those behind it have been compiled by now, so it gets in front of them.
-		in.releases, in.waits = slices.Insert(in.releases, 0, s.advance), append(in.waits, s.due.first)
+		in.releases, in.waits = append(in.releases, lastTimer{n.ID, s.advance}), append(in.waits, s.due.first)
 		return s.take
 	})
 	return Table[K, V]{out}

@@ -76,6 +76,7 @@ func (o nodeOptions) after(name string) nodeOptions {
 func newTable[K, V any](
 	b *Builder, n *node, key serde.Serde[K], value serde.Serde[V], name string,
 ) *table[K, V] {
+	n.table = true
 	return &table[K, V]{b: b, from: n, key: key, value: value, name: name, ask: func() {}}
 }
 
@@ -101,6 +102,9 @@ func (t *table[K, V]) flow(in *instance) tableFlow[K, V] {
 	outs := make([]func(*change[K, V]) error, len(t.outs))
 	for i, o := range t.outs {
 		outs[i] = o(in)
+	}
+	if len(t.from.gates) > 0 {
+		return holding(in, t.from, toAll(outs))
 	}
 	return toAll(outs)
 }
@@ -201,8 +205,11 @@ func filterTable[K, V any](
 	out.look = func(in *instance) lookup[K, V] {
 		look := t.look(in)
 		return func(k K) (v V, ms int64, ok bool, err error) {
-			v, ms, ok, err = look(k)
-			return v, ms, ok && f(k, v) == want, err
+			row, ms, ok, err := look(k)
+			if !ok || f(k, row) != want {
+				return v, ms, false, err // a join is not to see what was dropped
+			}
+			return row, ms, true, err
 		}
 	}
 	out.past = derivedPast(t.past, func(_ *instance, k K, v V) (V, bool, error) { return v, f(k, v) == want, nil })

@@ -86,6 +86,7 @@ func aggregateWindowed[K, V, A any](
 		key = WindowedSerdeFor(store.key, w)
 	}
 	t := newTable[Windowed[K], A](s.b, n, key, store.value, store.name)
+	n.final = o.emitFinal
 	t.over = func(k Windowed[K]) int64 { return w.OverAt(max(k.Start.UnixMilli(), 0)) }
 	t.look = func(in *instance) lookup[Windowed[K], A] {
 		return lookInWindows(in, openRows(in, d.Store, store.decl), w, o.emitFinal)

@@ -36,20 +36,27 @@ func AppendBehind(dst, prefix []byte) []byte {
 // key of the record, null for a row that has none or is gone, and its value is
 //
 //	[1: tell me of it | 0: no longer][left key]
+//	[2][left key]   from that task to itself: go on telling the subscribers of a change, from this one on
 type Subscription struct {
 	Wanted bool
+	GoOn   bool // Wanted is false then
 	Left   []byte
 }
 
 // Append appends the value of the record.
-func (s Subscription) Append(dst []byte) []byte { return append(appendBool(dst, s.Wanted), s.Left...) }
+func (s Subscription) Append(dst []byte) []byte {
+	if s.GoOn {
+		return append(append(dst, 2), s.Left...)
+	}
+	return append(appendBool(dst, s.Wanted), s.Left...)
+}
 
 // SplitSubscription is the inverse of Subscription.Append; the result aliases b. The error is fault.InvalidRecord.
 func SplitSubscription(b []byte) (Subscription, error) {
-	if len(b) == 0 || b[0] > 1 {
+	if len(b) == 0 || b[0] > 2 {
 		return Subscription{}, fault.New(fault.InvalidRecord, "value of %d bytes is no subscription of a foreign-key join", len(b))
 	}
-	return Subscription{Wanted: b[0] == 1, Left: b[1:]}, nil
+	return Subscription{Wanted: b[0] == 1, GoOn: b[0] == 2, Left: b[1:]}, nil
 }
 
 // Response is what a left row is told of a right one. The left key is the key of the record, and its value is

@@ -16,6 +16,7 @@ var packed = join.Packed{Key: []byte{}, Headers: []record.Header{{Key: "h", Valu
 func TestBytesOfMessages(t *testing.T) {
 	for want, got := range map[string][]byte{
 		"016b":               join.Subscription{Wanted: true, Left: []byte("k")}.Append(nil),
+		"026b":               join.Subscription{GoOn: true, Left: []byte("k")}.Append(nil),
 		"006b":               join.Subscription{Left: []byte("k")}.Append(nil),
 		"01016676":           join.Response{Foreign: []byte("f"), Value: []byte("v")}.Append(nil),
 		"010166":             join.Response{Foreign: []byte("f"), Value: []byte{}}.Append(nil),
@@ -36,7 +37,7 @@ func TestBytesOfMessages(t *testing.T) {
 // Goal: bytes that are cut short or of another kind are refused. Method: one each.
 func TestDamagedMessages(t *testing.T) {
 	_, empty := join.SplitSubscription(nil)
-	_, kind := join.SplitSubscription([]byte{2})
+	_, kind := join.SplitSubscription([]byte{3})
 	_, short := join.SplitResponse([]byte{1, 2, 'f'})
 	_, long := join.SplitResponse([]byte{0, 1, 'f', 'v'})
 	_, header := join.Unpack([]byte{0, 0, 2, 'h'})
