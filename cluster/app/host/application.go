@@ -253,7 +253,7 @@ func (a *application) takePrepared(p prepared) {
 // passing reports whether an error only says that a cluster has nobody to ask at the moment.
 func passing(err error) bool {
 	code := fault.CodeOf(err)
-	return code == fault.NotController || code == fault.Unreachable || code == fault.RequestTimedOut
+	return code == fault.NotController || code == fault.Unreachable || code == fault.RequestTimedOut || code == fault.LeaderNotAvailable
 }
 
 func (a *application) takeInputs(inputs map[string]int) {

@@ -92,3 +92,15 @@ func TestHandOver(t *testing.T) {
 		t.Error("the task begins without them")
 	}
 }
+
+// Goal: a cluster that is slow to give new topics their leaders does not end a run. Method: the first look at the topics says so.
+func TestTopicsWithoutLeadersAreWaitedFor(t *testing.T) {
+	d := drive(t, map[string]int{"0_0": 1}, true)
+	d.step(offered{})
+	d.jobs = nil
+	d.step(prepared{err: fault.New(fault.LeaderNotAvailable, "no leaders yet")})
+	d.now = d.now.Add(offerPause)
+	if d.step(rang{}); d.a.phase != following || len(d.jobs) != 1 || d.jobs[0] != job(prepare{first: true}) {
+		t.Errorf("it goes on with %+v, and ends with %v", d.jobs, d.a.end)
+	}
+}

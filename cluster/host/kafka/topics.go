@@ -48,7 +48,7 @@ func (p *Port) CreateTopics(_ caller.Who, topics []host.NewTopic, deadline time.
 		})
 		for i, t := range topics {
 			if known, _ := p.topics.watch(t.Name); known == nil && errs[i] == nil {
-				errs[i] = err
+				errs[i] = cmp.Or(p.ready(t.Name), err)
 			}
 		}
 		done(errs)
