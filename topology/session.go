@@ -125,7 +125,7 @@ func aggregateSessions[K, V, A any](
 	if err := w.Check(); err != nil {
 		s.b.fault(n.at, "%s: %w", n.Name, err)
 	}
-	d := s.b.own(n, sessionHandle[K, A]{store.decl}, w.Kept())
+	d := s.b.own(n, sessionHandle[K, A](store), w.Kept())
 	d.Gap = w.Gap()
 	var key serde.Serde[Session[K]]
 	if store.key != nil {

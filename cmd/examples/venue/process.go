@@ -38,7 +38,9 @@ func (v *Venue) Process(ctx context.Context, name string, cmd *exec.Cmd, kill bo
 			}
 		}
 		_ = cmd.Process.Kill() // the same
-		<-ended
-		return err
+		if killed := <-ended; err != nil {
+			return errors.Join(err, killed)
+		}
+		return nil
 	})
 }
