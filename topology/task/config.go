@@ -22,12 +22,6 @@ type Config struct {
 	// the disk then. A sub-topology without such stores needs none.
 	States state.States
 
-	// Globals has the copies of the global tables that the sub-topology reads.
-	Globals GlobalCopies
-
-	// Run is the bounded run that the task belongs to; nil unless Graph.Bounded.
-	Run *Run
-
 	// Publish is told, when the task begins to run, where its committed rows can be read; nil: nobody reads them. It
 	// is called within a Step and must not block.
 	Publish func(*View)
@@ -75,7 +69,20 @@ type Config struct {
 	// MaxTransactionTimeout is what the cluster allows: it counts where the graph asks for more. 0: any.
 	MaxTransactionTimeout time.Duration
 
-	warm *Warm // see Warm.Into
+	warm   *Warm  // see Warm.Into
+	common Common // see Common.Into
+}
+
+// Common is what the tasks of an application have in common on a host. It stands apart from Config, which users tune.
+type Common struct {
+	Globals GlobalCopies // of the global tables that the topology reads
+	Run     *Run         // the bounded run; nil unless Graph.Bounded
+}
+
+// Into returns a Config whose task has this.
+func (m Common) Into(c Config) Config {
+	c.common = m
+	return c
 }
 
 // The defaults of Config.

@@ -209,7 +209,7 @@ func (c *Core) take(in Input) error {
 	case Called:
 		c.takeCalled(in)
 	case Finish:
-		c.finishing.told = c.finishing.told || c.phase == phaseRunning && c.cfg.Run != nil && !c.finishing.outside
+		c.finishing.told = c.finishing.told || c.phase == phaseRunning && c.cfg.common.Run != nil && !c.finishing.outside
 	case Flush:
 		c.commits.due = c.now
 	case Pause:

@@ -24,7 +24,7 @@ type finishing struct {
 // bound takes the bounds of the run for an input that has its first position, and has them committed. What an earlier life of the
 // same run has noted counts, whatever the end is by now.
 func (c *Core) bound(in *inputPartition, p Position) {
-	run, was := c.cfg.Run, decodeRunNote(p.Note)
+	run, was := c.cfg.common.Run, decodeRunNote(p.Note)
 	in.noted = was.String() + in.noted
 	switch {
 	case run == nil:
@@ -126,7 +126,7 @@ func (c *Core) positions() (all []record.Offset) {
 
 // noteRun is what is stored of the run with the position of an input.
 func (c *Core) noteRun(s *snapshot, in *inputPartition) string {
-	run := c.cfg.Run
+	run := c.cfg.common.Run
 	if run == nil {
 		return ""
 	}

@@ -60,7 +60,7 @@ type globalWait struct {
 func (c *Core) globalsThere() bool {
 	there := true
 	for _, s := range c.sub.Globals {
-		if c.cfg.Globals[s.Name].View() == nil {
+		if c.cfg.common.Globals[s.Name].View() == nil {
 			there, c.globals.again = false, c.now.Add(globalPause)
 		}
 	}
@@ -74,7 +74,7 @@ func (c *Core) globalsThere() bool {
 func (c *Core) globalsLoaded() bool {
 	there := c.globalsThere()
 	for _, s := range c.sub.Globals {
-		if r := c.cfg.Globals[s.Name].Loaded(); r != c.globals.told[s.Name] && (!there || c.globals.told != nil) {
+		if r := c.cfg.common.Globals[s.Name].Loaded(); r != c.globals.told[s.Name] && (!there || c.globals.told != nil) {
 			if c.globals.told == nil {
 				c.globals.told = map[string]Restored{}
 			}
@@ -87,9 +87,9 @@ func (c *Core) globalsLoaded() bool {
 
 // GlobalRows implements plan.GlobalRuntime.
 func (r runtimeOf) GlobalRows(s *plan.Store) (plan.Rows, error) {
-	of := r.c.cfg.Globals[s.Name]
+	of := r.c.cfg.common.Globals[s.Name]
 	if of == nil {
-		return nil, fmt.Errorf("task %s has no copy of %s in Config.Globals", r.Task(), s.Node)
+		return nil, fmt.Errorf("task %s has no copy of %s in Common.Globals", r.Task(), s.Node)
 	}
 	return &globalRows{plan: s, of: of, lost: &r.c.stores.lost}, nil
 }

@@ -226,7 +226,7 @@ func TestGlobalFails(t *testing.T) {
 // Goal: a task waits for its global table at the start, and says how far that is; it waits again while the table is read anew.
 func TestTaskWaitsForGlobalTable(t *testing.T) {
 	w := newGlobalWorld(t, []string{"a=1", "b=1"})
-	h := newHarness(t, w.topo, func(c *task.Config) { c.Globals = w.copies })
+	h := newHarness(t, w.topo, func(c *task.Config) { *c = task.Common{Globals: w.copies}.Into(*c) })
 	w.pass(2)
 	e := h.step(task.Open{})
 	if want := (task.Restored{Store: "rate", Next: 1, End: 2, Records: 1}); e.Locate != nil || !e.Wake.After(h.now) ||
@@ -266,7 +266,7 @@ func TestDamageInGlobalTable(t *testing.T) {
 	w.states = &damagedRows{States: w.states}
 	w.restart()
 	w.pass(2)
-	h := newHarness(t, w.topo, func(c *task.Config) { c.Globals = w.copies })
+	h := newHarness(t, w.topo, func(c *task.Config) { *c = task.Common{Globals: w.copies}.Into(*c) })
 	h.begin()
 	var again *task.RestartError
 	if err := h.mustFail(task.Fetched{Topic: "in", Batches: [][]byte{batch(t, 0, "a")}}); !errors.As(err, &again) {

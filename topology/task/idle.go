@@ -30,7 +30,7 @@ func (c *Core) goOn() error {
 	}
 	after := c.cfg.Graph.IdleAfter
 	inst, ok := c.inst.(plan.Waiting)
-	if after == 0 || !ok || c.inst.StreamTime().IsZero() || c.cfg.Run != nil { // a bounded run gives out what waits at its end
+	if after == 0 || !ok || c.inst.StreamTime().IsZero() || c.cfg.common.Run != nil { // a bounded run gives out what waits at its end
 		return nil
 	}
 	i, quiet := &c.idle, c.quiet()

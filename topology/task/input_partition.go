@@ -239,7 +239,7 @@ func (c *Core) takeFetched(a Fetched) error {
 	if in.chunks = a.Batches; len(a.Batches) == 0 {
 		in.drop()
 		in.end = in.position // what was there is compacted away, or in a transaction that takes long
-		if c.cfg.Run != nil {
+		if c.cfg.common.Run != nil {
 			in.passGap(a.Stable)
 		}
 	}

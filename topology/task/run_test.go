@@ -23,7 +23,7 @@ func beginBounded(t *testing.T, topo *topology.Topology, at task.Position) (*har
 	t.Helper()
 	at.Topic = "in"
 	run := task.BeginRun(topo.Graph(), []task.Standing{{Position: at}}, nil)
-	h := newHarness(t, topo, func(c *task.Config) { c.Run = run })
+	h := newHarness(t, topo, func(c *task.Config) { *c = task.Common{Run: run}.Into(*c) })
 	e := h.beginAt(at)
 	if e.Commit == nil {
 		return h, ""
@@ -174,14 +174,14 @@ func TestRunWithPositionsGone(t *testing.T) {
 		{Position: task.Position{Topic: "in", Committed: 5, End: 5}}, {Position: task.Position{Topic: "out", Committed: 5, End: 5}},
 	}
 	run := task.BeginRun(g, all, nil)
-	h := newHarness(t, boundedReader(t, topology.UntilEnd()), func(c *task.Config) { c.Run = run })
+	h := newHarness(t, boundedReader(t, topology.UntilEnd()), func(c *task.Config) { *c = task.Common{Run: run}.Into(*c) })
 	all[0].Note = h.beginAt(all[0].Position).Commit.Offsets[0].Note
 	if p, err := run.Survey(all); err != nil || p.Finish != nil {
 		t.Errorf("before all have begun: %+v, %v", p, err)
 	}
 	all[0].Note, all[0].End = strings.Replace(all[0].Note, "false", "true", 1), 9
 	next := task.BeginRun(g, all, nil)
-	h = newHarness(t, boundedReader(t, topology.UntilEnd()), func(c *task.Config) { c.Run = next })
+	h = newHarness(t, boundedReader(t, topology.UntilEnd()), func(c *task.Config) { *c = task.Common{Run: next}.Into(*c) })
 	if e := h.beginAt(all[0].Position); len(e.Fetch) != 1 {
 		t.Errorf("the next run reads nothing: %+v", e)
 	}

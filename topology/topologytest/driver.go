@@ -190,9 +190,9 @@ func (d *Driver) start() {
 // live begins a life of a task.
 func (d *Driver) live(r *running) {
 	d.t.Helper()
-	cfg := task.Config{
-		ID: r.id, Graph: d.topo.Graph(), Epoch: d.epoch, Context: d.t.Context(), States: d.states, Globals: d.copies, Run: d.run,
-	}
+	cfg := task.Common{Globals: d.copies, Run: d.run}.Into(task.Config{
+		ID: r.id, Graph: d.topo.Graph(), Epoch: d.epoch, Context: d.t.Context(), States: d.states,
+	})
 	if d.options.tune != nil {
 		d.options.tune(&cfg)
 	}

@@ -50,16 +50,17 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	if v.shared {
 		leave = h.shelf.Put
 	}
+	common := task.Common{Globals: v.globals, Run: v.run.Load()}
 	return taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)),
 		Abandoned: func(calls int) {
 			h.c.Logger.Error("calls outlive their task: they do not return when their context ends", "task", id.Name, "calls", calls)
 		},
-		Config: l.warm.Into(task.Config{
-			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States, Globals: v.globals, Run: v.run.Load(),
+		Config: l.warm.Into(common.Into(task.Config{
+			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States,
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom, MaxTransactionTimeout: h.c.MaxTransactionTimeout,
 			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared, LeaveRows: leave,
-		}),
+		})),
 	}
 }
 
