@@ -84,6 +84,9 @@ func (m *Machine) Admit(t state.EntryType, payload []byte) error {
 			return fault.New(fault.InvalidRequest, "a record is no committed offset").
 				WithHint("topic __consumer_offsets is internal: commit offsets instead")
 		}
+		if r.producer < record.NoProducer {
+			return fault.New(fault.InvalidRequest, "positions in a transaction of producer %d, which nobody is", r.producer)
+		}
 		if r.producer != record.NoProducer && (r.ofGroup || r.deletes) {
 			return fault.New(fault.InvalidRequest, "a transaction takes positions, no deletions and no members")
 		}
