@@ -51,7 +51,7 @@ func (d *Diff) stores(old, next GraphJSON) {
 			c = fateOf(had, has, had.sub == has.sub && slices.Equal(old.onDisk(had.sub), next.onDisk(has.sub)))
 			if c.Fate == FateIncompatible {
 				d.needs(RolloutReset, "the rows of store %s do not fit", name)
-			} else if had.Form != has.Form || had.Changelog != has.Changelog || !slices.Equal(had.FedBy, has.FedBy) {
+			} else if had.Form != has.Form || had.Changelog != has.Changelog || had.FedBy != has.FedBy {
 				d.needs(RolloutStop, "store %s has another form, another changelog or other inputs", name)
 			}
 		}
@@ -74,7 +74,7 @@ func fateOf(had, has *placed, sameDisk bool) Change {
 		return Change{Fate: FateEmpty, Detail: whyWiped(had, has) + ", and no changelog has its rows", Loses: true}
 	case had.Form != has.Form:
 		return Change{Fate: FateIncompatible, Detail: fmt.Sprintf("it was (%s), and is (%s)", had.Form, has.Form), Loses: true}
-	case !within(had.FedBy, has.FedBy) && !within(has.FedBy, had.FedBy):
+	case !within(had.FedBy.Names(), has.FedBy.Names()) && !within(has.FedBy.Names(), had.FedBy.Names()):
 		// Inputs that meet at a store have as many partitions, so more or fewer of them leave every key in its task.
 		return Change{Fate: FateIncompatible, Detail: fedBy(had, has) + ": its keys may belong to other tasks", Loses: true}
 	}
@@ -85,7 +85,7 @@ func fateOf(had, has *placed, sameDisk bool) Change {
 	case !stays:
 		c.Fate, details = FateRestored, append(details, whyWiped(had, has))
 	}
-	if !slices.Equal(had.FedBy, has.FedBy) {
+	if had.FedBy != has.FedBy {
 		details = append(details, fedBy(had, has))
 	}
 	if was, is := max(had.RetentionMs, had.HistoryMs), max(has.RetentionMs, has.HistoryMs); was != is {
@@ -120,7 +120,7 @@ func within(some, all []string) bool {
 }
 
 func fedBy(had, has *placed) string {
-	return fmt.Sprintf("it is fed by %s instead of %s", strings.Join(has.FedBy, ", "), strings.Join(had.FedBy, ", "))
+	return fmt.Sprintf("it is fed by %s instead of %s", strings.Join(has.FedBy.Names(), ", "), strings.Join(had.FedBy.Names(), ", "))
 }
 
 func howLong(ms int64) string { return (time.Duration(ms) * time.Millisecond).String() }

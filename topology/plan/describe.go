@@ -41,9 +41,9 @@ type NodeJSON struct {
 
 // StoreJSON is one store. Durations are in milliseconds.
 type StoreJSON struct {
-	Name  string   `json:"name"`
-	Form  string   `json:"form,omitempty"`  // Store.Form
-	FedBy []string `json:"fedBy,omitempty"` // Sub.Feeds
+	Name  string    `json:"name"`
+	Form  string    `json:"form,omitempty"`  // Store.Form
+	FedBy TopicList `json:"fedBy,omitempty"` // Sub.Feeds
 
 	Kind        string `json:"kind"`
 	KeyFormat   string `json:"keyFormat,omitempty"`
@@ -108,7 +108,7 @@ func describeSub(sub *Sub) SubJSON {
 		})
 	}
 	for i, s := range sub.Stores {
-		out.Stores[i].Form, out.Stores[i].FedBy = s.Form(), sub.Feeds(s)
+		out.Stores[i].Form, out.Stores[i].FedBy = s.Form(), topicList(sub.Feeds(s))
 	}
 	for _, group := range sub.CoPartitioned {
 		var topics []string
