@@ -198,7 +198,6 @@ func TestFloodOfStreams(t *testing.T) {
 	w := newWorld(t)
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
-	refused := false
 	var conns []apiv1.RecordsClient
 	for range 18 {
 		conns = append(conns, apiv1.NewRecordsClient(w.dial()))
@@ -211,16 +210,20 @@ func TestFloodOfStreams(t *testing.T) {
 		}
 		opened = append(opened, s)
 	}
-	for _, s := range opened[4096:] {
-		_ = s.CloseSend()
-		if _, err := s.Recv(); status.Code(err) == codes.ResourceExhausted {
-			refused = true
-			if !errors.Is(wire.RefusalOf(err), fault.ThrottlingQuotaExceeded) {
-				t.Errorf("refused with %v", wire.RefusalOf(err))
-			}
-		}
+	// Connections overtake each other, so any of them may be the ones too many.
+	ended := make(chan error, len(opened))
+	for _, s := range opened {
+		go func() {
+			_, err := s.Recv()
+			ended <- err
+		}()
 	}
-	if !refused {
+	select {
+	case err := <-ended:
+		if status.Code(err) != codes.ResourceExhausted || !errors.Is(wire.RefusalOf(err), fault.ThrottlingQuotaExceeded) {
+			t.Errorf("refused with %v", wire.RefusalOf(err))
+		}
+	case <-time.After(patience):
 		t.Error("4296 streams were taken")
 	}
 	cancel()
