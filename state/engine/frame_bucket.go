@@ -203,6 +203,14 @@ func (b *frameBucket) sync() error {
 }
 
 func (b *frameBucket) write(rows []row, durable bool) error {
+	if b.frames.failed != nil {
+		return b.frames.failed
+	}
+	if err := b.rows.reserve(rows); errors.Is(err, errNoRoom) {
+		return err
+	} else if err != nil {
+		return b.frames.fail(err)
+	}
 	h, group, err := b.frames.write(rows)
 	if err != nil {
 		return err

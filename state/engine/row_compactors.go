@@ -90,6 +90,10 @@ func (s *rowStore) reopen(compact bool) error {
 	if err == nil || interrupt.Is(err) { // all rows are in tables by then
 		err = s.open(compact)
 	}
+	if err == nil {
+		s.log.next = ""
+		_ = s.log.take(s.options.Dir, s.log.last) // for the rows that wait; the next group hears what is wrong
+	}
 	if err != nil {
 		s.closed = fmt.Errorf("open rows %s again: %w", s.options.Dir, err)
 	}

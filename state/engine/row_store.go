@@ -43,6 +43,7 @@ type rowStore struct {
 	db         *badger.DB
 	closed     error // why db cannot be used any more
 	compactors compactors
+	log        rowLog
 
 	options   badger.Options
 	batchRows int64 // one transaction takes
@@ -183,6 +184,7 @@ func (b *rowBatch) send() error {
 		return fmt.Errorf("put %d rows: %w", b.rows, err)
 	}
 	b.s.compactors.put.Add(b.bytes)
+	b.s.log.sent.Add(b.bytes + 2*rowOverhead) // a transaction ends with a row of Badger's own
 	b.sent++
 	return nil
 }

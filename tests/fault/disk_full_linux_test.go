@@ -53,6 +53,32 @@ func fillDisk(t *testing.T, v *volume) {
 	s.Stop()
 }
 
+// Goal: a member lives when another program takes all room at once, with writes under way and rows that only a reader
+// will have put into the index. Method: fill the volume to the last byte under load, read everything, make room; often.
+func TestDiskFilledAtOnce(t *testing.T) {
+	t.Parallel()
+	for name, volume := range map[string]func(*testing.T) *volume{
+		"tmpfs 512 MB": func(t *testing.T) *volume { return newTmpfs(t, "512m") },
+		"ext4 1 GB":    func(t *testing.T) *volume { return newExt4(t, 1<<30) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var acked journal
+			v := volume(t)
+			s := harness.StartServer(t, v.data())
+			create(t, s.Kafka(), topics...)
+			l := startLoadOf(t, s.Kafka(), rand.New(rand.NewPCG(*seed, 13)), &acked, topics[0])
+			for round := range 5 {
+				acked.awaitMore(t, 30)
+				v.fill(0)
+				served(t, s, &acked, fmt.Sprint("round ", round))
+				v.unfill()
+			}
+			l.stop()
+			s.Stop()
+		})
+	}
+}
+
 // Goal: a member starts on a full disk and serves what it has, and writes when there is room again. Method:
 // stop it in good order or kill it, fill the volume up to where it refuses writes or to the last byte, and
 // start it.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -22,6 +23,7 @@ type Server struct {
 	t     testing.TB
 	cmd   *exec.Cmd
 	ended chan struct{}
+	asked atomic.Bool // to end
 
 	mu    sync.Mutex
 	lines []string
@@ -94,9 +96,19 @@ func launch(t testing.TB, cmd *exec.Cmd) *Server {
 	if err := s.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.Kill)
+	t.Cleanup(func() {
+		s.tellOwnEnd()
+		s.Kill()
+	})
 	go s.read(out)
 	return s
+}
+
+// tellOwnEnd shows the log of a process that ended unasked in a test that failed: its clients only see a closed port.
+func (s *Server) tellOwnEnd() {
+	if s.t.Failed() && !s.Running() && !s.asked.Load() {
+		s.t.Logf("process %d ended by itself (%s); its log:\n%s", s.Pid(), s.cmd.ProcessState, s.Log())
+	}
 }
 
 // Kafka is the address of the Kafka door.
@@ -146,6 +158,7 @@ func (s *Server) Log() string {
 
 func (s *Server) end(sig syscall.Signal) {
 	if s.Running() {
+		s.asked.Store(true)
 		_ = s.cmd.Process.Signal(sig) // it may have ended in this moment
 	}
 	select {
