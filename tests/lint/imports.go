@@ -27,7 +27,7 @@ var clientState = []string{"state", "state/serde", "state/mem"}
 // kinds are the folders of actors that hold one actor kind each.
 var kinds = []string{
 	"actors/replica", "actors/group", "actors/txn", "actors/controller", "actors/task", "actors/standby",
-	"actors/connector", "actors/query", "actors/registry",
+	"actors/global", "actors/connector", "actors/query", "actors/registry",
 }
 
 // owner says which folders may import what. A pattern ends in /... when it covers the folders below.

@@ -128,47 +128,59 @@ func (h *Host) standings(ctx context.Context, v *view, withEnds func(*plan.Node)
 	return all, a.Err
 }
 
-// watchRun tells the tasks of a bounded run when their input is over, and ends the application here when the run is.
-func (h *Host) watchRun(v *view) error {
-	log := h.c.Logger.With("app", v.graph.App)
-	warned := false
-	for began := h.c.Now(); pause(v.ctx, min(max(h.c.Now().Sub(began)/surveyShare, leastSurveyPause), highestSurveyPause)); {
-		run := v.run.Load()
-		if run == nil {
-			continue
-		}
-		all, err := h.standings(v.ctx, v, func(n *plan.Node) bool { return n.Bounds == nil })
-		if err != nil { // what will not pass ends the tasks too
-			if !warned && v.ctx.Err() == nil {
-				log.Warn("progress of a bounded run not known", "err", err)
-			}
-			warned = true
-			continue
-		}
-		warned = false
-		p, err := run.Survey(all)
-		if err != nil {
-			return err
-		}
-		if p.Done {
-			log.Info("bounded run has come to its end")
-			v.complete.Store(true)
-			h.tell(v, leave{})
-			break
-		}
-		for name := range v.each {
-			id := v.id(name)
-			if ref, ok := h.c.System.Lookup(taskactor.KindName, id.String()); ok && slices.Contains(p.Finish, id.Sub) {
-				ref.Tell(task.Finish{})
-			}
+// surveyor watches a bounded run, on the goroutine of Run. It has to ask again and again: nobody tells of the positions that other
+// hosts commit.
+type surveyor struct {
+	due    <-chan time.Time // nil: there is nothing to watch
+	began  time.Time
+	warned bool
+}
+
+func (h *Host) newSurveyor(v *view) *surveyor {
+	if !v.graph.Bounded {
+		return &surveyor{}
+	}
+	return &surveyor{due: time.After(leastSurveyPause), began: h.c.Now()}
+}
+
+// survey tells the tasks of a bounded run when their input is over, and ends the application here when the run is.
+func (h *Host) survey(ctx context.Context, v *view, s *surveyor) {
+	s.due = time.After(min(max(h.c.Now().Sub(s.began)/surveyShare, leastSurveyPause), highestSurveyPause))
+	run := v.run.Load()
+	if run == nil {
+		return
+	}
+	asking, cancel := context.WithCancel(v.ctx) // ends with ctx, but has not its deadline: that may be hours away
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	all, err := h.standings(asking, v, func(n *plan.Node) bool { return n.Bounds == nil })
+	if err != nil && !s.warned && asking.Err() == nil {
+		h.c.Logger.Warn("progress of a bounded run not known", "app", v.graph.App, "err", err)
+	}
+	if s.warned = err != nil; s.warned { // what will not pass ends the tasks too
+		return
+	}
+	p, err := run.Survey(all)
+	if err == nil && p.Done {
+		h.c.Logger.Info("bounded run has come to its end", "app", v.graph.App)
+		v.complete = true
+	}
+	if err != nil || p.Done {
+		s.due = nil
+		h.tell(v, leave{err})
+		return
+	}
+	for name := range v.each {
+		id := v.id(name)
+		if ref, ok := h.c.System.Lookup(taskactor.KindName, id.String()); ok && slices.Contains(p.Finish, id.Sub) {
+			ref.Tell(task.Finish{})
 		}
 	}
-	return nil
 }
 
 // unfinished is why a Run that has met no error did not do its work; nil unless it was bounded and told to stop before its end.
 func (v *view) unfinished(ctx context.Context) error {
-	if !v.graph.Bounded || v.complete.Load() {
+	if !v.graph.Bounded || v.complete {
 		return nil
 	}
 	return fmt.Errorf("bounded run of %s was stopped before its end, the next one goes on with it: %w",

@@ -7,7 +7,7 @@
 // application is a pure core and decides; the host's actor carries out what does not wait, and the goroutine that called
 // Run what does. Who asks for a report or for rows reads what the core has published, and waits for nobody.
 //
-// Beside that, Run has one goroutine for each global table and one that watches a bounded run, and waits for them.
+// Beside that, Run has an actor for each global table, which it waits for, and watches a bounded run between its jobs.
 //
 // Invariants: where a task lives is decided by whoever is behind Port, never here; every life of a task has an epoch of its
 // own, and what an older one still says changes nothing; Run returns when no task of the application is left here; a

@@ -2,131 +2,83 @@ package host
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
-	"time"
 
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/global"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// topicPause is the time between two looks for the topic of a global table that is not there yet.
-const topicPause = 10 * time.Millisecond
-
-// beside runs work on a goroutine of its own for as long as an application is here; an error ends the application. It returns what
-// waits for the end, which the end of view.ctx brings about.
-func (h *Host) beside(v *view, work func() error) (wait func()) {
-	over := make(chan struct{})
-	go func() {
-		defer close(over)
-		if err := work(); err != nil {
-			h.tell(v, leave{err})
-		}
-	}()
-	return func() { <-over }
-}
-
-// accompany keeps the copies of an application's global tables, and watches a bounded run. It returns what ends that, and waits until
-// the rows are closed.
-func (h *Host) accompany(v *view) (stop func()) {
-	var waits []func()
-	if v.graph.Bounded {
-		waits = append(waits, h.beside(v, func() error { return h.watchRun(v) }))
-	}
+// keepGlobals begins the keepers of an application's global tables; one that fails ends the application. It returns what ends them,
+// and waits until their rows are closed.
+func (h *Host) keepGlobals(v *view) (stop func()) {
+	var keepers []actors.Ref
+	ended := make(chan struct{}, len(v.graph.Globals))
 	for _, s := range v.graph.Globals {
-		waits = append(waits, h.beside(v, func() error { return h.keepGlobal(v, s) }))
+		log := h.c.Logger.With("app", v.graph.App, "store", s.Name, "topic", s.Node.Topic)
+		// The number keeps it apart from the keeper of an earlier Run, which may still be closing its rows.
+		ref, err := h.c.System.Activate(global.KindName, fmt.Sprint(task.GlobalName(v.graph.App, s.Name), "/", h.keepers.Add(1)), 1)
+		if err != nil {
+			h.tell(v, leave{err})
+			break
+		}
+		keepers = append(keepers, ref)
+		ref.Ask(h.c.Now().Add(forEver), h.keep(v, s, log), func(_ any, err error) {
+			defer func() { ended <- struct{}{} }()
+			switch {
+			case err == nil:
+			case v.ctx.Err() == nil:
+				h.tell(v, leave{err})
+			case !h.closing(): // whoever opens them next finds what is wrong
+				log.Warn("rows not closed in good order", "err", err)
+			}
+		})
 	}
+	v.keepers.Store(&keepers)
+	v.tellKeepers(global.Changed{}) // what the host's actor could not tell them so far
 	return func() {
 		v.revoke()
-		for _, wait := range waits {
-			wait()
+		v.tellKeepers(global.Halt{})
+		for range keepers {
+			<-ended
 		}
 	}
 }
 
-// keepGlobal carries out what a task.Global wants. It blocks on the disk.
-func (h *Host) keepGlobal(v *view, s *plan.Store) error {
-	log := h.c.Logger.With("app", v.graph.App, "store", s.Name, "topic", s.Node.Topic)
-	g := task.NewGlobal(task.GlobalConfig{
-		App: v.graph.App, Store: s, Copy: v.globals[s.Name], States: h.c.States,
-		Retried: func(err error) { log.Warn("global table tries again", "err", err) },
-		Wiped:   func(why error) { log.Warn("global table given up: it is read anew", "err", why) },
-	})
-	ports, answers := h.Ports(v.ctx, Placed{App: v.graph.App}), make(chan task.Input, task.MaxGlobalRequests)
-	deliver := func(in task.Input) {
-		if answers <- in; v.ctx.Err() != nil {
-			discard(answers)
-		}
+func (h *Host) keep(v *view, s *plan.Store, log *slog.Logger) global.Keep {
+	return global.Keep{
+		Config: task.GlobalConfig{
+			App: v.graph.App, Store: s, Copy: v.globals[s.Name], States: h.c.States,
+			Retried: func(err error) { log.Warn("global table tries again", "err", err) },
+			Wiped:   func(why error) { log.Warn("global table given up: it is read anew", "err", why) },
+		},
+		Ports:      h.Ports(v.ctx, Placed{App: v.graph.App}),
+		Partitions: func() int { return h.partitions(s.Node.Topic) },
 	}
-	alarm := time.NewTimer(0)
-	defer alarm.Stop()
-	defer discard(answers)
-	defer func() {
-		if err := g.Close(); err != nil { // whoever opens them next finds what is wrong
-			log.Warn("rows not closed in good order", "err", err)
-		}
-	}()
-	for partitions := 0; ; {
-		var in task.Input = task.Tick{}
-		if is := h.partitions(s.Node.Topic); is != partitions {
-			partitions, in = is, task.Described{Partitions: is}
-		} else {
-			select {
-			case in = <-answers:
-			case <-alarm.C:
-			case <-v.ctx.Done():
-				return nil
-			}
-		}
-		e, err := g.Step(h.c.Now(), in)
-		if err != nil {
-			return err
-		}
-		e.Carry(ports, v.graph.App, deliver)
-		if partitions == 0 {
-			alarm.Reset(topicPause)
-		} else if !e.Wake.IsZero() {
-			alarm.Reset(e.Wake.Sub(h.c.Now()))
+}
+
+func (v *view) tellKeepers(m any) {
+	if keepers := v.keepers.Load(); keepers != nil {
+		for _, ref := range *keepers {
+			ref.Tell(m)
 		}
 	}
 }
 
-// discard gives back the bytes of answers that nobody takes any more.
-func discard(answers chan task.Input) {
-	for {
-		select {
-		case in := <-answers:
-			task.Discard(in)
-		default:
-			return
+// wipeFormerGlobals deletes those of an application's databases that a topology no longer keeps on the disk.
+func (h *Host) wipeFormerGlobals(g *plan.Graph, there []string) {
+	for _, name := range there {
+		if slices.ContainsFunc(g.Globals, func(s *plan.Store) bool { return !s.InMemory && task.GlobalName(g.App, s.Name) == name }) {
+			continue
 		}
-	}
-}
-
-// globalsOf names the databases of global tables that an application has here. It blocks on the disk.
-func (h *Host) globalsOf(name string) (all []string, err error) {
-	states, err := h.c.States.List()
-	for _, s := range states {
-		if of, _, ok := task.ParseGlobalName(s.Task); ok && of == name {
-			all = append(all, s.Task)
+		if err := h.c.States.Wipe(name); err != nil {
+			h.c.Logger.Warn("rows of a former global table not deleted", "app", g.App, "rows", name, "err", err)
 		}
-	}
-	return all, err
-}
-
-// wipeFormerGlobals deletes the rows of global tables that a topology no longer keeps on the disk.
-func (h *Host) wipeFormerGlobals(g *plan.Graph) {
-	all, err := h.globalsOf(g.App)
-	for _, name := range all {
-		if !slices.ContainsFunc(g.Globals, func(s *plan.Store) bool { return !s.InMemory && task.GlobalName(g.App, s.Name) == name }) {
-			err = errors.Join(err, h.c.States.Wipe(name))
-		}
-	}
-	if err != nil {
-		h.c.Logger.Warn("rows of former global tables not deleted", "app", g.App, "err", err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/global"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -93,6 +94,8 @@ type Host struct {
 	ref    actors.Ref
 	roster atomic.Pointer[roster]
 	closed chan struct{} // closed when every Run is to end
+
+	keepers atomic.Uint64 // of global tables, that have begun
 }
 
 // roster is who runs here, and who did. It is immutable.
@@ -104,13 +107,14 @@ type roster struct {
 // maxPast bounds how many applications are remembered that do not run any more.
 const maxPast = 64
 
-// New makes a host and registers its kind of actor in the system. Start begins its work.
+// New makes a host and registers its own kinds of actors in the system. Start begins its work.
 func New(c Config) *Host {
 	h := &Host{c: c, shelf: shelf.New(c.States, c.Workers, c.Logger), closed: make(chan struct{})}
 	h.c.States = h.shelf
 	h.roster.Store(&roster{running: map[string]*view{}, past: map[string]*plan.Graph{}})
 	s := &shell{h: h, hosted: map[*view]*hosted{}, resets: map[string]bool{}, rng: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	c.System.Register(kind(s))
+	c.System.Register(global.Kind())
 	return h
 }
 

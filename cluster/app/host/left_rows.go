@@ -53,32 +53,32 @@ func (h *Host) sweep(before sweep) swept {
 	return left
 }
 
-// rowsOf names the tasks of an application that have rows here. It blocks on the disk.
-func (h *Host) rowsOf(name string) (tasks []string, err error) {
+// rowsOf names the tasks of an application that have rows here, and the databases of its global tables. It blocks on the disk.
+func (h *Host) rowsOf(name string) (tasks, globals []string, err error) {
 	states, err := h.c.States.List()
 	for _, s := range states {
 		if id, err := task.ParseID(s.Task); err == nil && id.App == name {
 			tasks = append(tasks, taskPart(id))
+		} else if of, _, ok := task.ParseGlobalName(s.Task); ok && of == name {
+			globals = append(globals, s.Task)
 		}
 	}
-	return tasks, err
+	return tasks, globals, err
 }
 
 // WipeRows deletes the rows that an application has on this member, and names their tasks and global tables.
 // Without execute it only names them. It blocks on the disk. Error: fault.StorageError, also for rows that are in use.
 func (h *Host) WipeRows(_ caller.Who, name string, execute bool) ([]string, error) {
-	tasks, err := h.rowsOf(name)
-	all := make([]string, len(tasks))
-	for i, t := range tasks {
-		if all[i] = name + "/" + t; execute && err == nil {
-			err = h.c.States.Wipe(all[i])
-		}
+	tasks, globals, err := h.rowsOf(name)
+	all := make([]string, 0, len(tasks)+len(globals))
+	for _, t := range tasks {
+		all = append(all, name+"/"+t)
 	}
-	globals, listErr := h.globalsOf(name)
-	for _, g := range globals {
+	all = append(all, globals...)
+	for _, rows := range all {
 		if execute && err == nil {
-			err = h.c.States.Wipe(g)
+			err = h.c.States.Wipe(rows)
 		}
 	}
-	return append(all, globals...), first(err, listErr)
+	return all, err
 }

@@ -33,16 +33,18 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	if err := h.ask(add{v}); err != nil {
 		return err
 	}
-	defer h.accompany(v)()
-	done, closed := ctx.Done(), h.closed
+	defer h.keepGlobals(v)()
+	done, closed, s := ctx.Done(), h.closed, h.newSurveyor(v)
 	for {
 		select {
 		case <-done:
-			done = nil
+			done, s.due = nil, nil
 			h.tell(v, leave{})
 		case <-closed:
-			closed = nil
+			closed, s.due = nil, nil
 			h.tell(v, leave{ErrClosed})
+		case <-s.due:
+			h.survey(ctx, v, s)
 		case j := <-v.jobs:
 			if f, ok := j.(finish); ok {
 				h.shelf.Clear(t.App() + "/")
@@ -79,18 +81,26 @@ func (p prepare) do(ctx context.Context, h *Host, v *view) any {
 	if err == nil {
 		err = h.ensureInternal(ctx, v)
 	}
-	if err == nil && p.first {
-		h.abortOrphans(v)
-		h.wipeFormerGlobals(v.graph)
-	}
-	if err == nil && p.first {
-		err = h.beginRun(ctx, v)
-	}
 	var rows []string
-	if err == nil && p.first && v.shared {
-		rows, err = h.rowsOf(v.graph.App)
+	if err == nil && p.first {
+		rows, err = h.begin(ctx, v)
 	}
 	return prepared{inputs: h.inputs(v), rows: rows, err: err, over: err != nil && over(ctx)}
+}
+
+// begin clears away what earlier topologies have left, and finds the bounds of a run. It names the tasks with rows here that others
+// have to know of.
+func (h *Host) begin(ctx context.Context, v *view) ([]string, error) {
+	h.abortOrphans(v)
+	tasks, globals, err := h.rowsOf(v.graph.App)
+	switch {
+	case !v.shared: // who opens rows hears what is wrong with the folder
+		tasks = nil
+	case err != nil:
+		return nil, err
+	}
+	h.wipeFormerGlobals(v.graph, globals)
+	return tasks, h.beginRun(ctx, v)
 }
 
 // inputs names the tasks that an application has with the partitions that its topics have now, and how many partitions

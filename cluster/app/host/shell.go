@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/global"
 	"github.com/millstream-io/millstream/actors/standby"
 	"github.com/millstream-io/millstream/actors/supervise"
 	taskactor "github.com/millstream-io/millstream/actors/task"
@@ -65,6 +66,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case changed:
 		for _, v := range s.h.all() {
 			s.step(c, v, lookAgain{})
+			v.tellKeepers(global.Changed{})
 		}
 	case sweep:
 		c.Go(func() any { return s.h.sweep(m) })

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -23,10 +24,11 @@ type view struct {
 	revoke context.CancelFunc
 	jobs   chan job // for the goroutine of Run, which has one at a time, and then the last one
 
-	globals task.GlobalCopies // immutable
+	globals task.GlobalCopies            // immutable
+	keepers atomic.Pointer[[]actors.Ref] // of those; nil until they have begun
 
 	run      atomic.Pointer[task.Run] // of a bounded topology, before its first task begins
-	complete atomic.Bool              // that run has come to its end
+	complete bool                     // that run has come to its end; for the goroutine of Run
 
 	self   record.MemberID
 	shared bool // others may host it too
