@@ -100,7 +100,7 @@ func (h *Host) start(ctx context.Context, name string) (err error) {
 	if err != nil {
 		return fmt.Errorf("open the state of tasks in %s: %w", h.home.dir, err)
 	}
-	if h.peers, err = listen(c); err != nil {
+	if h.peers, err = listen(c, maxConnections); err != nil {
 		return err
 	}
 	h.groups = newGroups(c, h.home.id, h.peers.address)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -331,6 +332,37 @@ func TestConfig(t *testing.T) {
 	}
 }
 
+// Goal: the listener has so many connections open at most, and takes one that waits when another has ended. Method: a limit of one.
+func TestListenerLimitsConnections(t *testing.T) {
+	p, err := listen(Config{Listen: "127.0.0.1:0"}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.close()
+	taken := make(chan net.Conn, 2)
+	for range cap(taken) {
+		c, err := net.Dial("tcp", p.address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = c.Close() }()
+		go func() {
+			if c, err := p.listener.Accept(); err == nil {
+				taken <- c
+			}
+		}()
+	}
+	first := <-taken
+	select {
+	case <-taken:
+		t.Fatal("a second connection is taken beside the first")
+	case <-time.After(50 * time.Millisecond):
+	}
+	if err := errors.Join(first.Close(), (<-taken).Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Goal: the listener refuses what is no question, too long, or for another copy. Method: post each.
 func TestListener(t *testing.T) {
 	s := newScene(t)
@@ -354,7 +386,7 @@ func TestListener(t *testing.T) {
 func TestStrangerAtTheAddress(t *testing.T) {
 	stranger := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"ok":true}`)) }))
 	defer stranger.Close()
-	p, _ := listen(Config{})
+	p, _ := listen(Config{}, maxConnections)
 	defer p.close()
 	_, err := askPeer[query.Got](t.Context(), p, place{"shop/0_0", 7, stranger.Listener.Addr().String()}, rowPath, query.Get{})
 	if !errors.Is(err, fault.TaskNotRunning) {

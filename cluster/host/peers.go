@@ -15,9 +15,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/net/netutil"
+
 	apphost "github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -33,6 +34,7 @@ const (
 	maxQuestionBytes = 1 << 20
 	maxAnswerBytes   = 128 << 20 // a page has one row at least, whatever its size
 	maxQuestions     = 64        // that are answered at a time; more wait
+	maxConnections   = 4096      // that are open at a time; more wait, and leave the program its files
 	peerTime         = 10 * time.Second
 	peerIdle         = time.Minute
 )
@@ -47,7 +49,7 @@ type question[Q any] struct {
 type answer[A any] struct {
 	Answered bool
 	Answer   A
-	Refusal  *assignor.Refusal
+	Refusal  *fault.Words
 }
 
 // peers is how a host asks the other copies for rows, and is asked.
@@ -63,7 +65,7 @@ type peers struct {
 }
 
 // listen opens the listener, if there is to be one.
-func listen(c Config) (*peers, error) {
+func listen(c Config, connections int) (*peers, error) {
 	p := &peers{
 		client: &http.Transport{MaxIdleConnsPerHost: maxQuestions, IdleConnTimeout: peerIdle / 2, DisableCompression: true},
 		log:    c.Logger, turns: make(chan struct{}, maxQuestions),
@@ -80,7 +82,7 @@ func listen(c Config) (*peers, error) {
 	if machine, err := os.Hostname(); err == nil && at.IP.IsUnspecified() {
 		name = machine
 	}
-	p.listener, p.address = l, cmp.Or(c.Advertise, net.JoinHostPort(name, strconv.Itoa(at.Port)))
+	p.listener, p.address = netutil.LimitListener(l, connections), cmp.Or(c.Advertise, net.JoinHostPort(name, strconv.Itoa(at.Port)))
 	return p, nil
 }
 
@@ -131,7 +133,7 @@ func answering[Q, A any](
 		}
 		w.Header().Set("Content-Type", "application/json")
 		if a.Answered = err == nil; !a.Answered {
-			a.Refusal = assignor.Refuse(err)
+			a.Refusal = new(fault.WordsOf(err))
 			w.WriteHeader(fault.CodeOf(err).HTTP())
 		}
 		_ = json.NewEncoder(w).Encode(a) // who has asked is gone

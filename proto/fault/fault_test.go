@@ -114,3 +114,12 @@ func TestText(t *testing.T) {
 		t.Error("retryable is not the table's")
 	}
 }
+
+// Goal: words are an error, whatever another program has put into them. Method: the reason of no error, and one of a newer build.
+func TestWordsAreAlwaysAnError(t *testing.T) {
+	for _, reason := range []string{None.Reason(), "OF_A_NEWER_BUILD"} {
+		if err := (Words{Reason: reason, Message: "no"}).Err(); CodeOf(err) != Unknown {
+			t.Errorf("%s: %v has the code %s", reason, err, CodeOf(err))
+		}
+	}
+}

@@ -33,10 +33,10 @@ func cut(s string) string {
 	return strings.ToValidUTF8(s, "?")
 }
 
-// Err is the error that the words stand for. A reason of a newer build is Unknown.
+// Err is the error that the words stand for. A reason of a newer build is Unknown, and so is that of no error.
 func (w Words) Err() error {
 	code, ok := CodeOfReason(w.Reason)
-	if !ok {
+	if !ok || code == None {
 		code, w.Message = Unknown, strings.TrimPrefix(w.Reason+": "+w.Message, ": ")
 	}
 	f := New(code, "%s", w.Message)

@@ -53,7 +53,7 @@ func Assign(app string, generation int32, entries []Entry) []Assigned {
 		switch a := &all[i]; {
 		case a.Share.Refusal != nil:
 		case refused[a.Host] != nil:
-			a.Share.Refusal = Refuse(refused[a.Host])
+			a.Share.Refusal = new(fault.WordsOf(refused[a.Host]))
 		default:
 			a.Share.Table, a.Share.Addresses = is, addresses
 		}
@@ -79,7 +79,7 @@ func read(app string, entries []Entry) ([]Assigned, map[record.MemberID]Bid) {
 			bids[m] = b
 			continue
 		}
-		all[i].Share.Refusal = Refuse(err)
+		all[i].Share.Refusal = new(fault.WordsOf(err))
 	}
 	return all, bids
 }

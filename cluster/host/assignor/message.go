@@ -28,11 +28,8 @@ type Share struct {
 	Turn      uint64 // of the bid
 	Table     *placement.App
 	Addresses map[record.MemberID]string
-	Refusal   *Refusal
+	Refusal   *fault.Words
 }
-
-// Refusal is a fault.Error on its way to another process.
-type Refusal struct{ Reason, Message, Hint string }
 
 // The bytes of a Bid and of a Share are magic, a version, and their JSON, deflated. Fields may be added within a version:
 // readers pass over those that they do not know.
@@ -145,24 +142,6 @@ func soundTable(a *placement.App) bool {
 		sound = sound && names[name] && within(t.Crashes, maxCrashes) && t.Epoch > 0 && t.Epoch <= a.Revision
 	}
 	return sound && len(a.Hosts) <= maxHosts && a.Revision <= maxRevision
-}
-
-// Refuse packs an error.
-func Refuse(err error) *Refusal {
-	r := &Refusal{Reason: fault.CodeOf(err).Reason(), Message: err.Error()}
-	if f, ok := err.(*fault.Error); ok {
-		r.Message, r.Hint = f.Message, f.Hint
-	}
-	return r
-}
-
-// Err unpacks it.
-func (r *Refusal) Err() error {
-	code, known := fault.CodeOfReason(r.Reason)
-	if !known || code == fault.None {
-		code = fault.Unknown
-	}
-	return fault.New(code, "%s", r.Message).WithHint("%s", r.Hint)
 }
 
 // Instance is the name of a host as a static member of groups.
