@@ -19,12 +19,15 @@ func TestZombie(t *testing.T) {
 		r := newRun(t, address, exact)
 		stop := r.feed()
 		two := []job{r.start(t.TempDir()), r.start(t.TempDir())}
+		var pauses []time.Duration
 		for _, zombie := range two {
 			r.awaitShared(two...)
 			zombie.Pause()
-			t.Logf("all tasks committed again %s after SIGSTOP", r.awaitTakeOver())
+			pauses = append(pauses, r.awaitTakeOver())
 			zombie.Resume()
 		}
+		t.Logf("all tasks committed again %v after SIGSTOP; the session is %s", pauses, session)
+		ok(t, timely(pauses))
 		r.finish(stop, two[0], two[1])
 	})
 }

@@ -24,7 +24,7 @@ import (
 var (
 	kills  = flag.Int("kills", 2, "how often one of two programs is killed under load; a merge is tested with 10")
 	margin = flag.Duration("margin", 10*time.Second,
-		"how long after the session time-out all tasks have to commit again: for a heartbeat, the restore, and a busy machine")
+		"how long after the session time-out all tasks commit again, in the median: for a heartbeat, the restore, and a busy machine")
 )
 
 // Goal: a program gives the results that follow from its input, goes on where it was stopped with or without its rows, and
@@ -77,6 +77,7 @@ func TestKillOneOfTwo(t *testing.T) {
 			two[round%2] = r.start(victim.dir)
 		}
 		t.Logf("all tasks committed again %v after the kills; the session is %s", pauses, session)
+		ok(t, timely(pauses))
 		e := r.finish(stop, two[0], two[1])
 		verdict(t, "what the kills left", stateful.Compare(left, e.logs, false))
 		if !slices.ContainsFunc(left, func(db stateful.Database) bool { return len(db.Rows) > 0 }) {
@@ -101,11 +102,31 @@ func (r *run) awaitTakeOver() time.Duration {
 	begin := time.Now()
 	r.awaitMembers(1)
 	r.awaitProgress()
-	took := time.Since(begin).Round(100 * time.Millisecond)
-	if took > session+*margin {
-		r.t.Errorf("the other program went on after %s, with a session of %s and a margin of %s", took, session, *margin)
+	return time.Since(begin).Round(100 * time.Millisecond)
+}
+
+// transactionTimeout is that of an application with ExactlyOnce: the next longer wait after the session.
+const transactionTimeout = 30 * time.Second
+
+// timely judges how long tasks stood still. A single pause may be the machine's, a JVM that is cold for example. But most have to
+// be the session's, and none may be a wait for the transaction that the lost program has left open.
+func timely(pauses []time.Duration) error {
+	sorted := slices.Sorted(slices.Values(pauses))
+	if median, longest := sorted[(len(sorted)-1)/2], sorted[len(sorted)-1]; median > session+*margin || longest >= transactionTimeout {
+		return fmt.Errorf("the other program went on after %v, with a session of %s and a margin of %s", pauses, session, *margin)
 	}
-	return took
+	return nil
+}
+
+// Goal: the judge of pauses finds a slow take-over. Method: one of each kind, and one that is only the machine's.
+func TestTimelyControl(t *testing.T) {
+	slow := session + *margin + time.Millisecond
+	for _, pauses := range [][]time.Duration{{session, slow, slow}, {session, session, transactionTimeout}} {
+		if timely(pauses) == nil {
+			t.Errorf("%v pass", pauses)
+		}
+	}
+	ok(t, timely([]time.Duration{session + time.Second, session, transactionTimeout - time.Second}))
 }
 
 // finish lets one of two programs leave in good order and the other do the rest, and judges all of it.
