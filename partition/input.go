@@ -26,6 +26,10 @@ type Append struct {
 	Deadline time.Time
 
 	Transaction Transaction // of a transactional batch
+
+	// ExpectEnd, where it is not nil, is the offset that the first record must get. Else the append is refused with
+	// fault.ConditionFailed. What is not committed yet counts, and so do markers.
+	ExpectEnd *record.Offset
 }
 
 // Propose asks for a command of the replica's Machine to be committed. Frame holds state.FrameRoom bytes of

@@ -32,6 +32,10 @@ type Produce struct {
 	// transaction (KIP-890); without, the producer has done that by AddToTransaction.
 	TransactionalID string
 	Enlist          bool
+
+	// ExpectEnd, where it is not nil, is the offset that the first record must get: the end of the log as the caller knows it.
+	// Else nothing is appended, and the error is fault.ConditionFailed.
+	ExpectEnd *record.Offset
 }
 
 // Produced answers Produce. AppendTimeMs is -1 unless the topic stamps append times. LogStart is told beside

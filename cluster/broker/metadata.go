@@ -3,6 +3,7 @@ package broker
 import (
 	"sync/atomic"
 
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -42,6 +43,7 @@ type Topic struct {
 	ID         record.TopicID
 	Internal   bool                  // only the cluster itself writes it
 	Partitions []placement.Partition // by number
+	Config     *config.Topic
 }
 
 // Catalog answers from the metadata table what needs nothing else. It is safe for concurrent use.
@@ -84,7 +86,7 @@ func (c Catalog) Topic(_ Who, ref TopicRef) (Topic, error) {
 }
 
 func topicOf(t *placement.Topic) Topic {
-	return Topic{Name: t.Name, ID: t.ID, Internal: t.Internal, Partitions: t.Partitions}
+	return Topic{Name: t.Name, ID: t.ID, Internal: t.Internal, Partitions: t.Partitions, Config: &t.Config}
 }
 
 // topic finds a topic by id where one is given, else by name.

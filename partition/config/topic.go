@@ -28,8 +28,9 @@ type Topic struct {
 	MaxLagMs          int64 // and at which it does not wait any longer, Unbounded for never; at least 1
 	DeleteRetentionMs int64 // how long null values outlive the compaction that has reached them
 	DirtyRatio        float64
-	MinInsync         int   // replicas that have what acks=all acknowledges, as far as there are so many; at least 1
-	FlushMs           int64 // records are acknowledged before they are durable, by so many ms at most; 0: never
+	MinInsync         int     // replicas that have what acks=all acknowledges, as far as there are so many; at least 1
+	FlushMs           int64   // records are acknowledged before they are durable, by so many ms at most; 0: never
+	Stream            *Stream // nil where no subjects are bound to the topic
 	Overrides         map[string]string
 
 	keep    bool  // nothing goes by age or size: delete is not in the policy

@@ -91,6 +91,11 @@ const (
 	UnstableOffsetCommit
 	TransactionalIDNotFound
 	TransactionAbortable
+	ConditionFailed    // the log does not end where the request expects it to; nothing was appended
+	RecordNotFound     // the stream has no such record, or no more
+	UnknownQueue       // the topic has no queue of that name
+	QueueAlreadyExists // with other settings
+	SubjectsOverlap    // another stream takes some of the subjects
 	codeCount
 )
 
@@ -193,6 +198,12 @@ var table = [codeCount]row{
 	UnstableOffsetCommit:         {"unstable offset commit", 88, grpcUnavailable, 503, FamilyWait, true},
 	TransactionalIDNotFound:      {"transactional id not found", 105, grpcNotFound, 404, FamilyCaller, false},
 	TransactionAbortable:         {"transaction abortable", 120, grpcAborted, 409, FamilyCaller, false},
+
+	ConditionFailed:    {"condition failed", 87, grpcAborted, 412, FamilyCaller, false},
+	RecordNotFound:     {"record not found", 1, grpcNotFound, 404, FamilyCaller, false},
+	UnknownQueue:       {"unknown queue", 69, grpcNotFound, 404, FamilyCaller, false},
+	QueueAlreadyExists: {"queue already exists", 42, grpcAlreadyExists, 409, FamilyCaller, false},
+	SubjectsOverlap:    {"subjects overlap", 40, grpcAlreadyExists, 409, FamilyCaller, false},
 }
 
 // Kafka returns the error code of the Kafka protocol.

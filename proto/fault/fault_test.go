@@ -37,7 +37,8 @@ func TestEveryCodeHasARow(t *testing.T) {
 // Codes without a Kafka number of their own borrow the nearest one.
 var borrowed = map[Code]Code{
 	DiskFull: StorageError, Closing: NotLeader, UnknownApp: GroupIDNotFound, UnknownStore: InvalidRequest,
-	TaskNotRunning: CoordinatorLoadInProgress,
+	TaskNotRunning: CoordinatorLoadInProgress, ConditionFailed: InvalidRecord, RecordNotFound: OffsetOutOfRange,
+	UnknownQueue: GroupIDNotFound, QueueAlreadyExists: InvalidRequest, SubjectsOverlap: InvalidConfig,
 }
 
 // Goal: a Kafka number names one code, and is retryable here only where clients retry it. Method: walk the

@@ -27,7 +27,7 @@ var clientState = []string{"state", "state/serde", "state/mem"}
 // kinds are the folders of actors that hold one actor kind each.
 var kinds = []string{
 	"actors/replica", "actors/group", "actors/txn", "actors/controller", "actors/task", "actors/standby",
-	"actors/global", "actors/connector", "actors/query", "actors/registry",
+	"actors/global", "actors/stream", "actors/connector", "actors/query", "actors/registry",
 }
 
 // owner says which folders may import what. A pattern ends in /... when it covers the folders below.
@@ -49,6 +49,8 @@ var owners = []owner{
 		may: []string{"tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/franz-go", tests: true,
 		may: []string{"cluster/host/...", "cmd/...", "tests/...", "benchmarks/..."}},
+	{what: "github.com/nats-io/nats-server", may: []string{"benchmarks/peers/..."}},
+	{what: "github.com/nats-io", tests: true, may: []string{"cluster/gateway/nats/...", "cmd/...", "tests/...", "benchmarks/..."}},
 	{what: "github.com/anishathalye/porcupine", tests: true, may: []string{"tests/..."}},
 	{what: "github.com/prometheus", may: []string{"cluster/observe/..."}},
 	{what: "go.opentelemetry.io", may: []string{"cluster/observe/..."}},

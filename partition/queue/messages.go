@@ -1,0 +1,89 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Delivery is one handing out of a record.
+type Delivery struct {
+	Offset   record.Offset
+	Count    int    // how often the record was delivered, this time included
+	Sequence uint64 // counts all deliveries of the queue, from 1
+	Pending  int64  // records that the queue had not delivered yet, behind this one
+}
+
+// Outcome is what a worker says of a record that it has got.
+type Outcome uint8
+
+// The outcomes.
+const (
+	Ack     Outcome = iota // it is done
+	Later                  // deliver it again, after Settlement.Delay
+	Working                // its wait for an acknowledgement begins again
+	Reject                 // give it up now: a dead letter
+	Unsent                 // nobody got it: deliver it again at once, and do not count this time
+)
+
+// Settlement is the outcome of one record. One of a record that is done, or that the stream does not have, changes nothing.
+type Settlement struct {
+	Offset  record.Offset
+	Outcome Outcome
+	Delay   time.Duration // for Later
+	Reason  string        // for Reject: it goes into the dead letter
+	// Count is Delivery.Count, or 0. Later, Working and Unsent of an earlier delivery than the newest change nothing.
+	Count int
+}
+
+// Position is a place in a queue.
+type Position struct {
+	Next     record.Offset // the offset behind it, which is JetStream's stream sequence
+	Sequence uint64        // of deliveries
+	At       time.Time     // when it last moved; zero: not in this term
+}
+
+// Out is a record that was delivered, or is delayed, and is not done.
+type Out struct {
+	Offset record.Offset
+	Count  int       // deliveries so far; 0 for one that its header delays
+	Since  time.Time // of the newest delivery
+	Due    time.Time // when it is delivered (again)
+	Holder string    // who took it last, where that is known; empty while it waits for its next delivery
+}
+
+// Hold is why a queue delivers nothing now.
+type Hold string
+
+// The reasons, as people read them.
+const (
+	NotHeld        Hold = ""
+	HeldEmpty      Hold = "no record waits"
+	HeldNoTaker    Hold = "nobody asks for records"
+	HeldPaused     Hold = "it is paused"
+	HeldMaxOut     Hold = "as many records are out as it allows"
+	HeldDelayed    Hold = "all records that wait are delayed"
+	HeldOpen       Hold = "an open transaction stands before the next records"
+	HeldDeadLetter Hold = "dead letters cannot be written"
+)
+
+// Description is a queue at one moment.
+type Description struct {
+	Name      string
+	Config    Config // with the defaults filled in
+	Created   time.Time
+	Delivered Position // behind the newest first delivery
+	Floor     Position // all before it is done
+
+	Pending     int64 // not delivered yet, exactly; the delayed ones among them
+	Delayed     int   // by their header, as far as the queue has come
+	Out         int   // delivered and not done
+	Redelivered int   // of those, delivered more than once
+	GivenUp     int64 // since the queue was made
+	Waiting     int   // takes
+	Bound       bool  // one of them stands for a subscriber of a push consumer
+
+	Hold   Hold
+	Detail string // more about Hold, such as the error of the dead letters
+	Oldest []Out  // the first that are not done, as many as were asked for
+}

@@ -1,0 +1,8 @@
+package nats
+
+// Message is what PUB and HPUB bring, and MSG and HMSG deliver. Header is the whole block, from "NATS/1.0" to the empty
+// line, or nil.
+type Message struct {
+	Subject, Reply  []byte
+	Header, Payload []byte
+}
