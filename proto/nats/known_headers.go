@@ -1,0 +1,41 @@
+package nats
+
+import (
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Headers of JetStream that stay with a record, and mean something whenever the log is read.
+const (
+	HeaderMsgID       = "Nats-Msg-Id"
+	HeaderRollup      = "Nats-Rollup"
+	HeaderTTL         = "Nats-TTL"
+	HeaderKVOperation = "KV-Operation"
+)
+
+// ParseTTL reads a time to live or a delay: a duration such as "1h30m", or whole seconds. It is never negative.
+func ParseTTL(s string) (time.Duration, bool) {
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
+		if n < 0 || n > math.MaxInt64/int64(time.Second) {
+			return 0, false
+		}
+		return time.Duration(n) * time.Second, true
+	}
+	d, err := time.ParseDuration(s)
+	return max(d, 0), err == nil && d >= 0
+}
+
+// HeaderBytes is the size of the header block that a client sends with these headers.
+func HeaderBytes(headers []record.Header) int {
+	if len(headers) == 0 {
+		return 0
+	}
+	n := len("NATS/1.0\r\n\r\n")
+	for _, h := range headers {
+		n += len(h.Key) + len(h.Value) + len(": \r\n")
+	}
+	return n
+}
