@@ -41,7 +41,7 @@ func ParseHeader(block []byte, dst []record.Header) (headers []record.Header, ok
 			continue
 		}
 		h := record.Header{Value: line[colon+1 : len(line) : len(line)]}
-		for len(h.Value) > 0 && blank(h.Value[0]) {
+		for len(h.Value) > 0 && spaceOrTab(h.Value[0]) {
 			h.Value = h.Value[1:]
 		}
 		if n := len(headers); n < cap(headers) {
@@ -100,7 +100,7 @@ func appendName(dst []byte, name string) []byte {
 func appendValue[T string | []byte](dst []byte, value T) []byte {
 	from := 0
 	for i := range len(value) {
-		if c := value[i]; c == '\r' || c == '\n' || i == 0 && blank(c) {
+		if c := value[i]; c == '\r' || c == '\n' || i == 0 && spaceOrTab(c) {
 			dst = appendPercent(append(dst, value[from:i]...), c)
 			from = i + 1
 		}
@@ -126,4 +126,4 @@ func cutLine(b []byte) (line, rest []byte, ok bool) {
 	return line, rest, true
 }
 
-func blank(c byte) bool { return c == ' ' || c == '\t' }
+func spaceOrTab(c byte) bool { return c == ' ' || c == '\t' }
