@@ -31,6 +31,8 @@ type Directory interface {
 	Elsewhere(record.TopicPartition) (Leadership, bool)
 	// Transactor finds the coordinator of a transactional id that this member decides for, beginning its life where it has none.
 	Transactor(id string) (actors.Ref, error)
+	// Stream finds the actor of a stream whose partition this member leads, beginning its life where it has none.
+	Stream(record.TopicPartition) (actors.Ref, error)
 	GroupDirectory
 }
 
@@ -79,6 +81,7 @@ type Broker struct {
 	sizes   sizes
 
 	inspector inspector
+	recent    recentBatches
 }
 
 var _ Port = (*Broker)(nil)

@@ -51,6 +51,7 @@ type Port interface {
 	Members
 	Groups
 	Transactions
+	Streams
 	Applications
 }
 

@@ -57,5 +57,5 @@ type Config struct {
 	Idle        time.Duration // the queue is deleted when nobody has used it for so long; 0: never
 	Transient   bool          // it has no rows, and ends with the term of the partition's leader
 
-	Client json.RawMessage // what a client has set and the engine has no use for
+	Client json.RawMessage `json:",omitempty"` // what a client has set and the engine has no use for
 }

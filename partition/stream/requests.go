@@ -228,5 +228,5 @@ type Listed struct {
 	Topic     string
 	Partition record.Partition
 	Name      string
-	Client    json.RawMessage // of its queue.Config
+	Client    json.RawMessage `json:",omitempty"` // of its queue.Config
 }

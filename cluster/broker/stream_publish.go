@@ -1,0 +1,77 @@
+package broker
+
+import (
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Publish implements Streams. A record that Produce would refuse is stream.Failed, and costs the others nothing.
+func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, error)) {
+	s, err := b.stream(at)
+	if err != nil {
+		done(stream.Published{}, err)
+		return
+	}
+	admitted, refused, size := b.admitProposals(s.topic, p.Records)
+	if !b.room(size) {
+		done(stream.Published{}, diskFull())
+		return
+	}
+	if len(admitted) == 0 {
+		done(stream.Published{Receipts: refused}, nil)
+		return
+	}
+	Ask(s.ref, s.deadline, stream.Publish{Records: admitted}, func(a stream.Published, err error) {
+		if err != nil || refused == nil {
+			done(a, b.underWay(err, size))
+			return
+		}
+		for i := range refused {
+			if refused[i].Verdict != stream.Failed {
+				refused[i], a.Receipts = a.Receipts[0], a.Receipts[1:]
+			}
+		}
+		done(stream.Published{Receipts: refused}, nil)
+	})
+}
+
+// admitProposals holds records to the rules of their topic. refused is nil where all pass; else it has a place for each, and
+// says stream.Failed in those of the others. size is about what the admitted ones take in the log.
+func (b *Broker) admitProposals(t *placement.Topic, all []stream.Proposal) (admitted []stream.Proposal, refused []stream.Receipt, size int) {
+	own, middle := b.clocksMs()
+	rules := inspection{topic: t, earlyMs: min(own, middle), lateMs: max(own, middle), stamps: !t.Config.LogAppendTime}
+	admitted = all
+	for i := range all {
+		err := admitRecord(rules, &all[i].Record)
+		if err == nil {
+			if size += record.RecordSize(&all[i].Record); refused != nil {
+				admitted = append(admitted, all[i])
+			}
+			continue
+		}
+		if refused == nil {
+			admitted, refused = all[:i:i], make([]stream.Receipt, len(all))
+		}
+		refused[i] = stream.Receipt{Verdict: stream.Failed, Err: err}
+	}
+	return admitted, refused, size
+}
+
+// admitRecord refuses a record that would be refused as a batch of its own.
+func admitRecord(in inspection, r *record.Record) error {
+	if t := in.topic; record.HeaderSize+record.RecordSize(r) > t.Config.MaxMessageBytes { // a bound: only the batch tells
+		var alone record.Builder
+		if err := alone.Append(r); err != nil {
+			return err
+		}
+		if alone.Size() > t.Config.MaxMessageBytes {
+			return fault.New(fault.RecordTooLarge, "a record that takes %d bytes is over max.message.bytes=%d of topic %q",
+				alone.Size(), t.Config.MaxMessageBytes, t.Name).
+				WithHint("send smaller records, or raise max.message.bytes of the topic")
+		}
+	}
+	in.look(0, r)
+	return in.refusal()
+}

@@ -1,0 +1,199 @@
+package broker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"weak"
+
+	"github.com/millstream-io/millstream/partition/segment"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+const (
+	// guessedBytes is what an offset is taken to need in the log, until a read has shown it.
+	guessedBytes = 1 << 10
+	// steppedOver is how many bytes between two wanted records are read along, because a read of its own would cost more.
+	steppedOver = 32 << 10
+	// A batch with so many records or bytes, or a compressed one, is worth remembering where a reader leaves a part of it.
+	manyRecords, manyBytes = 32, 64 << 10
+	// rememberedBatches is how many are.
+	rememberedBatches = 64
+)
+
+// picker reads records by their offsets. It blocks on the disk.
+type picker struct {
+	view   *segment.View
+	store  state.LogStore
+	recent *recentBatches
+	most   int // bytes of records after which it stops; it always reads one
+
+	want    []record.Offset // ascending: what is still to be read
+	records []record.Record
+	gone    []record.Offset // the log has them no longer
+	bytes   int
+	spread  int // bytes of the log for each offset
+}
+
+// run reads what is wanted, until the limit is reached. What it has read before an error stays.
+func (p *picker) run() error {
+	p.records, p.spread = make([]record.Record, 0, min(len(p.want), 4096)), guessedBytes
+	for p.wants() {
+		from := p.want[0]
+		if d := p.recent.find(p.view.Replica, from); d != nil && from >= p.view.LogStart {
+			p.pick(d)
+		} else if err := p.read(from); err != nil {
+			return fault.New(fault.CodeOf(err), "the record at offset %d cannot be read: %w", p.want[0], err)
+		}
+	}
+	return nil
+}
+
+func (p *picker) wants() bool { return len(p.want) > 0 && p.bytes < p.most }
+
+// read makes one read of the log, which settles at least the offset from.
+func (p *picker) read(from record.Offset) error {
+	if from >= p.view.HighWatermark {
+		return fault.New(fault.LeaderNotAvailable, "the replica is at offset %d: it has just begun again", p.view.HighWatermark).
+			WithHint("retry in a moment")
+	}
+	parts, err := p.view.Read(p.store, from, p.dense())
+	if fault.CodeOf(err) == fault.OffsetOutOfRange || err == nil && len(parts) == 0 {
+		p.skipTo(max(from+1, p.view.LogStart))
+		return nil
+	}
+	for _, rest := range parts {
+		for len(rest) > 0 && p.wants() && err == nil {
+			var b record.Batch
+			if b, rest, err = record.Next(rest); err == nil {
+				err = p.open(b)
+			}
+		}
+	}
+	return err
+}
+
+// dense is about how many bytes of the log hold the next wanted records that lie close to each other.
+func (p *picker) dense() int {
+	last := p.want[0]
+	for _, o := range p.want[1:] {
+		if int64(o-last)*int64(p.spread) > int64(steppedOver+p.spread) || int64(o-p.want[0])*int64(p.spread) > MaxAnswerBytes {
+			break
+		}
+		last = o
+	}
+	if last == p.want[0] {
+		return 1 // its batch
+	}
+	return int(last-p.want[0]+1) * p.spread
+}
+
+// open takes what is wanted out of a batch. One of which nothing is wanted is not decoded.
+func (p *picker) open(b record.Batch) error {
+	p.spread = max(1, len(b)/int(b.LastOffsetDelta()+1))
+	if p.skipTo(b.BaseOffset()); len(p.want) == 0 || p.want[0] > b.LastOffset() {
+		return nil
+	}
+	var r record.Reader
+	if err := r.Open(b, 0); err != nil {
+		return err
+	}
+	large := b.Count() > 1 && (b.Count() >= manyRecords || len(b) >= manyBytes || b.Codec() != record.CodecNone)
+	if n, _ := slices.BinarySearch(p.want, b.LastOffset()+1); large && n < int(b.Count()) {
+		return p.remember(b, &r)
+	}
+	for rec := (record.Record{}); p.wants() && p.want[0] <= b.LastOffset(); {
+		if !r.Next(&rec) {
+			if r.Err() == nil {
+				p.skipTo(b.LastOffset() + 1)
+			}
+			return r.Err()
+		}
+		if p.skipTo(rec.Offset); len(p.want) > 0 && p.want[0] == rec.Offset {
+			p.take(&rec)
+		}
+	}
+	return nil
+}
+
+// remember decodes a whole batch for this reader and the next ones.
+func (p *picker) remember(b record.Batch, r *record.Reader) error {
+	d := &decoded{last: b.LastOffset(), records: make([]record.Record, 0, b.Count())}
+	for rec := (record.Record{}); r.Next(&rec); {
+		d.records = append(d.records, rec)
+	}
+	if err := r.Err(); err != nil {
+		return fmt.Errorf("decode its batch: %w", err)
+	}
+	p.recent.add(p.view.Replica, b.BaseOffset(), d)
+	p.pick(d)
+	return nil
+}
+
+// pick takes what is wanted out of a decoded batch.
+func (p *picker) pick(d *decoded) {
+	for p.wants() && p.want[0] <= d.last {
+		i, ok := slices.BinarySearchFunc(d.records, p.want[0], byOffset)
+		if ok {
+			p.take(&d.records[i])
+		} else {
+			p.skipTo(p.want[0] + 1)
+		}
+	}
+}
+
+func byOffset(r record.Record, o record.Offset) int { return cmp.Compare(r.Offset, o) }
+
+func (p *picker) take(r *record.Record) {
+	p.records, p.want = append(p.records, *r), p.want[1:]
+	p.bytes += record.RecordSize(r)
+}
+
+// skipTo notes that the log has none of the wanted records before an offset.
+func (p *picker) skipTo(o record.Offset) {
+	for len(p.want) > 0 && p.want[0] < o {
+		p.gone, p.want = append(p.gone, p.want[0]), p.want[1:]
+	}
+}
+
+// decoded is the records of one batch. It is immutable.
+type decoded struct {
+	last    record.Offset
+	records []record.Record
+}
+
+// recentBatches remembers large batches of which a reader took a part: workers that take record after record would have each
+// one read and decompressed a thousand times. It holds them weakly, so they cost no memory beyond the next collection.
+type recentBatches struct {
+	mu    sync.Mutex
+	next  int
+	slots [rememberedBatches]struct {
+		replica     record.ReplicaID
+		first, last record.Offset
+		batch       weak.Pointer[decoded]
+	}
+}
+
+func (c *recentBatches) find(replica record.ReplicaID, o record.Offset) *decoded {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.slots {
+		if s := &c.slots[i]; s.replica == replica && s.first <= o && o <= s.last {
+			if d := s.batch.Value(); d != nil {
+				return d
+			}
+		}
+	}
+	return nil
+}
+
+func (c *recentBatches) add(replica record.ReplicaID, first record.Offset, d *decoded) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := &c.slots[c.next]
+	s.replica, s.first, s.last, s.batch = replica, first, d.last, weak.Make(d)
+	c.next = (c.next + 1) % len(c.slots)
+}
