@@ -24,6 +24,7 @@ type pending struct {
 	frame    []byte
 	deadline time.Time
 	txn      *transactional // nil for what has nothing to do with a transaction
+	expected *record.Offset // of Append.ExpectEnd
 }
 
 // intake holds requests in order of arrival while raft takes no more.
@@ -94,6 +95,7 @@ type gather struct {
 
 func (r *Replica) onAppend(in Append) {
 	p := pending{req: in.Req, acks: in.Acks, epoch: in.Epoch, entry: state.EntryRecords, frame: in.Frame, deadline: in.Deadline}
+	p.expected = in.ExpectEnd
 	var err error
 	switch {
 	case in.Acks < -1 || in.Acks > 1:
@@ -193,6 +195,9 @@ func (r *Replica) take(p pending) error {
 		if settled, err := r.checkRecords(p, payload); settled || err != nil {
 			return err
 		}
+		if err := r.checkEnd(p); err != nil { // behind that: a producer's retry is answered as its first try was
+			return err
+		}
 	case state.EntryFence:
 		if err := r.producers.CheckFence(proposedFence(payload)); err != nil {
 			return err
@@ -236,6 +241,22 @@ func (r *Replica) take(p pending) error {
 		r.await(r.kindOf(p.acks), w)
 	}
 	return nil
+}
+
+// checkEnd refuses an append whose first record would not get the offset that it expects.
+func (r *Replica) checkEnd(p pending) error {
+	if p.expected == nil {
+		return nil
+	}
+	end := r.log.End().Next()
+	if len(r.gather.parts) > 0 {
+		end = r.gather.entry.Next()
+	}
+	if end == *p.expected {
+		return nil
+	}
+	return fault.New(fault.ConditionFailed, "%s ends at offset %d, and the append expects %d", r.cfg.Name, end, *p.expected).
+		WithHint("nothing was appended: read what has come since, and decide again")
 }
 
 func (r *Replica) kindOf(acks int8) waitKind {

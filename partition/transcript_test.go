@@ -161,7 +161,9 @@ func (p *player) input(word string, args map[string]string) partition.Input {
 	case "append":
 		acks := map[string]int8{"": -1, "all": -1, "1": 1, "0": 0, "7": 7}[args["acks"]]
 		txn := partition.Transaction{ID: args["txn"], Add: args["add"] != ""}
-		return partition.Append{Req: req, Acks: acks, Epoch: epoch, Frame: p.frame(args), Deadline: deadline, Transaction: txn}
+		return partition.Append{
+			Req: req, Acks: acks, Epoch: epoch, Frame: p.frame(args), Deadline: deadline, Transaction: txn, ExpectEnd: expected(args),
+		}
 	case "enlisted":
 		return p.enlisted(args)
 	case "commit", "abort":
@@ -501,4 +503,12 @@ func (a *adder) Snapshot() []byte { return binary.BigEndian.AppendUint64(nil, a.
 func (a *adder) Restore(b []byte) error {
 	a.sum = binary.BigEndian.Uint64(b)
 	return nil
+}
+
+// expected is the end of the log that an append names, if any.
+func expected(args map[string]string) *record.Offset {
+	if args["end"] == "" {
+		return nil
+	}
+	return new(record.Offset(number(args["end"])))
 }

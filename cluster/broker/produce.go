@@ -34,6 +34,7 @@ func (b *Broker) Produce(p Produce, done func(Produced)) {
 		acks = 1
 	}
 	m, size := partition.Append{Acks: acks, Epoch: record.NoEpoch, Frame: p.Frame, Deadline: p.Deadline}, len(p.Frame)
+	m.ExpectEnd = p.ExpectEnd
 	if p.TransactionalID != "" {
 		m.Transaction = partition.Transaction{ID: p.TransactionalID, Add: p.Enlist, ClientID: p.Who.ClientID}
 	}

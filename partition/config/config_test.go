@@ -265,7 +265,7 @@ func TestDescribe(t *testing.T) {
 	for _, e := range Describe(topic) {
 		names = append(names, e.Key)
 		if (e.Source == SourceTopic) != (e.Key == KeyMaxMessageBytes) || e.Doc == "" ||
-			(e.Default == "") != strings.HasSuffix(e.Key, ".throttled.replicas") {
+			(e.Default == "") != (strings.HasSuffix(e.Key, ".throttled.replicas") || e.Key == KeyStream) {
 			t.Errorf("%+v", e)
 		}
 		if e.ReadOnly != (e.Key == KeyRemoteStorage) {

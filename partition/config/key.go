@@ -25,11 +25,14 @@ type key struct {
 	does     []string // values that say what is done anyway, where idle is not empty
 	doc      string
 	set      func(t *Topic, value string)
+	spell    func(value string) (string, error) // accept, for a key with a syntax of its own
 }
 
 // accept returns the one spelling of a value that the key takes, or refuses it.
 func (k *key) accept(value string) (string, error) {
 	switch {
+	case k.spell != nil:
+		return k.spell(value)
 	case k.only != nil:
 		return value, k.checkOnly(value)
 	case k.oneOf != nil:

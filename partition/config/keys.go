@@ -176,6 +176,11 @@ var keys = []*key{
 		},
 	},
 	{
+		name: KeyStream, kind: TypeString, spell: spellStream,
+		doc: "The subjects that NATS clients publish to the topic with, and what its stream keeps, as JSON. Only for one partition.",
+		set: func(t *Topic, value string) { t.Stream = storedStream(value) },
+	},
+	{
 		name: KeyMinInsync, kind: TypeInt, preset: "1", min: 1, max: math.MaxInt32,
 		doc: "Replicas that must have a batch before acks=all is answered: a majority of them always, and never more " +
 			"than there are.",

@@ -79,8 +79,12 @@ func (m *Machine) createTopic(c *diskv1.CreateTopic) error {
 	if err := m.knownMembers(c.Partitions); err != nil {
 		return err
 	}
+	settings := config.Stored(settingsOf(c.Settings))
+	if err := checkStream(m.table, c.Name, len(c.Partitions), nil, settings.Stream); err != nil {
+		return err
+	}
 	topic := &placement.Topic{
-		Name: c.Name, ID: m.takeTopicID(), Internal: c.Internal, Config: config.Stored(settingsOf(c.Settings)),
+		Name: c.Name, ID: m.takeTopicID(), Internal: c.Internal, Config: settings,
 		Partitions: m.placed(nil, c.Partitions), DefaultReplicas: c.DefaultReplicas,
 	}
 	m.putTopic(topic)
@@ -111,6 +115,9 @@ func (m *Machine) createPartitions(c *diskv1.CreatePartitions) error {
 	if err := m.knownMembers(c.Added); err != nil {
 		return err
 	}
+	if err := checkStreamPartitions(topic.Name, int(c.From)+len(c.Added), topic.Config.Stream); err != nil {
+		return err
+	}
 	grown := *topic
 	grown.Partitions = m.placed(topic.Partitions, c.Added)
 	m.putTopic(&grown)
@@ -131,6 +138,9 @@ func (m *Machine) alterTopic(c *diskv1.AlterTopic) error {
 	}
 	altered := *topic
 	altered.Config = config.Stored(settings)
+	if err := checkStream(m.table, topic.Name, len(topic.Partitions), topic.Config.Stream, altered.Config.Stream); err != nil {
+		return err
+	}
 	m.putTopic(&altered)
 	return nil
 }

@@ -67,6 +67,9 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	if err != nil {
 		return PlannedTopic{}, err
 	}
+	if err := checkStream(t, n.Name, len(plan), nil, topic.Stream); err != nil {
+		return PlannedTopic{}, err
+	}
 	c := createTopic(n.Name, n.Internal, topic.Overrides, plan)
 	if n.Wanted.Replicas == -1 && len(n.Wanted.Assignment) == 0 && t.Joinable() {
 		c = followsDefault(c)
@@ -97,6 +100,9 @@ func (p Policy) CreatePartitions(t *placement.Table, r MorePartitions) (Command,
 	if topic.Internal {
 		return Command{}, internalTopic(topic.Name, "changes")
 	}
+	if err := checkStreamPartitions(topic.Name, int(r.Count), topic.Config.Stream); err != nil {
+		return Command{}, err
+	}
 	plan, err := placement.Grow(t, topic, r.Count, r.Assignment)
 	if err != nil {
 		return Command{}, err
@@ -125,6 +131,10 @@ func (p Policy) AlterTopic(t *placement.Table, r TopicChange) (Command, error) {
 	}
 	change, err := config.Plan(topic.Config, r.Ops, r.Replace)
 	if err != nil || !r.Replace && len(r.Ops) == 0 {
+		return Command{}, err
+	}
+	after := config.Stored(change.Apply(topic.Config.Overrides))
+	if err := checkStream(t, topic.Name, len(topic.Partitions), topic.Config.Stream, after.Stream); err != nil {
 		return Command{}, err
 	}
 	return alterTopic(topic.ID, change), nil

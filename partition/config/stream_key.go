@@ -1,0 +1,97 @@
+package config
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// MaxSubjects is how many subjects a stream may be bound to. MaxStreamBytes bounds the value of KeyStream: it is what a string
+// of Kafka's older requests holds, which describe it.
+const (
+	MaxSubjects    = 1024
+	MaxStreamBytes = 1<<15 - 1
+)
+
+// spellStream accepts the value of KeyStream. The empty one binds nothing.
+func spellStream(value string) (string, error) {
+	if value == "" {
+		return "", nil
+	}
+	spelled, err := readStream(value)
+	if err != nil {
+		return "", fault.New(fault.InvalidConfig, "topic key %s=%q: %v", KeyStream, clip(value), err).
+			WithHint(`the least is {"subjects":["orders.>"],"prefix":"orders."}; a NATS client sets it when it makes a stream`)
+	}
+	return spelled, nil
+}
+
+func readStream(value string) (spelled string, err error) {
+	if len(value) > 8*MaxStreamBytes { // it may shrink by being spelled anew
+		return "", streamTooLong(len(value))
+	}
+	var s Stream
+	in := json.NewDecoder(strings.NewReader(value))
+	in.DisallowUnknownFields()
+	if err := in.Decode(&s); err != nil {
+		return "", err
+	}
+	if strings.TrimSpace(value[in.InputOffset():]) != "" {
+		return "", errors.New("something follows the JSON")
+	}
+	if err := s.check(); err != nil {
+		return "", err
+	}
+	var b bytes.Buffer
+	out := json.NewEncoder(&b)
+	out.SetEscapeHTML(false) // subjects end with >
+	if err := out.Encode(&s); err != nil {
+		return "", err
+	}
+	if spelled = strings.TrimSpace(b.String()); len(spelled) > MaxStreamBytes {
+		return "", streamTooLong(len(spelled))
+	}
+	return spelled, nil
+}
+
+func streamTooLong(n int) error {
+	return fmt.Errorf("it has %d bytes, and may have %d", n, MaxStreamBytes)
+}
+
+func (s *Stream) check() error {
+	switch tokens, dot := strings.CutSuffix(s.Prefix, "."); {
+	case len(s.Subjects) == 0 || len(s.Subjects) > MaxSubjects:
+		return fmt.Errorf("it has %d subjects, not 1 to %d", len(s.Subjects), MaxSubjects)
+	case s.Prefix != "" && (!dot || !nats.ValidSubject(tokens)):
+		return fmt.Errorf("prefix %q is not a subject with a dot behind it", clip(s.Prefix))
+	case s.Retention != RetainToLimits && s.Retention != RetainInterest && s.Retention != RetainWork:
+		return fmt.Errorf("retention %q is neither %s nor %s", clip(string(s.Retention)), RetainInterest, RetainWork)
+	case min(s.MaxRecords, s.MaxBytes, s.MaxPerSubject, int64(s.MaxRecordBytes), int64(s.MaxQueues), int64(s.DuplicateWindow)) < 0:
+		return errors.New("a limit is negative; 0 is none")
+	}
+	for i, subject := range s.Subjects {
+		if !nats.ValidFilter(subject) {
+			return fmt.Errorf("%q is no subject", clip(subject))
+		}
+		for _, other := range s.Subjects[:i] {
+			if nats.Overlap(subject, other) {
+				return fmt.Errorf("subject %q overlaps with %q", clip(subject), clip(other))
+			}
+		}
+	}
+	return nil
+}
+
+// storedStream reads what was accepted once; nil where it binds nothing.
+func storedStream(value string) *Stream {
+	s := new(Stream)
+	if json.Unmarshal([]byte(value), s) != nil || len(s.Subjects) == 0 {
+		return nil
+	}
+	return s
+}
