@@ -1,0 +1,256 @@
+package stream
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// IdleFor is how long a stream that has nothing to watch keeps its actor after the last request. It is long because the next
+// life may have to read the whole log.
+const IdleFor = 5 * time.Minute
+
+const (
+	effectTime = 10 * time.Second // bounds one try of what the core asks for; it asks again by itself
+	fetchTime  = time.Hour        // a fetch that ends empty costs a Step, and tells nothing
+)
+
+// shell is one life of a stream.
+type shell struct {
+	p        Ports
+	core     *stream.Core
+	settings stream.Settings // that the core has, or gets with the inbox
+	inbox    []stream.Input
+	running  bool // a job works on the core
+	owner    atomic.Uint32
+	post     func(any)
+
+	lastReq stream.ReqID
+	askers  map[stream.ReqID]asker
+	tickets map[uint64]stream.ReqID
+
+	loan    loan
+	fetched bool   // the inbox has what the loan is about
+	unfetch func() // ends the wait of the newest fetch
+
+	alarm  actors.Alarm
+	idle   bool      // as the core said last
+	asked  time.Time // the newest request, or the start
+	naps   bool      // a timer will look whether it is time to sleep
+	queues int       // what Count was told in all
+}
+
+// Who closes the core when the life ends: a job that is still running, else the shell.
+const (
+	ownedByShell uint32 = iota
+	ownedByJob
+	leftToJob
+)
+
+type asker struct {
+	actors.Asker
+	ticket uint64
+}
+
+// stepped is the end of a job.
+type stepped struct{ effects stream.Effects }
+
+// slept says that the stream may have been idle for long enough.
+type slept struct{}
+
+// Receive implements actors.Actor.
+func (s *shell) Receive(c actors.Context, m any) {
+	switch m := m.(type) {
+	case actors.Started:
+		s.start(c)
+	case Request:
+		s.request(c, m)
+	case GiveUp:
+		s.giveUp(c, m.Ticket)
+	case Reconfigured:
+		s.reconfigure(c)
+	case stream.Tick:
+		s.alarm.Rang()
+		s.take(c, m)
+	case stream.Fetched:
+		s.fetched = true
+		s.take(c, m)
+	case stream.Input:
+		s.take(c, m)
+	case stepped:
+		s.finish(c, m.effects)
+	case slept:
+		s.naps = false
+		s.rest(c)
+	case Over:
+		c.Stop(nil)
+	case actors.Stopping:
+		s.end()
+	default:
+		c.Unknown(m)
+	}
+}
+
+func (s *shell) start(c actors.Context) {
+	if s.p.Load == nil {
+		c.Stop(nil)
+		return
+	}
+	s.post, s.asked, s.settings = c.Post(), c.Now(), s.p.Settings()
+	s.askers, s.tickets = map[stream.ReqID]asker{}, map[uint64]stream.ReqID{}
+	s.core = stream.New(stream.Config{Name: s.p.Name, Settings: s.settings, Cache: s.p.Cache})
+	s.take(c, stream.Tick{})
+}
+
+func (s *shell) request(c actors.Context, r Request) {
+	s.configure() // who has changed the topic finds the change here, whether Reconfigured has come or not
+	s.lastReq++
+	s.asked = c.Now()
+	s.askers[s.lastReq] = asker{c.Asker(), r.Ticket}
+	if r.Ticket != 0 {
+		s.tickets[r.Ticket] = s.lastReq
+	}
+	s.take(c, stream.Request{Req: s.lastReq, Body: r.Body, Deadline: r.Deadline, View: s.p.View()})
+}
+
+func (s *shell) giveUp(c actors.Context, ticket uint64) {
+	if req, ok := s.tickets[ticket]; ok {
+		s.take(c, stream.Cancel{Req: req})
+	}
+}
+
+func (s *shell) reconfigure(c actors.Context) {
+	s.configure()
+	s.run(c)
+}
+
+func (s *shell) configure() {
+	if now := s.p.Settings(); now != s.settings {
+		s.settings = now
+		s.inbox = append(s.inbox, stream.Configure{Settings: now})
+	}
+}
+
+func (s *shell) take(c actors.Context, in stream.Input) {
+	s.inbox = append(s.inbox, in)
+	s.run(c)
+}
+
+// run gives all that waits to a job, unless one is running.
+func (s *shell) run(c actors.Context) {
+	if s.running || len(s.inbox) == 0 {
+		return
+	}
+	core, inputs, now, release := s.core, s.inbox, c.Now(), func() {}
+	if s.fetched {
+		release = s.loan.take()
+	}
+	s.running, s.fetched, s.inbox = true, false, nil
+	s.owner.Store(ownedByJob)
+	c.Go(func() any {
+		crashed := true
+		defer func() {
+			release()
+			if crashed { // the life gets no Stopping
+				s.loan.end()
+			}
+			if crashed || !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
+				core.Close()
+			}
+		}()
+		e := core.Step(now, inputs...)
+		crashed = false
+		return stepped{e}
+	})
+}
+
+// finish carries out what a job has decided, and starts the next one.
+func (s *shell) finish(c actors.Context, e stream.Effects) {
+	s.running = false
+	s.count(e.Counts) // whoever gets a reply finds its effect in the metrics
+	if e.Stop == nil {
+		s.act(e, c.Now())
+	}
+	for _, r := range e.Replies {
+		a := s.askers[r.Req]
+		delete(s.askers, r.Req)
+		delete(s.tickets, a.ticket)
+		c.ReplyTo(a.Asker, r.Answer)
+	}
+	if e.Stop != nil {
+		c.Stop(e.Stop)
+		return
+	}
+	s.alarm.Set(c, e.Wake, stream.Tick{})
+	s.idle = e.Idle
+	s.run(c)
+	s.rest(c)
+}
+
+// act begins what comes back as input.
+func (s *shell) act(e stream.Effects, now time.Time) {
+	post, view, deadline := s.post, s.p.View, now.Add(effectTime)
+	for _, a := range e.Appends {
+		token := a.Token
+		s.p.Append(a.Frame, a.ExpectEnd, deadline, func(base record.Offset, err error) {
+			post(stream.Appended{Token: token, Base: base, Err: err})
+		})
+	}
+	if e.Load {
+		s.p.Load(deadline, func(rows []state.StateRow, err error) { post(stream.Loaded{Rows: rows, View: view(), Err: err}) })
+	}
+	if e.Save != nil {
+		s.p.Save(*e.Save, deadline, func(err error) { post(stream.Saved{Err: err}) })
+	}
+	if e.Fetch != nil {
+		s.unfetch = s.p.Fetch(*e.Fetch, now.Add(fetchTime), func(batches [][]byte, release func(), err error) {
+			s.loan.hold(release)
+			post(stream.Fetched{Batches: batches, View: view(), Err: err})
+		})
+	}
+	if e.Trim > 0 {
+		s.p.Trim(e.Trim, deadline, func(err error) { post(stream.Trimmed{Err: err}) })
+	}
+	for _, b := range e.Buries {
+		token := b.Token
+		s.p.Bury(b, deadline, func(err error) { post(stream.Buried{Token: token, Err: err}) })
+	}
+}
+
+func (s *shell) count(n stream.Counts) {
+	if s.queues += n.Queues; s.p.Count != nil && n != (stream.Counts{}) {
+		s.p.Count(n)
+	}
+}
+
+// rest ends the activation where it has been idle for long enough. Whoever asks in this moment is refused, and finds the next.
+func (s *shell) rest(c actors.Context) {
+	if !s.idle || s.running || s.naps {
+		return
+	}
+	if left := s.asked.Add(IdleFor).Sub(c.Now()); left > 0 {
+		s.naps = true
+		c.After(left, slept{})
+		return
+	}
+	c.Stop(nil)
+}
+
+// end gives the core up. With a job still running, that closes it.
+func (s *shell) end() {
+	if s.core == nil {
+		return
+	}
+	s.count(stream.Counts{Queues: -s.queues})
+	s.loan.end()
+	if s.unfetch != nil {
+		s.unfetch()
+	}
+	if !s.owner.CompareAndSwap(ownedByJob, leftToJob) {
+		s.core.Close()
+	}
+}
