@@ -16,6 +16,8 @@ type Metadata interface {
 	Cluster(who Who) Cluster
 	// Topics returns all topics, ascending by name.
 	Topics(who Who) []Topic
+	// MetadataVersion is another number whenever Topics may return something else. It is cheap, and nobody's secret.
+	MetadataVersion() uint64
 	// Topic finds one topic. Errors: fault.UnknownTopicOrPartition for a name, fault.UnknownTopicID for an id.
 	Topic(who Who, t TopicRef) (Topic, error)
 	// Leader is who leads a partition; not Known where there is no such partition either.
@@ -75,6 +77,9 @@ func (c Catalog) Topics(Who) []Topic {
 	}
 	return out
 }
+
+// MetadataVersion implements Metadata.
+func (c Catalog) MetadataVersion() uint64 { return c.Table().Version }
 
 // Topic implements Metadata.
 func (c Catalog) Topic(_ Who, ref TopicRef) (Topic, error) {

@@ -1,0 +1,152 @@
+package jetstream
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	js "github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// streamView is a partition as a stream, at one version of the metadata. It is immutable.
+type streamView struct {
+	name      string
+	topic     broker.Topic
+	partition record.Partition
+	prefix    string         // what keys leave out of subjects
+	config    *config.Stream // never nil: the zero one where no subjects are bound
+	client    clientSettings
+}
+
+// clientSettings is what a client has set on a stream and the engine has no use for: config.Stream.Client.
+type clientSettings struct {
+	Description    string                  `json:"description,omitempty"`
+	Metadata       map[string]string       `json:"metadata,omitempty"`
+	Storage        js.StorageType          `json:"storage,omitempty"`
+	Compression    js.StoreCompression     `json:"compression,omitempty"`
+	PersistMode    js.PersistModeType      `json:"persist_mode,omitempty"`
+	Replicas       int                     `json:"num_replicas,omitempty"` // as it was asked for
+	FirstSeq       uint64                  `json:"first_seq,omitempty"`
+	NoAck          bool                    `json:"no_ack,omitempty"`
+	AllowDirect    bool                    `json:"allow_direct,omitempty"`
+	MirrorDirect   bool                    `json:"mirror_direct,omitempty"`
+	ConsumerLimits js.StreamConsumerLimits `json:"consumer_limits,omitzero"`
+}
+
+// partitionMark stands between a topic and a partition in the name of a stream. No topic has it in its name.
+const partitionMark = "~"
+
+// streamName is the name of a topic of one partition as a stream. Topics whose names would collide are refused when they are made.
+func streamName(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
+
+func newView(t broker.Topic) *streamView {
+	st := &streamView{name: streamName(t.Name), topic: t, config: t.Config.Stream}
+	if st.config == nil {
+		st.prefix, st.config, st.client.AllowDirect = t.Name+".", &config.Stream{}, true
+		return st
+	}
+	st.prefix = st.config.Prefix
+	// Whoever sets the topic key by hand may put anything there. What cannot be read counts as not set.
+	_ = json.Unmarshal(st.config.Client, &st.client)
+	return st
+}
+
+// bound reports whether the stream has subjects to publish to.
+func (st *streamView) bound() bool { return st.topic.Config.Stream != nil }
+
+// part is a partition of the same topic, which has several.
+func (st *streamView) part(p int) *streamView {
+	other := *st
+	other.name, other.partition = st.name+partitionMark+strconv.Itoa(p), record.Partition(p)
+	return &other
+}
+
+// at addresses this life of the stream.
+func (st *streamView) at(who caller.Who, deadline time.Time) broker.At {
+	return broker.At{Who: who, Topic: st.topic.Name, TopicID: st.topic.ID, Partition: st.partition, Deadline: deadline}
+}
+
+// cluster tells where the stream lives.
+func (s *Service) cluster(who caller.Who, st *streamView) *js.ClusterInfo {
+	c := s.port.Cluster(who)
+	info := &js.ClusterInfo{Name: c.ID}
+	lead := s.port.Leader(who, broker.TopicRef{ID: st.topic.ID}, st.partition)
+	if lead.Known {
+		info.Leader = MemberName(lead.Member)
+	}
+	for _, replica := range st.topic.Partitions[st.partition].Replicas {
+		if lead.Known && replica.Member == lead.Member {
+			continue
+		}
+		peer := &js.PeerInfo{Name: MemberName(replica.Member), Peer: strconv.Itoa(int(replica.Member))}
+		for _, m := range c.Members {
+			peer.Offline = peer.Offline || m.ID == replica.Member && m.Away
+		}
+		peer.Current = !peer.Offline && (lead.InSync == nil || slices.Contains(lead.InSync, replica.Member))
+		info.Replicas = append(info.Replicas, peer)
+	}
+	return info
+}
+
+// MemberName is what clients are told that a member is called.
+func MemberName(id record.MemberID) string { return "millstream-" + strconv.Itoa(int(id)) }
+
+// catalog is the topics that are not internal, at one version of the metadata. It is immutable, and the same for all
+// clients: who may do what is decided behind the port.
+type catalog struct {
+	version uint64
+	byName  map[string]*streamView // of a topic with several partitions: the name without a partition
+}
+
+// current returns the catalog of the newest metadata. It costs two loads unless that has changed.
+func (s *Service) current() *catalog {
+	if c := s.catalog.Load(); c != nil && c.version == s.port.MetadataVersion() {
+		return c
+	}
+	s.rebuilding.Lock()
+	defer s.rebuilding.Unlock()
+	// The version is read before the topics: a change between both makes one rebuild too many, never one too few.
+	old, version := s.catalog.Load(), s.port.MetadataVersion()
+	if old == nil {
+		old = &catalog{}
+	} else if old.version == version {
+		return old
+	}
+	c := &catalog{version: version, byName: make(map[string]*streamView, len(old.byName))}
+	for _, t := range s.port.Topics(caller.Local("nats")) {
+		if t.Internal {
+			continue
+		}
+		st := old.byName[streamName(t.Name)]
+		if st == nil || st.topic.Config != t.Config { // a topic that changes is copied, its configuration with it
+			st = newView(t)
+		}
+		c.byName[st.name] = st
+	}
+	s.catalog.Store(c)
+	return c
+}
+
+// lookup finds a stream by its name. Error: errStreamNotFound.
+func (s *Service) lookup(name string) (*streamView, error) {
+	topic, number, numbered := strings.Cut(name, partitionMark)
+	st := s.current().byName[topic]
+	if st == nil || numbered != (len(st.topic.Partitions) > 1) {
+		return nil, errStreamNotFound
+	}
+	if !numbered {
+		return st, nil
+	}
+	p, err := strconv.Atoi(number)
+	if err != nil || p < 0 || p >= len(st.topic.Partitions) || strconv.Itoa(p) != number {
+		return nil, errStreamNotFound
+	}
+	return st.part(p), nil
+}

@@ -1,0 +1,14 @@
+// Package jetstream speaks the JetStream API for a member: it is the router.Service behind the NATS door.
+//
+//	publish to a stream's subject → one batch for each socket read → Port.Produce or Streams.Publish → {"stream","seq"}
+//	$JS.API.>                     → one goroutine for each request  → intents of the port            → JSON
+//	$JS.ACK.>, $JS.FC.>, pulls    → consumers                       → Streams.Take and Settle        → messages
+//
+// A stream is one partition, a sequence is an offset + 1, and a subject is the stream's prefix and a record's key.
+//
+// Invariants: a publish is acknowledged only when it is committed. Publishes of one connection to one stream are appended
+// in their order. A request sees the earlier publishes of its connection. What JetStream has and the engine has not is
+// refused by name. What is under way is bounded for each connection and for the member, and the reader waits for room.
+//
+// It must only translate: what a stream keeps and what a consumer delivers is decided behind the port.
+package jetstream

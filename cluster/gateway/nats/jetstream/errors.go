@@ -1,0 +1,82 @@
+package jetstream
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// apiError is a refusal in JetStream's terms. Clients compare ErrCode, and some the description. It is immutable.
+type apiError struct {
+	Code        int    `json:"code"`
+	ErrCode     int    `json:"err_code"`
+	Description string `json:"description"`
+}
+
+// Error implements error.
+func (e *apiError) Error() string { return e.Description }
+
+// saying is the same refusal in other words.
+func (e *apiError) saying(format string, args ...any) *apiError {
+	return &apiError{e.Code, e.ErrCode, fmt.Sprintf(format, args...)}
+}
+
+// The refusals that are not a consumer's alone, with JetStream's numbers and words. Those without words get them from saying.
+var (
+	errBadRequest       = &apiError{400, 10003, "bad request"}
+	errUnavailable      = &apiError{503, 10008, "JetStream system temporarily unavailable"}
+	errConsumerNotFound = &apiError{404, 10014, "consumer not found"}
+	errNoResources      = &apiError{503, 10023, "insufficient resources"}
+	errInvalidJSON      = &apiError{400, 10025, "invalid JSON"}
+	errNoMessage        = &apiError{404, 10037, "no message found"}
+	errNotEmpty         = &apiError{400, 10038, "expected an empty request payload"}
+	errNoStorage        = &apiError{500, 10047, "insufficient storage resources available"}
+	errGeneral          = &apiError{500, 10051, ""}
+	errTooLarge         = &apiError{400, 10054, "message size exceeds maximum allowed"}
+	errStreamMismatch   = &apiError{400, 10056, "stream name in subject does not match request"}
+	errStreamNotFound   = &apiError{404, 10059, "stream not found"}
+	errSubjectsOverlap  = &apiError{400, 10065, "subjects overlap with an existing stream"}
+	errSealed           = &apiError{400, 10109, "invalid operation on sealed stream"}
+	errNegativeReplicas = &apiError{400, 10133, "replicas count cannot be negative"}
+	errConsumerExists   = &apiError{400, 10148, "consumer already exists"}
+	errPedantic         = &apiError{400, 10157, ""}
+	errTooManyRequests  = &apiError{429, 10167, "too many requests"}
+	errRequiredLevel    = &apiError{412, 10185, "JetStream minimum api level required"}
+)
+
+// errorOf translates what the engine has refused. What JetStream has no code for gets that of otherwise, and the engine's words.
+func errorOf(err error, otherwise *apiError) *apiError {
+	var own *apiError
+	if errors.As(err, &own) {
+		return own
+	}
+	switch code := fault.CodeOf(err); code {
+	case fault.UnknownTopicOrPartition, fault.UnknownTopicID, fault.InconsistentTopicID:
+		return errStreamNotFound
+	case fault.UnknownQueue:
+		return errConsumerNotFound
+	case fault.QueueAlreadyExists:
+		return errConsumerExists
+	case fault.RecordNotFound:
+		return errNoMessage
+	case fault.SubjectsOverlap:
+		return errSubjectsOverlap
+	case fault.RecordTooLarge, fault.RecordListTooLarge:
+		return errTooLarge
+	case fault.DiskFull:
+		return errNoStorage
+	case fault.ThrottlingQuotaExceeded:
+		return errTooManyRequests.saying("%s: %v", errTooManyRequests.Description, err)
+	default:
+		if family := code.Family(); family == fault.FamilyPlace || family == fault.FamilyWait {
+			return errUnavailable.saying("%s: %v", errUnavailable.Description, err)
+		}
+	}
+	return otherwise.saying("%v", err)
+}
+
+// unknownAPI refuses a subject of the API that is not served; op is what follows apiPrefix.
+func unknownAPI(op string) *apiError {
+	return errBadRequest.saying("%s%.200s is not supported by Millstream", apiPrefix, op)
+}

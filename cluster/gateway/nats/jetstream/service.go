@@ -1,0 +1,139 @@
+package jetstream
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+)
+
+// Port is what the service asks of a member. It must find leaders by itself.
+type Port interface {
+	broker.Port
+	broker.Streams
+}
+
+// Options are the settings of a Service. The zero value is usable.
+type Options struct {
+	Logger *slog.Logger     // nil: nothing is logged
+	Now    func() time.Time // nil: time.Now
+}
+
+// APILevel is the newest level of the JetStream API that a request may ask for.
+const APILevel = 4
+
+// patience is how long the engine is given for a request or a publish. Clients give up after five seconds, unless told
+// otherwise.
+const patience = 10 * time.Second
+
+// Requests of the API that may be under way at one time. Each has a goroutine, and an answer of up to some MiB.
+const (
+	mostRequests          = 256
+	mostRequestsOfSession = 32
+)
+
+// Service is JetStream on one member. It is safe for concurrent use.
+type Service struct {
+	port   Port
+	sender router.Sender
+	log    *slog.Logger
+	now    func() time.Time
+
+	consumers *consumers
+
+	catalog    atomic.Pointer[catalog]
+	rebuilding sync.Mutex // one at a time makes the next catalog
+
+	requests       *budget.Bytes // counts requests, not bytes
+	asked, refused atomic.Uint64 // requests of the API so far
+
+	mu      sync.RWMutex  // orders spawn and Close
+	closing chan struct{} // closed by Close
+	work    sync.WaitGroup
+}
+
+var _ router.Service = (*Service)(nil)
+
+// New makes the service of a member. It starts nothing.
+func New(port Port, sender router.Sender, o Options) *Service {
+	s := &Service{
+		port: port, sender: sender, log: o.Logger, now: o.Now,
+		requests: budget.New(mostRequests), closing: make(chan struct{}),
+	}
+	if s.log == nil {
+		s.log = slog.New(slog.DiscardHandler)
+	}
+	if s.now == nil {
+		s.now = time.Now
+	}
+	s.consumers = newConsumers(s)
+	return s
+}
+
+// Open implements router.Service.
+func (s *Service) Open(c router.Client) router.Session {
+	return &session{s: s, client: c, who: c.Who(), requests: budget.New(mostRequestsOfSession)}
+}
+
+// Close implements router.Service. It returns when no goroutine of the service is left, and may be called again.
+func (s *Service) Close() {
+	s.mu.Lock()
+	first := !s.closed()
+	if first {
+		close(s.closing)
+	}
+	s.mu.Unlock()
+	if first {
+		s.consumers.close()
+	}
+	s.work.Wait()
+}
+
+func (s *Service) closed() bool {
+	select {
+	case <-s.closing:
+		return true
+	default:
+		return false
+	}
+}
+
+// spawn runs f on a goroutine that Close waits for. It reports false, and runs nothing, once the service closes.
+func (s *Service) spawn(f func()) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.closed() {
+		return false
+	}
+	s.work.Go(f)
+	return true
+}
+
+// deadline is until when the engine may work on what is asked now.
+func (s *Service) deadline() time.Time { return s.now().Add(patience) }
+
+// await turns an intent of the port into a blocking call. It ends early when the service closes.
+func await[A any](s *Service, ask func(done func(A, error))) (A, error) {
+	type result struct {
+		answer A
+		err    error
+	}
+	results := make(chan result, 1)
+	ask(func(a A, err error) { results <- result{a, err} })
+	select {
+	case r := <-results:
+		return r.answer, r.err
+	case <-s.closing:
+		var none A
+		return none, errUnavailable
+	}
+}
+
+// call is await for an intent of broker.Streams.
+func call[Q, A any](r *request, st *streamView, intent func(broker.At, Q, func(A, error)), q Q) (A, error) {
+	return await(r.s, func(done func(A, error)) { intent(st.at(r.who, r.s.deadline()), q, done) })
+}
