@@ -19,6 +19,7 @@ type Cluster struct {
 	Dirs    [3]string
 	Link    [3]string // where each listens for the others
 	Kafka   [3]string
+	NATS    [3]string   // empty unless the test names addresses
 	Options []string    // that all members get beside those
 	Through [3][]string // the program that runs a member, with its words before those of the member; none: it runs by itself
 	Servers [3]*Server
@@ -73,6 +74,9 @@ func (c *Cluster) TryMember(i int, dir string) (*Server, error) {
 	options := append([]string{
 		"--join", strings.Join(c.Link[:], ","), "--link-listen", c.Link[i], "--kafka-listen", c.Kafka[i],
 	}, c.Options...)
+	if c.NATS[i] != "" {
+		options = append(options, "--nats-listen", c.NATS[i])
+	}
 	return TryProgram(c.t, command(c.t, c.Through[i], dir, options))
 }
 

@@ -1,0 +1,58 @@
+package nats
+
+import (
+	"errors"
+	"os"
+	"sync"
+	"testing"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	harness.Remove()
+	os.Exit(code)
+}
+
+// members is one member or a cluster of three, each on its directory and with its NATS address for good.
+type members struct {
+	addresses []string
+	dirs      []string
+	servers   []*harness.Server
+	try       func(i int) (*harness.Server, error)
+}
+
+func newMembers(t *testing.T, n int) *members {
+	m := &members{servers: make([]*harness.Server, n)}
+	for range n {
+		m.addresses = append(m.addresses, harness.FreeAddress(t))
+	}
+	if n == 1 {
+		m.dirs = []string{t.TempDir()}
+		m.try = func(int) (*harness.Server, error) {
+			return harness.TryServer(t, m.dirs[0], "--nats-listen", m.addresses[0])
+		}
+		return m
+	}
+	c := harness.NewCluster(t)
+	c.NATS, m.dirs = [3]string(m.addresses), c.Dirs[:]
+	m.try = func(i int) (*harness.Server, error) { return c.TryMember(i, c.Dirs[i]) }
+	return m
+}
+
+func (m *members) start(i int) (err error) {
+	m.servers[i], err = m.try(i)
+	return err
+}
+
+// found starts all side by side: none of a cluster is ready alone.
+func (m *members) found() error {
+	var starting sync.WaitGroup
+	errs := make([]error, len(m.servers))
+	for i := range errs {
+		starting.Go(func() { errs[i] = m.start(i) })
+	}
+	starting.Wait()
+	return errors.Join(errs...)
+}

@@ -1,0 +1,120 @@
+package nats
+
+import (
+	"bytes"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+var (
+	runSuite    = flag.Bool("suite", false, "run nats.go's own tests of JetStream against members; building them needs modules from the network")
+	suiteBinary = flag.String("suite-binary", "", "those tests, where they are built already")
+)
+
+// Goal: nats.go's tests of JetStream pass against members, but for those that testdata/left_out.txt names. Method: they are built
+// from the module cache as they are. Each runs in a process of its own, and gets its servers from a tester that starts members.
+func TestSuite(t *testing.T) {
+	folder, binary := buildSuite(t)
+	listed, err := exec.Command(binary, "-test.list", "^Test").Output()
+	names := strings.Fields(string(listed))
+	if err != nil || len(names) < 150 {
+		t.Fatalf("%d tests are listed: %v", len(names), err)
+	}
+	leftOut := readLeftOut(t, names)
+	harness.Binary(t)
+	for _, name := range names {
+		if slices.Contains(leftOut, name) {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			home := newMembers(t, 1)
+			if err := home.found(); err != nil {
+				t.Fatal(err)
+			}
+			tester := serveTester(t, home.addresses[0])
+			test := exec.CommandContext(t.Context(), binary, "-test.v", "-test.timeout", "4m", "-test.run", "^"+name+"$",
+				"-test.skip", pattern(leftOut))
+			test.Dir, test.Env = folder, append(os.Environ(), "TESTER_NATS_URL=nats://"+home.addresses[0])
+			// Its TestMain ends without a status of its own.
+			switch out, err := test.CombinedOutput(); {
+			case err == nil && bytes.Contains(out, []byte("--- SKIP: "+name+" ")):
+				t.Skipf("it skips itself:\n%s", out)
+			case err != nil || !bytes.Contains(out, []byte("--- PASS: "+name+" ")):
+				t.Errorf("%v:\n%s\nthe last members logged:\n%s", err, tail(passed.ReplaceAllString(string(out), ""), 6000), tail(tester.logs(), 2000))
+			}
+		})
+	}
+}
+
+var passed = regexp.MustCompile(`(?m)^\s*--- PASS.*\n`)
+
+func tail(s string, n int) string { return s[max(0, len(s)-n):] }
+
+// buildSuite builds the tests with the modules that nats.go names for them, or skips.
+func buildSuite(t *testing.T) (folder, binary string) {
+	if !*runSuite && *suiteBinary == "" {
+		t.Skip("only with -suite")
+	}
+	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/nats-io/nats.go").Output()
+	if err != nil {
+		t.Fatalf("find nats.go in the module cache: %v", err)
+	}
+	module, work := strings.TrimSpace(string(out)), t.TempDir()
+	folder, binary = filepath.Join(module, "jetstream", "test"), filepath.Join(work, "jetstream.test")
+	if *suiteBinary != "" {
+		return folder, *suiteBinary
+	}
+	in := func(words ...string) ([]byte, error) {
+		cmd := exec.CommandContext(t.Context(), "go", append(words, "-modfile", filepath.Join(module, "go_test.mod"))...)
+		cmd.Dir = folder
+		return cmd.CombinedOutput()
+	}
+	if out, err := in("mod", "download"); err != nil {
+		t.Skipf("the modules of nats.go's tests cannot be had here: %v\n%s", err, tail(string(out), 1000))
+	}
+	if out, err := in("test", "-c", "-vet=off", "-ldflags=-w", "-o", binary); err != nil {
+		t.Fatalf("build nats.go's tests: %v\n%s", err, out)
+	}
+	return folder, binary
+}
+
+// readLeftOut returns the names of tests and subtests that do not run. Each stands under its reason, and is of the suite.
+func readLeftOut(t *testing.T, names []string) (leftOut []string) {
+	text, err := os.ReadFile("testdata/left_out.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for group := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
+		if !strings.HasPrefix(group, "# ") {
+			t.Fatalf("no reason stands above %q", group)
+		}
+		for name := range strings.SplitSeq(group, "\n") {
+			if strings.HasPrefix(name, "#") {
+				continue
+			}
+			if top, _, _ := strings.Cut(name, "/"); !slices.Contains(names, top) {
+				t.Fatalf("%s is left out, and the suite has no such test", name)
+			}
+			leftOut = append(leftOut, name)
+		}
+	}
+	return leftOut
+}
+
+// pattern matches exactly these tests, as go test reads it.
+func pattern(names []string) string {
+	var each []string
+	for _, name := range names {
+		each = append(each, "^"+strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^")+"$")
+	}
+	return strings.Join(each, "|")
+}
