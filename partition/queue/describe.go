@@ -1,0 +1,70 @@
+package queue
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// MostOldest bounds Description.Oldest.
+const MostOldest = 10_000
+
+// Hold returns why Take would hand out nothing, or NotHeld. The queue knows nothing of transactions: where it says HeldEmpty,
+// the stream may know better.
+func (q *Queue) Hold(now time.Time) Hold {
+	switch {
+	case q.Ready(now):
+		return NotHeld
+	case q.paused(now):
+		return HeldPaused
+	case q.lettersFail():
+		return HeldDeadLetter
+	case q.Pending() > 0 && q.full():
+		return HeldMaxOut
+	case q.delayed.count > 0:
+		return HeldDelayed
+	}
+	return HeldEmpty
+}
+
+func (q *Queue) lettersFail() bool { return q.dying.count > 0 && q.letters.failure != "" }
+
+// Describe tells of the queue, and lists so many of the oldest records that are not done. Name, Waiting and Bound are left
+// to the caller. A queue that could deliver is HeldNoTaker, since who waits would have been served. Config is read-only.
+func (q *Queue) Describe(now time.Time, oldest int) Description {
+	hold := q.Hold(now)
+	d := Description{
+		Config: q.cfg, Created: q.created, Delivered: q.delivered, Floor: q.floor,
+		Pending: q.Pending(), Delayed: q.delayed.count, Out: q.out, Redelivered: q.redelivered, GivenUp: q.givenUp,
+		Hold: cmp.Or(hold, HeldNoTaker), Oldest: q.oldest(min(oldest, MostOldest)),
+	}
+	switch {
+	case hold == HeldPaused:
+		d.Detail = "until " + q.cfg.PausedUntil.UTC().Format(time.RFC3339)
+	case q.lettersFail():
+		d.Hold, d.Detail = HeldDeadLetter, q.letters.failure
+	case hold == HeldDelayed && !q.stuckUntil.IsZero():
+		d.Detail = fmt.Sprintf("%d records are delayed, which is the limit; the queue looks no further until one is due", MostDelayed)
+	}
+	return d
+}
+
+func (q *Queue) oldest(limit int) (list []Out) {
+	notes := q.dying.appendFirst(q.delayed.appendFirst(q.plain.appendFirst(nil, limit), limit), limit)
+	slices.SortFunc(notes, func(a, b *note) int { return cmp.Compare(a.offset, b.offset) })
+	for _, n := range notes[:max(min(limit, len(notes)), 0)] {
+		o := Out{Offset: n.offset, Count: int(n.count)}
+		if n.count > 0 {
+			o.Since = time.Unix(0, n.since)
+		}
+		if n.due != 0 {
+			o.Due = time.Unix(0, n.due)
+		}
+		if n.state == held {
+			o.Holder = n.words
+		}
+		list = append(list, o)
+	}
+	return list
+}

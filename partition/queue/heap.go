@@ -1,0 +1,62 @@
+package queue
+
+// heap has its least note on top: by offset, or by due time and then offset. Notes know their place in it.
+type heap struct {
+	notes []*note
+	byDue bool
+}
+
+// roomyHeap is the capacity above which an empty heap gives its memory back.
+const roomyHeap = 4096
+
+func (h *heap) top() *note {
+	if len(h.notes) == 0 {
+		return nil
+	}
+	return h.notes[0]
+}
+
+func (h *heap) push(n *note) {
+	h.notes = append(h.notes, n)
+	h.place(n, len(h.notes)-1)
+}
+
+func (h *heap) remove(n *note) {
+	end := len(h.notes) - 1
+	last := h.notes[end]
+	h.notes[end] = nil
+	h.notes = h.notes[:end]
+	if last != n {
+		h.place(last, int(n.at))
+	} else if end == 0 && cap(h.notes) > roomyHeap {
+		h.notes = nil
+	}
+}
+
+// place puts a note into the hole at i, which it first moves to where the note belongs.
+func (h *heap) place(n *note, i int) {
+	for i > 0 && h.less(n, h.notes[(i-1)/2]) {
+		h.set(i, h.notes[(i-1)/2])
+		i = (i - 1) / 2
+	}
+	for child := 2*i + 1; child < len(h.notes); child = 2*i + 1 {
+		if child+1 < len(h.notes) && h.less(h.notes[child+1], h.notes[child]) {
+			child++
+		}
+		if !h.less(h.notes[child], n) {
+			break
+		}
+		h.set(i, h.notes[child])
+		i = child
+	}
+	h.set(i, n)
+}
+
+func (h *heap) set(i int, n *note) { h.notes[i], n.at = n, int32(i) }
+
+func (h *heap) less(a, b *note) bool {
+	if h.byDue && a.due != b.due {
+		return a.due < b.due
+	}
+	return a.offset < b.offset
+}

@@ -1,0 +1,183 @@
+package queue
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// pageNotes is the most notes of a page. Two neighbours never both have a quarter of it or less, so few records that stay out
+// for long need few rows, however far apart they lie.
+const pageNotes = 512
+
+// ledger is notes in the order of their offsets.
+type ledger struct {
+	book  *book
+	kind  byte
+	pages []*page // none is empty
+	count int
+}
+
+// page is a run of notes, and one row.
+type page struct {
+	ledger *ledger
+	id     int
+	notes  []*note
+}
+
+// book gives pages their numbers, and knows which rows are behind. Numbers are used again, so a busy queue writes the same
+// few keys.
+type book struct {
+	slots []slot
+	free  []int
+	dirty []int
+}
+
+type slot struct {
+	page         *page
+	dirty, saved bool
+}
+
+func (b *book) open(l *ledger) *page {
+	p := &page{ledger: l, id: len(b.slots)}
+	if last := len(b.free) - 1; last >= 0 {
+		p.id, b.free = b.free[last], b.free[:last]
+	} else {
+		b.slots = append(b.slots, slot{})
+	}
+	b.slots[p.id].page = p
+	b.touch(p.id)
+	return p
+}
+
+func (b *book) close(p *page) {
+	b.slots[p.id].page = nil
+	b.free = append(b.free, p.id)
+	b.touch(p.id)
+}
+
+func (b *book) touch(id int) {
+	if s := &b.slots[id]; !s.dirty {
+		s.dirty, b.dirty = true, append(b.dirty, id)
+	}
+}
+
+func (l *ledger) first() *note {
+	if len(l.pages) == 0 {
+		return nil
+	}
+	return l.pages[0].notes[0]
+}
+
+// notes returns all in a slice of their own, so the ledger may change while the caller walks it.
+func (l *ledger) notes() []*note { return l.appendFirst(nil, l.count) }
+
+func (l *ledger) appendFirst(to []*note, n int) []*note {
+	for _, p := range l.pages {
+		if n <= 0 {
+			break
+		}
+		to = append(to, p.notes[:min(n, len(p.notes))]...)
+		n -= len(p.notes)
+	}
+	return to
+}
+
+// pageOf returns the index of the page where an offset is or belongs.
+func (l *ledger) pageOf(offset record.Offset) int {
+	return sort.Search(len(l.pages)-1, func(i int) bool { return l.pages[i+1].notes[0].offset > offset })
+}
+
+// search returns the index where an offset is or belongs. Most are at one of the ends.
+func (p *page) search(offset record.Offset) int {
+	switch {
+	case offset <= p.notes[0].offset:
+		return 0
+	case offset > p.notes[len(p.notes)-1].offset:
+		return len(p.notes)
+	}
+	return sort.Search(len(p.notes), func(i int) bool { return p.notes[i].offset >= offset })
+}
+
+func (l *ledger) find(offset record.Offset) *note {
+	if len(l.pages) == 0 {
+		return nil
+	}
+	p := l.pages[l.pageOf(offset)]
+	if i := p.search(offset); i < len(p.notes) && p.notes[i].offset == offset {
+		return p.notes[i]
+	}
+	return nil
+}
+
+func (l *ledger) insert(n *note) {
+	l.count++
+	if len(l.pages) == 0 {
+		l.addPage(0, n)
+		return
+	}
+	at := l.pageOf(n.offset)
+	p := l.pages[at]
+	i := p.search(n.offset)
+	if i == pageNotes && at == len(l.pages)-1 {
+		l.addPage(at+1, n)
+		return
+	}
+	p.notes, n.page = slices.Insert(p.notes, i, n), p
+	l.book.touch(p.id)
+	if len(p.notes) > pageNotes {
+		l.addPage(at+1, p.notes[pageNotes/2:]...)
+		p.notes = slices.Delete(p.notes, pageNotes/2, len(p.notes))
+	}
+}
+
+func (l *ledger) addPage(at int, notes ...*note) {
+	p := l.book.open(l)
+	p.adopt(notes)
+	l.pages = slices.Insert(l.pages, at, p)
+}
+
+func (p *page) adopt(notes []*note) {
+	for _, n := range notes {
+		n.page = p
+	}
+	p.notes = append(p.notes, notes...)
+}
+
+func (l *ledger) remove(n *note) {
+	p := n.page
+	l.count--
+	l.book.touch(p.id)
+	if len(p.notes) == 1 {
+		at := l.pageOf(n.offset)
+		l.dropPage(at)
+		l.join(at - 1)
+		return
+	}
+	if i := p.search(n.offset); i == 0 {
+		p.notes[0], p.notes = nil, p.notes[1:]
+	} else {
+		p.notes = slices.Delete(p.notes, i, i+1)
+	}
+	if len(p.notes) <= pageNotes/4 && len(l.pages) > 1 {
+		at := l.pageOf(p.notes[0].offset)
+		l.join(at)
+		l.join(at - 1)
+	}
+}
+
+// join makes one page of the one at an index and the next, if they are small.
+func (l *ledger) join(at int) {
+	if at < 0 || at+1 >= len(l.pages) || len(l.pages[at].notes)+len(l.pages[at+1].notes) > pageNotes/2 {
+		return
+	}
+	l.pages[at].adopt(l.pages[at+1].notes)
+	l.book.touch(l.pages[at].id)
+	l.dropPage(at + 1)
+}
+
+func (l *ledger) dropPage(at int) {
+	l.book.close(l.pages[at])
+	l.pages = slices.Delete(l.pages, at, at+1)
+}

@@ -1,0 +1,172 @@
+package queue
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// The first bytes of keys. Those of pages and of chosen offsets go on with a number of four bytes.
+const (
+	keyConfig   = 'c'
+	keyChosen   = 'l'
+	keyPage     = 'p'
+	keyPosition = 's'
+)
+
+const (
+	chosenPerRow = 16 << 10
+	mostPages    = 1 << 17 // more than the limits of a queue can fill
+)
+
+// unsaved is what the rows do not have yet, beside pages.
+type unsaved struct {
+	config, chosen bool
+	chosenRows     int       // that exist
+	positions      positions // as their row has them
+}
+
+// positions is the row that changes with every delivery.
+type positions struct {
+	cursor, delivered, floor record.Offset
+	sequence, floorSequence  uint64
+	givenUp                  int64
+}
+
+func (q *Queue) positions() positions {
+	return positions{q.cursor, q.delivered.Next, q.floor.Next, q.delivered.Sequence, q.floor.Sequence, q.givenUp}
+}
+
+// Dirty reports whether Changes may return rows.
+func (q *Queue) Dirty() bool {
+	return !q.cfg.Transient && (q.unsaved.config || q.unsaved.chosen || len(q.book.dirty) > 0 || q.unsaved.positions != q.positions())
+}
+
+// Changes returns the rows that have changed since the last call; none for a transient queue. They must be saved all or none,
+// and after those of the calls before. A key has at most 5 bytes, a value at most 256 KiB. The caller owns them.
+func (q *Queue) Changes() (rows []state.StateRow) {
+	if !q.Dirty() {
+		return nil
+	}
+	u := &q.unsaved
+	if u.config {
+		rows = append(rows, state.StateRow{Key: []byte{keyConfig}, Value: q.encodeConfig()})
+	}
+	if p := q.positions(); u.config || p != u.positions {
+		rows = append(rows, state.StateRow{Key: []byte{keyPosition}, Value: p.encode()})
+	}
+	if u.chosen {
+		n := 0
+		for chosen := range slices.Chunk(q.begin.Chosen, chosenPerRow) {
+			rows = append(rows, state.StateRow{Key: numbered(keyChosen, n), Value: encodeChosen(chosen)})
+			n++
+		}
+		for gone := n; gone < u.chosenRows; gone++ {
+			rows = append(rows, state.StateRow{Key: numbered(keyChosen, gone)})
+		}
+		u.chosenRows = n
+	}
+	for _, id := range q.book.dirty {
+		s := &q.book.slots[id]
+		if s.page != nil {
+			rows = append(rows, state.StateRow{Key: numbered(keyPage, id), Value: s.page.encode()})
+		} else if s.saved {
+			rows = append(rows, state.StateRow{Key: numbered(keyPage, id)})
+		}
+		s.dirty, s.saved = false, s.page != nil
+	}
+	q.book.dirty = q.book.dirty[:0]
+	u.config, u.chosen, u.positions = false, false, q.positions()
+	return rows
+}
+
+// Erase returns, in place of Changes, what deletes all rows of the queue. The queue is not used afterwards.
+func (q *Queue) Erase() []state.StateRow {
+	if q.cfg.Transient {
+		return nil
+	}
+	rows := []state.StateRow{{Key: []byte{keyConfig}}, {Key: []byte{keyPosition}}}
+	for n := range q.unsaved.chosenRows {
+		rows = append(rows, state.StateRow{Key: numbered(keyChosen, n)})
+	}
+	for id, s := range q.book.slots {
+		if s.saved {
+			rows = append(rows, state.StateRow{Key: numbered(keyPage, id)})
+		}
+	}
+	return rows
+}
+
+func numbered(kind byte, n int) []byte { return binary.BigEndian.AppendUint32([]byte{kind}, uint32(n)) }
+
+// Restore returns the queue that has these rows, in any order; it keeps none of their bytes. source is called once, with its
+// settings. What was out stays so until its time, without a holder. Errors: fault.CorruptRecord, fault.UnsupportedVersion.
+func Restore(now time.Time, rows []state.StateRow, source func(Config) Source) (*Queue, error) {
+	q := blank(Config{}, nil)
+	rows = slices.SortedFunc(slices.Values(rows), func(a, b state.StateRow) int { return slices.Compare(a.Key, b.Key) })
+	if len(rows) < 2 || string(rows[0].Key) != string(keyConfig) || string(rows[len(rows)-1].Key) != string(keyPosition) {
+		return nil, corrupt("its settings or its positions are missing")
+	}
+	for i, row := range rows {
+		if i > 0 && slices.Equal(row.Key, rows[i-1].Key) {
+			return nil, corrupt("it has the row %q twice", row.Key)
+		}
+		if err := q.decodeRow(row); err != nil {
+			return nil, err
+		}
+	}
+	if err := q.assemble(); err != nil {
+		return nil, err
+	}
+	q.src, q.heir = source(q.cfg), true
+	q.Resync(now)
+	return q, nil
+}
+
+// assemble puts decoded pages in order, and checks that the rows fit each other.
+func (q *Queue) assemble() error {
+	for id, s := range slices.Backward(q.book.slots) {
+		if s.page == nil {
+			q.book.free = append(q.book.free, id)
+		}
+	}
+	var offsets []record.Offset
+	for _, l := range q.ledgers() {
+		slices.SortFunc(l.pages, func(a, b *page) int { return cmp.Compare(a.notes[0].offset, b.notes[0].offset) })
+		last := record.Offset(-1)
+		for _, n := range l.notes() {
+			if n.offset <= last || n.offset >= q.cursor || !q.fits(l, n) {
+				return corrupt("its note of offset %d does not fit the rest", n.offset)
+			}
+			last, offsets = n.offset, append(offsets, n.offset)
+			q.tally(n, 1)
+			if h := q.heapOf(n); h != nil {
+				h.push(n)
+			}
+		}
+	}
+	slices.Sort(offsets)
+	if n := len(offsets); len(slices.Compact(offsets)) != n {
+		return corrupt("it has two notes of one record")
+	}
+	if n := len(q.begin.Chosen); n > 0 && q.begin.Chosen[n-1] >= q.begin.From {
+		return corrupt("its first records do not fit its start")
+	}
+	return nil
+}
+
+func (q *Queue) fits(l *ledger, n *note) bool {
+	switch l {
+	case &q.plain:
+		return n.state == ready || n.count > 0 && (n.state == held || n.state == waiting)
+	case &q.delayed:
+		return n.count == 0 && (n.state == waiting || n.state == ready)
+	case &q.dying:
+		return n.count > 0 && n.state == dying
+	}
+	return n.state == kept
+}

@@ -1,0 +1,138 @@
+package queue
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Added tells the queue of a record that its Source has got, in the order of offsets. One that the Source had at New, Restore
+// or Resync is not counted twice.
+func (q *Queue) Added(offset record.Offset) {
+	if offset < q.end {
+		return
+	}
+	q.end = offset + 1
+	if offset >= q.cursor && q.wants(offset) {
+		if q.fresh++; q.fresh == 1 {
+			q.ahead = offset
+		}
+	}
+}
+
+// Removed tells the queue, once, of a record that its Source had and has no more. Done does not tell of it.
+func (q *Queue) Removed(now time.Time, offset record.Offset) {
+	if offset < q.cursor {
+		if n := q.find(offset); n != nil {
+			q.forget(now, n)
+		}
+	} else if offset < q.end && q.wants(offset) {
+		q.fresh--
+		q.stuckUntil = time.Time{}
+	}
+}
+
+// Resync stands for all calls of Added and Removed that are due, as after a purge. It costs one Count, and one Get for each
+// record that is out, delayed or chosen.
+func (q *Queue) Resync(now time.Time) {
+	end := q.src.End()
+	for _, l := range q.ledgers() {
+		for _, n := range l.notes() {
+			if n.offset >= end {
+				break // the stream has not come so far in this life
+			}
+			if _, there := q.src.Get(n.offset); !there {
+				q.forget(now, n)
+			}
+		}
+	}
+	q.recount()
+}
+
+// Cut tells a restored queue where the partition's log ends, stable or not. A log that has lost its tail gives those offsets
+// to new records, which the queue would take for done. Where the queue has not come so far, nothing changes.
+func (q *Queue) Cut(now time.Time, logEnd record.Offset) {
+	if q.cfg.Start == StartOffset {
+		logEnd = max(logEnd, q.cfg.StartOffset)
+	}
+	if q.begin.From > logEnd && len(q.begin.Chosen) > 0 {
+		left, _ := slices.BinarySearch(q.begin.Chosen, logEnd)
+		q.begin = Begin{From: logEnd, Chosen: q.begin.Chosen[:left]}
+		q.unsaved.config, q.unsaved.chosen = true, true
+	} else if q.cursor <= logEnd {
+		return
+	}
+	q.cursor, q.delivered.Next, q.floor.Next = min(q.cursor, logEnd), min(q.delivered.Next, logEnd), min(q.floor.Next, logEnd)
+	for _, l := range q.ledgers() {
+		for _, n := range l.notes() {
+			if n.offset >= logEnd {
+				q.forget(now, n)
+			}
+		}
+	}
+	q.recount()
+}
+
+func (q *Queue) recount() {
+	q.ahead, q.end, q.fresh, q.stuckUntil = q.cursor, q.src.End(), 0, time.Time{}
+	from := q.cursor
+	if len(q.begin.Chosen) > 0 {
+		for _, offset := range q.chosenFrom(from) {
+			if _, there := q.src.Get(offset); there {
+				q.fresh++
+			}
+		}
+		from = max(from, q.begin.From)
+	}
+	if from < q.end {
+		q.fresh += q.src.Count(from)
+	}
+}
+
+func (q *Queue) chosenFrom(offset record.Offset) []record.Offset {
+	i, _ := slices.BinarySearch(q.begin.Chosen, offset)
+	return q.begin.Chosen[i:]
+}
+
+// atCursor returns the next record that the cursor has not passed.
+func (q *Queue) atCursor() (e Entry, ok bool) {
+	if q.fresh <= 0 {
+		return Entry{}, false
+	}
+	from := max(q.cursor, q.ahead)
+	if len(q.begin.Chosen) > 0 && from < q.begin.From {
+		for _, offset := range q.chosenFrom(from) {
+			if e, ok = q.src.Get(offset); ok {
+				break
+			}
+		}
+		from = q.begin.From
+	}
+	if !ok {
+		e, ok = q.src.Next(from)
+	}
+	if ok {
+		q.ahead = e.Offset
+	}
+	return e, ok
+}
+
+// pass moves the cursor behind the record that atCursor has returned.
+func (q *Queue) pass(e Entry) {
+	q.cursor = e.Offset + 1
+	q.fresh--
+}
+
+// putAside passes a record without delivering it.
+func (q *Queue) putAside(e Entry) {
+	q.pass(e)
+	n := &note{offset: e.Offset, before: q.delivered.Sequence}
+	if e.NotBefore.IsZero() {
+		q.enter(&q.plain, n)
+		q.schedule(n, ready, 0)
+	} else {
+		q.enter(&q.delayed, n)
+		q.schedule(n, waiting, max(nanos(e.NotBefore), 0))
+	}
+}
