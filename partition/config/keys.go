@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// The names of the topic keys, spelled as in Kafka.
+// The names of the topic keys, spelled as in Kafka where it has them.
 const (
 	KeyMaxMessageBytes   = "max.message.bytes"
 	KeyCompressionType   = "compression.type"
@@ -24,6 +24,7 @@ const (
 	KeyMaxCompactionLag  = "max.compaction.lag.ms"
 	KeyDeleteRetentionMs = "delete.retention.ms"
 	KeyMinDirtyRatio     = "min.cleanable.dirty.ratio"
+	KeyKeepPerKey        = "compaction.keep.per.key"
 	KeyMinInsync         = "min.insync.replicas"
 	KeyUncleanElection   = "unclean.leader.election.enable"
 	KeyFlushPolicy       = "flush.policy"
@@ -82,6 +83,9 @@ const (
 	DefaultDeleteRetentionMs = 86_400_000
 	DefaultDirtyRatio        = 0.5
 )
+
+// MaxKeepPerKey is the most that compaction.keep.per.key may say.
+const MaxKeepPerKey = 1024
 
 // DefaultFlushMs is how long records of flush.policy=interval may be acknowledged and not durable where flush.ms
 // does not say; MaxFlushMs is the most that it may say. Both in milliseconds.
@@ -179,6 +183,16 @@ var keys = []*key{
 		name: KeyStream, kind: TypeString, spell: spellStream,
 		doc: "The subjects that NATS clients publish to the topic with, and what its stream keeps, as JSON. Only for one partition.",
 		set: func(t *Topic, value string) { t.Stream = storedStream(value) },
+	},
+	{
+		name: KeyKeepPerKey, kind: TypeInt, preset: "1", min: 1, max: MaxKeepPerKey,
+		doc: "How many of the newest records of each key compaction leaves. With more than 1, a null value is one of " +
+			"them like any other, whatever " + KeyDeleteRetentionMs + " says.",
+		set: func(t *Topic, value string) {
+			if n, ok := atoi(value); ok && n >= 1 {
+				t.KeepPerKey = n
+			}
+		},
 	},
 	{
 		name: KeyMinInsync, kind: TypeInt, preset: "1", min: 1, max: math.MaxInt32,

@@ -28,6 +28,7 @@ type Topic struct {
 	MaxLagMs          int64 // and at which it does not wait any longer, Unbounded for never; at least 1
 	DeleteRetentionMs int64 // how long null values outlive the compaction that has reached them
 	DirtyRatio        float64
+	KeepPerKey        int     // how many of the newest records of a key compaction leaves; at least 1
 	MinInsync         int     // replicas that have what acks=all acknowledges, as far as there are so many; at least 1
 	FlushMs           int64   // records are acknowledged before they are durable, by so many ms at most; 0: never
 	Stream            *Stream // nil where no subjects are bound to the topic
@@ -44,7 +45,7 @@ func Default() Topic {
 		MaxMessageBytes: DefaultMaxMessageBytes, RetentionMs: KeepAll, RetentionBytes: KeepAll,
 		TimestampBeforeMs: Unbounded, TimestampAfterMs: DefaultTimestampAfterMs,
 		DeleteRetentionMs: DefaultDeleteRetentionMs, DirtyRatio: DefaultDirtyRatio,
-		MaxLagMs: Unbounded, MinInsync: 1,
+		MaxLagMs: Unbounded, MinInsync: 1, KeepPerKey: 1,
 	}
 }
 
