@@ -1,0 +1,172 @@
+package index
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// checkpoint is what the rows say, and what has changed since.
+type checkpoint struct {
+	through record.Offset // T of the rows that the index began with
+	floor   record.Offset // and their first offset
+
+	chunks  map[int64][]byte // the rows' chunks until the rebuild has passed them
+	current *chunk           // one of them, decoded
+	number  int64            // which
+
+	stored  map[int64]struct{} // chunks that have a row
+	dirty   map[int64]struct{}
+	touched int64 // one of dirty plus 1, to spare the map
+	unsaved bool
+	tighten bool // limits have changed, and were not applied to what is there
+}
+
+// Unsaved reports whether something was removed, or a limit changed, that a rebuild might not find again without Changes. Who
+// has asked for it waits until the rows are durable; for what time and limits have removed, a checkpoint a second is enough.
+func (x *Index) Unsaved() bool { return x.saved.unsaved && x.end >= x.saved.through }
+
+// Changes makes a checkpoint at End, and returns the rows that differ from the last one. They are to be written in their order,
+// best at once: a part of them from the front loses nothing that the last checkpoint had. Keys have at most 9 bytes, values about
+// 4 KiB. It returns nil while a rebuild has not come to its checkpoint, and with Err.
+func (x *Index) Changes() []state.StateRow {
+	c := &x.saved
+	if x.err != nil || x.end < c.through {
+		return nil
+	}
+	var rows []state.StateRow
+	lowest := int64(x.first / chunkOffsets)
+	for _, n := range slices.Sorted(maps.Keys(c.dirty)) {
+		if n >= lowest {
+			rows = append(rows, state.StateRow{Key: chunkKey(n), Value: x.chunkAt(n).encode()})
+			c.stored[n] = struct{}{}
+		}
+	}
+	h := head{through: x.end, first: x.first, keep: x.Keep(), limits: x.limits.ofLog(), lastMs: x.lastMs, lastID: x.lastID}
+	rows = append(rows, state.StateRow{Key: []byte{headKey}, Value: h.encode()})
+	deletes := len(rows)
+	for n := range c.stored {
+		if n < lowest {
+			rows = append(rows, state.StateRow{Key: chunkKey(n)})
+			delete(c.stored, n)
+		}
+	}
+	slices.SortFunc(rows[deletes:], func(a, b state.StateRow) int { return slices.Compare(a.Key, b.Key) })
+	clear(c.dirty)
+	c.touched, c.unsaved = 0, false
+	return rows
+}
+
+// chunkAt returns the offsets of a chunk that are below End and have no record.
+func (x *Index) chunkAt(n int64) *chunk {
+	var c chunk
+	for i := range c {
+		base := record.Offset(n*chunkOffsets + int64(i)*blockOffsets)
+		b := x.blockOf(base)
+		for w := range c[i] {
+			if below := x.end - base - record.Offset(64*w); below > 0 {
+				c[i][w] = ^uint64(0) >> (64 - min(below, 64))
+			}
+			if b != nil {
+				c[i][w] &^= b.live[w]
+			}
+		}
+	}
+	return &c
+}
+
+func (x *Index) restore(rows []state.StateRow) error {
+	c, o := &x.saved, &x.options
+	*c = checkpoint{chunks: map[int64][]byte{}, stored: map[int64]struct{}{}, dirty: map[int64]struct{}{}}
+	c.unsaved = o.Limits.ofLog() != Limits{} // a later life must know them, if they are raised meanwhile
+	for _, row := range rows {
+		if row.Value == nil {
+			continue
+		}
+		if len(row.Key) != 1 || row.Key[0] != headKey {
+			n, err := checkChunk(row)
+			if err != nil {
+				return err
+			}
+			c.chunks[n], c.stored[n] = row.Value, struct{}{}
+			continue
+		}
+		h, err := decodeHead(row.Value)
+		if err != nil {
+			return err
+		}
+		c.through, c.floor, c.unsaved = min(h.through, o.End), h.first, h.through > o.End
+		x.end = max(o.Start, min(h.keep, o.End))
+		x.first, x.limits, x.lastMs, x.lastID = x.end, h.limits, h.lastMs, h.lastID
+		x.limits.MaxAge, x.limits.DuplicateWindow = o.Limits.MaxAge, o.Limits.DuplicateWindow
+	}
+	// What a chunk says from T on is of a checkpoint that was not written to its end, or of records that the log has lost.
+	for n, value := range c.chunks {
+		if from := c.through - record.Offset(n*chunkOffsets); from < chunkOffsets {
+			if k, _ := decodeChunk(value); k.next(int(max(from, 0)), true) < chunkOffsets {
+				c.dirty[n] = struct{}{}
+			}
+		}
+	}
+	x.shelf.begin = x.end
+	x.resume()
+	return nil
+}
+
+// resume does what waits for the rebuild to come to its checkpoint.
+func (x *Index) resume() {
+	c := &x.saved
+	if x.end < c.through {
+		return
+	}
+	if c.chunks != nil {
+		c.chunks, c.current = nil, nil
+	}
+	if c.tighten {
+		c.tighten = false
+		x.tighten()
+	}
+}
+
+// removed reports whether the rows have an offset below T as removed.
+func (c *checkpoint) removed(o record.Offset) bool {
+	if o < c.floor {
+		return true
+	}
+	k := c.chunk(int64(o / chunkOffsets))
+	return k != nil && k.has(int(o%chunkOffsets))
+}
+
+func (c *checkpoint) chunk(n int64) *chunk {
+	if c.current == nil || c.number != n {
+		value, ok := c.chunks[n]
+		if !ok {
+			return nil
+		}
+		c.current, _ = decodeChunk(value) // restore has checked it
+		c.number = n
+	}
+	return c.current
+}
+
+// touch notes that the chunk of an offset has changed.
+func (c *checkpoint) touch(o record.Offset) {
+	if n := int64(o / chunkOffsets); n+1 != c.touched {
+		c.dirty[n], c.touched = struct{}{}, n+1
+	}
+}
+
+// passed notes offsets without records. They count as removed, since another replica's log may not be compacted as far.
+func (c *checkpoint) passed(from, to record.Offset) {
+	for from < to {
+		base := from - from%chunkOffsets
+		end := min(to, base+chunkOffsets)
+		k := c.chunk(int64(base / chunkOffsets))
+		if k == nil || end > c.through || k.next(int(from-base), false) < int(end-base) {
+			c.touch(from)
+		}
+		from = end
+	}
+}

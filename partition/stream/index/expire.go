@@ -1,0 +1,106 @@
+package index
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Expire removes the records whose age or time to live is over, and forgets the message ids that have left the window. It
+// belongs behind a rebuild, not into it: limits would find fewer records than they did.
+func (x *Index) Expire(now time.Time) {
+	nowMs := now.UnixMilli()
+	x.expireLives(nowMs)
+	for x.endOfAge() <= nowMs && x.Remove(x.aged) {
+	}
+	x.ids.forget(nowMs-x.limits.DuplicateWindow.Milliseconds(), x.options.MaxIDs)
+}
+
+// NextExpiry is when Expire may have something to do next; false for never. Message ids count once for each second.
+func (x *Index) NextExpiry() (time.Time, bool) {
+	ms := min(x.dueMs, x.endOfAge())
+	if since, ok := x.ids.since(); ok {
+		ms = min(ms, later(since, x.limits.DuplicateWindow.Milliseconds()+1000))
+	}
+	if ms == never {
+		return time.Time{}, false
+	}
+	return time.UnixMilli(ms), true
+}
+
+// endOfAge moves aged to the oldest record that MaxAge does not spare, and returns when it goes. A record without a timestamp
+// has no age: it stays as long as the log has it.
+func (x *Index) endOfAge() int64 {
+	for x.limits.MaxAge > 0 {
+		x.aged = x.liveFrom(max(x.aged, x.first))
+		_, _, f := x.find(x.aged)
+		if f == nil {
+			break
+		}
+		if spared := f.flags&immortal != 0 && x.limits.AllowTTL; !spared && f.ms >= 0 {
+			return later(f.ms, x.limits.MaxAge.Milliseconds())
+		}
+		x.aged++
+	}
+	return never
+}
+
+// endOfLife is when the time to live of a record ends.
+func (x *Index) endOfLife(ms int64, more *extra) int64 {
+	due := int64(never)
+	if more.lifeMs > 0 {
+		due = later(ms, more.lifeMs)
+	}
+	if more.natsLifeMs > 0 && x.limits.AllowTTL {
+		due = min(due, later(ms, more.natsLifeMs))
+	}
+	return due
+}
+
+// expireLives removes the records whose time to live is over. Only the earliest end in each block is kept in memory.
+func (x *Index) expireLives(nowMs int64) {
+	if x.dueMs > nowMs {
+		return
+	}
+	var due []*block
+	x.dueMs = never
+	for _, b := range x.blocks {
+		if b.dueMs <= nowMs {
+			due = append(due, b)
+		} else {
+			x.dueMs = min(x.dueMs, b.dueMs)
+		}
+	}
+	for _, b := range due {
+		x.expireIn(b, nowMs)
+		x.dueMs = min(x.dueMs, b.dueMs)
+	}
+}
+
+func (x *Index) expireIn(b *block, nowMs int64) {
+	b.dueMs = never
+	facts := x.factsOf(b)
+	if facts == nil {
+		return
+	}
+	for i := range facts.list {
+		f := &facts.list[i]
+		if f.flags&hasLife == 0 || !b.has(b.base+record.Offset(f.at)) {
+			continue
+		}
+		if due := x.endOfLife(f.ms, &facts.extras[f.extra]); due > nowMs {
+			b.dueMs = min(b.dueMs, due)
+		} else {
+			x.removeFact(b, facts, f)
+			x.saved.unsaved = true
+		}
+	}
+}
+
+// later adds a span that is not negative to a time, and stops at never.
+func later(ms, span int64) int64 {
+	if ms > never-span {
+		return never
+	}
+	return ms + span
+}

@@ -1,0 +1,141 @@
+package index
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// MaxSubjectBytes is the longest subject, and the longest LastID, that the index keeps as it is. The end of a longer one is
+// replaced by a digest: it still is told from all others, but wildcards do not see the tokens there.
+const MaxSubjectBytes = 2048
+
+// StoredBytes is what a record counts for in Bytes and MaxBytes: as much as in the file store of a NATS server. headerBytes is
+// nats.HeaderBytes, 0 without headers.
+func StoredBytes(subjectBytes, headerBytes, valueBytes int) int64 {
+	n := int64(storedOverhead + min(subjectBytes, MaxSubjectBytes) + headerBytes + valueBytes)
+	if headerBytes > 0 {
+		n += headersOverhead
+	}
+	return n
+}
+
+const (
+	storedOverhead  = 30 // length, sequence, time, length of the subject, checksum
+	headersOverhead = 4
+)
+
+// fact is what a block knows of a record. It does not depend on limits, so the cache outlives their changes.
+type fact struct {
+	ms    int64
+	size  uint32 // of headers and value
+	at    uint16 // offset within the block
+	slot  uint16 // of its subject among the block's names
+	extra uint16 // its place among the block's extras, if flags has one of hasExtra
+	flags flags
+}
+
+type flags uint8
+
+// These are stored in the cache.
+const (
+	hasHeaders flags = 1 << iota
+	hasID
+	hasLife
+	hasDelay
+	immortal // Nats-TTL: never
+	rollsSubject
+	rollsAll
+
+	hasExtra = hasID | hasLife | hasDelay
+)
+
+// extra is what few records have. Spans are 0 for none.
+type extra struct {
+	id                          digest
+	lifeMs, natsLifeMs, delayMs int64
+}
+
+func (f *fact) stored(subject string) int64 {
+	n := storedOverhead + int64(len(subject)) + int64(f.size)
+	if f.flags&hasHeaders != 0 {
+		n += headersOverhead
+	}
+	return n
+}
+
+// read returns the facts of a record and its message id, and leaves its subject in x.name. Of a header that repeats the first
+// counts; one that cannot be read counts for nothing.
+func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
+	x.name = clip(nats.AppendSubject(x.name[:0], x.options.Prefix, r.Key))
+	f = fact{ms: r.TimestampMs, size: uint32(len(r.Value))}
+	if len(r.Headers) == 0 {
+		return f, more, nil
+	}
+	f.size += uint32(nats.HeaderBytes(r.Headers))
+	var rollup, natsLife, life, delay []byte
+	for i := len(r.Headers) - 1; i >= 0; i-- {
+		switch h := &r.Headers[i]; h.Key {
+		case nats.HeaderMsgID:
+			id = h.Value
+		case nats.HeaderRollup:
+			rollup = h.Value
+		case nats.HeaderTTL:
+			natsLife = h.Value
+		case record.HeaderTTL:
+			life = h.Value
+		case record.HeaderDelay:
+			delay = h.Value
+		}
+	}
+	more = extra{lifeMs: spanMs(life), natsLifeMs: spanMs(natsLife), delayMs: spanMs(delay)}
+	if len(id) > 0 {
+		more.id = digestOf(id)
+	}
+	if len(id) > MaxSubjectBytes {
+		id = clip(bytes.Clone(id))
+	}
+	f.flags = hasHeaders | hasID.when(len(id) > 0) | hasLife.when(more.lifeMs > 0 || more.natsLifeMs > 0) |
+		hasDelay.when(more.delayMs > 0) | immortal.when(bytes.EqualFold(natsLife, []byte("never"))) |
+		rollsSubject.when(bytes.EqualFold(rollup, []byte("sub"))) | rollsAll.when(bytes.EqualFold(rollup, []byte("all")))
+	return f, more, id
+}
+
+func (f flags) when(so bool) flags {
+	if so {
+		return f
+	}
+	return 0
+}
+
+// spanMs reads a duration, rounded up; 0 for none.
+func spanMs(text []byte) int64 {
+	if len(text) == 0 {
+		return 0
+	}
+	d, ok := nats.ParseTTL(string(text))
+	if !ok || d <= 0 {
+		return 0
+	}
+	return int64((d-1)/time.Millisecond) + 1
+}
+
+// clip shortens a name to MaxSubjectBytes, in place.
+func clip(name []byte) []byte {
+	if len(name) <= MaxSubjectBytes {
+		return name
+	}
+	sum := sha256.Sum256(name)
+	return hex.AppendEncode(name[:MaxSubjectBytes-2*len(sum)], sum[:])
+}
+
+func clipped(name string) string {
+	if len(name) <= MaxSubjectBytes {
+		return name
+	}
+	return string(clip([]byte(name)))
+}

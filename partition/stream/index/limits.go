@@ -1,0 +1,178 @@
+package index
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Limits say what a stream keeps; 0 is no limit. At a limit the oldest records go.
+type Limits struct {
+	MaxRecords, MaxBytes, MaxPerSubject int64
+	AllowRollup, AllowTTL               bool // Nats-Rollup and Nats-TTL count
+
+	// These two go by the clock, not by the log, and are no part of a checkpoint.
+	MaxAge          time.Duration // a record goes when it and those before it are so old, by their timestamps
+	DuplicateWindow time.Duration
+}
+
+// LimitsOf returns the limits of a topic's streams.
+func LimitsOf(t *config.Topic) Limits {
+	var l Limits
+	if t.RetentionMs > 0 {
+		l.MaxAge = time.Duration(t.RetentionMs) * time.Millisecond
+	}
+	if s := t.Stream; s != nil {
+		l.MaxRecords, l.MaxBytes, l.MaxPerSubject = max(0, s.MaxRecords), max(0, s.MaxBytes), max(0, s.MaxPerSubject)
+		l.AllowRollup, l.AllowTTL, l.DuplicateWindow = s.AllowRollup, s.AllowTTL, s.DuplicateWindow
+	}
+	if keep := int64(max(1, t.KeepPerKey)); t.Compact && (l.MaxPerSubject == 0 || keep < l.MaxPerSubject) {
+		l.MaxPerSubject = keep
+	}
+	return l
+}
+
+// ofLog leaves out what goes by the clock.
+func (l Limits) ofLog() Limits {
+	l.MaxAge, l.DuplicateWindow = 0, 0
+	return l
+}
+
+// SetLimits puts limits in force from End on, and removes what is beyond them but for age, which is left to Expire. Within a
+// rebuild that has not come to its checkpoint yet, they are in force from there on.
+func (x *Index) SetLimits(l Limits) {
+	old := x.limits
+	x.limits = l
+	if l.ofLog() == old.ofLog() {
+		return
+	}
+	x.saved.unsaved = true
+	if l.AllowTTL != old.AllowTTL {
+		x.aged = 0
+		for _, b := range x.blocks {
+			if b.timed {
+				b.dueMs, x.dueMs = 0, 0
+			}
+		}
+	}
+	x.saved.tighten = true
+	x.resume()
+}
+
+// tighten applies new limits to the records that are there.
+func (x *Index) tighten() {
+	if most := x.limits.MaxPerSubject; most > 0 && x.subjects.anyAbove(most) {
+		x.sweep(nil, x.end, func(b *block, facts *facts, f *fact) bool {
+			if s := x.subjectIn(facts, f.slot); s != nil && s.count > most {
+				x.removeFact(b, facts, f)
+			}
+			return true
+		})
+	}
+	x.enforceTotals()
+}
+
+// enforce removes what the record at an offset displaces.
+func (x *Index) enforce(o record.Offset, s *subject, flags flags) {
+	most := x.limits.MaxPerSubject
+	if x.limits.AllowRollup && flags&(rollsAll|rollsSubject) != 0 {
+		x.saved.unsaved = true // compaction may take the record that says so
+		switch {
+		case flags&rollsAll != 0:
+			x.removeBefore(o)
+		case x.subjects.blind:
+			x.Purge(only(s.name), o, 1)
+		default:
+			most = 1
+		}
+	}
+	for most > 0 && s.count > most && !x.subjects.blind {
+		h, ok := x.oldestOf(s)
+		if !ok {
+			return
+		}
+		x.remove(x.blockOf(h.offset), h, s.name, s)
+	}
+	x.enforceTotals()
+}
+
+func (x *Index) enforceTotals() {
+	l := &x.limits
+	for l.MaxRecords > 0 && x.records > l.MaxRecords || l.MaxBytes > 0 && x.bytes > l.MaxBytes {
+		if !x.removeAt(x.first) {
+			return
+		}
+		// Where the log is compacted, a rebuild may not find the records that have pushed this one out.
+		x.saved.unsaved = x.saved.unsaved || l.MaxPerSubject > 0
+	}
+}
+
+// Remove removes a record, and reports whether the stream had it. It is also for records that a reader has missed in the log.
+func (x *Index) Remove(o record.Offset) bool {
+	ok := x.removeAt(o)
+	x.saved.unsaved = x.saved.unsaved || ok
+	return ok
+}
+
+// Purge removes the records that pass a filter and lie before an offset (0: any), but for the newest keep that pass it. It
+// returns how many went.
+func (x *Index) Purge(filter *Filter, before record.Offset, keep int64) int64 {
+	if before <= 0 {
+		before = x.end
+	}
+	most, went := x.records, int64(0)
+	if keep > 0 {
+		most = x.Count(filter, 0) - keep
+	}
+	if most <= 0 {
+		return 0
+	}
+	x.sweep(filter, before, func(b *block, facts *facts, f *fact) bool {
+		x.removeFact(b, facts, f)
+		went++
+		return went < most
+	})
+	x.saved.unsaved = x.saved.unsaved || went > 0
+	return went
+}
+
+func (x *Index) removeBefore(o record.Offset) {
+	for x.first < o && x.removeAt(x.first) {
+	}
+}
+
+func (x *Index) removeAt(o record.Offset) bool {
+	b, facts, f := x.find(o)
+	if f != nil {
+		x.removeFact(b, facts, f)
+	}
+	return f != nil
+}
+
+func (x *Index) removeFact(b *block, facts *facts, f *fact) {
+	name := facts.names[f.slot]
+	x.remove(b, held{b.base + record.Offset(f.at), f.stored(name)}, name, x.subjectIn(facts, f.slot))
+}
+
+// remove is the one way out of the stream. s is nil where subjects are not counted.
+func (x *Index) remove(b *block, h held, name string, s *subject) {
+	b.live.clear(int(h.offset - b.base))
+	b.count--
+	x.records--
+	x.bytes -= h.stored
+	if s != nil {
+		x.subjects.leave(s, h.offset, x.open)
+	}
+	if b.count == 0 && b != x.open {
+		x.drop(b)
+	}
+	if h.offset == x.first {
+		x.first = x.liveFrom(h.offset + 1)
+	} else {
+		x.saved.touch(h.offset)
+	}
+	if x.observer != nil {
+		x.observer.Removed(h.offset, name)
+	}
+}
