@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	js "github.com/nats-io/nats.go/jetstream"
@@ -12,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -23,6 +26,8 @@ type streamView struct {
 	prefix    string         // what keys leave out of subjects
 	config    *config.Stream // never nil: the zero one where no subjects are bound
 	client    clientSettings
+
+	conditionMs *atomic.Int64 // when a publish last had a condition; all views of one topic share it
 }
 
 // clientSettings is what a client has set on a stream and the engine has no use for: config.Stream.Client.
@@ -32,12 +37,13 @@ type clientSettings struct {
 	Storage        js.StorageType          `json:"storage,omitempty"`
 	Compression    js.StoreCompression     `json:"compression,omitempty"`
 	PersistMode    js.PersistModeType      `json:"persist_mode,omitempty"`
-	Replicas       int                     `json:"num_replicas,omitempty"` // as it was asked for
 	FirstSeq       uint64                  `json:"first_seq,omitempty"`
 	NoAck          bool                    `json:"no_ack,omitempty"`
 	AllowDirect    bool                    `json:"allow_direct,omitempty"`
 	MirrorDirect   bool                    `json:"mirror_direct,omitempty"`
 	ConsumerLimits js.StreamConsumerLimits `json:"consumer_limits,omitzero"`
+
+	OwnTopic bool `json:"own_topic,omitempty"` // the topic was made for the stream, which so decides how it is cleaned up
 }
 
 // partitionMark stands between a topic and a partition in the name of a stream. No topic has it in its name.
@@ -47,7 +53,7 @@ const partitionMark = "~"
 func streamName(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
 
 func newView(t broker.Topic) *streamView {
-	st := &streamView{name: streamName(t.Name), topic: t, config: t.Config.Stream}
+	st := &streamView{name: streamName(t.Name), topic: t, config: t.Config.Stream, conditionMs: new(atomic.Int64)}
 	if st.config == nil {
 		st.prefix, st.config, st.client.AllowDirect = t.Name+".", &config.Stream{}, true
 		return st
@@ -103,6 +109,9 @@ func MemberName(id record.MemberID) string { return "millstream-" + strconv.Itoa
 type catalog struct {
 	version uint64
 	byName  map[string]*streamView // of a topic with several partitions: the name without a partition
+
+	subjects  func() *matcher // built for the first publish
+	storesOwn bool            // a stream takes subjects that begin with ownPrefix
 }
 
 // current returns the catalog of the newest metadata. It costs two loads unless that has changed.
@@ -126,10 +135,15 @@ func (s *Service) current() *catalog {
 		}
 		st := old.byName[streamName(t.Name)]
 		if st == nil || st.topic.Config != t.Config { // a topic that changes is copied, its configuration with it
-			st = newView(t)
+			before := st
+			if st = newView(t); before != nil {
+				st.conditionMs = before.conditionMs
+			}
 		}
 		c.byName[st.name] = st
+		c.storesOwn = c.storesOwn || slices.ContainsFunc(st.config.Subjects, func(s string) bool { return nats.Overlap(s, ownPrefix+">") })
 	}
+	c.subjects = sync.OnceValue(func() *matcher { return newMatcher(c.byName) })
 	s.catalog.Store(c)
 	return c
 }

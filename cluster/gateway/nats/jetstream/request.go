@@ -108,6 +108,11 @@ func (r *request) send(messages ...nats.Message) {
 	r.client.Send(out)
 }
 
+// status answers with a status instead of JSON.
+func (r *request) status(code int, text string) {
+	r.send(nats.Message{Header: nats.AppendStatus(nil, code, text)})
+}
+
 // levelServed reports whether the value of Nats-Required-Api-Level is one that the service meets.
 func levelServed(value string) bool {
 	level, err := strconv.Atoi(value)

@@ -1,6 +1,7 @@
 package jetstream
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -30,6 +31,9 @@ const APILevel = 4
 // otherwise.
 const patience = 10 * time.Second
 
+// lastAnswers is how long Close waits for the publishes that are under way.
+const lastAnswers = time.Second
+
 // Requests of the API that may be under way at one time. Each has a goroutine, and an answer of up to some MiB.
 const (
 	mostRequests          = 256
@@ -48,6 +52,7 @@ type Service struct {
 	catalog    atomic.Pointer[catalog]
 	rebuilding sync.Mutex // one at a time makes the next catalog
 
+	bytes          *budget.Bytes // of publishes that are under way
 	requests       *budget.Bytes // counts requests, not bytes
 	asked, refused atomic.Uint64 // requests of the API so far
 
@@ -62,7 +67,7 @@ var _ router.Service = (*Service)(nil)
 func New(port Port, sender router.Sender, o Options) *Service {
 	s := &Service{
 		port: port, sender: sender, log: o.Logger, now: o.Now,
-		requests: budget.New(mostRequests), closing: make(chan struct{}),
+		bytes: budget.New(mostBytes), requests: budget.New(mostRequests), closing: make(chan struct{}),
 	}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
@@ -76,7 +81,10 @@ func New(port Port, sender router.Sender, o Options) *Service {
 
 // Open implements router.Service.
 func (s *Service) Open(c router.Client) router.Session {
-	return &session{s: s, client: c, who: c.Who(), requests: budget.New(mostRequestsOfSession)}
+	return &session{
+		s: s, client: c, who: c.Who(), requests: budget.New(mostRequestsOfSession),
+		publisher: publisher{s: s, client: c, bytes: budget.New(mostBytesOfSession)},
+	}
 }
 
 // Close implements router.Service. It returns when no goroutine of the service is left, and may be called again.
@@ -91,6 +99,12 @@ func (s *Service) Close() {
 		s.consumers.close()
 	}
 	s.work.Wait()
+	// The whole budget is free when the last publish is answered.
+	last, cancel := context.WithTimeout(context.Background(), lastAnswers)
+	defer cancel()
+	if _, ok := s.bytes.Take(last.Done(), mostBytes); ok {
+		s.bytes.Give(mostBytes)
+	}
 }
 
 func (s *Service) closed() bool {

@@ -2,7 +2,6 @@ package jetstream
 
 import (
 	"bytes"
-	"strings"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
@@ -25,16 +24,27 @@ type session struct {
 	client   router.Client
 	who      caller.Who
 	requests *budget.Bytes // counts requests, not bytes
+
+	publisher publisher
 }
 
 // Publish implements router.Session.
 func (c *session) Publish(m *nats.Message) bool {
+	if !hasPrefix(m.Subject, ownPrefix) {
+		return c.publisher.publish(m)
+	}
+	stored := c.s.current().storesOwn && c.publisher.publish(m)
+	return c.own(m) || stored
+}
+
+// own serves the subjects that begin with ownPrefix.
+func (c *session) own(m *nats.Message) bool {
 	switch {
-	case !hasPrefix(m.Subject, ownPrefix):
-		return false
 	case hasPrefix(m.Subject, ackPrefix):
 		return c.s.consumers.ack(c, m)
 	case hasPrefix(m.Subject, nextPrefix):
+		name, _, _ := bytes.Cut(m.Subject[len(nextPrefix):], []byte{'.'})
+		c.publisher.awaitSilent(name)
 		return c.s.consumers.next(c, m)
 	case hasPrefix(m.Subject, flowPrefix):
 		return c.s.consumers.flow(c, m)
@@ -46,14 +56,19 @@ func (c *session) Publish(m *nats.Message) bool {
 }
 
 // Flush implements router.Session.
-func (c *session) Flush() { c.s.consumers.flush(c) }
+func (c *session) Flush() {
+	c.publisher.rest()
+	c.s.consumers.flush(c)
+}
 
 // Close implements router.Session.
 func (c *session) Close() { c.Flush() }
 
-// request has a request of the API served on a goroutine of its own. It waits while too many are under way.
+// request has a request of the API served on a goroutine of its own, when the earlier publishes are over. It waits
+// while too many are under way.
 func (c *session) request(m *nats.Message) {
-	c.Flush()
+	earlier := c.publisher.underWay()
+	c.s.consumers.flush(c)
 	if _, ok := c.requests.Take(c.client.Gone(), 1); !ok {
 		return
 	}
@@ -69,21 +84,20 @@ func (c *session) request(m *nats.Message) {
 	r := &request{s: c.s, client: c.client, who: c.who, inbox: bytes.Clone(m.Reply), body: bytes.Clone(m.Payload)}
 	level, asked := headerValue(m.Header, headerRequiredLevel)
 	r.tooNew = asked && !levelServed(string(level))
-	if !c.s.spawn(func() { defer release(); c.s.serve(op, r) }) {
-		release()
+	serve := func() {
+		defer release()
+		for _, f := range earlier {
+			select {
+			case <-f.done:
+			case <-c.s.closing:
+				r.fail(errUnavailable)
+				return
+			}
+		}
+		c.s.serve(op, r)
 	}
-}
-
-// serve answers a request; op is its subject behind apiPrefix.
-func (s *Service) serve(op string, r *request) {
-	s.asked.Add(1)
-	switch rest, ofConsumer := strings.CutPrefix(op, "CONSUMER."); {
-	case r.tooNew:
-		r.fail(errRequiredLevel)
-	case ofConsumer:
-		s.consumers.api(rest, r)
-	default:
-		r.fail(unknownAPI(op))
+	if !c.s.spawn(serve) {
+		release()
 	}
 }
 

@@ -1,0 +1,214 @@
+package jetstream
+
+import (
+	"bytes"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The headers that make a publish depend on what is there.
+const (
+	headerExpectedStream          = "Nats-Expected-Stream"
+	headerExpectedSequence        = "Nats-Expected-Last-Sequence"
+	headerExpectedSubjectSequence = "Nats-Expected-Last-Subject-Sequence"
+	headerExpectedSubject         = "Nats-Expected-Last-Subject-Sequence-Subject"
+	headerExpectedID              = "Nats-Expected-Last-Msg-Id"
+)
+
+// The refusals of a publish.
+var (
+	errOtherStream     = &apiError{400, 10060, "expected stream does not match"}
+	errWrongLastID     = &apiError{400, 10070, ""}
+	errWrongSequence   = &apiError{400, 10071, ""}
+	errNotStored       = &apiError{503, 10077, ""}
+	errHeaderTooLarge  = &apiError{400, 10097, "header size exceeds maximum allowed of 64k"}
+	errRollup          = &apiError{500, 10111, "rollup not permitted"}
+	errInvalidTTL      = &apiError{400, 10165, "invalid per-message TTL"}
+	errNoTTL           = &apiError{400, 10166, "per-message TTL is disabled"}
+	errNoCounters      = &apiError{400, 10168, "message counters is disabled"}
+	errNoAtomicBatches = &apiError{400, 10174, "atomic publish is disabled"}
+	errNoSchedules     = &apiError{400, 10188, "message schedules is disabled"}
+	errSubjectAlone    = &apiError{400, 10193, "missing sequence for expected last sequence per subject"}
+	errNoFastBatches   = &apiError{400, 10205, "batch publish is disabled"}
+	errSourceHeader    = &apiError{400, 10227, "message stream source header is not allowed"}
+)
+
+// fastBatchSuffix ends the reply subject of a message that belongs to a fast batch.
+const fastBatchSuffix = ".$FI"
+
+// proposal is a message as a stream is asked to store it. Its bytes are the message's.
+type proposal struct {
+	stream.Proposal
+	identified bool // it has a message id
+}
+
+// conditional reports whether it depends on what the stream holds.
+func (p *proposal) conditional() bool {
+	return p.LastSequence != nil || p.SubjectSequence != nil || p.LastID != ""
+}
+
+// read makes p of a message, but for its time, or says why the stream refuses it whatever it holds. The room of p's headers
+// is used again.
+func (p *proposal) read(st *streamView, m *nats.Message) *apiError {
+	switch limit := int(st.config.MaxRecordBytes); {
+	case st.config.Sealed:
+		return errSealed
+	case limit > 0 && len(m.Header)+len(m.Payload) > limit:
+		return errTooLarge
+	case len(m.Header) > math.MaxUint16:
+		return errHeaderTooLarge
+	case !nats.ValidSubject(m.Subject):
+		return errBadRequest.saying("invalid subject %.200q: a stored message has no wildcard, no empty token, and only UTF-8", m.Subject)
+	case bytes.HasSuffix(m.Reply, []byte(fastBatchSuffix)):
+		return errNoFastBatches
+	}
+	headers, ok := nats.ParseHeader(m.Header, p.Record.Headers[:0])
+	if !ok {
+		return errBadRequest.saying("invalid headers: they are lines of name and value between NATS/1.0 and an empty line")
+	}
+	*p = proposal{}
+	p.Record = record.Record{Key: nats.KeyOf(st.prefix, m.Subject), Value: m.Payload, Headers: headers}
+	if p.Record.Value == nil {
+		p.Record.Value = []byte{}
+	}
+	if p.Record.Key == nil && st.topic.Config.Compact {
+		return errBadRequest.saying("subject %.200q stands for a record without a key, and topic %s is compacted", m.Subject, st.topic.Name)
+	}
+	// Backwards, so that the first of a repeated name counts.
+	for i := len(headers) - 1; i >= 0; i-- {
+		if h := headers[i]; len(h.Value) > 0 {
+			if err := p.obey(st, h); err != nil {
+				return err
+			}
+		}
+	}
+	if p.Subject != "" && p.SubjectSequence == nil {
+		return errSubjectAlone
+	}
+	return nil
+}
+
+// obey does what a header asks for.
+func (p *proposal) obey(st *streamView, h record.Header) *apiError {
+	switch h.Key {
+	case nats.HeaderMsgID:
+		p.identified = true
+	case headerExpectedStream:
+		if string(h.Value) != st.name {
+			return errOtherStream
+		}
+	case headerExpectedSequence:
+		p.LastSequence = expectedSequence(h.Value)
+	case headerExpectedSubjectSequence:
+		p.SubjectSequence = expectedSequence(h.Value)
+	case headerExpectedSubject:
+		if p.Subject = string(h.Value); !nats.ValidFilter(p.Subject) {
+			return errBadRequest.saying("invalid subject %.200q in %s", h.Value, h.Key)
+		}
+	case headerExpectedID:
+		p.LastID = string(h.Value)
+	case nats.HeaderKVOperation:
+		if op := string(h.Value); len(p.Record.Value) == 0 && (op == "DEL" || op == "PURGE") {
+			p.Record.Value = nil // a tombstone for the readers of other doors
+		}
+	case nats.HeaderRollup:
+		return checkRollup(st, h.Value)
+	case nats.HeaderTTL:
+		return checkTTL(st, string(h.Value))
+	case "Nats-Incr":
+		return errNoCounters
+	case "Nats-Batch-Id":
+		return errNoAtomicBatches
+	case "Nats-Schedule", "Nats-Schedule-Next", "Nats-Scheduler":
+		return errNoSchedules
+	case "Nats-Stream-Source":
+		return errSourceHeader
+	}
+	return nil
+}
+
+// expectedSequence reads a condition. What is no number is one that never holds, as in JetStream.
+func expectedSequence(value []byte) *uint64 {
+	n, err := strconv.ParseUint(string(value), 10, 64)
+	if err != nil {
+		n = math.MaxUint64
+	}
+	return &n
+}
+
+func checkRollup(st *streamView, value []byte) *apiError {
+	switch lower := strings.ToLower(string(value)); {
+	case !st.config.AllowRollup || st.config.DenyPurge:
+		return errRollup
+	case lower != "sub" && lower != "all":
+		return errRollup.saying("rollup value invalid: %.200q", lower)
+	}
+	return nil
+}
+
+func checkTTL(st *streamView, value string) *apiError {
+	ttl, ok := nats.ParseTTL(value)
+	switch {
+	case ok && ttl == 0:
+		return nil
+	case !st.config.AllowTTL:
+		return errNoTTL
+	case strings.EqualFold(value, "never") && st.topic.Config.RetentionMs > 0:
+		return errInvalidTTL.saying("%s: no message outlives max_age in Millstream", errInvalidTTL.Description)
+	case !strings.EqualFold(value, "never") && (!ok || ttl < time.Second):
+		return errInvalidTTL
+	}
+	return nil
+}
+
+// owned is the proposal with bytes of its own, all in one piece.
+func (p *proposal) owned() stream.Proposal {
+	own, r := p.Proposal, &p.Record
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Value)
+	}
+	piece := make([]byte, 0, n)
+	keep := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
+		piece = append(piece, b...)
+		return piece[len(piece)-len(b) : len(piece) : len(piece)]
+	}
+	own.Record.Key, own.Record.Value, own.Record.Headers = keep(r.Key), keep(r.Value), nil
+	if len(r.Headers) > 0 {
+		own.Record.Headers = make([]record.Header, len(r.Headers))
+	}
+	for i, h := range r.Headers {
+		own.Record.Headers[i] = record.Header{Key: h.Key, Value: keep(h.Value)}
+	}
+	return own
+}
+
+// refusalOf is why a receipt's record was not stored; nil where the stream has it.
+func refusalOf(r *stream.Receipt) *apiError {
+	switch r.Verdict {
+	case stream.Stored, stream.Duplicate:
+		return nil
+	case stream.WrongLastSequence, stream.WrongSubjectSequence:
+		return errWrongSequence.saying("wrong last sequence: %d", r.Sequence)
+	case stream.WrongLastID:
+		return errWrongLastID.saying("wrong last msg ID: %s", r.LastID)
+	case stream.TooManyRecords:
+		return errNotStored.saying("maximum messages exceeded")
+	case stream.TooManyBytes:
+		return errNotStored.saying("maximum bytes exceeded")
+	case stream.TooManyOfSubject:
+		return errNotStored.saying("maximum messages per subject exceeded")
+	case stream.Sealed:
+		return errSealed
+	}
+	return errorOf(r.Err, errNotStored)
+}

@@ -1,0 +1,215 @@
+package jetstream
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	js "github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// The refusals of a stream's settings.
+var (
+	errNoPeers        = &apiError{400, 10005, ""}
+	errInvalidConfig  = &apiError{500, 10052, ""}
+	errNotClustered   = &apiError{500, 10074, "replicas > 1 not supported in non-clustered mode"}
+	errPathSeparators = &apiError{400, 10128, "Stream name can not contain path separators"}
+)
+
+// JetStream's bounds and defaults.
+const (
+	mostDescriptionBytes = 4 << 10
+	mostReplicas         = 5
+	leastAge             = 100 * time.Millisecond
+	defaultDuplicates    = 2 * time.Minute
+)
+
+// wanted is the body of STREAM.CREATE and STREAM.UPDATE.
+type wanted struct {
+	js.StreamConfig
+	Pedantic bool `json:"pedantic"` // refuse what would be put right
+}
+
+// readWanted reads the settings that a request asks of the stream in its subject. A field that is not known may stand for
+// something that is not done, so it is refused.
+func readWanted(r *request, name string) (*wanted, error) {
+	w := new(wanted)
+	in := json.NewDecoder(bytes.NewReader(r.body))
+	in.DisallowUnknownFields()
+	switch err := in.Decode(w); {
+	case err != nil:
+		return nil, errInvalidJSON.saying("invalid JSON: %v", err)
+	case w.Name != name:
+		return nil, errStreamMismatch
+	case strings.ContainsAny(name, `\/`):
+		return nil, errPathSeparators
+	}
+	return w, nil
+}
+
+// settle fills the defaults in, and refuses what JetStream refuses and what the engine has not.
+func (w *wanted) settle() error {
+	if feature := w.missingFeature(); feature != "" {
+		return errInvalidConfig.saying("%s is not supported by Millstream", feature)
+	}
+	if err := w.settleLimits(); err != nil {
+		return err
+	}
+	if w.Replicas < 0 {
+		return errNegativeReplicas
+	}
+	if len(w.Subjects) == 0 {
+		w.Subjects = []string{w.Name}
+	}
+	if why := cmp.Or(w.contradiction(), w.badSubjects()); why != "" {
+		return errInvalidConfig.saying("%s", why)
+	}
+	if w.Sealed {
+		w.MaxAge, w.Discard, w.DenyDelete, w.DenyPurge, w.AllowRollup = 0, js.DiscardNew, true, true, false
+	}
+	// What a NATS server has said of itself comes along when settings are copied from there.
+	maps.DeleteFunc(w.Metadata, func(key, _ string) bool { return strings.HasPrefix(key, "_nats.") })
+	return nil
+}
+
+// missingFeature names the first setting that asks for what the engine has not.
+func (w *wanted) missingFeature() string {
+	switch {
+	case w.Mirror != nil:
+		return "mirror"
+	case len(w.Sources) > 0:
+		return "sources"
+	case w.SubjectTransform != nil:
+		return "subject_transform"
+	case w.RePublish != nil:
+		return "republish"
+	case w.AllowMsgCounter:
+		return "allow_msg_counter"
+	case w.AllowAtomicPublish:
+		return "allow_atomic"
+	case w.AllowBatchPublish:
+		return "allow_batched"
+	case w.AllowMsgSchedules:
+		return "allow_msg_schedules"
+	case w.SubjectDeleteMarkerTTL != 0:
+		return "subject_delete_marker_ttl"
+	case w.FirstSeq > 1:
+		return "first_seq"
+	case w.Placement != nil && (w.Placement.Cluster != "" || len(w.Placement.Tags) > 0):
+		return "placement"
+	case w.Template != "":
+		return "template_owner"
+	}
+	return ""
+}
+
+func (w *wanted) settleLimits() error {
+	limits := []struct {
+		name  string
+		value int64
+	}{
+		{"max_msgs", w.MaxMsgs}, {"max_msgs_per_subject", w.MaxMsgsPerSubject}, {"max_bytes", w.MaxBytes},
+		{"max_msg_size", int64(w.MaxMsgSize)}, {"max_consumers", int64(w.MaxConsumers)},
+	}
+	for _, l := range limits {
+		if w.Pedantic && l.value < -1 {
+			return errPedantic.saying("pedantic mode: %s must be set to -1", l.name)
+		}
+	}
+	if w.Duplicates != 0 {
+		return nil
+	}
+	w.Duplicates = defaultDuplicates
+	if w.MaxAge >= leastAge && w.MaxAge < w.Duplicates {
+		if w.Pedantic {
+			return errPedantic.saying("pedantic mode: duplicate window cannot be bigger than max age")
+		}
+		w.Duplicates = w.MaxAge
+	}
+	return nil
+}
+
+// contradiction says in JetStream's words what is out of range, or does not go together.
+func (w *wanted) contradiction() string {
+	switch {
+	case len(w.Description) > mostDescriptionBytes:
+		return "stream description is too long, maximum allowed is 4096"
+	case w.Replicas > mostReplicas:
+		return "maximum replicas is 5"
+	case w.MaxAge < 0:
+		return "max age can not be negative"
+	case w.MaxAge != 0 && w.MaxAge < leastAge:
+		return "max age needs to be >= 100ms"
+	case w.Duplicates < 0:
+		return "duplicates window can not be negative"
+	case w.MaxAge != 0 && w.Duplicates > w.MaxAge:
+		return "duplicates window can not be larger then max age"
+	case w.Duplicates < leastAge:
+		return "duplicates window needs to be >= 100ms"
+	case w.DenyPurge && w.AllowRollup:
+		return "roll-ups require the purge permission"
+	case w.DiscardNewPerSubject && w.Discard != js.DiscardNew:
+		return "discard new per subject requires discard new policy to be set"
+	case w.DiscardNewPerSubject && w.MaxMsgsPerSubject <= 0:
+		return "discard new per subject requires max msgs per subject > 0"
+	case w.PersistMode == js.AsyncPersistMode && w.Storage != js.FileStorage:
+		return "async persist mode is only supported on file storage"
+	}
+	return ""
+}
+
+func (w *wanted) badSubjects() string {
+	if len(w.Subjects) > config.MaxSubjects {
+		return fmt.Sprintf("stream has %d subjects, maximum allowed is %d", len(w.Subjects), config.MaxSubjects)
+	}
+	for i, subject := range w.Subjects {
+		overlaps := func(other string) bool { return nats.Overlap(subject, other) }
+		switch {
+		case !nats.ValidFilter(subject):
+			return "invalid subject"
+		case slices.Contains(w.Subjects[:i], subject):
+			return "duplicate subjects detected"
+		case w.NoAck: // it answers nothing, so it may listen to requests
+		case subject == ">":
+			return "capturing all subjects requires no-ack to be true"
+		case slices.ContainsFunc([]string{"$JS.>", "$JSC.>", "$NRG.>"}, overlaps) && !nats.Covers("$JS.EVENT.>", subject):
+			return "subjects that overlap with jetstream api require no-ack to be true"
+		case overlaps("$SYS.>") && !nats.Covers("$SYS.ACCOUNT.>", subject):
+			return "subjects that overlap with system api require no-ack to be true"
+		}
+		if j := slices.IndexFunc(w.Subjects[:i], overlaps); j >= 0 {
+			return fmt.Sprintf("subject %q overlaps with %q", w.Subjects[j], subject)
+		}
+	}
+	return ""
+}
+
+// forbiddenChange says in JetStream's words what cannot be changed of old.
+func (w *wanted) forbiddenChange(old js.StreamConfig) string {
+	const not = "stream configuration update can not "
+	switch {
+	case w.Storage != old.Storage:
+		return not + "change storage type"
+	case (w.Retention == js.WorkQueuePolicy) != (old.Retention == js.WorkQueuePolicy):
+		return not + "change retention policy to/from workqueue"
+	case old.Sealed && !w.Sealed:
+		return not + "unseal a sealed stream"
+	case old.DenyDelete && !w.DenyDelete:
+		return not + "cancel deny message deletes"
+	case old.DenyPurge && !w.DenyPurge:
+		return not + "cancel deny purge"
+	case old.AllowMsgTTL && !w.AllowMsgTTL:
+		return "message TTL status can not be disabled"
+	case w.PersistMode != old.PersistMode:
+		return not + "change persist mode"
+	}
+	return ""
+}

@@ -1,0 +1,194 @@
+package jetstream
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	js "github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// describedAtOnce is how many streams a list asks at one time. Each may have to be woken.
+const describedAtOnce = 32
+
+// listPatience is how long a list waits for its streams: less than clients wait for the list.
+const listPatience = 4 * time.Second
+
+// countsPatience is how long INFO waits for its counts. Clients ask it before they make a bucket, and only to see who answers.
+const countsPatience = time.Second
+
+// describe tells settings and state of a stream.
+func (s *Service) describe(r *request, st *streamView) (*js.StreamInfo, error) {
+	d, err := call(r, st, s.port.DescribeStream, stream.Describe{})
+	if err != nil {
+		return nil, err
+	}
+	return s.streamInfo(r, st, &d), nil
+}
+
+func (s *Service) streamInfo(r *request, st *streamView, d *stream.Description) *js.StreamInfo {
+	state := js.StreamState{
+		Msgs: uint64(d.Records), Bytes: uint64(d.Bytes), LastSeq: uint64(d.End), FirstTime: d.FirstTime.UTC(), LastTime: d.LastTime.UTC(),
+		Consumers: d.Queues, NumDeleted: int(int64(d.End-d.First) - d.Records), NumSubjects: uint64(d.Subjects),
+	}
+	if d.End > 0 {
+		state.FirstSeq = sequenceOf(d.First)
+	}
+	for _, o := range d.Removed {
+		state.Deleted = append(state.Deleted, sequenceOf(o))
+	}
+	if len(d.Counts) > 0 {
+		state.Subjects = make(map[string]uint64, len(d.Counts))
+	}
+	for _, c := range d.Counts {
+		state.Subjects[c.Subject] = uint64(c.Records)
+	}
+	return &js.StreamInfo{
+		Config: st.settings(), Created: st.config.Created, State: state, Cluster: s.cluster(r.who, st), TimeStamp: s.now().UTC(),
+	}
+}
+
+// inspectStream serves STREAM.INFO.
+func (s *Service) inspectStream(r *request, name string) (any, error) {
+	var q struct {
+		Offset  int    `json:"offset"`
+		Deleted bool   `json:"deleted_details"`
+		Filter  string `json:"subjects_filter"`
+	}
+	st, err := s.open(r, name, &q)
+	if err != nil {
+		return nil, err
+	}
+	if !nats.ValidFilter(q.Filter) {
+		q.Filter = "" // no subject passes it
+	}
+	d, err := call(r, st, s.port.DescribeStream, stream.Describe{Subjects: q.Filter, Skip: max(q.Offset, 0), Removed: q.Deleted})
+	if err != nil {
+		return nil, err
+	}
+	answer := struct {
+		page
+		*js.StreamInfo
+	}{StreamInfo: s.streamInfo(r, st, &d)}
+	if d.Matching > 0 {
+		answer.page = page{Total: d.Matching, Offset: max(q.Offset, 0), Limit: stream.MaxListed}
+	}
+	return answer, nil
+}
+
+// open reads the body of a request into q, and finds its stream.
+func (s *Service) open(r *request, name string, q any) (*streamView, error) {
+	if err := r.decode(q); err != nil {
+		return nil, err
+	}
+	return s.lookup(name)
+}
+
+// streams returns the streams that the client may know of, by name; with a filter, those that take a subject of it.
+func (s *Service) streams(r *request, filter string) []*streamView {
+	var all []*streamView
+	known := s.current().byName
+	overlaps := func(subject string) bool { return nats.Overlap(subject, filter) }
+	for _, t := range s.port.Topics(r.who) {
+		switch st := known[streamName(t.Name)]; {
+		case st == nil || filter != "" && !slices.ContainsFunc(st.config.Subjects, overlaps):
+		case len(st.topic.Partitions) == 1:
+			all = append(all, st)
+		default:
+			for p := range st.topic.Partitions {
+				all = append(all, st.part(p))
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b *streamView) int { return strings.Compare(a.name, b.name) })
+	return all
+}
+
+// streamPage returns the part of the streams that a request asks for.
+func (s *Service) streamPage(r *request, most int) ([]*streamView, page, error) {
+	var q struct {
+		Offset  int    `json:"offset"`
+		Subject string `json:"subject"`
+	}
+	if err := r.decode(&q); err != nil {
+		return nil, page{}, err
+	}
+	all := s.streams(r, q.Subject)
+	from := min(max(q.Offset, 0), len(all))
+	return all[from:min(from+most, len(all))], page{Total: len(all), Offset: from, Limit: most}, nil
+}
+
+// nameStreams serves STREAM.NAMES.
+func (s *Service) nameStreams(r *request, _ string) (any, error) {
+	streams, p, err := s.streamPage(r, namesPerPage)
+	names := make([]string, len(streams))
+	for i, st := range streams {
+		names[i] = st.name
+	}
+	return struct {
+		page
+		Streams []string `json:"streams"`
+	}{p, names}, err
+}
+
+// listStreams serves STREAM.LIST. Clients go on from the number of streams that they have got, so one that does not answer
+// keeps its place with an empty state, and is named as missing.
+func (s *Service) listStreams(r *request, _ string) (any, error) {
+	streams, p, err := s.streamPage(r, infosPerPage)
+	answer := struct {
+		page
+		Streams []*js.StreamInfo `json:"streams"`
+		Missing []string         `json:"missing,omitempty"`
+	}{page: p, Streams: make([]*js.StreamInfo, 0, len(streams))}
+	type result struct {
+		stream.Description
+		err error
+	}
+	deadline := s.now().Add(listPatience)
+	for some := range slices.Chunk(streams, describedAtOnce) {
+		results := make([]chan result, len(some))
+		for i, st := range some {
+			results[i] = make(chan result, 1)
+			s.port.DescribeStream(st.at(r.who, deadline), stream.Describe{}, func(d stream.Description, err error) { results[i] <- result{d, err} })
+		}
+		for i, st := range some {
+			select {
+			case got := <-results[i]:
+				if got.err != nil {
+					answer.Missing = append(answer.Missing, st.name)
+				}
+				answer.Streams = append(answer.Streams, s.streamInfo(r, st, &got.Description))
+			case <-s.closing:
+				return nil, errUnavailable
+			}
+		}
+	}
+	return answer, err
+}
+
+// account serves INFO. Storage is what the logs of streams take on this member; a count that cannot be had in time is 0.
+func (s *Service) account(r *request, _ string) (any, error) {
+	streams := s.streams(r, "")
+	info := js.AccountInfo{API: js.APIStats{Level: APILevel, Total: s.asked.Load(), Errors: s.refused.Load()}}
+	info.Streams = len(streams)
+	info.Limits = js.AccountLimits{
+		MaxMemory: -1, MaxStore: -1, MaxStreams: -1, MaxConsumers: -1, MaxAckPending: -1, MemoryMaxStreamBytes: -1, StoreMaxStreamBytes: -1,
+	}
+	deadline := s.now().Add(countsPatience)
+	logs, _ := await(s, func(done func(broker.LogDir, error)) {
+		s.port.DescribeLogDir(r.who, nil, deadline, func(d broker.LogDir) { done(d, nil) })
+	})
+	known := s.current().byName
+	for _, p := range logs.Partitions {
+		if known[streamName(p.Topic)] != nil {
+			info.Store += uint64(max(p.Bytes, 0))
+		}
+	}
+	queues, _ := await(s, func(done func([]stream.Listed, error)) { s.port.ListQueues(r.who, deadline, done) })
+	info.Consumers = len(queues)
+	return info, nil
+}

@@ -1,0 +1,142 @@
+package jetstream
+
+import (
+	"encoding/json"
+	"strconv"
+	"time"
+
+	js "github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// roomyBatchBytes is max.message.bytes of a topic that is made for a stream: the largest message, and room for its subject and
+// for how a batch frames it and its headers.
+const roomyBatchBytes = 1<<20 + 128<<10
+
+var retentions = map[js.RetentionPolicy]config.Retention{
+	js.LimitsPolicy: config.RetainToLimits, js.InterestPolicy: config.RetainInterest, js.WorkQueuePolicy: config.RetainWork,
+}
+
+// origin is what a stream keeps from when it was made.
+type origin struct {
+	prefix   string
+	created  time.Time
+	ownTopic bool
+}
+
+// binding is the value of config.KeyStream for settled settings.
+func (w *wanted) binding(o origin) *config.Stream {
+	client, _ := json.Marshal(clientSettings{ // its enumerations have been read from JSON
+		Description: w.Description, Metadata: w.Metadata, Storage: w.Storage, Compression: w.Compression, PersistMode: w.PersistMode,
+		FirstSeq: w.FirstSeq, NoAck: w.NoAck, AllowDirect: w.AllowDirect, MirrorDirect: w.MirrorDirect,
+		ConsumerLimits: w.ConsumerLimits, OwnTopic: o.ownTopic,
+	})
+	return &config.Stream{
+		Subjects: w.Subjects, Prefix: o.prefix, Created: o.created, Retention: retentions[w.Retention],
+		MaxRecords: max(w.MaxMsgs, 0), MaxBytes: max(w.MaxBytes, 0), MaxPerSubject: max(w.MaxMsgsPerSubject, 0),
+		MaxRecordBytes: max(w.MaxMsgSize, 0), MaxQueues: max(w.MaxConsumers, 0),
+		DiscardNew: w.Discard == js.DiscardNew, DiscardNewPerSubject: w.DiscardNewPerSubject, DuplicateWindow: w.Duplicates,
+		Sealed: w.Sealed, DenyDelete: w.DenyDelete, DenyPurge: w.DenyPurge, AllowRollup: w.AllowRollup, AllowTTL: w.AllowMsgTTL,
+		Client: client,
+	}
+}
+
+// topicSettings are the topic keys that stand for settled settings; nil is a key's default. old is the stream as it is, or nil.
+// Keys that nothing has asked to change are left out, so that what an operator has set stays.
+func (w *wanted) topicSettings(o origin, old *streamView) map[string]*string {
+	number := func(n int64) *string { return text(strconv.FormatInt(n, 10)) }
+	binding := w.binding(o)
+	spelled, _ := json.Marshal(binding) // of strings, numbers, a time of the clock, and JSON
+	settings := map[string]*string{config.KeyStream: text(string(spelled))}
+	if old == nil {
+		settings[config.KeyMaxMessageBytes] = number(roomyBatchBytes)
+	}
+	if old == nil || w.MaxAge != old.maxAge() {
+		settings[config.KeyRetentionMs] = nil
+		if w.MaxAge > 0 {
+			settings[config.KeyRetentionMs] = number(wholeMs(w.MaxAge))
+		}
+	}
+	switch {
+	case !o.ownTopic: // others write it too, and may rely on every record
+	case compactable(binding):
+		settings[config.KeyCleanupPolicy] = text("compact,delete")
+		settings[config.KeyKeepPerKey] = number(binding.MaxPerSubject)
+		settings[config.KeyMinCompactionLag] = number(wholeMs(w.Duplicates)) // message ids are read from the log again
+		settings[config.KeyDeleteRetentionMs] = number(config.Unbounded)     // the marker of a deleted key is a message
+	case old != nil && compactable(old.config):
+		for _, key := range []string{config.KeyCleanupPolicy, config.KeyKeepPerKey, config.KeyMinCompactionLag, config.KeyDeleteRetentionMs} {
+			settings[key] = nil
+		}
+	}
+	return settings
+}
+
+// compactable reports whether all that compaction would take from the log is what the stream has removed anyway. That is not so
+// where a newer record of a subject can go while an older one stays, nor where a subject stands for the null key.
+func compactable(s *config.Stream) bool {
+	if s.Prefix != "" {
+		for _, subject := range s.Subjects {
+			if nats.Match(subject, s.Prefix[:len(s.Prefix)-1]) {
+				return false
+			}
+		}
+	}
+	return s.Retention == config.RetainToLimits && !s.DiscardNewPerSubject &&
+		(s.MaxPerSubject == 1 || s.MaxPerSubject > 1 && s.MaxPerSubject <= config.MaxKeepPerKey && s.DenyDelete && !s.AllowTTL)
+}
+
+func text(s string) *string { return &s }
+
+// wholeMs rounds up, so that nothing goes early.
+func wholeMs(d time.Duration) int64 { return (d - 1).Milliseconds() + 1 }
+
+// maxAge is 0 where records stay for ever.
+func (st *streamView) maxAge() time.Duration {
+	return time.Duration(max(st.topic.Config.RetentionMs, 0)) * time.Millisecond
+}
+
+// replicas is how many the stream has, or is about to have.
+func (st *streamView) replicas() int {
+	p := st.topic.Partitions[st.partition]
+	if len(p.Next) > 0 {
+		return len(p.Next)
+	}
+	return len(p.Replicas)
+}
+
+func (st *streamView) origin() origin {
+	return origin{st.prefix, st.config.Created, st.client.OwnTopic}
+}
+
+// settings is the stream as clients see it.
+func (st *streamView) settings() js.StreamConfig {
+	s, c := st.config, &st.client
+	out := js.StreamConfig{
+		Name: st.name, Subjects: s.Subjects, Replicas: st.replicas(), MaxAge: st.maxAge(), Duplicates: s.DuplicateWindow,
+		MaxMsgs: limit(s.MaxRecords), MaxBytes: limit(s.MaxBytes), MaxMsgsPerSubject: limit(s.MaxPerSubject),
+		MaxMsgSize: limit(s.MaxRecordBytes), MaxConsumers: limit(s.MaxQueues), DiscardNewPerSubject: s.DiscardNewPerSubject,
+		Sealed: s.Sealed, DenyDelete: s.DenyDelete, DenyPurge: s.DenyPurge, AllowRollup: s.AllowRollup, AllowMsgTTL: s.AllowTTL,
+		Description: c.Description, Metadata: c.Metadata, Storage: c.Storage, Compression: c.Compression, PersistMode: c.PersistMode,
+		FirstSeq: c.FirstSeq, NoAck: c.NoAck, AllowDirect: c.AllowDirect, MirrorDirect: c.MirrorDirect, ConsumerLimits: c.ConsumerLimits,
+	}
+	if s.DiscardNew {
+		out.Discard = js.DiscardNew
+	}
+	for policy, retention := range retentions {
+		if retention == s.Retention {
+			out.Retention = policy
+		}
+	}
+	return out
+}
+
+// limit writes none as JetStream does.
+func limit[N int | int32 | int64](n N) N {
+	if n <= 0 {
+		return -1
+	}
+	return n
+}
