@@ -15,6 +15,8 @@
 //
 //	Tx.Produce → lane → sink → …      function returns → flush the lane → TransactionTransport.EndTransaction
 //
+// A Queue keeps nothing in the client: the cluster knows what is out, and each Take and each outcome is one call.
+//
 // Package remote has the Transport over gRPC and Dial. It is apart so that whoever embeds a member links no gRPC for
 // its client.
 //

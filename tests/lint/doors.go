@@ -18,6 +18,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/grpc": {
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",
+		"cluster/queues",       // makes one queue of those of a topic's partitions, and asks the port
 		"cluster/subscription", // the memberships behind Consume, which ask the port
 		"partition/config", "partition/machine/group", "proto/api/v1", "proto/api/wire", "proto/fault", "proto/record",
 		"topology/plan", "topology/query",

@@ -1,6 +1,6 @@
 // Package remote is the client's Transport over gRPC: the same client.Client, to a member in another process.
 //
-//	Client → transport → one connection ─┬ calls: metadata, offsets, administration
+//	Client → transport → one connection ─┬ calls: metadata, offsets, queues, administration
 //	                                     ├ one Produce stream: batches out, answers back by id
 //	                                     ├ one Fetch stream for each consumer: whole batches, as they are stored
 //	                                     └ one Consume stream for each membership of a group

@@ -31,6 +31,7 @@ type transport struct {
 	apps     apiv1.AppsClient
 	members  apiv1.MembersClient
 	txns     apiv1.TransactionsClient
+	queues   apiv1.QueueClient
 
 	life context.Context // ends in Close, and all streams with it
 	end  context.CancelFunc

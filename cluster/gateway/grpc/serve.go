@@ -97,6 +97,7 @@ func (d *door) server() (*rpc.Server, *health) {
 	apiv1.RegisterRowsServer(s, &rows{d: d})
 	apiv1.RegisterTransactionsServer(s, &transactions{d: d})
 	apiv1.RegisterMembersServer(s, &members{d: d})
+	apiv1.RegisterQueueServer(s, &queue{d: d})
 	alive := newHealth(s, d.o.Ready)
 	healthv1.RegisterHealthServer(s, alive)
 	reflection.Register(s)

@@ -4,6 +4,7 @@
 //	Consumer  be a member of a consumer group: Consume
 //	Topics    topics, their configuration, the cluster
 //	Groups    consumer groups and their committed offsets
+//	Queue     hand records to workers one by one: Take, Settle
 //
 // Transactions makes records and offsets count together or not at all.
 //

@@ -83,9 +83,12 @@ type PublishRequest struct {
 	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	// Absent: by key as Kafka's clients do (murmur2), records without a key together to one partition after another.
 	Partition *int32 `protobuf:"varint,2,opt,name=partition,proto3,oneof" json:"partition,omitempty"`
-	// At least one.
-	Records       []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
-	Acks          Acks      `protobuf:"varint,4,opt,name=acks,proto3,enum=millstream.api.v1.Acks" json:"acks,omitempty"`
+	// At least one, unless they are in `conditional`.
+	Records []*Record `protobuf:"bytes,3,rep,name=records,proto3" json:"records,omitempty"`
+	Acks    Acks      `protobuf:"varint,4,opt,name=acks,proto3,enum=millstream.api.v1.Acks" json:"acks,omitempty"`
+	// Instead of `records`, and only with a partition. The records stand beside their condition so that a member which knows
+	// no conditions finds none, and refuses the call with INVALID_RECORD.
+	Conditional   *ConditionalRecords `protobuf:"bytes,5,opt,name=conditional,proto3" json:"conditional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -148,6 +151,69 @@ func (x *PublishRequest) GetAcks() Acks {
 	return Acks_ACKS_UNSPECIFIED
 }
 
+func (x *PublishRequest) GetConditional() *ConditionalRecords {
+	if x != nil {
+		return x.Conditional
+	}
+	return nil
+}
+
+// ConditionalRecords are appended, all or none, only if nobody else has written meanwhile. Else the error of their partition
+// is CONDITION_FAILED.
+type ConditionalRecords struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The offset that the first record must get: the end of the partition as the caller knows it.
+	ExpectedEnd int64 `protobuf:"varint,1,opt,name=expected_end,json=expectedEnd,proto3" json:"expected_end,omitempty"`
+	// At least one.
+	Records       []*Record `protobuf:"bytes,2,rep,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConditionalRecords) Reset() {
+	*x = ConditionalRecords{}
+	mi := &file_proto_api_v1_records_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConditionalRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConditionalRecords) ProtoMessage() {}
+
+func (x *ConditionalRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_records_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConditionalRecords.ProtoReflect.Descriptor instead.
+func (*ConditionalRecords) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ConditionalRecords) GetExpectedEnd() int64 {
+	if x != nil {
+		return x.ExpectedEnd
+	}
+	return 0
+}
+
+func (x *ConditionalRecords) GetRecords() []*Record {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
 type PublishResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each partition that records went to, ascending by partition.
@@ -158,7 +224,7 @@ type PublishResponse struct {
 
 func (x *PublishResponse) Reset() {
 	*x = PublishResponse{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[1]
+	mi := &file_proto_api_v1_records_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -170,7 +236,7 @@ func (x *PublishResponse) String() string {
 func (*PublishResponse) ProtoMessage() {}
 
 func (x *PublishResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[1]
+	mi := &file_proto_api_v1_records_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -183,7 +249,7 @@ func (x *PublishResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishResponse.ProtoReflect.Descriptor instead.
 func (*PublishResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{1}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PublishResponse) GetAppended() []*Appended {
@@ -217,7 +283,7 @@ type Appended struct {
 
 func (x *Appended) Reset() {
 	*x = Appended{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[2]
+	mi := &file_proto_api_v1_records_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -229,7 +295,7 @@ func (x *Appended) String() string {
 func (*Appended) ProtoMessage() {}
 
 func (x *Appended) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[2]
+	mi := &file_proto_api_v1_records_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -242,7 +308,7 @@ func (x *Appended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Appended.ProtoReflect.Descriptor instead.
 func (*Appended) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{2}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Appended) GetPartition() int32 {
@@ -305,7 +371,7 @@ type BadRecord struct {
 
 func (x *BadRecord) Reset() {
 	*x = BadRecord{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[3]
+	mi := &file_proto_api_v1_records_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +383,7 @@ func (x *BadRecord) String() string {
 func (*BadRecord) ProtoMessage() {}
 
 func (x *BadRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[3]
+	mi := &file_proto_api_v1_records_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +396,7 @@ func (x *BadRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadRecord.ProtoReflect.Descriptor instead.
 func (*BadRecord) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{3}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BadRecord) GetIndex() int32 {
@@ -355,7 +421,7 @@ type InitProducerRequest struct {
 
 func (x *InitProducerRequest) Reset() {
 	*x = InitProducerRequest{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[4]
+	mi := &file_proto_api_v1_records_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -367,7 +433,7 @@ func (x *InitProducerRequest) String() string {
 func (*InitProducerRequest) ProtoMessage() {}
 
 func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[4]
+	mi := &file_proto_api_v1_records_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -380,7 +446,7 @@ func (x *InitProducerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerRequest.ProtoReflect.Descriptor instead.
 func (*InitProducerRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{4}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{5}
 }
 
 type InitProducerResponse struct {
@@ -394,7 +460,7 @@ type InitProducerResponse struct {
 
 func (x *InitProducerResponse) Reset() {
 	*x = InitProducerResponse{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[5]
+	mi := &file_proto_api_v1_records_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -406,7 +472,7 @@ func (x *InitProducerResponse) String() string {
 func (*InitProducerResponse) ProtoMessage() {}
 
 func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[5]
+	mi := &file_proto_api_v1_records_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -419,7 +485,7 @@ func (x *InitProducerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitProducerResponse.ProtoReflect.Descriptor instead.
 func (*InitProducerResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{5}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *InitProducerResponse) GetProducerId() int64 {
@@ -449,7 +515,7 @@ type ProducerStamp struct {
 
 func (x *ProducerStamp) Reset() {
 	*x = ProducerStamp{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[6]
+	mi := &file_proto_api_v1_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +527,7 @@ func (x *ProducerStamp) String() string {
 func (*ProducerStamp) ProtoMessage() {}
 
 func (x *ProducerStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[6]
+	mi := &file_proto_api_v1_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +540,7 @@ func (x *ProducerStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerStamp.ProtoReflect.Descriptor instead.
 func (*ProducerStamp) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{6}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ProducerStamp) GetProducerId() int64 {
@@ -529,7 +595,7 @@ type ProduceRequest struct {
 
 func (x *ProduceRequest) Reset() {
 	*x = ProduceRequest{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[7]
+	mi := &file_proto_api_v1_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +607,7 @@ func (x *ProduceRequest) String() string {
 func (*ProduceRequest) ProtoMessage() {}
 
 func (x *ProduceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[7]
+	mi := &file_proto_api_v1_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -554,7 +620,7 @@ func (x *ProduceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceRequest.ProtoReflect.Descriptor instead.
 func (*ProduceRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{7}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ProduceRequest) GetId() uint64 {
@@ -671,7 +737,7 @@ type ProduceResponse struct {
 
 func (x *ProduceResponse) Reset() {
 	*x = ProduceResponse{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[8]
+	mi := &file_proto_api_v1_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -683,7 +749,7 @@ func (x *ProduceResponse) String() string {
 func (*ProduceResponse) ProtoMessage() {}
 
 func (x *ProduceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[8]
+	mi := &file_proto_api_v1_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -696,7 +762,7 @@ func (x *ProduceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProduceResponse.ProtoReflect.Descriptor instead.
 func (*ProduceResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{8}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ProduceResponse) GetId() uint64 {
@@ -738,7 +804,7 @@ type ReadPartition struct {
 
 func (x *ReadPartition) Reset() {
 	*x = ReadPartition{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[9]
+	mi := &file_proto_api_v1_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -750,7 +816,7 @@ func (x *ReadPartition) String() string {
 func (*ReadPartition) ProtoMessage() {}
 
 func (x *ReadPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[9]
+	mi := &file_proto_api_v1_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -763,7 +829,7 @@ func (x *ReadPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadPartition.ProtoReflect.Descriptor instead.
 func (*ReadPartition) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{9}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReadPartition) GetTopic() string {
@@ -818,7 +884,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[10]
+	mi := &file_proto_api_v1_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +896,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[10]
+	mi := &file_proto_api_v1_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +909,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReadRequest) GetPartitions() []*ReadPartition {
@@ -898,7 +964,7 @@ type ReadResponse struct {
 
 func (x *ReadResponse) Reset() {
 	*x = ReadResponse{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[11]
+	mi := &file_proto_api_v1_records_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +976,7 @@ func (x *ReadResponse) String() string {
 func (*ReadResponse) ProtoMessage() {}
 
 func (x *ReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[11]
+	mi := &file_proto_api_v1_records_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +989,7 @@ func (x *ReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResponse.ProtoReflect.Descriptor instead.
 func (*ReadResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{11}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReadResponse) GetPartitions() []*ReadResult {
@@ -946,7 +1012,7 @@ type ReadResult struct {
 
 func (x *ReadResult) Reset() {
 	*x = ReadResult{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[12]
+	mi := &file_proto_api_v1_records_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1024,7 @@ func (x *ReadResult) String() string {
 func (*ReadResult) ProtoMessage() {}
 
 func (x *ReadResult) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[12]
+	mi := &file_proto_api_v1_records_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1037,7 @@ func (x *ReadResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResult.ProtoReflect.Descriptor instead.
 func (*ReadResult) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{12}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReadResult) GetError() *Error {
@@ -1006,7 +1072,7 @@ type FetchPartition struct {
 
 func (x *FetchPartition) Reset() {
 	*x = FetchPartition{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[13]
+	mi := &file_proto_api_v1_records_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1084,7 @@ func (x *FetchPartition) String() string {
 func (*FetchPartition) ProtoMessage() {}
 
 func (x *FetchPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[13]
+	mi := &file_proto_api_v1_records_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1097,7 @@ func (x *FetchPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchPartition.ProtoReflect.Descriptor instead.
 func (*FetchPartition) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{13}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FetchPartition) GetTopic() string {
@@ -1084,7 +1150,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[14]
+	mi := &file_proto_api_v1_records_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1096,7 +1162,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[14]
+	mi := &file_proto_api_v1_records_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1109,7 +1175,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{14}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FetchRequest) GetCommand() isFetchRequest_Command {
@@ -1196,7 +1262,7 @@ type FetchPartitions struct {
 
 func (x *FetchPartitions) Reset() {
 	*x = FetchPartitions{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[15]
+	mi := &file_proto_api_v1_records_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1274,7 @@ func (x *FetchPartitions) String() string {
 func (*FetchPartitions) ProtoMessage() {}
 
 func (x *FetchPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[15]
+	mi := &file_proto_api_v1_records_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1287,7 @@ func (x *FetchPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchPartitions.ProtoReflect.Descriptor instead.
 func (*FetchPartitions) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{15}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FetchPartitions) GetPartitions() []*FetchPartition {
@@ -1240,7 +1306,7 @@ type TopicPartitions struct {
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[16]
+	mi := &file_proto_api_v1_records_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1252,7 +1318,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[16]
+	mi := &file_proto_api_v1_records_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1265,7 +1331,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{16}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TopicPartitions) GetPartitions() []*TopicPartition {
@@ -1296,7 +1362,7 @@ type FetchStart struct {
 
 func (x *FetchStart) Reset() {
 	*x = FetchStart{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[17]
+	mi := &file_proto_api_v1_records_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1374,7 @@ func (x *FetchStart) String() string {
 func (*FetchStart) ProtoMessage() {}
 
 func (x *FetchStart) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[17]
+	mi := &file_proto_api_v1_records_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1387,7 @@ func (x *FetchStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchStart.ProtoReflect.Descriptor instead.
 func (*FetchStart) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{17}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FetchStart) GetPartitions() []*FetchPartition {
@@ -1387,7 +1453,7 @@ type FetchResponse struct {
 
 func (x *FetchResponse) Reset() {
 	*x = FetchResponse{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[18]
+	mi := &file_proto_api_v1_records_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1465,7 @@ func (x *FetchResponse) String() string {
 func (*FetchResponse) ProtoMessage() {}
 
 func (x *FetchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[18]
+	mi := &file_proto_api_v1_records_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1412,7 +1478,7 @@ func (x *FetchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResponse.ProtoReflect.Descriptor instead.
 func (*FetchResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{18}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FetchResponse) GetEvent() isFetchResponse_Event {
@@ -1487,7 +1553,7 @@ type FetchedBatches struct {
 
 func (x *FetchedBatches) Reset() {
 	*x = FetchedBatches{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[19]
+	mi := &file_proto_api_v1_records_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1499,7 +1565,7 @@ func (x *FetchedBatches) String() string {
 func (*FetchedBatches) ProtoMessage() {}
 
 func (x *FetchedBatches) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[19]
+	mi := &file_proto_api_v1_records_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,7 +1578,7 @@ func (x *FetchedBatches) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchedBatches.ProtoReflect.Descriptor instead.
 func (*FetchedBatches) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{19}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FetchedBatches) GetData() *Batches {
@@ -1542,7 +1608,7 @@ type FetchStarted struct {
 
 func (x *FetchStarted) Reset() {
 	*x = FetchStarted{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[20]
+	mi := &file_proto_api_v1_records_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1554,7 +1620,7 @@ func (x *FetchStarted) String() string {
 func (*FetchStarted) ProtoMessage() {}
 
 func (x *FetchStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[20]
+	mi := &file_proto_api_v1_records_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1567,7 +1633,7 @@ func (x *FetchStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchStarted.ProtoReflect.Descriptor instead.
 func (*FetchStarted) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{20}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FetchStarted) GetTopic() string {
@@ -1610,7 +1676,7 @@ type OffsetQuery struct {
 
 func (x *OffsetQuery) Reset() {
 	*x = OffsetQuery{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[21]
+	mi := &file_proto_api_v1_records_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1688,7 @@ func (x *OffsetQuery) String() string {
 func (*OffsetQuery) ProtoMessage() {}
 
 func (x *OffsetQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[21]
+	mi := &file_proto_api_v1_records_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1701,7 @@ func (x *OffsetQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetQuery.ProtoReflect.Descriptor instead.
 func (*OffsetQuery) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{21}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *OffsetQuery) GetTopic() string {
@@ -1669,7 +1735,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[22]
+	mi := &file_proto_api_v1_records_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1747,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[22]
+	mi := &file_proto_api_v1_records_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1760,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{22}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListOffsetsRequest) GetQueries() []*OffsetQuery {
@@ -1720,7 +1786,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[23]
+	mi := &file_proto_api_v1_records_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1798,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[23]
+	mi := &file_proto_api_v1_records_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1811,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{23}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListOffsetsResponse) GetAnswers() []*OffsetAnswer {
@@ -1770,7 +1836,7 @@ type OffsetAnswer struct {
 
 func (x *OffsetAnswer) Reset() {
 	*x = OffsetAnswer{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[24]
+	mi := &file_proto_api_v1_records_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1848,7 @@ func (x *OffsetAnswer) String() string {
 func (*OffsetAnswer) ProtoMessage() {}
 
 func (x *OffsetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[24]
+	mi := &file_proto_api_v1_records_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1861,7 @@ func (x *OffsetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetAnswer.ProtoReflect.Descriptor instead.
 func (*OffsetAnswer) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{24}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OffsetAnswer) GetTopic() string {
@@ -1842,7 +1908,7 @@ type DeleteRecordsRequest struct {
 
 func (x *DeleteRecordsRequest) Reset() {
 	*x = DeleteRecordsRequest{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[25]
+	mi := &file_proto_api_v1_records_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +1920,7 @@ func (x *DeleteRecordsRequest) String() string {
 func (*DeleteRecordsRequest) ProtoMessage() {}
 
 func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[25]
+	mi := &file_proto_api_v1_records_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +1933,7 @@ func (x *DeleteRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{25}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteRecordsRequest) GetPartitions() []*DeleteBefore {
@@ -1889,7 +1955,7 @@ type DeleteBefore struct {
 
 func (x *DeleteBefore) Reset() {
 	*x = DeleteBefore{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[26]
+	mi := &file_proto_api_v1_records_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +1967,7 @@ func (x *DeleteBefore) String() string {
 func (*DeleteBefore) ProtoMessage() {}
 
 func (x *DeleteBefore) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[26]
+	mi := &file_proto_api_v1_records_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +1980,7 @@ func (x *DeleteBefore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBefore.ProtoReflect.Descriptor instead.
 func (*DeleteBefore) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{26}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteBefore) GetTopic() string {
@@ -1947,7 +2013,7 @@ type DeleteRecordsResponse struct {
 
 func (x *DeleteRecordsResponse) Reset() {
 	*x = DeleteRecordsResponse{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[27]
+	mi := &file_proto_api_v1_records_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1959,7 +2025,7 @@ func (x *DeleteRecordsResponse) String() string {
 func (*DeleteRecordsResponse) ProtoMessage() {}
 
 func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[27]
+	mi := &file_proto_api_v1_records_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1972,7 +2038,7 @@ func (x *DeleteRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRecordsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{27}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteRecordsResponse) GetPartitions() []*DeletedBefore {
@@ -1995,7 +2061,7 @@ type DeletedBefore struct {
 
 func (x *DeletedBefore) Reset() {
 	*x = DeletedBefore{}
-	mi := &file_proto_api_v1_records_proto_msgTypes[28]
+	mi := &file_proto_api_v1_records_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2073,7 @@ func (x *DeletedBefore) String() string {
 func (*DeletedBefore) ProtoMessage() {}
 
 func (x *DeletedBefore) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_records_proto_msgTypes[28]
+	mi := &file_proto_api_v1_records_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2020,7 +2086,7 @@ func (x *DeletedBefore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedBefore.ProtoReflect.Descriptor instead.
 func (*DeletedBefore) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{28}
+	return file_proto_api_v1_records_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeletedBefore) GetTopic() string {
@@ -2055,14 +2121,18 @@ var File_proto_api_v1_records_proto protoreflect.FileDescriptor
 
 const file_proto_api_v1_records_proto_rawDesc = "" +
 	"\n" +
-	"\x1aproto/api/v1/records.proto\x12\x11millstream.api.v1\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/record.proto\"\xb9\x01\n" +
+	"\x1aproto/api/v1/records.proto\x12\x11millstream.api.v1\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/record.proto\"\x82\x02\n" +
 	"\x0ePublishRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\tpartition\x18\x02 \x01(\x05H\x00R\tpartition\x88\x01\x01\x123\n" +
 	"\arecords\x18\x03 \x03(\v2\x19.millstream.api.v1.RecordR\arecords\x12+\n" +
-	"\x04acks\x18\x04 \x01(\x0e2\x17.millstream.api.v1.AcksR\x04acksB\f\n" +
+	"\x04acks\x18\x04 \x01(\x0e2\x17.millstream.api.v1.AcksR\x04acks\x12G\n" +
+	"\vconditional\x18\x05 \x01(\v2%.millstream.api.v1.ConditionalRecordsR\vconditionalB\f\n" +
 	"\n" +
-	"_partition\"J\n" +
+	"_partition\"l\n" +
+	"\x12ConditionalRecords\x12!\n" +
+	"\fexpected_end\x18\x01 \x01(\x03R\vexpectedEnd\x123\n" +
+	"\arecords\x18\x02 \x03(\v2\x19.millstream.api.v1.RecordR\arecords\"J\n" +
 	"\x0fPublishResponse\x127\n" +
 	"\bappended\x18\x01 \x03(\v2\x1b.millstream.api.v1.AppendedR\bappended\"\x95\x02\n" +
 	"\bAppended\x12\x1c\n" +
@@ -2236,105 +2306,108 @@ func file_proto_api_v1_records_proto_rawDescGZIP() []byte {
 }
 
 var file_proto_api_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_proto_api_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_proto_api_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_proto_api_v1_records_proto_goTypes = []any{
 	(Acks)(0),                     // 0: millstream.api.v1.Acks
 	(*PublishRequest)(nil),        // 1: millstream.api.v1.PublishRequest
-	(*PublishResponse)(nil),       // 2: millstream.api.v1.PublishResponse
-	(*Appended)(nil),              // 3: millstream.api.v1.Appended
-	(*BadRecord)(nil),             // 4: millstream.api.v1.BadRecord
-	(*InitProducerRequest)(nil),   // 5: millstream.api.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),  // 6: millstream.api.v1.InitProducerResponse
-	(*ProducerStamp)(nil),         // 7: millstream.api.v1.ProducerStamp
-	(*ProduceRequest)(nil),        // 8: millstream.api.v1.ProduceRequest
-	(*ProduceResponse)(nil),       // 9: millstream.api.v1.ProduceResponse
-	(*ReadPartition)(nil),         // 10: millstream.api.v1.ReadPartition
-	(*ReadRequest)(nil),           // 11: millstream.api.v1.ReadRequest
-	(*ReadResponse)(nil),          // 12: millstream.api.v1.ReadResponse
-	(*ReadResult)(nil),            // 13: millstream.api.v1.ReadResult
-	(*FetchPartition)(nil),        // 14: millstream.api.v1.FetchPartition
-	(*FetchRequest)(nil),          // 15: millstream.api.v1.FetchRequest
-	(*FetchPartitions)(nil),       // 16: millstream.api.v1.FetchPartitions
-	(*TopicPartitions)(nil),       // 17: millstream.api.v1.TopicPartitions
-	(*FetchStart)(nil),            // 18: millstream.api.v1.FetchStart
-	(*FetchResponse)(nil),         // 19: millstream.api.v1.FetchResponse
-	(*FetchedBatches)(nil),        // 20: millstream.api.v1.FetchedBatches
-	(*FetchStarted)(nil),          // 21: millstream.api.v1.FetchStarted
-	(*OffsetQuery)(nil),           // 22: millstream.api.v1.OffsetQuery
-	(*ListOffsetsRequest)(nil),    // 23: millstream.api.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),   // 24: millstream.api.v1.ListOffsetsResponse
-	(*OffsetAnswer)(nil),          // 25: millstream.api.v1.OffsetAnswer
-	(*DeleteRecordsRequest)(nil),  // 26: millstream.api.v1.DeleteRecordsRequest
-	(*DeleteBefore)(nil),          // 27: millstream.api.v1.DeleteBefore
-	(*DeleteRecordsResponse)(nil), // 28: millstream.api.v1.DeleteRecordsResponse
-	(*DeletedBefore)(nil),         // 29: millstream.api.v1.DeletedBefore
-	(*Record)(nil),                // 30: millstream.api.v1.Record
-	(*Error)(nil),                 // 31: millstream.api.v1.Error
-	(*RecordList)(nil),            // 32: millstream.api.v1.RecordList
-	(Form)(0),                     // 33: millstream.api.v1.Form
-	(Isolation)(0),                // 34: millstream.api.v1.Isolation
-	(*Batches)(nil),               // 35: millstream.api.v1.Batches
-	(*Position)(nil),              // 36: millstream.api.v1.Position
-	(*TopicPartition)(nil),        // 37: millstream.api.v1.TopicPartition
-	(*PartitionError)(nil),        // 38: millstream.api.v1.PartitionError
+	(*ConditionalRecords)(nil),    // 2: millstream.api.v1.ConditionalRecords
+	(*PublishResponse)(nil),       // 3: millstream.api.v1.PublishResponse
+	(*Appended)(nil),              // 4: millstream.api.v1.Appended
+	(*BadRecord)(nil),             // 5: millstream.api.v1.BadRecord
+	(*InitProducerRequest)(nil),   // 6: millstream.api.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),  // 7: millstream.api.v1.InitProducerResponse
+	(*ProducerStamp)(nil),         // 8: millstream.api.v1.ProducerStamp
+	(*ProduceRequest)(nil),        // 9: millstream.api.v1.ProduceRequest
+	(*ProduceResponse)(nil),       // 10: millstream.api.v1.ProduceResponse
+	(*ReadPartition)(nil),         // 11: millstream.api.v1.ReadPartition
+	(*ReadRequest)(nil),           // 12: millstream.api.v1.ReadRequest
+	(*ReadResponse)(nil),          // 13: millstream.api.v1.ReadResponse
+	(*ReadResult)(nil),            // 14: millstream.api.v1.ReadResult
+	(*FetchPartition)(nil),        // 15: millstream.api.v1.FetchPartition
+	(*FetchRequest)(nil),          // 16: millstream.api.v1.FetchRequest
+	(*FetchPartitions)(nil),       // 17: millstream.api.v1.FetchPartitions
+	(*TopicPartitions)(nil),       // 18: millstream.api.v1.TopicPartitions
+	(*FetchStart)(nil),            // 19: millstream.api.v1.FetchStart
+	(*FetchResponse)(nil),         // 20: millstream.api.v1.FetchResponse
+	(*FetchedBatches)(nil),        // 21: millstream.api.v1.FetchedBatches
+	(*FetchStarted)(nil),          // 22: millstream.api.v1.FetchStarted
+	(*OffsetQuery)(nil),           // 23: millstream.api.v1.OffsetQuery
+	(*ListOffsetsRequest)(nil),    // 24: millstream.api.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),   // 25: millstream.api.v1.ListOffsetsResponse
+	(*OffsetAnswer)(nil),          // 26: millstream.api.v1.OffsetAnswer
+	(*DeleteRecordsRequest)(nil),  // 27: millstream.api.v1.DeleteRecordsRequest
+	(*DeleteBefore)(nil),          // 28: millstream.api.v1.DeleteBefore
+	(*DeleteRecordsResponse)(nil), // 29: millstream.api.v1.DeleteRecordsResponse
+	(*DeletedBefore)(nil),         // 30: millstream.api.v1.DeletedBefore
+	(*Record)(nil),                // 31: millstream.api.v1.Record
+	(*Error)(nil),                 // 32: millstream.api.v1.Error
+	(*RecordList)(nil),            // 33: millstream.api.v1.RecordList
+	(Form)(0),                     // 34: millstream.api.v1.Form
+	(Isolation)(0),                // 35: millstream.api.v1.Isolation
+	(*Batches)(nil),               // 36: millstream.api.v1.Batches
+	(*Position)(nil),              // 37: millstream.api.v1.Position
+	(*TopicPartition)(nil),        // 38: millstream.api.v1.TopicPartition
+	(*PartitionError)(nil),        // 39: millstream.api.v1.PartitionError
 }
 var file_proto_api_v1_records_proto_depIdxs = []int32{
-	30, // 0: millstream.api.v1.PublishRequest.records:type_name -> millstream.api.v1.Record
+	31, // 0: millstream.api.v1.PublishRequest.records:type_name -> millstream.api.v1.Record
 	0,  // 1: millstream.api.v1.PublishRequest.acks:type_name -> millstream.api.v1.Acks
-	3,  // 2: millstream.api.v1.PublishResponse.appended:type_name -> millstream.api.v1.Appended
-	31, // 3: millstream.api.v1.Appended.error:type_name -> millstream.api.v1.Error
-	4,  // 4: millstream.api.v1.Appended.bad_records:type_name -> millstream.api.v1.BadRecord
-	0,  // 5: millstream.api.v1.ProduceRequest.acks:type_name -> millstream.api.v1.Acks
-	7,  // 6: millstream.api.v1.ProduceRequest.producer:type_name -> millstream.api.v1.ProducerStamp
-	32, // 7: millstream.api.v1.ProduceRequest.records:type_name -> millstream.api.v1.RecordList
-	31, // 8: millstream.api.v1.ProduceResponse.error:type_name -> millstream.api.v1.Error
-	3,  // 9: millstream.api.v1.ProduceResponse.appended:type_name -> millstream.api.v1.Appended
-	10, // 10: millstream.api.v1.ReadRequest.partitions:type_name -> millstream.api.v1.ReadPartition
-	33, // 11: millstream.api.v1.ReadRequest.form:type_name -> millstream.api.v1.Form
-	34, // 12: millstream.api.v1.ReadRequest.isolation:type_name -> millstream.api.v1.Isolation
-	13, // 13: millstream.api.v1.ReadResponse.partitions:type_name -> millstream.api.v1.ReadResult
-	31, // 14: millstream.api.v1.ReadResult.error:type_name -> millstream.api.v1.Error
-	35, // 15: millstream.api.v1.ReadResult.data:type_name -> millstream.api.v1.Batches
-	36, // 16: millstream.api.v1.FetchPartition.from:type_name -> millstream.api.v1.Position
-	18, // 17: millstream.api.v1.FetchRequest.start:type_name -> millstream.api.v1.FetchStart
-	16, // 18: millstream.api.v1.FetchRequest.add:type_name -> millstream.api.v1.FetchPartitions
-	17, // 19: millstream.api.v1.FetchRequest.remove:type_name -> millstream.api.v1.TopicPartitions
-	14, // 20: millstream.api.v1.FetchPartitions.partitions:type_name -> millstream.api.v1.FetchPartition
-	37, // 21: millstream.api.v1.TopicPartitions.partitions:type_name -> millstream.api.v1.TopicPartition
-	14, // 22: millstream.api.v1.FetchStart.partitions:type_name -> millstream.api.v1.FetchPartition
-	33, // 23: millstream.api.v1.FetchStart.form:type_name -> millstream.api.v1.Form
-	34, // 24: millstream.api.v1.FetchStart.isolation:type_name -> millstream.api.v1.Isolation
-	20, // 25: millstream.api.v1.FetchResponse.batches:type_name -> millstream.api.v1.FetchedBatches
-	21, // 26: millstream.api.v1.FetchResponse.started:type_name -> millstream.api.v1.FetchStarted
-	38, // 27: millstream.api.v1.FetchResponse.stopped:type_name -> millstream.api.v1.PartitionError
-	35, // 28: millstream.api.v1.FetchedBatches.data:type_name -> millstream.api.v1.Batches
-	36, // 29: millstream.api.v1.OffsetQuery.position:type_name -> millstream.api.v1.Position
-	22, // 30: millstream.api.v1.ListOffsetsRequest.queries:type_name -> millstream.api.v1.OffsetQuery
-	34, // 31: millstream.api.v1.ListOffsetsRequest.isolation:type_name -> millstream.api.v1.Isolation
-	25, // 32: millstream.api.v1.ListOffsetsResponse.answers:type_name -> millstream.api.v1.OffsetAnswer
-	31, // 33: millstream.api.v1.OffsetAnswer.error:type_name -> millstream.api.v1.Error
-	27, // 34: millstream.api.v1.DeleteRecordsRequest.partitions:type_name -> millstream.api.v1.DeleteBefore
-	29, // 35: millstream.api.v1.DeleteRecordsResponse.partitions:type_name -> millstream.api.v1.DeletedBefore
-	31, // 36: millstream.api.v1.DeletedBefore.error:type_name -> millstream.api.v1.Error
-	1,  // 37: millstream.api.v1.Records.Publish:input_type -> millstream.api.v1.PublishRequest
-	5,  // 38: millstream.api.v1.Records.InitProducer:input_type -> millstream.api.v1.InitProducerRequest
-	8,  // 39: millstream.api.v1.Records.Produce:input_type -> millstream.api.v1.ProduceRequest
-	11, // 40: millstream.api.v1.Records.Read:input_type -> millstream.api.v1.ReadRequest
-	15, // 41: millstream.api.v1.Records.Fetch:input_type -> millstream.api.v1.FetchRequest
-	23, // 42: millstream.api.v1.Records.ListOffsets:input_type -> millstream.api.v1.ListOffsetsRequest
-	26, // 43: millstream.api.v1.Records.DeleteRecords:input_type -> millstream.api.v1.DeleteRecordsRequest
-	2,  // 44: millstream.api.v1.Records.Publish:output_type -> millstream.api.v1.PublishResponse
-	6,  // 45: millstream.api.v1.Records.InitProducer:output_type -> millstream.api.v1.InitProducerResponse
-	9,  // 46: millstream.api.v1.Records.Produce:output_type -> millstream.api.v1.ProduceResponse
-	12, // 47: millstream.api.v1.Records.Read:output_type -> millstream.api.v1.ReadResponse
-	19, // 48: millstream.api.v1.Records.Fetch:output_type -> millstream.api.v1.FetchResponse
-	24, // 49: millstream.api.v1.Records.ListOffsets:output_type -> millstream.api.v1.ListOffsetsResponse
-	28, // 50: millstream.api.v1.Records.DeleteRecords:output_type -> millstream.api.v1.DeleteRecordsResponse
-	44, // [44:51] is the sub-list for method output_type
-	37, // [37:44] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	2,  // 2: millstream.api.v1.PublishRequest.conditional:type_name -> millstream.api.v1.ConditionalRecords
+	31, // 3: millstream.api.v1.ConditionalRecords.records:type_name -> millstream.api.v1.Record
+	4,  // 4: millstream.api.v1.PublishResponse.appended:type_name -> millstream.api.v1.Appended
+	32, // 5: millstream.api.v1.Appended.error:type_name -> millstream.api.v1.Error
+	5,  // 6: millstream.api.v1.Appended.bad_records:type_name -> millstream.api.v1.BadRecord
+	0,  // 7: millstream.api.v1.ProduceRequest.acks:type_name -> millstream.api.v1.Acks
+	8,  // 8: millstream.api.v1.ProduceRequest.producer:type_name -> millstream.api.v1.ProducerStamp
+	33, // 9: millstream.api.v1.ProduceRequest.records:type_name -> millstream.api.v1.RecordList
+	32, // 10: millstream.api.v1.ProduceResponse.error:type_name -> millstream.api.v1.Error
+	4,  // 11: millstream.api.v1.ProduceResponse.appended:type_name -> millstream.api.v1.Appended
+	11, // 12: millstream.api.v1.ReadRequest.partitions:type_name -> millstream.api.v1.ReadPartition
+	34, // 13: millstream.api.v1.ReadRequest.form:type_name -> millstream.api.v1.Form
+	35, // 14: millstream.api.v1.ReadRequest.isolation:type_name -> millstream.api.v1.Isolation
+	14, // 15: millstream.api.v1.ReadResponse.partitions:type_name -> millstream.api.v1.ReadResult
+	32, // 16: millstream.api.v1.ReadResult.error:type_name -> millstream.api.v1.Error
+	36, // 17: millstream.api.v1.ReadResult.data:type_name -> millstream.api.v1.Batches
+	37, // 18: millstream.api.v1.FetchPartition.from:type_name -> millstream.api.v1.Position
+	19, // 19: millstream.api.v1.FetchRequest.start:type_name -> millstream.api.v1.FetchStart
+	17, // 20: millstream.api.v1.FetchRequest.add:type_name -> millstream.api.v1.FetchPartitions
+	18, // 21: millstream.api.v1.FetchRequest.remove:type_name -> millstream.api.v1.TopicPartitions
+	15, // 22: millstream.api.v1.FetchPartitions.partitions:type_name -> millstream.api.v1.FetchPartition
+	38, // 23: millstream.api.v1.TopicPartitions.partitions:type_name -> millstream.api.v1.TopicPartition
+	15, // 24: millstream.api.v1.FetchStart.partitions:type_name -> millstream.api.v1.FetchPartition
+	34, // 25: millstream.api.v1.FetchStart.form:type_name -> millstream.api.v1.Form
+	35, // 26: millstream.api.v1.FetchStart.isolation:type_name -> millstream.api.v1.Isolation
+	21, // 27: millstream.api.v1.FetchResponse.batches:type_name -> millstream.api.v1.FetchedBatches
+	22, // 28: millstream.api.v1.FetchResponse.started:type_name -> millstream.api.v1.FetchStarted
+	39, // 29: millstream.api.v1.FetchResponse.stopped:type_name -> millstream.api.v1.PartitionError
+	36, // 30: millstream.api.v1.FetchedBatches.data:type_name -> millstream.api.v1.Batches
+	37, // 31: millstream.api.v1.OffsetQuery.position:type_name -> millstream.api.v1.Position
+	23, // 32: millstream.api.v1.ListOffsetsRequest.queries:type_name -> millstream.api.v1.OffsetQuery
+	35, // 33: millstream.api.v1.ListOffsetsRequest.isolation:type_name -> millstream.api.v1.Isolation
+	26, // 34: millstream.api.v1.ListOffsetsResponse.answers:type_name -> millstream.api.v1.OffsetAnswer
+	32, // 35: millstream.api.v1.OffsetAnswer.error:type_name -> millstream.api.v1.Error
+	28, // 36: millstream.api.v1.DeleteRecordsRequest.partitions:type_name -> millstream.api.v1.DeleteBefore
+	30, // 37: millstream.api.v1.DeleteRecordsResponse.partitions:type_name -> millstream.api.v1.DeletedBefore
+	32, // 38: millstream.api.v1.DeletedBefore.error:type_name -> millstream.api.v1.Error
+	1,  // 39: millstream.api.v1.Records.Publish:input_type -> millstream.api.v1.PublishRequest
+	6,  // 40: millstream.api.v1.Records.InitProducer:input_type -> millstream.api.v1.InitProducerRequest
+	9,  // 41: millstream.api.v1.Records.Produce:input_type -> millstream.api.v1.ProduceRequest
+	12, // 42: millstream.api.v1.Records.Read:input_type -> millstream.api.v1.ReadRequest
+	16, // 43: millstream.api.v1.Records.Fetch:input_type -> millstream.api.v1.FetchRequest
+	24, // 44: millstream.api.v1.Records.ListOffsets:input_type -> millstream.api.v1.ListOffsetsRequest
+	27, // 45: millstream.api.v1.Records.DeleteRecords:input_type -> millstream.api.v1.DeleteRecordsRequest
+	3,  // 46: millstream.api.v1.Records.Publish:output_type -> millstream.api.v1.PublishResponse
+	7,  // 47: millstream.api.v1.Records.InitProducer:output_type -> millstream.api.v1.InitProducerResponse
+	10, // 48: millstream.api.v1.Records.Produce:output_type -> millstream.api.v1.ProduceResponse
+	13, // 49: millstream.api.v1.Records.Read:output_type -> millstream.api.v1.ReadResponse
+	20, // 50: millstream.api.v1.Records.Fetch:output_type -> millstream.api.v1.FetchResponse
+	25, // 51: millstream.api.v1.Records.ListOffsets:output_type -> millstream.api.v1.ListOffsetsResponse
+	29, // 52: millstream.api.v1.Records.DeleteRecords:output_type -> millstream.api.v1.DeleteRecordsResponse
+	46, // [46:53] is the sub-list for method output_type
+	39, // [39:46] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_records_proto_init() }
@@ -2345,17 +2418,17 @@ func file_proto_api_v1_records_proto_init() {
 	file_proto_api_v1_error_proto_init()
 	file_proto_api_v1_record_proto_init()
 	file_proto_api_v1_records_proto_msgTypes[0].OneofWrappers = []any{}
-	file_proto_api_v1_records_proto_msgTypes[7].OneofWrappers = []any{
+	file_proto_api_v1_records_proto_msgTypes[8].OneofWrappers = []any{
 		(*ProduceRequest_Records)(nil),
 		(*ProduceRequest_Batches)(nil),
 	}
-	file_proto_api_v1_records_proto_msgTypes[14].OneofWrappers = []any{
+	file_proto_api_v1_records_proto_msgTypes[15].OneofWrappers = []any{
 		(*FetchRequest_Start)(nil),
 		(*FetchRequest_CreditBytes)(nil),
 		(*FetchRequest_Add)(nil),
 		(*FetchRequest_Remove)(nil),
 	}
-	file_proto_api_v1_records_proto_msgTypes[18].OneofWrappers = []any{
+	file_proto_api_v1_records_proto_msgTypes[19].OneofWrappers = []any{
 		(*FetchResponse_Batches)(nil),
 		(*FetchResponse_Started)(nil),
 		(*FetchResponse_Stopped)(nil),
@@ -2366,7 +2439,7 @@ func file_proto_api_v1_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_records_proto_rawDesc), len(file_proto_api_v1_records_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,49 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// ConditionalTransport is a Transport that appends on a condition. It is apart so that transports from before it stay whole.
+type ConditionalTransport interface {
+	// ProduceAt appends records as one batch if the first gets that offset, and returns when they are committed. It is
+	// tried once, and only reads the records.
+	ProduceAt(ctx context.Context, at Position, records []record.Record) error
+}
+
+// ProduceAt writes records, all or none, only if the first of them gets the offset at.Offset: if nobody else has written to the
+// partition since the caller saw it end there. Their own Topic and Partition are not looked at. It blocks until they are
+// committed, and goes past what ProduceAsync has gathered.
+//
+// It is tried once. After fault.ConditionFailed nothing was written: read on and decide again. After a retryable error the
+// records may have been written; to repeat the call never writes them twice. Other errors: those of Produce, and
+// fault.UnsupportedVersion from a member of an earlier build, which has written nothing.
+func (c *Client) ProduceAt(ctx context.Context, at Position, records ...Record) error {
+	t, ok := c.t.(ConditionalTransport)
+	switch {
+	case !ok:
+		return fault.New(fault.UnsupportedVersion, "the transport of this client knows no conditions").
+			WithHint("give it the method of ConditionalTransport")
+	case c.shut.Load():
+		return errClosed
+	case len(records) == 0 || at.Offset < 0:
+		return fault.New(fault.InvalidRequest, "%d records cannot be written at offset %d", len(records), at.Offset).
+			WithHint("give at least one record, and the end of the partition")
+	}
+	now := time.Now()
+	if _, err := c.catalog.get(ctx, at.Topic, now); err != nil {
+		return err
+	}
+	out := make([]record.Record, len(records))
+	for i, r := range records {
+		out[i] = record.Record{TimestampMs: r.TimestampMs, Key: r.Key, Value: r.Value, Headers: r.Headers}
+		if r.TimestampMs == 0 && !r.timed {
+			out[i].TimestampMs = now.UnixMilli()
+		}
+	}
+	return t.ProduceAt(ctx, at, out)
+}

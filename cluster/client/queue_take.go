@@ -1,0 +1,135 @@
+package client
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+const (
+	takeWait   = 30 * time.Second       // of one request; Take asks again
+	takeMargin = 100 * time.Millisecond // before its deadline a Take stops waiting: what is on its way then would reach nobody
+)
+
+// Taken is a record that a worker has got from a queue. Its bytes are the worker's. Unless it is settled within AckWait, by
+// Ack, Later, Reject or Release, it is delivered again. The methods block until the outcome is durable, and may be repeated;
+// for a record that is done they change nothing.
+type Taken struct {
+	QueueDelivery
+	q       *Queue
+	settled atomic.Bool
+}
+
+// Take returns at least one record and at most so many, of one partition and of about 1 MiB in all. Partitions take turns. It
+// blocks until there is one, the client is closed, or ctx ends, which gives ctx.Err(). Take no more than is worked off within
+// the ack wait.
+func (q *Queue) Take(ctx context.Context, most int) ([]*Taken, error) {
+	for {
+		wait := takeWait
+		if deadline, ok := ctx.Deadline(); ok {
+			wait = min(wait, time.Until(deadline)-takeMargin)
+		}
+		taken, err := q.take(ctx, most, max(wait, 0))
+		if len(taken) > 0 {
+			return taken, nil
+		}
+		if err == nil && wait <= 0 {
+			<-ctx.Done()
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// TryTake is Take without waiting: it returns none where no partition has a record to deliver now.
+func (q *Queue) TryTake(ctx context.Context, most int) ([]*Taken, error) { return q.take(ctx, most, 0) }
+
+func (q *Queue) take(ctx context.Context, most int, wait time.Duration) ([]*Taken, error) {
+	if most < 1 {
+		return nil, fault.New(fault.InvalidRequest, "%d records cannot be taken from queue %q", most, q.name.Name).
+			WithHint("take at least one")
+	}
+	var got []QueueDelivery
+	until := time.Now().Add(wait)
+	err := q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) (err error) {
+		got, err = t.Take(ctx, TakeRequest{QueueName: q.name, MaxRecords: most, MaxWait: wholeMs(max(time.Until(until), 0))})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	taken := make([]*Taken, len(got))
+	for i := range got {
+		taken[i] = &Taken{QueueDelivery: got[i], q: q}
+	}
+	return taken, nil
+}
+
+// Ack says that the record is done. When it returns nil, the record is never delivered again.
+func (t *Taken) Ack(ctx context.Context) error { return t.q.Ack(ctx, t) }
+
+// Later has the record delivered again after a delay, or given up where this was its last delivery.
+func (t *Taken) Later(ctx context.Context, delay time.Duration) error {
+	return t.q.settle(ctx, Settlement{Outcome: OutcomeLater, Delay: wholeMs(delay)}, t)
+}
+
+// Working has the ack wait of the record begin again. It does not wait for the disk.
+func (t *Taken) Working(ctx context.Context) error {
+	return t.q.settle(ctx, Settlement{Outcome: OutcomeWorking}, t)
+}
+
+// Reject gives the record up now. A queue with a topic for dead letters writes a copy there, with up to 1,024 bytes of the
+// reason in the header record.HeaderDeadReason.
+func (t *Taken) Reject(ctx context.Context, reason string) error {
+	return t.q.settle(ctx, Settlement{Outcome: OutcomeReject, Reason: reason}, t)
+}
+
+// Release gives the record back untried: it is delivered again at once, and this delivery is not counted.
+func (t *Taken) Release(ctx context.Context) error { return t.q.Release(ctx, t) }
+
+// Ack acknowledges records of this queue with one wait for the disk. After an error some of them may be acknowledged.
+func (q *Queue) Ack(ctx context.Context, taken ...*Taken) error {
+	return q.settle(ctx, Settlement{Outcome: OutcomeAck}, taken...)
+}
+
+// Release gives records of this queue back untried; see Taken.Release.
+func (q *Queue) Release(ctx context.Context, taken ...*Taken) error {
+	return q.settle(ctx, Settlement{Outcome: OutcomeRelease}, taken...)
+}
+
+// settleRecords is how many outcomes go into one request.
+const settleRecords = 10_000
+
+// settle gives all records the same outcome.
+func (q *Queue) settle(ctx context.Context, s Settlement, taken ...*Taken) error {
+	for _, t := range taken {
+		if t == nil || t.q == nil || t.q.name != q.name {
+			return fault.New(fault.InvalidRequest, "a record was not taken from queue %q of topic %q", q.name.Name, q.name.Topic).
+				WithHint("settle it with the queue that it came from")
+		}
+	}
+	for len(taken) > 0 {
+		r := SettleRequest{QueueName: q.name, TopicID: taken[0].TopicID}
+		for _, t := range taken[:min(len(taken), settleRecords)] {
+			if t.TopicID != r.TopicID {
+				break
+			}
+			s.Partition, s.Offset, s.Deliveries = t.Partition, t.Offset, t.Deliveries
+			r.Settlements = append(r.Settlements, s)
+			if s.Outcome != OutcomeWorking {
+				t.settled.Store(true)
+			}
+		}
+		if err := q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.Settle(ctx, r) }); err != nil {
+			return err
+		}
+		taken = taken[len(r.Settlements):]
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+const (
+	maxSettling = 128 // outcomes of one Work that wait for the disk while their handlers have gone on
+	leastAlive  = 5 * time.Millisecond
+)
+
+// WorkOption changes how Queue.Work works.
+type WorkOption interface{ applyWork(*worker) }
+
+type workOptionFunc func(*worker)
+
+func (f workOptionFunc) applyWork(w *worker) { f(w) }
+
+// WithConcurrency has up to n records handled at one time. The default is 1.
+func WithConcurrency(n int) WorkOption { return workOptionFunc(func(w *worker) { w.concurrency = n }) }
+
+// WithRetryDelays says how long a record waits after its handler has failed, by the number of the delivery; the last one
+// repeats, and none is no wait. The default is one second, twice as long each time, up to a minute.
+func WithRetryDelays(delays ...time.Duration) WorkOption {
+	return workOptionFunc(func(w *worker) { w.delays = slices.Clone(delays) })
+}
+
+// worker is one call of Work.
+type worker struct {
+	q           *Queue
+	handle      func(context.Context, *Taken) error
+	concurrency int
+	delays      []time.Duration
+
+	busy     chan struct{} // holds a value for each handler that runs, or that records are being taken for
+	settling chan struct{}
+	wg       sync.WaitGroup
+}
+
+// Work takes records and calls handle for each, on a goroutine of its own. It takes no more than it has handlers free, and keeps
+// a record from being delivered again for as long as its handler runs. Nil acknowledges the record, an error has it delivered
+// again later; a record that the handler has settled itself, as by Reject, is left alone.
+//
+// Work blocks until ctx ends, and returns nil then. The handlers' context ends too; what they give up with an error is
+// released, and Work returns when all is settled. It ends the same way, with the error, when the queue is deleted or the client
+// closed. An outcome that cannot be stored is logged, and its record comes again.
+func (q *Queue) Work(ctx context.Context, handle func(context.Context, *Taken) error, opts ...WorkOption) error {
+	const s = time.Second
+	w := &worker{q: q, handle: handle, concurrency: 1, delays: []time.Duration{s, 2 * s, 4 * s, 8 * s, 16 * s, 32 * s, time.Minute}}
+	for _, o := range opts {
+		o.applyWork(w)
+	}
+	if handle == nil || w.concurrency < 1 || slices.ContainsFunc(w.delays, func(d time.Duration) bool { return d < 0 }) {
+		return fault.New(fault.InvalidRequest, "queue %q cannot be worked on with a concurrency of %d and the delays %v",
+			q.name.Name, w.concurrency, w.delays).WithHint("give a handler, a concurrency of at least 1, and no negative delay")
+	}
+	w.busy, w.settling = make(chan struct{}, w.concurrency), make(chan struct{}, maxSettling)
+	working, stop := context.WithCancel(ctx)
+	defer context.AfterFunc(q.c.stopped, stop)()
+	err := w.run(working)
+	stop()
+	w.wg.Wait()
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case q.c.shut.Load():
+		return errClosed
+	}
+	return err
+}
+
+func (w *worker) run(ctx context.Context) error {
+	for {
+		select {
+		case w.busy <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		taken, err := w.q.Take(ctx, 1+cap(w.busy)-len(w.busy)) // nobody else fills busy
+		if err != nil {
+			return err
+		}
+		for i, t := range taken {
+			if i > 0 {
+				w.busy <- struct{}{}
+			}
+			w.wg.Go(func() { w.do(ctx, t) })
+		}
+	}
+}
+
+// do handles a record and settles it. Its handler is free for the next while the outcome goes to the disk.
+func (w *worker) do(ctx context.Context, t *Taken) {
+	lasting := context.WithoutCancel(ctx)
+	alive, over := context.WithCancel(lasting)
+	defer over()
+	w.wg.Go(func() { keepAlive(alive, t) })
+	failure := ctx.Err()
+	if failure == nil {
+		failure = w.handle(ctx, t)
+	}
+	ending := ctx.Err() != nil
+	w.settling <- struct{}{}
+	defer func() { <-w.settling }()
+	<-w.busy
+	over()
+	if t.settled.Load() {
+		return
+	}
+	lasting, cancel := context.WithTimeout(lasting, w.q.c.o.requestTimeout)
+	defer cancel()
+	log := w.q.c.o.logger
+	var err error
+	switch {
+	case failure == nil:
+		err = t.Ack(lasting)
+	case ending:
+		err = t.Release(lasting)
+	default:
+		log.Warn("record of a queue not handled", "topic", t.Topic, "partition", t.Partition, "offset", t.Offset, "err", failure)
+		err = t.Later(lasting, w.delay(t.Deliveries))
+	}
+	if err != nil {
+		log.Warn("record of a queue not settled", "topic", t.Topic, "partition", t.Partition, "offset", t.Offset, "err", err)
+	}
+}
+
+func (w *worker) delay(deliveries int) time.Duration {
+	if len(w.delays) == 0 {
+		return 0
+	}
+	return w.delays[min(max(deliveries, 1), len(w.delays))-1]
+}
+
+// keepAlive says that the work goes on, three times in each ack wait, until ctx ends.
+func keepAlive(ctx context.Context, t *Taken) {
+	for pause(ctx, max(t.AckWait/3, leastAlive)) && !t.settled.Load() {
+		_ = t.Working(ctx) // at worst the record comes again
+	}
+}

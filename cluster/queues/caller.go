@@ -1,0 +1,150 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// answerTime is how long a partition may take to answer, beside the wait of a take.
+const answerTime = 10 * time.Second
+
+// Port is what queues need of broker.Port.
+type Port interface {
+	broker.Streams
+	Topic(who broker.Who, t broker.TopicRef) (broker.Topic, error)
+}
+
+// Caller is the queues of a cluster as one client sees them. Its calls block.
+type Caller struct {
+	Port Port
+	Who  broker.Who
+	Now  func() time.Time // the clock of the port's deadlines
+	Stop <-chan struct{}  // closed when the member ends: takes wait no longer; may be nil
+}
+
+var _ client.QueueTransport = Caller{}
+
+// target is a queue in one life of its topic.
+type target struct {
+	Caller
+	topic broker.Topic
+	name  string
+}
+
+func (c Caller) find(q client.QueueName, id record.TopicID) (target, error) {
+	if q.Name == "" {
+		return target{}, fault.New(fault.InvalidRequest, "a queue of topic %q is not named", q.Topic).WithHint("give it a name")
+	}
+	t, err := c.Port.Topic(c.Who, broker.TopicRef{Name: q.Topic})
+	if err == nil && !id.IsZero() && id != t.ID {
+		err = fault.New(fault.UnknownTopicID, "topic %q was deleted and made again since the records were taken", q.Topic).
+			WithHint("take from its new queue")
+	}
+	return target{c, t, q.Name}, err
+}
+
+// at addresses a partition, which has so long to answer.
+func (t target) at(p record.Partition, within time.Duration) broker.At {
+	return broker.At{Who: t.Who, Topic: t.topic.Name, TopicID: t.topic.ID, Partition: p, Deadline: t.Now().Add(within)}
+}
+
+// all is the partitions of the topic.
+func (t target) all() []record.Partition {
+	all := make([]record.Partition, len(t.topic.Partitions))
+	for p := range all {
+		all[p] = record.Partition(p)
+	}
+	return all
+}
+
+func (t target) has(p record.Partition) error {
+	if p < 0 || int(p) >= len(t.topic.Partitions) {
+		return fault.New(fault.UnknownTopicOrPartition, "topic %q has no partition %d", t.topic.Name, p).
+			WithHint("it has %d, counted from 0", len(t.topic.Partitions))
+	}
+	return nil
+}
+
+func (t target) unknown() error {
+	return fault.New(fault.UnknownQueue, "topic %q has no queue %q", t.topic.Name, t.name).
+		WithHint("create it, or check the name with a listing of the queues")
+}
+
+// answer is what one partition has said.
+type answer[A any] struct {
+	value A
+	err   error
+}
+
+func (a answer[A]) missing() bool { return fault.CodeOf(a.err) == fault.UnknownQueue }
+
+// each asks partitions at once, and returns their answers in their order. The error is that of ctx.
+func each[A any](ctx context.Context, t target, partitions []record.Partition, ask func(broker.At, func(A, error))) ([]answer[A], error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	answers, came, within := make([]answer[A], len(partitions)), make(chan struct{}, len(partitions)), patience(ctx)
+	for i, p := range partitions {
+		ask(t.at(p, within), func(a A, err error) {
+			answers[i] = answer[A]{a, err}
+			came <- struct{}{}
+		})
+	}
+	for range partitions {
+		select {
+		case <-came:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return answers, nil
+}
+
+// patience is how long a partition may take: a little less than the caller waits, who then still hears which one was late.
+func patience(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return min(time.Until(deadline)/10*9, answerTime)
+	}
+	return answerTime
+}
+
+// refusal is the first error of answers, but that a partition does not have the queue.
+func refusal[A any](answers []answer[A], err error) error {
+	for _, a := range answers {
+		if a.err != nil && !a.missing() {
+			return a.err
+		}
+	}
+	return err
+}
+
+// anywhere is refusal, and the error for a queue that none of the partitions has.
+func anywhere[A any](t target, answers []answer[A], err error) error {
+	if err = refusal(answers, err); err == nil && !slices.ContainsFunc(answers, func(a answer[A]) bool { return a.err == nil }) {
+		return t.unknown()
+	}
+	return err
+}
+
+// ListQueues implements client.QueueTransport.
+func (c Caller) ListQueues(ctx context.Context) ([]client.QueueName, error) {
+	a, err := broker.Await(ctx, func(done func(answer[[]stream.Listed])) {
+		c.Port.ListQueues(c.Who, c.Now().Add(patience(ctx)), func(l []stream.Listed, err error) { done(answer[[]stream.Listed]{l, err}) })
+	})
+	if err = cmp.Or(err, a.err); err != nil {
+		return nil, err
+	}
+	names := make([]client.QueueName, len(a.value))
+	for i, l := range a.value {
+		names[i] = client.QueueName{Topic: l.Topic, Name: l.Name}
+	}
+	return slices.Compact(names), nil
+}

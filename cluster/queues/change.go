@@ -1,0 +1,188 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// first is the partition that says whether the topic has a queue.
+var first = []record.Partition{0}
+
+// PutQueue implements client.QueueTransport.
+func (c Caller) PutQueue(ctx context.Context, q client.QueueName, settings client.QueueConfig, mode client.QueuePut) error {
+	if mode > client.QueueEnsure {
+		return fault.New(fault.InvalidRequest, "mode %d is none that this member knows", mode)
+	}
+	if q.Topic != "" && settings.DeadLetters == q.Topic {
+		return fault.New(fault.InvalidConfig, "the dead letters of queue %q would come back to it for ever", q.Name).
+			WithHint("give them another topic than %q", q.Topic)
+	}
+	t, err := c.find(q, record.TopicID{})
+	if err != nil {
+		return err
+	}
+	config, err := engineConfig(settings, t.prefix())
+	if err != nil {
+		return err
+	}
+	has, err := t.describe(ctx, t.all(), 0)
+	if err = refusal(has, err); err != nil {
+		return err
+	}
+	switch {
+	case has[0].missing() && mode == client.QueueUpdate:
+		return t.unknown()
+	case has[0].missing():
+		return t.create(ctx, config, mode)
+	case mode == client.QueueCreate: // the partition knows what the same settings are
+		same := changed(has[0].value.Config, config)
+		same.Start, same.StartOffset, same.StartTime = config.Start, config.StartOffset, config.StartTime
+		err = t.put(ctx, first, stream.Create, func(record.Partition) queue.Config { return same })
+	case mode != client.QueueEnsure:
+		there := slices.DeleteFunc(t.all(), func(p record.Partition) bool { return has[p].missing() })
+		err = t.put(ctx, there, stream.Update, func(p record.Partition) queue.Config { return changed(has[p].value.Config, config) })
+	}
+	if err != nil {
+		return err
+	}
+	return t.spread(ctx, slices.DeleteFunc(t.all(), func(p record.Partition) bool { return !has[p].missing() }))
+}
+
+// create makes a queue that the first partition does not have. Others may have it from an attempt that failed.
+func (t target) create(ctx context.Context, config queue.Config, mode client.QueuePut) error {
+	how := stream.CreateOrUpdate
+	switch mode {
+	case client.QueueCreate:
+		how = stream.Create
+	case client.QueueEnsure:
+		how = stream.Ensure
+	}
+	same := func(record.Partition) queue.Config { return config }
+	if err := t.put(ctx, t.all()[1:], how, same); err != nil {
+		return err
+	}
+	return t.put(ctx, first, how, same)
+}
+
+func (t target) put(ctx context.Context, to []record.Partition, mode stream.PutMode, config func(record.Partition) queue.Config) error {
+	answers, err := each(ctx, t, to, func(at broker.At, done func(stream.Put, error)) {
+		t.Port.PutQueue(at, stream.PutQueue{Name: t.name, Config: config(at.Partition), Mode: mode}, done)
+	})
+	for _, a := range answers {
+		if a.err == nil && a.value.Objection != stream.NoObjection {
+			return fault.New(fault.PolicyViolation, "topic %q takes no such queue: %s", t.topic.Name, a.value.Why).
+				WithHint("look at the queues that it has, and at its stream.config")
+		}
+		err = cmp.Or(err, a.err)
+	}
+	return err
+}
+
+// spread gives partitions that were added later the queue of the first, where they do not have it.
+func (t target) spread(ctx context.Context, to []record.Partition) error {
+	if len(to) == 0 {
+		return nil
+	}
+	config, err := t.config(ctx)
+	if err != nil {
+		return err
+	}
+	if err := t.put(ctx, to, stream.Ensure, func(record.Partition) queue.Config { return fromFirst(config) }); err != nil {
+		return err
+	}
+	if _, err = t.config(ctx); fault.CodeOf(err) == fault.UnknownQueue { // a delete has passed these partitions meanwhile
+		return cmp.Or(refusal(t.delete(ctx, to)), err)
+	}
+	return err
+}
+
+// config is the settings of the queue in the first partition.
+func (t target) config(ctx context.Context) (queue.Config, error) {
+	has, err := t.describe(ctx, first, 0)
+	if err = anywhere(t, has, err); err != nil {
+		return queue.Config{}, err
+	}
+	return has[0].value.Config, nil
+}
+
+// DeleteQueue implements client.QueueTransport.
+func (c Caller) DeleteQueue(ctx context.Context, q client.QueueName) error {
+	t, err := c.find(q, record.TopicID{})
+	if err != nil {
+		return err
+	}
+	answers, err := t.delete(ctx, first)
+	if err = refusal(answers, err); err != nil {
+		return err
+	}
+	others, err := t.delete(ctx, t.all()[1:])
+	return anywhere(t, append(answers, others...), err)
+}
+
+func (t target) delete(ctx context.Context, from []record.Partition) ([]answer[stream.Done], error) {
+	return each(ctx, t, from, func(at broker.At, done func(stream.Done, error)) {
+		t.Port.DeleteQueue(at, stream.DeleteQueue{Name: t.name}, done)
+	})
+}
+
+// PauseQueue implements client.QueueTransport. A partition that gets the queue later gets the pause with it.
+func (c Caller) PauseQueue(ctx context.Context, q client.QueueName, until time.Time) error {
+	t, err := c.find(q, record.TopicID{})
+	if err != nil {
+		return err
+	}
+	answers, err := each(ctx, t, t.all(), func(at broker.At, done func(queue.Description, error)) {
+		t.Port.PauseQueue(at, stream.PauseQueue{Name: t.name, Until: until}, done)
+	})
+	return anywhere(t, answers, err)
+}
+
+// ResetQueue implements client.QueueTransport.
+func (c Caller) ResetQueue(ctx context.Context, q client.QueueName, moves []client.QueueReset) error {
+	t, err := c.find(q, record.TopicID{})
+	if err != nil {
+		return err
+	}
+	var named []record.Partition
+	to := map[record.Partition]*record.Offset{}
+	for _, m := range moves {
+		if err := t.has(m.Partition); err != nil {
+			return err
+		}
+		named, to[m.Partition] = append(named, m.Partition), nil
+		if m.Offset >= 0 {
+			to[m.Partition] = &m.Offset
+		}
+	}
+	if len(named) == 0 || len(named) != len(to) {
+		return fault.New(fault.InvalidRequest, "the reset of queue %q names no partition, or one twice", t.name).
+			WithHint("name each partition that moves, once")
+	}
+	reset := func(at broker.At, done func(queue.Description, error)) {
+		t.Port.ResetQueue(at, stream.ResetQueue{Name: t.name, To: to[at.Partition]}, done)
+	}
+	answers, err := each(ctx, t, named, reset)
+	if err = refusal(answers, err); err != nil {
+		return err
+	}
+	var without []record.Partition
+	for i, a := range answers {
+		if a.missing() {
+			without = append(without, named[i])
+		}
+	}
+	if err := t.spread(ctx, without); err != nil || len(without) == 0 {
+		return err
+	}
+	answers, err = each(ctx, t, without, reset)
+	return anywhere(t, answers, err)
+}
