@@ -1,21 +1,60 @@
 package jetstream
 
-import "github.com/millstream-io/millstream/proto/nats"
+import (
+	"sync"
+	"sync/atomic"
+)
 
-// consumers serves what is asked of consumers.
-type consumers struct{ s *Service }
+// consumerKey names a consumer as clients do.
+type consumerKey struct{ stream, name string }
 
-func newConsumers(s *Service) *consumers { return &consumers{s: s} }
+// consumers serves what is asked of consumers. A consumer is a queue, and all that it must remember is behind the port. The
+// door keeps who waits here (pump), and which subjects push consumers deliver to (pushed).
+type consumers struct {
+	s     *Service
+	pulls atomic.Int64 // that wait on this member
 
-// api answers a request; op is what follows "CONSUMER." in its subject. It has a goroutine of its own, and may block.
-func (*consumers) api(op string, r *request) { r.fail(unknownAPI("CONSUMER." + op)) }
+	// The sender's callbacks take mu, so the sender is never called with it.
+	mu       sync.Mutex
+	pumps    map[consumerKey]*pump
+	pushes   map[consumerKey]*pushed
+	listing  bool // a goroutine asks for the push consumers of the cluster
+	listMore bool // and has to ask once more
+}
 
-// next, ack and flow get a message on the reader of its connection, and report whether it is the service's business.
-func (*consumers) next(*session, *nats.Message) bool { return false }
-func (*consumers) ack(*session, *nats.Message) bool  { return false }
-func (*consumers) flow(*session, *nats.Message) bool { return false }
+func newConsumers(s *Service) *consumers {
+	cs := &consumers{s: s, pumps: map[consumerKey]*pump{}, pushes: map[consumerKey]*pushed{}}
+	s.sender.Hear(cs.heard)
+	cs.discover()
+	return cs
+}
 
-// flush is called by the reader at the end of a read, before each request of the API, and when the connection ends.
-func (*consumers) flush(*session) {}
+// close stops listening. The pumps see by themselves that the service closes, and it waits for them.
+func (cs *consumers) close() {
+	cs.mu.Lock()
+	pushes := cs.pushes
+	cs.pushes = map[consumerKey]*pushed{}
+	cs.mu.Unlock()
+	for _, e := range pushes {
+		e.stop()
+	}
+}
 
-func (*consumers) close() {}
+// pumpOf returns the pump of a consumer, which it starts if there is none; nil once the service closes. The caller holds mu.
+func (cs *consumers) pumpOf(key consumerKey) *pump {
+	p := cs.pumps[key]
+	if p == nil {
+		if p = newPump(cs, key); !cs.s.spawn(p.run) {
+			return nil
+		}
+		cs.pumps[key] = p
+	}
+	return p
+}
+
+// running returns the pump of a consumer, or nil.
+func (cs *consumers) running(key consumerKey) *pump {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.pumps[key]
+}

@@ -63,7 +63,7 @@ type Service struct {
 
 var _ router.Service = (*Service)(nil)
 
-// New makes the service of a member. It starts nothing.
+// New makes the service of a member. It begins to look for push consumers, and has to be closed.
 func New(port Port, sender router.Sender, o Options) *Service {
 	s := &Service{
 		port: port, sender: sender, log: o.Logger, now: o.Now,

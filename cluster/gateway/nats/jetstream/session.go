@@ -2,6 +2,7 @@ package jetstream
 
 import (
 	"bytes"
+	"sync/atomic"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
@@ -26,6 +27,8 @@ type session struct {
 	requests *budget.Bytes // counts requests, not bytes
 
 	publisher publisher
+	acks      acks
+	pulls     atomic.Int64 // that wait; pumps count too
 }
 
 // Publish implements router.Session.

@@ -1,0 +1,232 @@
+package jetstream
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	js "github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// Refusals of a consumer that several places say, with JetStream's numbers and words. The others stand at their rules.
+var (
+	errConsumerCreate   = &apiError{500, 10012, ""}
+	errConsumerNameUsed = &apiError{400, 10013, "consumer name already in use"}
+	errConsumerPolicy   = &apiError{400, 10094, ""}
+	errConsumerMissing  = &apiError{400, 10149, "consumer does not exist"}
+	errInvalidReset     = &apiError{400, 10204, ""}
+	errNoPriorityGroups = errConsumerCreate.saying("priority groups are not supported by Millstream")
+)
+
+// JetStream's limits and defaults.
+const (
+	mostConsumerDescriptionBytes = 4 << 10
+	mostConsumerMetadataBytes    = 128 << 10
+	leastPushHeartbeat           = 100 * time.Millisecond
+	defaultInactiveThreshold     = 5 * time.Second
+)
+
+// consumerRule is something that a request must not do, and JetStream's refusal of it.
+type consumerRule struct {
+	broken        bool
+	code, errCode int
+	description   string
+}
+
+// firstBroken is the refusal of the first rule that is broken, or nil.
+func firstBroken(rules []consumerRule) error {
+	for _, r := range rules {
+		if r.broken {
+			return &apiError{r.code, r.errCode, r.description}
+		}
+	}
+	return nil
+}
+
+func validConsumerName(name string) bool { return queue.CheckName(name) == nil }
+
+// validDeliverSubject refuses also what the service itself listens to.
+func validDeliverSubject(s string) bool {
+	return nats.ValidSubject(s) && !strings.HasPrefix(s, apiPrefix) && !strings.HasPrefix(s, ackPrefix) && !strings.HasPrefix(s, flowPrefix)
+}
+
+// checkPedantic refuses what consumerDefaults would change, for a client that wants nothing changed.
+func checkPedantic(c *js.ConsumerConfig, limits js.StreamConsumerLimits) error {
+	rule := func(broken bool, words string) consumerRule {
+		return consumerRule{broken, errPedantic.Code, errPedantic.ErrCode, "pedantic mode: " + words}
+	}
+	return firstBroken([]consumerRule{
+		rule(c.MaxDeliver < -1, "max_deliver must be set to -1"),
+		rule(c.MaxWaiting < 0, "max_waiting must not be negative"),
+		rule(c.MaxAckPending < -1, "max_ack_pending must be set to -1"),
+		rule(c.MaxRequestBatch < 0, "max_batch must not be negative"),
+		rule(c.MaxRequestExpires < 0, "max_expires must not be negative"),
+		rule(c.MaxRequestMaxBytes < 0, "max_bytes must not be negative"),
+		rule(c.IdleHeartbeat < 0, "idle_heartbeat must not be negative"),
+		rule(c.InactiveThreshold < 0, "inactive_threshold must not be negative"),
+		rule(len(c.BackOff) > 0 && cmp.Or(c.AckWait, queue.DefaultAckWait) != c.BackOff[0], "first backoff value has to equal batch AckWait"),
+		rule(c.MaxAckPending == 0 && limits.MaxAckPending > 0, "max_ack_pending must be set if it's configured in stream limits"),
+		rule(c.InactiveThreshold == 0 && limits.InactiveThreshold > 0, "inactive_threshold must be set if it's configured in stream limits"),
+	})
+}
+
+// consumerDefaults fills in what a client has left out, as JetStream does.
+func consumerDefaults(c *js.ConsumerConfig, limits js.StreamConsumerLimits) {
+	if c.MaxDeliver <= 0 {
+		c.MaxDeliver = -1
+	}
+	c.MaxWaiting, c.IdleHeartbeat = max(c.MaxWaiting, 0), max(c.IdleHeartbeat, 0)
+	c.MaxRequestBatch, c.MaxRequestExpires = max(c.MaxRequestBatch, 0), max(c.MaxRequestExpires, 0)
+	c.MaxRequestMaxBytes = max(c.MaxRequestMaxBytes, 0)
+	c.InactiveThreshold = cmp.Or(max(c.InactiveThreshold, 0), max(limits.InactiveThreshold, 0))
+	if c.Durable == "" {
+		c.InactiveThreshold = cmp.Or(c.InactiveThreshold, defaultInactiveThreshold)
+	}
+	if c.DeliverSubject == "" {
+		c.MaxWaiting = cmp.Or(c.MaxWaiting, queue.DefaultMaxWaiting)
+	}
+	// Unlike in JetStream, a consumer without acknowledgements does not get the stream's limit: it would be refused for it.
+	if c.MaxAckPending = max(c.MaxAckPending, -1); c.AckPolicy != js.AckNonePolicy {
+		c.AckWait = cmp.Or(c.AckWait, queue.DefaultAckWait)
+		c.MaxAckPending = cmp.Or(c.MaxAckPending, max(limits.MaxAckPending, -1), queue.DefaultMaxOut)
+	}
+	if len(c.BackOff) > 0 {
+		c.AckWait = c.BackOff[0]
+	}
+}
+
+// checkConsumer refuses settings, which have their defaults, as JetStream does, and those that Millstream has not.
+func checkConsumer(c *js.ConsumerConfig, st *streamView) error {
+	limits, metadata := st.client.ConsumerLimits, 0
+	for k, v := range c.Metadata {
+		metadata += len(k) + len(v)
+	}
+	replicas := []int{st.replicas(), 1} // a stream that was asked to have one has as many as any topic
+	sample, badSample := strconv.Atoi(strings.TrimSuffix(cmp.Or(c.SampleFrequency, "0"), "%"))
+	if err := firstBroken([]consumerRule{
+		{len(c.Name) > queue.MaxNameBytes, 400, 10102, "consumer name is too long, maximum allowed is 255"},
+		{!validConsumerName(c.Name), 500, 10052, `consumer name can not contain '.', '*', '>', '\', '/'`},
+		{c.Replicas > slices.Max(replicas), 400, 10126, "consumer config replica count exceeds parent stream"},
+		{c.Replicas < 0, 400, 10133, "replicas count cannot be negative"},
+		{c.Replicas != 0 && st.config.Retention != config.RetainToLimits && !slices.Contains(replicas, c.Replicas),
+			400, 10134, "consumer config replicas must match interest retention stream's replicas"},
+		{len(c.BackOff) > 0 && slices.Min(c.BackOff) < 0, 400, 10184, "consumer backoff needs to be positive"},
+		{c.AckWait < 0, 400, 10183, "consumer ack wait needs to be positive"},
+		{!slices.Contains(ackPolicies, c.AckPolicy), 400, 10181, "consumer ack policy invalid: flow_control is not supported by Millstream"},
+		{c.MaxDeliver != -1 && len(c.BackOff) > c.MaxDeliver, 400, 10116, "max deliver is required to be > length of backoff values"},
+		{len(c.Description) > mostConsumerDescriptionBytes, 400, 10107, "consumer description is too long, maximum allowed is 4096"},
+		{limits.MaxAckPending > 0 && c.MaxAckPending > limits.MaxAckPending,
+			400, 10121, "consumer max ack pending exceeds system limit of " + strconv.Itoa(limits.MaxAckPending)},
+		{limits.InactiveThreshold > 0 && c.InactiveThreshold > limits.InactiveThreshold,
+			400, 10153, "consumer inactive threshold exceeds system limit of " + limits.InactiveThreshold.String()},
+		{badSample != nil || sample < 0, 400, 10095, "failed to parse consumer sampling configuration: it is no percentage"},
+		{metadata > mostConsumerMetadataBytes, 400, 10135, "consumer metadata exceeds maximum size of 128KB"},
+		{c.Metadata[deadLettersKey] == st.topic.Name, 500, 10012, deadLettersKey + " names the topic of the stream itself"},
+	}); err != nil {
+		return err
+	}
+	return cmp.Or(checkDelivery(c, st), checkConsumerFilters(c), checkStart(c), checkPriority(c))
+}
+
+// checkDelivery has the rules of push and of pull consumers.
+func checkDelivery(c *js.ConsumerConfig, st *streamView) error {
+	if c.DeliverSubject == "" {
+		return firstBroken([]consumerRule{
+			{c.AckPolicy == js.AckNonePolicy && st.config.Retention == config.RetainWork,
+				400, 10084, "consumer in pull mode requires explicit ack policy on workqueue stream"},
+			{c.RateLimit > 0, 400, 10086, "consumer in pull mode can not have rate limit set"},
+			{c.IdleHeartbeat > 0, 400, 10088, "consumer idle heartbeat requires a push based consumer"},
+			{c.FlowControl, 400, 10089, "consumer flow control requires a push based consumer"},
+			{c.MaxRequestExpires != 0 && c.MaxRequestExpires < time.Millisecond, 400, 10115, "consumer max request expires needs to be >= 1ms"},
+		})
+	}
+	const mostSubjectBytes = 4096
+	cycle := slices.ContainsFunc(st.config.Subjects, func(s string) bool { return nats.Match(s, c.DeliverSubject) })
+	return firstBroken([]consumerRule{
+		{!nats.Literal(c.DeliverSubject), 400, 10079, "consumer deliver subject has wildcards"},
+		{!validDeliverSubject(c.DeliverSubject) || len(c.DeliverSubject)+len(c.DeliverGroup) > mostSubjectBytes,
+			400, 10112, "invalid push consumer deliver subject"},
+		{cycle, 400, 10081, "consumer deliver subject forms a cycle"},
+		{c.MaxWaiting != 0, 400, 10080, "consumer in push mode can not set max waiting"},
+		{c.MaxAckPending > 0 && c.AckPolicy == js.AckNonePolicy, 400, 10082, "consumer requires ack policy for max ack pending"},
+		{c.IdleHeartbeat > 0 && c.IdleHeartbeat < leastPushHeartbeat, 400, 10083, "consumer idle heartbeat needs to be >= 100ms"},
+		{c.FlowControl && c.IdleHeartbeat == 0, 400, 10108, "consumer with flow control also needs heartbeats"},
+	})
+}
+
+func checkConsumerFilters(c *js.ConsumerConfig) error {
+	filters := filtersOf(c)
+	if err := firstBroken([]consumerRule{
+		{c.FilterSubject != "" && len(c.FilterSubjects) > 0, 400, 10136, "consumer cannot have both FilterSubject and FilterSubjects specified"},
+		{slices.Contains(filters, ""), 400, 10139, "consumer filter in FilterSubjects cannot be empty"},
+		{slices.ContainsFunc(filters, func(f string) bool { return !nats.ValidFilter(f) }), 500, 10052, "invalid subject"},
+		{len(filters) > queue.MaxFilters, 500, 10052, "a consumer has at most " + strconv.Itoa(queue.MaxFilters) + " filter subjects"},
+	}); err != nil {
+		return err
+	}
+	for i, f := range filters {
+		if slices.ContainsFunc(filters[:i], func(other string) bool { return nats.Overlap(f, other) }) {
+			return &apiError{400, 10138, "consumer subject filters cannot overlap"}
+		}
+	}
+	return nil
+}
+
+// checkStart refuses a start that does not go with the deliver policy.
+func checkStart(c *js.ConsumerConfig) error {
+	policy := strings.ReplaceAll(c.DeliverPolicy.String(), "_", " ")
+	bySequence, byTime := c.DeliverPolicy == js.DeliverByStartSequencePolicy, c.DeliverPolicy == js.DeliverByStartTimePolicy
+	wrong := ""
+	switch {
+	case bySequence && c.OptStartSeq == 0:
+		wrong = "start sequence is not set"
+	case byTime && c.OptStartTime == nil:
+		wrong = "start time is not set"
+	case !bySequence && c.OptStartSeq != 0:
+		wrong = "start sequence is also set"
+	case !byTime && c.OptStartTime != nil:
+		wrong = "start time is also set"
+	case c.DeliverPolicy == js.DeliverLastPerSubjectPolicy && len(filtersOf(c)) == 0:
+		wrong = "filter subject is not set"
+	default:
+		return nil
+	}
+	return errConsumerPolicy.saying("consumer delivery policy is deliver %s, but optional %s", policy, wrong)
+}
+
+func checkPriority(c *js.ConsumerConfig) error {
+	if c.PriorityPolicy != js.PriorityPolicyNone {
+		return errNoPriorityGroups
+	}
+	return firstBroken([]consumerRule{
+		{len(c.PriorityGroups) > 0, 400, 10196, "consumer can not have priority groups when policy is none"},
+		{c.PinnedTTL > 0, 400, 10197, "PinnedTTL cannot be set when PriorityPolicy is none"},
+	})
+}
+
+// checkConsumerUpdate refuses a change of what JetStream keeps as it was made.
+func checkConsumerUpdate(old, c *js.ConsumerConfig) error {
+	fixed := func(changed bool, what string) consumerRule {
+		return consumerRule{changed, errConsumerCreate.Code, errConsumerCreate.ErrCode, what + " can not be updated"}
+	}
+	wasPush, push := old.DeliverSubject != "", c.DeliverSubject != ""
+	return firstBroken([]consumerRule{
+		fixed(old.DeliverPolicy != c.DeliverPolicy, "deliver policy"),
+		fixed(old.MemoryStorage != c.MemoryStorage, "storage type"),
+		fixed(old.OptStartSeq != c.OptStartSeq, "start sequence"),
+		fixed(!queueConfig(old).StartTime.Equal(queueConfig(c).StartTime), "start time"),
+		fixed(old.AckPolicy != c.AckPolicy, "ack policy"),
+		fixed(old.ReplayPolicy != c.ReplayPolicy, "replay policy"),
+		fixed(old.IdleHeartbeat != c.IdleHeartbeat, "heart beats"),
+		fixed(old.FlowControl != c.FlowControl, "flow control"),
+		{push && !wasPush, 500, 10012, "can not update pull consumer to push based"},
+		{wasPush && !push, 500, 10012, "can not update push consumer to pull based"},
+		fixed(old.MaxWaiting != c.MaxWaiting, "max waiting"),
+	})
+}

@@ -1,0 +1,200 @@
+package jetstream
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	js "github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// deadLettersKey is the key of a consumer's metadata that names the topic for its dead letters.
+const deadLettersKey = "millstream.dead_letters"
+
+// consumerSettings is what a client has set on a consumer and the engine has no field for: queue.Config.Client. It is stored.
+// The zero value is a durable pull consumer, which is what a queue of another door is.
+type consumerSettings struct {
+	Ephemeral   bool              `json:"ephemeral,omitempty"` // it has no durable name
+	Description string            `json:"description,omitempty"`
+	Metadata    map[string]string `json:"metadata,omitempty"`
+	Replicas    int               `json:"num_replicas,omitempty"`
+	Memory      bool              `json:"mem_storage,omitempty"`
+	Sample      string            `json:"sample_freq,omitempty"`
+
+	HeadersOnly    bool `json:"headers_only,omitempty"`
+	ReplayOriginal bool `json:"replay_original,omitempty"`
+	FilterList     bool `json:"filter_list,omitempty"` // its one filter was given as a list
+
+	// What was set though nothing is acknowledged.
+	AckWait       time.Duration `json:"ack_wait,omitempty"`
+	MaxAckPending int           `json:"max_ack_pending,omitempty"`
+
+	MaxBatch   int           `json:"max_batch,omitempty"`
+	MaxExpires time.Duration `json:"max_expires,omitempty"`
+	MaxBytes   int           `json:"max_bytes,omitempty"`
+
+	DeliverSubject string        `json:"deliver_subject,omitempty"`
+	DeliverGroup   string        `json:"deliver_group,omitempty"`
+	Heartbeat      time.Duration `json:"idle_heartbeat,omitempty"`
+	FlowControl    bool          `json:"flow_control,omitempty"`
+	RateLimit      uint64        `json:"rate_limit_bps,omitempty"`
+}
+
+// settingsOf reads queue.Config.Client. Other doors may put anything there: what cannot be read counts as not set.
+func settingsOf(client json.RawMessage) (s consumerSettings) {
+	if len(client) == 0 || json.Unmarshal(client, &s) != nil || s.DeliverSubject != "" && !validDeliverSubject(s.DeliverSubject) {
+		return consumerSettings{}
+	}
+	if s.Heartbeat = max(s.Heartbeat, 0); s.Heartbeat > 0 {
+		s.Heartbeat = max(s.Heartbeat, leastHeartbeat)
+	}
+	return s
+}
+
+// encode is nil for the zero value, so that a queue is the same whatever door has made it.
+func (s *consumerSettings) encode() json.RawMessage {
+	var b bytes.Buffer
+	encoder := json.NewEncoder(&b)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(s); err != nil || b.String() == "{}\n" {
+		return nil
+	}
+	return bytes.TrimSpace(b.Bytes())
+}
+
+// consumer is a queue as a consumer, at one version of its settings.
+type consumer struct {
+	consumerSettings
+	st      *streamView
+	name    string
+	queue   queue.Config
+	created time.Time
+	version uint64 // stream.Taken.Version, once a pump has seen it
+}
+
+func consumerOf(st *streamView, d *queue.Description) *consumer {
+	return &consumer{consumerSettings: settingsOf(d.Config.Client), st: st, name: d.Name, queue: d.Config, created: d.Created}
+}
+
+func (c *consumer) key() consumerKey { return consumerKey{c.st.name, c.name} }
+
+func (c *consumer) note() consumerNote {
+	return consumerNote{Stream: c.st.name, Consumer: c.name, Subject: c.DeliverSubject, Group: c.DeliverGroup, Idle: c.queue.Idle}
+}
+
+// JetStream's policies, by the engine's.
+var (
+	deliverPolicies = []js.DeliverPolicy{
+		queue.StartFirst: js.DeliverAllPolicy, queue.StartNew: js.DeliverNewPolicy, queue.StartLast: js.DeliverLastPolicy,
+		queue.StartLastPerSubject: js.DeliverLastPerSubjectPolicy, queue.StartOffset: js.DeliverByStartSequencePolicy,
+		queue.StartTime: js.DeliverByStartTimePolicy,
+	}
+	ackPolicies = []js.AckPolicy{queue.AckEach: js.AckExplicitPolicy, queue.AckUpTo: js.AckAllPolicy, queue.AckNone: js.AckNonePolicy}
+)
+
+// queueConfig translates settings that have their defaults and were checked.
+func queueConfig(c *js.ConsumerConfig) queue.Config {
+	s := consumerSettings{
+		Ephemeral: c.Durable == "", Description: c.Description, Metadata: maps.Clone(c.Metadata), Replicas: c.Replicas,
+		Memory: c.MemoryStorage, Sample: c.SampleFrequency, HeadersOnly: c.HeadersOnly,
+		ReplayOriginal: c.ReplayPolicy == js.ReplayOriginalPolicy, FilterList: len(c.FilterSubjects) == 1,
+		MaxBatch: c.MaxRequestBatch, MaxExpires: c.MaxRequestExpires, MaxBytes: c.MaxRequestMaxBytes,
+		DeliverSubject: c.DeliverSubject, DeliverGroup: c.DeliverGroup, Heartbeat: c.IdleHeartbeat, FlowControl: c.FlowControl,
+		RateLimit: c.RateLimit,
+	}
+	q := queue.Config{
+		Filters: filtersOf(c), Start: queue.Start(slices.Index(deliverPolicies, c.DeliverPolicy)),
+		Acks: queue.Acks(slices.Index(ackPolicies, c.AckPolicy)), AckWait: c.AckWait, Backoff: c.BackOff,
+		MaxDeliveries: max(c.MaxDeliver, 0), DeadLetters: c.Metadata[deadLettersKey], MaxOut: c.MaxAckPending,
+		MaxWaiting: c.MaxWaiting, Idle: c.InactiveThreshold, Transient: s.Ephemeral && s.Memory,
+	}
+	if c.OptStartSeq > 0 {
+		q.StartOffset = offsetOfSequence(c.OptStartSeq)
+	}
+	if c.OptStartTime != nil {
+		// The zero time would say that there is none, and no record is older than either.
+		if q.StartTime = c.OptStartTime.UTC(); q.StartTime.IsZero() {
+			q.StartTime = q.StartTime.Add(time.Nanosecond)
+		}
+	}
+	if c.PauseUntil != nil {
+		q.PausedUntil = c.PauseUntil.UTC()
+	}
+	if q.Acks == queue.AckNone {
+		s.AckWait, s.MaxAckPending = c.AckWait, c.MaxAckPending
+	}
+	// Clients send back what servers have added to the metadata.
+	for _, key := range [...]string{deadLettersKey, "_nats.req.level", "_nats.ver", "_nats.level"} {
+		delete(s.Metadata, key)
+	}
+	q.Client = s.encode()
+	return q
+}
+
+// offsetOfSequence is the offset of a stream sequence above 0. One that no stream comes to stays so.
+func offsetOfSequence(sequence uint64) record.Offset { return record.Offset(min(sequence, 1<<62) - 1) }
+
+func filtersOf(c *js.ConsumerConfig) []string {
+	if c.FilterSubject != "" {
+		return []string{c.FilterSubject}
+	}
+	return c.FilterSubjects
+}
+
+// config is the settings as clients see them.
+func (c *consumer) config() js.ConsumerConfig {
+	q := &c.queue
+	out := js.ConsumerConfig{
+		Name: c.name, Description: c.Description, DeliverPolicy: deliverPolicies[q.Start], AckPolicy: ackPolicies[q.Acks],
+		AckWait: q.AckWait, MaxDeliver: q.MaxDeliveries, BackOff: q.Backoff, RateLimit: c.RateLimit, SampleFrequency: c.Sample,
+		MaxAckPending: q.MaxOut, HeadersOnly: c.HeadersOnly, MaxRequestBatch: c.MaxBatch, MaxRequestExpires: c.MaxExpires,
+		MaxRequestMaxBytes: c.MaxBytes, InactiveThreshold: q.Idle, Replicas: c.Replicas, MemoryStorage: c.Memory || q.Transient,
+		Metadata: maps.Clone(c.Metadata), DeliverSubject: c.DeliverSubject, DeliverGroup: c.DeliverGroup,
+		FlowControl: c.FlowControl, IdleHeartbeat: c.Heartbeat,
+	}
+	if !c.Ephemeral {
+		out.Durable = c.name
+	}
+	if out.FilterSubjects = q.Filters; len(q.Filters) == 1 && !c.FilterList {
+		out.FilterSubject, out.FilterSubjects = q.Filters[0], nil
+	}
+	switch q.Start {
+	case queue.StartOffset:
+		out.OptStartSeq = sequenceOf(q.StartOffset)
+	case queue.StartTime:
+		out.OptStartTime = utcOrNil(q.StartTime)
+	default:
+	}
+	if out.PauseUntil = utcOrNil(q.PausedUntil); out.MaxDeliver == 0 {
+		out.MaxDeliver = -1
+	}
+	if q.Acks == queue.AckNone {
+		out.AckWait, out.MaxAckPending = c.AckWait, c.MaxAckPending
+	}
+	if c.ReplayOriginal {
+		out.ReplayPolicy = js.ReplayOriginalPolicy
+	}
+	if c.DeliverSubject == "" {
+		out.MaxWaiting = q.MaxWaiting
+	}
+	if q.DeadLetters != "" {
+		if out.Metadata == nil {
+			out.Metadata = map[string]string{}
+		}
+		out.Metadata[deadLettersKey] = q.DeadLetters
+	}
+	return out
+}
+
+func utcOrNil(t time.Time) *time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	t = t.UTC()
+	return &t
+}

@@ -1,0 +1,170 @@
+package jetstream
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"strings"
+
+	js "github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// consumerRequest is the body of CONSUMER.CREATE.
+type consumerRequest struct {
+	Stream string `json:"stream_name"`
+	Config struct {
+		js.ConsumerConfig
+		Direct   bool `json:"direct"`
+		Sourcing bool `json:"sourcing"`
+	} `json:"config"`
+	Action   string `json:"action"`
+	Pedantic bool   `json:"pedantic"`
+}
+
+var putModes = map[string]stream.PutMode{"": stream.CreateOrUpdate, "create": stream.Create, "update": stream.Update}
+
+// queueObjections is what JetStream says where a stream takes no such queue.
+var queueObjections = map[stream.Objection]*apiError{
+	stream.TooManyQueues:    {400, 10026, "maximum consumers limit reached"},
+	stream.WorkNeedsAcks:    {400, 10098, "workqueue stream requires explicit ack"},
+	stream.WorkNeedsFilters: {400, 10099, "multiple non-filtered consumers not allowed on workqueue stream"},
+	stream.WorkOverlaps:     {400, 10100, "filtered consumer not unique on workqueue stream"},
+	stream.WorkNeedsAll:     {400, 10101, "consumer must be deliver all on workqueue stream"},
+}
+
+// create serves CONSUMER.CREATE.<stream>[.<consumer>[.<filter>]] and, with durable, CONSUMER.DURABLE.CREATE.<stream>.<consumer>.
+// path begins at the stream.
+func (cs *consumers) create(r *request, path string, durable bool) (*js.ConsumerInfo, error) {
+	var q consumerRequest
+	q.Config.AckPolicy = js.AckNonePolicy // what JetStream takes where none is named
+	if err := r.decode(&q); err != nil {
+		return nil, err
+	}
+	mode, known := putModes[q.Action]
+	if !known {
+		return nil, errInvalidJSON.saying("invalid JSON: unknown consumer action: %.100q", q.Action)
+	}
+	if err := q.name(path, durable); err != nil {
+		return nil, err
+	}
+	st, err := cs.s.lookup(q.Stream)
+	if err != nil {
+		return nil, err
+	}
+	c := &q.Config.ConsumerConfig
+	if q.Pedantic {
+		if err := checkPedantic(c, st.client.ConsumerLimits); err != nil {
+			return nil, err
+		}
+	}
+	consumerDefaults(c, st.client.ConsumerLimits)
+	if err := checkConsumer(c, st); err != nil {
+		return nil, err
+	}
+	if c.DeliverSubject != "" && !cs.roomForPush(consumerKey{st.name, c.Name}) {
+		return nil, errNoResources.saying("%s: the cluster has %d push consumers", errNoResources.Description, mostPushed)
+	}
+	// Somebody else may make or delete the consumer between the look and the change.
+	const tries = 3
+	for try := 1; ; try++ {
+		info, err := cs.put(r, st, c, mode)
+		if overtaken := errors.Is(err, fault.QueueAlreadyExists) || errors.Is(err, fault.UnknownQueue); overtaken && try < tries {
+			continue
+		}
+		if err != nil {
+			return nil, errorOf(err, errConsumerCreate)
+		}
+		return info, nil
+	}
+}
+
+// name checks that subject and body say the same, and gives the consumer its name.
+func (q *consumerRequest) name(path string, durable bool) error {
+	c := &q.Config
+	streamName, rest, named := strings.Cut(path, ".")
+	name, filter, filtered := strings.Cut(rest, ".")
+	if !named {
+		name = c.Name
+	}
+	err := firstBroken([]consumerRule{
+		{durable && (!named || filtered), 400, 10016, "consumer expected to be durable but no durable name set in subject"},
+		{streamName != q.Stream, errStreamMismatch.Code, errStreamMismatch.ErrCode, errStreamMismatch.Description},
+		{strings.ContainsAny(name, `\/`), 400, 10127, "Consumer name can not contain path separators"},
+		{durable && c.Durable == "", 400, 10018, "consumer expected to be durable but a durable name was not set"},
+		{named && c.Durable != "" && c.Durable != name, 400, 10017, "consumer name in subject does not match durable name in request"},
+		{!named && c.Durable != "", 400, 10020, "consumer expected to be ephemeral but a durable name was set in request"},
+		{filtered && len(c.FilterSubjects) > 0, 400, 10137, "consumer with multiple subject filters cannot use subject based API"},
+		{filtered && filter != c.FilterSubject, 400, 10131, "Consumer create request did not match filtered subject from create subject"},
+		{c.Direct || c.Sourcing, 500, 10012, "direct consumers, which feed mirrors and sources, are not supported by Millstream"},
+	})
+	const randomNameLength = 12
+	if c.Name = name; name == "" {
+		c.Name = rand.Text()[:randomNameLength]
+	}
+	return err
+}
+
+// put makes the consumer, or changes the one that is there as far as the mode and JetStream's rules allow.
+func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode stream.PutMode) (*js.ConsumerInfo, error) {
+	put := stream.PutQueue{Name: c.Name, Config: queueConfig(c), Mode: stream.Create}
+	d, err := describeQueue(r, st, c.Name)
+	switch missing := errors.Is(err, fault.UnknownQueue); {
+	case missing && mode == stream.Update:
+		return nil, errConsumerMissing
+	case missing:
+	case err != nil:
+		return nil, err
+	default:
+		// A durable name may come or go. Whether the consumer has rows stays.
+		put.Mode, put.Config.Transient = stream.Update, d.Config.Transient
+		if put.Config.Equal(d.Config) {
+			return cs.info(r, st, d), nil
+		}
+		if mode == stream.Create {
+			return nil, errConsumerExists
+		}
+		if err := cs.checkUpdate(consumerOf(st, d), c); err != nil {
+			return nil, err
+		}
+	}
+	done, err := call(r, st, cs.s.port.PutQueue, put)
+	if err != nil {
+		return nil, err
+	}
+	if done.Objection != stream.NoObjection {
+		return nil, cmp.Or(queueObjections[done.Objection], errConsumerCreate.saying("%s", done.Why))
+	}
+	if note := consumerOf(st, &done.Queue).note(); put.Mode == stream.Update || note.Subject != "" {
+		cs.changed(note)
+	} else {
+		cs.learn(note, true)
+	}
+	return cs.info(r, st, &done.Queue), nil
+}
+
+func (cs *consumers) checkUpdate(old *consumer, c *js.ConsumerConfig) error {
+	before := old.config()
+	if err := checkConsumerUpdate(&before, c); err != nil {
+		return err
+	}
+	if old.DeliverSubject != c.DeliverSubject && cs.bound(old) {
+		return errConsumerNameUsed
+	}
+	return nil
+}
+
+// describeQueue asks for one queue. Error: fault.UnknownQueue.
+func describeQueue(r *request, st *streamView, name string) (*queue.Description, error) {
+	found, err := call(r, st, r.s.port.DescribeQueues, stream.DescribeQueues{Name: name})
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Queues) != 1 {
+		return nil, fault.UnknownQueue
+	}
+	return &found.Queues[0], nil
+}

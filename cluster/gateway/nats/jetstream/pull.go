@@ -1,0 +1,208 @@
+package jetstream
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Pulls that may wait at one time, beside the limit of each consumer.
+const (
+	mostPulls          = 1 << 18
+	mostPullsOfSession = 1 << 16
+)
+
+// leastHeartbeat keeps a pull from having the member do nothing else.
+const leastHeartbeat = 10 * time.Millisecond
+
+// pullStatus is the first line of a message that has only headers. Clients compare code and text.
+type pullStatus struct {
+	code    int
+	text    string
+	pending bool // it tells what the pull had left to get
+}
+
+// What a consumer says to those who wait at it.
+var (
+	idleHeartbeat    = pullStatus{code: 100, text: "Idle Heartbeat"}
+	flowRequest      = pullStatus{code: 100, text: "FlowControl Request"}
+	noMessages       = pullStatus{code: 404, text: "No Messages"}
+	requestTimeout   = pullStatus{code: 408, text: "Request Timeout", pending: true}
+	batchCompleted   = pullStatus{code: 409, text: "Batch Completed", pending: true}
+	exceedsMaxBytes  = pullStatus{code: 409, text: "Message Size Exceeds MaxBytes", pending: true}
+	serverShutdown   = pullStatus{code: 409, text: "Server Shutdown", pending: true}
+	exceededWaiting  = pullStatus{code: 409, text: "Exceeded MaxWaiting"}
+	consumerDeleted  = pullStatus{code: 409, text: "Consumer Deleted"}
+	leadershipChange = pullStatus{code: 409, text: "Leadership Change"}
+	pushBased        = pullStatus{code: 409, text: "Consumer is push based"}
+	requiredLevel    = pullStatus{code: 412, text: "Required Api Level"}
+	nobodyThere      = pullStatus{code: 503}
+	silence          = pullStatus{} // ends a pull without a word
+)
+
+func (s pullStatus) header(more ...record.Header) []byte {
+	return nats.AppendStatus(nil, s.code, s.text, more...)
+}
+
+func numberHeader[N int | uint64](name string, n N) record.Header {
+	return record.Header{Key: name, Value: strconv.AppendUint(nil, uint64(n), 10)}
+}
+
+// pull is one who waits for messages: a request of CONSUMER.MSG.NEXT, or the subscribers of a push consumer, which are a pull
+// without an end. It belongs to its pump, but for the two flags.
+type pull struct {
+	inbox   string
+	to      []byte   // inbox
+	session *session // nil for a push consumer
+
+	left      int // messages
+	bytesLeft int // 0: any number
+	noWait    bool
+	wait      time.Duration // as it was asked for
+	expires   time.Time     // zero: never
+	heartbeat time.Duration // 0: none
+
+	since     uint64    // how many calls its pump had begun when it came
+	round     uint64    // the number of the call that last brought it a message
+	beat      time.Time // when the next heartbeat is due
+	served    bool      // it has got a message
+	ended     bool
+	stopWatch func()
+
+	doubted atomic.Bool // perhaps nobody listens to the inbox any more
+	crowded atomic.Bool // much waits to be written to the inbox
+}
+
+// pullRequest is the body of CONSUMER.MSG.NEXT.
+type pullRequest struct {
+	Batch     int           `json:"batch"`
+	MaxBytes  int           `json:"max_bytes"`
+	NoWait    bool          `json:"no_wait"`
+	Expires   time.Duration `json:"expires"`
+	Heartbeat time.Duration `json:"idle_heartbeat"`
+
+	MinPending    int64  `json:"min_pending"`
+	MinAckPending int64  `json:"min_ack_pending"`
+	PinID         string `json:"id"`
+}
+
+// parsePull reads a body: JSON, the number of messages, or anything else for one message.
+func parsePull(body []byte, now time.Time) (*pull, error) {
+	var q pullRequest
+	if body = bytes.TrimSpace(body); !hasPrefix(body, "{") {
+		if n, err := strconv.Atoi(string(body)); err == nil {
+			q.Batch = n
+		}
+	} else if err := json.Unmarshal(body, &q); err != nil {
+		return nil, err
+	}
+	switch {
+	case q.Heartbeat > 0 && q.Heartbeat > q.Expires/2:
+		return nil, errors.New("heartbeat value too large")
+	case q.MinPending != 0 || q.MinAckPending != 0 || q.PinID != "":
+		return nil, errors.New("priority groups are not supported by Millstream")
+	}
+	w := &pull{left: max(q.Batch, 1), bytesLeft: max(q.MaxBytes, 0), noWait: q.NoWait, wait: q.Expires}
+	if q.Expires != 0 {
+		w.expires = now.Add(q.Expires)
+	}
+	if q.Heartbeat > 0 {
+		w.heartbeat = max(q.Heartbeat, leastHeartbeat)
+		w.beat = now.Add(w.heartbeat)
+	}
+	return w, nil
+}
+
+// next takes a request of CONSUMER.MSG.NEXT on the reader, and reports whether the subject names a stream.
+func (cs *consumers) next(c *session, m *nats.Message) bool {
+	streamName, name, ok := strings.Cut(string(m.Subject[len(nextPrefix):]), ".")
+	if !ok || !validConsumerName(name) {
+		return false
+	}
+	if _, err := cs.s.lookup(streamName); err != nil {
+		return false
+	}
+	if level, asked := headerValue(m.Header, headerRequiredLevel); asked && !levelServed(string(level)) {
+		c.refusePull(m.Reply, requiredLevel)
+		return true
+	}
+	cs.pull(c, consumerKey{streamName, name}, m.Reply, m.Payload)
+	return true
+}
+
+// pull hands a request for messages to the pump of its consumer.
+func (cs *consumers) pull(c *session, key consumerKey, inbox, body []byte) {
+	if len(inbox) == 0 {
+		return
+	}
+	w, err := parsePull(body, cs.s.now())
+	if err != nil {
+		c.refusePull(inbox, pullStatus{code: 400, text: fmt.Sprintf("Bad Request - %.200v", err)})
+		return
+	}
+	w.inbox, w.to, w.session = string(inbox), bytes.Clone(inbox), c
+	if c.pulls.Load() >= mostPullsOfSession || cs.pulls.Load() >= mostPulls {
+		c.refusePull(inbox, w.tooMany())
+		return
+	}
+	cs.flush(c)
+	cs.mu.Lock()
+	p := cs.pumpOf(key)
+	if p != nil {
+		p.count(w, 1)
+		p.mail.pulls = append(p.mail.pulls, w)
+		p.rouse()
+	}
+	cs.mu.Unlock()
+	if p == nil {
+		c.refusePull(inbox, serverShutdown)
+	}
+}
+
+func (c *session) refusePull(inbox []byte, s pullStatus) {
+	if len(inbox) > 0 && s != silence {
+		c.client.Send([]router.Outgoing{{To: inbox, Message: nats.Message{Header: s.header()}}})
+	}
+}
+
+// tooMany refuses a pull that finds no room. One with heartbeats is told nothing: its client would ask again at once, and
+// so it asks when it misses them.
+func (w *pull) tooMany() pullStatus {
+	if w.heartbeat > 0 {
+		return silence
+	}
+	return exceededWaiting
+}
+
+// objection says why a consumer, at which so many wait already, does not take the pull.
+func (w *pull) objection(c *consumer, waiting int) (s pullStatus, refused bool) {
+	exceeded := func(what string, limit any) pullStatus {
+		return pullStatus{code: 409, text: fmt.Sprintf("Exceeded %s of %v", what, limit)}
+	}
+	switch {
+	case c.DeliverSubject != "":
+		return pushBased, true
+	case c.MaxBatch > 0 && w.left > c.MaxBatch:
+		return exceeded("MaxRequestBatch", c.MaxBatch), true
+	case c.MaxExpires > 0 && w.wait > c.MaxExpires:
+		return exceeded("MaxRequestExpires", c.MaxExpires), true
+	case c.MaxBytes > 0 && w.bytesLeft > c.MaxBytes:
+		return exceeded("MaxRequestMaxBytes", c.MaxBytes), true
+	case waiting >= c.queue.MaxWaiting:
+		return w.tooMany(), true
+	}
+	return silence, false
+}
+
+// impatient reports whether the pull ends when the consumer has no more. With no_wait and expires it waits for the first
+// message only.
+func (w *pull) impatient() bool { return w.noWait && (w.served || w.expires.IsZero()) }

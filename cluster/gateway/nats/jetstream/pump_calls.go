@@ -1,0 +1,268 @@
+package jetstream
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// The most that one Take asks for, and how long it waits.
+const (
+	takeRecords = 2048
+	takeBytes   = 1 << 20
+	takeWait    = 5 * time.Minute
+)
+
+// pumpCall is the call of the port that a pump waits for. Its methods do nothing where it is nil.
+type pumpCall struct {
+	cancel   func() // ends the wait of a Take
+	outdated bool   // the consumer has changed since the call began
+}
+
+func (f *pumpCall) hurry() {
+	if f != nil && f.cancel != nil {
+		f.cancel()
+		f.cancel = nil
+	}
+}
+
+func (f *pumpCall) outdate() {
+	if f != nil {
+		f.outdated = true
+		f.hurry()
+	}
+}
+
+// begin notes that a call is in flight, and returns its callback. then runs on the pump's goroutine.
+func begin[A any](p *pump, then func(A, error)) func(A, error) {
+	p.flight = &pumpCall{}
+	p.begun++
+	return func(a A, err error) { p.answers <- func() { then(a, err) } }
+}
+
+// land ends the flight.
+func (p *pump) land(then func()) {
+	p.now, p.flight = p.cs.s.now(), nil
+	p.taking.Store(false)
+	then()
+}
+
+// ask makes the next call, if there is one to make.
+func (p *pump) ask() {
+	switch {
+	case len(p.pulls)+len(p.fresh) == 0 && !p.listened && !p.inquire, !p.due(p.retry):
+	case !p.current || p.inquire:
+		p.describe(func() {})
+	case len(p.pulls) > 0:
+		if t, tightest := p.demand(); t.Records > 0 {
+			p.take(t, tightest)
+		} else if idle := p.consumer.queue.Idle; idle > 0 && p.due(p.used.Add(max(idle/3, leastHeartbeat))) {
+			p.take(t, nil) // of no records: those who wait cannot get any now, but the consumer is in use
+		}
+	}
+}
+
+// describe reads the settings of the consumer, and then goes on, whatever came of it.
+func (p *pump) describe(then func()) {
+	var f *pumpCall
+	st, missing := p.cs.s.lookup(p.key.stream)
+	done := begin(p, func(found stream.Queues, err error) {
+		defer then()
+		if err == nil && len(found.Queues) != 1 {
+			err = fault.UnknownQueue
+		}
+		if f.outdated {
+			return
+		}
+		if err != nil {
+			p.failed(err)
+			return
+		}
+		p.adopt(st, &found.Queues[0])
+	})
+	if f = p.flight; missing != nil {
+		done(stream.Queues{}, missing)
+		return
+	}
+	p.cs.s.port.DescribeQueues(st.at(p.who(), p.now.Add(leaderPatience)), stream.DescribeQueues{Name: p.key.name}, done)
+}
+
+// adopt takes the settings that were read.
+func (p *pump) adopt(st *streamView, d *queue.Description) {
+	c := consumerOf(st, d)
+	if old := p.consumer; old == nil || !old.created.Equal(c.created) {
+		for _, w := range p.pulls { // they have waited at another consumer of that name
+			p.end(w, consumerDeleted)
+		}
+		p.sweep()
+		p.pace = pace{replay: c.ReplayOriginal}
+	}
+	p.consumer, p.current, p.seen, p.inquire, p.trouble = c, true, true, false, time.Time{}
+	p.position, p.pending = d.Delivered, d.Pending
+	p.cs.learn(c.note(), false)
+}
+
+// demand is the Take for all who can get a record now, and the one of them that has the fewest bytes left. Whatever it brings
+// fits, however it is shared out.
+func (p *pump) demand() (t stream.Take, tightest *pull) {
+	t = stream.Take{Name: p.key.name, Push: p.push != nil, Holder: p.who().Remote}
+	if t.Push {
+		t.Holder = p.push.inbox
+	}
+	if !p.due(p.pace.until) {
+		return t, nil
+	}
+	wait := takeWait
+	for _, w := range p.pulls {
+		if !p.ready(w) {
+			continue
+		}
+		t.Records = min(t.Records+min(w.left, takeRecords), takeRecords)
+		if w.bytesLeft > 0 && (tightest == nil || w.bytesLeft < tightest.bytesLeft) {
+			tightest = w
+		}
+		if w.impatient() && !p.full {
+			wait = 0
+		} else if !w.expires.IsZero() {
+			wait = max(min(wait, w.expires.Sub(p.now)), 0)
+		}
+	}
+	if t.Records > 0 && p.seen { // else the answer has to tell first that the consumer is still there
+		t.Wait = wait
+	}
+	t.Bytes = takeBytes
+	p.pace.limit(&t, p.consumer)
+	if tightest == nil || tightest.bytesLeft > broker.MaxAnswerBytes {
+		return t, nil
+	}
+	// max_bytes counts the ack subject, whose numbers are not known yet. So room is left for longer ones, until that is too
+	// much: then the records come one by one. Of headers_only the queue counts more than is sent.
+	const moreDigits = 8
+	t.Bytes, t.Strict, t.Extra = tightest.bytesLeft, !p.consumer.HeadersOnly, p.nextAckBytes()+moreDigits
+	if p.tight {
+		t.Records, t.Extra, t.Wait = 1, t.Extra-moreDigits, 0
+	}
+	return t, tightest
+}
+
+// ready reports whether a pull can get a record now.
+func (p *pump) ready(w *pull) bool {
+	return !w.ended && !w.crowded.Load() && (w != p.push || !p.flow.stalled())
+}
+
+// nextAckBytes is how long the ack subject of the next record is, as far as that can be told.
+func (p *pump) nextAckBytes() int {
+	var room [128]byte
+	return len(nats.AppendAck(room[:0], &nats.Ack{
+		Stream: p.key.stream, Consumer: p.key.name, Deliveries: 1, StreamSequence: sequenceOf(p.position.Next),
+		ConsumerSequence: p.position.Sequence + 1, TimeNs: p.now.UnixNano(), Pending: uint64(max(p.pending-1, 0)),
+	}))
+}
+
+func (p *pump) take(t stream.Take, tightest *pull) {
+	var f *pumpCall
+	c, number := p.consumer, p.begun+1
+	done := begin(p, func(taken broker.Taken, err error) {
+		if err != nil {
+			if !f.outdated { // else the settings are read next, and tell more
+				p.failed(err)
+			}
+			return
+		}
+		p.seen, p.trouble, p.used = true, time.Time{}, p.now
+		finish := func() {
+			if p.deliver(c, &taken); t.Records > 0 {
+				p.took(number, &taken, tightest)
+			}
+		}
+		changed := c.version != 0 && c.version != taken.Version
+		if c.version = taken.Version; changed {
+			p.current = false
+		}
+		if changed && len(taken.Records) > 0 && !p.cs.s.closed() {
+			p.describe(finish) // the new settings say how and where these are delivered
+			return
+		}
+		finish()
+	})
+	f = p.flight
+	p.taking.Store(true)
+	cancel := p.cs.s.port.Take(c.st.at(p.who(), p.now.Add(t.Wait+leaderPatience)), t, done)
+	if t.Wait > 0 {
+		f.cancel = cancel
+	}
+}
+
+// took ends the pulls for which the answer of a Take means the end.
+func (p *pump) took(number uint64, taken *broker.Taken, tightest *pull) {
+	empty, wasTight := len(taken.Records) == 0, p.tight
+	p.answered, p.full, p.tight = number, empty && taken.Hold == queue.HeldMaxOut, false
+	switch {
+	case !empty:
+		p.pace.delivered(p, taken)
+	case taken.TooLarge && tightest != nil && wasTight:
+		p.end(tightest, exceedsMaxBytes)
+	case taken.TooLarge:
+		p.tight = true
+	case !p.full && !taken.Ready: // as in JetStream, even no_wait waits for acknowledgements
+		for _, w := range p.pulls {
+			if w.impatient() && w.since < number && p.ready(w) {
+				p.end(w, noMessages)
+			}
+		}
+	}
+	p.sweep()
+}
+
+// pace holds back a consumer that replays at the original speed, or has a rate limit.
+type pace struct {
+	replay bool      // it has not come to the records that are newer than itself
+	until  time.Time // nothing is taken before
+}
+
+// limit makes a Take as small as the pace needs it.
+func (pc *pace) limit(t *stream.Take, c *consumer) {
+	const takesPerSecond = 20
+	if pc.replay {
+		t.Records = min(t.Records, 1)
+	}
+	if c.RateLimit > 0 {
+		t.Bytes = int(min(c.RateLimit/8/takesPerSecond+1, takeBytes))
+	}
+}
+
+// spent holds the consumer back for as long as so many bytes take at its rate.
+func (pc *pace) spent(now time.Time, bytes int, bitsPerSecond uint64) {
+	if bitsPerSecond > 0 {
+		pc.until = now.Add(time.Duration(float64(bytes) * 8 / float64(bitsPerSecond) * float64(time.Second)))
+	}
+}
+
+// delivered holds a replay back for the time between the newest record and the next. It looks that one up and does not take
+// it, since the wait for its acknowledgement would begin.
+func (pc *pace) delivered(p *pump, taken *broker.Taken) {
+	last := len(taken.Records) - 1
+	c, stored, d := p.consumer, timeOf(&taken.Records[last]), taken.Deliveries[last]
+	if !pc.replay || c == nil || d.Count > 1 || p.cs.s.closed() {
+		return
+	}
+	if d.Pending == 0 || stored.After(c.created) {
+		pc.replay = false
+		return
+	}
+	sent, q := p.now, stream.Find{By: stream.FindNext, Offset: d.Offset + 1, Filters: c.queue.Filters}
+	p.cs.s.port.FindRecords(c.st.at(p.who(), sent.Add(leaderPatience)), q, begin(p, func(found broker.FoundRecords, err error) {
+		if err != nil || len(found.Records) == 0 {
+			return // the next one comes early
+		}
+		if next := timeOf(&found.Records[0]); next.After(c.created) {
+			pc.replay = false
+		} else if until := sent.Add(next.Sub(stored)); until.After(pc.until) {
+			pc.until = until
+		}
+	}))
+}

@@ -1,0 +1,110 @@
+package jetstream
+
+import (
+	"math"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The bytes that a consumer with flow control sends ahead of its subscriber. The window doubles with each answer.
+const firstWindow, widestWindow = 2 << 20, 32 << 20
+
+// flowControl is how far a push consumer is ahead of its subscriber. At half of the window it sends a request among the
+// messages, which the subscriber answers when it has come so far.
+type flowControl struct {
+	unanswered atomic.Pointer[string] // the reply subject of the request; the reader that gets the answer clears it
+
+	// The rest is the pump's.
+	window int // 0: there is no flow control
+	ahead  int // bytes that are not known to be handled
+	asked  int // of those, the ones before the request; 0: there is none
+}
+
+func (f *flowControl) stalled() bool { return f.window > 0 && f.ahead > f.window }
+
+// flow takes the answer to a request of flow control, on the reader. Of a deliver group only one subscriber gets the request,
+// perhaps that of another member, which is told then.
+func (cs *consumers) flow(_ *session, m *nats.Message) bool {
+	subject := string(m.Subject)
+	tokens := strings.SplitN(subject[len(flowPrefix):], ".", 3)
+	if len(tokens) != 3 {
+		return false
+	}
+	key := consumerKey{tokens[0], tokens[1]}
+	if !cs.flowAnswered(key, subject) && cs.grouped(key) {
+		cs.announce(consumerNote{Stream: key.stream, Consumer: key.name, FlowAnswer: subject})
+	}
+	return true
+}
+
+// flowAnswered reports whether subject answers the request of this member's pump, which goes on then.
+func (cs *consumers) flowAnswered(key consumerKey, subject string) bool {
+	p := cs.running(key)
+	if p == nil {
+		return false
+	}
+	asked := p.flow.unanswered.Load()
+	if asked == nil || *asked != subject || !p.flow.unanswered.CompareAndSwap(asked, nil) {
+		return false
+	}
+	p.rouse()
+	return true
+}
+
+// tendPush has the subscribers of this member wait as one pull, for as long as there are any.
+func (p *pump) tendPush() {
+	wanted := p.listened && p.pushed != nil && p.consumer != nil && p.consumer.DeliverSubject == p.pushed.subject
+	if p.push != nil && (!wanted || p.push.inbox != p.pushed.subject) {
+		p.end(p.push, silence)
+		p.sweep()
+	}
+	if p.push == nil && wanted {
+		c := p.consumer
+		p.push = &pull{
+			inbox: c.DeliverSubject, to: []byte(c.DeliverSubject), left: math.MaxInt,
+			heartbeat: c.Heartbeat, beat: p.now.Add(c.Heartbeat),
+		}
+		p.pulls = append(p.pulls, p.push)
+		p.mindCrowd(p.push)
+		p.flow.unanswered.Store(nil)
+		if p.flow.window, p.flow.ahead, p.flow.asked = 0, 0, 0; c.FlowControl {
+			p.flow.window = firstWindow
+		}
+	}
+	if f := &p.flow; p.push != nil && f.asked > 0 && f.unanswered.Load() == nil {
+		f.window, f.ahead, f.asked = min(2*f.window, widestWindow), f.ahead-f.asked, 0
+		p.chargePush(0)
+	}
+}
+
+// chargePush counts bytes that the subscribers are sent, and asks them to answer when that is due.
+func (p *pump) chargePush(size int) {
+	f := &p.flow
+	if f.window == 0 {
+		return
+	}
+	if f.ahead += size; f.asked > 0 || f.ahead <= f.window/2 {
+		return
+	}
+	reply := flowPrefix + p.key.stream + "." + p.key.name + "." + strconv.FormatUint(rand.Uint64(), 36)
+	f.asked = f.ahead
+	f.unanswered.Store(&reply)
+	p.out = append(p.out, router.Outgoing{To: p.push.to, Message: nats.Message{Reply: []byte(reply), Header: flowRequest.header()}})
+}
+
+// sendHeartbeat tells one who has got nothing for a while how far the consumer has come.
+func (p *pump) sendHeartbeat(w *pull) {
+	headers := []record.Header{
+		numberHeader("Nats-Last-Consumer", p.position.Sequence), numberHeader("Nats-Last-Stream", uint64(p.position.Next)),
+	}
+	if reply := p.flow.unanswered.Load(); reply != nil && w == p.push {
+		headers = append(headers, record.Header{Key: "Nats-Consumer-Stalled", Value: []byte(*reply)})
+	}
+	p.say(w, idleHeartbeat.header(headers...))
+}
