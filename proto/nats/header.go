@@ -7,10 +7,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-const (
-	headerVersion = "NATS/1.0"
-	lineEnd       = "\r\n"
-)
+const headerVersion = "NATS/1.0"
 
 // ParseHeader appends the headers of a block to dst, in their order and with their repeats. Values alias block and are never
 // nil; blanks in front of them, a status in the first line and headers without a name are dropped. An empty block has no
@@ -63,7 +60,7 @@ func AppendHeader(dst []byte, headers []record.Header) []byte {
 	if len(headers) == 0 {
 		return dst
 	}
-	return appendFields(append(dst, headerVersion+lineEnd...), headers)
+	return appendFields(append(dst, headerVersion+LineEnd...), headers)
 }
 
 // AppendStatus appends the header block of a status message: "NATS/1.0 408 Request Timeout". The text may be empty.
@@ -72,15 +69,15 @@ func AppendStatus(dst []byte, code int, text string, headers ...record.Header) [
 	if text != "" {
 		dst = appendValue(append(dst, ' '), text)
 	}
-	return appendFields(append(dst, lineEnd...), headers)
+	return appendFields(append(dst, LineEnd...), headers)
 }
 
 func appendFields(dst []byte, headers []record.Header) []byte {
 	for _, h := range headers {
 		dst = append(appendName(dst, h.Key), ": "...)
-		dst = append(appendValue(dst, h.Value), lineEnd...)
+		dst = append(appendValue(dst, h.Value), LineEnd...)
 	}
-	return append(dst, lineEnd...)
+	return append(dst, LineEnd...)
 }
 
 func appendName(dst []byte, name string) []byte {
@@ -109,8 +106,7 @@ func appendValue[T string | []byte](dst []byte, value T) []byte {
 }
 
 func appendPercent(dst []byte, c byte) []byte {
-	const digits = "0123456789ABCDEF"
-	return append(dst, '%', digits[c>>4], digits[c&15])
+	return append(dst, '%', hexDigits[c>>4], hexDigits[c&15])
 }
 
 // cutLine cuts the first line off b. As for every NATS peer, the CR before its LF may be missing.

@@ -1,0 +1,56 @@
+package nats
+
+import "encoding/json"
+
+// Info is what a server tells of itself: first of all, and again when other servers come or go.
+type Info struct {
+	ServerID    string   `json:"server_id"`
+	ServerName  string   `json:"server_name"`
+	Version     string   `json:"version"`
+	Protocol    int      `json:"proto"`
+	Go          string   `json:"go"`
+	Host        string   `json:"host"`
+	Port        int      `json:"port"`
+	Headers     bool     `json:"headers"`
+	MaxPayload  int      `json:"max_payload"`
+	JetStream   bool     `json:"jetstream,omitempty"`
+	APILevel    int      `json:"api_lvl,omitempty"`
+	ClientID    uint64   `json:"client_id"`
+	ClientIP    string   `json:"client_ip,omitempty"`
+	Cluster     string   `json:"cluster,omitempty"`
+	ConnectURLs []string `json:"connect_urls,omitempty"`
+}
+
+// AppendInfo appends the line INFO.
+func AppendInfo(dst []byte, info *Info) []byte {
+	text, _ := json.Marshal(info) // strings, numbers and booleans cannot fail
+	return append(append(append(dst, "INFO "...), text...), LineEnd...)
+}
+
+// Connect is what a client asks for. Its credentials are not read, so they cannot get anywhere.
+type Connect struct {
+	Name         string `json:"name"`
+	Protocol     int    `json:"protocol"`      // 1: it takes INFO at any time
+	Verbose      bool   `json:"verbose"`       // operations are answered with +OK
+	Pedantic     bool   `json:"pedantic"`      // it hears of a publish to what is no subject
+	Echo         bool   `json:"echo"`          // its subscriptions get what it publishes
+	Headers      bool   `json:"headers"`       // it sends and takes headers
+	NoResponders bool   `json:"no_responders"` // a request that nobody gets is answered with status 503
+}
+
+// DefaultConnect holds for what a client does not say.
+func DefaultConnect() Connect { return Connect{Verbose: true, Pedantic: true, Echo: true} }
+
+// ParseConnect reads Operation.Options. An error is a Refusal, and quotes nothing.
+func ParseConnect(options []byte) (Connect, error) {
+	c := DefaultConnect()
+	switch {
+	case json.Unmarshal(options, &c) != nil:
+		return Connect{}, ErrUnknownOperation
+	case c.Protocol < 0 || c.Protocol > 1:
+		return Connect{}, ErrProtocol
+	case c.NoResponders && !c.Headers:
+		return Connect{}, ErrNoRespondersNeedHeaders
+	}
+	return c, nil
+}

@@ -1,0 +1,64 @@
+package nats
+
+import "strconv"
+
+// What a server says in fixed words.
+const (
+	LineEnd = "\r\n"
+	OK      = "+OK\r\n"
+	Ping    = "PING\r\n"
+	Pong    = "PONG\r\n"
+)
+
+// Refusal is the text of an -ERR. Clients compare these texts, so they are nats-server's.
+type Refusal string
+
+// The refusals that end a connection.
+const (
+	ErrUnknownOperation        Refusal = "Unknown Protocol Operation"
+	ErrLongLine                Refusal = "maximum control line exceeded"
+	ErrLargePayload            Refusal = "Maximum Payload Violation"
+	ErrProtocol                Refusal = "invalid client protocol"
+	ErrNoRespondersNeedHeaders Refusal = "no responders requires headers support"
+	ErrNoHeaders               Refusal = "message headers not supported"
+	ErrManyConnections         Refusal = "maximum connections exceeded"
+	ErrNoConnect               Refusal = "Authentication Timeout"
+	ErrStale                   Refusal = "Stale Connection"
+)
+
+// The refusals after which a connection goes on.
+const (
+	ErrFilter            Refusal = "Invalid Subject"
+	ErrPublishSubject    Refusal = "Invalid Publish Subject"
+	ErrManySubscriptions Refusal = "maximum subscriptions exceeded"
+)
+
+// ReservedReply refuses a publish whose reply subject only the server may use. The connection goes on.
+func ReservedReply(reply []byte) Refusal {
+	return Refusal("Permissions Violation for Publish with Reply of " + strconv.Quote(string(reply)))
+}
+
+// Error implements error.
+func (r Refusal) Error() string { return string(r) }
+
+// AppendError appends the line -ERR.
+func AppendError(dst []byte, r Refusal) []byte {
+	return append(append(append(dst, "-ERR '"...), r...), "'"+LineEnd...)
+}
+
+// AppendMessageLine appends the line that announces m to the subscription id: HMSG where it has a header, else MSG. Header,
+// payload and LineEnd have to follow.
+func AppendMessageLine(dst []byte, id string, m *Message) []byte {
+	if len(m.Header) > 0 {
+		dst = append(dst, 'H')
+	}
+	dst = append(append(append(dst, "MSG "...), m.Subject...), ' ')
+	dst = append(append(dst, id...), ' ')
+	if len(m.Reply) > 0 {
+		dst = append(append(dst, m.Reply...), ' ')
+	}
+	if len(m.Header) > 0 {
+		dst = append(strconv.AppendInt(dst, int64(len(m.Header)), 10), ' ')
+	}
+	return append(strconv.AppendInt(dst, int64(len(m.Header)+len(m.Payload)), 10), LineEnd...)
+}
