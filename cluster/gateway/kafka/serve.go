@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -10,12 +9,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
-)
-
-// The pause after a listener's error doubles between these.
-const (
-	acceptPauseMin = 5 * time.Millisecond
-	acceptPauseMax = time.Second
 )
 
 // server is one door.
@@ -42,35 +35,11 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 		return fmt.Errorf("serve kafka: %w", err)
 	}
 	s := &server{port: p, o: o, self: self, conns: map[*conn]struct{}{}}
-	unhook := context.AfterFunc(ctx, func() { l.Close() })
-	s.accept(ctx, listener.Limit(l, o.MaxConnections, s.refused))
-	unhook()
-	l.Close()
+	listener.Accept(ctx, listener.Limit(l, o.MaxConnections, s.refused), s.open, func(err error, pause time.Duration) {
+		o.Logger.Warn("kafka listener refuses", "err", err, "pause", pause)
+	})
 	s.drain()
 	return nil
-}
-
-// accept takes connections until the listener is closed.
-func (s *server) accept(ctx context.Context, l net.Listener) {
-	pause := acceptPauseMin
-	for {
-		nc, err := l.Accept()
-		if err == nil {
-			pause = acceptPauseMin
-			s.open(nc)
-			continue
-		}
-		if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
-			return
-		}
-		s.o.Logger.Warn("kafka listener refuses", "err", err, "pause", pause)
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
-		pause = min(2*pause, acceptPauseMax)
-	}
 }
 
 // refused tells of a connection that was one too many.
