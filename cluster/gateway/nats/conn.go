@@ -1,0 +1,144 @@
+package nats
+
+import (
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// A socket that is closed while bytes arrive is reset, and its client may lose what was written last. So it is read on: until
+// the client closes it or is silent for lingerSilence, and for lingerMost in all.
+const (
+	lingerSilence = 100 * time.Millisecond
+	lingerMost    = time.Second
+)
+
+// Why connections are ended without an -ERR. Clients take one that they do not know for final, and would not come back.
+var (
+	errPending       = errors.New("slow consumer: too much waits for it")
+	errMemberPending = errors.New("slow consumer: too much waits for all connections, and most for this one")
+	errNotReading    = errors.New("slow consumer: it takes nothing of what waits for it")
+	errUnfinished    = errors.New("a message has begun and does not arrive")
+)
+
+// conn is one connection.
+type conn struct {
+	s      *server
+	nc     net.Conn
+	id     uint64
+	remote string
+	out    output
+
+	takesInfo atomic.Bool // at any time
+
+	once  sync.Once
+	gone  chan struct{} // closed when nothing more is to be read; cause and why are set then
+	cause Cause
+	why   error
+}
+
+func newConn(s *server, nc net.Conn, id uint64) *conn {
+	c := &conn{s: s, nc: nc, id: id, remote: nc.RemoteAddr().String(), gone: make(chan struct{})}
+	c.out.c, c.out.woken = c, make(chan struct{}, 1)
+	return c
+}
+
+// run is the life of the connection, on the goroutine of its reader.
+func (c *conn) run(tooMany bool) Cause {
+	var writer sync.WaitGroup
+	writer.Go(c.out.write)
+	c.sayInfo(c.s.addresses(false))
+	if tooMany {
+		c.end(CauseLimit, nats.ErrManyConnections)
+	}
+	route := c.s.o.Router.Attach(&c.out)
+	newReader(c, route).run()
+	c.s.reading.Done()
+	if c.cause == CauseDrain {
+		<-c.s.served
+	}
+	route.Close()
+	var refusal nats.Refusal
+	if errors.As(c.why, &refusal) {
+		c.out.refuse(refusal)
+	}
+	c.out.finish()
+	// A client that takes a byte now and then must not keep its place for ever.
+	late := time.AfterFunc(max(c.s.o.WriteTimeout, c.s.o.DrainTimeout), func() { c.kill(CauseSlow, errNotReading) })
+	writer.Wait()
+	late.Stop()
+	if c.cause != CauseClient {
+		c.linger()
+	}
+	_ = c.nc.Close()
+	if c.why != nil {
+		c.s.o.Logger.Warn("nats connection ended", "remote", c.remote, "cause", string(c.cause), "err", c.why)
+	}
+	return c.cause
+}
+
+func (c *conn) linger() {
+	half, ok := c.nc.(interface{ CloseWrite() error })
+	if !ok || half.CloseWrite() != nil {
+		return
+	}
+	waste := make([]byte, smallBytes)
+	for until := time.Now().Add(lingerMost); time.Now().Before(until); {
+		_ = c.nc.SetReadDeadline(time.Now().Add(lingerSilence))
+		if _, err := c.nc.Read(waste); err != nil {
+			return
+		}
+	}
+}
+
+// end has nothing more read; what waits is still written. The first cause counts. why is logged, and told if it is a refusal.
+func (c *conn) end(cause Cause, why error) {
+	c.once.Do(func() {
+		c.cause, c.why = cause, why
+		close(c.gone)
+		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
+	})
+}
+
+// kill is end, and nothing more is written either.
+func (c *conn) kill(cause Cause, why error) {
+	c.end(cause, why)
+	c.out.abandon()
+	_ = c.nc.Close()
+}
+
+func (c *conn) ended() bool {
+	select {
+	case <-c.gone:
+		return true
+	default:
+		return false
+	}
+}
+
+func (c *conn) sayInfo(addresses []string) {
+	info := c.s.info
+	info.ClientID, info.ConnectURLs = c.id, addresses
+	info.ClientIP, _, _ = net.SplitHostPort(c.remote) // empty where it has none
+	c.out.say(string(nats.AppendInfo(nil, &info)))
+	c.out.Wake()
+}
+
+// client is a connection as the service sees it.
+type client struct {
+	router.Sender
+	who  caller.Who
+	gone <-chan struct{}
+}
+
+// Who implements router.Client.
+func (c *client) Who() caller.Who { return c.who }
+
+// Gone implements router.Client.
+func (c *client) Gone() <-chan struct{} { return c.gone }

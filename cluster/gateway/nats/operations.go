@@ -1,0 +1,135 @@
+package nats
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	// reservedReply begins the subjects on which a client must not have answers sent: they would be requests of the server.
+	reservedReply = "$JS."
+	// requestPrefix begins the subjects that may end in a filter, as that which makes a consumer does.
+	requestPrefix = "$JS.API."
+
+	statusNoResponders = 503
+	maxNameBytes       = 255
+)
+
+// do carries out the operation that was parsed. An error ends the connection.
+func (r *reader) do() error {
+	op := &r.op
+	switch op.Verb {
+	case nats.VerbConnect:
+		options, err := nats.ParseConnect(op.Options)
+		if err != nil {
+			return err
+		}
+		r.connect(options)
+		r.agree()
+		return nil
+	case nats.VerbPing:
+		r.pong()
+		return nil
+	case nats.VerbPong:
+		return nil
+	}
+	if !r.connected { // as at nats-server, somebody who types may leave it out
+		r.connect(r.options)
+	}
+	switch op.Verb {
+	case nats.VerbPublish:
+		return r.publish(&op.Message)
+	case nats.VerbSubscribe:
+		r.subscribe(op)
+	default:
+		r.route.Unsubscribe(op.ID, op.After)
+		r.agree()
+	}
+	return nil
+}
+
+func (r *reader) connect(options nats.Connect) {
+	r.options = options
+	r.c.out.takeHeaders(options.Headers)
+	if r.connected {
+		return
+	}
+	r.connected = true
+	r.setAlarm(time.Now())
+	if s := r.c.s; s.service != nil {
+		name := strings.ToValidUTF8(options.Name[:min(len(options.Name), maxNameBytes)], "")
+		r.session = s.service.Open(&client{s.o.Router, caller.Who{ClientID: name, Remote: r.c.remote}, r.c.gone})
+	}
+}
+
+// pong answers a PING, by which clients learn that all before it has been passed on.
+func (r *reader) pong() {
+	r.flush()
+	r.say(nats.Pong)
+	if r.connected && !r.greeted {
+		// Clients take nothing but the PONG while they connect, so they may have missed a member that came meanwhile.
+		r.greeted = true
+		r.c.takesInfo.Store(r.options.Protocol > 0)
+		if addresses := r.c.s.addresses(false); r.options.Protocol > 0 && len(addresses) > 0 {
+			r.c.sayInfo(addresses)
+		}
+	}
+}
+
+func (r *reader) subscribe(op *nats.Operation) {
+	var refusal nats.Refusal
+	if errors.As(r.route.Subscribe(op.Subject, op.Queue, op.ID), &refusal) {
+		r.refuse(refusal)
+		return
+	}
+	r.agree()
+}
+
+func (r *reader) publish(m *nats.Message) error {
+	if m.Header != nil && !r.options.Headers {
+		return nats.ErrNoHeaders
+	}
+	r.published++
+	valid := nats.ValidSubject(m.Subject) || bytes.HasPrefix(m.Subject, []byte(requestPrefix))
+	if !valid && r.options.Pedantic {
+		r.refuse(nats.ErrPublishSubject)
+	}
+	if bytes.HasPrefix(m.Reply, []byte(reservedReply)) {
+		r.refuse(nats.ReservedReply(m.Reply))
+		return nil
+	}
+	r.agree()
+	subject, reply := m.Subject, m.Reply
+	heard := r.route.Publish(m, r.options.Echo)
+	if valid && r.session != nil && r.session.Publish(m) {
+		return nil
+	}
+	if !heard && reply != nil && r.options.NoResponders {
+		header := nats.AppendStatus(nil, statusNoResponders, "", record.Header{Key: "Nats-Subject", Value: subject})
+		r.route.Answer(&nats.Message{Subject: reply, Header: header})
+	}
+	return nil
+}
+
+// agree says +OK to a client that has asked for it.
+func (r *reader) agree() {
+	if r.options.Verbose {
+		r.say(nats.OK)
+	}
+}
+
+func (r *reader) say(line string) {
+	r.c.out.say(line)
+	r.said = true
+}
+
+func (r *reader) refuse(why nats.Refusal) {
+	r.c.out.refuse(why)
+	r.said = true
+}

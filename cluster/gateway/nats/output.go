@@ -1,0 +1,233 @@
+package nats
+
+import (
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+const (
+	// The sizes of chunks: of the first one that waits, and of those behind it.
+	firstChunkBytes = 2 << 10
+	chunkBytes      = 32 << 10
+	// chunksAtOnce go into one system call.
+	chunksAtOnce = 32
+	// wakeBytes is so much that the writer begins without being asked.
+	wakeBytes = 256 << 10
+	// crowdBytes is how much may wait behind what is being written before those who can wait are asked to.
+	crowdBytes = 2 << 20
+)
+
+// chunk is a piece of what waits. Chunks are borrowed, so an idle connection has none.
+type chunk struct {
+	bytes []byte
+	next  *chunk
+	from  *sync.Pool
+}
+
+var firstChunks, chunks sync.Pool
+
+func borrow(from *sync.Pool, size int) *chunk {
+	if k, ok := from.Get().(*chunk); ok {
+		return k
+	}
+	return &chunk{bytes: make([]byte, 0, size), from: from}
+}
+
+// output is what waits to be written to a connection. It implements router.Outlet.
+type output struct {
+	c     *conn
+	woken chan struct{}
+
+	mu         sync.Mutex
+	head, tail *chunk // the writer has not taken them yet
+	queued     int    // bytes in them
+	messages   int    // likewise
+	held       int64  // size of all chunks, also of those that are being written; part of the server's pending
+	rooms      []func()
+	headers    bool // the client takes them
+	finished   bool // nothing more is added
+	abandoned  bool // nor written
+
+	pieces, unwritten net.Buffers // of the writer
+}
+
+// Deliver implements router.Outlet.
+func (o *output) Deliver(id string, m nats.Message) bool {
+	var line [256]byte
+	o.mu.Lock()
+	if o.finished {
+		o.mu.Unlock()
+		return false
+	}
+	if !o.headers {
+		m.Header = nil
+	}
+	before := o.held
+	put(o, nats.AppendMessageLine(line[:0], id, &m))
+	put(o, m.Header)
+	put(o, m.Payload)
+	put(o, nats.LineEnd)
+	o.messages++
+	return o.settle(before)
+}
+
+// say adds a line. It is written after the next Wake.
+func (o *output) say(line string) {
+	o.mu.Lock()
+	if o.finished {
+		o.mu.Unlock()
+		return
+	}
+	before := o.held
+	put(o, line)
+	o.settle(before)
+}
+
+func (o *output) refuse(r nats.Refusal) { o.say(string(nats.AppendError(nil, r))) }
+
+// put copies bytes behind those that wait. The caller has the lock, and calls settle.
+func put[T string | []byte](o *output, b T) {
+	o.queued += len(b)
+	for len(b) > 0 {
+		if o.tail == nil {
+			o.head = borrow(&firstChunks, firstChunkBytes)
+			o.tail, o.held = o.head, o.held+firstChunkBytes
+		} else if len(o.tail.bytes) == cap(o.tail.bytes) {
+			o.tail.next = borrow(&chunks, chunkBytes)
+			o.tail, o.held = o.tail.next, o.held+chunkBytes
+		}
+		n := min(len(b), cap(o.tail.bytes)-len(o.tail.bytes))
+		o.tail.bytes, b = append(o.tail.bytes, b[:n]...), b[n:]
+	}
+}
+
+// settle accounts for new chunks, gives up the lock, and sees to the limits. It reports whether the connection goes on.
+func (o *output) settle(before int64) bool {
+	if o.held == before {
+		o.mu.Unlock()
+		return true
+	}
+	s, held, queued := o.c.s, o.held, o.queued
+	all := s.pending.Add(held - before)
+	o.mu.Unlock()
+	if held > s.o.PendingBytes {
+		o.c.kill(CauseSlow, errPending)
+		return false
+	}
+	if queued >= wakeBytes {
+		o.Wake()
+	}
+	if all > s.o.MemberPendingBytes {
+		s.shed()
+	}
+	return true
+}
+
+// Wake implements router.Outlet.
+func (o *output) Wake() {
+	select {
+	case o.woken <- struct{}{}:
+	default:
+	}
+}
+
+// Crowded implements router.Outlet. room is called as the writer takes what waits, so that more is there when it has written it.
+func (o *output) Crowded(room func()) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.finished || o.queued < crowdBytes {
+		return false
+	}
+	o.rooms = append(o.rooms, room)
+	return true
+}
+
+func (o *output) takeHeaders(takes bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.headers = takes
+}
+
+func (o *output) holds() int64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.held
+}
+
+// finish has the writer end when it has written what waits.
+func (o *output) finish() {
+	o.mu.Lock()
+	o.finished = true
+	o.mu.Unlock()
+	o.Wake()
+}
+
+// abandon drops what waits. It counts as free at once, or others would be ended for it too.
+func (o *output) abandon() {
+	o.mu.Lock()
+	o.c.s.pending.Add(-o.held)
+	o.head, o.tail, o.queued, o.messages, o.held, o.finished, o.abandoned = nil, nil, 0, 0, 0, true, true
+	o.mu.Unlock()
+	o.Wake()
+}
+
+// write is the writer's goroutine.
+func (o *output) write() {
+	for finished := false; !finished; {
+		<-o.woken
+		o.mu.Lock()
+		head, queued, messages, rooms := o.head, o.queued, o.messages, o.rooms
+		o.head, o.tail, o.queued, o.messages, o.rooms, finished = nil, nil, 0, 0, nil, o.finished
+		o.mu.Unlock()
+		for _, room := range rooms {
+			room()
+		}
+		var err error
+		for head != nil && err == nil {
+			head, err = o.writeSome(head)
+		}
+		switch {
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			o.c.kill(CauseSlow, errNotReading)
+		case err != nil:
+			o.c.kill(CauseClient, nil)
+		case queued > 0:
+			o.c.s.o.Observer.Sent(messages, queued)
+		}
+	}
+}
+
+// writeSome writes the first chunks of a list, gives them back, and returns the others.
+func (o *output) writeSome(head *chunk) (rest *chunk, err error) {
+	for rest = head; rest != nil && len(o.pieces) < chunksAtOnce; rest = rest.next {
+		o.pieces = append(o.pieces, rest.bytes)
+	}
+	for o.unwritten = o.pieces; len(o.unwritten) > 0 && err == nil; {
+		_ = o.c.nc.SetWriteDeadline(time.Now().Add(o.c.s.o.WriteTimeout))
+		var n int64
+		if n, err = o.unwritten.WriteTo(o.c.nc); n > 0 && errors.Is(err, os.ErrDeadlineExceeded) {
+			err = nil // it is slow, but it reads
+		}
+	}
+	clear(o.pieces)
+	o.pieces = o.pieces[:0]
+	var freed int64
+	for head != rest {
+		k := head
+		head, freed = k.next, freed+int64(cap(k.bytes))
+		k.bytes, k.next = k.bytes[:0], nil
+		k.from.Put(k)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.abandoned {
+		o.held -= freed
+		o.c.s.pending.Add(-freed)
+	}
+	return rest, err
+}

@@ -1,0 +1,213 @@
+package router
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Came says that another member is connected. Came and Gone take turns for each member.
+func (r *Router) Came(id record.MemberID) {
+	p := &peer{r: r, id: id}
+	r.mu.Lock()
+	if !r.closed && r.peers[id] == nil {
+		r.peers[id] = p
+		p.begin()
+	}
+	r.mu.Unlock()
+	p.post()
+}
+
+// Gone says that a member is connected no more. What it has told is forgotten.
+func (r *Router) Gone(id record.MemberID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p := r.peers[id]; p != nil {
+		r.dismiss(p)
+	}
+}
+
+// Advertise tells other members where clients find this one's door, "host:port"; empty takes that back.
+func (r *Router) Advertise(address string) {
+	r.mu.Lock()
+	r.address = address
+	for _, p := range r.peers {
+		p.advertise(address)
+	}
+	r.mu.Unlock()
+	r.post()
+}
+
+// Addresses are those that other members advertise, sorted.
+func (r *Router) Addresses() (all []string) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, p := range r.peers {
+		if p.address != "" {
+			all = append(all, p.address)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// WatchAddresses names who is called when Addresses may have changed. It must not block.
+func (r *Router) WatchAddresses(changed func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.moved = &watch{changed: changed}
+}
+
+// Announce implements Sender. An empty note is heard as nil.
+func (r *Router) Announce(note []byte) {
+	for _, p := range r.others() {
+		p.announce(note)
+		p.post()
+	}
+}
+
+// Hear implements Sender.
+func (r *Router) Hear(heard func(note []byte)) { r.heard.Store(&heard) }
+
+// Receive takes a letter that the router of another member has posted. Those of one member come one at a time. It does not
+// block, and the error is for the sender.
+func (r *Router) Receive(from record.MemberID, letter []byte) error {
+	if len(letter) == 0 {
+		return fault.New(fault.InvalidRequest, "a letter between routers is empty")
+	}
+	p, rest, err := r.learn(from, letter[0], letter[1:])
+	if err != nil {
+		return err
+	}
+	if letter[0]&flagFirst != 0 {
+		p.post()
+		r.hear(nil)
+	}
+	d := r.rounds.Get().(*round)
+	defer r.rounds.Put(d)
+	defer d.wake()
+	var few [4][]byte
+	for len(rest) > 0 {
+		var it item
+		if it, rest, err = cutItem(rest); err != nil {
+			return err
+		}
+		switch it.kind {
+		case itemMessage:
+			to, m, queues := it.message(few[:0])
+			d.route(to, &m, origin{far: true, queues: queues})
+		case itemNote:
+			r.hear(append([]byte(nil), it.fields[0]...))
+		}
+	}
+	return nil
+}
+
+func (r *Router) hear(note []byte) {
+	if heard := r.heard.Load(); heard != nil && *heard != nil {
+		(*heard)(note)
+	}
+}
+
+// learn takes what a letter begins with, the state of its sender, and returns the rest. It does so under one lock: interest
+// that is told anew is not missed in between.
+func (r *Router) learn(from record.MemberID, flags byte, items []byte) (p *peer, rest []byte, err error) {
+	first := flags&flagFirst != 0
+	if first || len(items) > 0 && items[0] != itemMessage {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+	} else {
+		r.mu.RLock()
+		defer r.mu.RUnlock()
+	}
+	if p = r.peers[from]; p == nil || !first && p.interest == nil {
+		return nil, nil, fault.New(fault.Unreachable, "member %d has not been heard from its beginning", from).WithHint("begin again")
+	}
+	if first {
+		r.forget(p)
+		p.interest = map[interest]*subscription{}
+		if p.met() || flags&flagMissing != 0 {
+			p.begin()
+		}
+	}
+	for len(items) > 0 && items[0] != itemMessage && items[0] != itemNote {
+		var it item
+		if it, items, err = cutItem(items); err != nil {
+			return nil, nil, err
+		}
+		switch it.kind {
+		case itemInterest:
+			in, weight := it.interest()
+			r.weigh(p, in, weight)
+		case itemAddress:
+			r.locate(p, string(it.fields[0]))
+		}
+	}
+	return p, items, nil
+}
+
+// weigh notes how many subscriptions a member has in a group.
+func (r *Router) weigh(p *peer, in interest, weight int) {
+	switch s := p.interest[in]; {
+	case s == nil && weight > 0:
+		s = &subscription{peer: p, weight: weight}
+		p.interest[in] = s
+		r.insert(s, in)
+	case s != nil && weight > 0:
+		s.weight = weight
+	case s != nil:
+		delete(p.interest, in)
+		r.remove(s)
+	}
+}
+
+func (r *Router) locate(p *peer, address string) {
+	if p.address != address {
+		p.address = address
+		r.callers.tell(r.moved)
+	}
+}
+
+// forget drops the interest that a member has told.
+func (r *Router) forget(p *peer) {
+	for _, s := range p.interest {
+		r.remove(s)
+	}
+	p.interest = nil
+}
+
+func (r *Router) dismiss(p *peer) {
+	delete(r.peers, p.id)
+	r.forget(p)
+	r.locate(p, "")
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.rest()
+}
+
+// tellPeers notes for other members that a group has changed here. The caller has the lock.
+func (r *Router) tellPeers(g *group, before int) {
+	if now := g.weight(); now != before {
+		for _, p := range r.peers {
+			p.change(interest{g.of.filter, g.queue}, before, now)
+		}
+	}
+}
+
+// post sends what waits for any member.
+func (r *Router) post() {
+	for _, p := range r.others() {
+		p.post()
+	}
+}
+
+func (r *Router) others() []*peer {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if len(r.peers) == 0 {
+		return nil
+	}
+	return slices.Collect(maps.Values(r.peers))
+}

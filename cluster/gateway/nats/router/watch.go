@@ -1,0 +1,106 @@
+package router
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// watch is a function that waits for a change.
+type watch struct {
+	changed func()
+	due     atomic.Bool // it is going to be called, so that many changes cost one call
+	stopped atomic.Bool
+}
+
+// watches are those of one subject.
+type watches map[*watch]struct{}
+
+// Watch implements Sender. A call of changed that has begun may end after stop has returned.
+func (r *Router) Watch(subject string, changed func()) (stop func()) {
+	w := &watch{changed: changed}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := r.watched.reach(subject)
+	if n.value == nil {
+		n.value = &watches{}
+	}
+	(*n.value)[w] = struct{}{}
+	return func() {
+		if w.stopped.Swap(true) {
+			return
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if delete(*n.value, w); len(*n.value) == 0 {
+			n.vacate()
+		}
+	}
+}
+
+// tellWatches is called, with the lock, when a filter has its first listener or has lost its last, here or elsewhere.
+func (r *Router) tellWatches(filter string) {
+	r.watched.passing(filter, func(all *watches) {
+		for w := range *all {
+			r.callers.tell(w)
+		}
+	})
+}
+
+// callers calls functions of others on a goroutine that holds no lock, and is there only while some are due.
+type callers struct {
+	mu      sync.Mutex
+	due     []func()
+	running bool
+	closed  bool
+	done    sync.WaitGroup
+}
+
+// tell has a watch called, unless that is due already. Nil is nobody.
+func (c *callers) tell(w *watch) {
+	if w == nil || w.due.Swap(true) {
+		return
+	}
+	c.call(func() {
+		if w.due.Store(false); !w.stopped.Load() {
+			w.changed()
+		}
+	})
+}
+
+func (c *callers) call(all ...func()) {
+	if len(all) == 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return
+	}
+	c.due = append(c.due, all...)
+	if !c.running {
+		c.running = true
+		c.done.Go(c.run)
+	}
+}
+
+func (c *callers) run() {
+	for {
+		c.mu.Lock()
+		due := c.due
+		c.due, c.running = nil, len(due) > 0
+		c.mu.Unlock()
+		if len(due) == 0 {
+			return
+		}
+		for _, f := range due {
+			f()
+		}
+	}
+}
+
+func (c *callers) close() {
+	c.mu.Lock()
+	c.closed = true
+	c.mu.Unlock()
+	c.done.Wait()
+}

@@ -1,0 +1,163 @@
+package nats
+
+import (
+	"context"
+	"crypto/rand"
+	"maps"
+	"net"
+	"runtime"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// maxRefusals is how many connections beyond the limit are told so at one time. Further ones are closed without a word.
+const maxRefusals = 128
+
+// server is one door.
+type server struct {
+	o       Options
+	service router.Service // nil: there is none
+	info    nats.Info      // what all clients are told
+
+	pending  atomic.Int64 // bytes that wait for all connections
+	shedding sync.Mutex
+
+	mu     sync.Mutex
+	conns  map[*conn]struct{}
+	lastID uint64
+
+	reading sync.WaitGroup // connections that may still offer something to the service
+	served  chan struct{}  // closed when the service has said its last
+	running sync.WaitGroup
+}
+
+// Serve takes connections from l and serves them. It blocks until ctx ends or l is closed; then it reads nothing more, closes
+// the service, writes what waits for at most DrainTimeout, ends the connections and returns when all its goroutines have ended.
+// It closes l.
+func Serve(ctx context.Context, l net.Listener, o Options) {
+	s := &server{o: o.withDefaults(), conns: map[*conn]struct{}{}, served: make(chan struct{})}
+	if s.o.Router == nil {
+		s.o.Router = router.New(router.Options{})
+		defer s.o.Router.Close()
+	}
+	if o.Service != nil {
+		s.service = o.Service(s.o.Router)
+	}
+	s.info = s.describe(l.Addr())
+	s.o.Router.WatchAddresses(s.tellAddresses)
+	s.o.Router.Advertise(o.Advertised)
+	listener.Accept(ctx, l, s.open, func(err error, pause time.Duration) {
+		s.o.Logger.Warn("nats listener refuses", "err", err, "pause", pause)
+	})
+	s.o.Router.Advertise("")
+	s.drain()
+}
+
+func (s *server) describe(at net.Addr) nats.Info {
+	info := nats.Info{
+		ServerID: rand.Text(), ServerName: s.o.Name, Cluster: s.o.Cluster, Version: Version, Protocol: 1, Go: runtime.Version(),
+		Headers: true, MaxPayload: nats.MaxPayloadBytes,
+	}
+	if s.service != nil {
+		info.JetStream, info.APILevel = true, s.o.APILevel
+	}
+	if host, port, err := net.SplitHostPort(at.String()); err == nil {
+		info.Host = host
+		info.Port, _ = strconv.Atoi(port) // clients do not need it
+	}
+	return info
+}
+
+// addresses are the doors of the cluster, where there are others or have been. Clients forget those that are left out.
+func (s *server) addresses(always bool) []string {
+	all := s.o.Router.Addresses()
+	if s.o.Advertised != "" && (always || len(all) > 0) {
+		all = append(all, s.o.Advertised)
+	}
+	return all
+}
+
+func (s *server) tellAddresses() {
+	addresses := s.addresses(true)
+	for _, c := range s.all() {
+		if c.takesInfo.Load() {
+			c.sayInfo(addresses)
+		}
+	}
+}
+
+// open starts a connection.
+func (s *server) open(nc net.Conn) {
+	s.o.Observer.Opened()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	over := len(s.conns) - s.o.MaxConnections
+	if over >= maxRefusals {
+		_ = nc.Close()
+		s.o.Observer.Closed(CauseLimit)
+		return
+	}
+	s.lastID++
+	c := newConn(s, nc, s.lastID)
+	s.conns[c] = struct{}{}
+	s.reading.Add(1)
+	s.running.Go(func() {
+		cause := c.run(over >= 0)
+		s.mu.Lock()
+		delete(s.conns, c)
+		s.mu.Unlock()
+		s.o.Observer.Closed(cause)
+	})
+}
+
+// shed ends the connections for which most waits, until what waits for all fits again. Those who keep up have little.
+func (s *server) shed() {
+	s.shedding.Lock()
+	defer s.shedding.Unlock()
+	for s.pending.Load() > s.o.MemberPendingBytes {
+		var worst *conn
+		var most int64
+		for _, c := range s.all() {
+			if held := c.out.holds(); held > most {
+				worst, most = c, held
+			}
+		}
+		if worst == nil {
+			return
+		}
+		worst.kill(CauseSlow, errMemberPending)
+	}
+}
+
+// drain ends all connections: those that have not taken what waits for them after DrainTimeout at once.
+func (s *server) drain() {
+	conns := s.all()
+	for _, c := range conns {
+		c.end(CauseDrain, nil)
+	}
+	s.reading.Wait()
+	if s.service != nil {
+		s.service.Close()
+	}
+	close(s.served)
+	late := time.AfterFunc(s.o.DrainTimeout, func() {
+		for _, c := range conns {
+			c.kill(CauseDrain, nil)
+		}
+	})
+	defer late.Stop()
+	s.running.Wait()
+}
+
+func (s *server) all() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.conns))
+}
