@@ -21,6 +21,8 @@ func (m *Member) registerCodecs() {
 		plain.Message[leaders.Told](4, now),
 		plain.Message[partition.TransferLeader](5, now),
 
+		routerCodec(6),
+
 		plain.Message[controller.Done](10, now),
 		plain.Message[controller.RegisterMember](11, now),
 		plain.Message[controller.InitCluster](12, now),

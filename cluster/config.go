@@ -48,6 +48,16 @@ type Config struct {
 	// GRPCListener, when not nil, is served instead of listening on GRPC. The member closes it.
 	GRPCListener net.Listener
 
+	// NATS is the address on which the NATS protocol and JetStream are served, "host:port", under the rules of Kafka (see
+	// Member.NATSAddr).
+	NATS string
+
+	// NATSListener, when not nil, is served instead of listening on NATS. The member closes it.
+	NATSListener net.Listener
+
+	// NATSOptional lets the member start without that door where it cannot listen on NATS, and log why.
+	NATSOptional bool
+
 	// HTTP is the address on which metrics, health and profiles are served, "host:port", under the rules of
 	// Kafka (see Member.HTTPAddr). It is open from the start on, before the member is ready.
 	HTTP string
@@ -255,7 +265,7 @@ func (c Config) Validate() error {
 	bad := func(field, format string, args ...any) {
 		faults = append(faults, fmt.Errorf("cluster.Config.%s: %s", field, fmt.Sprintf(format, args...)))
 	}
-	for _, door := range []struct{ field, address string }{{"Kafka", c.Kafka}, {"GRPC", c.GRPC}, {"HTTP", c.HTTP}} {
+	for _, door := range []struct{ field, address string }{{"Kafka", c.Kafka}, {"GRPC", c.GRPC}, {"NATS", c.NATS}, {"HTTP", c.HTTP}} {
 		if door.address == "" {
 			continue
 		}

@@ -117,6 +117,10 @@ func (m *Member) closeDoors() error {
 	if m.grpc == nil {
 		listener.Close(m.config.GRPCListener)
 	}
+	if m.nats == nil {
+		listener.Close(m.config.NATSListener)
+	}
 	m.grpc.drain()
-	return errors.Join(m.kafka.close(), m.grpc.close())
+	m.nats.drain()
+	return errors.Join(m.kafka.close(), m.grpc.close(), m.nats.close())
 }

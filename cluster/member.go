@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/subscription"
@@ -64,7 +65,8 @@ type Member struct {
 	memberships   *subscription.Host // of groups, for clients
 	inFlight      *budget.Bytes      // bytes of requests and answers, over all doors
 	kafka, grpc   *door              // closed doors are nil
-	http          *door
+	nats, http    *door
+	router        *router.Router // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
 
 	stage  atomic.Pointer[string] // of the start
@@ -168,10 +170,13 @@ func (m *Member) start(ctx context.Context) error {
 	}
 	m.openKafka(kafka)
 	m.openGRPC(grpc)
+	if err := m.openNATS(); err != nil {
+		return err
+	}
 	_ = m.jobs.Submit(m.noteWritten) // Close makes up for it
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
-		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "http", m.HTTPAddr())
+		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr())
 	return nil
 }
 
@@ -266,6 +271,9 @@ const closeTimeout = 10 * time.Second
 func (m *Member) shutdown() error {
 	var faults []error
 	faults = append(faults, m.closeDoors())
+	if m.router != nil {
+		m.router.Close()
+	}
 	if m.apps != nil {
 		m.apps.Close()
 	}

@@ -137,6 +137,9 @@ func (m *Member) openActors(ctx context.Context) error {
 	if err := m.apps.Start(); err != nil {
 		return fmt.Errorf("start the host of applications: %w", err)
 	}
+	if err := m.openRouter(); err != nil {
+		return err
+	}
 	if err := m.openPeers(); err != nil {
 		return err
 	}

@@ -328,10 +328,16 @@ func (p *peers) came(is link.Peer) {
 	p.dead.Delete(is.Member)
 	p.m.hearClocks(p.m.config.Now(), map[record.MemberID]time.Duration{is.Member: is.Skew})
 	p.leads.Tell(leaders.Came{Member: is.Member})
+	if p.m.router != nil {
+		p.m.router.Came(is.Member)
+	}
 }
 
 // gone hears that a member is not connected any more. Replicas whose leader is there look for another.
 func (p *peers) gone(id record.MemberID, why error) {
+	if p.m.router != nil {
+		p.m.router.Gone(id)
+	}
 	p.m.system.Gone(id, why)
 	p.leads.Tell(leaders.Gone{Member: id})
 	here := p.m.directory.here.Load()

@@ -49,6 +49,7 @@ type Metrics struct {
 	kafka      *kafkaMeter
 	grpc       *grpcMeter
 	http       *httpMeter
+	nats       *natsMeter
 	partitions *partitionMeters
 	tasks      *tasksMeter
 	state      *stateMeter
@@ -69,6 +70,7 @@ func New(o Options) *Metrics {
 		registry: r, log: o.Logger,
 		actors: newActorsMeter(r), engine: newEngineMeter(r), kafka: newKafkaMeter(r), http: newHTTPMeter(r),
 		grpc:       newGRPCMeter(r),
+		nats:       newNATSMeter(r),
 		tasks:      newTasksMeter(r),
 		state:      newStateMeter(r),
 		partitions: newPartitionMeters(r, o.MaxPartitions),

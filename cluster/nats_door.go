@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/supervise"
+	"github.com/millstream-io/millstream/cluster/gateway/nats"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/jetstream"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The actor that takes the letters of other members' routers. A member without a NATS door has none.
+const (
+	routerKind = "router"
+	routerName = "nats"
+)
+
+// routerPatience is how long a router waits to hear that its letter has arrived.
+const routerPatience = 10 * time.Second
+
+// NATSAddr is the address that NATS clients are served on, "host:port", or empty where the door is closed.
+func (m *Member) NATSAddr() string { return m.nats.address() }
+
+// openRouter makes the router of plain subjects. It comes before the link, so that it hears of every member.
+func (m *Member) openRouter() error {
+	if m.config.NATS == "" && m.config.NATSListener == nil {
+		return nil
+	}
+	m.router = router.New(router.Options{
+		Observer: m.metrics.Router(),
+		Post: func(to record.MemberID, parts [][]byte, done func(error)) {
+			m.system.On(to, routerKind, routerName, actors.AnyEpoch).
+				Ask(m.config.Now().Add(routerPatience), routerLetter{m.id.member, parts}, func(_ any, err error) { done(err) })
+		},
+	})
+	if !m.config.linked() {
+		return nil
+	}
+	m.system.Register(actors.Kind{
+		Name: routerKind, Restart: supervise.Task(), New: func(actors.Identity) actors.Actor { return routerDesk{m.router} },
+	})
+	if _, err := m.system.Activate(routerKind, routerName, 1); err != nil {
+		return fmt.Errorf("start to take NATS messages of other members: %w", err)
+	}
+	return nil
+}
+
+// openNATS serves the NATS protocol, unless the door stays closed. It comes after the other doors: where it is optional, they
+// have the first claim to an address.
+func (m *Member) openNATS() error {
+	l, err := m.config.door("NATS", m.config.NATSListener, m.config.NATS).Open()
+	if err != nil && m.config.NATSOptional {
+		m.config.Logger.Warn("nats door stays closed", "err", err)
+		return nil
+	}
+	if l == nil {
+		return err
+	}
+	m.nats = newDoor(l)
+	o := nats.Options{
+		Logger: m.config.Logger, Name: fmt.Sprintf("millstream-%d", m.id.member), Router: m.router, APILevel: jetstream.APILevel,
+		MemberBytes: m.inFlight, MemberPendingBytes: max(m.config.RequestBytes/2, 2*nats.DefaultPendingBytes),
+		DrainTimeout: closeTimeout, Observer: m.metrics.NATS(),
+		Service: func(s router.Sender) router.Service {
+			return jetstream.New(m.port(), s, jetstream.Options{Logger: m.config.Logger, Now: m.config.Now})
+		},
+	}
+	if m.config.linked() {
+		o.Cluster, o.Advertised = m.id.cluster, reachable(m.nats.listens, m.linkAddress)
+	}
+	m.serve(m.nats, "nats", func(ctx context.Context) error {
+		nats.Serve(ctx, l, o)
+		return nil
+	})
+	return nil
+}
+
+// reachable is where clients of other members find a door, by where those members find this one. It is empty where they would
+// come to their own machine.
+func reachable(door, link string) string {
+	host, port, _ := net.SplitHostPort(door) // what is no address has no host
+	member, _, _ := net.SplitHostPort(link)
+	switch ip := net.ParseIP(host); {
+	case ip == nil || member == "":
+		return ""
+	case ip.IsUnspecified():
+		return net.JoinHostPort(member, port)
+	case ip.IsLoopback() && member != "localhost" && !net.ParseIP(member).IsLoopback():
+		return ""
+	}
+	return door
+}
+
+// routerLetter is what one router says to another. It arrives in one part.
+type routerLetter struct {
+	from  record.MemberID
+	parts [][]byte
+}
+
+func routerCodec(number uint32) actors.Codec {
+	return actors.Codec{
+		Number: number, Type: routerLetter{}, Bulk: true,
+		Encode: func(m any) ([]byte, error) {
+			l := m.(routerLetter)
+			head := binary.BigEndian.AppendUint64(make([]byte, actors.LetterRoom, actors.LetterRoom+8), uint64(l.from))
+			return slices.Concat(append([][]byte{head}, l.parts...)...), nil
+		},
+		Decode: func(b []byte) (any, error) {
+			if len(b) < 8 {
+				return nil, errors.New("it names no sender")
+			}
+			return routerLetter{record.MemberID(binary.BigEndian.Uint64(b)), [][]byte{b[8:]}}, nil
+		},
+	}
+}
+
+// routerDesk hands letters to the router.
+type routerDesk struct{ router *router.Router }
+
+// Receive implements actors.Actor.
+func (d routerDesk) Receive(c actors.Context, m any) {
+	switch m := m.(type) {
+	case actors.Started, actors.Stopping:
+	case routerLetter:
+		c.Reply(d.router.Receive(m.from, m.parts[0]))
+	default:
+		c.Unknown(m)
+	}
+}
