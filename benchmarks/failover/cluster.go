@@ -55,10 +55,10 @@ func startTrio(binary, dir string) (*trio, error) {
 }
 
 func (t *trio) start(i int) (err error) {
-	t.members[i], err = server.Start([]string{
+	t.members[i], err = server.Start(append([]string{
 		t.binary, "server", "--join", strings.Join(t.link, ","), "--link-listen", t.link[i], "--kafka-listen", t.kafka[i],
 		"--grpc-listen", t.grpc[i], "--http-listen", "127.0.0.1:0", "--data", filepath.Join(t.dir, fmt.Sprint(i)),
-	})
+	}, server.FreeNATS(t.binary)...))
 	return err
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -47,8 +49,16 @@ func FreeAddresses(n int) (free []string, err error) {
 // Command is the command line of a member with free ports, but for its last word: the data directory.
 func Command(binary string, options ...string) []string {
 	c := []string{binary, "server", "--kafka-listen", "127.0.0.1:0", "--grpc-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"}
-	c = append(c, options...)
-	return append(c, "--data")
+	return slices.Concat(c, FreeNATS(binary), options, []string{"--data"})
+}
+
+// FreeNATS is the option that gives a member's NATS door a free port. It is empty for a build that has no such door.
+func FreeNATS(binary string) []string {
+	help, _ := exec.Command(binary, "server", "--help").CombinedOutput() // what cannot be run fails when it is started
+	if !bytes.Contains(help, []byte("--nats-listen")) {
+		return nil
+	}
+	return []string{"--nats-listen", "127.0.0.1:0"}
 }
 
 // Member is the command line of a member on a data directory, with free ports.

@@ -110,7 +110,7 @@ var doorLine = regexp.MustCompile(`^ +(Kafka|gRPC|HTTP) +(\S+)`)
 func startDemo(t *testing.T, binary string) (doors map[string]string) {
 	t.Helper()
 	tmp := t.TempDir()
-	cmd := exec.Command(binary, "dev", "--demo")
+	cmd := exec.Command(binary, "dev", "--demo", "--nats", "127.0.0.1:0")
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
 	errs, err := cmd.StderrPipe()
 	if err != nil {

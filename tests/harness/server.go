@@ -61,7 +61,7 @@ func command(t testing.TB, through []string, dir string, options []string) *exec
 	t.Helper()
 	words := slices.Concat(through, []string{
 		Binary(t), "server", "--data", dir, "--kafka-listen", "127.0.0.1:0", "--grpc-listen", "127.0.0.1:0",
-		"--http-listen", "127.0.0.1:0",
+		"--nats-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0",
 	}, options)
 	return exec.Command(words[0], words[1:]...)
 }

@@ -9,7 +9,7 @@ import (
 // Goal: altering and trimming work at a member, and its refusals reach the person with what to try. Method:
 // the commands against dev in this process.
 func TestAlterAndTrimAtMember(t *testing.T) {
-	b := inBackground(t, "dev", "--data", t.TempDir(), "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0")
+	b := inBackground(t, "dev", "--data", t.TempDir(), "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--nats", "")
 	env := []string{"MILLSTREAM_ADDR=" + b.says(grpcLine)}
 	cmd := func(line string) outcome { return commandLine(t, "", env, strings.Fields(line)...) }
 	commandLine(t, "a\nb\nc\nd\n", env, "produce", "orders").must(t, 0)

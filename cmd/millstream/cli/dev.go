@@ -27,6 +27,8 @@ func (s *shell) devCommand() *urfave.Command {
 				Usage: "`ADDRESS` of the Kafka door; a free port is taken if the default one is in use"},
 			&urfave.StringFlag{Name: "grpc", Value: defaultGRPC,
 				Usage: "`ADDRESS` of the gRPC door, or nothing; a free port as with kafka"},
+			&urfave.StringFlag{Name: "nats", Aliases: []string{"nats-listen"}, Value: defaultNATS,
+				Usage: "`ADDRESS` of the NATS door, or nothing; it stays closed if the default one is in use"},
 			&urfave.StringFlag{Name: "http", Value: defaultHTTP,
 				Usage: "`ADDRESS` of metrics, health and profiles, or nothing; a free port as with kafka"},
 			&urfave.BoolFlag{Name: "insecure",
@@ -77,6 +79,7 @@ func (s *shell) startDev(c *urfave.Context) (*cluster.Member, error) {
 	}
 	config := cluster.Config{
 		DataDir: c.String("data"), Kafka: c.String("kafka"), GRPC: c.String("grpc"), HTTP: c.String("http"),
+		NATS: c.String("nats"), NATSOptional: !c.IsSet("nats"),
 		Insecure: c.Bool("insecure"), AutoCreateTopics: true,
 		Logger: slog.New(slog.NewTextHandler(s.Stderr, &slog.HandlerOptions{Level: level})),
 	}
@@ -99,7 +102,14 @@ func (s *shell) startDev(c *urfave.Context) (*cluster.Member, error) {
 		s.notef("%s is in use: taking a free port", taken)
 		m, err = cluster.Start(c.Context, config)
 	}
+	if config.NATS != "" && m.NATSAddr() == "" {
+		s.noteNoNATS(config.NATS)
+	}
 	return m, nil
+}
+
+func (s *shell) noteNoNATS(address string) {
+	s.notef("%s is in use: no NATS door there; --nats %s takes a free port", address, freePort)
 }
 
 // freePort is an address of which the port is chosen by the system.
@@ -125,6 +135,9 @@ func (s *shell) greet(m *cluster.Member, data string, took time.Duration) {
 	s.notef("  Kafka  %s", m.KafkaAddr())
 	if addr := m.GRPCAddr(); addr != "" {
 		s.notef("  gRPC   %s", addr)
+	}
+	if addr := m.NATSAddr(); addr != "" {
+		s.notef("  NATS   %s", addr)
 	}
 	if addr := m.HTTPAddr(); addr != "" {
 		s.notef("  HTTP   http://%s/metrics  /healthz  /readyz  /debug/pprof/", addr)

@@ -38,6 +38,7 @@ type node struct {
 	number                  int
 	dir                     string
 	link, kafka, grpc, http string // addresses
+	nats                    string // empty: no such door
 	join                    string // links of those that it joins; a directory that knows its cluster does not need them
 	known                   bool   // the directory belongs to a cluster
 	insecure, verbose       bool
@@ -121,7 +122,7 @@ func (n *node) environment() (env []string) {
 	}
 	for key, value := range map[string]string{
 		"data": n.dir, "kafka.listen": n.kafka, "grpc.listen": n.grpc, "http.listen": n.http, "link.listen": n.link, "join": n.join,
-		"insecure": strconv.FormatBool(n.insecure), "topics.auto_create": "true", "log.level": level, "log.format": "text",
+		natsKey: n.nats, "insecure": strconv.FormatBool(n.insecure), "topics.auto_create": "true", "log.level": level, "log.format": "text",
 	} {
 		env = append(env, setting{key: key}.env()+"="+value)
 	}
@@ -142,7 +143,7 @@ func (n *node) awaitReady(ctx context.Context) error {
 
 func (n *node) doors() string {
 	var all []string
-	for _, d := range []struct{ name, at string }{{"Kafka", n.kafka}, {"gRPC", n.grpc}, {"HTTP", n.http}} {
+	for _, d := range []struct{ name, at string }{{"Kafka", n.kafka}, {"gRPC", n.grpc}, {"NATS", n.nats}, {"HTTP", n.http}} {
 		if d.at != "" {
 			all = append(all, d.name+" "+d.at)
 		}

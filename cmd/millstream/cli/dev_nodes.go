@@ -129,6 +129,9 @@ func (s *shell) planNodes(c *urfave.Context, dir string) ([]*node, error) {
 			return nil, err
 		}
 	}
+	if doors["nats"], err = s.spreadNATS(c.String("nats"), count, c.IsSet("nats")); err != nil {
+		return nil, err
+	}
 	program, err := os.Executable()
 	if err != nil {
 		return nil, fail(exitFailure, "this program does not know where it is").because("%v", err)
@@ -137,7 +140,7 @@ func (s *shell) planNodes(c *urfave.Context, dir string) ([]*node, error) {
 	for i := range nodes {
 		n := &node{
 			s: s, program: program, number: i + 1, dir: filepath.Join(dir, strconv.Itoa(i+1)), link: links[i],
-			kafka: doors["kafka"][i], grpc: doors["grpc"][i], http: doors["http"][i],
+			kafka: doors["kafka"][i], grpc: doors["grpc"][i], nats: doors["nats"][i], http: doors["http"][i],
 			insecure: c.Bool("insecure"), verbose: c.Bool("verbose"), ready: make(chan struct{}), ended: make(chan struct{}),
 		}
 		_, _, err := cluster.Identify(n.dir)
@@ -216,6 +219,19 @@ func (s *shell) spread(base string, count int, asked bool) ([]string, error) {
 		out[i] = l.Addr().String()
 	}
 	return out, nil
+}
+
+// spreadNATS is spread for the NATS door. Where somebody else has the usual port, clients find that one and no member gets a door.
+func (s *shell) spreadNATS(base string, count int, asked bool) ([]string, error) {
+	if !asked {
+		if l, err := net.Listen("tcp", base); err == nil {
+			_ = l.Close()
+		} else {
+			s.noteNoNATS(base)
+			base = ""
+		}
+	}
+	return s.spread(base, count, asked)
 }
 
 // greetNodes says where the members are, and what can be tried with them.

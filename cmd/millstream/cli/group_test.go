@@ -14,7 +14,7 @@ import (
 // atDev runs dev in this process and returns how to give it command lines.
 func atDev(t *testing.T) (cmd func(line string) outcome, env []string, end func()) {
 	t.Helper()
-	b := inBackground(t, "dev", "--data", t.TempDir(), "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0")
+	b := inBackground(t, "dev", "--data", t.TempDir(), "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--nats", "")
 	env = []string{"MILLSTREAM_ADDR=" + b.says(grpcLine)}
 	return func(line string) outcome { return commandLine(t, "", env, strings.Fields(line)...) }, env, b.ends
 }

@@ -99,11 +99,12 @@ func TestDev(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	t.Setenv("TMPDIR", t.TempDir())
 	takePorts(t, defaultBrokers, defaultHTTP, defaultGRPC)
-	b := inBackground(t, "dev")
+	b := inBackground(t, "dev", "--nats-listen", "127.0.0.1:0")
 	b.says("9092 is in use: taking a free port")
 	b.says("7070 is in use: taking a free port")
 	b.says("8080 is in use: taking a free port")
 	b.says(`HTTP +http://127\.0\.0\.1:\d+/metrics`)
+	b.says(`NATS +127\.0\.0\.1:\d+`)
 	env := []string{"MILLSTREAM_ADDR=" + b.says(grpcLine)}
 	commandLine(t, "a\n", env, "produce", "new").must(t, 0)
 	if o := commandLine(t, "", env, "consume", "new", "--exit-at-end").must(t, 0); o.stdout != "a\n" {
@@ -115,7 +116,7 @@ func TestDev(t *testing.T) {
 		t.Errorf("left behind: %v", left)
 	}
 	for _, option := range []string{"--kafka=" + defaultBrokers, "--grpc=" + defaultGRPC, "--http=" + defaultHTTP} {
-		o := commandLine(t, "", nil, "dev", option).must(t, exitConflict)
+		o := commandLine(t, "", nil, "dev", "--nats=", option).must(t, exitConflict)
 		o.says(t, "did not start", "address already in use", option[:6])
 	}
 }
@@ -148,7 +149,7 @@ func takePorts(t *testing.T, addresses ...string) {
 func TestDevKeepsData(t *testing.T) {
 	dir := t.TempDir()
 	for i, want := range []string{"a\n", "a\na\n"} {
-		b := inBackground(t, "dev", "--data", dir, "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0")
+		b := inBackground(t, "dev", "--data", dir, "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--nats", "")
 		env := []string{"MILLSTREAM_ADDR=" + b.says(grpcLine)}
 		commandLine(t, "a\n", env, "produce", "kept").must(t, 0)
 		if o := commandLine(t, "", env, "consume", "kept", "--exit-at-end").must(t, 0); o.stdout != want {
@@ -162,7 +163,7 @@ func TestDevKeepsData(t *testing.T) {
 // it.
 func TestDemo(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
-	b := inBackground(t, "dev", "--demo", "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0")
+	b := inBackground(t, "dev", "--demo", "--kafka", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--nats", "")
 	b.says(`in   by\n +no "a": dropped`)
 	b.says(`out +I. A SCANDAL IN BOHEMIA`)
 	b.says(`MILLSTREAM_ADDR=127\.0\.0\.1:\d+ millstream consume text-output -o -5`)
@@ -175,7 +176,7 @@ func TestServer(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	dir := t.TempDir()
 	b := inBackground(t, "server", "--data", dir, "--kafka-listen", "127.0.0.1:0", "--grpc-listen", "127.0.0.1:0",
-		"--http-listen", "127.0.0.1:0")
+		"--nats-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0")
 	ready := b.says(`"msg":"member ready".*"http":"([^"]+)"`)
 	if resp, err := http.Get("http://" + ready + "/readyz"); err != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("ready: %v, error %v", resp, err)

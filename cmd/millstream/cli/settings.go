@@ -37,6 +37,13 @@ const defaultBrokers = "127.0.0.1:9092"
 // defaultGRPC is where the gRPC services are served.
 const defaultGRPC = "127.0.0.1:7070"
 
+// defaultNATS is where NATS clients are served, unless somebody else has that port.
+const defaultNATS = "127.0.0.1:4222"
+
+// natsKey is the setting of the one door that may stay closed by itself: command lines that know nothing of it go on working
+// beside another member, or a NATS server.
+const natsKey = "nats.listen"
+
 // defaultHTTP is where metrics, health and profiles are served.
 const defaultHTTP = "127.0.0.1:8080"
 
@@ -64,6 +71,11 @@ var settings = []setting{
 	{"grpc.listen", defaultGRPC, "address of the gRPC door; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.GRPC = v
+			return nil
+		}},
+	{natsKey, defaultNATS, "address of the NATS door; empty closes it, and so does a default that is in use",
+		func(c *serverConfig, v string) error {
+			c.member.NATS = v
 			return nil
 		}},
 	{"http.listen", defaultHTTP, "address of metrics, health and profiles; empty closes it",
@@ -185,6 +197,9 @@ func settingFlags() []urfave.Flag {
 	return flags
 }
 
+// defaultLayer names where a value comes from that nobody has given.
+const defaultLayer = "default"
+
 // layer is one source of settings: defaults, file, environment or options. Its keys are nested maps.
 type layer struct {
 	name   string
@@ -220,7 +235,7 @@ type origin struct {
 
 // loadSettings merges options over environment over file over defaults, and refuses keys that nobody knows.
 func (s *shell) loadSettings(c *urfave.Context) ([]origin, error) {
-	defaults := layer{"default", map[string]any{}}
+	defaults := layer{defaultLayer, map[string]any{}}
 	options := layer{"option", map[string]any{}}
 	for _, k := range settings {
 		defaults.set(k.key, k.value)
@@ -354,6 +369,9 @@ func typed(all []origin) (*serverConfig, error) {
 	for _, o := range all {
 		if o.key == "tasks.workers" && o.given == "0" {
 			continue // the member's own default
+		}
+		if o.key == natsKey {
+			c.member.NATSOptional = o.from == defaultLayer
 		}
 		if err := o.take(c, o.given); err != nil {
 			faults = append(faults, fmt.Sprintf("%s (%s): %v", o.key, o.from, err))

@@ -105,7 +105,7 @@ func (m *member) start() {
 func (m *member) launch() {
 	m.t.Helper()
 	m.cmd = exec.Command(binary, "server", "--data", m.dir, "--kafka-listen", m.address, "--grpc-listen", "", "--http-listen", "",
-		"--groups-rebalance-delay", "200ms")
+		"--nats-listen", "", "--groups-rebalance-delay", "200ms")
 	m.cmd.Args = append(m.cmd.Args, m.options...)
 	out, err := m.cmd.StderrPipe()
 	if err != nil {
