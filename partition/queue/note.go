@@ -89,18 +89,30 @@ func (q *Queue) loosen(n *note) {
 	if h := q.heapOf(n); h != nil {
 		h.remove(n)
 	}
+	if n.state == waiting {
+		q.putOff--
+	}
 	n.state = loose
 }
 
-// schedule gives a note its next stage, and has its row written.
-func (q *Queue) schedule(n *note, s stage, due int64) {
-	q.loosen(n)
-	if n.state, n.due = s, due; s != held && s != dying {
+// stage undoes loosen.
+func (q *Queue) stage(n *note, s stage) {
+	if n.state = s; s != held && s != dying {
 		n.words = ""
 	}
 	if h := q.heapOf(n); h != nil {
 		h.push(n)
 	}
+	if s == waiting {
+		q.putOff++
+	}
+}
+
+// schedule gives a note its next stage, and has its row written.
+func (q *Queue) schedule(n *note, s stage, due int64) {
+	q.loosen(n)
+	n.due = due
+	q.stage(n, s)
 	q.book.touch(n.page.id)
 }
 

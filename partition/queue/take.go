@@ -51,8 +51,7 @@ func (q *Queue) Tick(now time.Time) {
 		}
 		// The row stays as it is: its time tells the next life the same.
 		q.loosen(n)
-		n.state, n.words = ready, ""
-		q.heapOf(n).push(n)
+		q.stage(n, ready)
 	}
 }
 
