@@ -41,7 +41,7 @@ type Life struct {
 }
 
 // dropped is the life that fences a deleted stream, behind all others.
-var dropped = Life{Term: math.MaxInt32, Count: math.MaxUint64}
+var dropped = Life{Term: math.MaxInt32, Count: math.MaxInt64}
 
 // Next returns the life to open in a term, where l is what Last has answered.
 func (l Life) Next(term record.Epoch) Life { return Life{Term: term, Count: l.Count + 1} }
