@@ -68,8 +68,7 @@ type Fetched struct {
 	Err     error
 }
 
-// Appended answers an Append. Base is the offset of its first record. Beside fault.ConditionFailed it is where the log ends
-// instead, or -1.
+// Appended answers an Append. Base is the offset of its first record. A fault.ConditionFailed has a record.EndsAt inside.
 type Appended struct {
 	Token uint64
 	Base  record.Offset
