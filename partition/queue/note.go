@@ -26,6 +26,7 @@ type note struct {
 	sequence   uint64 // of its newest delivery; 0 if this life has made none
 	words      string // the holder, or why it is dying
 	page       *page
+	prev, next *note // in the line of its heap
 	at         int32 // in its heap
 	count      int32 // deliveries
 	state      stage

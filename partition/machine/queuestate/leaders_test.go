@@ -23,7 +23,8 @@ func (l *entries) end() record.Offset {
 }
 
 func (l *entries) add(frame []byte) {
-	e := state.Entry{Index: uint64(len(*l)) + 1, Term: 1, Type: state.EntryRecords, Base: l.end(), Last: l.end() - 1, Frame: bytes.Clone(frame)}
+	e := state.Entry{Index: uint64(len(*l)) + 1, Term: 1, Type: state.EntryRecords, Frame: bytes.Clone(frame)}
+	e.Base, e.Last = l.end(), l.end()-1
 	for rest := e.Payload(); len(rest) > 0; {
 		var b record.Batch
 		b, rest, _ = record.Next(rest)

@@ -230,7 +230,8 @@ snapshot 01010000000000000000000000000000000000000200000003000000000000000100000
 	if got != pinned {
 		t.Fatal(got)
 	}
-	for snapshot, want := range map[string]fault.Code{"": fault.CorruptRecord, "\x01a": fault.CorruptRecord, "\x02": fault.UnsupportedVersion} {
+	bad := map[string]fault.Code{"": fault.CorruptRecord, "\x01a": fault.CorruptRecord, "\x02": fault.UnsupportedVersion}
+	for snapshot, want := range bad {
 		if err := m.Restore([]byte(snapshot)); fault.CodeOf(err) != want {
 			t.Errorf("%q: %v", snapshot, err)
 		}
