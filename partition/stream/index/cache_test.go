@@ -115,8 +115,7 @@ func TestLongStreamLivesInTheCache(t *testing.T) {
 		}
 	}
 	x.Purge(nil, 0, 0)
-	fill(x, 14*blockOffsets+1, rare)
-	if len(d.rows) != 2 || x.Err() != nil {
+	if x.Trim(x.Keep()); len(d.rows) != 0 || x.Err() != nil {
 		t.Errorf("%d blocks in the cache after a purge: %v", len(d.rows), x.Err())
 	}
 }
