@@ -32,6 +32,19 @@ type note struct {
 	state      stage
 }
 
+// mostSpare bounds the notes that wait to be used again, which spares a busy queue the garbage collector.
+const mostSpare = 1024
+
+func (q *Queue) newNote(offset record.Offset) (n *note) {
+	if last := len(q.spare) - 1; last >= 0 {
+		n, q.spare = q.spare[last], q.spare[:last]
+	} else {
+		n = new(note)
+	}
+	n.offset, n.before = offset, q.delivered.Sequence
+	return n
+}
+
 func (q *Queue) find(offset record.Offset) *note {
 	for _, l := range q.ledgers() {
 		if n := l.find(offset); n != nil {
@@ -117,10 +130,16 @@ func (q *Queue) schedule(n *note, s stage, due int64) {
 	q.book.touch(n.page.id)
 }
 
-// finish makes a record done.
+// finish makes a record done. Its note is not to be used any more.
 func (q *Queue) finish(now time.Time, n *note) {
 	q.forget(now, n)
 	q.tellDone(n.offset)
+	if q.plain.count == 0 {
+		q.spare = nil
+	} else if len(q.spare) < mostSpare {
+		*n = note{}
+		q.spare = append(q.spare, n)
+	}
 }
 
 func (q *Queue) tellDone(offset record.Offset) {

@@ -118,7 +118,7 @@ func (q *Queue) deliver(now time.Time, e Entry, n *note, holder string) Delivery
 	if n == nil {
 		q.pass(e)
 		if q.cfg.Acks != AckNone {
-			n = &note{offset: e.Offset, before: q.delivered.Sequence}
+			n = q.newNote(e.Offset)
 			q.enter(&q.plain, n)
 		}
 	}
