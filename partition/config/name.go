@@ -58,5 +58,5 @@ const (
 // Reserved reports whether a name is kept for topics that only the cluster itself makes, deletes and
 // writes. A client that asks for one is refused with fault.InvalidTopic.
 func Reserved(name string) bool {
-	return name == OffsetsTopic || name == TransactionsTopic || name == "__cluster_metadata"
+	return name == OffsetsTopic || name == TransactionsTopic || name == QueuesTopic || name == "__cluster_metadata"
 }

@@ -43,6 +43,9 @@ func createTopic(name string, internal bool, settings map[string]string, plan []
 	if name == config.TransactionsTopic {
 		created.stored.Version = versionOfTransactions
 	}
+	if name == config.QueuesTopic || ofStreams(settings) {
+		created.stored.Version = versionOfStreams
+	}
 	return created
 }
 
@@ -87,6 +90,9 @@ func alterTopic(id record.TopicID, c config.Change) Command {
 	}})
 	altered.stored.Version = versionOfAlterTopic
 	altered.stored.Version = max(altered.stored.Version, versionOf(config.Stored(c.Set)))
+	if ofStreams(c.Set) {
+		altered.stored.Version = versionOfStreams
+	}
 	return altered
 }
 
@@ -101,10 +107,18 @@ func versionOf(t config.Topic) uint32 {
 	return versionOfMost
 }
 
+// ofStreams reports whether settings name a key that came with streams, whatever its value.
+func ofStreams(settings map[string]string) bool {
+	_, bound := settings[config.KeyStream]
+	_, several := settings[config.KeyKeepPerKey]
+	return bound || several
+}
+
 // The oldest versions that know a command: what began with the format, and what came later. A build that does
 // not know compaction must not take such a topic for one whose records go by age, and one that gives tasks no
 // producers must not give their ids to others. One that has no class for relaxed topics must not look for their
-// records elsewhere, and one without transactions must not show aborted records to readers of committed ones.
+// records elsewhere, and one without transactions must not show aborted records to readers of committed ones. One
+// without streams must not compact away what a key keeps, nor the rows of queues without their machine.
 const (
 	versionOfMost          = 1
 	versionOfAlterTopic    = 2
@@ -114,6 +128,7 @@ const (
 	versionOfSeveral       = 5 // what only clusters of several members have
 	versionOfHosts         = 6 // applications that several members host
 	versionOfTransactions  = 7 // their topic, which comes before the first marker in any log
+	versionOfStreams       = 8 // the topic of queues, and the topic keys of streams
 )
 
 func command(c *diskv1.MetadataCommand) Command {

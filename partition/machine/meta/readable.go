@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"errors"
+
 	"github.com/millstream-io/millstream/partition/placement"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -8,12 +10,12 @@ import (
 )
 
 // Newest is the newest version of a command that this build reads: what it says of itself when it registers.
-const Newest = versionOfTransactions
+const Newest = versionOfStreams
 
 // Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
 // that says nothing of its build is taken to read what a single member writes. Error: fault.UnsupportedVersion.
 func Readable(t *placement.Table, c Command) error {
-	if c.stored.Version == versionOfTransactions && len(t.Members) == 1 {
+	if v := c.stored.Version; v >= versionOfTransactions && v <= Newest && len(t.Members) == 1 {
 		return nil // a single member writes it too, and is who asks
 	}
 	for _, m := range t.MembersByID() {
@@ -34,6 +36,15 @@ func Readable(t *placement.Table, c Command) error {
 // fault.UnsupportedVersion.
 func KnowTransactions(t *placement.Table) error {
 	return Readable(t, Command{&diskv1.MetadataCommand{Version: versionOfTransactions}})
+}
+
+// KnowStreams refuses to begin with streams and queues while a member has a build without them. Error: fault.UnsupportedVersion.
+func KnowStreams(t *placement.Table) error {
+	if err, ok := errors.AsType[*fault.Error](Readable(t, Command{&diskv1.MetadataCommand{Version: versionOfStreams}})); ok {
+		return fault.New(fault.UnsupportedVersion, "streams and queues begin when every member has a build that knows them: %s",
+			err.Message).WithHint("finish the upgrade of all members, then try again")
+	}
+	return nil
 }
 
 // readByAll is the newest version that the log of a cluster may hold, where others can join it.

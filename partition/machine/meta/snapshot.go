@@ -15,7 +15,8 @@ import (
 
 // The oldest versions that know a snapshot: what began with the format, one with a topic that compacts, one
 // with the producer of a task or with a topic that is not durable before it is acknowledged, one with what only
-// clusters of several members have, one with the hosts of an application, and one with the topic of transactions.
+// clusters of several members have, one with the hosts of an application, one with the topic of transactions,
+// and one with the topic of queues or a topic key of streams.
 const (
 	snapshotOfMost          = 1
 	snapshotOfCompaction    = 2
@@ -24,6 +25,7 @@ const (
 	snapshotOfSeveral       = 4
 	snapshotOfHosts         = 5
 	snapshotOfTransactions  = 6
+	snapshotOfStreams       = 7
 )
 
 // Snapshot returns the whole state, encoded. Equal states give equal bytes within one build.
@@ -63,6 +65,11 @@ func (m *Machine) Snapshot() []byte {
 	}
 	if m.table.Topics[config.TransactionsTopic] != nil {
 		s.Version = snapshotOfTransactions
+	}
+	for name, topic := range m.table.Topics {
+		if name == config.QueuesTopic && topic.Internal || ofStreams(topic.Config.Overrides) {
+			s.Version = snapshotOfStreams
+		}
 	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)

@@ -14,8 +14,8 @@ package diskv1
 // command carries the oldest version that knows it, so that an older build can still read what it
 // understands.
 const (
-	MetadataCommandVersion  = 7
-	MetadataSnapshotVersion = 6
+	MetadataCommandVersion  = 8
+	MetadataSnapshotVersion = 7
 	MemberFileVersion       = 1
 	TaskMarkVersion         = 1
 )
