@@ -40,6 +40,7 @@ type directory struct {
 	renew    func(*placed, error) // has a replica made again that damage has ended
 
 	transactions *transactionHost
+	streams      *streamHost
 
 	here    atomic.Pointer[residents]
 	settled bool // the store knows who lives here; of changed
@@ -137,6 +138,7 @@ func (d *directory) changed(old, now *placement.Table) {
 	}
 	d.apps.Changed()
 	d.groups.changedTopics(now, c.Deleted)
+	d.streams.changed(old, now, c)
 }
 
 // replace publishes a new set of residents, stops those that left and starts those that came.
@@ -230,6 +232,7 @@ func (d *directory) over(name string) {
 // that it has no leader. After a crash nobody has told the end of its term yet.
 func (d *directory) stopped(id actors.Identity, err error) {
 	d.over(id.Name)
+	d.streams.over(id.Name, record.NoEpoch)
 	p := d.named(id.Name)
 	if p == nil || err == nil {
 		return
@@ -286,7 +289,7 @@ func settingsOf(t *placement.Topic) partition.Settings {
 		Class: t.Config.Class(), LogAppendTime: t.Config.LogAppendTime, FlushMs: t.Config.FlushMs,
 		MinInsync: t.Config.MinInsync, RetentionMs: t.Config.RetentionMs, RetentionBytes: t.Config.RetentionBytes,
 		Compact: t.Config.Compact, MinLagMs: t.Config.MinLagMs, MaxLagMs: t.Config.MaxLagMs,
-		DeleteRetentionMs: t.Config.DeleteRetentionMs, DirtyRatio: t.Config.DirtyRatio, KeepPerKey: t.Config.KeepPerKey,
+		DeleteRetentionMs: t.Config.DeleteRetentionMs, DirtyRatio: t.Config.DirtyRatio,
 	}
 }
 

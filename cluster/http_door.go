@@ -170,6 +170,9 @@ func (m *Member) snapshot() observe.Snapshot {
 
 // appOf is the application that a task belongs to, by the name of the task.
 func appOf(name string) string {
+	if strings.HasPrefix(name, cachePrefix) {
+		return streamsApp
+	}
 	if of, _, ok := task.ParseGlobalName(name); ok {
 		return of
 	}

@@ -174,6 +174,9 @@ func (m *Member) start(ctx context.Context) error {
 		return err
 	}
 	_ = m.jobs.Submit(m.noteWritten) // Close makes up for it
+	if broker.QueuesTopic(m.table.Load()) != nil {
+		_ = m.jobs.Submit(m.directory.streams.dropCaches) // of replicas that left while the member was off
+	}
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
 		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr())

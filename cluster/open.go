@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/actors/standby"
+	streamactor "github.com/millstream-io/millstream/actors/stream"
 	"github.com/millstream-io/millstream/actors/supervise"
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	txnactor "github.com/millstream-io/millstream/actors/txn"
@@ -25,6 +26,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/machine/queuestate"
 	"github.com/millstream-io/millstream/partition/machine/txn"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -112,6 +114,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	m.directory = &directory{
 		log: m.config.Logger, self: m.id.member, metadata: m.id.metadata,
 		system: m.system, store: m.store, apps: m.apps, groups: groups, transactions: newTransactionHost(m), renew: m.renew,
+		streams: newStreamHost(m),
 	}
 	m.table.Store(meta.New().Table())
 	m.broker = broker.New(broker.Config{
@@ -304,6 +307,8 @@ func (m *Member) stopped(id actors.Identity, err error) {
 		m.directory.transactions.stopped(id, err)
 	case txnactor.WakerKind:
 		m.directory.transactions.termOver()
+	case streamactor.KindName:
+		m.directory.streams.stopped(id, err)
 	default:
 		if err != nil {
 			m.config.Logger.Error("actor stopped", "kind", id.Kind, "identity", id.Name, "err", err)
@@ -341,8 +346,12 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 	case p.topic.Name == config.TransactionsTopic:
 		ports.Machine = func() partition.Machine { return txn.New() }
 		ports.Leads = leads(txnactor.WakerKind)
+	case p.topic.Name == config.QueuesTopic && p.topic.Internal:
+		ports.Machine = func() partition.Machine { return queuestate.New() }
+		ports.Leads = m.directory.streams.keepsRows
 	default:
 		ports.Enlist = m.directory.transactions.enlisting(p)
+		ports.Leads = func(term record.Epoch) { m.directory.streams.leads(p, term) }
 	}
 	return ports
 }

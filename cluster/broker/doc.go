@@ -4,9 +4,10 @@
 //
 //	door → Broker.Produce → check batches, route → Append to the leader's actor → reply → door
 //	door → Broker.Fetch → immutable View (memory) → else disk on the pool → else one Watch at each partition's actor
+//	door → Broker.Take → the stream's actor names offsets → their records, read on the pool → door
 //
 // Invariants: every done runs exactly once; no call blocks, but batches that decompress to many megabytes are checked one
-// after the other; nothing here remembers a record; a refusal is a
+// after the other; nothing here keeps a record alive; a refusal is a
 // fault.Error made here or further in, never by a door.
 //
 // Every intent says who asks, and doors know nothing but the port: whoever decides what somebody may do or see stands

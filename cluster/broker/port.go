@@ -58,6 +58,7 @@ type Port interface {
 // Inner is Port for who lives inside of a member: what no door offers comes with it.
 type Inner interface {
 	Port
+	StreamRows
 	// Table is the newest metadata. It is immutable, and tells everything.
 	Table() *placement.Table
 	// Fence shuts out older epochs of a producer.

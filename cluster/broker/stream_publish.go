@@ -1,6 +1,7 @@
 package broker
 
 import (
+	streamactor "github.com/millstream-io/millstream/actors/stream"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -23,7 +24,8 @@ func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, er
 		done(stream.Published{Receipts: refused}, nil)
 		return
 	}
-	Ask(s.ref, s.deadline, stream.Publish{Records: admitted}, func(a stream.Published, err error) {
+	request := streamactor.Request{Body: stream.Publish{Records: admitted}, Deadline: s.deadline}
+	Ask(s.ref, s.deadline, request, func(a stream.Published, err error) {
 		if err != nil || refused == nil {
 			done(a, b.underWay(err, size))
 			return

@@ -2,10 +2,13 @@ package broker
 
 import (
 	"cmp"
-	"slices"
+	"errors"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
+	streamactor "github.com/millstream-io/millstream/actors/stream"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
@@ -28,6 +31,9 @@ func (b *Broker) stream(at At) (streamAt, error) {
 	if t != nil && t.Internal {
 		err = fault.New(fault.InvalidTopic, "topic %q is internal: it is no stream, and has no queues", t.Name)
 	}
+	if err == nil {
+		err = CheckStreams(b.Table())
+	}
 	if err != nil {
 		return streamAt{}, err
 	}
@@ -35,15 +41,66 @@ func (b *Broker) stream(at At) (streamAt, error) {
 	return streamAt{t, at.Partition, r, ref, b.by(at.Deadline)}, err
 }
 
+// CheckStreams refuses where a cluster cannot have streams. Errors: fault.UnsupportedVersion while a member has a build without
+// them, fault.InvalidTopic where such a build has let a client take the name of their topic.
+func CheckStreams(table *placement.Table) error {
+	switch t := table.Topics[config.QueuesTopic]; {
+	case t == nil:
+		return meta.KnowStreams(table)
+	case !t.Internal:
+		return fault.New(fault.InvalidTopic, "streams and queues need the name %s, and a topic of a client has it", t.Name).
+			WithHint("copy its records to another topic, and delete it")
+	}
+	return nil
+}
+
+// QueuesTopic is the internal topic of streams and queues; nil in a cluster that has never used them.
+func QueuesTopic(table *placement.Table) *placement.Topic {
+	if t := table.Topics[config.QueuesTopic]; t != nil && t.Internal {
+		return t
+	}
+	return nil
+}
+
+// afterEnd looks at a stream whose actor has ended under a request. One that has only gone to sleep is woken; else the error
+// says what has become of it.
+func (b *Broker) afterEnd(s streamAt, why error) (streamAt, error) {
+	if b.Table().ByID[s.topic.ID] == nil {
+		return s, fault.New(fault.UnknownTopicOrPartition, "topic %q was deleted", s.topic.Name)
+	}
+	next, err := b.stream(At{TopicID: s.topic.ID, Partition: s.partition, Deadline: s.deadline})
+	if err != nil || next.ref == s.ref || next.ref.Identity().Epoch != s.ref.Identity().Epoch {
+		return s, cmp.Or(err, why)
+	}
+	return next, nil
+}
+
 // askStream puts a request to the actor of a stream, and takes an answer of type A.
-func askStream[A any](b *Broker, at At, m any, done func(A, error)) {
+func askStream[A any](b *Broker, at At, body any, done func(A, error)) {
 	s, err := b.stream(at)
 	if err != nil {
 		var none A
 		done(none, err)
 		return
 	}
-	Ask(s.ref, s.deadline, m, done)
+	askAwake(b, s, body, func(_ streamAt, a A, err error) { done(a, err) })
+}
+
+// askAwake asks once more where the actor goes to sleep in this moment. done is told who has answered.
+func askAwake[A any](b *Broker, s streamAt, body any, done func(streamAt, A, error)) {
+	request := streamactor.Request{Body: body, Deadline: s.deadline}
+	Ask(s.ref, s.deadline, request, func(a A, err error) {
+		if fault.CodeOf(err) != fault.NotLeader {
+			done(s, a, err)
+			return
+		}
+		next, err := b.afterEnd(s, err)
+		if err != nil {
+			done(s, a, err)
+			return
+		}
+		Ask(next.ref, s.deadline, request, func(a A, err error) { done(next, a, err) })
+	})
 }
 
 // DescribeStream implements Streams.
@@ -63,7 +120,28 @@ func (b *Broker) RemoveRecord(at At, r stream.Remove, done func(stream.Removed, 
 
 // PutQueue implements Streams.
 func (b *Broker) PutQueue(at At, p stream.PutQueue, done func(stream.Put, error)) {
+	if err := b.checkDeadLetters(at, p.Config.DeadLetters); err != nil {
+		done(stream.Put{}, err)
+		return
+	}
 	askStream(b, at, p, done)
+}
+
+// checkDeadLetters refuses a topic that could never take dead letters, or would give them to their queue again.
+func (b *Broker) checkDeadLetters(at At, topic string) error {
+	if topic == "" {
+		return nil
+	}
+	why := config.CheckName(topic)
+	if t, err := b.topic(at.Topic, at.TopicID); err == nil && t.Name == topic {
+		why = errors.New("the queue would get them again")
+	} else if config.Reserved(topic) {
+		why = errors.New("it is internal")
+	}
+	if why == nil {
+		return nil
+	}
+	return fault.New(fault.InvalidConfig, "dead letters cannot go to topic %q: %v", topic, why).WithHint("name a topic of their own")
 }
 
 // DeleteQueue implements Streams.
@@ -91,11 +169,6 @@ func (b *Broker) Settle(at At, s stream.Settle, done func(stream.Done, error)) {
 	askStream(b, at, s, done)
 }
 
-// ListQueues implements Streams.
-func (b *Broker) ListQueues(_ Who, _ time.Time, done func([]stream.Listed, error)) {
-	done(nil, nil)
-}
-
 // FindRecords implements Streams. Where the log has none of what the index has found, the index is told and asked again.
 func (b *Broker) FindRecords(at At, q stream.Find, done func(FoundRecords, error)) {
 	s, err := b.stream(at)
@@ -103,54 +176,43 @@ func (b *Broker) FindRecords(at At, q stream.Find, done func(FoundRecords, error
 		done(FoundRecords{}, err)
 		return
 	}
-	Ask(s.ref, s.deadline, q, func(found stream.Found, err error) {
+	b.find(s, q, done)
+}
+
+func (b *Broker) find(s streamAt, q stream.Find, done func(FoundRecords, error)) {
+	askAwake(b, s, q, func(s streamAt, found stream.Found, err error) {
 		if err != nil || len(found.Offsets) == 0 {
 			done(FoundRecords{More: found.More}, err)
 			return
 		}
 		b.pick(s, found.Offsets, MaxAnswerBytes, func(p *picker, err error) {
-			if len(p.records) == 0 {
+			switch {
+			case err != nil: // also behind some records: who asks for the newest of each subject would miss the rest
 				done(FoundRecords{}, err)
-				return
+			case len(p.records) == 0:
+				b.find(s, q, done)
+			default:
+				done(FoundRecords{Records: p.records, More: found.More + int64(len(p.want))}, nil)
 			}
-			done(FoundRecords{Records: p.records, More: found.More + int64(len(p.want))}, nil)
 		})
 	})
 }
 
-// Take implements Streams.
-func (b *Broker) Take(at At, t stream.Take, done func(Taken, error)) (cancel func()) {
-	s, err := b.stream(at)
+// ReadRecords reads the records at ascending offsets of a partition that has a replica here, up to MaxAnswerBytes. Those that the
+// log has no longer are left out. left is how many of the offsets it has not come to; an error is about the first of them.
+func (b *Broker) ReadRecords(tp record.TopicPartition, offsets []record.Offset, done func(records []record.Record, left int, err error)) {
+	t, r, err := b.route("", tp.Topic, tp.Partition)
 	if err != nil {
-		done(Taken{}, err)
-		return func() {}
+		done(nil, len(offsets), err)
+		return
 	}
-	Ask(s.ref, s.deadline, t, func(a stream.Taken, err error) {
-		if err != nil || len(a.Deliveries) == 0 {
-			done(Taken{Taken: a}, err)
-			return
-		}
-		offsets := make([]record.Offset, len(a.Deliveries))
-		for i, d := range a.Deliveries {
-			offsets[i] = d.Offset
-		}
-		slices.Sort(offsets)
-		b.pick(s, offsets, 1<<30, func(p *picker, err error) {
-			out := Taken{Taken: a}
-			out.Deliveries = nil
-			for _, d := range a.Deliveries {
-				if i, ok := slices.BinarySearchFunc(p.records, d.Offset, byOffset); ok {
-					out.Deliveries, out.Records = append(out.Deliveries, d), append(out.Records, p.records[i])
-				}
-			}
-			done(out, cmp.Or(err))
-		})
+	b.pick(streamAt{topic: t, partition: tp.Partition, replica: r}, offsets, MaxAnswerBytes, func(p *picker, err error) {
+		done(p.records, len(p.want), err)
 	})
-	return func() {}
 }
 
-// pick reads the records at ascending offsets, on the pool: its caller runs on the stream's actor. done gets what was read,
-// also beside an error.
+// pick reads the records at ascending offsets, on the pool: its caller runs on the stream's actor. That is told of those
+// which the log has no longer. done gets what was read, also beside an error.
 func (b *Broker) pick(s streamAt, offsets []record.Offset, most int, done func(*picker, error)) {
 	p := &picker{view: s.replica.View.Load(), store: b.c.Store, recent: &b.recent, want: offsets, most: most}
 	if p.view == nil {
@@ -160,7 +222,12 @@ func (b *Broker) pick(s streamAt, offsets []record.Offset, most int, done func(*
 	}
 	err := b.c.Submit(func() {
 		err := brokenRead() // a panic is the pool's to report, but the client has its answer first
-		defer func() { done(p, err) }()
+		defer func() {
+			if len(p.gone) > 0 {
+				s.ref.Tell(streamactor.Missing{Offsets: p.gone})
+			}
+			done(p, err)
+		}()
 		if err = p.run(); err != nil {
 			err = fault.New(fault.CodeOf(err), "partition %s/%d: %w", s.topic.Name, s.partition, err)
 		}

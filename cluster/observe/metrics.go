@@ -55,6 +55,7 @@ type Metrics struct {
 	state      *stateMeter
 
 	transactions *Transactions
+	streams      *Streams
 }
 
 // New makes the metrics of a member, all at zero.
@@ -76,6 +77,7 @@ func New(o Options) *Metrics {
 		partitions: newPartitionMeters(r, o.MaxPartitions),
 
 		transactions: newTransactions(r),
+		streams:      newStreams(r),
 	}
 	r.MustRegister(
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), buildInfo(),

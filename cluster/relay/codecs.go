@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -14,7 +15,7 @@ import (
 // Codecs says how the messages between relays travel; now is the member's clock. Their numbers begin with 100, and each
 // stands for one type for ever: 160, 161 and 167 are used up.
 func Codecs(now func() time.Time) []actors.Codec {
-	return append([]actors.Codec{
+	return slices.Concat([]actors.Codec{
 		{Number: 100, Type: produce{}, Encode: encodeProduce(now), Decode: decodeProduce(now), Bulk: true},
 		{Number: 101, Type: broker.Produced{}, Encode: encodeProduced, Decode: decodeProduced},
 		{Number: 102, Type: fetch{}, Encode: encodeFetch(now), Decode: decodeFetch(now)},
@@ -71,7 +72,7 @@ func Codecs(now func() time.Time) []actors.Codec {
 		large(plain.Message[answers[app.Report]](173, now)),
 		plain.Message[drawApp](174, now),
 		plain.Message[drawing](175, now),
-	}, transactionCodecs(now)...)
+	}, transactionCodecs(now), streamCodecs(now), rowCodecs(now))
 }
 
 func transactionCodecs(now func() time.Time) []actors.Codec {

@@ -28,7 +28,7 @@ func messages() []any {
 		Target: query.Target{App: "a", Store: "s", Kind: plan.StoreWindow, KeyFormat: "string", ValueFormat: "json"},
 		Row:    []byte("row\xff"), Owner: []byte("key"), Partition: query.AnyPartition,
 	}
-	return []any{
+	return append(streamMessages(), []any{
 		produce{broker.Produce{
 			Who: who, Topic: "t", TopicID: record.TopicID{1, 15: 2}, Partition: 3, Acks: -1, Frame: frame, Deadline: noon.Add(time.Second),
 		}},
@@ -57,7 +57,7 @@ func messages() []any {
 		rowAnswers{[]query.Answer{{Got: query.Got{Value: []byte("value"), Found: true}}, {Index: 1, Err: refusal}}},
 		query.Got{Value: []byte("value"), Found: true, Partition: 2, Window: time.Hour},
 		query.Got{Partition: 1},
-	}
+	}...)
 }
 
 // codecOf finds the codec of a message, and what it writes without the room in front.
@@ -94,7 +94,7 @@ func TestCodecs(t *testing.T) {
 		}
 		whole := b
 		switch m := m.(type) {
-		case produce, produceWithin:
+		case produce, produceWithin, produceIf:
 			continue // its records have no length of their own
 		case broker.Fetched: // without its aborted transactions it is the message of earlier builds
 			for i := range m.Partitions {

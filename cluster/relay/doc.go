@@ -9,7 +9,7 @@
 // parts is split by member, and its answers are put together in the order of the question.
 //
 // What is refused because somebody else leads, or got lost on the way and may be asked twice, is asked again until its
-// deadline. Two things are not. An append is tried once: only who made it knows what has to stay in order, and client and
+// deadline. Two things are not. An append, or a publish, is tried once: only who made it knows what has to stay in order, and client and
 // tasks try again by themselves. And members of a group hear at once that their coordinator has moved, because they have
 // to tell the next one more than the last question.
 //

@@ -3,6 +3,7 @@ package relay
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -14,11 +15,14 @@ import (
 )
 
 // writer writes what members exchange often: numbers as varints, texts and bytes behind their length.
-type writer struct{ b []byte }
+type writer struct {
+	b   []byte
+	bad error // why something could not be written
+}
 
 // newWriter leaves the room that bulk messages need in front, and expects n bytes.
 func newWriter(n int) *writer {
-	return &writer{make([]byte, actors.LetterRoom, actors.LetterRoom+n)}
+	return &writer{b: make([]byte, actors.LetterRoom, actors.LetterRoom+n)}
 }
 
 func (w *writer) number(v int64)   { w.b = binary.AppendVarint(w.b, v) }
@@ -26,6 +30,29 @@ func (w *writer) count(n int)      { w.b = binary.AppendUvarint(w.b, uint64(n)) 
 func (w *writer) raw(b []byte)     { w.b = append(w.b, b...) }
 func (w *writer) text(s string)    { w.count(len(s)); w.b = append(w.b, s...) }
 func (w *writer) who(o broker.Who) { w.text(o.ClientID); w.text(o.Remote) }
+
+func (w *writer) grow(n int) { w.b = slices.Grow(w.b, n) }
+
+// Write implements io.Writer.
+func (w *writer) Write(b []byte) (int, error) { w.raw(b); return len(b), nil }
+
+func (w *writer) flag(set bool) {
+	if set {
+		w.number(1)
+	} else {
+		w.number(0)
+	}
+}
+
+// nullable writes bytes of which nil is not the same as none.
+func (w *writer) nullable(b []byte) {
+	if b == nil {
+		w.number(-1)
+		return
+	}
+	w.number(int64(len(b)))
+	w.raw(b)
+}
 
 // left writes a deadline as what is left until then.
 func (w *writer) left(deadline, now time.Time) { w.number(int64(deadline.Sub(now))) }
@@ -84,6 +111,29 @@ func (r *reader) raw(n int) []byte {
 
 func (r *reader) text() string    { return string(r.raw(r.count())) }
 func (r *reader) who() broker.Who { return broker.Who{ClientID: r.text(), Remote: r.text()} }
+
+func (r *reader) flag() bool { return r.number() != 0 }
+
+// nullable returns the bytes without a copy.
+func (r *reader) nullable() []byte {
+	n := r.number()
+	if n < 0 {
+		return nil
+	}
+	return r.raw(int(min(n, int64(len(r.b)+1))))
+}
+
+// list reads a count and as many items; nil for none. Memory is taken as they come, so a wrong count costs little.
+func list[T any](r *reader, item func() T) (all []T) {
+	n := r.count()
+	if n > 0 {
+		all = make([]T, 0, min(n, 1024))
+	}
+	for ; n > 0 && r.bad == nil; n-- {
+		all = append(all, item())
+	}
+	return all
+}
 
 // longest bounds what another member may say of time.
 const longest = 24 * time.Hour

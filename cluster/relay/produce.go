@@ -15,6 +15,9 @@ func (q produce) put(p broker.Inner, answer func(any)) func() {
 // produceWithin is a produce that names a transaction: a message of its own, because earlier builds must not take it for less.
 type produceWithin struct{ produce }
 
+// produceIf is a produce that expects an end of the log, likewise: an earlier build refuses it, and appends nothing.
+type produceIf struct{ produce }
+
 // Produce implements broker.Port.
 func (r *Relay) Produce(p broker.Produce, done func(broker.Produced)) {
 	to := r.lead(place{broker.TopicRef{Name: p.Topic, ID: p.TopicID}, p.Partition})
@@ -23,7 +26,9 @@ func (r *Relay) Produce(p broker.Produce, done func(broker.Produced)) {
 		return
 	}
 	q := question(produce{p})
-	if p.TransactionalID != "" {
+	if p.ExpectEnd != nil {
+		q = produceIf{produce{p}}
+	} else if p.TransactionalID != "" {
 		q = produceWithin{produce{p}}
 	}
 	ask(r, to, len(p.Frame), p.Deadline, q, func(a broker.Produced, err error) {

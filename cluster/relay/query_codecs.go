@@ -11,7 +11,7 @@ import (
 func encodeQueryRow(now func() time.Time) func(any) ([]byte, error) {
 	return func(m any) ([]byte, error) {
 		q := m.(queryRow)
-		g, w := &q.Get, writer{make([]byte, 0, 128)}
+		g, w := &q.Get, writer{b: make([]byte, 0, 128)}
 		w.who(q.Who)
 		for _, s := range [...]string{g.App, g.Store, g.KeyFormat, g.ValueFormat, string(g.Row), string(g.Owner)} {
 			w.text(s)

@@ -84,7 +84,7 @@ func (r *reader) produce(now time.Time) broker.Produce {
 
 func encodeProduced(m any) ([]byte, error) {
 	p := m.(broker.Produced)
-	w := &writer{make([]byte, 0, partBytes)}
+	w := &writer{b: make([]byte, 0, partBytes)}
 	w.number(int64(p.Base))
 	w.number(int64(p.LogStart))
 	w.number(p.AppendTimeMs)
@@ -126,7 +126,7 @@ func isolationOf(f broker.Fetch) int64 {
 func encodeFetch(now func() time.Time) func(any) ([]byte, error) {
 	return func(m any) ([]byte, error) {
 		q := m.(fetch)
-		w := &writer{make([]byte, 0, headBytes+partBytes*len(q.f.Partitions))}
+		w := &writer{b: make([]byte, 0, headBytes+partBytes*len(q.f.Partitions))}
 		w.number(int64(q.From))
 		w.number(int64(q.ID))
 		w.who(q.f.Who)
@@ -272,7 +272,7 @@ func decodeFetched(b []byte) (any, error) {
 func encodeHeartbeat(now func() time.Time) func(any) ([]byte, error) {
 	return func(m any) ([]byte, error) {
 		q := m.(heartbeat)
-		w := &writer{make([]byte, 0, headBytes)}
+		w := &writer{b: make([]byte, 0, headBytes)}
 		w.who(q.who)
 		w.text(q.group)
 		w.left(q.deadline, now())

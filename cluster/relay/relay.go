@@ -18,6 +18,7 @@ import (
 const (
 	DefaultMaxBytes     = 64 << 20
 	DefaultMaxQuestions = 20_000
+	DefaultMaxTakes     = 40_000
 )
 
 // Options configure a Relay. All but the limits have to be set.
@@ -30,6 +31,8 @@ type Options struct {
 	// not answered.
 	MaxBytes     int64
 	MaxQuestions int64
+	// MaxTakes bounds the takes that wait at other members. They are counted by themselves, so that they starve no question.
+	MaxTakes int64
 }
 
 // Relay implements broker.Port for all members. What it does not do itself the broker of this member does. It is safe for
@@ -39,6 +42,7 @@ type Relay struct {
 	o     Options
 	calls atomic.Uint64 // the last name given to a question that may be given up
 	open  atomic.Int64  // questions at other members
+	takes atomic.Int64  // that wait there, beside those
 	bytes atomic.Int64  // records on their way there
 
 	closed atomic.Bool
@@ -49,8 +53,9 @@ var _ broker.Inner = (*Relay)(nil)
 // New makes the relay of a member, and the desks that serve those of the others. Call it once for a system.
 func New(o Options) (*Relay, error) {
 	o.MaxBytes, o.MaxQuestions = cmp.Or(o.MaxBytes, DefaultMaxBytes), cmp.Or(o.MaxQuestions, DefaultMaxQuestions)
+	o.MaxTakes = cmp.Or(o.MaxTakes, DefaultMaxTakes)
 	o.System.Register(actors.Kind{Name: KindName, Restart: supervise.Task(), New: func(actors.Identity) actors.Actor {
-		return &desk{port: o.Port, open: map[call]func(){}}
+		return &desk{port: o.Port, system: o.System, open: map[call]func(){}, takers: map[record.MemberID]map[call]bool{}}
 	}})
 	for n := range desks {
 		if _, err := o.System.Activate(KindName, strconv.Itoa(n), 1); err != nil {

@@ -144,7 +144,9 @@ func (q *Queue) assemble() error {
 			}
 			last, offsets = n.offset, append(offsets, n.offset)
 			q.tally(n, 1)
-			q.stage(n, n.state)
+			if h := q.heapOf(n); h != nil {
+				h.push(n)
+			}
 		}
 	}
 	slices.Sort(offsets)

@@ -55,6 +55,12 @@ type Queue struct {
 	Client []byte // of its queue.Config; read-only
 }
 
+// HasQueues asks whether a stream has a durable queue; answered by Has.
+type HasQueues struct{ Stream Stream }
+
+// Has answers HasQueues.
+type Has struct{ Queues bool }
+
 // Drop asks for the next step in removing a stream whose topic is deleted; answered by Dropping. Ask and append until there is
 // no frame: then only tombstones are left. The first step fences all lives. Any step may be repeated, by anybody.
 type Drop struct {
@@ -68,7 +74,7 @@ type Dropping struct{ Frame []byte }
 // Size asks how many bytes count towards MaxPartitionBytes, which costs nothing; answered by an int.
 type Size struct{}
 
-// Query answers Last, Load, Streams, Queues, Drop and Size.
+// Query answers Last, Load, Streams, Queues, HasQueues, Drop and Size.
 func (m *Machine) Query(question any) any {
 	switch q := question.(type) {
 	case Last:
@@ -81,6 +87,12 @@ func (m *Machine) Query(question any) any {
 		return slices.Compact(ids)
 	case Queues:
 		return m.queues(q.After)
+	case HasQueues:
+		var keys []string
+		if s := m.streams[q.Stream]; s != nil {
+			keys = s.keysBehind(queuePrefix)
+		}
+		return Has{len(keys) > 0 && strings.HasPrefix(keys[0], queuePrefix)}
 	case Drop:
 		return Dropping{m.drop(q)}
 	case Size:

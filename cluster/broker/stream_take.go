@@ -1,0 +1,132 @@
+package broker
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	streamactor "github.com/millstream-io/millstream/actors/stream"
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// mostTakenBytes is a limit that no take meets: its queue keeps to MaxAnswerBytes, by a count of its own.
+const mostTakenBytes = 8 * MaxAnswerBytes
+
+// Take implements Streams. Where the log has none of the records that the queue hands out, the queue is told and asked again.
+func (b *Broker) Take(at At, t stream.Take, done func(Taken, error)) (cancel func()) {
+	now := b.c.Now()
+	if at.Deadline.IsZero() {
+		at.Deadline = b.by(at.Deadline).Add(t.Wait)
+	}
+	s, err := b.stream(at)
+	if err != nil {
+		done(Taken{}, err)
+		return func() {}
+	}
+	k := &taking{b: b, s: s, take: t, until: now.Add(t.Wait), ticket: b.watches.Add(1), done: done}
+	k.ask()
+	return k.abandon
+}
+
+// taking is one Take under way. One goroutine works on it at a time, and any may abandon it.
+type taking struct {
+	b      *Broker
+	s      streamAt
+	take   stream.Take
+	until  time.Time // its wait
+	ticket uint64
+	woken  bool // it has met an actor that went to sleep
+	done   func(Taken, error)
+
+	at   atomic.Pointer[actors.Ref] // who was asked last
+	gone atomic.Bool
+}
+
+func (k *taking) ask() {
+	ref := k.s.ref
+	k.at.Store(&ref)
+	Ask(ref, k.s.deadline, streamactor.Request{Body: k.take, Deadline: k.s.deadline, Ticket: k.ticket}, k.answered)
+	if k.gone.Load() { // its word may have come before the request
+		ref.Tell(streamactor.GiveUp{Ticket: k.ticket})
+	}
+}
+
+func (k *taking) again() {
+	k.take.Wait = max(0, k.until.Sub(k.b.c.Now()))
+	k.ask()
+}
+
+func (k *taking) abandon() {
+	k.gone.Store(true)
+	k.at.Load().Tell(streamactor.GiveUp{Ticket: k.ticket})
+}
+
+func (k *taking) answered(a stream.Taken, err error) {
+	if fault.CodeOf(err) == fault.NotLeader && !k.woken {
+		if k.s, err = k.b.afterEnd(k.s, err); err == nil {
+			k.woken = true
+			k.again()
+			return
+		}
+	}
+	if err != nil || len(a.Deliveries) == 0 {
+		k.done(Taken{Taken: a}, err)
+		return
+	}
+	offsets := make([]record.Offset, len(a.Deliveries))
+	for i, d := range a.Deliveries {
+		offsets[i] = d.Offset
+	}
+	ascending := slices.IsSorted(offsets) // but for records that are delivered again
+	if !ascending {
+		slices.Sort(offsets)
+	}
+	k.b.pick(k.s, offsets, mostTakenBytes, func(p *picker, err error) {
+		if ascending && len(p.records) == len(offsets) {
+			k.done(Taken{Taken: a, Records: p.records}, nil)
+			return
+		}
+		k.join(a, p, err)
+	})
+}
+
+// join answers with the records that were read, in the order of their deliveries. The others go back to the queue: the next take
+// meets what has kept them from being read.
+func (k *taking) join(a stream.Taken, p *picker, err error) {
+	out := Taken{Taken: a, Records: make([]record.Record, 0, len(p.records))}
+	out.Deliveries = make([]queue.Delivery, 0, len(p.records))
+	var unread []queue.Delivery
+	for _, d := range a.Deliveries {
+		if i, ok := slices.BinarySearchFunc(p.records, d.Offset, byOffset); ok {
+			out.Deliveries, out.Records = append(out.Deliveries, d), append(out.Records, p.records[i])
+		} else if _, gone := slices.BinarySearch(p.gone, d.Offset); !gone {
+			unread = append(unread, d)
+		}
+	}
+	if len(unread) > 0 {
+		out.Ready = true
+		by := k.b.by(time.Time{})
+		k.s.ref.Ask(by, streamactor.Request{Body: Unsent(k.take.Name, unread), Deadline: by}, func(any, error) {})
+	}
+	switch {
+	case len(out.Records) > 0:
+		k.done(out, nil)
+	case err != nil:
+		k.done(Taken{}, err)
+	default:
+		k.again()
+	}
+}
+
+// Unsent is what gives deliveries back to their queue, because nobody got them.
+func Unsent(name string, deliveries []queue.Delivery) stream.Settle {
+	s := stream.Settle{Name: name, Settlements: make([]queue.Settlement, len(deliveries))}
+	for i, d := range deliveries {
+		s.Settlements[i] = queue.Settlement{Offset: d.Offset, Outcome: queue.Unsent, Count: d.Count}
+	}
+	return s
+}

@@ -1,0 +1,196 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// letterRoom is how many bytes a topic that is made for dead letters takes beyond the topic that they come from, and
+// mostReasonBytes how much of a reason goes into a letter.
+const (
+	letterRoom      = 8 << 10
+	mostReasonBytes = 1 << 10
+)
+
+// burial writes the dead letters of one stream.Bury, as many at a time as one read gives. After an error some may have been
+// written, and are written again. One goroutine works on it at a time.
+type burial struct {
+	m        *Member
+	from     *placed
+	bury     stream.Bury // with the letters that are left
+	deadline time.Time
+	done     func(error)
+}
+
+// begin makes the topic where it is missing.
+func (b *burial) begin() {
+	table := b.m.table.Load()
+	if table.Topics[b.bury.Topic] != nil {
+		b.next()
+		return
+	}
+	size := b.from.topic.Config.MaxMessageBytes
+	if t := table.ByID[b.from.tp.Topic]; t != nil {
+		size = t.Config.MaxMessageBytes
+	}
+	most := strconv.Itoa(min(size+letterRoom, config.MaxMaxMessageBytes))
+	topic := broker.NewTopic{Name: b.bury.Topic, Partitions: 1, Replicas: -1, Configs: map[string]*string{config.KeyMaxMessageBytes: &most}}
+	b.m.cluster.CreateTopics(broker.Who{}, []broker.NewTopic{topic}, false, b.deadline, func(made []broker.CreatedTopic) {
+		if err := made[0].Err; err != nil && fault.CodeOf(err) != fault.TopicAlreadyExists {
+			b.end(err)
+			return
+		}
+		b.next()
+	})
+}
+
+func (b *burial) end(err error) {
+	if err != nil {
+		err = fault.New(fault.CodeOf(err), "write dead letters to topic %q: %w", b.bury.Topic, err)
+	}
+	b.done(err)
+}
+
+// next reads some records, and writes their letters.
+func (b *burial) next() {
+	if len(b.bury.Letters) == 0 {
+		b.end(nil)
+		return
+	}
+	offsets := make([]record.Offset, len(b.bury.Letters))
+	for i, l := range b.bury.Letters {
+		offsets[i] = l.Offset
+	}
+	b.m.broker.ReadRecords(b.from.tp, offsets, func(records []record.Record, left int, err error) {
+		to := b.m.table.Load().Topics[b.bury.Topic]
+		if to == nil {
+			b.end(fault.New(fault.LeaderNotAvailable, "this member has not heard of the topic yet"))
+			return
+		}
+		read := b.bury.Letters[:len(offsets)-left]
+		var letters []record.Record
+		for _, l := range read {
+			if len(records) > 0 && records[0].Offset == l.Offset {
+				letters, records = append(letters, b.letter(to, l, records[0], "")), records[1:]
+			}
+		}
+		b.bury.Letters = b.bury.Letters[len(read):]
+		if fault.CodeOf(err) == fault.CorruptRecord { // it will never be read
+			letters = append(letters, b.letter(to, b.bury.Letters[0], record.Record{}, "it is damaged"))
+			b.bury.Letters, err = b.bury.Letters[1:], nil
+		}
+		if err != nil {
+			b.end(err)
+			return
+		}
+		b.write(to, letters)
+	})
+}
+
+// letter is the copy of a record. Where the topic would refuse that for good, it only says where the record was and why it is
+// left out: one record must not hold up its queue for ever.
+func (b *burial) letter(to *placement.Topic, l stream.Letter, r record.Record, leftOut string) record.Record {
+	reason := l.Reason
+	if len(reason) > mostReasonBytes {
+		reason = strings.ToValidUTF8(reason[:mostReasonBytes], "")
+	}
+	if leftOut != "" {
+		reason = strings.TrimSpace(fmt.Sprintf("%s (the record is left out: %s)", reason, leftOut))
+		r = record.Record{Value: []byte{}}
+		b.m.config.Logger.Warn("dead letter without its record", "topic", b.from.topic.Name, "partition", b.from.tp.Partition,
+			"offset", l.Offset, "queue", b.bury.Queue, "err", leftOut)
+	}
+	out := record.Record{TimestampMs: b.m.config.Now().UnixMilli(), Key: r.Key, Value: r.Value}
+	if out.Key == nil && to.Config.Compact {
+		out.Key = fmt.Appendf(nil, "%s/%d", b.from.name(), l.Offset)
+	}
+	out.Headers = append(slices.DeleteFunc(slices.Clone(r.Headers), spent),
+		record.Header{Key: record.HeaderDeadTopic, Value: []byte(b.from.topic.Name)},
+		record.Header{Key: record.HeaderDeadPartition, Value: strconv.AppendInt(nil, int64(b.from.tp.Partition), 10)},
+		record.Header{Key: record.HeaderDeadOffset, Value: strconv.AppendInt(nil, int64(l.Offset), 10)},
+		record.Header{Key: record.HeaderDeadQueue, Value: []byte(b.bury.Queue)},
+		record.Header{Key: record.HeaderDeadDeliveries, Value: strconv.AppendInt(nil, int64(l.Deliveries), 10)},
+		record.Header{Key: record.HeaderDeadReason, Value: []byte(reason)})
+	if n := record.HeaderSize + record.RecordSize(&out); n > to.Config.MaxMessageBytes && leftOut == "" {
+		return b.letter(to, l, r, fmt.Sprintf("its %d bytes are over max.message.bytes=%d", n, to.Config.MaxMessageBytes))
+	}
+	return out
+}
+
+// spent reports whether a header was meant for the record's first topic, and would do harm in another one.
+func spent(h record.Header) bool {
+	switch h.Key {
+	case record.HeaderDelay, record.HeaderTTL, nats.HeaderTTL, nats.HeaderMsgID, nats.HeaderRollup:
+		return true
+	}
+	return strings.HasPrefix(h.Key, "Nats-Expected-") || strings.HasPrefix(h.Key, "Millstream-Dead-")
+}
+
+// write produces letters, each to the partition of its key, and goes on when all are acknowledged.
+func (b *burial) write(to *placement.Topic, letters []record.Record) {
+	produces, err := b.batches(to, letters)
+	if err != nil {
+		b.end(err)
+		return
+	}
+	var mu sync.Mutex
+	left := len(produces) + 1
+	answered := func(a broker.Produced) {
+		mu.Lock()
+		left, err = left-1, firstError(err, a.Err)
+		last, err := left == 0, err
+		mu.Unlock()
+		if last && err != nil {
+			b.end(err)
+		} else if last {
+			b.next()
+		}
+	}
+	for _, p := range produces {
+		b.m.cluster.Produce(p, answered)
+	}
+	answered(broker.Produced{})
+}
+
+// batches packs letters as their topic takes them. Those without a key stay together.
+func (b *burial) batches(to *placement.Topic, letters []record.Record) (out []broker.Produce, err error) {
+	shares := map[record.Partition][]*record.Record{}
+	for i := range letters {
+		p := b.from.tp.Partition % record.Partition(len(to.Partitions))
+		if key := letters[i].Key; key != nil {
+			p = record.PartitionFor(key, len(to.Partitions))
+		}
+		shares[p] = append(shares[p], &letters[i])
+	}
+	var batch record.Builder
+	for _, p := range slices.Sorted(maps.Keys(shares)) {
+		for i, r := range shares[p] {
+			if err := batch.Append(r); err != nil {
+				return nil, err
+			}
+			if rest := shares[p][i+1:]; len(rest) > 0 && batch.Size()+record.RecordSize(rest[0]) <= to.Config.MaxMessageBytes {
+				continue
+			}
+			frame, err := batch.Build(broker.FrameRoom, record.CodecNone)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, broker.Produce{TopicID: to.ID, Partition: p, Acks: -1, Frame: frame, Deadline: b.deadline})
+			batch.Reset()
+		}
+	}
+	return out, nil
+}
