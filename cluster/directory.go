@@ -289,7 +289,7 @@ func settingsOf(t *placement.Topic) partition.Settings {
 		Class: t.Config.Class(), LogAppendTime: t.Config.LogAppendTime, FlushMs: t.Config.FlushMs,
 		MinInsync: t.Config.MinInsync, RetentionMs: t.Config.RetentionMs, RetentionBytes: t.Config.RetentionBytes,
 		Compact: t.Config.Compact, MinLagMs: t.Config.MinLagMs, MaxLagMs: t.Config.MaxLagMs,
-		DeleteRetentionMs: t.Config.DeleteRetentionMs, DirtyRatio: t.Config.DirtyRatio,
+		DeleteRetentionMs: t.Config.DeleteRetentionMs, DirtyRatio: t.Config.DirtyRatio, KeepPerKey: t.Config.KeepPerKey,
 	}
 }
 

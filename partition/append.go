@@ -255,7 +255,7 @@ func (r *Replica) checkEnd(p pending) error {
 	if end == *p.expected {
 		return nil
 	}
-	return fault.New(fault.ConditionFailed, "%s ends at offset %d, and the append expects %d", r.cfg.Name, end, *p.expected).
+	return fault.New(fault.ConditionFailed, "%s %w, and the append expects %d", r.cfg.Name, record.EndsAt(end), *p.expected).
 		WithHint("nothing was appended: read what has come since, and decide again")
 }
 

@@ -21,12 +21,16 @@ const (
 	// While commit markers wait, the row has another version, and them behind its header. Earlier builds read every other.
 	commitsRowVersion = 2
 	commitsRowHeader  = cleanRowHeader + 24 // last, append time, bytes
+
+	// Where more than one record of a key was left, this version and their number stand in front of one of the others.
+	historyRowVersion = 3
+	historyRowHeader  = 5
 )
 
 // cleaning is how far log compaction has come. What is on the disk of this replica is its own matter; marks
 // is what all agree on.
 type cleaning struct {
-	cleaned  uint64 // each key is once in the log through here
+	cleaned  uint64 // each key is once in the log through here, or keep times
 	waiting  uint64 // the lowest index of a tombstone in it that waits; 0 for none
 	marks    compaction.Marks
 	underWay bool
@@ -41,6 +45,9 @@ type cleaning struct {
 	held   bool          // and it came as far as that
 
 	commits compaction.Commits // the commit markers that the last pass has left
+
+	keep    int    // the most records of a key that passes have left through cleaned; 0 for 1
+	changed uint64 // how far passes had come when cleaned was taken back
 }
 
 // lasting is what the store has made durable: a pass must not go beyond it, or a restart would lack what
@@ -113,6 +120,7 @@ func (r *Replica) planCompaction(in Measured) {
 		return
 	}
 	c.looked = r.applied
+	r.keepFewer()
 	policy := compaction.Policy{
 		Open: in.Open, MinLagMs: s.MinLagMs, MaxLagMs: s.MaxLagMs, MinDirtyRatio: s.DirtyRatio,
 	}
@@ -157,16 +165,30 @@ func (r *Replica) planCompaction(in Measured) {
 	c.underWay, c.dirt, c.stable = true, state.Dirt{}, stable
 	r.eff.Compact = &Compact{
 		First: r.tail.First, Cleaned: c.cleaned, Through: work.Through, Tombstones: l.Tombstones, End: r.commitEnd,
-		Commits: c.marks.Commits, Stable: stable, Aborts: r.producers.Aborts(),
+		Commits: c.marks.Commits, Stable: stable, Aborts: r.producers.Aborts(), KeepPerKey: s.KeepPerKey,
+	}
+	if s.KeepPerKey > 1 {
+		c.keep = s.KeepPerKey
 	}
 	if policy.MinLagMs > 0 {
 		r.eff.Compact.SpareMs = now - s.MinLagMs
 	}
 }
 
+// keepFewer makes all of the log dirty again if the topic keeps fewer records of a key than passes have left. Else a tombstone
+// would go from the clean part, and the records before it would stay.
+func (r *Replica) keepFewer() {
+	if c := &r.clean; c.keep > max(1, r.cfg.Settings.KeepPerKey) {
+		c.changed = max(c.changed, c.cleaned)
+		c.keep, c.cleaned, c.waiting, c.commits, c.held = 0, 0, 0, compaction.Commits{}, false
+		r.carryClean()
+	}
+}
+
 // Builder begins the pass, with at most limitBytes for its keys.
 func (k Compact) Builder(limitBytes int) *compaction.Builder {
 	b := compaction.NewBuilder(k.Cleaned, limitBytes)
+	b.Leave(k.KeepPerKey)
 	b.Spare(k.SpareMs)
 	b.Release(k.Commits)
 	b.Decided(k.Stable, k.Aborts.In)
@@ -221,10 +243,11 @@ func (r *Replica) onCompacted(in Compacted) {
 // on the disk.
 func (r *Replica) shown() []state.Entry {
 	tail := r.log.Tail(r.commit)
-	if len(tail) == 0 || tail[0].Index > r.clean.cleaned {
+	changed := max(r.clean.cleaned, r.clean.changed)
+	if len(tail) == 0 || tail[0].Index > changed {
 		return tail
 	}
-	return tail[min(r.clean.cleaned+1-tail[0].Index, uint64(len(tail))):]
+	return tail[min(changed+1-tail[0].Index, uint64(len(tail))):]
 }
 
 // compactionFailed says once that a pass did not come to its end. It is tried again later.
@@ -302,12 +325,20 @@ func (r *Replica) carryClean() {
 		b = binary.BigEndian.AppendUint64(b, uint64(k.AppendTimeMs))
 		b = binary.BigEndian.AppendUint64(b, uint64(k.Bytes))
 	}
+	if r.clean.keep > 1 {
+		b = append(binary.BigEndian.AppendUint32([]byte{historyRowVersion}, uint32(r.clean.keep)), b...)
+	}
 	r.write.row(RowClean, r.clean.marks.Append(b))
 	r.write.dirty = true
 }
 
 // openClean reads what carryClean wrote. Error: fault.CorruptRecord.
 func (r *Replica) openClean(b []byte) (err error) {
+	if len(b) >= historyRowHeader && b[0] == historyRowVersion {
+		if keep := int32(binary.BigEndian.Uint32(b[1:])); keep > 1 {
+			r.clean.keep, b = int(keep), b[historyRowHeader:]
+		}
+	}
 	header := cleanRowHeader
 	switch {
 	case len(b) >= cleanRowHeader && b[0] == cleanRowVersion:
@@ -317,8 +348,8 @@ func (r *Replica) openClean(b []byte) (err error) {
 			Last: binary.BigEndian.Uint64(k), AppendTimeMs: int64(binary.BigEndian.Uint64(k[8:])), Bytes: int64(binary.BigEndian.Uint64(k[16:])),
 		}
 	default:
-		return fault.New(fault.CorruptRecord, "compaction row of %d bytes, or not of version %d or %d",
-			len(b), cleanRowVersion, commitsRowVersion)
+		return fault.New(fault.CorruptRecord, "compaction row of %d bytes, or not of version %d to %d",
+			len(b), cleanRowVersion, historyRowVersion)
 	}
 	r.clean.cleaned, r.clean.waiting = binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:])
 	r.clean.marks, err = compaction.DecodeMarks(b[header:])

@@ -21,6 +21,9 @@ func FuzzOpenClean(f *testing.F) {
 	r.clean.commits, r.clean.marks.Commits = compaction.Commits{Last: 65, AppendTimeMs: 6, Bytes: 300}, 50
 	r.carryClean()
 	f.Add(r.write.rows[0].Value)
+	r.clean.keep = 64
+	r.carryClean()
+	f.Add(r.write.rows[0].Value)
 	f.Add([]byte{})
 	f.Add(make([]byte, cleanRowHeader))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -60,7 +60,8 @@ type Spans struct {
 // back as Compacted. The log begins with First. Tombstones may go through index Tombstones, commit markers through
 // Commits. End is the high watermark.
 // Entries that were appended after SpareMs are left as they are, unless it is 0. So are those from offset
-// Stable on, where an open transaction begins; Aborts are the transactions below that did not commit.
+// Stable on, where an open transaction begins; Aborts are the transactions below that did not commit. KeepPerKey is how many
+// records of a key stay, 0 for 1; with more, the builder may ask for the entries from First through Cleaned too (TurnBack).
 type Compact struct {
 	First      uint64
 	Cleaned    uint64
@@ -71,6 +72,7 @@ type Compact struct {
 	SpareMs    int64
 	Stable     record.Offset
 	Aborts     producer.Aborts
+	KeepPerKey int
 }
 
 // Reply answers one request. Base is the offset of the first appended record, the log start for Trim,

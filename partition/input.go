@@ -188,11 +188,13 @@ type Settings struct {
 	// compacted has a retention of -1. The rest counts where it is: records younger than MinLagMs stay as they
 	// are; a tombstone stays for DeleteRetentionMs, in ms, at least; a pass begins when DirtyRatio of the bytes
 	// that it may look at were appended after the last one, 0 to 1, or one of them is older than MaxLagMs; 0 is never.
+	// Of each key the newest KeepPerKey records stay; 0 is 1.
 	Compact           bool
 	MinLagMs          int64
 	MaxLagMs          int64
 	DeleteRetentionMs int64
 	DirtyRatio        float64
+	KeepPerKey        int
 }
 
 func (Append) input()         {}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -75,6 +76,7 @@ type pass struct {
 	partition.Compact
 	by     state.Incarnation
 	at     uint64 // the next entry to learn from
+	back   bool   // it has turned back to the clean entries
 	keys   *compaction.Builder
 	memory *lease
 }
@@ -136,6 +138,42 @@ func (s *shell) learn(c actors.Context, p *pass) {
 
 // read reads a chunk of the log and reports whether there is more to learn.
 func (p *pass) read(store state.LogStore, id record.ReplicaID) (more bool, err error) {
+	if p.back {
+		return p.recall(store, id)
+	}
+	if more, err = p.readDirty(store, id); more || err != nil || !p.keys.TurnBack() {
+		return more, err
+	}
+	p.back, p.at = true, p.First
+	return true, nil
+}
+
+// recall reads a chunk of the clean entries.
+func (p *pass) recall(store state.LogStore, id record.ReplicaID) (more bool, err error) {
+	if p.at > p.Cleaned {
+		return false, nil
+	}
+	entries, err := store.Entries(id, p.at, p.Cleaned+1, learnChunk, nil)
+	if errors.Is(err, fault.OffsetOutOfRange) { // the log start moves while the pass rests, and it must come to an end all the same
+		if tail, _, lost := store.Load(id); lost == nil && tail.First > p.at {
+			p.at = tail.First
+			return true, nil
+		}
+	}
+	if err != nil {
+		return false, err
+	}
+	for _, e := range entries {
+		if err := p.keys.Recall(e); err != nil {
+			return false, err
+		}
+		p.at = e.Through() + 1
+	}
+	return p.at <= p.Cleaned, nil
+}
+
+// readDirty reads a chunk of the entries behind the clean ones.
+func (p *pass) readDirty(store state.LogStore, id record.ReplicaID) (more bool, err error) {
 	if p.at > p.Through {
 		return false, nil
 	}

@@ -130,6 +130,40 @@ func TestCompaction(t *testing.T) {
 	})
 }
 
+// Goal: a topic keeps so many records of a key as it says, over several passes; when it says fewer, even after a restart, no
+// deleted key comes back. Method: write in two rounds with 3, then ask for 1 and let the tombstone go.
+func TestCompactionKeepsHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &drive{Memory: engine.NewMemory(engine.Options{BucketBytes: 4 << 10})}
+		settings := partition.Settings{Class: on, Compact: true, DirtyRatio: 0.01, MaxLagMs: 1000, DeleteRetentionMs: 1000, KeepPerKey: 3}
+		b := newBench(t, disk)
+		b.start()
+		round := func(keys, records int, words ...string) {
+			t.Helper()
+			b.ref.Tell(partition.Configure{Settings: settings})
+			for _, word := range words {
+				key, value, _ := strings.Cut(word, "=")
+				if a := b.do(keyed(t, key, value)); a.err != nil {
+					t.Fatal(a.err)
+				}
+			}
+			<-time.After(20 * time.Minute)
+			synctest.Wait()
+			if got, n := b.stored(); len(got) != keys || n != records {
+				t.Fatalf("%d records of %v, want %d of %d keys", n, got, records, keys)
+			}
+		}
+		round(2, 5, "a=1", "a=2", "b=1", "a=3", "a=4", "b=2")
+		round(1, 6, "b=", "a=5")
+		b.system.Close()
+		b = newBench(t, disk)
+		b.start()
+		defer b.system.Close()
+		settings.KeepPerKey = 1
+		round(1, 1)
+	})
+}
+
 // Goal: memory that a crashed life has borrowed comes back. Method: forget a lease; release another twice.
 func TestLease(t *testing.T) {
 	m := newKeyMemory(10)

@@ -6,6 +6,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -37,11 +38,12 @@ type Over struct{}
 // Ports is what one life of a stream works with. Its functions must not block, but for Cache. Those with done are called in
 // Receive, and done runs exactly once, on any goroutine.
 type Ports struct {
-	Name string // for errors: "orders/0"
+	Name  string // for errors: "orders/0"
+	Topic record.TopicID
 
 	// Settings is read for each request, so it is cheap.
 	Settings func() stream.Settings
-	// View has all that was acknowledged before the call. Any goroutine calls it. It is zero where the replica is gone.
+	// View has all that was acknowledged before the call. Any goroutine calls it.
 	View func() stream.View
 	// Fetch reads committed batches as stream.Fetched describes them, and waits until the deadline for the first. The deadline
 	// alone is no error. After cancel, done still runs. release may be nil.
@@ -60,8 +62,9 @@ type Ports struct {
 	// Bury reads the records and writes their dead letters. After an error it is called again.
 	Bury func(b stream.Bury, deadline time.Time, done func(error))
 
-	// Cache opens the state database of the index, on the pool, and may block. The life closes it. Nil keeps all in memory.
-	Cache func() (state.StateDB, error)
+	// Cache opens the state database of the index, with wipe an empty one in its place, on the pool, and may block. The life closes
+	// it, maybe after the next life has begun. Nil keeps all in memory.
+	Cache func(wipe bool) (index.Cache, error)
 	// Count is told what has happened, in Receive. When a life ends without a crash its Queues add up to 0. May be nil.
 	Count func(stream.Counts)
 }

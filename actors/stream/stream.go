@@ -102,7 +102,7 @@ func (s *shell) start(c actors.Context) {
 	}
 	s.post, s.asked, s.settings = c.Post(), c.Now(), s.p.Settings()
 	s.askers, s.tickets = map[stream.ReqID]asker{}, map[uint64]stream.ReqID{}
-	s.core = stream.New(stream.Config{Name: s.p.Name, Settings: s.settings, Cache: s.p.Cache})
+	s.core = stream.New(stream.Config{Name: s.p.Name, Topic: s.p.Topic, Settings: s.settings, Cache: s.p.Cache})
 	s.take(c, stream.Tick{})
 }
 
@@ -205,6 +205,9 @@ func (s *shell) act(e stream.Effects, now time.Time) {
 	}
 	if e.Save != nil {
 		s.p.Save(*e.Save, deadline, func(err error) { post(stream.Saved{Err: err}) })
+	}
+	if e.Recall {
+		s.unfetch()
 	}
 	if e.Fetch != nil {
 		s.unfetch = s.p.Fetch(*e.Fetch, now.Add(fetchTime), func(batches [][]byte, release func(), err error) {

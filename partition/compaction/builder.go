@@ -29,6 +29,10 @@ type Builder struct {
 	heldAt    uint64 // see Facts
 	commits   uint64 // see Release
 
+	cleaned uint64
+	leave   int               // see Leave
+	recent  [][]record.Offset // the newest offsets of each key, where more than one stays
+
 	reader record.Reader
 	batch  []keyAt // of the batch at hand
 }
@@ -46,7 +50,7 @@ const none record.Offset = 1<<63 - 1
 // most limitBytes (BytesPerKey each, at least one), and more only where a single entry has more of them.
 func NewBuilder(cleaned uint64, limitBytes int) *Builder {
 	return &Builder{
-		keys: newKeyMap(max(1, limitBytes/BytesPerKey)), through: cleaned, stable: none,
+		keys: newKeyMap(max(1, limitBytes/BytesPerKey)), through: cleaned, cleaned: cleaned, stable: none,
 		producers: map[record.ProducerID]record.Offset{}, fences: map[record.ProducerID]record.ProducerEpoch{}, opaque: none,
 	}
 }
@@ -103,10 +107,11 @@ func (b *Builder) Keys() int { return b.keys.used }
 // last record that was committed when the pass began: of the batch in front of it at least the header stays,
 // so that readers come to the end.
 func (b *Builder) Plan(tombstones uint64, end record.Offset) *Plan {
+	b.settleRecent()
 	p := &Plan{
 		keys: b.keys, through: b.through, tombstones: tombstones, commits: b.commits, end: end,
 		producers: b.producers, newestMs: b.newestMs, opaque: b.opaque,
-		fences: b.fences, aborted: b.aborted, facts: Facts{HeldAt: b.heldAt},
+		fences: b.fences, aborted: b.aborted, history: b.leave > 1, facts: Facts{HeldAt: b.heldAt},
 	}
 	p.keep = p.keepRecord
 	*b = Builder{through: b.through, full: true}
@@ -131,8 +136,7 @@ func (b *Builder) addRecords(e state.Entry) error {
 			continue
 		}
 		for _, k := range b.batch {
-			// The first entry of a pass must fit: else no pass would ever come further.
-			if !b.keys.put(k.hash, k.offset, !b.added) {
+			if !b.put(k) {
 				b.full = true
 				return nil
 			}

@@ -19,6 +19,10 @@
 // sequence and readers reach the end. Of the fences of a producer the highest stays, and behind it the last
 // header of that producer for ever.
 //
+// Where a topic keeps the newest N records of a key, a record goes when N newer ones are in the log. Between Add and Plan the
+// builder then recalls the clean entries, for the keys that it has. A tombstone is one of the N and goes in no other way: what it
+// hides is still there. So a log that is clean for N is not clean for less, and has to be gone over from its beginning.
+//
 // A pass ends below the last stable offset, so it knows how each transaction in it has ended, and settles it: aborted
 // records go and hide nothing, committed batches become plain ones. A marker then ends nothing any more but for who has
 // read or copied the log as it was, and so it waits and goes as a tombstone does. No reader needs one that commits: that goes

@@ -21,6 +21,7 @@ type Plan struct {
 	opaque     record.Offset
 	fences     map[record.ProducerID]record.ProducerEpoch // the highest that were learned of, or asked for so far
 	aborted    AbortedIn
+	history    bool // more than one record of a key stays, and keys has the oldest of them
 
 	filter  record.Filter
 	settled []byte // the batch at hand, out of its transaction
@@ -168,7 +169,7 @@ func (p *Plan) keepRecord(r record.Record) bool {
 	p.entry.Kept++
 	if r.Value == nil {
 		p.entry.Tombstones++
-		if r.Offset < p.opaque {
+		if r.Offset < p.opaque && !p.history {
 			p.entry.Waiting = p.index
 		}
 	}
@@ -184,8 +185,8 @@ func (p *Plan) stays(r record.Record) bool {
 		return false
 	}
 	// Invariant: all that this tombstone hides is gone, by an earlier pass or this one, which goes oldest
-	// first. Only a batch below it that was kept whole may still hold some.
-	return r.Value != nil || p.index > p.tombstones || r.Offset > p.opaque
+	// first. Only a batch below it that was kept whole may still hold some, or the history of its key.
+	return r.Value != nil || p.history || p.index > p.tombstones || r.Offset > p.opaque
 }
 
 // staysEmpty reports whether the header of an emptied batch stays. Of producers that did not write since

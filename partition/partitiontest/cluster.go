@@ -27,6 +27,7 @@ type Options struct {
 	Machine     bool          // replicas feed a machine, which a commander asks and tells
 	Trim        bool          // records are deleted, on request and by retention
 	Compact     bool          // the log is compacted by key, by each replica on its own
+	KeepPerKey  int           // and so many records of a key stay; 0 for 1
 	Fence       bool          // tasks have one life after the other, each of which fences those before
 	Relaxed     bool          // records are acknowledged before they are durable; with one replica and no consumers
 	Move        bool          // replicas come and go, disks are lost and older copies of them brought back

@@ -24,7 +24,7 @@ func (c *Cluster) chooseCompaction() {
 	if c.chance(0.5) {
 		c.keys *= 10 // most are written once or twice
 	}
-	c.topic.Compact = true
+	c.topic.Compact, c.topic.KeepPerKey = true, c.o.KeepPerKey
 	c.topic.DirtyRatio = []float64{0.01, 0.3, 0.5}[c.rng.IntN(3)]
 	c.topic.DeleteRetentionMs = 500 + c.rng.Int64N(3000)
 	if c.chance(0.3) {
@@ -110,8 +110,28 @@ func (h *host) learn(k partition.Compact, keys *compaction.Builder, at uint64) {
 			h.learn(k, keys, at)
 			return
 		}
+		if err := h.turnBack(k, keys); err != nil {
+			h.meets(err)
+			h.step(partition.Compacted{By: h.by, Err: h.told(err)})
+			return
+		}
 		h.rewrite(keys.Plan(k.Tombstones, k.End))
 	})
+}
+
+// turnBack reads the clean entries, where the pass asks for them.
+func (h *host) turnBack(k partition.Compact, keys *compaction.Builder) error {
+	if !keys.TurnBack() || k.First > k.Cleaned {
+		return nil
+	}
+	h.c.reached["recall"]++
+	entries, err := h.entries(k.First, k.Cleaned+1, 1<<30)
+	for _, e := range entries {
+		if err == nil {
+			err = keys.Recall(e)
+		}
+	}
+	return err
 }
 
 func (h *host) rewrite(plan *compaction.Plan) {

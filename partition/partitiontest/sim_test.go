@@ -96,6 +96,23 @@ func TestRelaxedSeeds(t *testing.T) {
 	}
 }
 
+// Goal: no property breaks where several records of a key stay. Method: seeds with a compacted topic that keeps three.
+func TestHistorySeeds(t *testing.T) {
+	for s := uint64(8); s < 14; s++ {
+		t.Run(fmt.Sprint(s), func(t *testing.T) {
+			o := optionsFor(s)
+			o.Compact, o.KeepPerKey = true, 3
+			h, _ := play(t, o)
+			for _, f := range h.Check() {
+				t.Error(f)
+			}
+		})
+	}
+	if reached["recall"] == 0 {
+		t.Error("no pass has turned back to clean entries")
+	}
+}
+
 // Goal: a batch is not written twice because compaction has removed it before its retry. Method: the one seed of 10,000 that showed
 // it. The control calls a batch a duplicate that nobody has sent.
 func TestRetryOfCompactedBatch(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
 )
@@ -62,7 +63,7 @@ func (c Config) Validate() error {
 	check(len(c.Backoff) == 0 || slices.Min(c.Backoff) >= 0, "a backoff is negative")
 	check(c.MaxDeliveries >= 0, "the most deliveries are negative; 0 is no limit")
 	check(c.MaxDeliveries <= 0 || len(c.Backoff) <= c.MaxDeliveries, "it has more backoffs than deliveries")
-	check(len(c.DeadLetters) <= MaxNameBytes, "the name of the topic for dead letters is too long")
+	check(c.DeadLetters == "" || config.CheckName(c.DeadLetters) == nil, "%.300q, for dead letters, is no topic name", c.DeadLetters)
 	check(c.DeadLetters == "" || c.Acks != AckNone, "without acknowledgements there are no dead letters")
 	check(c.MaxOut >= -1, "the most records out are below -1")
 	check(c.MaxWaiting >= 0, "the most waiting takes are negative")

@@ -10,6 +10,9 @@ import (
 // MaxReasonBytes is how much of Settlement.Reason a dead letter gets.
 const MaxReasonBytes = 256
 
+// mostReasons is how many dead letters may wait with a worker's reason. More get ReasonRejected, so that the rows stay small.
+const mostReasons = 16 << 10
+
 // The reasons of dead letters for which no worker has given one.
 const (
 	ReasonRejected  = "rejected"
@@ -85,7 +88,7 @@ func (q *Queue) reject(now time.Time, n *note, reason string) {
 	case q.cfg.DeadLetters == "":
 		q.givenUp++
 		q.finish(now, n)
-	case reason == "":
+	case reason == "" || q.dying.count >= mostReasons:
 		q.condemn(n, ReasonRejected)
 	default:
 		q.condemn(n, strings.Clone(strings.ToValidUTF8(reason[:min(len(reason), MaxReasonBytes)], "")))

@@ -22,7 +22,7 @@ func (q *Queue) Hold(now time.Time) Hold {
 		return HeldDeadLetter
 	case q.Pending() > 0 && q.full():
 		return HeldMaxOut
-	case q.delayed.count > 0:
+	case q.putOff > 0:
 		return HeldDelayed
 	}
 	return HeldEmpty

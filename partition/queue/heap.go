@@ -1,27 +1,70 @@
 package queue
 
 // heap has its least note on top: by offset, or by due time and then offset. Notes know their place in it.
+//
+// Most notes come in order, since they wait equally long. Those stand in a line, where nothing has to be sorted.
 type heap struct {
-	notes []*note
-	byDue bool
+	notes      []*note
+	head, tail *note // of the line
+	count      int
+	byDue      bool
 }
+
+// inLine is note.at for one that stands in the line.
+const inLine = -1
 
 // roomyHeap is the capacity above which an empty heap gives its memory back.
 const roomyHeap = 4096
 
 func (h *heap) top() *note {
-	if len(h.notes) == 0 {
-		return nil
+	if len(h.notes) == 0 || h.head != nil && h.less(h.head, h.notes[0]) {
+		return h.head
 	}
 	return h.notes[0]
 }
 
 func (h *heap) push(n *note) {
+	h.count++
+	if late := h.tail; late != nil && h.less(n, late) { // one that waits for long must not close the line to all others
+		h.leaveLine(late)
+		h.sortIn(late)
+	}
+	if h.tail != nil && h.less(n, h.tail) {
+		h.sortIn(n)
+		return
+	}
+	if n.at, n.prev = inLine, h.tail; h.tail == nil {
+		h.head = n
+	} else {
+		h.tail.next = n
+	}
+	h.tail = n
+}
+
+func (h *heap) sortIn(n *note) {
 	h.notes = append(h.notes, n)
 	h.place(n, len(h.notes)-1)
 }
 
+func (h *heap) leaveLine(n *note) {
+	if n.prev == nil {
+		h.head = n.next
+	} else {
+		n.prev.next = n.next
+	}
+	if n.next == nil {
+		h.tail = n.prev
+	} else {
+		n.next.prev = n.prev
+	}
+	n.prev, n.next = nil, nil
+}
+
 func (h *heap) remove(n *note) {
+	if h.count--; n.at == inLine {
+		h.leaveLine(n)
+		return
+	}
 	end := len(h.notes) - 1
 	last := h.notes[end]
 	h.notes[end] = nil

@@ -26,7 +26,8 @@ const (
 	Unsent                 // nobody got it: deliver it again at once, and do not count this time
 )
 
-// Settlement is the outcome of one record. One of a record that is done, or that the stream does not have, changes nothing.
+// Settlement is the outcome of one record. One of a record that is done, or that the stream does not have, changes nothing,
+// but that an Ack under AckUpTo still counts for the earlier ones.
 type Settlement struct {
 	Offset  record.Offset
 	Outcome Outcome

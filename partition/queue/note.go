@@ -26,9 +26,23 @@ type note struct {
 	sequence   uint64 // of its newest delivery; 0 if this life has made none
 	words      string // the holder, or why it is dying
 	page       *page
+	prev, next *note // in the line of its heap
 	at         int32 // in its heap
 	count      int32 // deliveries
 	state      stage
+}
+
+// mostSpare bounds the notes that wait to be used again, which spares a busy queue the garbage collector.
+const mostSpare = 1024
+
+func (q *Queue) newNote(offset record.Offset) (n *note) {
+	if last := len(q.spare) - 1; last >= 0 {
+		n, q.spare = q.spare[last], q.spare[:last]
+	} else {
+		n = new(note)
+	}
+	n.offset, n.before = offset, q.delivered.Sequence
+	return n
 }
 
 func (q *Queue) find(offset record.Offset) *note {
@@ -89,25 +103,43 @@ func (q *Queue) loosen(n *note) {
 	if h := q.heapOf(n); h != nil {
 		h.remove(n)
 	}
+	if n.state == waiting {
+		q.putOff--
+	}
 	n.state = loose
 }
 
-// schedule gives a note its next stage, and has its row written.
-func (q *Queue) schedule(n *note, s stage, due int64) {
-	q.loosen(n)
-	if n.state, n.due = s, due; s != held && s != dying {
+// stage undoes loosen.
+func (q *Queue) stage(n *note, s stage) {
+	if n.state = s; s != held && s != dying {
 		n.words = ""
 	}
 	if h := q.heapOf(n); h != nil {
 		h.push(n)
 	}
+	if s == waiting {
+		q.putOff++
+	}
+}
+
+// schedule gives a note its next stage, and has its row written.
+func (q *Queue) schedule(n *note, s stage, due int64) {
+	q.loosen(n)
+	n.due = due
+	q.stage(n, s)
 	q.book.touch(n.page.id)
 }
 
-// finish makes a record done.
+// finish makes a record done. Its note is not to be used any more.
 func (q *Queue) finish(now time.Time, n *note) {
 	q.forget(now, n)
 	q.tellDone(n.offset)
+	if q.plain.count == 0 {
+		q.spare = nil
+	} else if len(q.spare) < mostSpare {
+		*n = note{}
+		q.spare = append(q.spare, n)
+	}
 }
 
 func (q *Queue) tellDone(offset record.Offset) {

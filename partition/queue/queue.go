@@ -58,7 +58,9 @@ type Queue struct {
 	timers                      heap   // notes that wait for a time
 	again, first                heap   // notes that are ready, and were or were not delivered before
 	out, redelivered, unsent    int    // notes that were delivered, more than once, and never
-	stuckUntil                  time.Time
+	putOff                      int    // notes in the stage waiting
+	spare                       []*note
+	stuckUntil                  time.Time // of the delayed record at the cursor, for which there is no room
 
 	letters   letters
 	retaining bool

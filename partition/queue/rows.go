@@ -144,9 +144,7 @@ func (q *Queue) assemble() error {
 			}
 			last, offsets = n.offset, append(offsets, n.offset)
 			q.tally(n, 1)
-			if h := q.heapOf(n); h != nil {
-				h.push(n)
-			}
+			q.stage(n, n.state)
 		}
 	}
 	slices.Sort(offsets)

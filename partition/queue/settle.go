@@ -140,7 +140,7 @@ func (q *Queue) undo(s *Settlement) {
 		if newest && q.delivered.Sequence > 0 {
 			q.delivered.Sequence--
 		}
-		n = &note{offset: s.Offset, before: q.delivered.Sequence}
+		n = q.newNote(s.Offset)
 		q.enter(&q.plain, n)
 		q.floor.Next = min(q.floor.Next, n.offset)
 	default:

@@ -127,7 +127,7 @@ func (q *Queue) pass(e Entry) {
 // putAside passes a record without delivering it.
 func (q *Queue) putAside(e Entry) {
 	q.pass(e)
-	n := &note{offset: e.Offset, before: q.delivered.Sequence}
+	n := q.newNote(e.Offset)
 	if e.NotBefore.IsZero() {
 		q.enter(&q.plain, n)
 		q.schedule(n, ready, 0)

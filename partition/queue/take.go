@@ -28,7 +28,7 @@ func (q *Queue) Take(now time.Time, ask Ask) (deliveries []Delivery, tooLarge bo
 			return deliveries, true
 		}
 		if deliveries == nil {
-			deliveries = make([]Delivery, 0, min(int64(ask.Records), q.Pending()+int64(len(q.again.notes)), 1024))
+			deliveries = make([]Delivery, 0, min(int64(ask.Records), q.Pending()+int64(q.again.count), 1024))
 		}
 		deliveries = append(deliveries, q.deliver(now, e, n, ask.Holder))
 	}
@@ -51,8 +51,7 @@ func (q *Queue) Tick(now time.Time) {
 		}
 		// The row stays as it is: its time tells the next life the same.
 		q.loosen(n)
-		n.state, n.words = ready, ""
-		q.heapOf(n).push(n)
+		q.stage(n, ready)
 	}
 }
 
@@ -67,7 +66,7 @@ func (q *Queue) NextTick(now time.Time) (next time.Time) {
 			next = t
 		}
 	}
-	consider(q.Pending() > 0 || len(q.again.notes) > 0, q.cfg.PausedUntil)
+	consider(q.Pending() > 0 || q.again.count > 0, q.cfg.PausedUntil)
 	consider(q.dying.count > 0 && !q.letters.underWay, q.letters.retryAt)
 	consider(q.fresh > 0, q.stuckUntil)
 	return next
@@ -119,7 +118,7 @@ func (q *Queue) deliver(now time.Time, e Entry, n *note, holder string) Delivery
 	if n == nil {
 		q.pass(e)
 		if q.cfg.Acks != AckNone {
-			n = &note{offset: e.Offset, before: q.delivered.Sequence}
+			n = q.newNote(e.Offset)
 			q.enter(&q.plain, n)
 		}
 	}

@@ -13,6 +13,7 @@ type Effects struct {
 	Load    bool // fence older lives and read the rows
 	Save    *Save
 	Fetch   *Fetch
+	Recall  bool // end the wait of the fetch that is under way
 	Appends []Append
 	Trim    record.Offset // delete the records before it; 0: none
 	Buries  []Bury
@@ -30,8 +31,8 @@ type Reply struct {
 }
 
 // Save asks for rows to be stored, all or none. A nil Value deletes its row. It may have no rows, and then only proves that no
-// newer life has begun. Sequence rises with each save of a life, from 1, and stays for a repeat: a save that arrives behind one
-// with a higher number must change nothing.
+// newer life has begun. Sequence rises with each save of a life, from 1: a save that arrives behind one with a higher number must
+// change nothing.
 type Save struct {
 	Sequence uint64
 	Rows     []state.StateRow // read-only

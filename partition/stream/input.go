@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -12,13 +13,14 @@ import (
 type Settings struct {
 	Stream        *config.Stream // nil: the topic has none
 	Prefix        string         // what keys leave out of subjects: Stream.Prefix, or the topic's name and a dot
-	MaxAge        time.Duration  // retention.ms where cleanup.policy has "delete"; 0: none
-	Compacted     bool           // cleanup.policy has "compact"
-	MaxBatchBytes int            // max.message.bytes
+	Limits        index.Limits
+	MaxBatchBytes int // max.message.bytes
 }
 
 // View is where the log stands at its leader.
 type View struct {
+	Leads      bool // the replica is ready in the term of this life; else the rest says nothing
+	Open       bool // a transaction is open at LastStable
 	LogStart   record.Offset
 	LastStable record.Offset
 	End        record.Offset // of the log, with what is not committed yet
@@ -57,7 +59,7 @@ type Loaded struct {
 	Err  error
 }
 
-// Saved answers Effects.Save. After fault.FencedLeaderEpoch the life is over; after any other error the save is repeated.
+// Saved answers Effects.Save. After fault.FencedLeaderEpoch the life is over; after any other error the next save has its rows too.
 type Saved struct{ Err error }
 
 // Fetched answers Effects.Fetch with whole batches below the last stable offset, ascending, the first of which may begin before
@@ -68,8 +70,7 @@ type Fetched struct {
 	Err     error
 }
 
-// Appended answers an Append. Base is the offset of its first record. Beside fault.ConditionFailed it is where the log ends
-// instead, or -1.
+// Appended answers an Append. Base is the offset of its first record. A fault.ConditionFailed has a record.EndsAt inside.
 type Appended struct {
 	Token uint64
 	Base  record.Offset

@@ -102,7 +102,7 @@ const (
 // Found answers Find, ascending.
 type Found struct {
 	Offsets []record.Offset
-	More    int64 // that would have come without the limit
+	More    int64 // that would have come without the limit; FindNext counts them only where Limit is given
 }
 
 // Purge removes the records that pass a filter. It is answered with Removed when that is durable. Error:

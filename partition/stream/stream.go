@@ -3,27 +3,225 @@ package stream
 import (
 	"time"
 
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Config is what one life of a stream begins with.
 type Config struct {
 	Name     string // for errors: "orders/0"
+	Topic    record.TopicID
 	Settings Settings
-	Cache    func() (state.StateDB, error)
+	Cache    func(wipe bool) (index.Cache, error) // as index.Options.Open; a Step calls it
 }
 
-// Core is one life of a stream.
-type Core struct{ name string }
+// Core is one life of a stream. One goroutine at a time uses it.
+type Core struct {
+	name     string
+	topic    record.TopicID
+	cache    func(wipe bool) (index.Cache, error)
+	settings Settings
 
-// New makes a core.
-func New(cfg Config) *Core { return &Core{cfg.Name} }
+	now     time.Time
+	out     Effects
+	stopped error
+	timers  timers
 
-// Step takes what has happened and says what must happen.
-func (c *Core) Step(time.Time, ...Input) Effects {
-	return Effects{Stop: fault.New(fault.UnsupportedVersion, "%s is not served as a stream", c.name)}
+	view        View      // the furthest that anybody has seen
+	stableSince time.Time // since when an open transaction has kept view.LastStable where it is
+
+	index   *index.Index // nil until the rows are loaded
+	serving bool         // the index is built, and the queues are restored
+	follower
+	retention
+
+	waiters []*waiter // requests but Publish, in the order of their arrival
+	pub     publisher
+	saver   saver
+	trimmer trimmer
+
+	queues    map[string]*slot
+	names     []string // of the queues, ascending
+	all, live routes   // to all queues, and to those that are not dormant
+	touched   []*slot  // to tend
+	drowsy    []*slot  // to make dormant
+	transient int
+	weight    int // of all queues
+	lastMade  time.Time
+
+	takers     map[ReqID]*taker
+	burials    map[uint64]burial
+	lastBurial uint64
 }
 
-// Close gives the cache up.
-func (c *Core) Close() {}
+// New makes a core. Its first Step asks for the rows.
+func New(cfg Config) *Core {
+	return &Core{
+		name: cfg.Name, topic: cfg.Topic, cache: cfg.Cache, settings: cfg.Settings,
+		queues: map[string]*slot{}, takers: map[ReqID]*taker{}, burials: map[uint64]burial{},
+		pub: publisher{ids: map[string]idPlace{}},
+	}
+}
+
+// Step takes what has happened, in its order, and says what must happen. It reads no clock, and does no I/O but through the
+// index's cache. After Effects.Stop it does nothing.
+func (c *Core) Step(now time.Time, inputs ...Input) Effects {
+	if c.stopped != nil {
+		return Effects{Stop: c.stopped}
+	}
+	c.now, c.out = now, Effects{}
+	for _, in := range inputs {
+		c.accept(in)
+	}
+	if c.stopped == nil {
+		c.advance()
+	}
+	if c.index != nil && c.index.Err() != nil { // what it has said in this Step may be wrong
+		c.stopped = fault.New(fault.LeaderNotAvailable, "the index of %s is made again: %w", c.name, c.index.Err())
+		c.out = Effects{Counts: Counts{Queues: c.out.Counts.Queues}}
+	} else if c.stopped != nil {
+		c.refuseAll()
+	}
+	out := c.out
+	out.Stop, c.out = c.stopped, Effects{}
+	return out
+}
+
+// Close closes the cache, and may block on the disk. The core is not used afterwards.
+func (c *Core) Close() {
+	if c.index != nil {
+		_ = c.index.Close() // a cache that is damaged is wiped by the next life
+	}
+}
+
+func (c *Core) accept(in Input) {
+	switch in := in.(type) {
+	case Request:
+		c.onRequest(in)
+	case Cancel:
+		c.onCancel(in.Req)
+	case Missing:
+		c.onMissing(in.Offsets)
+	case Configure:
+		c.onConfigure(in.Settings)
+	case Loaded:
+		c.onLoaded(in)
+	case Saved:
+		c.onSaved(in.Err)
+	case Fetched:
+		c.onFetched(in)
+	case Appended:
+		c.onAppended(in)
+	case Trimmed:
+		c.onTrimmed(in.Err)
+	case Buried:
+		c.onBuried(in)
+	}
+}
+
+// advance does all that can be done now.
+func (c *Core) advance() {
+	c.timers.ring(c.now)
+	c.load()
+	c.follow()
+	if c.stopped != nil {
+		return
+	}
+	c.serve()
+	c.publish()
+	if c.serving {
+		c.save()
+		c.trim()
+	}
+	if c.sweeping && c.serving {
+		c.wakeAt(c.now)
+	}
+	c.wakeAt(c.timers.next())
+	c.out.Idle = c.idle()
+}
+
+func (c *Core) idle() bool {
+	busy := len(c.timers) + len(c.waiters) + len(c.takers) + len(c.burials) + len(c.pub.line) + len(c.pub.flights) + c.transient
+	return busy == 0 && c.ready() && !c.settings.Stream.Tended() && c.saved() && !c.trimmer.busy()
+}
+
+// ready reports whether the index is the stream as it stands at the index's end.
+func (c *Core) ready() bool { return c.serving && !c.sweeping }
+
+func (c *Core) onConfigure(s Settings) {
+	old := c.settings
+	c.settings = s
+	switch {
+	case c.index == nil:
+	case s.Prefix != old.Prefix:
+		c.reindex()
+	case c.serving:
+		c.index.SetLimits(s.Limits)
+		if c.rules().Retention != rulesOf(old).Retention {
+			c.beginRetention()
+		}
+	}
+}
+
+// see takes note of where the log stands.
+func (c *Core) see(v View) {
+	if !v.Leads {
+		return
+	}
+	if v.LastStable > c.view.LastStable || v.LastStable == c.view.LastStable && v.Open && !c.view.Open {
+		c.view.LastStable, c.view.Open, c.stableSince = v.LastStable, v.Open, c.now
+	}
+	c.view.LogStart, c.view.End = max(c.view.LogStart, v.LogStart), max(c.view.End, v.End)
+}
+
+// behindTransaction reports whether the index has come to an open transaction.
+func (c *Core) behindTransaction() bool {
+	return c.serving && c.view.Open && c.index.End() >= c.view.LastStable
+}
+
+// noRules are those of a topic that has no config.Stream.
+var noRules config.Stream
+
+func rulesOf(s Settings) *config.Stream {
+	if s.Stream == nil {
+		return &noRules
+	}
+	return s.Stream
+}
+
+func (c *Core) rules() *config.Stream { return rulesOf(c.settings) }
+
+func (c *Core) reply(req ReqID, answer any) {
+	c.out.Replies = append(c.out.Replies, Reply{req, answer})
+}
+
+func (c *Core) wakeAt(t time.Time) { c.out.Wake = earlier(c.out.Wake, t) }
+
+// due reports whether a time has come, and else asks for a Tick then.
+func (c *Core) due(t time.Time) bool {
+	if t.After(c.now) {
+		c.wakeAt(t)
+		return false
+	}
+	return true
+}
+
+// lastMoment is when to answer a request at the latest, so that its sender hears why and not only that time is up.
+func (c *Core) lastMoment(deadline time.Time) time.Time {
+	if deadline.IsZero() {
+		return deadline
+	}
+	return deadline.Add(-min(max(deadline.Sub(c.now), 0)/10, 100*time.Millisecond))
+}
+
+func (c *Core) stop(err error) {
+	if c.stopped == nil {
+		c.stopped = err
+	}
+}
+
+func (c *Core) deposed() error {
+	return fault.New(fault.NotLeader, "%s is not led here any more", c.name).WithHint("try again")
+}

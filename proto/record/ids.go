@@ -61,3 +61,9 @@ func (t TopicID) IsZero() bool { return t == TopicID{} }
 
 // String returns "topic-id/partition".
 func (tp TopicPartition) String() string { return fmt.Sprintf("%s/%d", tp.Topic, tp.Partition) }
+
+// EndsAt is the cause inside a fault.ConditionFailed of an append: where the log ends instead, with all appends that came before.
+type EndsAt Offset
+
+// Error says it in words.
+func (e EndsAt) Error() string { return fmt.Sprintf("ends at offset %d", int64(e)) }

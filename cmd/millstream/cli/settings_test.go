@@ -93,3 +93,22 @@ func TestSettingsRefused(t *testing.T) {
 	commandLine(t, "", nil, "server", "check-config", "--data", "d").must(t, 0)
 	commandLine(t, "", nil, "server", "check-config", "--config", "/no/such/file").must(t, 3)
 }
+
+// Goal: the NATS door may stay closed only where nobody has named its address, not even the usual one. Method: the configuration
+// that each origin gives; nothing listens.
+func TestNATSDoorIsOptionalByDefault(t *testing.T) {
+	for from, want := range map[string]bool{defaultLayer: true, "option --nats-listen": false, "file f": false} {
+		var all []origin
+		for _, k := range settings {
+			switch k.key {
+			case "data":
+				all = append(all, origin{k, "d", from})
+			case natsKey:
+				all = append(all, origin{k, k.value, from})
+			}
+		}
+		if c, err := typed(all); err != nil || c.member.NATSOptional != want || c.member.NATS != defaultNATS {
+			t.Errorf("%s: %+v, %v", from, c, err)
+		}
+	}
+}

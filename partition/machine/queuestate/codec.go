@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -165,10 +164,4 @@ func checkVersion(what string, b []byte, leastBytes int) error {
 func corrupt(what string) error {
 	return fault.New(fault.CorruptRecord, "state of queues: %s is cut short or malformed", what).
 		WithHint("restore the partition from another replica or a copy")
-}
-
-func must(cond bool, format string, args ...any) {
-	if !cond {
-		panic("state of queues: " + fmt.Sprintf(format, args...))
-	}
 }

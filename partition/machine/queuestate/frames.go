@@ -41,7 +41,7 @@ type Life struct {
 }
 
 // dropped is the life that fences a deleted stream, behind all others.
-var dropped = Life{Term: math.MaxInt32, Count: math.MaxUint64}
+var dropped = Life{Term: math.MaxInt32, Count: math.MaxInt64}
 
 // Next returns the life to open in a term, where l is what Last has answered.
 func (l Life) Next(term record.Epoch) Life { return Life{Term: term, Count: l.Count + 1} }
@@ -60,7 +60,8 @@ func OpenFrame(s Stream, life Life, nowMs int64) []byte {
 
 // SaveFrame returns what stores rows, all or none; a nil Value deletes, and of two with one key the later counts. Without
 // rows it proves that the life is not fenced. number rises with each save of a life, from 1. To repeat a save, make its frame
-// again, with the same number and rows. Error: fault.RecordTooLarge beyond the limits of a key, a value or a save.
+// again with the same number and rows, or put its rows into the next. Error: fault.RecordTooLarge beyond the limits of a
+// key, a value or a save.
 //
 // The append is refused with fault.FencedLeaderEpoch where the life is over, with fault.OutOfOrderSequence behind a save with
 // a higher number, and with fault.PolicyViolation where it makes the stream or the partition larger than its limit.

@@ -73,7 +73,7 @@ func (m *Machine) Admit(t state.EntryType, payload []byte) error {
 }
 
 func (m *Machine) admitOpen(id Stream, h head) error {
-	if last := m.last(id); h.Life.compare(last.Life) <= 0 {
+	if last := m.last(id); h.Life.compare(last.Life) <= 0 || h.Term == dropped.Term {
 		return fenced(id, h.Life, last.Life)
 	}
 	growth := m.admitted[id].growth

@@ -261,7 +261,7 @@ func (x *Index) write() error {
 	for _, base := range dead {
 		rows = append(rows, state.StateRow{Key: blockKey(base)})
 	}
-	for ; m.low < min(m.end, x.blocks[0].base) && len(rows) < maxDeletes; m.low += blockOffsets { // of earlier lives
+	for ; m.low < min(m.end, x.first-x.first%blockOffsets) && len(rows) < maxDeletes; m.low += blockOffsets { // of earlier lives
 		rows = append(rows, state.StateRow{Key: blockKey(m.low)})
 	}
 	if m.low >= m.end {

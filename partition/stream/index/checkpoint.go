@@ -101,6 +101,9 @@ func (x *Index) restore(rows []state.StateRow) error {
 		x.end = max(o.Start, min(h.keep, o.End))
 		x.first, x.limits, x.lastMs, x.lastID = x.end, h.limits, h.lastMs, h.lastID
 		x.limits.MaxAge, x.limits.DuplicateWindow = o.Limits.MaxAge, o.Limits.DuplicateWindow
+		if o.Start > h.through {
+			x.lastID = "" // later records were there
+		}
 	}
 	// What a chunk says from T on is of a checkpoint that was not written to its end, or of records that the log has lost.
 	for n, value := range c.chunks {

@@ -168,6 +168,9 @@ func (x *Index) Advance(to record.Offset) {
 func (x *Index) Trim(start record.Offset) {
 	x.removeBefore(start)
 	x.Advance(start)
+	if len(x.shelf.dead) > 0 && x.shelf.cache != nil {
+		_ = x.write() // only to give room back: the next block tries again, and minds the error
+	}
 }
 
 // Keep is the offset up to which the log start may be moved: no record before it is in the stream, or has a message id that

@@ -99,7 +99,7 @@ func (cs *consumers) info(r *request, st *streamView, d *queue.Description) *js.
 
 // bound reports whether a push consumer has a subscriber on any member.
 func (cs *consumers) bound(c *consumer) bool {
-	anywhere, _ := cs.s.sender.Listening(c.DeliverSubject)
+	anywhere, _ := cs.s.sender.Subscribed(c.DeliverSubject, c.DeliverGroup)
 	return anywhere
 }
 

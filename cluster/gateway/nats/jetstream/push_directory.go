@@ -161,9 +161,10 @@ func (cs *consumers) tell(key consumerKey, inquire bool) {
 	}
 }
 
-// subscribed reports whether a client of this member waits for what a push consumer delivers.
+// subscribed reports whether a client of this member waits for what a push consumer delivers. As in JetStream, one who
+// only looks on, with a wildcard or outside of the group, does not count: it would use the messages up.
 func (cs *consumers) subscribed(e *pushed) bool {
-	_, here := cs.s.sender.Listening(e.subject)
+	_, here := cs.s.sender.Subscribed(e.subject, e.group)
 	return here
 }
 

@@ -119,6 +119,22 @@ func (r *Router) Listening(subject string) (anywhere, here bool) {
 	return anywhere, here
 }
 
+// Subscribed implements Sender.
+func (r *Router) Subscribed(subject, queue string) (anywhere, here bool) {
+	r.audiences(subject, func(a *audience) bool {
+		if a.filter != subject {
+			return false
+		}
+		if queue == "" {
+			anywhere, here = true, a.here > 0
+		} else if g := a.queues[queue]; g != nil {
+			anywhere, here = true, len(g.here) > 0
+		}
+		return true
+	})
+	return anywhere, here
+}
+
 // Crowded implements Sender. Of a connection at another member it knows only what waits for that member.
 func (r *Router) Crowded(subject string, room func()) bool {
 	return r.audiences(subject, func(a *audience) bool {

@@ -48,7 +48,9 @@ type Sender interface {
 	Send(out []Outgoing) (unheard []int)
 	// Listening reports whether somebody listens to a subject; here, whether a client of this member does.
 	Listening(subject string) (anywhere, here bool)
-	// Watch calls changed whenever Listening may say something else of the subject, until stop. changed must not block.
+	// Subscribed is Listening for those who have named the subject itself, without wildcards; with a queue, in that group.
+	Subscribed(subject, queue string) (anywhere, here bool)
+	// Watch calls changed whenever these two may say something else of the subject, until stop. changed must not block.
 	Watch(subject string, changed func()) (stop func())
 	// Crowded reports whether much waits already for a connection that listens to the subject. If so, it calls room once,
 	// when that has been written or the connection is gone. room must not block.

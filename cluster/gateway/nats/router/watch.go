@@ -37,7 +37,7 @@ func (r *Router) Watch(subject string, changed func()) (stop func()) {
 	}
 }
 
-// tellWatches is called, with the lock, when a filter has its first listener or has lost its last, here or elsewhere.
+// tellWatches is called, with the lock, when a group has its first listener or has lost its last, here or elsewhere.
 func (r *Router) tellWatches(filter string) {
 	r.watched.passing(filter, func(all *watches) {
 		for w := range *all {

@@ -5,6 +5,8 @@ kafka:
   advertise: ""
 grpc:
   listen: 127.0.0.1:7070
+nats:
+  listen: 127.0.0.1:4222
 http:
   listen: 127.0.0.1:8080
 join: ""

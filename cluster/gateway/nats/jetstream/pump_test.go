@@ -1,0 +1,216 @@
+package jetstream
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// pumpWorld is all around the pump of the consumer "c" of "orders": a queue whose records the test hands out, and one client.
+type pumpWorld struct {
+	Port
+	*testing.T
+	service *Service
+	session router.Session
+
+	mu      sync.Mutex
+	config  queue.Config
+	failure error
+	calls   int
+	take    func(broker.Taken, error) // of the one that waits
+	unsent  []record.Offset
+	got     []string // payloads and first lines of statuses
+	deaf    bool
+	room    func() // not nil: the client is crowded
+}
+
+func inPumpWorld(t *testing.T, c queue.Config, test func(w *pumpWorld)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &pumpWorld{T: t, config: c.WithDefaults()}
+		w.service = New(w, w, Options{})
+		defer w.service.Close()
+		w.session = w.service.Open(w)
+		test(w)
+	})
+}
+
+// with changes or reads the world when all is at rest, and lets it come to rest again.
+func (w *pumpWorld) with(f func()) {
+	synctest.Wait()
+	w.mu.Lock()
+	f()
+	w.mu.Unlock()
+	synctest.Wait()
+}
+
+func (w *pumpWorld) pull(body string) {
+	w.session.Publish(&nats.Message{Subject: []byte(nextPrefix + "orders.c"), Reply: []byte("inbox"), Payload: []byte(body)})
+}
+
+// answer ends the Take that waits. The caller holds mu.
+func (w *pumpWorld) answer(err error, offsets ...record.Offset) {
+	var taken broker.Taken
+	for _, o := range offsets {
+		taken.Records = append(taken.Records, record.Record{Offset: o, Value: []byte{'0' + byte(o)}})
+		taken.Deliveries = append(taken.Deliveries, queue.Delivery{Offset: o, Count: 1})
+	}
+	if done := w.take; done != nil {
+		w.take = nil
+		done(taken, err)
+	}
+}
+
+func (w *pumpWorld) expect(after time.Duration, want ...string) {
+	w.Helper()
+	<-time.After(after)
+	var got []string
+	if w.with(func() { got, w.got = w.got, nil }); !slices.Equal(got, want) {
+		w.Fatalf("the client got %q, want %q", got, want)
+	}
+}
+
+func (w *pumpWorld) MetadataVersion() uint64          { return 1 }
+func (w *pumpWorld) Topics(caller.Who) []broker.Topic { return []broker.Topic{ordersTopic()} }
+
+func (w *pumpWorld) ListQueues(_ caller.Who, _ time.Time, done func([]stream.Listed, error)) {
+	done(nil, nil)
+}
+
+func (w *pumpWorld) DescribeQueues(_ broker.At, _ stream.DescribeQueues, done func(stream.Queues, error)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.calls++
+	done(stream.Queues{Queues: []queue.Description{{Name: "c", Config: w.config}}}, w.failure)
+}
+
+func (w *pumpWorld) Take(_ broker.At, t stream.Take, done func(broker.Taken, error)) (cancel func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.calls++; w.take != nil {
+		w.Error("two takes are in flight")
+	}
+	if w.take = done; t.Wait == 0 || w.failure != nil {
+		w.answer(w.failure)
+	}
+	call := w.calls
+	cancel = func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.calls == call {
+			w.answer(nil)
+		}
+	}
+	time.AfterFunc(t.Wait, cancel)
+	return cancel
+}
+
+func (w *pumpWorld) Settle(_ broker.At, s stream.Settle, done func(stream.Done, error)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, one := range s.Settlements {
+		if one.Outcome == queue.Unsent {
+			w.unsent = append(w.unsent, one.Offset)
+		}
+	}
+	done(stream.Done{}, nil)
+}
+
+func (w *pumpWorld) Send(out []router.Outgoing) (unheard []int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i, o := range out {
+		if status, _, _ := bytes.Cut(bytes.TrimPrefix(o.Header, []byte("NATS/1.0 ")), []byte("\r")); w.deaf {
+			unheard = append(unheard, i)
+		} else {
+			w.got = append(w.got, string(status)+string(o.Payload))
+		}
+	}
+	return unheard
+}
+
+func (w *pumpWorld) Crowded(_ string, room func()) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.room != nil {
+		w.room = room
+	}
+	return w.room != nil
+}
+
+func (*pumpWorld) Listening(string) (anywhere, here bool)       { return true, true }
+func (*pumpWorld) Subscribed(_, _ string) (anywhere, here bool) { return false, false }
+func (*pumpWorld) Watch(string, func()) (stop func())           { return func() {} }
+func (*pumpWorld) Announce([]byte)                              {}
+func (*pumpWorld) Hear(func([]byte))                            {}
+func (*pumpWorld) Who() caller.Who                              { return caller.Local("test") }
+func (*pumpWorld) Gone() <-chan struct{}                        { return nil }
+
+// Goal: a pull outlasts a change of the leader, and is sent back when none comes. Method: calls fail for a second, then for good.
+func TestPumpWaitsForALeader(t *testing.T) {
+	inPumpWorld(t, queue.Config{}, func(w *pumpWorld) {
+		w.pull("2")
+		lose := func() { w.failure = fault.NotLeader; w.answer(w.failure) }
+		w.with(lose)
+		w.expect(time.Second)
+		w.with(func() { w.failure = nil })
+		w.expect(time.Minute)
+		w.with(func() { w.answer(nil, 0) })
+		w.with(lose)
+		w.expect(leaderPatience-time.Millisecond, "0")
+		w.expect(lastRetry, "409 Leadership Change")
+	})
+}
+
+// Goal: waiting costs next to nothing, and nothing when the pull is over. Method: calls and pumps are counted over hours.
+func TestPumpDoesNotPoll(t *testing.T) {
+	inPumpWorld(t, queue.Config{}, func(w *pumpWorld) {
+		w.pull(`{"expires":3600000000000}`)
+		w.expect(3*time.Hour, "408 Request Timeout")
+		if most := 2 + int(time.Hour/takeWait); w.calls > most || w.service.consumers.running(consumerKey{"orders", "c"}) != nil {
+			w.Errorf("%d calls, at most %d; or the pump is still there", w.calls, most)
+		}
+	})
+}
+
+// Goal: what nobody has got is given back. Method: the client leaves before the router has told of it.
+func TestPumpGivesBack(t *testing.T) {
+	inPumpWorld(t, queue.Config{}, func(w *pumpWorld) {
+		w.pull("5")
+		w.with(func() { w.deaf = true; w.answer(nil, 3, 4) })
+		if !slices.Equal(w.unsent, []record.Offset{3, 4}) || w.take != nil || w.service.consumers.pulls.Load() != 0 {
+			w.Errorf("%v were given back, or the pull still waits", w.unsent)
+		}
+	})
+}
+
+// Goal: nothing is taken for a client that does not read, and its consumer does not count as inactive. Method: the connection is
+// crowded after the first message, for longer than the consumer may be idle.
+func TestPumpMindsTheCrowd(t *testing.T) {
+	inPumpWorld(t, queue.Config{Idle: 3 * time.Second}, func(w *pumpWorld) {
+		w.pull("5")
+		w.with(func() { w.room, w.calls = func() {}, 0; w.answer(nil, 0) })
+		w.expect(10*time.Second, "0")
+		w.with(func() {
+			if w.take != nil || w.calls != 10 {
+				w.Errorf("%d calls while the client is crowded, or a take waits", w.calls)
+			}
+			w.room()
+			w.room = nil
+		})
+		w.with(func() { w.answer(nil, 1) })
+		w.service.Close()
+		w.expect(0, "1", "409 Server Shutdown")
+	})
+}

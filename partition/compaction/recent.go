@@ -1,0 +1,101 @@
+package compaction
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// recentBytes is what a list of offsets takes besides them, also while the list of all lists grows.
+const recentBytes = 48
+
+// Leave has the pass leave the newest n records of each key, tombstones among them, instead of one. It comes before the first
+// Add. With more than 1, a key takes 8 bytes for each, so that fewer keys fit, and the driver has to ask TurnBack.
+func (b *Builder) Leave(n int) {
+	if n > 1 {
+		b.leave, b.keys = n, newKeyMap(max(1, b.keys.most*BytesPerKey/(BytesPerKey+recentBytes+8*n)))
+	}
+}
+
+// TurnBack ends the reading of dirty entries, and reports whether the clean ones have to be given to Recall: some of the newest
+// records of a key that was written to may lie there.
+func (b *Builder) TurnBack() bool {
+	return b.cleaned > 0 && slices.ContainsFunc(b.recent, func(r []record.Offset) bool { return len(r) < b.leave })
+}
+
+// Recall goes over a clean entry, once at most; others are passed by. To leave one out is safe: more records stay then. Error:
+// fault.CorruptRecord for a payload that is no row of batches.
+func (b *Builder) Recall(e state.Entry) error {
+	if e.Type != state.EntryRecords || e.Through() > b.cleaned {
+		return nil
+	}
+	for rest := e.Payload(); len(rest) > 0; {
+		var batch record.Batch
+		var err error
+		if batch, rest, err = record.Next(rest); err != nil {
+			return fmt.Errorf("entry %d: %w", e.Index, err)
+		}
+		if batch.Control() || !b.read(batch) {
+			continue
+		}
+		for _, k := range b.batch {
+			if list, known := b.keys.newest(k.hash); known {
+				b.recent[list] = among(b.recent[list], k.offset, b.leave)
+			}
+		}
+	}
+	return nil
+}
+
+// put notes a record of a dirty entry, and returns false where there is no room for its key.
+func (b *Builder) put(k keyAt) bool {
+	beyond := !b.added // the first entry of a pass must fit: else no pass would ever come further
+	if b.leave <= 1 {
+		return b.keys.put(k.hash, k.offset, beyond)
+	}
+	list, known := b.keys.newest(k.hash) // until Plan, the map has places in recent instead of offsets
+	if !known {
+		if list = record.Offset(len(b.recent)); !b.keys.put(k.hash, list, beyond) {
+			return false
+		}
+		b.recent = append(b.recent, nil)
+	}
+	b.recent[list] = among(b.recent[list], k.offset, b.leave)
+	return true
+}
+
+// among puts an offset into an ascending list of the n highest, which never has room for more.
+func among(list []record.Offset, o record.Offset, n int) []record.Offset {
+	at, there := slices.BinarySearch(list, o)
+	switch {
+	case there || at == 0 && len(list) == n:
+		return list
+	case len(list) == n:
+		copy(list, list[1:at])
+		list[at-1] = o
+		return list
+	case len(list) == cap(list):
+		list = append(make([]record.Offset, 0, min(max(1, 2*len(list)), n)), list...)
+	}
+	return slices.Insert(list, at, o)
+}
+
+// settleRecent leaves in the map, for each key, the offset below which its records go.
+func (b *Builder) settleRecent() {
+	if b.leave <= 1 {
+		return
+	}
+	for i := range b.keys.slots {
+		s := &b.keys.slots[i]
+		if s.behind == 0 {
+			continue
+		}
+		list := b.recent[s.behind-1]
+		s.behind = 1 // none is below offset 0
+		if len(list) == b.leave {
+			s.behind = list[0] + 1
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package stream
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/stream/index"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// What one Step adds to the index, at most.
+const (
+	fetchBytes   = 1 << 20
+	blocksAtOnce = 16 // from the cache
+)
+
+// follower is how the index gets the log.
+type follower struct {
+	loading bool
+	goal    record.Offset // the index is built when it has come here
+
+	fetching   bool
+	fetchFrom  record.Offset
+	fetchSince time.Time
+	again      retry // of the load, then of the fetch
+	trouble    error // of their last try
+}
+
+func (c *Core) load() {
+	if c.index == nil && !c.loading && c.due(c.again.at) {
+		c.loading, c.out.Load = true, true
+	}
+}
+
+func (c *Core) onLoaded(in Loaded) {
+	c.loading, c.trouble = false, in.Err
+	switch {
+	case !in.View.Leads || fault.CodeOf(in.Err) == fault.FencedLeaderEpoch:
+		c.stop(c.deposed())
+	case in.Err != nil:
+		c.again.failed(c.now)
+	default:
+		c.again = retry{}
+		c.see(in.View)
+		if err := c.saver.sort(in.Rows); err != nil {
+			c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))
+			return
+		}
+		c.beginIndex()
+	}
+}
+
+func (c *Core) beginIndex() {
+	x, err := index.New(index.Options{
+		Topic: c.topic, Prefix: c.settings.Prefix, Limits: c.settings.Limits, Start: c.view.LogStart, End: c.view.LastStable, Open: c.cache,
+	}, rowsOf(c.saver.index))
+	if err != nil {
+		c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))
+	}
+	c.index, c.goal = x, c.view.LastStable
+}
+
+// reindex begins the index anew, since all records have other subjects now. The queues rest meanwhile.
+func (c *Core) reindex() {
+	if c.serving {
+		c.tend()
+		for _, name := range c.names {
+			for s := c.queues[name]; len(s.takers) > 0; {
+				c.giveUp(s.takers[0])
+			}
+		}
+		c.gatherIndex()
+	}
+	if c.index.Err() != nil {
+		return // the life ends with this Step
+	}
+	c.Close()
+	c.serving, c.out.Recall = false, c.fetching
+	c.beginIndex()
+}
+
+// follow brings the index up to date with what is known, and asks for more.
+func (c *Core) follow() {
+	if c.index == nil {
+		return
+	}
+	c.index.Trim(c.view.LogStart)
+	for n := 0; !c.serving && !c.fetching && c.index.End() < c.goal && c.index.Load(c.now); n++ {
+		if n == blocksAtOnce {
+			c.wakeAt(c.now)
+			return
+		}
+	}
+	if !c.serving && c.index.End() >= c.goal {
+		c.open()
+	}
+	if c.serving {
+		c.expire()
+		c.pub.indexed(c.index.End())
+	}
+	if !c.fetching && c.due(c.again.at) {
+		c.fetching, c.fetchFrom, c.fetchSince = true, c.index.End(), c.now
+		c.out.Fetch = &Fetch{From: c.fetchFrom, MaxBytes: fetchBytes}
+	}
+}
+
+// open ends the building of the index.
+func (c *Core) open() {
+	c.index.SetLimits(c.settings.Limits)
+	c.index.Expire(c.now)
+	for _, name := range c.names { // after reindex
+		s := c.queues[name]
+		if !s.dormant {
+			s.q.Resync(c.now)
+		}
+		c.touch(s)
+	}
+	if err := c.restoreQueues(); err != nil {
+		c.stop(err)
+		return
+	}
+	c.index.Observe(observer{c})
+	c.serving = true
+	c.beginRetention()
+}
+
+// expire removes what is too old. Whoever asks finds that done, so only a stream that gives space back needs a timer for it.
+func (c *Core) expire() {
+	c.index.Expire(c.now)
+	held := c.settings.Stream != nil && c.index.Keep() < c.index.First() // by message ids
+	if at, ok := c.index.NextExpiry(); ok && (held || c.settings.Stream.Tended()) {
+		if soonest := c.now.Add(trimEvery); at.Before(soonest) {
+			at = soonest
+		}
+		c.wakeAt(at)
+	}
+}
+
+func (c *Core) onFetched(in Fetched) {
+	c.fetching = false
+	c.see(in.View)
+	if c.index == nil || c.fetchFrom > c.index.End() { // for the index before reindex
+		return
+	}
+	before := c.index.End()
+	if c.trouble = in.Err; in.Err == nil {
+		c.trouble = c.add(in.Batches)
+	}
+	c.dropUnwanted()
+	switch waited := c.now.Sub(c.fetchSince) >= lastPause; {
+	case c.index.End() > c.fetchFrom && (c.trouble == nil || c.index.End() > before), c.view.LogStart > c.fetchFrom, waited:
+		c.again = retry{}
+	default:
+		c.again.failed(c.now)
+	}
+}
+
+func (c *Core) add(batches [][]byte) error {
+	var reader record.Reader
+	var r record.Record
+	for _, rest := range batches {
+		for len(rest) > 0 {
+			b, behind, err := record.Next(rest)
+			if err != nil {
+				return err
+			}
+			if rest = behind; !b.Control() && b.Count() > 0 {
+				if err = reader.Open(b, 0); err == nil {
+					for reader.Next(&r) {
+						c.index.Add(c.now, &r)
+					}
+					err = reader.Err()
+				}
+			}
+			if err != nil {
+				return fmt.Errorf("read the batch at offset %d: %w", b.BaseOffset(), err)
+			}
+			c.index.Advance(b.LastOffset() + 1)
+		}
+	}
+	return nil
+}
+
+func (c *Core) onMissing(offsets []record.Offset) {
+	for _, o := range offsets {
+		if c.serving {
+			c.index.Remove(o)
+		}
+	}
+}
+
+// notYet tells how far the stream has come, to a request that cannot wait any longer.
+func (c *Core) notYet() error {
+	doing, hint := "is loading its queues", "it goes on with that: try again in a moment"
+	switch {
+	case c.index == nil:
+	case c.serving && c.sweeping:
+		doing = fmt.Sprintf("is removing the records that no queue needs, and is at offset %d of %d", c.swept, c.index.End())
+	default:
+		doing = fmt.Sprintf("is reading its log, and is at offset %d of %d", c.index.End(), c.view.LastStable)
+	}
+	if c.trouble != nil {
+		doing, hint = fmt.Sprintf("%s; the last try has failed (%v)", doing, c.trouble), "try again, and look at `millstream cluster health`"
+	}
+	return fault.New(fault.RequestTimedOut, "the stream of %s %s", c.name, doing).WithHint("%s", hint)
+}

@@ -1,0 +1,8 @@
+package stream
+
+// must panics where an invariant of the stream is broken: going on would give wrong answers.
+func must(cond bool, what string) {
+	if !cond {
+		panic("stream: " + what)
+	}
+}

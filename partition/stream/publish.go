@@ -1,0 +1,303 @@
+package stream
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Limits of publishes.
+const (
+	maxLineBytes = 256 << 20 // of those that are not answered
+	maxFlights   = 64        // appends under way
+	batchBytes   = 256 << 10 // who wants one record reads its whole batch
+	maxUnreadIDs = 1 << 20   // message ids that are appended and not in the index, which an open transaction holds up
+
+	// maxHold is how long a proposal that waits for other writers may hold up the publishes behind it.
+	maxHold = time.Second
+)
+
+// publisher is the line of publishes, and the appends that they are in.
+type publisher struct {
+	line    []*publishing // with proposals to decide, in the order of their arrival
+	bytes   int
+	flights []*flight // under way, the oldest first
+	token   uint64
+
+	end record.Offset // the log reaches at least so far, or will
+
+	// An append without an answer, of this life or an earlier one, may have stored message ids. The answer to any later one
+	// tells below which offset.
+	told   bool
+	toldAt record.Offset
+	doubt  uint64 // answers up to this token tell nothing
+
+	ids       map[string]idPlace // of flights, until the index has them
+	unread    []*flight          // committed ones that have ids
+	lostSince time.Time          // since when other doors have always written first
+}
+
+// publishing is one Publish.
+type publishing struct {
+	req       ReqID
+	view      View
+	proposals []Proposal
+	receipts  []Receipt
+	bytes     int
+	next      int // the first proposal that is not decided
+	open      int // receipts that are not final
+	abandoned bool
+	timer     timer
+}
+
+// flight is one append, and the receipts that hold if it is committed.
+type flight struct {
+	token   uint64
+	guarded bool // it was decided on a log that ends at base, and is refused by any other
+	records int
+	base    record.Offset
+	landed  bool
+	riders  []rider
+	ids     []string
+}
+
+// rider is a proposal that waits for a flight. place is that of its record in the flight, or of its first copy; else -1.
+type rider struct {
+	of    *publishing
+	i     int
+	place int
+}
+
+// idPlace is where a record with a message id is.
+type idPlace struct {
+	flight *flight
+	place  int
+	timeMs int64
+}
+
+func (c *Core) onPublish(r Request, body Publish) {
+	p := &publishing{
+		req: r.Req, view: r.View, proposals: body.Records, receipts: make([]Receipt, len(body.Records)),
+		open: len(body.Records),
+	}
+	for i := range body.Records {
+		p.bytes += record.RecordSize(&body.Records[i].Record)
+	}
+	switch {
+	case p.open == 0:
+		c.reply(r.Req, Published{})
+	case c.pub.bytes > maxLineBytes:
+		c.reply(r.Req, fault.New(fault.ThrottlingQuotaExceeded, "%d bytes wait to be published to %s already", c.pub.bytes, c.name).
+			WithHint("slow down and try again"))
+	default:
+		c.pub.bytes += p.bytes
+		c.pub.line = append(c.pub.line, p)
+		p.timer.ring = func() { c.abandon(p, c.whyHeld()) }
+		c.timers.set(&p.timer, c.lastMoment(r.Deadline))
+	}
+}
+
+// publish decides what can be decided, and appends it.
+//
+// Invariant: a guarded flight is alone. Behind one that is refused, another could find the end that it expects by chance, made
+// of another door's records; and one without a guard would overtake it.
+func (c *Core) publish() {
+	for len(c.pub.line) > 0 && len(c.pub.flights) < maxFlights && (len(c.pub.flights) == 0 || !c.pub.flights[0].guarded) {
+		d := draft{flight: &flight{}}
+		c.fill(&d)
+		if d.records > 0 {
+			c.send(&d)
+		} else if !c.makeWay() {
+			return
+		}
+	}
+}
+
+// fill decides proposals in their order, until one has to wait for the next draft.
+func (c *Core) fill(d *draft) {
+	for len(c.pub.line) > 0 {
+		p := c.pub.line[0]
+		for ; p.next < len(p.proposals); p.next++ {
+			if !c.decide(d, p) {
+				return
+			}
+		}
+		c.pub.line[0] = nil
+		c.pub.line = c.pub.line[1:]
+	}
+}
+
+func (c *Core) send(d *draft) {
+	c.pub.token++
+	d.token = c.pub.token
+	c.pub.flights = append(c.pub.flights, d.flight)
+	a := Append{Token: d.token, Frame: d.batch.Frame()}
+	if d.guarded {
+		end := d.base
+		a.ExpectEnd = &end
+	}
+	c.out.Appends = append(c.out.Appends, a)
+}
+
+// makeWay gives the first publish up, where an open transaction has held it for long and others wait behind it.
+func (c *Core) makeWay() bool {
+	if len(c.pub.line) < 2 || len(c.pub.flights) > 0 || !c.behindTransaction() {
+		return false
+	}
+	if !c.due(c.stableSince.Add(maxHold)) {
+		return false
+	}
+	c.abandon(c.pub.line[0], c.whyHeld())
+	return true
+}
+
+// whyHeld is the error of proposals that could not be decided.
+func (c *Core) whyHeld() error {
+	switch {
+	case !c.ready() || c.trouble != nil:
+		return c.notYet()
+	case c.behindTransaction():
+		return fault.New(fault.RequestTimedOut, "the publish depends on records of %s behind offset %d, where a transaction is open",
+			c.name, c.view.LastStable).WithHint("nothing was appended: try again when the transaction has ended")
+	case !c.pub.lostSince.IsZero():
+		return fault.New(fault.RequestTimedOut, "others wrote to %s each time between the check of the publish and its append", c.name).
+			WithHint("nothing was appended: try again, or keep publishes with conditions in a stream of their own")
+	}
+	return fault.New(fault.RequestTimedOut, "the publish has waited too long behind others to %s", c.name).
+		WithHint("nothing was appended: slow down and try again")
+}
+
+// abandon fails the proposals that are not decided. fill takes the publishing out of the line.
+func (c *Core) abandon(p *publishing, err error) {
+	for p.abandoned = true; p.next < len(p.proposals); p.next++ {
+		p.receipts[p.next] = Receipt{Verdict: Failed, Err: err}
+		c.conclude(p, p.next)
+	}
+}
+
+// conclude makes a receipt final.
+func (c *Core) conclude(p *publishing, i int) {
+	switch p.receipts[i].Verdict {
+	case Stored:
+		c.out.Counts.Stored++
+	case Duplicate:
+		c.out.Counts.Duplicates++
+	default:
+		c.out.Counts.Refused++
+	}
+	if p.open--; p.open == 0 {
+		c.pub.bytes -= p.bytes
+		c.timers.stop(&p.timer)
+		c.reply(p.req, Published{Receipts: p.receipts})
+	}
+}
+
+func (c *Core) onAppended(in Appended) {
+	i := slices.IndexFunc(c.pub.flights, func(f *flight) bool { return f.token == in.Token })
+	must(i >= 0, "an answer to an append that is not under way")
+	f := c.pub.flights[i]
+	c.pub.flights = slices.Delete(c.pub.flights, i, i+1)
+	switch code := fault.CodeOf(in.Err); code {
+	case fault.None:
+		c.land(f, in.Base)
+	case fault.ConditionFailed:
+		c.decideAgain(f, in.Err)
+	default:
+		c.crash(f, in.Err)
+		if code == fault.NotLeader || code == fault.FencedLeaderEpoch {
+			c.stop(in.Err)
+		}
+	}
+}
+
+// land answers those who waited for a flight that is committed.
+func (c *Core) land(f *flight, base record.Offset) {
+	f.base, f.landed, c.pub.lostSince = base, true, time.Time{}
+	c.pub.learn(f, base, base+record.Offset(f.records))
+	for _, r := range f.riders {
+		if r.place >= 0 {
+			r.of.receipts[r.i].Sequence = sequence(base + record.Offset(r.place))
+		}
+		c.conclude(r.of, r.i)
+	}
+	if f.riders = nil; len(f.ids) > 0 {
+		c.pub.unread = append(c.pub.unread, f)
+	}
+}
+
+// learn takes what the answer to a flight tells: all earlier appends lie below before, and the log reaches to end.
+func (p *publisher) learn(f *flight, before, end record.Offset) {
+	p.end = max(p.end, end)
+	if !p.told && f.token > p.doubt {
+		p.told, p.toldAt = true, before
+	}
+}
+
+// decideAgain puts the proposals of a flight that another door has got ahead of back into the line.
+func (c *Core) decideAgain(f *flight, err error) {
+	c.out.Counts.Retried++
+	c.pub.forget(f)
+	if end := record.EndsAt(0); errors.As(err, &end) {
+		c.pub.learn(f, record.Offset(end), record.Offset(end))
+	}
+	c.pub.end = max(c.pub.end, f.base+1)
+	var back []*publishing
+	for _, r := range f.riders {
+		switch p := r.of; {
+		case p.abandoned:
+			p.receipts[r.i] = Receipt{Verdict: Failed, Err: c.whyHeld()}
+			c.conclude(p, r.i)
+		case len(back) == 0 || back[len(back)-1] != p:
+			back, p.next = append(back, p), r.i
+		}
+	}
+	if len(back) > 0 && len(c.pub.line) > 0 && c.pub.line[0] == back[len(back)-1] {
+		back = back[:len(back)-1]
+	}
+	c.pub.line = append(back, c.pub.line...)
+	if c.pub.lostSince.IsZero() {
+		c.pub.lostSince = c.now
+	} else if c.now.Sub(c.pub.lostSince) > maxHold && len(c.pub.line) > 1 {
+		c.abandon(c.pub.line[0], c.whyHeld())
+	}
+}
+
+// crash fails those who waited for a flight that was refused, or of which nobody knows.
+func (c *Core) crash(f *flight, err error) {
+	c.pub.forget(f)
+	if len(f.ids) > 0 && !refusedForSure(err) {
+		c.pub.told, c.pub.doubt = false, max(c.pub.doubt, f.token)
+	}
+	for _, r := range f.riders {
+		r.of.receipts[r.i] = Receipt{Verdict: Failed, Err: err}
+		c.conclude(r.of, r.i)
+	}
+}
+
+func refusedForSure(err error) bool {
+	code := fault.CodeOf(err)
+	return code.Family() == fault.FamilyCaller || code == fault.RecordTooLarge || code == fault.ThrottlingQuotaExceeded
+}
+
+// forget takes the message ids of a flight out.
+func (p *publisher) forget(f *flight) {
+	for _, id := range f.ids {
+		if p.ids[id].flight == f {
+			delete(p.ids, id)
+		}
+	}
+}
+
+// indexed forgets the message ids below an offset, which the index has.
+func (p *publisher) indexed(end record.Offset) {
+	for len(p.unread) > 0 && p.unread[0].base+record.Offset(p.unread[0].records) <= end {
+		p.forget(p.unread[0])
+		p.unread[0] = nil
+		p.unread = p.unread[1:]
+	}
+}
+
+func sequence(o record.Offset) uint64 { return uint64(o) + 1 }

@@ -1,0 +1,208 @@
+package stream
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// maxWeight bounds the settings of all queues, so that their rows leave room for what is out: some 20,000 of NATS clients.
+const maxWeight = 24 << 20
+
+// weightOf is about the bytes that a queue takes while nothing is out.
+func weightOf(name string, cfg queue.Config) int {
+	n := 400 + 3*len(name) + 2*len(cfg.Client) + 8*len(cfg.Backoff)
+	for _, filter := range cfg.Filters {
+		n += len(filter)
+	}
+	return n
+}
+
+// maxDescribed bounds a page of Queues.
+const maxDescribed = 1024
+
+func (c *Core) putQueue(req ReqID, p PutQueue) error {
+	if err := queue.CheckName(p.Name); err != nil {
+		return err
+	}
+	if err := p.Config.Validate(); err != nil {
+		return err
+	}
+	s, unknown := c.use(p.Name)
+	switch {
+	case s == nil && p.Mode == Update:
+		return unknown
+	case s != nil && (p.Mode == Ensure || s.q.Config().Equal(p.Config)):
+		c.replyOf(s, req, Put{Queue: c.describeQueue(s, 0)})
+		return nil
+	case s != nil && p.Mode == Create:
+		return fault.New(fault.QueueAlreadyExists, "%s has a queue %q with other settings", c.name, p.Name).
+			WithHint("update it, or choose another name")
+	case s != nil:
+		if err := s.q.Config().CheckUpdate(p.Config); err != nil {
+			return err
+		}
+	}
+	if objection, why := c.object(s, p.Name, p.Config); objection != NoObjection {
+		c.reply(req, Put{Objection: objection, Why: why})
+		return nil
+	}
+	if s == nil {
+		begin, err := c.beginOf(p.Config)
+		if err != nil {
+			return err
+		}
+		s = c.makeQueue(p.Name, p.Config, begin)
+	} else {
+		c.updateQueue(s, p.Config)
+	}
+	s.used, s.unlisted, s.version = c.now, !p.Config.Transient, c.versionOf(s)
+	c.replyOf(s, req, Put{Queue: c.describeQueue(s, 0)})
+	return nil
+}
+
+// object says why the stream takes no such settings for a queue, nil for a new one.
+func (c *Core) object(s *slot, name string, cfg queue.Config) (Objection, string) {
+	limit, others, weight := c.rules().MaxQueues, len(c.names), c.weight+weightOf(name, cfg)
+	if s != nil {
+		others, weight = others-1, weight-weightOf(name, s.q.Config())
+	}
+	switch {
+	case weight > maxWeight:
+		return TooManyQueues, fmt.Sprintf("%s has %d queues, whose settings take all the room that it has for them", c.name, others)
+	case s == nil && limit > 0 && others >= limit:
+		return TooManyQueues, fmt.Sprintf("%s has %d queues, and may have %d", c.name, others, limit)
+	case c.rules().Retention != config.RetainWork:
+		return NoObjection, ""
+	case cfg.Acks != queue.AckEach:
+		return WorkNeedsAcks, "the records of a work queue are acknowledged one by one"
+	case cfg.Start != queue.StartFirst:
+		return WorkNeedsAll, "a work queue is taken from its first record on"
+	case others > 0 && len(cfg.Filters) == 0:
+		return WorkNeedsFilters, "a work queue with several queues needs a filter for each"
+	}
+	for _, name := range c.names {
+		if other := c.queues[name]; other != s && overlap(filtersOf(other), cfg.Filters) {
+			return WorkOverlaps, fmt.Sprintf("queue %q of the work queue gets some of the same subjects", name)
+		}
+	}
+	return NoObjection, ""
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(x string) bool {
+		return slices.ContainsFunc(b, func(y string) bool { return nats.Overlap(x, y) })
+	})
+}
+
+func (c *Core) makeQueue(name string, cfg queue.Config, begin queue.Begin) *slot {
+	// The time of its making tells it from an earlier queue of the name, also within one Step.
+	if c.lastMade = c.lastMade.Add(time.Nanosecond); c.lastMade.Before(c.now) {
+		c.lastMade = c.now
+	}
+	return c.enter(name, queue.New(c.lastMade, cfg, c.source(cfg), begin))
+}
+
+func (c *Core) updateQueue(s *slot, cfg queue.Config) {
+	if !slices.Equal(s.q.Config().Filters, cfg.Filters) {
+		c.loseInterest(s)
+	}
+	c.all.remove(s)
+	c.live.remove(s)
+	c.weight += weightOf(s.name, cfg) - weightOf(s.name, s.q.Config())
+	s.q.Update(c.now, cfg, c.source(cfg))
+	c.all.add(s)
+	c.live.add(s)
+}
+
+// versionOf depends on nothing but the settings and the time of the making, so it is the same in the next life.
+func (c *Core) versionOf(s *slot) uint64 {
+	d, h := s.q.Describe(c.now, 0), fnv.New64a()
+	paused := d.Config.PausedUntil.UnixMilli()
+	d.Config.StartTime, d.Config.PausedUntil = time.Time{}, time.Time{}
+	_, _ = fmt.Fprint(h, d.Created.UnixNano(), paused, d.Config) // a hash takes all
+	return max(h.Sum64(), 1)
+}
+
+func (c *Core) deleteQueue(req ReqID, name string) error {
+	s, err := c.use(name)
+	if err != nil {
+		return err
+	}
+	c.drop(s)
+	c.replyOf(s, req, Done{})
+	return nil
+}
+
+func (c *Core) pauseQueue(req ReqID, p PauseQueue) error {
+	s, err := c.use(p.Name)
+	if err != nil {
+		return err
+	}
+	s.q.Pause(p.Until)
+	s.used, s.version = c.now, c.versionOf(s)
+	c.replyOf(s, req, c.describeQueue(s, 0))
+	return nil
+}
+
+func (c *Core) resetQueue(req ReqID, r ResetQueue) error {
+	s, err := c.use(r.Name)
+	if err != nil {
+		return err
+	}
+	from := c.firstNeeded(s)
+	if err := s.q.Reset(r.To); err != nil {
+		return err
+	}
+	c.sweepFrom(from)
+	c.replyOf(s, req, c.describeQueue(s, 0))
+	return nil
+}
+
+func (c *Core) describeQueues(req ReqID, q DescribeQueues) error {
+	names, total := []string{q.Name}, 1
+	if q.Name == "" {
+		names, total = c.names[min(max(q.Skip, 0), len(c.names)):], len(c.names)
+		if q.Limit <= 0 || q.Limit > maxDescribed {
+			q.Limit = maxDescribed
+		}
+		names = names[:min(len(names), q.Limit)]
+	}
+	answer := Queues{Total: total}
+	for _, name := range names {
+		s, err := c.use(name)
+		if err != nil {
+			return err
+		}
+		answer.Queues = append(answer.Queues, c.describeQueue(s, q.Oldest))
+	}
+	c.reply(req, answer)
+	return nil
+}
+
+func (c *Core) describeQueue(s *slot, oldest int) queue.Description {
+	c.serveTakers(s)
+	d := s.q.Describe(c.now, oldest)
+	d.Name, d.Waiting, d.Hold = s.name, len(s.takers), c.holdOf(d.Hold)
+	d.Bound = slices.ContainsFunc(s.takers, func(k *taker) bool { return k.Push })
+	return d
+}
+
+// replyOf answers when what was done to a queue is durable.
+func (c *Core) replyOf(s *slot, req ReqID, answer any) {
+	if s.q.Config().Transient {
+		c.reply(req, answer)
+	} else {
+		c.replySaved(req, answer)
+	}
+}
+
+func (c *Core) unknownQueue(name string) error {
+	return fault.New(fault.UnknownQueue, "%s has no queue %.300q", c.name, name).WithHint("make it first, or list the queues")
+}

@@ -1,0 +1,81 @@
+package stream
+
+import (
+	"slices"
+	"strings"
+)
+
+// routes finds the queues whose filters a subject passes, at a cost that does not depend on the others. It is a tree of tokens.
+type routes struct {
+	next map[string]*routes
+	here []*slot // whose filter ends here
+}
+
+// filtersOf has a filter for a queue without one.
+func filtersOf(s *slot) []string {
+	if filters := s.q.Config().Filters; len(filters) > 0 {
+		return filters
+	}
+	return []string{">"}
+}
+
+func (r *routes) add(s *slot) {
+	for _, filter := range filtersOf(s) {
+		at := r
+		for token := range strings.SplitSeq(filter, ".") {
+			if at.next == nil {
+				at.next = map[string]*routes{}
+			}
+			if at.next[token] == nil {
+				at.next[token] = &routes{}
+			}
+			at = at.next[token]
+		}
+		at.here = append(at.here, s)
+	}
+}
+
+func (r *routes) remove(s *slot) {
+	for _, filter := range filtersOf(s) {
+		r.removeAt(filter, s)
+	}
+}
+
+func (r *routes) removeAt(filter string, s *slot) {
+	token, rest, more := strings.Cut(filter, ".")
+	at := r.next[token]
+	if more {
+		at.removeAt(rest, s)
+	} else {
+		i := slices.Index(at.here, s)
+		at.here = slices.Delete(at.here, i, i+1)
+	}
+	if len(at.here)+len(at.next) == 0 {
+		delete(r.next, token)
+	}
+}
+
+// visit calls f with each queue that gets a subject, until it returns false, and reports whether it never did. The filters of
+// one queue do not overlap, so none comes twice.
+func (r *routes) visit(subject string, f func(*slot) bool) bool {
+	if len(r.next) == 0 {
+		return true
+	}
+	token, rest, more := strings.Cut(subject, ".")
+	for i, at := range [...]*routes{r.next[">"], r.next["*"], r.next[token]} {
+		switch {
+		case at == nil:
+		case more && i > 0:
+			if !at.visit(rest, f) {
+				return false
+			}
+		default:
+			for _, s := range at.here {
+				if !f(s) {
+					return false
+				}
+			}
+		}
+	}
+	return true
+}

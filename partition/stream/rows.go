@@ -1,0 +1,186 @@
+package stream
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// The first bytes of the keys of rows.
+const (
+	keyIndex = 'i' // then the index's own key
+	keyName  = 'n' // then the name of a durable queue; the value is nameVersion and Config.Client, for lists
+	keyQueue = 'q' // then a name, a zero byte, and the queue's own key
+)
+
+const nameVersion = 1
+
+// How long changes gather for which nobody waits. The first leaves the save half of the 100 ms that Settle promises.
+const (
+	queuesGather = 50 * time.Millisecond
+	indexGathers = time.Second
+)
+
+// saver has one save under way at a time, with all that has changed.
+type saver struct {
+	index  map[string][]byte           // all rows of the index
+	loaded map[string][]state.StateRow // those of each queue, until it is restored
+
+	rows    map[string][]byte // that are gathered, or of a save that failed; nil deletes
+	queues  []*slot           // that have changes
+	waiting []Reply           // for the next save
+	purged  bool              // by a client, since the last save began
+	at      time.Time         // when the next one begins at the latest
+
+	sequence uint64
+	flying   *saving
+	again    retry
+}
+
+// saving is a save that is under way.
+type saving struct {
+	rows    map[string][]byte
+	waiting []Reply
+	purged  bool
+	keep    record.Offset
+}
+
+// sort takes the loaded rows apart. Error: fault.UnsupportedVersion.
+func (s *saver) sort(rows []state.StateRow) error {
+	s.index, s.loaded, s.rows = map[string][]byte{}, map[string][]state.StateRow{}, map[string][]byte{}
+	for _, row := range rows {
+		name, key, named := bytes.Cut(row.Key, []byte{0})
+		switch {
+		case bytes.HasPrefix(row.Key, []byte{keyName}):
+		case bytes.HasPrefix(row.Key, []byte{keyIndex}):
+			s.index[string(row.Key[1:])] = row.Value
+		case named && len(name) > 1 && name[0] == keyQueue:
+			s.loaded[string(name[1:])] = append(s.loaded[string(name[1:])], state.StateRow{Key: key, Value: row.Value})
+		default:
+			return fault.New(fault.UnsupportedVersion, "this build does not know the row %.40q", row.Key).
+				WithHint("run the newer build that wrote it")
+		}
+	}
+	return nil
+}
+
+func rowsOf(m map[string][]byte) []state.StateRow {
+	rows := make([]state.StateRow, 0, len(m))
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		rows = append(rows, state.StateRow{Key: []byte(key), Value: m[key]})
+	}
+	return rows
+}
+
+func (c *Core) restoreQueues() error {
+	for _, name := range slices.Sorted(maps.Keys(c.saver.loaded)) {
+		q, err := queue.Restore(c.now, c.saver.loaded[name], c.source)
+		if err != nil {
+			return fmt.Errorf("restore queue %q of %s: %w", name, c.name, err)
+		}
+		q.Cut(c.now, c.view.End)
+		s := c.enter(name, q)
+		s.version = c.versionOf(s)
+	}
+	c.saver.loaded = nil
+	return nil
+}
+
+// replySaved answers behind a save that begins from now on. Even one without rows proves that no other life has begun.
+func (c *Core) replySaved(req ReqID, answer any) {
+	c.saver.waiting = append(c.saver.waiting, Reply{req, answer})
+}
+
+func (s *saver) putQueue(name string, rows []state.StateRow) {
+	for _, row := range rows {
+		s.rows[string(keyQueue)+name+"\x00"+string(row.Key)] = row.Value
+	}
+}
+
+func (c *Core) erase(s *slot) {
+	c.saver.putQueue(s.name, s.q.Erase())
+	c.saver.rows[string(keyName)+s.name] = nil
+}
+
+func (c *Core) gatherIndex() {
+	if !c.index.Unsaved() {
+		return
+	}
+	for _, row := range c.index.Changes() {
+		c.saver.rows[string(keyIndex)+string(row.Key)] = row.Value
+		if c.saver.index[string(row.Key)] = row.Value; row.Value == nil {
+			delete(c.saver.index, string(row.Key))
+		}
+	}
+}
+
+func (c *Core) gatherQueues() {
+	for _, s := range c.saver.queues {
+		if s.gone {
+			continue
+		}
+		if s.unlisted {
+			c.saver.rows[string(keyName)+s.name] = append([]byte{nameVersion}, s.q.Config().Client...)
+		}
+		c.saver.putQueue(s.name, s.q.Changes())
+		s.unsaved, s.unlisted = false, false
+	}
+	c.saver.queues = nil
+}
+
+// saved reports whether the rows have all that cannot be derived.
+func (c *Core) saved() bool { return c.saver.flying == nil && c.saver.at.IsZero() }
+
+// save begins one when it is time.
+func (c *Core) save() {
+	s := &c.saver
+	switch {
+	case len(s.waiting) > 0 || s.purged:
+		s.at = c.now
+	case len(s.queues)+len(s.rows) > 0:
+		s.at = earlier(s.at, c.now.Add(queuesGather))
+	case c.index.Unsaved():
+		s.at = earlier(s.at, c.now.Add(indexGathers))
+	}
+	if s.flying != nil || s.at.IsZero() || !c.due(s.at) || !c.due(s.again.at) {
+		return
+	}
+	c.gatherQueues()
+	c.gatherIndex()
+	s.sequence++
+	s.flying = &saving{rows: s.rows, waiting: s.waiting, purged: s.purged, keep: c.index.Keep()}
+	c.out.Save = &Save{Sequence: s.sequence, Rows: rowsOf(s.rows)}
+	s.rows, s.waiting, s.purged, s.at = map[string][]byte{}, nil, false, time.Time{}
+}
+
+// onSaved puts the rows of a save that has failed into the next, which is right whether it was stored or not. So the deletion
+// of a queue can also mend one that was refused as too large.
+func (c *Core) onSaved(err error) {
+	s, f := &c.saver, c.saver.flying
+	s.flying = nil
+	switch fault.CodeOf(err) {
+	case fault.None:
+		s.again = retry{}
+		c.out.Replies = append(c.out.Replies, f.waiting...)
+		c.trimmer.saved(f.keep, f.purged)
+		return
+	case fault.FencedLeaderEpoch:
+		c.stop(c.deposed())
+		return
+	case fault.PolicyViolation, fault.RecordTooLarge, fault.DiskFull:
+		for _, r := range f.waiting {
+			c.reply(r.Req, err)
+		}
+		f.waiting = nil
+	}
+	maps.Copy(f.rows, s.rows)
+	s.rows, s.waiting, s.purged, s.at = f.rows, append(f.waiting, s.waiting...), s.purged || f.purged, c.now
+	s.again.failed(c.now)
+}

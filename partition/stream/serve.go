@@ -1,0 +1,115 @@
+package stream
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// maxWaiters bounds the requests that wait for the index or for a save.
+const maxWaiters = 1 << 17
+
+// waiter is a request that waits for the index to have what was stable when it arrived.
+type waiter struct {
+	Request // Body is nil once it is refused
+	arrived time.Time
+	due     time.Time
+	timer   timer
+}
+
+func (c *Core) onRequest(r Request) {
+	c.see(r.View)
+	p, publishes := r.Body.(Publish)
+	switch waiting := len(c.waiters) + len(c.saver.waiting); {
+	case !r.View.Leads:
+		c.reply(r.Req, c.deposed())
+	case r.Body == nil:
+		c.reply(r.Req, c.unknownRequest(nil))
+	case publishes:
+		c.onPublish(r, p)
+	case waiting >= maxWaiters:
+		c.reply(r.Req, fault.New(fault.ThrottlingQuotaExceeded, "%d requests wait at the stream of %s already", waiting, c.name).
+			WithHint("slow down and try again"))
+	default:
+		w := &waiter{Request: r, arrived: c.now, due: c.lastMoment(r.Deadline)}
+		if _, settles := r.Body.(Settle); settles {
+			w.View.LastStable = 0 // it is about records that were handed out
+		}
+		w.timer.ring = func() { c.refuse(w, c.notYet()) }
+		c.timers.set(&w.timer, w.due)
+		c.waiters = append(c.waiters, w)
+	}
+}
+
+// serve answers requests in their order, as far as the index has come.
+func (c *Core) serve() {
+	for {
+		if c.serving {
+			c.sweep()
+			c.tend()
+		}
+		for len(c.waiters) > 0 && c.waiters[0].Body == nil {
+			c.waiters[0], c.waiters = nil, c.waiters[1:]
+		}
+		if len(c.waiters) == 0 || !c.ready() || c.waiters[0].View.LastStable > c.index.End() {
+			return
+		}
+		w := c.waiters[0]
+		c.waiters[0], c.waiters = nil, c.waiters[1:]
+		c.timers.stop(&w.timer)
+		if err := c.handle(w); err != nil {
+			c.reply(w.Req, err)
+		}
+	}
+}
+
+// handle answers a request, now or later, or returns why not.
+func (c *Core) handle(w *waiter) error {
+	switch r := w.Body.(type) {
+	case Take:
+		return c.take(w, r)
+	case Settle:
+		return c.settle(w.Req, r)
+	case Describe:
+		return c.describe(w.Req, r)
+	case Find:
+		return c.find(w.Req, r)
+	case Purge:
+		return c.purge(w.Req, r)
+	case Remove:
+		return c.remove(w.Req, r)
+	case PutQueue:
+		return c.putQueue(w.Req, r)
+	case DeleteQueue:
+		return c.deleteQueue(w.Req, r.Name)
+	case PauseQueue:
+		return c.pauseQueue(w.Req, r)
+	case ResetQueue:
+		return c.resetQueue(w.Req, r)
+	case DescribeQueues:
+		return c.describeQueues(w.Req, r)
+	}
+	return c.unknownRequest(w.Body)
+}
+
+func (c *Core) unknownRequest(body any) error {
+	return fault.New(fault.InvalidRequest, "the stream of %s knows no request of type %T", c.name, body)
+}
+
+func (c *Core) refuse(w *waiter, err error) {
+	if w.Body != nil {
+		w.Body = nil
+		c.timers.stop(&w.timer)
+		c.reply(w.Req, err)
+	}
+}
+
+// refuseAll tells those for whom nothing was done why the life ends.
+func (c *Core) refuseAll() {
+	for _, w := range c.waiters {
+		c.refuse(w, c.stopped)
+	}
+	for _, p := range c.pub.line {
+		c.abandon(p, c.stopped)
+	}
+}

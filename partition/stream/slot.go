@@ -1,0 +1,186 @@
+package stream
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// A queue that nobody has looked at for dormantAfter, and that was told of dormantNews records since, is told of no more. It counts
+// again when it is needed. So idle queues do not slow a busy stream down.
+const (
+	dormantAfter = 10 * time.Second
+	dormantNews  = 256
+)
+
+// lettersAtOnce bounds a Bury.
+const lettersAtOnce = 64
+
+// slot is a queue in its stream.
+type slot struct {
+	name    string
+	q       *queue.Queue
+	version uint64
+	takers  []*taker // in their turn
+	timer   timer
+
+	used   time.Time // by a worker: Config.Idle counts from here
+	looked time.Time // by anybody
+	news   int       // records that it was told of since
+
+	dormant  bool // it is not in Core.live
+	touched  bool // it is in Core.touched
+	unsaved  bool // it is in saver.queues
+	unlisted bool // the row of its name is not up to date
+	gone     bool
+}
+
+// burial is a Bury that is under way.
+type burial struct {
+	of      *slot
+	offsets []record.Offset
+}
+
+func (c *Core) enter(name string, q *queue.Queue) *slot {
+	s := &slot{name: name, q: q, used: c.now, looked: c.now}
+	s.timer.ring = func() { c.ring(s) }
+	q.SetRetaining(c.retaining())
+	i, _ := slices.BinarySearch(c.names, name)
+	c.queues[name], c.names = s, slices.Insert(c.names, i, name)
+	c.all.add(s)
+	c.live.add(s)
+	c.weight += weightOf(name, q.Config())
+	if c.out.Counts.Queues++; q.Config().Transient {
+		c.transient++
+	}
+	c.touch(s)
+	return s
+}
+
+// drop deletes a queue, which is not dormant.
+func (c *Core) drop(s *slot) {
+	for len(s.takers) > 0 {
+		c.dismiss(s.takers[0], c.unknownQueue(s.name))
+	}
+	c.loseInterest(s)
+	i, _ := slices.BinarySearch(c.names, s.name)
+	c.names, s.gone = slices.Delete(c.names, i, i+1), true
+	delete(c.queues, s.name)
+	c.timers.stop(&s.timer)
+	c.all.remove(s)
+	c.live.remove(s)
+	c.weight -= weightOf(s.name, s.q.Config())
+	if c.out.Counts.Queues--; s.q.Config().Transient {
+		c.transient--
+	} else {
+		c.erase(s)
+	}
+	c.release(s.q.Done())
+}
+
+// use finds a queue, up to date, and has it tended afterwards.
+func (c *Core) use(name string) (*slot, error) {
+	s := c.queues[name]
+	if s == nil {
+		return nil, c.unknownQueue(name)
+	}
+	c.touch(s)
+	return s, nil
+}
+
+func (c *Core) touch(s *slot) {
+	if s.looked, s.news = c.now, 0; s.dormant {
+		s.dormant = false
+		s.q.Resync(c.now)
+		c.live.add(s)
+	}
+	if !s.touched {
+		s.touched, c.touched = true, append(c.touched, s)
+	}
+}
+
+// told follows the news of a record to a queue.
+func (c *Core) told(s *slot) {
+	if len(s.takers) > 0 || s.q.Dirty() && !s.unsaved {
+		c.touch(s)
+	} else if s.news++; s.news%dormantNews == 0 && c.now.Sub(s.looked) >= dormantAfter {
+		c.drowsy = append(c.drowsy, s)
+	}
+}
+
+func (c *Core) ring(s *slot) {
+	if !c.serving {
+		return // open touches all
+	}
+	c.touch(s)
+	if at := s.idleAt(); !at.IsZero() && !at.After(c.now) {
+		c.drop(s)
+	}
+}
+
+// idleAt is when the queue is deleted, unless somebody uses it; zero: never. A pause does not count.
+func (s *slot) idleAt() time.Time {
+	cfg := s.q.Config()
+	switch {
+	case cfg.Idle == 0 || len(s.takers) > 0:
+		return time.Time{}
+	case cfg.PausedUntil.After(s.used):
+		return cfg.PausedUntil.Add(cfg.Idle)
+	}
+	return s.used.Add(cfg.Idle)
+}
+
+// tend does what follows from the changes of queues. What one is done with may change others.
+func (c *Core) tend() {
+	for i := 0; i < len(c.touched); i++ {
+		s := c.touched[i]
+		if s.gone {
+			continue
+		}
+		s.q.Tick(c.now)
+		c.serveTakers(s)
+		c.bury(s)
+		s.touched = false
+		c.release(s.q.Done())
+		c.timers.set(&s.timer, earlier(s.q.NextTick(c.now), s.idleAt()))
+		if !s.unsaved && (s.unlisted || s.q.Dirty()) {
+			s.unsaved, c.saver.queues = true, append(c.saver.queues, s)
+		}
+	}
+	clear(c.touched)
+	c.touched = c.touched[:0]
+	for _, s := range c.drowsy {
+		if !s.gone && !s.dormant && s.news > 0 {
+			s.dormant = true
+			c.live.remove(s)
+		}
+	}
+	c.drowsy = nil
+}
+
+func (c *Core) bury(s *slot) {
+	due := s.q.DeadLetters(c.now, lettersAtOnce)
+	if len(due) == 0 {
+		return
+	}
+	c.lastBurial++
+	b, under := Bury{Token: c.lastBurial, Queue: s.name, Topic: s.q.Config().DeadLetters}, burial{of: s}
+	for _, l := range due {
+		b.Letters, under.offsets = append(b.Letters, Letter(l)), append(under.offsets, l.Offset)
+	}
+	c.burials[b.Token], c.out.Buries = under, append(c.out.Buries, b)
+}
+
+func (c *Core) onBuried(in Buried) {
+	b := c.burials[in.Token]
+	delete(c.burials, in.Token)
+	if in.Err != nil {
+		b.offsets = nil
+	}
+	if c.out.Counts.DeadLetters += len(b.offsets); !b.of.gone {
+		c.touch(b.of)
+		b.of.q.Copied(c.now, b.offsets, in.Err)
+	}
+}

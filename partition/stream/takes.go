@@ -1,0 +1,148 @@
+package stream
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Limits of one Taken.
+const (
+	maxTakeBytes   = 4 << 20
+	maxTakeRecords = 1 << 14
+)
+
+// taker is a Take that waits.
+type taker struct {
+	Take
+	req   ReqID
+	at    *slot
+	timer timer
+}
+
+func (c *Core) take(w *waiter, t Take) error {
+	s, err := c.use(t.Name)
+	if err != nil {
+		return err
+	}
+	k := &taker{Take: t, req: w.Req, at: s}
+	s.used, s.takers, c.takers[k.req] = c.now, append(s.takers, k), k
+	c.serveTakers(s)
+	switch until := earlier(w.arrived.Add(t.Wait), w.due); {
+	case c.takers[k.req] == nil:
+	case !until.After(c.now):
+		c.giveUp(k)
+	case len(s.takers) > s.q.Config().MaxWaiting:
+		c.dismiss(k, fault.New(fault.ThrottlingQuotaExceeded, "%d takes wait at queue %q already", len(s.takers)-1, s.name).
+			WithHint("let fewer wait, or allow the queue more"))
+	default:
+		k.timer.ring = func() { c.giveUp(k) }
+		c.timers.set(&k.timer, until)
+	}
+	return nil
+}
+
+// serveTakers hands out what there is, in turn. Each gets a share, so that one worker does not take all while others idle.
+func (c *Core) serveTakers(s *slot) {
+	for len(s.takers) > 0 && s.q.Ready(c.now) {
+		k, taken := s.takers[0], Taken{}
+		if k.Records > 0 {
+			share := maxTakeRecords
+			if n := int64(len(s.takers)); n > 1 {
+				share = int(min(max((s.q.Pending()+n-1)/n, 1), maxTakeRecords))
+			}
+			taken.Deliveries, taken.TooLarge = c.handOut(s.q, k.Take, min(k.Records, share))
+		}
+		for _, d := range taken.Deliveries {
+			if c.out.Counts.Delivered++; d.Count > 1 {
+				c.out.Counts.Redelivered++
+			}
+		}
+		taken.Ready = s.q.Ready(c.now)
+		c.answer(k, taken)
+	}
+}
+
+// handOut keeps to the engine's limit of bytes, which is no reason for TooLarge.
+func (c *Core) handOut(q *queue.Queue, t Take, records int) (deliveries []queue.Delivery, tooLarge bool) {
+	ask := queue.Ask{Records: records, Bytes: t.Bytes, Extra: t.Extra, Strict: t.Strict, Holder: t.Holder}
+	if t.Bytes <= 0 || t.Bytes > maxTakeBytes {
+		capped := ask
+		capped.Bytes, capped.Strict = maxTakeBytes, true
+		if deliveries, _ = q.Take(c.now, capped); len(deliveries) > 0 {
+			return deliveries, false
+		}
+		ask.Records = 1
+	}
+	return q.Take(c.now, ask)
+}
+
+// giveUp ends a wait with nothing.
+func (c *Core) giveUp(k *taker) {
+	hold := c.holdOf(k.at.q.Hold(c.now))
+	c.answer(k, Taken{Hold: hold, Ready: hold == queue.NotHeld})
+}
+
+func (c *Core) holdOf(h queue.Hold) queue.Hold {
+	if h == queue.HeldEmpty && c.behindTransaction() {
+		return queue.HeldOpen
+	}
+	return h
+}
+
+func (c *Core) answer(k *taker, t Taken) {
+	t.Delivered, t.AckWait, t.Version = k.at.q.Delivered(), k.at.q.Config().AckWait, k.at.version
+	c.dismiss(k, t)
+}
+
+func (c *Core) dismiss(k *taker, answer any) {
+	s := k.at
+	if i := slices.Index(s.takers, k); i == 0 {
+		s.takers[0], s.takers = nil, s.takers[1:]
+	} else {
+		s.takers = slices.Delete(s.takers, i, i+1)
+	}
+	s.used = c.now
+	delete(c.takers, k.req)
+	c.timers.stop(&k.timer)
+	c.touch(s)
+	c.reply(k.req, answer)
+}
+
+func (c *Core) onCancel(req ReqID) {
+	if k := c.takers[req]; k != nil {
+		c.giveUp(k)
+		return
+	}
+	i, found := slices.BinarySearchFunc(c.waiters, req, func(w *waiter, req ReqID) int { return cmp.Compare(w.Req, req) })
+	if !found {
+		return
+	}
+	if t, ok := c.waiters[i].Body.(Take); ok { // it keeps its turn, so that its answer tells of the queue
+		t.Wait = 0
+		c.waiters[i].Body = t
+		if !c.serving {
+			c.refuse(c.waiters[i], c.notYet())
+		}
+	}
+}
+
+func (c *Core) settle(req ReqID, r Settle) error {
+	s, err := c.use(r.Name)
+	if err != nil {
+		return err
+	}
+	s.used = c.now
+	c.out.Counts.Settled += len(r.Settlements)
+	if err := s.q.Settle(c.now, r.Settlements); err != nil {
+		return err
+	}
+	if r.Durable && (!s.q.Config().Transient || c.retaining()) {
+		c.replySaved(req, Done{})
+	} else {
+		c.reply(req, Done{})
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+package stream
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// trimEvery is the least time between two moves of the log start, but for purges. It is also how long a removed record stays in
+// the log at least, for the reader that it has just been handed to.
+const trimEvery = time.Second
+
+// trimmer moves the log start up behind what the stream has removed.
+type trimmer struct {
+	keep   record.Offset // no life needs the records before it
+	to     record.Offset // of the next trim; 0: none
+	at     time.Time     // and when
+	flying record.Offset
+	done   record.Offset
+	again  retry
+}
+
+func (t *trimmer) busy() bool { return t.to > 0 || t.flying > 0 }
+
+func (t *trimmer) saved(keep record.Offset, purged bool) {
+	if t.keep = keep; purged {
+		t.to, t.at = keep, time.Time{}
+	}
+}
+
+// trim leaves a topic without config.Stream to its own retention, unless a client has purged it.
+func (c *Core) trim() {
+	t := &c.trimmer
+	if c.saved() {
+		t.keep = c.index.Keep()
+	}
+	if t.done = max(t.done, c.view.LogStart); t.to <= t.done {
+		t.to = 0
+	}
+	if t.to == 0 && t.flying == 0 && t.keep > t.done && c.settings.Stream != nil {
+		t.to, t.at = t.keep, c.now.Add(trimEvery)
+	}
+	if t.to > 0 && t.flying == 0 && c.due(t.at) && c.due(t.again.at) {
+		c.out.Trim, t.flying, t.to = t.to, t.to, 0
+	}
+}
+
+func (c *Core) onTrimmed(err error) {
+	t := &c.trimmer
+	if err == nil {
+		t.done, t.again = max(t.done, t.flying), retry{}
+	} else {
+		t.to = max(t.to, t.flying)
+		t.again.failed(c.now)
+	}
+	t.flying = 0
+}
