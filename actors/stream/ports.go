@@ -46,7 +46,7 @@ type Ports struct {
 	// View has all that was acknowledged before the call. Any goroutine calls it.
 	View func() stream.View
 	// Fetch reads committed batches as stream.Fetched describes them, and waits until the deadline for the first. The deadline
-	// alone is no error. After cancel, done still runs. release may be nil.
+	// alone is no error. After cancel, which any goroutine may call, done still runs. release may be nil.
 	Fetch func(f stream.Fetch, deadline time.Time, done func(batches [][]byte, release func(), err error)) (cancel func())
 	// Append appends with acks=all, in the order of the calls, if the leader's term is still the activation's epoch. It owns
 	// the frame. base is that of stream.Appended. fault.NotLeader and fault.FencedLeaderEpoch end the life.

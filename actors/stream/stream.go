@@ -89,7 +89,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case Over:
 		c.Stop(nil)
 	case actors.Stopping:
-		s.end()
+		s.end(c)
 	default:
 		c.Unknown(m)
 	}
@@ -100,7 +100,7 @@ func (s *shell) start(c actors.Context) {
 		c.Stop(nil)
 		return
 	}
-	s.post, s.asked, s.settings = c.Post(), c.Now(), s.p.Settings()
+	s.post, s.asked, s.settings, s.unfetch = c.Post(), c.Now(), s.p.Settings(), func() {}
 	s.askers, s.tickets = map[stream.ReqID]asker{}, map[uint64]stream.ReqID{}
 	s.core = stream.New(stream.Config{Name: s.p.Name, Topic: s.p.Topic, Settings: s.settings, Cache: s.p.Cache})
 	s.take(c, stream.Tick{})
@@ -145,7 +145,7 @@ func (s *shell) run(c actors.Context) {
 	if s.running || len(s.inbox) == 0 {
 		return
 	}
-	core, inputs, now, release := s.core, s.inbox, c.Now(), func() {}
+	core, inputs, now, unfetch, release := s.core, s.inbox, c.Now(), s.unfetch, func() {}
 	if s.fetched {
 		release = s.loan.take()
 	}
@@ -157,6 +157,7 @@ func (s *shell) run(c actors.Context) {
 			release()
 			if crashed { // the life gets no Stopping
 				s.loan.end()
+				unfetch()
 			}
 			if crashed || !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
 				core.Close()
@@ -243,17 +244,15 @@ func (s *shell) rest(c actors.Context) {
 	c.Stop(nil)
 }
 
-// end gives the core up. With a job still running, that closes it.
-func (s *shell) end() {
+// end gives the core up. A job that is still running closes it, else a new one: that may wait for the disk.
+func (s *shell) end(c actors.Context) {
 	if s.core == nil {
 		return
 	}
 	s.count(stream.Counts{Queues: -s.queues})
 	s.loan.end()
-	if s.unfetch != nil {
-		s.unfetch()
-	}
+	s.unfetch()
 	if !s.owner.CompareAndSwap(ownedByJob, leftToJob) {
-		s.core.Close()
+		c.Go(func() any { s.core.Close(); return nil })
 	}
 }

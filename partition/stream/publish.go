@@ -128,6 +128,9 @@ func (c *Core) fill(d *draft) {
 		c.pub.line[0] = nil
 		c.pub.line = c.pub.line[1:]
 	}
+	if d.records == 0 { // those who had lost have their answers
+		c.pub.lostSince = time.Time{}
+	}
 }
 
 func (c *Core) send(d *draft) {

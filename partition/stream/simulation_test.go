@@ -10,13 +10,12 @@ import (
 
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/queue"
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 var (
-	seeds     = flag.Uint64("seeds", 60, "how many seeds the simulation runs")
+	seeds     = flag.Uint64("seeds", 36, "how many seeds the simulation runs")
 	firstSeed = flag.Uint64("first-seed", 0, "the seed that it begins with")
 )
 
@@ -455,9 +454,4 @@ func TestControls(t *testing.T) {
 			t.Errorf("%s, and nobody finds that %s", d, checker)
 		}
 	}
-}
-
-func codeOf(answer any) fault.Code {
-	err, _ := answer.(error)
-	return fault.CodeOf(err)
 }

@@ -37,11 +37,11 @@ type world struct {
 
 	life    *life
 	lossy   bool // answers and requests get lost
+	eager   bool // a fetch gets all there is
 	defect  defect
 	refusal error // of all saves
 
-	appends, saves, steps int
-	counts                Counts
+	appends, saves int
 }
 
 // defect is a fault of the world that a checker must find.
@@ -207,9 +207,6 @@ func (w *world) step(l *life) {
 	inputs := l.inbox
 	l.inbox = nil
 	e := l.Step(w.now, inputs...)
-	w.steps++
-	w.counts.Retried += e.Counts.Retried
-	w.counts.Queues += e.Counts.Queues
 	for _, r := range e.Replies {
 		done := l.asked[r.Req]
 		must(done != nil, fmt.Sprintf("request %d is answered twice", r.Req))
@@ -364,7 +361,7 @@ func (w *world) endTransaction(abort bool) {
 // feed answers the fetch that waits.
 func (w *world) feed() {
 	l := w.life
-	if l.fetch == nil || l.fetch.From >= w.stable() {
+	if l.fetch == nil || l.fetch.From >= w.stable() || w.defect == "fetches hang" {
 		return
 	}
 	from, in := l.fetch.From, Fetched{View: w.viewOf(l), Err: w.maybe(errLost)}
@@ -372,6 +369,9 @@ func (w *world) feed() {
 		in.Err = fault.New(fault.OffsetOutOfRange, "the log starts later")
 	}
 	most := 1 + w.rand.IntN(40)
+	if w.eager {
+		most = len(w.log)
+	}
 	for o := max(w.start, from-1); in.Err == nil && o < w.stable() && len(in.Batches) <= most; o++ {
 		if r := w.log[o]; !r.aborted && !r.compacted && (w.defect != "fetches skip records" || o%7 != 3) {
 			in.Batches = append(in.Batches, w.batchOf(r))

@@ -1,0 +1,238 @@
+package stream
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/queue"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+func put(t *testing.T, w *world, name string, cfg queue.Config) {
+	t.Helper()
+	same(t, "objection", got[Put](t, w, PutQueue{Name: name, Config: cfg}).Why, "")
+}
+
+func described(t *testing.T, w *world, name string) queue.Description {
+	t.Helper()
+	return got[Queues](t, w, DescribeQueues{Name: name}).Queues[0]
+}
+
+func offsetsOf(t Taken) (offsets []record.Offset) {
+	for _, d := range t.Deliveries {
+		offsets = append(offsets, d.Offset)
+	}
+	return offsets
+}
+
+func ack(name string, offset record.Offset) Settle {
+	return Settle{Name: name, Settlements: []queue.Settlement{{Offset: offset}}}
+}
+
+// Goal: each mode of PutQueue, and each objection. Method: a table, against a work queue that has the queue "a" of s.a.
+func TestPutQueue(t *testing.T) {
+	of := func(filters ...string) queue.Config { return queue.Config{Filters: filters} }
+	for name, c := range map[string]struct {
+		put  PutQueue
+		most int
+		want any
+	}{
+		"the same":     {PutQueue{"a", of("s.a"), Create}, 1, NoObjection},
+		"another":      {PutQueue{"a", of("s.b"), Create}, 0, fault.QueueAlreadyExists},
+		"ensured":      {PutQueue{"a", queue.Config{Acks: queue.AckNone}, Ensure}, 0, NoObjection},
+		"widened":      {PutQueue{"a", of(), Update}, 1, NoObjection},
+		"missing":      {PutQueue{"b", of("s.b"), Update}, 0, fault.UnknownQueue},
+		"fixed":        {PutQueue{"a", queue.Config{Transient: true}, Update}, 0, fault.InvalidConfig},
+		"bad name":     {PutQueue{"a.b", of("s.b"), Create}, 0, fault.InvalidConfig},
+		"beside":       {PutQueue{"b", of("s.b"), Create}, 2, NoObjection},
+		"one too many": {PutQueue{"b", of("s.b"), Create}, 1, TooManyQueues},
+		"no acks":      {PutQueue{"b", queue.Config{Acks: queue.AckUpTo}, Create}, 0, WorkNeedsAcks},
+		"late":         {PutQueue{"b", queue.Config{Start: queue.StartNew}, Create}, 0, WorkNeedsAll},
+		"no filter":    {PutQueue{"b", of(), Create}, 0, WorkNeedsFilters},
+		"overlap":      {PutQueue{"b", of("s.*"), Create}, 0, WorkOverlaps},
+	} {
+		w := newWorld(1, &config.Stream{Retention: config.RetainWork, MaxQueues: c.most})
+		put(t, w, "a", of("s.a"))
+		answer := w.ask(c.put)
+		if p, ok := answer.(Put); ok {
+			same(t, name, p.Objection, c.want)
+		} else {
+			same(t, name, codeOf(answer), c.want)
+		}
+	}
+}
+
+// Goal: a queue begins where it is told. Method: each start, behind a filter.
+func TestStarts(t *testing.T) {
+	for start, want := range map[queue.Start][]record.Offset{
+		queue.StartFirst: {0, 1, 2}, queue.StartNew: nil, queue.StartLast: {2}, queue.StartLastPerSubject: {1, 2},
+	} {
+		w := newWorld(1, nil)
+		fill(t, w, "k.a", "k.b", "k.a", "x")
+		put(t, w, "q", queue.Config{Start: start, Filters: []string{"s.k.>"}})
+		same(t, fmt.Sprint("start ", start), offsetsOf(got[Taken](t, w, Take{Name: "q", Records: 9})), want)
+	}
+}
+
+// Goal: takes wait in turn and up to a limit, and each way out of the wait answers. Method: five takes, four may wait.
+func TestWaitingTakes(t *testing.T) {
+	w := newWorld(1, nil)
+	put(t, w, "q", queue.Config{MaxWaiting: 4})
+	answers, reqs := make([]any, 5), make([]ReqID, 5)
+	for i := range answers {
+		reqs[i] = w.send(w.life, Take{Name: "q", Records: 9, Wait: time.Duration(i+1) * time.Second}, func(a any) { answers[i] = a })
+	}
+	same(t, "waiting", described(t, w, "q").Waiting, 4)
+	same(t, "one too many", codeOf(answers[4]), fault.ThrottlingQuotaExceeded)
+	w.give(w.life, Cancel{reqs[1]})
+	w.run(1500*time.Millisecond, nil)
+	same(t, "time is up", answers[0].(Taken).Hold, queue.HeldEmpty)
+	same(t, "given up", answers[1].(Taken).Hold, queue.HeldEmpty)
+	w.eager = true
+	fill(t, w, "a", "b", "c")
+	w.run(time.Second, nil)
+	same(t, "shares", [][]record.Offset{offsetsOf(answers[2].(Taken)), offsetsOf(answers[3].(Taken))}, [][]record.Offset{{0, 1}, {2}})
+
+	w.produce("x", true)
+	w.run(time.Second, nil)
+	same(t, "behind a transaction", got[Taken](t, w, Take{Name: "q", Records: 1, Wait: time.Second}).Hold, queue.HeldOpen)
+	w.send(w.life, Take{Name: "q", Records: 1, Wait: time.Second}, func(a any) { answers[0] = a })
+	got[Done](t, w, DeleteQueue{"q"})
+	same(t, "deleted", codeOf(answers[0]), fault.UnknownQueue)
+	same(t, "rows", len(w.rows), 0)
+}
+
+// Goal: pauses end, ack waits run, dead letters are written and idle queues go, without anybody asking; and only then may the
+// stream sleep. Method: time passes.
+func TestTimers(t *testing.T) {
+	w := newWorld(1, nil)
+	put(t, w, "q", queue.Config{AckWait: time.Second, MaxDeliveries: 1, DeadLetters: "dead", Idle: 10 * time.Second})
+	fill(t, w, "a")
+	version := got[Taken](t, w, Take{Name: "q"}).Version
+	got[queue.Description](t, w, PauseQueue{"q", w.now.Add(2 * time.Second)})
+	same(t, "paused", got[Taken](t, w, Take{Name: "q", Records: 1}).Hold, queue.HeldPaused)
+	taken := got[Taken](t, w, Take{Name: "q", Records: 1, Wait: 3 * time.Second})
+	same(t, "after the pause", []any{offsetsOf(taken), taken.Version != version}, []any{[]record.Offset{0}, true})
+	w.run(100*time.Millisecond, nil)
+	w.restart()
+	same(t, "version in the next life", got[Taken](t, w, Take{Name: "q"}).Version, taken.Version)
+	w.run(2*time.Second, nil)
+	same(t, "letters", w.letters, []Letter{{Offset: 0, Deliveries: 1, Reason: queue.ReasonExhausted}})
+	same(t, "idle", w.life.idle, false)
+	w.run(9*time.Second, nil)
+	same(t, "rows, and idle", []any{len(w.rows), w.life.idle, w.life.wake.IsZero()}, []any{0, true, true})
+}
+
+// Goal: with interest retention a record goes with the last interest in it, and the log start follows. Method: each way to lose
+// interest.
+func TestInterest(t *testing.T) {
+	for name, end := range map[string]func(*world){
+		"ack":      func(w *world) { w.ask(Take{Name: "q", Records: 1}); w.ask(ack("q", 1)) },
+		"deleted":  func(w *world) { w.ask(DeleteQueue{"q"}) },
+		"filtered": func(w *world) { w.ask(PutQueue{Name: "q", Config: queue.Config{Filters: []string{"s.b"}}}) },
+		"skipped":  func(w *world) { w.ask(ResetQueue{"q", &w.committed}) },
+	} {
+		w := newWorld(1, &config.Stream{Retention: config.RetainInterest})
+		fill(t, w, "a")
+		put(t, w, "q", queue.Config{})
+		put(t, w, "none", queue.Config{Acks: queue.AckNone})
+		put(t, w, "transient", queue.Config{Transient: true})
+		fill(t, w, "a")
+		got[Taken](t, w, Take{Name: "none", Records: 1})
+		w.run(time.Second, nil)
+		w.restart()
+		same(t, name+", before", got[Description](t, w, Describe{}).Records, int64(1))
+		end(w)
+		same(t, name, got[Description](t, w, Describe{}).Records, int64(0))
+		w.run(4*time.Second, nil)
+		same(t, name+", log start", w.start, record.Offset(2))
+	}
+}
+
+// Goal: a queue that nobody uses is told of no records, and is exact when it is asked. Method: a pause, then many records.
+func TestDormantQueue(t *testing.T) {
+	w := newWorld(1, &config.Stream{MaxRecords: 600})
+	put(t, w, "q", queue.Config{Filters: []string{"s.a"}})
+	w.run(dormantAfter, nil)
+	fill(t, w, slices.Repeat([]string{"a", "b"}, 500)...)
+	w.run(time.Second, nil)
+	same(t, "routes", len(w.life.live.next), 0)
+	same(t, "pending", described(t, w, "q").Pending, int64(300))
+}
+
+// Goal: questions find what there is; removals obey the settings, and only a purge moves the start of a plain topic. Method: a
+// table.
+func TestRecords(t *testing.T) {
+	w := newWorld(1, nil)
+	fill(t, w, "a", "b", "a", "b", "c")
+	same(t, "removed", got[Removed](t, w, Remove{0}).Records, int64(1))
+	w.run(time.Minute, nil)
+	same(t, "log start", w.start, record.Offset(0))
+	for _, c := range []struct{ request, want any }{
+		{Find{By: FindAt, Offset: 0}, fault.RecordNotFound},
+		{Find{By: FindNext, Filters: []string{"s.b"}, Limit: 1}, Found{[]record.Offset{1}, 1}},
+		{Find{By: FindLast, Filters: []string{"s.b"}}, Found{[]record.Offset{3}, 0}},
+		{Find{By: FindLastPerSubject, Limit: 2}, Found{[]record.Offset{2, 3}, 1}},
+		{Find{Filters: []string{"s..b"}}, fault.InvalidRequest},
+		{Remove{0}, fault.RecordNotFound},
+		{Purge{Filter: "s.b", Keep: 1}, Removed{1}},
+		{"what", fault.InvalidRequest},
+	} {
+		answer := w.ask(c.request)
+		if _, refused := answer.(error); refused {
+			answer = codeOf(answer)
+		}
+		same(t, fmt.Sprint(c.request), answer, c.want)
+	}
+	w.run(10*time.Millisecond, nil)
+	same(t, "log start", w.start, record.Offset(2))
+	w.configure(settingsOf(&config.Stream{DenyPurge: true, DenyDelete: true}))
+	same(t, "denied", []any{codeOf(w.ask(Purge{})), codeOf(w.ask(Remove{2}))}, []any{fault.PolicyViolation, fault.PolicyViolation})
+}
+
+// Goal: a topic that is bound while its stream is awake gets its new subjects, and keeps its removals and queues. Method: another
+// prefix.
+func TestNewPrefix(t *testing.T) {
+	w := newWorld(1, nil)
+	put(t, w, "q", queue.Config{Filters: []string{"new.a"}})
+	fill(t, w, "b", "a", "a")
+	got[Removed](t, w, Remove{1})
+	s := settingsOf(&config.Stream{})
+	s.Prefix = "new."
+	w.configure(s)
+	same(t, "counts", got[Description](t, w, Describe{Subjects: ">"}).Counts, []SubjectCount{{"new.a", 1}, {"new.b", 1}})
+	same(t, "pending", described(t, w, "q").Pending, int64(1))
+}
+
+// Goal: who waits for an index that does not come hears how far it is. Method: the log answers no fetch.
+func TestProgress(t *testing.T) {
+	w := newWorld(1, nil)
+	fill(t, w, "a")
+	w.defect = "fetches hang"
+	w.restart()
+	if err, _ := w.ask(Describe{}).(error); err == nil || !strings.Contains(err.Error(), "at offset 0 of 1") {
+		t.Error(err)
+	}
+}
+
+// Goal: the keys of rows stay as they are, a save that is refused tells who waits and is made good, and rows of a newer build
+// are not ignored. Method: look at the rows.
+func TestRows(t *testing.T) {
+	w := newWorld(1, nil)
+	w.refusal = fault.New(fault.PolicyViolation, "full")
+	same(t, "refused", codeOf(w.ask(PutQueue{Name: "q", Config: queue.Config{Client: []byte("{}")}})), fault.PolicyViolation)
+	w.refusal = nil
+	fill(t, w, "a")
+	got[Removed](t, w, Purge{})
+	same(t, "keys", slices.Sorted(maps.Keys(w.rows)), []string{"ih", "nq", "qq\x00c", "qq\x00s"})
+	same(t, "listed", string(w.rows["nq"]), "\x01{}")
+	w.rows["x"] = []byte{1}
+	w.restart()
+	same(t, "unknown row", codeOf(w.ask(Describe{})), fault.UnsupportedVersion)
+}
