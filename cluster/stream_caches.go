@@ -38,8 +38,8 @@ func (c *streamCaches) slot(name string) *cacheSlot {
 }
 
 // open opens the database of a replica for a life. It is taken away from the one before, whose last job may still run, or which
-// has crashed. One that is damaged begins empty.
-func (c *streamCaches) open(name string, life uint64) (state.StateDB, error) {
+// has crashed. One that is damaged begins empty, and so does any with wipe.
+func (c *streamCaches) open(name string, life uint64, wipe bool) (state.StateDB, error) {
 	s := c.slot(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +49,7 @@ func (c *streamCaches) open(name string, life uint64) (state.StateDB, error) {
 	s.life = life
 	var db state.StateDB
 	var err error = fault.CorruptRecord
-	if sound := s.release(); sound {
+	if sound := s.release(); sound && !wipe {
 		db, err = c.states.Open(cachePrefix + name)
 	}
 	if fault.CodeOf(err) == fault.CorruptRecord {

@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/state"
 )
 
 // ports gives a life of a stream what it works with.
@@ -22,13 +22,13 @@ func (h *streamHost) ports(id actors.Identity) streamactor.Ports {
 	life, term := h.lives.Add(1), record.Epoch(id.Epoch)
 	log, rows := streamLog{h.m.broker, p, *p.ref.Load(), term}, &streamRows{m: h.m, p: p, term: term}
 	return streamactor.Ports{
-		Name: p.name(), Settings: h.settings(p),
+		Name: p.name(), Topic: p.tp.Topic, Settings: h.settings(p),
 		View: log.view, Fetch: log.fetch, Append: log.append, Trim: log.trim,
 		Load: rows.load, Save: rows.save,
 		Bury: func(b stream.Bury, deadline time.Time, done func(error)) {
 			(&burial{m: h.m, from: p, bury: b, deadline: deadline, done: done}).begin()
 		},
-		Cache: func() (state.StateDB, error) { return h.caches.open(id.Name, life) },
+		Cache: func(wipe bool) (index.Cache, error) { return h.caches.open(id.Name, life, wipe) },
 		Count: h.m.metrics.Streams().Count,
 	}
 }
@@ -46,12 +46,12 @@ func (h *streamHost) settings(p *placed) func() stream.Settings {
 
 func streamSettings(t *placement.Topic) stream.Settings {
 	c := &t.Config
-	s := stream.Settings{Stream: c.Stream, Prefix: t.Name + ".", Compacted: c.Compact, MaxBatchBytes: c.MaxMessageBytes}
+	s := stream.Settings{Stream: c.Stream, Prefix: t.Name + ".", Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes}
 	if c.Stream != nil {
 		s.Prefix = c.Stream.Prefix
 	}
-	if c.Deletes() && c.RetentionMs > 0 && c.RetentionMs < int64(longestAge/time.Millisecond) {
-		s.MaxAge = time.Duration(c.RetentionMs) * time.Millisecond
+	if !c.Deletes() || c.RetentionMs >= int64(longestAge/time.Millisecond) {
+		s.Limits.MaxAge = 0
 	}
 	return s
 }
@@ -72,7 +72,10 @@ func (l streamLog) view() stream.View {
 	if v == nil {
 		return stream.View{}
 	}
-	return stream.View{LogStart: v.LogStart, LastStable: v.LastStable, End: v.LogEnd}
+	return stream.View{
+		Leads: v.Ready && v.Epoch == l.term, Open: v.LastStable < v.HighWatermark,
+		LogStart: v.LogStart, LastStable: v.LastStable, End: v.LogEnd,
+	}
 }
 
 func (l streamLog) fetch(f stream.Fetch, deadline time.Time, done func([][]byte, func(), error)) (cancel func()) {
