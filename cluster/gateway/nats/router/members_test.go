@@ -77,7 +77,15 @@ func oldest(int) int { return 0 }
 // carry brings letters until none waits.
 func (m *mesh) carry() {
 	for p, ok := m.next(oldest); ok; p, ok = m.next(oldest) {
-		p.done(m.routers[p.to].Receive(p.from, p.letter))
+		m.bring(p)
+	}
+}
+
+// bring delivers a letter. As on the link, a member that does not take its sender for connected cannot answer.
+func (m *mesh) bring(p posted) {
+	to := m.routers[p.to]
+	if err := to.Receive(p.from, p.letter); to.peers[p.from] != nil {
+		p.done(err)
 	}
 }
 
@@ -166,7 +174,7 @@ func disturb(r *rand.Rand, m *mesh, ears []*ear, model map[string]modelled) {
 			}
 			p.done(fault.New(fault.RequestTimedOut, "lost"))
 		} else if ok {
-			p.done(m.routers[p.to].Receive(p.from, p.letter))
+			m.bring(p)
 		}
 	case r.IntN(10) == 0:
 		other := record.MemberID((at + 1 + r.IntN(2)) % 3)
@@ -214,7 +222,7 @@ func TestInterestGoesFirst(t *testing.T) {
 		asker.pub("ask", "")
 		for len(responder.got) == 0 {
 			p, _ := m.next(oldest)
-			p.done(m.routers[p.to].Receive(p.from, p.letter))
+			m.bring(p)
 		}
 		if n := len(m.routers[1].peers[0].interest); n != 1000 {
 			t.Errorf("the request came with %d subscriptions", n)

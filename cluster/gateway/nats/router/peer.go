@@ -34,6 +34,7 @@ type peer struct {
 	known    bool // its first letter has come
 	first    bool // the next letter begins anew
 	underWay bool // a letter is
+	begun    int  // how often; answers to letters of an earlier time say nothing
 	changes  map[interest]change
 	moved    *string // this member's address, where that is to be told
 	parts    []part
@@ -54,6 +55,8 @@ type part struct {
 }
 
 // begin has the member told everything anew. The caller has the router's lock, and calls post afterwards.
+//
+// A letter that is under way is not waited for: one that came before the member took this one for connected gets no answer.
 func (p *peer) begin() {
 	changes := map[interest]change{}
 	p.r.filters.passing(">", func(a *audience) {
@@ -67,6 +70,7 @@ func (p *peer) begin() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.open, p.first, p.changes, p.moved = true, true, changes, &address
+	p.underWay, p.begun = false, p.begun+1
 }
 
 // met notes that the member's first letter has come, and reports whether it was thought to take none.
@@ -152,7 +156,7 @@ func (p *peer) keep(messages int, add func(items []byte) []byte) bool {
 }
 
 // post sends the next letter, unless one is under way, and reports whether much waits still.
-func (p *peer) post() (behind bool) {
+func (p *peer) post() bool {
 	p.mu.Lock()
 	if p.underWay || !p.open || !p.first && p.moved == nil && len(p.changes) == 0 && len(p.parts) == 0 && !p.noteLost {
 		defer p.mu.Unlock()
@@ -160,9 +164,9 @@ func (p *peer) post() (behind bool) {
 	}
 	p.underWay = true
 	head, body := p.compose()
-	behind = p.bytes >= crowdBytes
+	behind, begun := p.bytes >= crowdBytes, p.begun
 	p.mu.Unlock()
-	p.r.o.Post(p.id, [][]byte{head, body.items}, func(err error) { p.answered(body.messages, err) })
+	p.r.o.Post(p.id, [][]byte{head, body.items}, func(err error) { p.answered(begun, body.messages, err) })
 	return behind
 }
 
@@ -203,13 +207,16 @@ func (p *peer) compose() (head []byte, body part) {
 
 // answered goes on after a letter. Nobody knows what has arrived of one that failed, so its messages are given up and the
 // interest is told anew. A member without a router is left alone: if it gets one, that writes first.
-func (p *peer) answered(messages int, err error) {
-	p.mu.Lock()
-	p.underWay = false
+func (p *peer) answered(begun, messages int, err error) {
 	if err != nil {
 		p.r.o.Observer.Dropped(messages)
 	}
-	if err != nil && p.open && !p.first {
+	p.mu.Lock()
+	if begun != p.begun {
+		p.mu.Unlock()
+		return
+	}
+	if p.underWay = false; err != nil && p.open {
 		p.rest()
 		if code := fault.CodeOf(err); code != fault.NotLeader && code != fault.UnsupportedVersion {
 			p.retry = time.AfterFunc(retryPause, func() { p.r.callers.call(p.again) })

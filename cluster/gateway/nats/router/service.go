@@ -28,7 +28,7 @@ type Session interface {
 // Client is one connection, as a service sees it. It is safe for concurrent use.
 type Client interface {
 	Who() caller.Who
-	// Send is Sender.Send, and cheaper where this connection is who listens.
+	// Send is Sender.Send.
 	Send(out []Outgoing) (unheard []int)
 	// Gone is closed when the connection ends or the door closes.
 	Gone() <-chan struct{}
