@@ -173,12 +173,12 @@ func TestCheckersSee(t *testing.T) {
 		{"ignore the start number", "P11", "had acknowledged entry", Options{
 			Break: IgnoreStart, Move: true, Chaos: time.Minute, Batches: 200,
 		}},
-		{"vote while joining", "P5", "both lead", Options{Break: VoteJoining, Move: true}},
+		{"vote while joining", "P5", "both lead", Options{Break: VoteJoining, Move: true, Seed: 4}}, // a seed before it takes a minute
 		{"drop the type of a membership entry", "P12", "knows the members", Options{Break: DropType, Move: true}},
 		{"expire early", "P4", "is given up, kept are", Options{Break: ExpireEarly, Trim: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for s := uint64(1); s <= 60; s++ {
+			for s := max(1, c.o.Seed); s <= 60; s++ {
 				c.o.Seed = s
 				var h *History
 				if broken := panics(func() { h, _ = play(t, c.o) }); broken || h == nil {

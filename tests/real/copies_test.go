@@ -12,6 +12,7 @@ import (
 // Goal: a member that comes back with an older copy of its directory is refused, and says so; so is it the next time, and the
 // cluster goes on; with an empty directory it is a member again. Method: copy a directory between two starts.
 func TestOlderCopyIsRefused(t *testing.T) {
+	onlyLong(t)
 	w := startTrio(t)
 	createWith(t, w.Brokers(), 3)
 	var acked journal

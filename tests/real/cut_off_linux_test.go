@@ -19,6 +19,7 @@ import (
 // is back all is there, in order and once. Method: packets between it and the others vanish, in both directions and in one,
 // while clients reach all three; an idempotent producer and a group go on through all of it.
 func TestCutOffLeaders(t *testing.T) {
+	onlyLong(t)
 	n := newNetwork(t)
 	w := n.cluster()
 	through := kgo.Dialer(n.dial)

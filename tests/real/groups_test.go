@@ -112,6 +112,7 @@ func (r *reading) consume(t *testing.T, address, group string, opts ...kgo.Opt) 
 // read again, nothing is skipped, and the group is the same one. Method: a producer and two members of a
 // group on one address; the process is killed and started again on its directory and port, several times.
 func TestKillUnderGroup(t *testing.T) {
+	onlyLong(t)
 	dir := t.TempDir()
 	rng := rand.New(rand.NewPCG(11, uint64(*kills)))
 	var acked journal

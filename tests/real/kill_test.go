@@ -39,6 +39,16 @@ func TestMain(m *testing.M) {
 
 var kills = flag.Int("kills", 4, "how often the member is killed under load; a merge is tested with 20")
 
+var long = flag.Bool("long", false, "run the tests that wait out sessions and elections too; a merge is tested with them")
+
+// onlyLong skips a test that takes ten seconds or more, unless it is asked for.
+func onlyLong(t *testing.T) {
+	t.Helper()
+	if !*long {
+		t.Skip("only with -long")
+	}
+}
+
 // limit bounds the waits of one round; it is generous, because the machine may be busy.
 const limit = 2 * time.Minute
 

@@ -14,9 +14,7 @@ import (
 // replay of the changelogs. Method: three programs under load; after each move the disks of all are read while they stand still.
 // The control takes everything as written after the last commit.
 func TestTasksMoveUnderFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three processes, killed in turns")
-	}
+	onlyLong(t)
 	blows := []struct {
 		hit func(*harness.Server)
 		why placement.Reason

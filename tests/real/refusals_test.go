@@ -14,9 +14,7 @@ import (
 // Goal: who does not belong to a cluster is refused, and told why in one line; the cluster takes records all the time. Method:
 // one mistake at a time, each with the binary, beside a cluster that is written to.
 func TestStrangersAreRefused(t *testing.T) {
-	if testing.Short() {
-		t.Skip("several processes")
-	}
+	onlyLong(t)
 	secret := []string{"--link-secret", "of the members of this test"}
 	w := harness.NewCluster(t)
 	w.Options = secret
