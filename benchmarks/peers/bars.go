@@ -13,7 +13,7 @@ import (
 type bar struct {
 	figure, of, to string
 	durability     string // of both; fsync where it is empty
-	other          string // the durability of `to`, where that does not matter for the figure (reading)
+	other          string // the durability of `to`, where it is another one
 	least, most    float64
 }
 
@@ -28,6 +28,14 @@ func rates(kfake, redis, jetstream string) []bar {
 		all = append(all, bar{figure: "rate_per_s", of: millLoose, to: to, durability: pageCache})
 	}
 	return all
+}
+
+// natsRates are the bars of the NATS door in a produce trial. It is durable, and is held against JetStream that is not.
+func natsRates(least float64) []bar {
+	return []bar{
+		{figure: "rate_per_s", of: millNATS, to: jsDefault, other: pageCache, least: least},
+		{figure: "server_cpu_s_per_m", of: millNATS, to: jsDefault, other: pageCache, most: 0.5},
+	}
 }
 
 // threes are the bars of a produce trial with three servers each.

@@ -8,7 +8,7 @@
 // servers in Go are this program itself in another role; redis-server comes from the path, and is left out,
 // with the reason, where it is missing.
 //
-// Invariants: only servers that have the same durability when they acknowledge are compared; who begins
+// Invariants: each subject is named with the durability that it has when it acknowledges; who begins
 // changes with every repetition; what was acknowledged is read back, and a run that lost some of it is
 // marked INVALID.
 //

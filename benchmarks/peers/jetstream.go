@@ -13,10 +13,11 @@ import (
 // mostPending is how many publishes the client may have unanswered; the driver bounds them itself, below.
 const mostPending = 100_000
 
-// jetStream is the door of a JetStream server: a topic is a stream with one subject.
+// jetStream is the door of a JetStream server, or the NATS door of a member: a topic is a stream with one subject.
 type jetStream struct {
 	address  string // several with commas between them
 	replicas int
+	acks     bool // readers are durable consumers that acknowledge each message, and not ordered ones
 }
 
 func (d jetStream) connect(opts ...jetstream.JetStreamOpt) (*nats.Conn, jetstream.JetStream, error) {
@@ -103,18 +104,25 @@ func (w *jetStreamWriter) Put(ctx context.Context, value []byte) error {
 // Close ends the connection.
 func (w *jetStreamWriter) Close() { w.c.Close() }
 
-// pulled is how many messages an ordered consumer asks for at once.
+// pulled is how many messages a consumer asks for at once.
 const pulled = 5000
 
-// Reader begins with the oldest messages, by ordered consumers.
+func (d jetStream) consumer(ctx context.Context, js jetstream.JetStream, stream string) (jetstream.Consumer, error) {
+	if d.acks {
+		return js.CreateConsumer(ctx, stream, jetstream.ConsumerConfig{Durable: "reader", MaxAckPending: 4 * pulled})
+	}
+	return js.OrderedConsumer(ctx, stream, jetstream.OrderedConsumerConfig{DeliverPolicy: jetstream.DeliverAllPolicy})
+}
+
+// Reader begins with the oldest messages.
 func (d jetStream) Reader(ctx context.Context, topics ...string) (load.Reader, error) {
 	c, js, err := d.connect()
 	if err != nil {
 		return nil, err
 	}
-	r := &jetStreamReader{c: c, more: make(chan struct{}, 1)}
+	r := &jetStreamReader{c: c, acks: d.acks, more: make(chan struct{}, 1)}
 	for _, name := range topics {
-		k, err := js.OrderedConsumer(ctx, name, jetstream.OrderedConsumerConfig{DeliverPolicy: jetstream.DeliverAllPolicy})
+		k, err := d.consumer(ctx, js, name)
 		if err == nil {
 			var reading jetstream.ConsumeContext
 			if reading, err = k.Consume(r.take, jetstream.PullMaxMessages(pulled)); err == nil {
@@ -132,6 +140,7 @@ func (d jetStream) Reader(ctx context.Context, topics ...string) (load.Reader, e
 // jetStreamReader gathers what its consumers are given.
 type jetStreamReader struct {
 	c        *nats.Conn
+	acks     bool
 	readings []jetstream.ConsumeContext
 
 	mu   sync.Mutex
@@ -141,6 +150,9 @@ type jetStreamReader struct {
 }
 
 func (r *jetStreamReader) take(m jetstream.Msg) {
+	if r.acks {
+		_ = m.Ack() // one that is lost brings its message again, and the run is INVALID
+	}
 	r.mu.Lock()
 	r.got = append(r.got, m.Data())
 	first := len(r.got) == 1

@@ -50,6 +50,7 @@ func (p peer) skipped() string {
 const (
 	millKafka   = "millstream-kafka"
 	millGRPC    = "millstream-grpc"
+	millNATS    = "millstream-nats"
 	kfakeSync   = "kfake-sync"
 	redisAlways = "redis-always"
 	millLoose   = "millstream-kafka-interval"
@@ -59,7 +60,7 @@ const (
 )
 
 // natsVersion is the client's, as go.mod has it.
-const natsVersion = "v1.55.0"
+const natsVersion = "v1.56.0"
 
 func (c settings) servers() []peer {
 	kafka := func(p *server.Process) load.Door { return load.Kafka{Brokers: []string{p.Kafka}} }
@@ -67,7 +68,8 @@ func (c settings) servers() []peer {
 		return load.Kafka{Brokers: []string{p.Kafka}, Configs: map[string]string{"flush.policy": "interval"}}
 	}
 	grpc := func(p *server.Process) load.Door { return load.GRPC{Address: p.GRPC} }
-	jetstream := func(p *server.Process) load.Door { return jetStream{p.Kafka, 1} }
+	jetstream := func(p *server.Process) load.Door { return jetStream{address: p.Kafka, replicas: 1} }
+	nats := func(p *server.Process) load.Door { return jetStream{address: p.NATS, replicas: 1} }
 	redis := func(p *server.Process) load.Door { return redisStreams{p.Kafka} }
 	member := func(data string) (*server.Process, error) {
 		return server.Start(server.Member(c.self, data, "--log-level", "info"))
@@ -79,6 +81,7 @@ func (c settings) servers() []peer {
 	return []peer{
 		{millKafka, "a member by its Kafka door, driven by franz-go", fsync, true, "", member, kafka},
 		{millGRPC, "a member by its gRPC door, driven by Millstream's client", fsync, true, "", member, grpc},
+		{millNATS, "a member by its NATS door, driven by nats.go as JetStream is", fsync, true, "", member, nats},
 		{kfakeSync, "franz-go's kfake with SyncWrites, driven by franz-go", fsync, true, "", c.role("kfake"), kafka},
 		{redisAlways, "Redis streams, appendfsync always, pipelines on two connections a producer", fsync, false, noRedis,
 			startRedis("always"), redis},

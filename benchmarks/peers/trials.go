@@ -18,6 +18,7 @@ type trial struct {
 	own   []peer   // subjects beside, or instead of, the servers
 	alone bool     // without the servers
 	three bool     // clusters of three are driven, not single servers
+	acks  bool     // readers acknowledge each record; only for those that speak NATS
 	load  drive.Load
 	how   func(context.Context, drive.Server, drive.Load) (map[string]float64, error)
 	bars  []bar
@@ -53,7 +54,12 @@ func (t trial) do(c settings, s peer) (figures map[string]float64, err error) {
 	}
 	l.Records = c.records / int64(l.Producers)
 	err = c.with(s.start, func(p *server.Process) (err error) {
-		figures, err = t.how(context.Background(), s.driven(p), l)
+		driven := s.driven(p)
+		if door, ok := driven.Door.(jetStream); ok {
+			door.acks = t.acks
+			driven.Door = door
+		}
+		figures, err = t.how(context.Background(), driven, l)
 		return err
 	})
 	return figures, err
@@ -78,11 +84,11 @@ func (c settings) rawSync() (map[string]float64, error) {
 var trials = []trial{
 	{
 		name: "produce/1KB/1x1", load: drive.Load{Producers: 1, ValueBytes: 1000}, how: drive.Produce,
-		bars: append(rates("1.0", "2.5", "30"), atMost("server_cpu_s_per_m", millKafka, 3.0), doors),
+		bars: slices.Concat(rates("1.0", "2.5", "30"), []bar{atMost("server_cpu_s_per_m", millKafka, 3.0), doors}, natsRates(1.2)),
 	},
 	{
 		name: "produce/1KB/8x8", load: drive.Load{Producers: 8, ValueBytes: 1000}, how: drive.Produce,
-		bars: append(rates("1.2", "1.5", "15"), atMost("server_cpu_s_per_m", millKafka, 3.0), doors),
+		bars: slices.Concat(rates("1.2", "1.5", "15"), []bar{atMost("server_cpu_s_per_m", millKafka, 3.0), doors}, natsRates(1)),
 	},
 	{
 		name: "produce/100B/1x1", load: drive.Load{Producers: 1, ValueBytes: 100}, how: drive.Produce,
@@ -100,6 +106,7 @@ var trials = []trial{
 			{figure: "p50_ms", of: millKafka, to: rawDisk, most: 3.5},
 			{figure: "p50_ms", of: millKafka, to: redisAlways}, {figure: "p50_ms", of: millKafka, to: jsAlways},
 			{figure: "p50_ms", of: millGRPC, to: millKafka},
+			{figure: "p50_ms", of: millNATS, to: jsAlways, most: 1},
 		},
 	},
 	{
@@ -110,8 +117,17 @@ var trials = []trial{
 			{figure: "consume_per_s", of: millKafka, to: jsDefault, other: pageCache, least: 2.7},
 			atMost("consume_cpu_s_per_m", millKafka, 0.9),
 			{figure: "consume_per_s", of: millGRPC, to: millKafka},
+			{figure: "consume_per_s", of: millNATS, to: jsDefault, other: pageCache},
 		},
-		only: []string{millKafka, millGRPC, kfakeSync, redisSecond, jsDefault},
+		only: []string{millKafka, millGRPC, millNATS, kfakeSync, redisSecond, jsDefault},
+	},
+	{
+		name: "pull-acks/1KB/1x1", acks: true, load: drive.Load{Producers: 1, ValueBytes: 1000}, how: drive.Consume,
+		bars: []bar{
+			{figure: "consume_per_s", of: millNATS, to: jsDefault, other: pageCache, least: 1.2},
+			{figure: "consume_cpu_s_per_m", of: millNATS, to: jsDefault, other: pageCache},
+		},
+		only: []string{millNATS, jsDefault},
 	},
 	{
 		name: "end-to-end/1KB", load: drive.Load{Producers: 1, ValueBytes: 1000, Rate: 1}, how: drive.EndToEnd,
@@ -123,6 +139,7 @@ var trials = []trial{
 			{figure: "p50_ms", of: millLoose, to: jsDefault, durability: pageCache},
 			{figure: "server_cpu_s_per_m", of: millKafka, to: redisAlways},
 			{figure: "server_cpu_s_per_m", of: millKafka, to: kfakeSync},
+			{figure: "p50_ms", of: millNATS, to: jsAlways}, {figure: "p50_ms", of: millNATS, to: jsDefault, other: pageCache},
 		},
 	},
 	{
