@@ -96,7 +96,7 @@ func python(folder, file string) func(*testing.T, *client) func(...string) *exec
 	return func(t *testing.T, c *client) func(...string) *exec.Cmd {
 		path, packages := program(t, "python3"), library(t, folder)
 		module := map[string]string{
-			"confluent.py": "confluent_kafka", "kafkapython.py": "kafka", "aio.py": "aiokafka",
+			"confluent.py": "confluent_kafka", "kafkapython.py": "kafka", "aio.py": "aiokafka", "nats_steps.py": "nats",
 		}[file]
 		env := append(os.Environ(), "PYTHONPATH="+packages, "PYTHONDONTWRITEBYTECODE=1", "PYTHONWARNINGS=ignore")
 		try := exec.Command(path, "-c", "import "+module)

@@ -17,6 +17,8 @@
 // A script that plays without an end goes on until its standard input closes, and then ends in good order. Those that
 // write and those that follow end at once with an error that the client leaves to its program.
 //
+// The NATS clients of Python and Node play one piece of their own, and say ok to each step.
+//
 // What these clients do with Kafka and not with a member, so that no script does it:
 //   - group.protocol=consumer (KIP-848) is not served: Java says so at once, librdkafka waits in silence.
 //   - librdkafka 2.0.2 pauses and resumes what it keeps in a cooperative rebalance. It then drops what it has fetched and
