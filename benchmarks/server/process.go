@@ -70,6 +70,7 @@ func Member(binary, data string, options ...string) []string {
 type Process struct {
 	Kafka string        // address of its Kafka door, or of the only door that it has
 	GRPC  string        // address of its gRPC door, empty where it has none
+	NATS  string        // address of its NATS door, empty where it has none
 	HTTP  string        // address of its HTTP door, empty where it has none
 	Ready time.Duration // from its start until it said that it is ready
 
@@ -116,9 +117,9 @@ func StartSaying(command []string, said func(p *Process, line string)) (*Process
 }
 
 func addresses(p *Process, line string) {
-	var entry struct{ Msg, Kafka, GRPC, HTTP string }
+	var entry struct{ Msg, Kafka, GRPC, NATS, HTTP string }
 	if json.Unmarshal([]byte(line), &entry) == nil && entry.Msg == "member ready" {
-		p.Kafka, p.GRPC, p.HTTP = entry.Kafka, entry.GRPC, entry.HTTP
+		p.Kafka, p.GRPC, p.NATS, p.HTTP = entry.Kafka, entry.GRPC, entry.NATS, entry.HTTP
 	}
 	if strings.HasPrefix(line, "127.0.0.1:") {
 		p.Kafka = line
