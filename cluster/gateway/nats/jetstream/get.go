@@ -3,7 +3,6 @@ package jetstream
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -65,8 +64,11 @@ func (s *Service) find(r *request, st *streamView, q *getRequest) (broker.FoundR
 		return broker.FoundRecords{}, errNoMessage
 	}
 	found, err := call(r, st, s.port.FindRecords, f)
-	if err != nil {
+	switch {
+	case err != nil:
 		return found, errorOf(err, errGeneral)
+	case len(found.Records) == 0:
+		return found, errNoMessage
 	}
 	return found, nil
 }
@@ -156,7 +158,7 @@ func directMessages(st *streamView, q *getRequest, found broker.FoundRecords) []
 	var out []nats.Message
 	batched, pending, last, size := q.Batch > 0 || len(q.LastOfEach) > 0, uint64(len(found.Records))+uint64(found.More), uint64(0), 0
 	chain := func() []record.Header {
-		return []record.Header{countHeader("Nats-Num-Pending", pending), countHeader("Nats-Last-Sequence", last)}
+		return []record.Header{numberHeader("Nats-Num-Pending", pending), numberHeader("Nats-Last-Sequence", last)}
 	}
 	for i := 0; i < len(found.Records) && (q.MaxBytes == 0 || size < q.MaxBytes); i++ {
 		rec, m := &found.Records[i], nats.Message{Payload: found.Records[i].Value}
@@ -164,7 +166,7 @@ func directMessages(st *streamView, q *getRequest, found broker.FoundRecords) []
 		pending--
 		headers := []record.Header{
 			{Key: "Nats-Stream", Value: []byte(st.name)}, {Key: "Nats-Subject", Value: subject},
-			countHeader("Nats-Sequence", sequenceOf(rec.Offset)),
+			numberHeader("Nats-Sequence", sequenceOf(rec.Offset)),
 			{Key: "Nats-Time-Stamp", Value: timeOf(rec).AppendFormat(nil, time.RFC3339Nano)},
 		}
 		if batched {
@@ -179,8 +181,4 @@ func directMessages(st *streamView, q *getRequest, found broker.FoundRecords) []
 		return out
 	}
 	return append(out, nats.Message{Header: nats.AppendStatus(nil, 204, "EOB", chain()...)})
-}
-
-func countHeader(name string, n uint64) record.Header {
-	return record.Header{Key: name, Value: strconv.AppendUint(nil, n, 10)}
 }
