@@ -1,6 +1,8 @@
 package stream
 
 import (
+	"slices"
+
 	"github.com/millstream-io/millstream/partition/stream/index"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
@@ -66,6 +68,8 @@ func (c *Core) find(req ReqID, q Find) error {
 		if err != nil {
 			return err
 		}
+		first, _ := slices.BinarySearch(all, c.startOf(q))
+		all = all[first:]
 		limit = min(limit, len(all))
 		found = Found{Offsets: all[:limit], More: int64(len(all) - limit)}
 	default:
@@ -78,11 +82,16 @@ func (c *Core) find(req ReqID, q Find) error {
 	return nil
 }
 
-func (c *Core) findNext(filter *index.Filter, q Find, limit int) (found Found) {
-	from := max(q.Offset, 0)
+// startOf is the offset from which a Find looks.
+func (c *Core) startOf(q Find) record.Offset {
 	if !q.Time.IsZero() {
-		from = c.index.FirstAt(q.Time)
+		return c.index.FirstAt(q.Time)
 	}
+	return max(q.Offset, 0)
+}
+
+func (c *Core) findNext(filter *index.Filter, q Find, limit int) (found Found) {
+	from := c.startOf(q)
 	for len(found.Offsets) < limit {
 		e, ok := c.index.Next(filter, from)
 		if !ok {

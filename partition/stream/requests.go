@@ -83,7 +83,7 @@ type SubjectCount struct {
 type Find struct {
 	By      FindBy
 	Offset  record.Offset
-	Time    time.Time // for FindNext, instead of Offset, where it is not zero
+	Time    time.Time // for FindNext and FindLastPerSubject, instead of Offset, where it is not zero
 	Filters []string  // none: all subjects
 	Limit   int       // for FindNext and FindLastPerSubject; 0 is 1
 }
@@ -96,7 +96,7 @@ const (
 	FindAt             FindBy = iota // the one at Offset
 	FindNext                         // the first from Offset on that pass the filters
 	FindLast                         // the newest that passes them
-	FindLastPerSubject               // the newest of each subject that passes them
+	FindLastPerSubject               // the newest of each subject that passes them, as far as it lies from Offset on
 )
 
 // Found answers Find, ascending.

@@ -13,7 +13,7 @@ import (
 
 // roomyBatchBytes is max.message.bytes of a topic that is made for a stream: the largest message, and room for its subject and
 // for how a batch frames it and its headers.
-const roomyBatchBytes = 1<<20 + 128<<10
+const roomyBatchBytes = nats.MaxPayloadBytes + 128<<10
 
 var retentions = map[js.RetentionPolicy]config.Retention{
 	js.LimitsPolicy: config.RetainToLimits, js.InterestPolicy: config.RetainInterest, js.WorkQueuePolicy: config.RetainWork,
