@@ -107,7 +107,7 @@ func (r *reader) publish(m *nats.Message) error {
 	r.agree()
 	subject, reply := m.Subject, m.Reply
 	heard := r.route.Publish(m, r.options.Echo)
-	if valid && r.session != nil && r.session.Publish(m) {
+	if r.session != nil && r.session.Publish(m) {
 		return nil
 	}
 	if !heard && reply != nil && r.options.NoResponders {

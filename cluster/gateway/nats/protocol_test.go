@@ -14,7 +14,6 @@ import (
 // Goal: the options of CONNECT and the refusals that a connection survives work as at nats-server, and the service is offered
 // what may be stored. Method: what one connection says, and all that it gets.
 func TestConversations(t *testing.T) {
-	const noResponders = "HMSG in 1 39 39|NATS/1.0 503|Nats-Subject: store.*|||"
 	for name, c := range map[string][2]string{
 		"typed":        {"sub a 1|pub a 2|hi|unsub 1|", "+OK|+OK|MSG a 1 2|hi|+OK|"},
 		"no echo":      {`CONNECT {"echo":false}|SUB a 1|PUB a 0||`, "+OK|+OK|+OK|"},
@@ -24,7 +23,7 @@ func TestConversations(t *testing.T) {
 		"count":        {terse + "SUB a 1|PUB a 0||UNSUB 1 2|PUB a 0||PUB a 0||", "MSG a 1 0||MSG a 1 0||"},
 		"unanswered":   {`CONNECT {"verbose":false}|SUB in 1|PUB a in 0||`, ""},
 		"stored":       {terse + "SUB in 1|SUB store 2|PUB store in 0||", "MSG store 2 in 0||MSG in 1 4|test|"},
-		"never stored": {terse + "SUB in 1|PUB store.* in 0||", noResponders},
+		"no subject":   {terse + "SUB in 1|PUB store.* in 0||", "MSG in 1 4|test|"},
 		"filter":       {terse + "SUB in 1|PUB $JS.API.CONSUMER.CREATE.S.C.a.> in 0||", "MSG in 1 4|test|"},
 		"reserved":     {terse + "SUB a 1|PUB a $JS.ACK.x 0||", `-ERR 'Permissions Violation for Publish with Reply of "$JS.ACK.x"'|`},
 	} {

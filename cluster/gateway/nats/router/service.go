@@ -16,8 +16,8 @@ type Service interface {
 // Session is a service's side of one connection. Its methods are called by the connection's reader, one at a time. They may
 // block to slow that client down, until Client.Gone.
 type Session interface {
-	// Publish offers a message, whose bytes are valid during the call. False says that it is none of the service's business:
-	// if nobody listens either, a request is answered with "no responders".
+	// Publish offers a message, whose subject is not checked and whose bytes are valid during the call. False says that it is none
+	// of the service's business: if nobody listens either, a request is answered with "no responders".
 	Publish(m *nats.Message) (taken bool)
 	// Flush says that all was offered that has arrived, or that a PING is about to be answered.
 	Flush()
