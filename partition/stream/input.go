@@ -13,8 +13,8 @@ import (
 type Settings struct {
 	Stream        *config.Stream // nil: the topic has none
 	Prefix        string         // what keys leave out of subjects: Stream.Prefix, or the topic's name and a dot
-	Limits        index.Limits
-	MaxBatchBytes int // max.message.bytes
+	Limits        index.Limits   // what the stream keeps
+	MaxBatchBytes int            // max.message.bytes
 }
 
 // View is where the log stands at its leader.

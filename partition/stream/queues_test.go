@@ -210,6 +210,17 @@ func TestNewPrefix(t *testing.T) {
 	same(t, "pending", described(t, w, "q").Pending, int64(1))
 }
 
+// Goal: a limit that was raised does not come back with the next life. Method: a crash right behind the first publish.
+func TestRaisedLimit(t *testing.T) {
+	w := newWorld(1, &config.Stream{MaxRecords: 1})
+	fill(t, w, "a", "a")
+	w.run(5*time.Second, nil)
+	w.configure(settingsOf(&config.Stream{MaxRecords: 9}))
+	fill(t, w, "a", "a")
+	w.restart()
+	same(t, "records", got[Description](t, w, Describe{}).Records, int64(3))
+}
+
 // Goal: who waits for an index that does not come hears how far it is. Method: the log answers no fetch.
 func TestProgress(t *testing.T) {
 	w := newWorld(1, nil)

@@ -158,7 +158,9 @@ func (c *Core) onConfigure(s Settings) {
 	case s.Prefix != old.Prefix:
 		c.reindex()
 	case c.serving:
-		c.index.SetLimits(s.Limits)
+		if c.index.SetLimits(s.Limits); c.index.Unsaved() {
+			c.saver.at = c.now // until then, the next life would apply the old limits to new records
+		}
 		if c.rules().Retention != rulesOf(old).Retention {
 			c.beginRetention()
 		}
