@@ -355,7 +355,8 @@ func (s *simulation) finish() {
 
 func (s *simulation) drained() bool {
 	all, ok := s.ask(DescribeQueues{}).(Queues)
-	return ok && len(all.Queues) == 2 && !slices.ContainsFunc(all.Queues, func(d queue.Description) bool { return d.Pending+int64(d.Out) != 0 })
+	busy := func(d queue.Description) bool { return d.Pending+int64(d.Out) != 0 }
+	return ok && len(all.Queues) == 2 && !slices.ContainsFunc(all.Queues, busy)
 }
 
 func (s *simulation) checkLog() {
