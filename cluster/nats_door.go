@@ -69,6 +69,7 @@ func (m *Member) openNATS() error {
 		Logger: m.config.Logger, Name: fmt.Sprintf("millstream-%d", m.id.member), Router: m.router, APILevel: jetstream.APILevel,
 		MemberBytes: m.inFlight, MemberPendingBytes: max(m.config.RequestBytes/2, 2*nats.DefaultPendingBytes),
 		DrainTimeout: closeTimeout, Observer: m.metrics.NATS(),
+		MaxConnections: min(nats.DefaultMaxConnections, openFiles()/4*3), // the log needs files too
 		Service: func(s router.Sender) router.Service {
 			return jetstream.New(m.port(), s, jetstream.Options{Logger: m.config.Logger, Now: m.config.Now})
 		},

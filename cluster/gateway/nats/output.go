@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
@@ -140,7 +141,7 @@ func (o *output) Wake() {
 func (o *output) Crowded(room func()) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.finished || o.queued < crowdBytes {
+	if o.finished || o.queued < crowdBytes || len(o.rooms) >= router.MaxRooms {
 		return false
 	}
 	o.rooms = append(o.rooms, room)

@@ -3,7 +3,9 @@ package nats
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -134,5 +136,48 @@ func BenchmarkAnsweredPublish(b *testing.B) {
 	for b.Loop() {
 		must(c.conn.Write(requests))
 		c.gets(answers)
+	}
+}
+
+// Goal: under traffic from several sides each subscriber gets each publisher's messages in order and a queue group gets each once.
+// Method: nats.go on real sockets, while other subscriptions come and run out.
+func TestManyAtOnce(t *testing.T) {
+	t.Parallel()
+	const clients, each, patience = 4, 500, time.Minute
+	_, address := onSockets(t, Options{})
+	var conns []*natsgo.Conn
+	var all []*natsgo.Subscription
+	work := make(chan *natsgo.Msg, 2*clients*each)
+	for range clients {
+		c := must(natsgo.Connect(address, natsgo.Timeout(patience)))
+		defer c.Close()
+		conns, all = append(conns, c), append(all, must(c.SubscribeSync("n.*")))
+		must(c.ChanQueueSubscribe("n.>", "q", work))
+		must(0, c.FlushTimeout(patience))
+	}
+	var publishers sync.WaitGroup
+	for i, c := range conns {
+		publishers.Go(func() {
+			for n := range each {
+				must(0, must(c.SubscribeSync("*.*")).AutoUnsubscribe(2))
+				must(0, c.Publish(fmt.Sprint("n.", i), fmt.Append(nil, n)))
+			}
+			must(0, c.FlushTimeout(patience))
+		})
+	}
+	publishers.Wait()
+	for i, s := range all {
+		next := map[string]int{}
+		for range clients * each {
+			m := must(s.NextMsg(patience))
+			if string(m.Data) != fmt.Sprint(next[m.Subject]) {
+				t.Fatalf("%s: %s came for %d", m.Subject, m.Data, next[m.Subject])
+			}
+			next[m.Subject]++
+		}
+		must(0, conns[i].FlushTimeout(patience))
+	}
+	if len(work) != clients*each {
+		t.Errorf("the group got %d of %d", len(work), clients*each)
 	}
 }

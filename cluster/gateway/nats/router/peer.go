@@ -239,7 +239,7 @@ func (p *peer) again() {
 func (p *peer) crowded(room func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes < crowdBytes {
+	if p.bytes < crowdBytes || len(p.rooms) >= MaxRooms {
 		return false
 	}
 	p.rooms = append(p.rooms, room)

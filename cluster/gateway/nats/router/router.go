@@ -17,6 +17,10 @@ const (
 	DefaultOutboxBytes             = 32 << 20
 )
 
+// MaxRooms is how many may wait for room at one connection or member. Further ones are told that it is not crowded, and the
+// limit of what waits there does the rest.
+const MaxRooms = 1 << 16
+
 // Options says how a router behaves. The zero value is useful: every zero field means its default.
 type Options struct {
 	// ConnectionSubscriptions and ConnectionBytes bound the subscriptions of one connection: their number, and the memory that
