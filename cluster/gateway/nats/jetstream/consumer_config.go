@@ -97,6 +97,9 @@ var (
 	ackPolicies = []js.AckPolicy{queue.AckEach: js.AckExplicitPolicy, queue.AckUpTo: js.AckAllPolicy, queue.AckNone: js.AckNonePolicy}
 )
 
+// earliest stands for a start at the zero time, which to a queue is no time. No record lies between the two.
+var earliest = time.Time{}.Add(time.Nanosecond)
+
 // queueConfig translates settings that have their defaults and were checked.
 func queueConfig(c *js.ConsumerConfig) queue.Config {
 	s := consumerSettings{
@@ -117,9 +120,8 @@ func queueConfig(c *js.ConsumerConfig) queue.Config {
 		q.StartOffset = offsetOfSequence(c.OptStartSeq)
 	}
 	if c.OptStartTime != nil {
-		// The zero time would say that there is none, and no record is older than either.
 		if q.StartTime = c.OptStartTime.UTC(); q.StartTime.IsZero() {
-			q.StartTime = q.StartTime.Add(time.Nanosecond)
+			q.StartTime = earliest
 		}
 	}
 	if c.PauseUntil != nil {
@@ -167,7 +169,9 @@ func (c *consumer) config() js.ConsumerConfig {
 	case queue.StartOffset:
 		out.OptStartSeq = sequenceOf(q.StartOffset)
 	case queue.StartTime:
-		out.OptStartTime = utcOrNil(q.StartTime)
+		if out.OptStartTime = utcOrNil(q.StartTime); q.StartTime.Equal(earliest) {
+			out.OptStartTime = new(time.Time)
+		}
 	default:
 	}
 	if out.PauseUntil = utcOrNil(q.PausedUntil); out.MaxDeliver == 0 {
