@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // Port is what the service asks of a member. It must find leaders by itself.
@@ -147,7 +148,20 @@ func await[A any](s *Service, ask func(done func(A, error))) (A, error) {
 	}
 }
 
-// call is await for an intent of broker.Streams.
+// call is await for an intent of broker.Streams. It asks again while the partition has no leader, as just after it was made:
+// the port of a member that is alone does not.
 func call[Q, A any](r *request, st *streamView, intent func(broker.At, Q, func(A, error)), q Q) (A, error) {
-	return await(r.s, func(done func(A, error)) { intent(st.at(r.who, r.s.deadline()), q, done) })
+	const longestPause = 100 * time.Millisecond
+	at := st.at(r.who, r.s.deadline())
+	for pause := time.Millisecond; ; pause = min(2*pause, longestPause) {
+		answer, err := await(r.s, func(done func(A, error)) { intent(at, q, done) })
+		if code := fault.CodeOf(err); code != fault.NotLeader && code != fault.LeaderNotAvailable || r.s.now().Add(pause).After(at.Deadline) {
+			return answer, err
+		}
+		select {
+		case <-time.After(pause):
+		case <-r.s.closing:
+			return answer, err
+		}
+	}
 }
