@@ -1,11 +1,9 @@
 package cluster
 
 import (
-	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state"
@@ -29,7 +27,7 @@ type streamCaches struct {
 type cacheSlot struct {
 	mu   sync.Mutex
 	life uint64 // the newest that has opened it
-	db   *cache
+	db   state.StateDB
 }
 
 func (c *streamCaches) slot(name string) *cacheSlot {
@@ -37,8 +35,8 @@ func (c *streamCaches) slot(name string) *cacheSlot {
 	return s.(*cacheSlot)
 }
 
-// open opens the database of a replica for a life. It is taken away from the one before, whose last job may still run, or which
-// has crashed. One that is damaged begins empty, and so does any with wipe.
+// open opens the database of a replica for a life, with wipe an empty one. It is taken away from the life before, whose last job
+// may still run, or which has crashed.
 func (c *streamCaches) open(name string, life uint64, wipe bool) (state.StateDB, error) {
 	s := c.slot(name)
 	s.mu.Lock()
@@ -47,32 +45,25 @@ func (c *streamCaches) open(name string, life uint64, wipe bool) (state.StateDB,
 		return nil, fault.New(fault.FencedLeaderEpoch, "the cache of replica %s belongs to a newer life of its stream", name)
 	}
 	s.life = life
-	var db state.StateDB
-	var err error = fault.CorruptRecord
-	if sound := s.release(); sound && !wipe {
-		db, err = c.states.Open(cachePrefix + name)
+	s.release()
+	var err error
+	if wipe {
+		err = c.states.Wipe(cachePrefix + name)
 	}
-	if fault.CodeOf(err) == fault.CorruptRecord {
-		c.log.Warn("cache of a stream is damaged: it is made again from the log", "identity", name)
-		if err = c.states.Wipe(cachePrefix + name); err == nil {
-			db, err = c.states.Open(cachePrefix + name)
-		}
+	if err == nil {
+		s.db, err = c.states.Open(cachePrefix + name)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("open the cache of replica %s: %w", name, err)
+	if err != nil && fault.CodeOf(err) != fault.Closing { // the index goes on without, and says nothing
+		c.log.Warn("cache of a stream not opened", "identity", name, "err", err)
 	}
-	s.db = &cache{StateDB: db}
-	return s.db, nil
+	return s.db, err
 }
 
-// release closes what is open, and reports false where damage was met in it.
-func (s *cacheSlot) release() (sound bool) {
-	db := s.db
-	if s.db = nil; db == nil {
-		return true
+func (s *cacheSlot) release() {
+	if s.db != nil {
+		_ = s.db.Close() // who opens it next meets what is wrong
+		s.db = nil
 	}
-	_ = db.Close() // who opens it next meets what is wrong
-	return !db.damaged.Load()
 }
 
 // drop deletes the databases of replicas that are gone.
@@ -91,33 +82,4 @@ func (c *streamCaches) drop(gone func(name string) bool) {
 	if err != nil && fault.CodeOf(err) != fault.Closing {
 		c.log.Warn("caches of streams that are gone not deleted", "err", err)
 	}
-}
-
-// cache is a state database that remembers damage.
-type cache struct {
-	state.StateDB
-	damaged atomic.Bool
-}
-
-func (c *cache) noted(err error) error {
-	if err != nil && fault.CodeOf(err) == fault.CorruptRecord {
-		c.damaged.Store(true)
-	}
-	return err
-}
-
-// Get implements state.StateDB.
-func (c *cache) Get(dst, key []byte) ([]byte, bool, error) {
-	value, ok, err := c.StateDB.Get(dst, key)
-	return value, ok, c.noted(err)
-}
-
-// Range implements state.StateDB.
-func (c *cache) Range(lo, hi []byte, reverse bool, fn func(key, value []byte) bool) error {
-	return c.noted(c.StateDB.Range(lo, hi, reverse, fn))
-}
-
-// Apply implements state.StateDB.
-func (c *cache) Apply(rows []state.StateRow, mark []byte) error {
-	return c.noted(c.StateDB.Apply(rows, mark))
 }

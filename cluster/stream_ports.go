@@ -50,14 +50,8 @@ func streamSettings(t *placement.Topic) stream.Settings {
 	if c.Stream != nil {
 		s.Prefix = c.Stream.Prefix
 	}
-	if !c.Deletes() || c.RetentionMs >= int64(longestAge/time.Millisecond) {
-		s.Limits.MaxAge = 0
-	}
 	return s
 }
-
-// longestAge is the longest retention that is not taken for none: a time.Duration holds little more.
-const longestAge = 200 * 365 * 24 * time.Hour
 
 // streamLog is the partition of a stream, in one term of its replica here.
 type streamLog struct {
@@ -73,8 +67,8 @@ func (l streamLog) view() stream.View {
 		return stream.View{}
 	}
 	return stream.View{
-		Leads: v.Ready && v.Epoch == l.term, Open: v.LastStable < v.HighWatermark,
-		LogStart: v.LogStart, LastStable: v.LastStable, End: v.LogEnd,
+		Leads: v.Leader && v.Ready && v.Epoch == l.term, LogStart: v.LogStart, LastStable: v.LastStable, End: v.LogEnd,
+		Open: v.LastStable < v.HighWatermark,
 	}
 }
 
@@ -90,12 +84,7 @@ func (l streamLog) fetch(f stream.Fetch, deadline time.Time, done func([][]byte,
 
 func (l streamLog) append(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(record.Offset, error)) {
 	m := partition.Append{Acks: -1, Epoch: l.term, Frame: frame, ExpectEnd: expectEnd, Deadline: deadline}
-	broker.Ask(l.replica, deadline, m, func(a partition.Reply, err error) {
-		if err != nil {
-			a.Base = -1
-		}
-		done(a.Base, firstError(err, a.Err))
-	})
+	broker.Ask(l.replica, deadline, m, func(a partition.Reply, err error) { done(a.Base, firstError(err, a.Err)) })
 }
 
 func (l streamLog) trim(to record.Offset, deadline time.Time, done func(error)) {

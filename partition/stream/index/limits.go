@@ -1,6 +1,7 @@
 package index
 
 import (
+	"math"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/config"
@@ -20,7 +21,7 @@ type Limits struct {
 // LimitsOf returns the limits of a topic's streams.
 func LimitsOf(t *config.Topic) Limits {
 	var l Limits
-	if t.RetentionMs > 0 {
+	if t.RetentionMs > 0 && t.RetentionMs < math.MaxInt64/2/int64(time.Millisecond) { // a longer one is none
 		l.MaxAge = time.Duration(t.RetentionMs) * time.Millisecond
 	}
 	if s := t.Stream; s != nil {
