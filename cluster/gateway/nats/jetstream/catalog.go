@@ -84,14 +84,14 @@ func (s *Service) cluster(who caller.Who, st *streamView) *js.ClusterInfo {
 	c := s.port.Cluster(who)
 	info := &js.ClusterInfo{Name: c.ID}
 	lead := s.port.Leader(who, broker.TopicRef{ID: st.topic.ID}, st.partition)
-	if lead.Known {
-		info.Leader = MemberName(lead.Member)
+	if elected(lead) {
+		info.Leader = memberName(lead.Member)
 	}
 	for _, replica := range st.topic.Partitions[st.partition].Replicas {
-		if lead.Known && replica.Member == lead.Member {
+		if elected(lead) && replica.Member == lead.Member {
 			continue
 		}
-		peer := &js.PeerInfo{Name: MemberName(replica.Member), Peer: strconv.Itoa(int(replica.Member))}
+		peer := &js.PeerInfo{Name: memberName(replica.Member), Peer: strconv.Itoa(int(replica.Member))}
 		for _, m := range c.Members {
 			peer.Offline = peer.Offline || m.ID == replica.Member && m.Away
 		}
@@ -101,8 +101,11 @@ func (s *Service) cluster(who caller.Who, st *streamView) *js.ClusterInfo {
 	return info
 }
 
-// MemberName is what clients are told that a member is called.
-func MemberName(id record.MemberID) string { return "millstream-" + strconv.Itoa(int(id)) }
+// elected reports whether somebody leads. The port also names who is only likely to.
+func elected(l broker.Leadership) bool { return l.Known && l.Epoch != record.NoEpoch }
+
+// memberName is what clients are told that a member is called.
+func memberName(id record.MemberID) string { return "millstream-" + strconv.Itoa(int(id)) }
 
 // catalog is the topics that are not internal, at one version of the metadata. It is immutable, and the same for all
 // clients: who may do what is decided behind the port.

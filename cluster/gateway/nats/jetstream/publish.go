@@ -176,7 +176,7 @@ func (p *publisher) await(wanted func(flight) bool) bool {
 // has other streams too.
 func (p *publisher) awaitLeader(st *streamView) bool {
 	who, ref := p.client.Who(), broker.TopicRef{ID: st.topic.ID}
-	if p.s.port.Leader(who, ref, 0).Known {
+	if elected(p.s.port.Leader(who, ref, 0)) {
 		return true
 	}
 	if now := p.s.now(); now.Sub(p.leaderless) > time.Minute {
@@ -190,7 +190,7 @@ func (p *publisher) awaitLeader(st *streamView) bool {
 		case <-p.client.Gone():
 			return false
 		}
-		if _, err := p.s.port.Topic(who, ref); err != nil || p.s.port.Leader(who, ref, 0).Known {
+		if _, err := p.s.port.Topic(who, ref); err != nil || elected(p.s.port.Leader(who, ref, 0)) {
 			p.leaderless = time.Time{}
 			return err == nil
 		}

@@ -61,7 +61,10 @@ func (p *heldPort) Topic(who broker.Who, _ broker.TopicRef) (broker.Topic, error
 }
 
 func (p *heldPort) Leader(broker.Who, broker.TopicRef, record.Partition) broker.Leadership {
-	return broker.Leadership{Known: !p.leaderless.Load()}
+	if p.leaderless.Load() {
+		return broker.Leadership{Known: true, Epoch: record.NoEpoch} // a guess
+	}
+	return broker.Leadership{Known: true}
 }
 
 func (p *heldPort) Produce(_ broker.Produce, done func(broker.Produced)) {

@@ -55,6 +55,7 @@ type Service struct {
 
 	bytes          *budget.Bytes // of publishes that are under way
 	requests       *budget.Bytes // counts requests, not bytes
+	stored         atomic.Pointer[measured]
 	asked, refused atomic.Uint64 // requests of the API so far
 
 	mu      sync.RWMutex  // orders spawn and Close

@@ -21,6 +21,9 @@ const listPatience = 4 * time.Second
 // countsPatience is how long INFO waits for its counts. Clients ask it before they make a bucket, and only to see who answers.
 const countsPatience = time.Second
 
+// measureLasts is how old the storage that INFO tells may be.
+const measureLasts = 2 * time.Second
+
 // describe tells settings and state of a stream.
 func (s *Service) describe(r *request, st *streamView) (*js.StreamInfo, error) {
 	d, err := call(r, st, s.port.DescribeStream, stream.Describe{})
@@ -170,7 +173,7 @@ func (s *Service) listStreams(r *request, _ string) (any, error) {
 	return answer, err
 }
 
-// account serves INFO. Storage is what the logs of streams take on this member; a count that cannot be had in time is 0.
+// account serves INFO. A count that cannot be had in time is 0.
 func (s *Service) account(r *request, _ string) (any, error) {
 	streams := s.streams(r, "")
 	info := js.AccountInfo{API: js.APIStats{Level: APILevel, Total: s.asked.Load(), Errors: s.refused.Load()}}
@@ -179,16 +182,33 @@ func (s *Service) account(r *request, _ string) (any, error) {
 		MaxMemory: -1, MaxStore: -1, MaxStreams: -1, MaxConsumers: -1, MaxAckPending: -1, MemoryMaxStreamBytes: -1, StoreMaxStreamBytes: -1,
 	}
 	deadline := s.now().Add(countsPatience)
+	info.Store = s.storage(r, deadline)
+	queues, _ := await(s, func(done func([]stream.Listed, error)) { s.port.ListQueues(r.who, deadline, done) })
+	info.Consumers = len(queues)
+	return info, nil
+}
+
+// measured is how many bytes the logs of streams took at a time.
+type measured struct {
+	bytes uint64
+	at    time.Time
+}
+
+// storage is what the logs of streams take on this member. To measure that means to look at each, so it holds for a while.
+func (s *Service) storage(r *request, deadline time.Time) uint64 {
+	if m := s.stored.Load(); m != nil && s.now().Sub(m.at) < measureLasts {
+		return m.bytes
+	}
+	m := &measured{at: s.now()}
 	logs, _ := await(s, func(done func(broker.LogDir, error)) {
 		s.port.DescribeLogDir(r.who, nil, deadline, func(d broker.LogDir) { done(d, nil) })
 	})
 	known := s.current().byName
 	for _, p := range logs.Partitions {
 		if known[streamName(p.Topic)] != nil {
-			info.Store += uint64(max(p.Bytes, 0))
+			m.bytes += uint64(max(p.Bytes, 0))
 		}
 	}
-	queues, _ := await(s, func(done func([]stream.Listed, error)) { s.port.ListQueues(r.who, deadline, done) })
-	info.Consumers = len(queues)
-	return info, nil
+	s.stored.Store(m)
+	return m.bytes
 }
