@@ -27,7 +27,11 @@ func (b *Broker) awaitLeaders(topics []string, deadline time.Time, done func()) 
 		}
 		for p := range t.Partitions {
 			r, ok := b.c.Directory.Replica(record.TopicPartition{Topic: t.ID, Partition: record.Partition(p)})
-			if ok && r.View.Load() == nil {
+			if !ok {
+				continue
+			}
+			// A replica has a view before its first election is over.
+			if v := r.View.Load(); v == nil || !v.Ready && (v.Leader || v.LeaderReplica == 0) {
 				starting = append(starting, r)
 			}
 		}
