@@ -27,15 +27,12 @@ type Taken struct {
 // the ack wait.
 func (q *Queue) Take(ctx context.Context, most int) ([]*Taken, error) {
 	for {
-		wait := takeWait
-		if deadline, ok := ctx.Deadline(); ok {
-			wait = min(wait, time.Until(deadline)-takeMargin)
-		}
-		taken, err := q.take(ctx, most, max(wait, 0))
+		last := waitWithin(ctx) == 0
+		taken, err := q.take(ctx, most, true)
 		if len(taken) > 0 {
 			return taken, nil
 		}
-		if err == nil && wait <= 0 {
+		if err == nil && last {
 			<-ctx.Done()
 		}
 		if ctx.Err() != nil {
@@ -48,17 +45,22 @@ func (q *Queue) Take(ctx context.Context, most int) ([]*Taken, error) {
 }
 
 // TryTake is Take without waiting: it returns none where no partition has a record to deliver now.
-func (q *Queue) TryTake(ctx context.Context, most int) ([]*Taken, error) { return q.take(ctx, most, 0) }
+func (q *Queue) TryTake(ctx context.Context, most int) ([]*Taken, error) {
+	return q.take(ctx, most, false)
+}
 
-func (q *Queue) take(ctx context.Context, most int, wait time.Duration) ([]*Taken, error) {
+func (q *Queue) take(ctx context.Context, most int, wait bool) ([]*Taken, error) {
 	if most < 1 {
 		return nil, fault.New(fault.InvalidRequest, "%d records cannot be taken from queue %q", most, q.name.Name).
 			WithHint("take at least one")
 	}
 	var got []QueueDelivery
-	until := time.Now().Add(wait)
 	err := q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) (err error) {
-		got, err = t.Take(ctx, TakeRequest{QueueName: q.name, MaxRecords: most, MaxWait: wholeMs(max(time.Until(until), 0))})
+		r := TakeRequest{QueueName: q.name, MaxRecords: most}
+		if wait {
+			r.MaxWait = waitWithin(ctx)
+		}
+		got, err = t.Take(ctx, r)
 		return err
 	})
 	if err != nil {
@@ -69,6 +71,14 @@ func (q *Queue) take(ctx context.Context, most int, wait time.Duration) ([]*Take
 		taken[i] = &Taken{QueueDelivery: got[i], q: q}
 	}
 	return taken, nil
+}
+
+// waitWithin is how long one request may wait.
+func waitWithin(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return wholeMs(min(max(time.Until(deadline), takeMargin)-takeMargin, takeWait))
+	}
+	return takeWait
 }
 
 // Ack says that the record is done. When it returns nil, the record is never delivered again.
@@ -84,7 +94,7 @@ func (t *Taken) Working(ctx context.Context) error {
 	return t.q.settle(ctx, Settlement{Outcome: OutcomeWorking}, t)
 }
 
-// Reject gives the record up now. A queue with a topic for dead letters writes a copy there, with up to 1,024 bytes of the
+// Reject gives the record up now. A queue with a topic for dead letters writes a copy there, with up to 256 bytes of the
 // reason in the header record.HeaderDeadReason.
 func (t *Taken) Reject(ctx context.Context, reason string) error {
 	return t.q.settle(ctx, Settlement{Outcome: OutcomeReject, Reason: reason}, t)

@@ -14,11 +14,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Limits of a settlement.
-const (
-	maxSettlements = 100_000
-	maxReasonBytes = 1024
-)
+// maxSettlements is how many outcomes one request may have.
+const maxSettlements = 100_000
 
 // outcomes has the engine's word for each of the client's.
 var outcomes = map[client.Outcome]queue.Outcome{
@@ -50,7 +47,7 @@ func (c Caller) Settle(ctx context.Context, r client.SettleRequest) error {
 		settle.Name, settle.Durable = t.name, settle.Durable || outcome != queue.Working
 		settle.Settlements = append(settle.Settlements, queue.Settlement{
 			Offset: s.Offset, Outcome: outcome, Delay: s.Delay, Count: s.Deliveries,
-			Reason: strings.ToValidUTF8(s.Reason[:min(len(s.Reason), maxReasonBytes)], ""),
+			Reason: strings.ToValidUTF8(s.Reason[:min(len(s.Reason), queue.MaxReasonBytes)], ""),
 		})
 		of[s.Partition] = settle
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,6 +35,7 @@ type taking struct {
 	target
 	ask   stream.Take
 	until time.Time
+	waits bool
 
 	seats   []seat
 	turn    int   // the partition whose real request is waited for; -1: none
@@ -83,7 +85,7 @@ func (c Caller) Take(ctx context.Context, r client.TakeRequest) ([]client.QueueD
 	n := len(t.topic.Partitions)
 	k := &taking{
 		target: t, until: time.Now().Add(min(r.MaxWait, maxTakeWait)), seats: make([]seat, n), turn: -1, replies: make(chan reply, n),
-		ask: stream.Take{
+		waits: r.MaxWait > 0, ask: stream.Take{
 			Name: t.name, Records: min(max(r.MaxRecords, 1), maxTakeRecords), Holder: holder(c.Who),
 			Bytes: min(cmp.Or(r.MaxBytes, defaultTakeBytes), broker.MaxAnswerBytes),
 		},
@@ -113,10 +115,7 @@ func (k *taking) run(ctx context.Context) ([]client.QueueDelivery, error) {
 			late.Reset(turnTime)
 		}
 		if k.count(seatAsked) == 0 { // the wait is over, or all have refused
-			if k.count(seatRefused) > 0 {
-				return nil, k.trouble
-			}
-			return nil, nil
+			return nil, k.outcome()
 		}
 		select {
 		case r := <-k.replies:
@@ -130,7 +129,7 @@ func (k *taking) run(ctx context.Context) ([]client.QueueDelivery, error) {
 			k.turn = -1
 		case <-look.C:
 			if k.look() {
-				return nil, nil
+				return nil, k.outcome()
 			}
 		case <-k.Stop:
 			return nil, fault.New(fault.Closing, "the member is closing").WithHint("take again in a moment, or at another member")
@@ -213,10 +212,21 @@ func (k *taking) note(ctx context.Context, r reply) error {
 	return nil
 }
 
-// look has the partitions that have refused asked again while there is time, and reports whether the topic has grown.
-func (k *taking) look() (grown bool) {
+// outcome is the error of a take without records. Who waits hears nothing of trouble that passes while other partitions serve;
+// who does not wait must not take it for an empty queue.
+func (k *taking) outcome() error {
+	refused := k.count(seatRefused)
+	if refused == 0 || k.waits && refused < len(k.seats) && fault.CodeOf(k.trouble).Retryable() {
+		return nil
+	}
+	return k.trouble
+}
+
+// look has the partitions that have refused asked again while there is time. It reports whether the caller had better ask anew:
+// the topic has grown, or the wait is over and some partitions are silent, while nobody watches the others.
+func (k *taking) look() (anew bool) {
 	if !time.Now().Before(k.until) {
-		return false
+		return k.waits && k.count(seatEmpty) > 0
 	}
 	for p := range k.seats {
 		if k.seats[p].state == seatRefused {
@@ -245,6 +255,7 @@ func (k *taking) count(state seatState) (n int) {
 // hand gives the caller the records of a reply, with bytes of their own, unless it has gone.
 func (k *taking) hand(ctx context.Context, r reply) ([]client.QueueDelivery, error) {
 	k.seats[r.partition].state = seatFree
+	waits := k.ackWaits(ctx, r)
 	if err := ctx.Err(); err != nil {
 		k.giveBack(r)
 		return nil, err
@@ -257,10 +268,23 @@ func (k *taking) hand(ctx context.Context, r reply) ([]client.QueueDelivery, err
 			Key: from.Key, Value: from.Value, Headers: from.Headers,
 		}
 		out[i] = client.QueueDelivery{
-			Record: rec.Clone(), TopicID: k.topic.ID, Deliveries: d.Count, AckWait: r.taken.AckWait.Truncate(time.Millisecond),
+			Record: rec.Clone(), TopicID: k.topic.ID, Deliveries: d.Count,
+			AckWait: waits[min(max(d.Count, 1), len(waits))-1].Truncate(time.Millisecond),
 		}
 	}
 	return out, nil
+}
+
+// ackWaits is the ack wait by the number of the delivery. A reply tells only the first, so the partition is asked when there are
+// later ones.
+func (k *taking) ackWaits(ctx context.Context, r reply) []time.Duration {
+	if slices.ContainsFunc(r.taken.Deliveries, func(d queue.Delivery) bool { return d.Count > 1 }) {
+		has, err := k.describe(ctx, []record.Partition{record.Partition(r.partition)}, 0)
+		if err == nil && len(has[0].value.Config.Backoff) > 0 {
+			return has[0].value.Config.Backoff
+		}
+	}
+	return []time.Duration{r.taken.AckWait}
 }
 
 // end gives up what is under way. It waits for nothing: replies that come later give their records back themselves.

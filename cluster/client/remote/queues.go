@@ -17,7 +17,7 @@ import (
 var _ client.QueueTransport = (*transport)(nil)
 
 // reasonBytes is how much of a reason is sent: more than a member keeps.
-const reasonBytes = 2048
+const reasonBytes = 1024
 
 // PutQueue implements client.QueueTransport.
 func (t *transport) PutQueue(ctx context.Context, q client.QueueName, c client.QueueConfig, mode client.QueuePut) error {

@@ -61,6 +61,8 @@ var fuzzed = []string{
 	apiv1.Apps_ScanRows_FullMethodName, apiv1.Apps_GetRow_FullMethodName, apiv1.Topics_DescribeLogs_FullMethodName,
 	apiv1.Rows_GetRows_FullMethodName, apiv1.Transactions_CommitInTransaction_FullMethodName,
 	apiv1.Transactions_ListOpenTransactions_FullMethodName, apiv1.Transactions_AbortInPartition_FullMethodName,
+	apiv1.Queue_PutQueue_FullMethodName, apiv1.Queue_ResetQueue_FullMethodName, apiv1.Queue_DescribeQueue_FullMethodName,
+	apiv1.Queue_Take_FullMethodName, apiv1.Queue_Settle_FullMethodName,
 }
 
 // Goal: whatever a client sends, the door neither panics nor hangs, and a batch comes to the port with room in front,
@@ -87,6 +89,11 @@ func FuzzRequests(f *testing.F) {
 		},
 		&apiv1.ListOpenTransactionsRequest{Partitions: []*apiv1.TopicPartition{{Topic: "t"}, {}}},
 		&apiv1.AbortInPartitionRequest{ProducerId: 1},
+		&apiv1.PutQueueRequest{Topic: "t", Name: "q", Config: &apiv1.QueueConfig{Filters: []string{"a.*"}, BackoffMs: []int64{1}}},
+		&apiv1.ResetQueueRequest{Topic: "t", Name: "q", Partitions: []*apiv1.QueueReset{{Partition: 1}}},
+		&apiv1.DescribeQueueRequest{Topic: "t", Name: "q", Oldest: 1},
+		&apiv1.TakeRequest{Topic: "t", Name: "q", MaxWaitMs: 1},
+		&apiv1.SettleRequest{Topic: "t", Name: "q", Settlements: []*apiv1.QueueSettlement{{Outcome: apiv1.QueueOutcome_QUEUE_OUTCOME_ACK}}},
 	} {
 		b, err := proto.Marshal(m)
 		if err != nil {

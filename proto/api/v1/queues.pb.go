@@ -1607,7 +1607,7 @@ type QueueSettlement struct {
 	Deliveries int64 `protobuf:"varint,4,opt,name=deliveries,proto3" json:"deliveries,omitempty"`
 	// For LATER.
 	DelayMs int64 `protobuf:"varint,5,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`
-	// For REJECT: it goes into the dead letter, up to 1,024 bytes of it.
+	// For REJECT: it goes into the dead letter, up to 256 bytes of it.
 	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
