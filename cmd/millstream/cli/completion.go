@@ -111,9 +111,11 @@ func (s *shell) complete(ctx context.Context, app *urfave.App, words []string) [
 	switch {
 	case wants == "group" || wants == "g":
 		found = s.groupNames(ctx, addr)
+	case wants == "queue":
+		found = s.queueNames(ctx, addr)
 	case wants == "context":
 		found = s.contextNames()
-	case wants == "to" && command.Name == "replay":
+	case wants == "to" && command.Name == "replay", wants == "queue-of":
 		found = s.topicNames(ctx, addr)
 	case wants != "":
 		found = fixedValues[wants]
@@ -148,7 +150,7 @@ func (s *shell) argumentsOf(
 	case within("app"):
 		return s.appNames(ctx, addr, command, said)
 	case within("group"):
-		return s.groupNames(ctx, addr)
+		return slices.Compact(slices.Sorted(slices.Values(append(s.groupNames(ctx, addr), s.queueNames(ctx, addr)...))))
 	case within("txn"):
 		return s.txnNames(ctx, addr, command)
 	case takesTopic(command):
@@ -188,6 +190,17 @@ func (s *shell) groupNames(ctx context.Context, addr string) (names []string) {
 		}
 	})
 	return names
+}
+
+// queueNames asks a member like topicNames.
+func (s *shell) queueNames(ctx context.Context, addr string) (names []string) {
+	s.quickly(ctx, addr, func(ctx context.Context, cl *client.Client) {
+		queues, _ := cl.Queues(ctx)
+		for _, q := range queues {
+			names = append(names, q.Name)
+		}
+	})
+	return slices.Compact(names)
 }
 
 // txnNames asks a member for transactional ids; to abort, for those that can be.

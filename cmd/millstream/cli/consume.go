@@ -25,6 +25,8 @@ func (s *shell) consumeCommand() *urfave.Command {
 				Usage: "`WHERE` to begin: start, end, 42, -10 (the last ten), @-1h, @TIMESTAMP, 5:10 (up to 10)"},
 			&urfave.StringFlag{Name: "group", Aliases: []string{"g"},
 				Usage: "read as a member of `GROUP`: share the partitions, go on where it has committed, commit"},
+			&urfave.StringFlag{Name: "queue",
+				Usage: "work on the queue `NAME`, which is made where it is missing: share the records, acknowledge what is printed"},
 			&urfave.Int64Flag{Name: "number", Aliases: []string{"n"}, DefaultText: "all",
 				Usage: "stop after `N` records"},
 			&urfave.StringFlag{Name: "format", Aliases: []string{"f"}, Value: `%v\n`,
@@ -88,6 +90,9 @@ func (s *shell) consume(c *urfave.Context) error {
 		if r.left = c.Int64("number"); r.left < 0 {
 			return usage("-n %d is negative", r.left).hint("-n 10")
 		}
+	}
+	if c.IsSet("queue") {
+		return s.consumeQueue(c, where, r)
 	}
 	if c.String("group") != "" {
 		return s.consumeGroup(c, where, r)

@@ -120,10 +120,11 @@ func behindTimeout(err error) *fault.Error {
 func exitOf(err error) int {
 	switch code := fault.CodeOf(err); code {
 	case fault.UnknownTopicOrPartition, fault.UnknownTopicID, fault.InconsistentTopicID, fault.GroupIDNotFound,
-		fault.UnknownApp, fault.UnknownStore, fault.TransactionalIDNotFound:
+		fault.UnknownApp, fault.UnknownStore, fault.TransactionalIDNotFound, fault.UnknownQueue:
 		return exitNotFound
 	case fault.TopicAlreadyExists, fault.NonEmptyGroup, fault.GroupSubscribedToTopic, fault.UnknownMember,
-		fault.RebalanceInProgress, fault.IllegalGeneration, fault.InconsistentGroupProtocol, fault.InvalidTransactionState:
+		fault.RebalanceInProgress, fault.IllegalGeneration, fault.InconsistentGroupProtocol, fault.InvalidTransactionState,
+		fault.QueueAlreadyExists:
 		return exitConflict
 	default:
 		if f := code.Family(); code.Retryable() && (f == fault.FamilyPlace || f == fault.FamilyWait) {

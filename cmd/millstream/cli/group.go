@@ -15,7 +15,7 @@ import (
 
 func (s *shell) groupCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "group", Usage: "list, describe, measure, reset and delete consumer groups",
+		Name: "group", Usage: "list, describe, measure, reset and delete consumer groups and queues",
 		Subcommands: []*urfave.Command{
 			s.groupListCommand(), s.groupDescribeCommand(), s.groupLagCommand(), s.groupResetCommand(),
 			s.groupDeleteCommand(),
@@ -24,16 +24,20 @@ func (s *shell) groupCommand() *urfave.Command {
 	}
 }
 
-// groupRow is one group of `group ls`.
+// groupRow is one group or queue of `group ls`. Only a queue has a topic, and records that wait and are out.
 type groupRow struct {
 	Name  string `json:"name"`
 	State string `json:"state"`
 	Type  string `json:"type"`
+
+	Topic   string `json:"topic,omitempty"`
+	Waiting *int64 `json:"waiting,omitempty"`
+	Out     *int64 `json:"out,omitempty"`
 }
 
 func (s *shell) groupListCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "ls", Usage: "list groups",
+		Name: "ls", Usage: "list groups, then queues",
 		Flags: []urfave.Flag{
 			&urfave.StringSliceFlag{Name: "state", Usage: "only groups in `STATE`: stable, empty, …; may be repeated"},
 			outputFlag(), addrFlag(), timeoutFlag(),
@@ -55,20 +59,37 @@ func (s *shell) groupList(c *urfave.Context) error {
 			return refused("the groups could not be listed", err)
 		}
 		rows := []groupRow{} // an empty list is [] in JSON
-		l := listing{columns: []string{"name", "state", "type"}}
-		only := c.StringSlice("state")
 		for _, g := range groups {
-			wanted := slices.ContainsFunc(only, func(state string) bool { return strings.EqualFold(state, g.State) })
-			if len(only) > 0 && !wanted {
-				continue
-			}
-			rows = append(rows, groupRow{g.Name, g.State, g.ProtocolType})
-			l.names = append(l.names, g.Name)
-			l.rows = append(l.rows, []string{g.Name, g.State, orDash(g.ProtocolType)})
+			rows = append(rows, groupRow{Name: g.Name, State: g.State, Type: g.ProtocolType})
 		}
-		l.value = rows
-		return s.show(c.String("output"), l)
+		form, only := c.String("output"), c.StringSlice("state")
+		queues, unlisted := queueRows(ctx, cl, form != "name" || len(only) > 0)
+		rows = slices.DeleteFunc(append(rows, queues...), func(r groupRow) bool {
+			return len(only) > 0 && !slices.ContainsFunc(only, func(state string) bool { return strings.EqualFold(state, r.State) })
+		})
+		if err := s.show(form, groupListing(rows)); err != nil || unlisted == nil {
+			return err
+		}
+		f := refused("the queues could not be listed", unlisted)
+		f.code = exitPartial
+		return f
 	})
+}
+
+// groupListing has the columns of queues only where there is one.
+func groupListing(rows []groupRow) listing {
+	l := listing{columns: []string{"name", "state", "type"}, value: rows}
+	if slices.ContainsFunc(rows, func(r groupRow) bool { return r.Topic != "" }) {
+		l.columns = append(l.columns, "topic", "waiting", "out")
+	}
+	for _, r := range rows {
+		cells := []string{r.Name, r.State, orDash(r.Type), orDash(r.Topic), "-", "-"}
+		if r.Waiting != nil {
+			cells[4], cells[5] = known(*r.Waiting), known(*r.Out)
+		}
+		l.names, l.rows = append(l.names, r.Name), append(l.rows, cells[:len(l.columns)])
+	}
+	return l
 }
 
 func orDash(text string) string {

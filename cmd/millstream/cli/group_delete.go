@@ -12,11 +12,11 @@ import (
 
 func (s *shell) groupDeleteCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "delete", Usage: "remove groups and their committed offsets", ArgsUsage: "NAME...",
+		Name: "delete", Usage: "remove groups and their committed offsets, or queues", ArgsUsage: "NAME...",
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "yes", Usage: "do not ask; needed without a terminal"},
 			&urfave.BoolFlag{Name: "dry-run", Usage: "only say what would go"},
-			addrFlag(), timeoutFlag(),
+			queueOfFlag(), addrFlag(), timeoutFlag(),
 		},
 		Action: s.groupDelete,
 	}
@@ -34,40 +34,67 @@ func (s *shell) groupDelete(c *urfave.Context) error {
 			hint("--yes to do it, --dry-run to see what would go")
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
-		offsets := make([]int, len(names))
-		for i, name := range names { // nothing is deleted unless every group is known and empty
-			if _, err := idleGroup(ctx, cl, name, "deleted"); err != nil {
+		all := make([]deletion, len(names))
+		for i, name := range names { // nothing is deleted unless every name is known, and every group empty
+			var err error
+			if all[i], err = s.deletionOf(ctx, c, cl, name); err != nil {
 				return err
 			}
-			committed, err := committedOf(ctx, cl, name)
-			if err != nil {
-				return err
-			}
-			offsets[i] = len(committed)
 		}
-		for i, name := range names {
-			if err := s.deleteGroup(ctx, cl, name, offsets[i], dry, ask); err != nil {
+		for _, d := range all {
+			if dry {
+				fmt.Fprintf(s.Stdout, "would delete %s with %s\n", d.what, d.with)
+				continue
+			}
+			if ask && !s.confirm(fmt.Sprintf("delete %s with %s?", d.what, d.with)) {
+				return fail(exitFailure, d.quoted+" was kept")
+			}
+			if err := d.do(); err != nil {
 				return err
 			}
+			fmt.Fprintf(s.Stdout, "deleted %s\n", d.what)
 		}
 		return nil
 	})
 }
 
-func (s *shell) deleteGroup(ctx context.Context, cl *client.Client, name string, offsets int, dry, ask bool) error {
-	what := fmt.Sprintf("group %s with %s", printable(name), count(int64(offsets), "committed offset"))
-	if dry {
-		fmt.Fprintf(s.Stdout, "would delete %s\n", what)
-		return nil
+// deletion is a group or a queue that is about to go: its name for results and for failures, and what goes with it.
+type deletion struct {
+	what, quoted, with string
+	do                 func() error
+}
+
+func (s *shell) deletionOf(ctx context.Context, c *urfave.Context, cl *client.Client, name string) (deletion, error) {
+	q, err := s.queueMeant(ctx, c, cl, name)
+	if err != nil {
+		return deletion{}, err
 	}
-	if ask && !s.confirm("delete "+what+"?") {
-		return fail(exitFailure, fmt.Sprintf("group %q was kept", name))
+	if q != nil {
+		d, err := queueOf(ctx, q, 0)
+		return deletion{
+			what: fmt.Sprintf("queue %s of topic %s", printable(name), d.Topic), quoted: queueText(q.Name()),
+			with: fmt.Sprintf("%s waiting and %d out", count(d.Waiting, "record"), d.Out),
+			do: func() error {
+				if err := q.Delete(ctx); err != nil {
+					return queueRefused(q.Name(), "was not deleted", err)
+				}
+				return nil
+			},
+		}, err
 	}
-	if err := cl.DeleteGroup(ctx, name); err != nil {
-		return groupRefused(fmt.Sprintf("group %q was not deleted", name), err)
+	if _, err := idleGroup(ctx, cl, name, "deleted"); err != nil {
+		return deletion{}, err
 	}
-	fmt.Fprintf(s.Stdout, "deleted group %s\n", printable(name))
-	return nil
+	committed, err := committedOf(ctx, cl, name)
+	return deletion{
+		what: "group " + printable(name), quoted: fmt.Sprintf("group %q", name), with: count(int64(len(committed)), "committed offset"),
+		do: func() error {
+			if err := cl.DeleteGroup(ctx, name); err != nil {
+				return groupRefused(fmt.Sprintf("group %q was not deleted", name), err)
+			}
+			return nil
+		},
+	}, err
 }
 
 // idleGroup returns a group that nobody is in, or the failure that says who is.

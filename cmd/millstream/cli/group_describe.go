@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"math"
 	"sort"
 	"strconv"
 	"strings"
@@ -46,10 +47,15 @@ type journalLine struct {
 func (s *shell) groupDescribeCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "describe", Usage: "show a group's state, members, what each of them reads, and why it rebalanced",
-		ArgsUsage:   "NAME",
-		Description: "Its coordinator remembers the last events while the group has members, and for a while longer.",
-		Flags:       []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
-		Action:      s.groupDescribe,
+		ArgsUsage: "NAME",
+		Description: "Its coordinator remembers the last events while the group has members, and for a while longer.\n" +
+			"Of a queue it shows what waits, what is out, since when and with whom, and why nothing is delivered.",
+		Flags: []urfave.Flag{
+			queueOfFlag(),
+			&urfave.UintFlag{Name: "records", Value: 10, Usage: "of a queue: list the first `N` records of each partition that are not done"},
+			outputFlag(), addrFlag(), timeoutFlag(),
+		},
+		Action: s.groupDescribe,
 	}
 }
 
@@ -59,6 +65,13 @@ func (s *shell) groupDescribe(c *urfave.Context) error {
 		return err
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+		q, err := s.queueMeant(ctx, c, cl, name)
+		if err != nil {
+			return err
+		}
+		if q != nil {
+			return s.queueDescribe(ctx, q, form, int(min(c.Uint("records"), math.MaxInt32)))
+		}
 		g, err := groupOf(ctx, cl, name)
 		if err != nil {
 			return err

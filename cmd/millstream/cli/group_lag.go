@@ -28,8 +28,8 @@ type lagRow struct {
 
 func (s *shell) groupLagCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "lag", Usage: "show how far a group is behind, by partition", ArgsUsage: "NAME",
-		Flags:  []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
+		Name: "lag", Usage: "show how far a group or a queue is behind, by partition", ArgsUsage: "NAME",
+		Flags:  []urfave.Flag{queueOfFlag(), outputFlag(), addrFlag(), timeoutFlag()},
 		Action: s.groupLag,
 	}
 }
@@ -40,11 +40,7 @@ func (s *shell) groupLag(c *urfave.Context) error {
 		return err
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
-		g, err := groupOf(ctx, cl, name)
-		if err != nil {
-			return err
-		}
-		rows, err := lagOf(ctx, cl, g)
+		rows, err := s.lagMeant(ctx, c, cl, name)
 		if err != nil {
 			return err
 		}
@@ -64,6 +60,22 @@ func (s *shell) groupLag(c *urfave.Context) error {
 		s.notef("%s behind", count(total, "record"))
 		return nil
 	})
+}
+
+// lagMeant measures the group or the queue that a name means.
+func (s *shell) lagMeant(ctx context.Context, c *urfave.Context, cl *client.Client, name string) ([]lagRow, error) {
+	q, err := s.queueMeant(ctx, c, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	if q != nil {
+		return queueLag(ctx, cl, q)
+	}
+	g, err := groupOf(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	return lagOf(ctx, cl, g)
 }
 
 // lagOf measures a group: all partitions of the topics in which it has committed or has readers, sorted.

@@ -18,7 +18,7 @@ import (
 
 func (s *shell) groupResetCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "reset", Usage: "move the offsets of a group without members; shows what it would do unless --execute",
+		Name: "reset", Usage: "move the offsets of a group without members, or of a queue; shows what it would do unless --execute",
 		ArgsUsage: "NAME",
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "to-start", Usage: "to the first record that is there"},
@@ -29,7 +29,7 @@ func (s *shell) groupResetCommand() *urfave.Command {
 			&urfave.Int64Flag{Name: "shift", Usage: "by `N` records, back where it is negative"},
 			&urfave.StringSliceFlag{Name: "topic", Usage: "only `TOPIC`, or TOPIC:PARTITION; may be repeated, and may be new to the group"},
 			&urfave.BoolFlag{Name: "execute", Usage: "do it"},
-			outputFlag(), addrFlag(), timeoutFlag(),
+			queueOfFlag(), outputFlag(), addrFlag(), timeoutFlag(),
 		},
 		Action: s.groupReset,
 	}
@@ -111,14 +111,9 @@ func (s *shell) groupReset(c *urfave.Context) error {
 		return err
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
-		rows, err := resetRows(ctx, cl, name, to, only)
+		rows, err := s.resetMeant(ctx, c, cl, name, to, only)
 		if err != nil {
 			return err
-		}
-		if c.Bool("execute") {
-			if err := reset(ctx, cl, name, rows); err != nil {
-				return err
-			}
 		}
 		l := listing{columns: []string{"topic", "partition", "old", "new"}, value: rows}
 		for _, r := range rows {
@@ -133,6 +128,24 @@ func (s *shell) groupReset(c *urfave.Context) error {
 		}
 		return nil
 	})
+}
+
+// resetMeant finds out what the reset of a group or a queue changes, and with --execute does it.
+func (s *shell) resetMeant(ctx context.Context, c *urfave.Context, cl *client.Client, name string, to target,
+	only map[string][]record.Partition,
+) ([]resetRow, error) {
+	q, err := s.queueMeant(ctx, c, cl, name, slices.Collect(maps.Keys(only))...)
+	if err != nil {
+		return nil, err
+	}
+	if q != nil {
+		return queueReset(ctx, cl, q, to, only, c.Bool("execute"))
+	}
+	rows, err := resetRows(ctx, cl, name, to, only)
+	if err != nil || !c.Bool("execute") {
+		return rows, err
+	}
+	return rows, reset(ctx, cl, name, rows)
 }
 
 // partitionsNamed reads TOPIC and TOPIC:PARTITION; a topic without partitions means all of them.

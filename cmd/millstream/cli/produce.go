@@ -22,6 +22,8 @@ func (s *shell) produceCommand() *urfave.Command {
 			&urfave.StringFlag{Name: "key", Aliases: []string{"k"}, Usage: "`KEY` of every record"},
 			&urfave.StringSliceFlag{Name: "header", Aliases: []string{"H"},
 				Usage: "header `KEY=VALUE`; may be repeated"},
+			&urfave.DurationFlag{Name: "delay", DefaultText: "none", Usage: "queues deliver each record only `DURATION` after its timestamp"},
+			&urfave.DurationFlag{Name: "ttl", DefaultText: "for ever", Usage: "queues deliver each record only for `DURATION` after its timestamp"},
 			&urfave.StringFlag{Name: "format", Aliases: []string{"f"}, Value: "%v",
 				Usage: "`FORMAT` of a line: '%k\\t%v'"},
 			&urfave.StringFlag{Name: "input", Value: inputLines,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,6 +23,7 @@ type sending struct {
 	topic         string
 	key           []byte
 	headers       []record.Header
+	times         []record.Header  // delay and time to live: they replace those of the input
 	partition     record.Partition // negative: the partitioner's
 	keepPartition bool             // the one that the record names
 	form          string           // of the input
@@ -66,6 +68,9 @@ func newSending(c *urfave.Context, topic string) (*sending, error) {
 		}
 		p.headers = append(p.headers, record.Header{Key: k, Value: []byte(v)})
 	}
+	if p.times, err = timesOf(c); err != nil {
+		return nil, err
+	}
 	if c.IsSet("rate") && p.rate <= 0 {
 		return nil, usage("--rate %v is not positive", p.rate).hint("--rate 100")
 	}
@@ -77,6 +82,20 @@ func newSending(c *urfave.Context, topic string) (*sending, error) {
 		p.partition = record.Partition(n)
 	}
 	return p, nil
+}
+
+// timesOf returns the headers that --delay and --ttl ask for.
+func timesOf(c *urfave.Context) ([]record.Header, error) {
+	r, err := client.Record{}.Delayed(c.Duration("delay"))
+	if err == nil && c.IsSet("ttl") {
+		r, err = r.Expiring(c.Duration("ttl"))
+	}
+	if err != nil {
+		f := refused("--delay and --ttl cannot be these", err)
+		f.code = exitUsage
+		return nil, f
+	}
+	return r.Headers, nil
 }
 
 // sendAll hands every piece of the input to the client. It blocks for as long as the input lasts; a failed
@@ -150,6 +169,9 @@ func (p *sending) record(line []byte, n int64) (client.Record, error) {
 			hint("keep it in a file, and send its name")
 	}
 	r.Topic, r.Headers = p.topic, append(r.Headers, p.headers...)
+	for _, h := range p.times {
+		r.Headers = append(slices.DeleteFunc(r.Headers, func(old record.Header) bool { return old.Key == h.Key }), h)
+	}
 	if p.key != nil {
 		r.Key = p.key
 	}

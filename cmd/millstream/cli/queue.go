@@ -1,0 +1,134 @@
+package cli
+
+// Queues stand beside groups in the commands of `group`. A name means the group of that name where there is one, as it always
+// has; else the queue, where only one topic has such a queue.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// queueType is the type of a queue where groups have theirs.
+const queueType = "queue"
+
+// queuesAtOnce is how many queues a listing describes at one time.
+const queuesAtOnce = 16
+
+func queueOfFlag() urfave.Flag {
+	return &urfave.StringFlag{Name: "queue-of", Usage: "NAME is a queue of `TOPIC`; needed where a group or another queue has that name"}
+}
+
+// queuesOf lists the queues. A member of an earlier build has none.
+func queuesOf(ctx context.Context, cl *client.Client) ([]client.QueueName, error) {
+	all, err := cl.Queues(ctx)
+	if errors.Is(err, fault.UnsupportedVersion) {
+		return nil, nil
+	}
+	return all, err
+}
+
+// queueMeant returns the queue that a name on the command line means, nil where it means a group or nothing. With among, only
+// queues of those topics count.
+func (s *shell) queueMeant(ctx context.Context, c *urfave.Context, cl *client.Client, name string, among ...string) (*client.Queue, error) {
+	if c.IsSet("queue-of") {
+		return cl.Queue(c.String("queue-of"), name), nil
+	}
+	_, err := cl.DescribeGroup(ctx, name)
+	group := !errors.Is(err, fault.GroupIDNotFound) // the group's own command tells of other errors
+	if group {                                      // only for the note, which the group does not wait for
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, min(c.Duration("timeout")/4, time.Second))
+		defer cancel()
+	}
+	all, err := queuesOf(ctx, cl)
+	if err != nil && !group {
+		return nil, refused(fmt.Sprintf("there is no group %q, and the queues could not be listed", name), err)
+	}
+	var topics []string
+	for _, q := range all {
+		if q.Name == name && (len(among) == 0 || slices.Contains(among, q.Topic)) {
+			topics = append(topics, q.Topic)
+		}
+	}
+	switch {
+	case len(topics) == 0:
+		return nil, nil
+	case group:
+		s.notef("this is the group %s; --queue-of %s means the queue of that name", printable(name), strings.Join(topics, " or "))
+		return nil, nil
+	case len(topics) > 1:
+		return nil, usage("%d topics have a queue %q", len(topics), name).because("they are %s", strings.Join(topics, ", ")).
+			hint("--queue-of %s", topics[0])
+	}
+	return cl.Queue(topics[0], name), nil
+}
+
+// queueText names a queue in a sentence.
+func queueText(q client.QueueName) string {
+	return fmt.Sprintf("queue %q of topic %q", q.Name, q.Topic)
+}
+
+// queueRefused is refused with what is special about queues; did is what did not happen to it.
+func queueRefused(q client.QueueName, did string, err error) *failure {
+	if errors.Is(err, fault.UnknownQueue) {
+		return fail(exitNotFound, "there is no "+queueText(q)).hint("`millstream group ls`")
+	}
+	return refused(queueText(q)+" "+did, err)
+}
+
+// queueOf returns what a queue is, or the failure that there is none.
+func queueOf(ctx context.Context, q *client.Queue, oldest int) (client.QueueDescription, error) {
+	d, err := q.Describe(ctx, oldest)
+	if err != nil {
+		return d, queueRefused(q.Name(), "could not be looked up", err)
+	}
+	return d, nil
+}
+
+// queueState says in a word whether a queue is in use; Unknown where a partition did not answer.
+func queueState(d client.QueueDescription) string {
+	silent := func(p client.QueuePartition) bool { return p.Err != nil && !errors.Is(p.Err, fault.UnknownQueue) }
+	switch {
+	case len(d.Partitions) == 0 || slices.ContainsFunc(d.Partitions, silent):
+		return "Unknown"
+	case !d.PausedUntil.IsZero():
+		return "Paused"
+	case d.Takers > 0 || d.Out > 0:
+		return "Active"
+	}
+	return "Idle"
+}
+
+// queueRows are the queues of `group ls`. Without describe they are not woken, and only named.
+func queueRows(ctx context.Context, cl *client.Client, describe bool) ([]groupRow, error) {
+	all, err := queuesOf(ctx, cl)
+	rows, turns := make([]groupRow, len(all)), make(chan struct{}, queuesAtOnce)
+	var wg sync.WaitGroup
+	for i, q := range all {
+		if rows[i] = (groupRow{Name: q.Name, Type: queueType, Topic: q.Topic}); !describe {
+			continue
+		}
+		turns <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-turns }()
+			d, err := cl.Queue(q.Topic, q.Name).Describe(ctx, 0)
+			if errors.Is(err, fault.UnknownQueue) || errors.Is(err, fault.UnknownTopicOrPartition) {
+				rows[i] = groupRow{} // deleted meanwhile
+			} else if rows[i].State = queueState(d); err == nil {
+				rows[i].Waiting, rows[i].Out = &d.Waiting, &d.Out
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(rows, func(r groupRow) bool { return r.Name == "" }), err
+}
