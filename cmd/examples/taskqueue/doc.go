@@ -7,5 +7,8 @@
 // and is tried again, which holds up only its customer. What cannot be done goes to the dead-letter topic, with the reason and
 // where it came from, and the customer's queue goes on. The job logs each failure to the standard error.
 //
+// Use this where the order within a key matters, or the server is Kafka. Tasks that stand alone need no topology:
+// client.Queue hands them to any number of workers, with retries, delays and dead letters (docs/queues.md).
+//
 //	go run ./cmd/examples/taskqueue -address localhost:9092
 package main
