@@ -112,7 +112,7 @@ func TestComplete(t *testing.T) {
 		"consume -o ":        "end start",
 		"topic create ":      "",
 		"consume text-input -": "--addr --context --exit-at-end --format --group --help --number --offset --output --partition " +
-			"--quiet --read-committed --timeout",
+			"--queue --quiet --read-committed --timeout",
 	} {
 		o := commandLine(t, "", env, append([]string{"__complete"}, strings.Split(line, " ")...)...).must(t, 0)
 		if got := strings.Join(strings.Fields(o.stdout), " "); got != want {
