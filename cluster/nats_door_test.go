@@ -27,7 +27,8 @@ func (p natsPipes) Dial(_, _ string) (net.Conn, error) { return p.dial(context.B
 
 func (p natsPipes) connect(t *testing.T) *natsgo.Conn {
 	t.Helper()
-	c, err := natsgo.Connect(fmt.Sprintf("m%d:%d", p.port-4220, p.port), natsgo.SetCustomDialer(p), natsgo.SkipHostLookup(), natsgo.NoReconnect())
+	address := fmt.Sprintf("m%d:%d", p.port-4220, p.port)
+	c, err := natsgo.Connect(address, natsgo.SetCustomDialer(p), natsgo.SkipHostLookup(), natsgo.NoReconnect())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +59,10 @@ func TestNATSAcrossMembers(t *testing.T) {
 			_, _ = c.Subscribe("work.>", func(*natsgo.Msg) { seen[n].Add(1) })
 			_, _ = c.QueueSubscribe("work.*", "workers", func(m *natsgo.Msg) { worked[n].Add(1); _ = m.Respond(m.Data) })
 			_, _ = c.Subscribe(fmt.Sprint("at.", n), func(m *natsgo.Msg) { _ = m.Respond(nil) })
-			w.until("the subscriptions are known", func() bool { _, err := one.RequestWithContext(ctx, fmt.Sprint("at.", n), nil); return err == nil })
+			w.until("the subscriptions are known", func() bool {
+				_, err := one.RequestWithContext(ctx, fmt.Sprint("at.", n), nil)
+				return err == nil
+			})
 		}
 		serve(1, one)
 		serve(2, two)
