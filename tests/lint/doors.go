@@ -20,6 +20,10 @@ var doors = map[string][]string{
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router", "proto/nats", "proto/record",
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
+	"cluster/gateway/nats/jetstream": {
+		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/nats/router",
+		"partition/config", "partition/queue", "partition/stream", "proto/fault", "proto/nats", "proto/record",
+	},
 	"cluster/gateway/grpc": {
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",
 		"cluster/queues",       // makes one queue of those of a topic's partitions, and asks the port
