@@ -51,6 +51,7 @@ type Member struct {
 	jobs          *pool.Pool
 	workers       *pool.Pool      // of stream tasks: user code runs there, and nothing else
 	standbys      *pool.Pool      // of theirs, which wait neither for user code nor for readers; nil: nobody can join
+	steppers      *pool.Pool      // of streams, which wait for the disk where an index is not in memory
 	states        *statedb.States // the rows of stream tasks
 	system        *actors.System
 	peers         *peers // nil: nobody can join
@@ -300,6 +301,9 @@ func (m *Member) shutdown() error {
 	}
 	if m.standbys != nil {
 		m.standbys.Close()
+	}
+	if m.steppers != nil {
+		m.steppers.Close()
 	}
 	if m.states != nil {
 		faults = append(faults, m.states.Close())

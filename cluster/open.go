@@ -97,6 +97,7 @@ func (m *Member) judgeDamage() error {
 // is there then: it begins before the leader of its log answers.
 func (m *Member) openActors(ctx context.Context) error {
 	m.jobs, m.workers = m.newPool("disk", max(4, 2*m.config.TaskWorkers)), m.newPool("task", m.config.TaskWorkers)
+	m.steppers = m.newPool("stream", max(4, 2*m.config.TaskWorkers))
 	m.raftLog = newRaftLog(m.config.Logger.Handler())
 	m.system = actors.New(actors.Options{
 		Logger: m.config.Logger, Now: m.config.Now, PoolSize: max(4, m.config.TaskWorkers),

@@ -40,7 +40,7 @@ type streamHost struct {
 // newStreamHost makes the kinds known.
 func newStreamHost(m *Member) *streamHost {
 	h := &streamHost{m: m, caches: streamCaches{states: m.states, log: m.config.Logger}}
-	kind := streamactor.Kind(h.ports, supervise.Task())
+	kind := streamactor.Kind(h.ports, m.steppers.Submit, supervise.Task())
 	kind.Limit = maxStreams
 	m.system.Register(kind)
 	m.system.Register(wake.Waker(streamWakerKind, h.wakerPorts, supervise.Task()))

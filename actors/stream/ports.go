@@ -70,11 +70,12 @@ type Ports struct {
 }
 
 // Kind makes the kind; ports is asked once a life for what the named stream works with. Zero Ports say that its partition is
-// not led here any more: the activation ends.
-func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Kind {
+// not led here any more: the activation ends. submit runs a job on one of the workers that streams have for themselves, so that
+// they and the replicas do not wait for each other; it returns at once, with an error where the job will never run.
+func Kind(ports func(actors.Identity) Ports, submit func(job func()) error, restart supervise.Policy) actors.Kind {
 	return actors.Kind{
 		Name:    KindName,
 		Restart: restart,
-		New:     func(id actors.Identity) actors.Actor { return &shell{p: ports(id)} },
+		New:     func(id actors.Identity) actors.Actor { return &shell{p: ports(id), submit: submit} },
 	}
 }

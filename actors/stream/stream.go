@@ -1,11 +1,14 @@
 package stream
 
 import (
+	"fmt"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -22,6 +25,7 @@ const (
 // shell is one life of a stream.
 type shell struct {
 	p        Ports
+	submit   func(job func()) error
 	core     *stream.Core
 	settings stream.Settings // that the core has, or gets with the inbox
 	inbox    []stream.Input
@@ -57,7 +61,10 @@ type asker struct {
 }
 
 // stepped is the end of a job.
-type stepped struct{ effects stream.Effects }
+type stepped struct {
+	effects stream.Effects
+	crash   error
+}
 
 // slept says that the stream may have been idle for long enough.
 type slept struct{}
@@ -82,7 +89,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case stream.Input:
 		s.take(c, m)
 	case stepped:
-		s.finish(c, m.effects)
+		s.finish(c, m)
 	case slept:
 		s.naps = false
 		s.rest(c)
@@ -151,26 +158,41 @@ func (s *shell) run(c actors.Context) {
 	}
 	s.running, s.fetched, s.inbox = true, false, nil
 	s.owner.Store(ownedByJob)
-	c.Go(func() any {
-		crashed := true
-		defer func() {
-			release()
-			if crashed { // the life gets no Stopping
-				s.loan.end()
-				unfetch()
-			}
-			if crashed || !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
-				core.Close()
-			}
-		}()
-		e := core.Step(now, inputs...)
-		crashed = false
-		return stepped{e}
+	err := s.submit(func() {
+		done := step(core, now, inputs)
+		release()
+		if done.crash != nil { // the life gets no Stopping
+			s.loan.end()
+			unfetch()
+			core.Close()
+		} else if !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
+			core.Close()
+		}
+		s.post(done)
 	})
+	if err != nil { // the member closes: each stream has one job at most
+		release()
+		s.owner.Store(ownedByShell)
+		c.Stop(fault.New(fault.Closing, "no worker for stream %s: %w", s.p.Name, err))
+	}
+}
+
+func step(core *stream.Core, now time.Time, inputs []stream.Input) (done stepped) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			done.crash = fmt.Errorf("panic in a step: %v\n%s", reason, debug.Stack())
+		}
+	}()
+	return stepped{effects: core.Step(now, inputs...)}
 }
 
 // finish carries out what a job has decided, and starts the next one.
-func (s *shell) finish(c actors.Context, e stream.Effects) {
+func (s *shell) finish(c actors.Context, done stepped) {
+	if done.crash != nil {
+		c.Fail(done.crash)
+		return
+	}
+	e := done.effects
 	s.running = false
 	s.count(e.Counts) // whoever gets a reply finds its effect in the metrics
 	if e.Stop == nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/queue"
@@ -60,7 +61,9 @@ func withBench(t *testing.T, f func(t *testing.T, b *bench)) {
 			OnStopped: func(_ actors.Identity, err error) { b.stopped <- err },
 			Now:       func() time.Time { b.clocked.Add(1); return time.Now() },
 		})
-		system.Register(Kind(b.ports, supervise.Replica()))
+		workers := pool.New(pool.Options{Size: 2})
+		t.Cleanup(workers.Close)
+		system.Register(Kind(b.ports, workers.Submit, supervise.Replica()))
 		var err error
 		if b.ref, err = system.Activate(KindName, "t/0", 1); err != nil {
 			t.Fatal(err)
@@ -68,6 +71,7 @@ func withBench(t *testing.T, f func(t *testing.T, b *bench)) {
 		synctest.Wait()
 		f(t, b)
 		system.Close()
+		workers.Close()
 		if b.loans.Load() != 0 || b.queues.Load() != 0 {
 			t.Errorf("%d fetches and %d queues are left", b.loans.Load(), b.queues.Load())
 		}
