@@ -22,6 +22,17 @@ type Written struct {
 	Words     map[string]int64     // rows of PerWord; all words are of one hour
 
 	Transacted *Transacted // nil: there was no transaction
+	Streamed   *Streamed   // nil: there was no stream
+}
+
+// Streamed is a stream and its queue, as a NATS client sees them. Each record has its value as its message id.
+type Streamed struct {
+	Stream, Queue string
+	Subject       string            // one of the stream's
+	Values        map[uint64]string // of the records that it has, by sequence
+	Removed       map[uint64]string // of those that it has no longer
+	Floor         uint64            // of the queue
+	Open          map[uint64]uint64 // what the queue has not done, by sequence: how often each was delivered
 }
 
 // Transacted is what transactions have written: each the same value to all partitions of Topic, and a position of Group.

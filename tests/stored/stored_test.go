@@ -34,6 +34,7 @@ func TestStoredOpens(t *testing.T) {
 			}
 			open(t, dir, func(ctx context.Context, m *cluster.Member) {
 				holds(t, ctx, m, w)
+				w.Streamed.goesOn(t, ctx, m)
 				for i := range w.Topics {
 					w.Topics[i].writeOn(t, ctx, m)
 				}
@@ -41,6 +42,7 @@ func TestStoredOpens(t *testing.T) {
 			})
 			open(t, dir, func(ctx context.Context, m *cluster.Member) {
 				holds(t, ctx, m, w)
+				w.Streamed.goesOn(t, ctx, m)
 				goOn(t, ctx, m, &w)
 				topic := w.Topics[0]
 				topic.Records = slices.Clone(topic.Records)
@@ -60,7 +62,7 @@ func open(t *testing.T, dir string, f func(context.Context, *cluster.Member)) {
 	defer cancel()
 	m, err := cluster.Start(ctx, cluster.Config{
 		DataDir: dir, BucketBytes: 1 << 20, OffsetsRetention: 100 * 365 * 24 * time.Hour, // the positions get older than a week
-		TransactionalIDExpiration: 100 * 365 * 24 * time.Hour,
+		TransactionalIDExpiration: 100 * 365 * 24 * time.Hour, NATS: "127.0.0.1:0",
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -21,8 +21,10 @@ func main() {
 		name, c.Link = os.Args[1]+"-linked", "127.0.0.1:0"
 	case len(os.Args) == 3 && os.Args[2] == "transactions":
 		name, c.GRPC = os.Args[1]+"-transactions", "127.0.0.1:0"
+	case len(os.Args) == 3 && os.Args[2] == "streams":
+		name, c.NATS = os.Args[1]+"-streams", "127.0.0.1:0"
 	default:
-		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions]")
+		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams]")
 		os.Exit(2)
 	}
 	if err := write(name, c); err != nil {
@@ -57,6 +59,8 @@ func write(name string, c cluster.Config) error {
 	case err != nil:
 	case m.GRPCAddr() != "": // only transactions need that door
 		err = transact(ctx, m, w, pack)
+	case c.NATS != "":
+		err = stream(ctx, m, w, pack)
 	default:
 		err = pack(w)
 	}
