@@ -286,6 +286,9 @@ func (m *Member) shutdown() error {
 	if m.client != nil {
 		faults = append(faults, m.client.Close())
 	}
+	if m.directory != nil {
+		m.directory.streams.flush()
+	}
 	if m.peers != nil {
 		m.closeRelay()
 		m.peers.close()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -166,6 +168,25 @@ func (h *streamHost) changed(old, now *placement.Table, c placement.Change) {
 			h.watch(p, term)
 		}
 	}
+}
+
+// flush has the streams that are awake save what their queues have gathered, and waits for that a little while. Else a member
+// that is stopped in good order would deliver again what was acknowledged in its last moments.
+func (h *streamHost) flush() {
+	const patience = 2 * time.Second
+	here := h.m.directory.here.Load()
+	if here == nil {
+		return // the member has not come so far
+	}
+	var asked sync.WaitGroup
+	deadline := h.m.config.Now().Add(patience)
+	for _, p := range here.byID {
+		if ref, ok := h.m.system.Lookup(streamactor.KindName, replica.Name(p.id)); ok {
+			asked.Add(1)
+			ref.Ask(deadline, streamactor.Request{Body: stream.Flush{}, Deadline: deadline}, func(any, error) { asked.Done() })
+		}
+	}
+	asked.Wait()
 }
 
 func (h *streamHost) reconfigured(table *placement.Table, p *placed) {

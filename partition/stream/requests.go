@@ -220,6 +220,9 @@ type Settle struct {
 	Durable     bool
 }
 
+// Flush is answered with Done when what was delivered and settled before it is durable.
+type Flush struct{}
+
 // Done answers what has nothing to tell.
 type Done struct{}
 

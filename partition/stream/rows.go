@@ -98,6 +98,16 @@ func (c *Core) replySaved(req ReqID, answer any) {
 	c.saver.waiting = append(c.saver.waiting, Reply{req, answer})
 }
 
+// flush begins no save where no queue has changed, so an idle stream costs nothing.
+func (c *Core) flush(req ReqID) {
+	durable := func(s *slot) bool { return !s.q.Config().Transient }
+	if s := &c.saver; s.flying == nil && len(s.queues)+len(s.rows) == 0 && !slices.ContainsFunc(c.touched, durable) {
+		c.reply(req, Done{})
+		return
+	}
+	c.replySaved(req, Done{})
+}
+
 func (s *saver) putQueue(name string, rows []state.StateRow) {
 	for _, row := range rows {
 		s.rows[string(keyQueue)+name+"\x00"+string(row.Key)] = row.Value

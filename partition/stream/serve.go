@@ -32,7 +32,8 @@ func (c *Core) onRequest(r Request) {
 			WithHint("slow down and try again"))
 	default:
 		w := &waiter{Request: r, arrived: c.now, due: c.lastMoment(r.Deadline)}
-		if _, settles := r.Body.(Settle); settles {
+		switch r.Body.(type) {
+		case Settle, Flush:
 			w.View.LastStable = 0 // it is about records that were handed out
 		}
 		w.timer.ring = func() { c.refuse(w, c.notYet()) }
@@ -70,6 +71,9 @@ func (c *Core) handle(w *waiter) error {
 		return c.take(w, r)
 	case Settle:
 		return c.settle(w.Req, r)
+	case Flush:
+		c.flush(w.Req)
+		return nil
 	case Describe:
 		return c.describe(w.Req, r)
 	case Find:

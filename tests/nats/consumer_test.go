@@ -343,8 +343,9 @@ func bystanders(r *reader) {
 	r.delivered(r.expect(r.subscribe("watched.here", "team"), "1"), 1, 1, 1)
 }
 
-// Goal: a member that starts again delivers to a subscriber who says nothing but its subject. Method: the member of a push consumer
-// is stopped, while a pull waits too, and started; the client only connects again.
+// Goal: a member that starts again delivers to a subscriber who says nothing but its subject, and has kept its last
+// acknowledgement. Method: the member of a push consumer is stopped right after one, while a pull waits too, and started; the client
+// only connects again.
 func TestPushAfterRestart(t *testing.T) {
 	t.Parallel()
 	m := newMembers(t, 1)
@@ -356,8 +357,9 @@ func TestPushAfterRestart(t *testing.T) {
 	puller.make(jetstream.ConsumerConfig{})
 	sub, waiting := r.subscribe("to.me", ""), puller.pull("4")
 	r.publish("1")
-	r.ok(r.expect(sub, "1").AckSync(nats.AckWait(limit)))
 	r.until("the pull waits", func() bool { return puller.info().NumWaiting == 1 })
+	r.ok(r.expect(sub, "1").Ack())
+	r.ok(r.conn.Flush())
 	m.servers[0].Stop()
 	r.expect(waiting, "409 Server Shutdown 4 0")
 	r.ok(m.start(0))
