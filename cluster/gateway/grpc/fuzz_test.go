@@ -65,12 +65,11 @@ var fuzzed = []string{
 	apiv1.Queue_Take_FullMethodName, apiv1.Queue_Settle_FullMethodName,
 }
 
-// Goal: whatever a client sends, the door neither panics nor hangs, and a batch comes to the port with room in front,
-// as it was sent. Method: any bytes as two requests of each call, against a port that takes everything.
-func FuzzRequests(f *testing.F) {
+// seedRequests has a request for each of fuzzed.
+func seedRequests(f *testing.F) []proto.Message {
 	from := &apiv1.Position{At: &apiv1.Position_Offset{}}
 	partition := int32(1)
-	for i, m := range []proto.Message{
+	return []proto.Message{
 		rawRequest(1, batchOf(f, []byte("v"))),
 		&apiv1.FetchRequest{Command: &apiv1.FetchRequest_Start{Start: &apiv1.FetchStart{
 			CreditBytes: 10, Partitions: []*apiv1.FetchPartition{{Topic: "t", From: from}},
@@ -94,7 +93,13 @@ func FuzzRequests(f *testing.F) {
 		&apiv1.DescribeQueueRequest{Topic: "t", Name: "q", Oldest: 1},
 		&apiv1.TakeRequest{Topic: "t", Name: "q", MaxWaitMs: 1},
 		&apiv1.SettleRequest{Topic: "t", Name: "q", Settlements: []*apiv1.QueueSettlement{{Outcome: apiv1.QueueOutcome_QUEUE_OUTCOME_ACK}}},
-	} {
+	}
+}
+
+// Goal: whatever a client sends, the door neither panics nor hangs, and a batch comes to the port with room in front,
+// as it was sent. Method: any bytes as two requests of each call, against a port that takes everything.
+func FuzzRequests(f *testing.F) {
+	for i, m := range seedRequests(f) {
 		b, err := proto.Marshal(m)
 		if err != nil {
 			f.Fatal(err)
