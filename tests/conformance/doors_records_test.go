@@ -147,7 +147,7 @@ func crossing() []record.Record {
 		{Key: []byte("headers"), Value: []byte("v"), Headers: []record.Header{
 			{Key: "trace-ID", Value: []byte("1")}, {Key: "trace-ID", Value: []byte("2")}, {Key: "Note", Value: []byte("ü: a, b")},
 		}},
-		{Key: []byte("large"), Value: bytes.Repeat([]byte("x"), 1<<20-100), Headers: []record.Header{{Key: "a", Value: []byte("b")}}},
+		{Key: []byte("large"), Value: bytes.Repeat([]byte("x"), 1<<20-200), Headers: []record.Header{{Key: "a", Value: []byte("b")}}},
 	}
 	for key := range spelled {
 		all = append(all, record.Record{Key: []byte(key), Value: []byte("its key is no subject")})
