@@ -84,7 +84,8 @@ type Member struct {
 	closed    chan struct{}
 }
 
-// The folders of the data directory: the log, and the rows of stream tasks, which their changelogs have too.
+// The folders of the data directory: the log, and what can be made again from it: the rows of stream tasks, and the indexes of
+// streams.
 const (
 	logDirName   = "log"
 	stateDirName = "state"

@@ -111,14 +111,9 @@ func (h *streamHost) led(id actors.Identity) *placed {
 // leads hears from a replica in which term it leads, record.NoEpoch where it does not. It runs on the replica's goroutine.
 func (h *streamHost) leads(p *placed, term record.Epoch) {
 	h.over(replica.Name(p.id), term)
-	if term != record.NoEpoch && h.inUse(h.m.table.Load(), p) {
+	if table := h.m.table.Load(); term != record.NoEpoch && (broker.QueuesTopic(table) != nil || tended(table, p)) {
 		h.watch(p, uint64(term))
 	}
-}
-
-// inUse reports whether a partition may need a life that nobody asks for.
-func (h *streamHost) inUse(table *placement.Table, p *placed) bool {
-	return broker.QueuesTopic(table) != nil || tended(table, p)
 }
 
 func tended(table *placement.Table, p *placed) bool {

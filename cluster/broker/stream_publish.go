@@ -41,7 +41,9 @@ func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, er
 
 // admitProposals holds records to the rules of their topic. refused is nil where all pass; else it has a place for each, and
 // says stream.Failed in those of the others. size is about what the admitted ones take in the log.
-func (b *Broker) admitProposals(t *placement.Topic, all []stream.Proposal) (admitted []stream.Proposal, refused []stream.Receipt, size int) {
+func (b *Broker) admitProposals(t *placement.Topic, all []stream.Proposal) (
+	admitted []stream.Proposal, refused []stream.Receipt, size int,
+) {
 	own, middle := b.clocksMs()
 	rules := inspection{topic: t, earlyMs: min(own, middle), lateMs: max(own, middle), stamps: !t.Config.LogAppendTime}
 	admitted = all

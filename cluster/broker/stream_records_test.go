@@ -40,7 +40,8 @@ func (s *shelf) add(t *testing.T, n, size int, codec record.Codec, keep func(rec
 	}
 	batch := record.Batch(frame[state.FrameRoom:])
 	batch.SetBaseOffset(base)
-	left, kept, err := new(record.Filter).Append(make([]byte, state.FrameRoom), batch, 0, func(r record.Record) bool { return s.has[r.Offset] })
+	stays := func(r record.Record) bool { return s.has[r.Offset] }
+	left, kept, err := new(record.Filter).Append(make([]byte, state.FrameRoom), batch, 0, stays)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,14 +27,18 @@ func streamMessages() []any {
 	settings := queue.Config{Filters: []string{"a.>"}, StartTime: past, Backoff: []time.Duration{1}, Client: json.RawMessage(`{"a":"<&>"}`)}
 	return []any{
 		produceIf{produce{broker.Produce{Topic: "t", Frame: []byte("records"), Deadline: noon, ExpectEnd: new(record.Offset(0))}}},
-		produceIf{produce{broker.Produce{Frame: []byte("r"), Deadline: noon, ExpectEnd: new(record.Offset(9)), TransactionalID: "x", Enlist: true}}},
+		produceIf{produce{broker.Produce{
+			Frame: []byte("r"), Deadline: noon, ExpectEnd: new(record.Offset(9)), TransactionalID: "x", Enlist: true,
+		}}},
 		ofStream[stream.Publish]{at, stream.Publish{Records: []stream.Proposal{
 			{}, {Record: full, LastSequence: new(uint64(0)), SubjectSequence: new(uint64(1 << 63)), Subject: "a.*", LastID: "\xff"},
 		}}},
 		stream.Published{Receipts: []stream.Receipt{
 			{Sequence: 7}, {Verdict: stream.WrongLastID, LastID: "id"}, {Verdict: stream.Failed, Err: fault.New(fault.ConditionFailed, "no")},
 		}},
-		take{call{2, 1 << 63}, at, stream.Take{Name: "q", Records: 1, Bytes: 2, Extra: 3, Strict: true, Wait: time.Hour, Holder: "h", Push: true}},
+		take{call{2, 1 << 63}, at, stream.Take{
+			Name: "q", Records: 1, Bytes: 2, Extra: 3, Strict: true, Wait: time.Hour, Holder: "h", Push: true,
+		}},
 		taken{},
 		taken{Taken: broker.Taken{Records: []record.Record{full, {}}, Taken: stream.Taken{
 			Deliveries: []queue.Delivery{{Offset: 1, Count: 2, Sequence: 3, Pending: 4}, {}}, Ready: true, TooLarge: true, Hold: queue.HeldPaused,

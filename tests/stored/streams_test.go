@@ -37,7 +37,8 @@ func (x *Streamed) goesOn(t *testing.T, ctx context.Context, m *cluster.Member) 
 	last := uint64(len(x.Values) + len(x.Removed))
 	for sequence := uint64(1); sequence <= last; sequence++ {
 		value, has := x.Values[sequence]
-		if got, err := s.GetMsg(ctx, sequence); has && (err != nil || string(got.Data) != value) || !has && !errors.Is(err, jetstream.ErrMsgNotFound) {
+		got, err := s.GetMsg(ctx, sequence)
+		if has && (err != nil || string(got.Data) != value) || !has && !errors.Is(err, jetstream.ErrMsgNotFound) {
 			t.Errorf("sequence %d is %+v, want %q (%v)", sequence, got, value, err)
 		}
 		ack, err := js.Publish(ctx, x.Subject, nil, jetstream.WithMsgID(value+x.Removed[sequence]))
@@ -61,7 +62,8 @@ func (x *Streamed) works(t *testing.T, ctx context.Context, s jetstream.Stream) 
 	}
 	// The floor may stand anywhere among the removed records before the first that is open.
 	first := slices.Min(slices.Collect(maps.Keys(x.Open)))
-	if is := q.CachedInfo(); is.AckFloor.Stream < x.Floor || is.AckFloor.Stream >= first || is.NumAckPending+int(is.NumPending) != len(x.Open) {
+	is := q.CachedInfo()
+	if is.AckFloor.Stream < x.Floor || is.AckFloor.Stream >= first || is.NumAckPending+int(is.NumPending) != len(x.Open) {
 		t.Errorf("the queue is %+v, want the floor %d and %d to do", is, x.Floor, len(x.Open))
 	}
 	got := map[uint64]uint64{}
