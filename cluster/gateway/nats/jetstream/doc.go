@@ -6,6 +6,9 @@
 //
 // A stream is one partition, a sequence is an offset + 1, and a subject is the stream's prefix and a record's key.
 //
+// A consumer is a queue. On each member where somebody waits at it, it has a pump: a goroutine that holds the pulls, or the
+// subscribers of a push consumer, in their turn, has one Take in flight for all of them, and gives back what nobody has got.
+//
 // Invariants: a publish is acknowledged only when it is committed. Publishes of one connection to one stream are appended
 // in their order. A request sees the earlier publishes of its connection. What JetStream has and the engine has not is
 // refused by name. What is under way is bounded for each connection and for the member, and the reader waits for room.

@@ -149,7 +149,10 @@ func (p *pump) readMail() {
 		w.since = p.begun
 	}
 	p.fresh = append(p.fresh, mail.pulls...)
-	p.inquire = p.inquire || mail.inquire
+	if mail.inquire {
+		p.inquire = true
+		p.flight.hurry()
+	}
 	if mail.outdated {
 		p.current, p.retry = false, time.Time{}
 		p.flight.outdate()
@@ -233,7 +236,7 @@ func (p *pump) end(w *pull, s pullStatus) {
 	if w.stopWatch != nil {
 		w.stopWatch()
 	}
-	if w.stopWatch != nil || w == p.push {
+	if admitted := w.stopWatch != nil; admitted || w == p.push {
 		p.flight.hurry() // it asks for too much now
 	}
 	switch {

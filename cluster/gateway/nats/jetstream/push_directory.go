@@ -95,9 +95,20 @@ func (cs *consumers) heard(note []byte) {
 	case json.Unmarshal(note, &n) != nil || n.Consumer == "":
 	case n.FlowAnswer != "":
 		cs.flowAnswered(consumerKey{n.Stream, n.Consumer}, n.FlowAnswer)
+	case n.Subject == "" && cs.inDoubt(consumerKey{n.Stream, n.Consumer}):
+		cs.tell(consumerKey{n.Stream, n.Consumer}, true)
 	default:
 		cs.learn(n, true)
 	}
+}
+
+// inDoubt reports whether a push consumer that is said to be gone has to be asked for. Notes of different members overtake each
+// other, so that one may be about an earlier consumer of the name.
+func (cs *consumers) inDoubt(key consumerKey) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	e := cs.pushes[key]
+	return e != nil && cs.s.now().Sub(e.learnt) < patience
 }
 
 // learn notes where a consumer delivers to; news says that it has changed just now. What is noted is only a reason to look:
