@@ -84,6 +84,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.alarm.Rang()
 		s.take(c, m)
 	case stream.Fetched:
+		s.configure() // the records may have been written under a limit that was just raised
 		s.fetched = true
 		s.take(c, m)
 	case stream.Input:

@@ -54,6 +54,7 @@ func (c *Core) onLoaded(in Loaded) {
 func (c *Core) beginIndex() {
 	x, err := index.New(index.Options{
 		Topic: c.topic, Prefix: c.settings.Prefix, Limits: c.settings.Limits, Start: c.view.LogStart, End: c.view.LastStable, Open: c.cache,
+		MaxSubjects: c.settings.maxSubjects(),
 	}, rowsOf(c.saver.index))
 	if err != nil {
 		c.stop(fmt.Errorf("read the rows of %s: %w", c.name, err))
@@ -61,7 +62,7 @@ func (c *Core) beginIndex() {
 	c.index, c.goal = x, c.view.LastStable
 }
 
-// reindex begins the index anew, since all records have other subjects now. The queues rest meanwhile.
+// reindex begins the index anew, for settings that it cannot take as it is. The queues rest meanwhile.
 func (c *Core) reindex() {
 	if c.serving {
 		c.tend()
@@ -128,7 +129,7 @@ func (c *Core) open() {
 // expire removes what is too old. Whoever asks finds that done, so only a stream that gives space back needs a timer for it.
 func (c *Core) expire() {
 	c.index.Expire(c.now)
-	held := c.settings.Stream != nil && c.index.Keep() < c.index.First() // by message ids
+	held := c.ownsLog() && c.index.Keep() < c.index.First() // by message ids
 	if at, ok := c.index.NextExpiry(); ok && (held || c.settings.Stream.Tended()) {
 		if soonest := c.now.Add(trimEvery); at.Before(soonest) {
 			at = soonest

@@ -17,6 +17,24 @@ type Settings struct {
 	MaxBatchBytes int            // max.message.bytes
 }
 
+// How many subjects the index counts, at some 200 bytes each, for a topic that is not bound. Its keys may all differ, it may have
+// many partitions, and its queues do without the counts.
+const (
+	plainSubjects     = 100_000
+	compactedSubjects = 1_000_000
+)
+
+// maxSubjects is index.Options.MaxSubjects.
+func (s Settings) maxSubjects() int {
+	switch {
+	case s.Stream != nil:
+		return 0
+	case s.Limits.MaxPerSubject > 0:
+		return compactedSubjects
+	}
+	return plainSubjects
+}
+
 // View is where the log stands at its leader.
 type View struct {
 	Leads      bool // the replica is ready in the term of this life; else the rest says nothing

@@ -210,15 +210,58 @@ func TestNewPrefix(t *testing.T) {
 	same(t, "pending", described(t, w, "q").Pending, int64(1))
 }
 
-// Goal: a limit that was raised does not come back with the next life. Method: a crash right behind the first publish.
+// Goal: a limit that was raised does not come back with the next life. Method: a crash right behind the first publish, with the new
+// limit saved or not.
 func TestRaisedLimit(t *testing.T) {
-	w := newWorld(1, &config.Stream{MaxRecords: 1})
-	fill(t, w, "a", "a")
-	w.run(5*time.Second, nil)
-	w.configure(settingsOf(&config.Stream{MaxRecords: 9}))
-	fill(t, w, "a", "a")
-	w.restart()
-	same(t, "records", got[Description](t, w, Describe{}).Records, int64(3))
+	for _, refusal := range []error{nil, errLost} {
+		for _, limits := range [][2]config.Stream{{{MaxRecords: 1}, {MaxRecords: 9}}, {{MaxPerSubject: 1, MaxBytes: 999}, {MaxBytes: 999}}} {
+			w := newWorld(1, &limits[0])
+			fill(t, w, "a", "a")
+			w.run(5*time.Second, nil)
+			w.refusal = refusal
+			w.configure(settingsOf(&limits[1]))
+			fill(t, w, "a", "a")
+			w.restart()
+			same(t, fmt.Sprint("records after ", refusal), got[Description](t, w, Describe{}).Records, int64(3))
+		}
+	}
+}
+
+// Goal: the log loses nothing to a limit that only stands for its compaction, nor to a purge of other records. Method: a key is
+// written twice in a compacted topic, bound or not.
+func TestCompactedLogStays(t *testing.T) {
+	for _, bound := range []*config.Stream{nil, {}} {
+		w, s := newWorld(1, bound), settingsOf(bound)
+		s.Limits.MaxPerSubject = 1
+		w.configure(s)
+		fill(t, w, "a", "a", "b")
+		got[Removed](t, w, Purge{Filter: "s.b"})
+		w.run(time.Minute, nil)
+		same(t, "log start", w.start, record.Offset(0))
+		got[Removed](t, w, Purge{})
+		w.run(time.Second, nil)
+		same(t, "log start after a purge of all", w.start, record.Offset(3))
+	}
+}
+
+// Goal: a plain topic's keys are counted up to a limit only, its queues are exact beyond that, and binding it counts them again.
+// Method: more keys than that.
+func TestManyKeys(t *testing.T) {
+	w, keys := newWorld(1, nil), make([]logged, plainSubjects+10)
+	for i := range keys {
+		keys[i].Key = fmt.Appendf(nil, "%d.%d", i%2, i)
+	}
+	w.eager = true
+	put(t, w, "q", queue.Config{Filters: []string{"s.1.*"}})
+	w.write(keys, func(error) {})
+	w.run(time.Second, nil)
+	same(t, "counts", codeOf(w.ask(Describe{Subjects: "s.1.1"})), fault.PolicyViolation)
+	same(t, "taken", offsetsOf(got[Taken](t, w, Take{Name: "q", Records: 2})), []record.Offset{1, 3})
+	got[Removed](t, w, Remove{5})
+	same(t, "pending", described(t, w, "q").Pending, int64(len(keys)/2-3))
+	w.configure(settingsOf(&config.Stream{}))
+	same(t, "subjects", got[Description](t, w, Describe{}).Subjects, len(keys)-1)
+	same(t, "pending when bound", described(t, w, "q").Pending, int64(len(keys)/2-3))
 }
 
 // Goal: who waits for an index that does not come hears how far it is. Method: the log answers no fetch.

@@ -118,8 +118,10 @@ func (c *Core) purge(req ReqID, p Purge) error {
 	if err := c.allowed("purges", c.rules().DenyPurge); err != nil {
 		return err
 	}
-	c.saver.purged = true
+	first := c.index.First()
 	c.replySaved(req, Removed{Records: c.index.Purge(filter, p.Before, p.Keep)})
+	// One that leaves the oldest record alone is no reason to cut off what has only expired, or has a successor.
+	c.saver.purged = c.saver.purged || c.index.First() > first || filter == nil && p.Before <= 0 && p.Keep <= 0
 	return nil
 }
 

@@ -153,17 +153,17 @@ func (c *Core) ready() bool { return c.serving && !c.sweeping }
 func (c *Core) onConfigure(s Settings) {
 	old := c.settings
 	c.settings = s
+	if c.serving {
+		if c.index.SetLimits(s.Limits); c.index.Unsaved() {
+			c.saver.at = c.now // until then, the next life would bring back what the old limits have removed
+		}
+	}
 	switch {
 	case c.index == nil:
-	case s.Prefix != old.Prefix:
+	case s.Prefix != old.Prefix, s.maxSubjects() != old.maxSubjects(), !c.serving && s.Limits != old.Limits:
 		c.reindex()
-	case c.serving:
-		if c.index.SetLimits(s.Limits); c.index.Unsaved() {
-			c.saver.at = c.now // until then, the next life would apply the old limits to new records
-		}
-		if c.rules().Retention != rulesOf(old).Retention {
-			c.beginRetention()
-		}
+	case c.serving && c.rules().Retention != rulesOf(old).Retention:
+		c.beginRetention()
 	}
 }
 

@@ -28,7 +28,14 @@ func (t *trimmer) saved(keep record.Offset, purged bool) {
 	}
 }
 
-// trim leaves a topic without config.Stream to its own retention, unless a client has purged it.
+// ownsLog reports whether the log start follows the stream. It does not without config.Stream, nor where the topic's compaction is
+// stricter than the stream's own limit: the index drops a record as soon as it has a successor, but the log owes it to its readers
+// for min.compaction.lag.ms.
+func (c *Core) ownsLog() bool {
+	return c.settings.Stream != nil && c.settings.Limits.MaxPerSubject == max(c.settings.Stream.MaxPerSubject, 0)
+}
+
+// trim leaves a log that the stream does not own to its topic's retention, unless a client has purged it.
 func (c *Core) trim() {
 	t := &c.trimmer
 	if c.saved() {
@@ -37,7 +44,7 @@ func (c *Core) trim() {
 	if t.done = max(t.done, c.view.LogStart); t.to <= t.done {
 		t.to = 0
 	}
-	if t.to == 0 && t.flying == 0 && t.keep > t.done && c.settings.Stream != nil {
+	if t.to == 0 && t.flying == 0 && t.keep > t.done && c.ownsLog() {
 		t.to, t.at = t.keep, c.now.Add(trimEvery)
 	}
 	if t.to > 0 && t.flying == 0 && c.due(t.at) && c.due(t.again.at) {

@@ -111,6 +111,9 @@ func (x *Index) sealBefore(o record.Offset) {
 			b.sift(s.hash)
 		}
 	}
+	if x.subjects.blind {
+		clear(b.subjects) // one for each record, which weigh does not count
+	}
 	x.shelve(b)
 }
 

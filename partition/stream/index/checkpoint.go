@@ -97,10 +97,10 @@ func (x *Index) restore(rows []state.StateRow) error {
 		if err != nil {
 			return err
 		}
-		c.through, c.floor, c.unsaved = min(h.through, o.End), h.first, h.through > o.End
 		x.end = max(o.Start, min(h.keep, o.End))
-		x.first, x.limits, x.lastMs, x.lastID = x.end, h.limits, h.lastMs, h.lastID
-		x.limits.MaxAge, x.limits.DuplicateWindow = o.Limits.MaxAge, o.Limits.DuplicateWindow
+		x.first, x.limits, x.lastMs, x.lastID = x.end, o.Limits.loosenedTo(h.limits), h.lastMs, h.lastID
+		c.through, c.floor, c.unsaved = min(h.through, o.End), h.first, h.through > o.End || x.limits.ofLog() != h.limits
+		c.tighten = true // the index that wrote it may not have counted subjects
 		if o.Start > h.through {
 			x.lastID = "" // later records were there
 		}

@@ -5,7 +5,7 @@
 //	       open block ─ full → cache, a few stay ┴→ Get, Next, Count, Last, …        Changes ─→ rows
 //
 // An index is a fold over the log, and a checkpoint. The checkpoint says what was removed below an offset T, and which
-// limits hold from T on. A rebuild applies no limits below T, and the checkpoint's from there.
+// limits hold from T on. A rebuild applies no limits below T, and from there the checkpoint's, unless they were raised since.
 //
 // What is known of records lies in blocks of 4096 offsets, which never change once they are full. In memory are a bit for
 // each offset, a summary of each block and of each subject, the message ids of the duplicate window, and a few blocks.

@@ -77,7 +77,7 @@ const (
 )
 
 // New makes an index that has seen nothing of the log: End says where to begin. rows are what Changes has left, in any order;
-// it keeps their bytes. With rows, the limits on numbers and bytes are the checkpoint's until SetLimits.
+// it keeps their bytes. Until SetLimits, each limit is the looser of the checkpoint's and that of Options.
 // Errors: fault.CorruptRecord, fault.UnsupportedFormat.
 func New(o Options, rows []state.StateRow) (*Index, error) {
 	o.MemoryBytes = cmp.Or(o.MemoryBytes, 8<<20)

@@ -40,6 +40,21 @@ func (l Limits) ofLog() Limits {
 	return l
 }
 
+// loosenedTo gives way where other limits of the log keep more. Nobody knows where behind a checkpoint a limit was raised, and
+// it is better that a record comes back than that one is lost.
+func (l Limits) loosenedTo(other Limits) Limits {
+	looser := func(a, b int64) int64 {
+		if a == 0 || b == 0 {
+			return 0
+		}
+		return max(a, b)
+	}
+	l.MaxRecords, l.MaxBytes = looser(l.MaxRecords, other.MaxRecords), looser(l.MaxBytes, other.MaxBytes)
+	l.MaxPerSubject = looser(l.MaxPerSubject, other.MaxPerSubject)
+	l.AllowRollup, l.AllowTTL = l.AllowRollup && other.AllowRollup, l.AllowTTL && other.AllowTTL
+	return l
+}
+
 // SetLimits puts limits in force from End on, and removes what is beyond them but for age, which is left to Expire. Within a
 // rebuild that has not come to its checkpoint yet, they are in force from there on.
 func (x *Index) SetLimits(l Limits) {
@@ -94,6 +109,8 @@ func (x *Index) enforce(o record.Offset, s *subject, flags flags) {
 			return
 		}
 		x.remove(x.blockOf(h.offset), h, s.name, s)
+		// If it came back with a raised limit, it would push others out.
+		x.saved.unsaved = x.saved.unsaved || x.limits.MaxRecords > 0 || x.limits.MaxBytes > 0
 	}
 	x.enforceTotals()
 }

@@ -17,7 +17,7 @@ func (x *Index) SubjectsErr() error {
 		return nil
 	}
 	return fault.New(fault.PolicyViolation, "the stream has more than %d subjects, or more than %d MiB of them, and they are "+
-		"not counted any more", x.options.MaxSubjects, maxNameBytes>>20).
+		"not counted any more", x.options.MaxSubjects, x.maxNameBytes()>>20).
 		WithHint("spread the keys over more topics, or purge the stream; reading in order and queues go on working")
 }
 
@@ -67,11 +67,13 @@ func (x *Index) Subjects(filter *Filter, skip, limit int) (page []SubjectCount, 
 }
 
 const (
-	maxNameBytes = 1 << 30 // of all subjects together
-	maxOwn       = 128     // records that one subject knows without a block
-	maxOwned     = 8 << 20 // and all subjects together, beyond the two that any may know
-	maxHashes    = 64      // subjects for which it pays to ask the summary of each block
+	maxOwn    = 128     // records that one subject knows without a block
+	maxOwned  = 8 << 20 // and all subjects together, beyond the two that any may know
+	maxHashes = 64      // subjects for which it pays to ask the summary of each block
 )
+
+// maxNameBytes bounds all subjects together.
+func (x *Index) maxNameBytes() int { return min(128*x.options.MaxSubjects, 1<<30) }
 
 // subjects has a summary of each subject that has records, or is in the open block.
 type subjects struct {
@@ -112,7 +114,7 @@ func (x *Index) subjectFor(name []byte) *subject {
 	switch {
 	case t.blind && x.records == 0:
 		*t = subjects{named: map[string]*subject{}}
-	case !t.blind && (t.live >= x.options.MaxSubjects || t.nameBytes >= maxNameBytes):
+	case !t.blind && (t.live >= x.options.MaxSubjects || t.nameBytes >= x.maxNameBytes()):
 		*t = subjects{blind: true}
 		for _, b := range x.blocks {
 			if b.facts != nil {
