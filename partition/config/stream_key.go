@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
@@ -34,6 +35,9 @@ func spellStream(value string) (string, error) {
 func readStream(value string) (spelled string, err error) {
 	if len(value) > 8*MaxStreamBytes { // it may shrink by being spelled anew
 		return "", streamTooLong(len(value))
+	}
+	if !utf8.ValidString(value) { // JSON would let it pass in Client, and the metadata log holds only text
+		return "", errors.New("it is not UTF-8")
 	}
 	var s Stream
 	in := json.NewDecoder(strings.NewReader(value))

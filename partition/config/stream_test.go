@@ -29,6 +29,8 @@ func TestStreamKey(t *testing.T) {
 		`{"subjects":["a"],"max_bytes":-1}`:  "negative",
 		`{"subjects":["a"],"retention":"x"}`: "retention",
 		`{"subjects":["a"]} {}`:              "follows",
+
+		`{"subjects":["a"],"client":"` + "\xff" + `"}`:                 "UTF-8", // the metadata log could not hold it
 		`{"subjects":["` + strings.Repeat("a", MaxStreamBytes) + `"]}`: "bytes",
 	} {
 		if _, err := Parse(map[string]*string{KeyStream: &value}); fault.CodeOf(err) != fault.InvalidConfig ||
