@@ -133,19 +133,24 @@ func (s *Service) spawn(f func()) bool {
 func (s *Service) deadline() time.Time { return s.now().Add(patience) }
 
 // await turns an intent of the port into a blocking call. It ends early when the service closes.
-func await[A any](s *Service, ask func(done func(A, error))) (A, error) {
+func await[A any](s *Service, ask func(done func(A, error))) (A, error) { return launch(s, ask)() }
+
+// launch is await in two steps: it asks now, and what it returns waits, once.
+func launch[A any](s *Service, ask func(done func(A, error))) (wait func() (A, error)) {
 	type result struct {
 		answer A
 		err    error
 	}
 	results := make(chan result, 1)
 	ask(func(a A, err error) { results <- result{a, err} })
-	select {
-	case r := <-results:
-		return r.answer, r.err
-	case <-s.closing:
-		var none A
-		return none, errUnavailable
+	return func() (A, error) {
+		select {
+		case r := <-results:
+			return r.answer, r.err
+		case <-s.closing:
+			var none A
+			return none, errUnavailable
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package jetstream
 import (
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	js "github.com/nats-io/nats.go/jetstream"
@@ -18,7 +19,7 @@ const describedAtOnce = 32
 // listPatience is how long a list waits for its streams: less than clients wait for the list.
 const listPatience = 4 * time.Second
 
-// countsPatience is how long INFO waits for its counts. Clients ask it before they make a bucket, and only to see who answers.
+// countsPatience is how long INFO and lists wait for counts. Clients ask INFO before they make a bucket, only to see who answers.
 const countsPatience = time.Second
 
 // measureLasts is how old the storage that INFO tells may be.
@@ -147,30 +148,71 @@ func (s *Service) listStreams(r *request, _ string) (any, error) {
 		Streams []*js.StreamInfo `json:"streams"`
 		Missing []string         `json:"missing,omitempty"`
 	}{page: p, Streams: make([]*js.StreamInfo, 0, len(streams))}
-	type result struct {
-		stream.Description
-		err error
-	}
 	deadline := s.now().Add(listPatience)
-	for some := range slices.Chunk(streams, describedAtOnce) {
-		results := make([]chan result, len(some))
-		for i, st := range some {
-			results[i] = make(chan result, 1)
-			s.port.DescribeStream(st.at(r.who, deadline), stream.Describe{}, func(d stream.Description, err error) { results[i] <- result{d, err} })
-		}
-		for i, st := range some {
-			select {
-			case got := <-results[i]:
-				if got.err != nil {
-					answer.Missing = append(answer.Missing, st.name)
-				}
-				answer.Streams = append(answer.Streams, s.streamInfo(r, st, &got.Description))
-			case <-s.closing:
-				return nil, errUnavailable
+	estimate := s.estimate(r, slices.DeleteFunc(slices.Clone(streams), (*streamView).bound), deadline)
+	waits := make([]func() (stream.Description, error), len(streams))
+	asked := 0 // the streams before it
+	for i, st := range streams {
+		for ; asked < min(i+describedAtOnce, len(streams)); asked++ {
+			next := streams[asked]
+			if waits[asked] = estimate[next]; next.bound() {
+				waits[asked] = launch(s, func(done func(stream.Description, error)) {
+					s.port.DescribeStream(next.at(r.who, deadline), stream.Describe{}, done)
+				})
 			}
 		}
+		d, err := waits[i]()
+		if s.closed() {
+			return nil, errUnavailable
+		}
+		if err != nil {
+			answer.Missing = append(answer.Missing, st.name)
+		}
+		answer.Streams = append(answer.Streams, s.streamInfo(r, st, &d))
 	}
 	return answer, err
+}
+
+// estimate asks for what can be told of streams without waking them, which would have their whole logs read. Every offset
+// counts as a record, bytes are those on the disk, and only durable queues are seen. It returns a wait for each stream.
+func (s *Service) estimate(r *request, streams []*streamView, deadline time.Time) map[*streamView]func() (stream.Description, error) {
+	if len(streams) == 0 {
+		return nil
+	}
+	names := make([]broker.PartitionName, len(streams))
+	for i, st := range streams {
+		names[i] = broker.PartitionName{Topic: st.topic.Name, Partition: st.partition}
+	}
+	logs := sync.OnceValues(launch(s, func(done func([]broker.PartitionLog, error)) {
+		broker.DescribeLogs(s.port, r.who, names, deadline, func(l []broker.PartitionLog) { done(l, nil) })
+	}))
+	listed, _ := await(s, func(done func([]stream.Listed, error)) { s.port.ListQueues(r.who, s.now().Add(countsPatience), done) })
+	queues := map[broker.PartitionName]int{}
+	for _, q := range listed {
+		queues[broker.PartitionName{Topic: q.Topic, Partition: q.Partition}]++
+	}
+	waits := make(map[*streamView]func() (stream.Description, error), len(streams))
+	for i, st := range streams {
+		waits[st] = func() (stream.Description, error) {
+			all, err := logs()
+			if err != nil {
+				return stream.Description{}, err
+			}
+			l := all[i]
+			if l.Err != nil {
+				return stream.Description{}, l.Err
+			}
+			d := stream.Description{Records: int64(l.End - l.Start), First: l.Start, End: l.End, Queues: queues[names[i]]}
+			if d.Records > 0 {
+				d.Bytes = max(l.Bytes, 0)
+			}
+			if l.NewestMs >= 0 {
+				d.LastTime = time.UnixMilli(l.NewestMs)
+			}
+			return d, nil
+		}
+	}
+	return waits
 }
 
 // account serves INFO. A count that cannot be had in time is 0.

@@ -227,3 +227,31 @@ func FuzzAPI(f *testing.F) {
 		}
 	})
 }
+
+// Goal: a list costs a topic without subjects no index. Method: list such a topic, and look for the topic that an index needs.
+func TestListWakesNoTopic(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.topic(client.NewTopic{Name: "orders", Partitions: 2}, client.Record{Key: []byte("a")}.At(1), client.Record{Key: []byte("b")}.At(1))
+	list := func() (a struct {
+		Streams []js.StreamInfo
+		Missing []string
+	}) {
+		succeed(t, json.Unmarshal(m.ask("$JS.API.STREAM.LIST", "").Data, &a))
+		return a
+	}
+	if s := list().Streams[1].State; s.Msgs != 2 || s.FirstSeq != 1 || s.LastSeq != 2 || s.Bytes == 0 || s.LastTime.IsZero() {
+		t.Errorf("%+v", s)
+	}
+	if _, err := m.local.DescribeConfigs(m.ctx, "__queue_state"); err == nil {
+		t.Error("a stream was woken")
+	}
+	m.create(js.StreamConfig{Name: "S"})
+	_, err := m.js.Publish(m.ctx, "S", nil)
+	succeed(t, err)
+	_, err = m.js.CreateConsumer(m.ctx, "orders~1", js.ConsumerConfig{Durable: "c"})
+	succeed(t, err)
+	if a := list(); a.Streams[0].State.NumSubjects != 1 || a.Streams[1].State.Consumers != 0 || a.Streams[2].State.Consumers != 1 {
+		t.Errorf("%+v", a)
+	}
+}
