@@ -1,6 +1,7 @@
 package jetstream
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -12,7 +13,18 @@ import (
 func sequenceOf(o record.Offset) uint64 { return uint64(o) + 1 }
 
 // timeOf is when a record was stored, as far as it tells.
-func timeOf(r *record.Record) time.Time { return time.UnixMilli(r.TimestampMs).UTC() }
+func timeOf(r *record.Record) time.Time { return tellable(time.UnixMilli(r.TimestampMs)) }
+
+// tellable is the nearest time that JSON and nanoseconds since 1970 can hold; zero stays zero. Producers of other doors give
+// records any time, such as microseconds for milliseconds.
+func tellable(t time.Time) time.Time {
+	if first := time.Unix(0, 0); t.Before(first) && !t.IsZero() {
+		t = first
+	} else if last := time.Unix(0, math.MaxInt64); t.After(last) {
+		t = last
+	}
+	return t.UTC()
+}
 
 // message is a record as clients see it, with more headers behind its own. Subject and header block are appended to buf,
 // which is returned; the payload is the record's.

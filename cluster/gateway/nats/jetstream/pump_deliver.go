@@ -123,7 +123,7 @@ func (p *pump) message(sh *shipment, ack *nats.Ack, r *record.Record, d *queue.D
 		m, sh.text = c.st.message(sh.text, r)
 	}
 	ack.Deliveries, ack.StreamSequence, ack.ConsumerSequence = uint64(d.Count), sequenceOf(d.Offset), d.Sequence
-	ack.TimeNs, ack.Pending = r.TimestampMs*1e6, uint64(d.Pending)
+	ack.TimeNs, ack.Pending = timeOf(r).UnixNano(), uint64(d.Pending)
 	start := len(sh.text)
 	sh.text = nats.AppendAck(sh.text, ack)
 	m.Reply = sh.text[start:]

@@ -36,7 +36,8 @@ func (s *Service) describe(r *request, st *streamView) (*js.StreamInfo, error) {
 
 func (s *Service) streamInfo(r *request, st *streamView, d *stream.Description) *js.StreamInfo {
 	state := js.StreamState{
-		Msgs: uint64(d.Records), Bytes: uint64(d.Bytes), LastSeq: uint64(d.End), FirstTime: d.FirstTime.UTC(), LastTime: d.LastTime.UTC(),
+		Msgs: uint64(d.Records), Bytes: uint64(d.Bytes), LastSeq: uint64(d.End),
+		FirstTime: tellable(d.FirstTime), LastTime: tellable(d.LastTime),
 		Consumers: d.Queues, NumDeleted: int(int64(d.End-d.First) - d.Records), NumSubjects: uint64(d.Subjects),
 	}
 	if d.End > 0 {

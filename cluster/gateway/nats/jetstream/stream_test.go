@@ -255,3 +255,14 @@ func TestListWakesNoTopic(t *testing.T) {
 		t.Errorf("%+v", a)
 	}
 }
+
+// Goal: the time of one record spoils no answer. Method: a record whose milliseconds are microseconds, in the year 55,000.
+func TestFarTimes(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	anyTime := map[string]string{"message.timestamp.after.max.ms": "9223372036854775807"}
+	m.topic(client.NewTopic{Name: "far", Partitions: 1, Configs: anyTime}, client.Record{}.Timed(1.7e15))
+	for subject, body := range map[string]string{"LIST": "", "INFO.far": "", "MSG.GET.far": `{"seq":1}`} {
+		succeed(t, errorIn(t, m.ask("$JS.API.STREAM."+subject, body)))
+	}
+}
