@@ -179,7 +179,9 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 				p.took(number, &taken, tightest)
 			}
 		}
-		changed := c.version != 0 && c.version != taken.Version
+		// A topic that is bound gets other subjects, and one that grows another name.
+		st, missing := p.cs.s.lookup(p.key.stream)
+		changed := c.version != 0 && c.version != taken.Version || missing != nil || st.prefix != c.st.prefix
 		if c.version = taken.Version; changed {
 			p.current = false
 		}

@@ -266,3 +266,23 @@ func TestFarTimes(t *testing.T) {
 		succeed(t, errorIn(t, m.ask("$JS.API.STREAM."+subject, body)))
 	}
 }
+
+// Goal: who consumes a topic while it is bound gets the subjects that were published. Method: one pull waits through it.
+func TestBindingReachesConsumers(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.topic(client.NewTopic{Name: "orders", Partitions: 1}, client.Record{Key: []byte("a")})
+	c, err := m.js.CreateConsumer(m.ctx, "orders", js.ConsumerConfig{Durable: "c"})
+	succeed(t, err)
+	batch, err := c.Fetch(2, js.FetchMaxWait(longWait))
+	succeed(t, err)
+	<-batch.Messages()
+	m.create(js.StreamConfig{Name: "orders", Subjects: []string{"shop.>"}})
+	_, err = m.js.Publish(m.ctx, "shop.b", nil)
+	succeed(t, err)
+	if got := <-batch.Messages(); got == nil {
+		t.Error(batch.Error())
+	} else if got.Subject() != "shop.b" {
+		t.Errorf("got %s", got.Subject())
+	}
+}
