@@ -17,17 +17,17 @@ import (
 // what may be stored. Method: what one connection says, and all that it gets.
 func TestConversations(t *testing.T) {
 	for name, c := range map[string][2]string{
-		"typed":        {"sub a 1|pub a 2|hi|unsub 1|", "+OK|+OK|MSG a 1 2|hi|+OK|"},
-		"no echo":      {`CONNECT {"echo":false}|SUB a 1|PUB a 0||`, "+OK|+OK|+OK|"},
-		"pedantic":     {`CONNECT {"verbose":false}|SUB a.* 1|PUB a.* 0||`, "-ERR 'Invalid Publish Subject'|MSG a.* 1 0||"},
-		"no filter":    {terse + "SUB a..b 1|", "-ERR 'Invalid Subject'|"},
-		"headers":      {terse + "SUB a 1|HPUB a b 12 13|NATS/1.0||x|", "HMSG a 1 b 12 13|NATS/1.0||x|"},
-		"count":        {terse + "SUB a 1|PUB a 0||UNSUB 1 2|PUB a 0||PUB a 0||", "MSG a 1 0||MSG a 1 0||"},
-		"unanswered":   {`CONNECT {"verbose":false}|SUB in 1|PUB a in 0||`, ""},
-		"stored":       {terse + "SUB in 1|SUB store 2|PUB store in 0||", "MSG store 2 in 0||MSG in 1 4|test|"},
-		"no subject":   {terse + "SUB in 1|PUB store.* in 0||", "MSG in 1 4|test|"},
-		"filter":       {terse + "SUB in 1|PUB $JS.API.CONSUMER.CREATE.S.C.a.> in 0||", "MSG in 1 4|test|"},
-		"reserved":     {terse + "SUB a 1|PUB a $JS.ACK.x 0||", `-ERR 'Permissions Violation for Publish with Reply of "$JS.ACK.x"'|`},
+		"typed":      {"sub a 1|pub a 2|hi|unsub 1|", "+OK|+OK|MSG a 1 2|hi|+OK|"},
+		"no echo":    {`CONNECT {"echo":false}|SUB a 1|PUB a 0||`, "+OK|+OK|+OK|"},
+		"pedantic":   {`CONNECT {"verbose":false}|SUB a.* 1|PUB a.* 0||`, "-ERR 'Invalid Publish Subject'|MSG a.* 1 0||"},
+		"no filter":  {terse + "SUB a..b 1|", "-ERR 'Invalid Subject'|"},
+		"headers":    {terse + "SUB a 1|HPUB a b 12 13|NATS/1.0||x|", "HMSG a 1 b 12 13|NATS/1.0||x|"},
+		"count":      {terse + "SUB a 1|PUB a 0||UNSUB 1 2|PUB a 0||PUB a 0||", "MSG a 1 0||MSG a 1 0||"},
+		"unanswered": {`CONNECT {"verbose":false}|SUB in 1|PUB a in 0||`, ""},
+		"stored":     {terse + "SUB in 1|SUB store 2|PUB store in 0||", "MSG store 2 in 0||MSG in 1 4|test|"},
+		"no subject": {terse + "SUB in 1|PUB store.* in 0||", "MSG in 1 4|test|"},
+		"filter":     {terse + "SUB in 1|PUB $JS.API.CONSUMER.CREATE.S.C.a.> in 0||", "MSG in 1 4|test|"},
+		"reserved":   {terse + "SUB a 1|PUB a $JS.ACK.x 0||", `-ERR 'Permissions Violation for Publish with Reply of "$JS.ACK.x"'|`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, new(store).options(), func(_ *testing.T, d *door) { d.connect(c[0] + "PING|").gets(c[1] + "PONG|").works() })

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Pulls that may wait at one time, beside the limit of each consumer.
+// Pulls that may wait at one time, beside the limit of each consumer. They count by their weight.
 const (
 	mostPulls          = 1 << 18
 	mostPullsOfSession = 1 << 16
@@ -81,6 +81,9 @@ type pull struct {
 	doubted atomic.Bool // perhaps nobody listens to the inbox any more
 	crowded atomic.Bool // much waits to be written to the inbox
 }
+
+// weight is 1 for a usual inbox. Memory goes with its bytes, and with its tokens, by which the router watches it.
+func (w *pull) weight() int64 { return int64(1 + len(w.inbox)/256 + strings.Count(w.inbox, ".")/4) }
 
 // pullRequest is the body of CONSUMER.MSG.NEXT.
 type pullRequest struct {

@@ -89,8 +89,9 @@ func (p *pump) rouse() {
 // count notes that a pull has come or gone.
 func (p *pump) count(w *pull, n int64) {
 	if w.session != nil {
-		w.session.pulls.Add(n)
-		p.cs.pulls.Add(n)
+		weight := n * w.weight()
+		w.session.pulls.Add(weight)
+		p.cs.pulls.Add(weight)
 		p.waiting.Add(n)
 	}
 }

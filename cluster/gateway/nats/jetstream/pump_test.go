@@ -214,3 +214,14 @@ func TestPumpMindsTheCrowd(t *testing.T) {
 		w.expect(0, "1", "409 Server Shutdown")
 	})
 }
+
+// Goal: long inboxes do not multiply what the pulls of a connection may hold. Method: fewer pulls than a consumer takes, each
+// with an inbox of 2,000 tokens.
+func TestPullsCountByTheirInboxes(t *testing.T) {
+	inPumpWorld(t, queue.Config{}, func(w *pumpWorld) {
+		for range 130 {
+			w.session.Publish(&nats.Message{Subject: []byte(nextPrefix + "orders.c"), Reply: bytes.Repeat([]byte("a."), 2000)})
+		}
+		w.expect(0, "409 Exceeded MaxWaiting", "409 Exceeded MaxWaiting")
+	})
+}

@@ -15,12 +15,27 @@ type watch struct {
 // watches are those of one subject.
 type watches map[*watch]struct{}
 
+// watchedTokens is how many tokens tell watches apart. Each takes a node, and a subject may have thousands.
+const watchedTokens = 16
+
+// watchedPart cuts a subject or a filter to watchedTokens. What passed before still does.
+func watchedPart(s string) string {
+	for i, dots := 0, 0; i < len(s); i++ {
+		if s[i] == '.' {
+			if dots++; dots == watchedTokens {
+				return s[:i]
+			}
+		}
+	}
+	return s
+}
+
 // Watch implements Sender. A call of changed that has begun may end after stop has returned.
 func (r *Router) Watch(subject string, changed func()) (stop func()) {
 	w := &watch{changed: changed}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	n := r.watched.reach(subject)
+	n := r.watched.reach(watchedPart(subject))
 	if n.value == nil {
 		n.value = &watches{}
 	}
@@ -39,7 +54,7 @@ func (r *Router) Watch(subject string, changed func()) (stop func()) {
 
 // tellWatches is called, with the lock, when a group has its first listener or has lost its last, here or elsewhere.
 func (r *Router) tellWatches(filter string) {
-	r.watched.passing(filter, func(all *watches) {
+	r.watched.passing(watchedPart(filter), func(all *watches) {
 		for w := range *all {
 			r.callers.tell(w)
 		}
