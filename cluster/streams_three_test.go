@@ -33,10 +33,14 @@ func TestStreamsOfThree(t *testing.T) {
 func (w *trio) beside() streamUser { return streamUser{w.t, w.member(w.leaderOf("t")%3 + 1), "t"} }
 
 func (w *trio) streamsWaitForAnUpgrade(ctx context.Context) {
+	w.spread(ctx, "far", []record.MemberID{2})
 	w.runsBuild(ctx, 7)
 	u, began := w.beside(), time.Now()
 	_, described := tried(u, u.m.cluster.DescribeStream, stream.Describe{})
-	for _, err := range []error{described, u.configure(config.KeyStream, `{"subjects":["t.>"]}`), u.configure(config.KeyKeepPerKey, "2")} {
+	_, withoutReplica := tried(streamUser{w.t, w.member(1), "far"}, w.member(1).cluster.DescribeStream, stream.Describe{})
+	for _, err := range []error{
+		described, withoutReplica, u.configure(config.KeyStream, `{"subjects":["t.>"]}`), u.configure(config.KeyKeepPerKey, "2"),
+	} {
 		if fault.CodeOf(err) != fault.UnsupportedVersion || !strings.Contains(err.Error(), "member 3") {
 			w.t.Errorf("with an earlier build: %v", err)
 		}

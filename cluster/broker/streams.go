@@ -30,9 +30,8 @@ func (b *Broker) stream(at At) (streamAt, error) {
 	t, r, err := b.route(at.Topic, at.TopicID, at.Partition)
 	if t != nil && t.Internal {
 		err = fault.New(fault.InvalidTopic, "topic %q is internal: it is no stream, and has no queues", t.Name)
-	}
-	if err == nil {
-		err = CheckStreams(b.Table())
+	} else if t != nil {
+		err = cmp.Or(CheckStreams(b.Table()), err) // a relay asks here for that refusal, also where the partition is elsewhere
 	}
 	if err != nil {
 		return streamAt{}, err
