@@ -19,7 +19,8 @@ const (
 type Taken struct {
 	QueueDelivery
 	q       *Queue
-	settled atomic.Bool
+	told    atomic.Bool // an outcome that ends the delivery was sent
+	settled atomic.Bool // and is stored
 }
 
 // Take returns at least one record and at most so many, of one partition and of about 1 MiB in all. Partitions take turns. It
@@ -133,11 +134,16 @@ func (q *Queue) settle(ctx context.Context, s Settlement, taken ...*Taken) error
 			s.Partition, s.Offset, s.Deliveries = t.Partition, t.Offset, t.Deliveries
 			r.Settlements = append(r.Settlements, s)
 			if s.Outcome != OutcomeWorking {
-				t.settled.Store(true)
+				t.told.Store(true)
 			}
 		}
 		if err := q.c.askQueues(ctx, func(ctx context.Context, t QueueTransport) error { return t.Settle(ctx, r) }); err != nil {
 			return err
+		}
+		for _, t := range taken[:len(r.Settlements)] {
+			if s.Outcome != OutcomeWorking {
+				t.settled.Store(true)
+			}
 		}
 		taken = taken[len(r.Settlements):]
 	}

@@ -109,7 +109,7 @@ func (w *worker) do(ctx context.Context, t *Taken) {
 	defer func() { <-w.settling }()
 	<-w.busy
 	over()
-	if t.settled.Load() {
+	if t.settled.Load() || t.told.Load() && failure == nil { // no Ack in place of an outcome that was not stored
 		return
 	}
 	lasting, cancel := context.WithTimeout(lasting, w.q.c.o.requestTimeout)

@@ -136,12 +136,16 @@ func (t target) delete(ctx context.Context, from []record.Partition) ([]answer[s
 
 // PauseQueue implements client.QueueTransport. A partition that gets the queue later gets the pause with it.
 func (c Caller) PauseQueue(ctx context.Context, q client.QueueName, until time.Time) error {
+	if !tellable(until) {
+		return fault.New(fault.InvalidRequest, "queue %q cannot be paused until the year %d", q.Name, until.UTC().Year()).
+			WithHint("name a time up to the year 9999")
+	}
 	t, err := c.find(q, record.TopicID{})
 	if err != nil {
 		return err
 	}
 	answers, err := each(ctx, t, t.all(), func(at broker.At, done func(queue.Description, error)) {
-		t.Port.PauseQueue(at, stream.PauseQueue{Name: t.name, Until: until}, done)
+		t.Port.PauseQueue(at, stream.PauseQueue{Name: t.name, Until: until.UTC()}, done)
 	})
 	return anywhere(t, answers, err)
 }

@@ -25,7 +25,7 @@ func TestQueue(t *testing.T) {
 	cases := map[string]func(k *queueCase){
 		"each-once": eachOnce, "turns": partitionsTakeTurns, "waits": takeWaits, "outcomes": outcomes, "ack-wait": ackWaitAndDeadLetters,
 		"filters": filtersAndTimes, "settings": settingsChange, "grows": topicGrows, "pause-reset": pauseAndReset, "gone": queueGoes,
-		"refusals": queueRefusals, "work": work, "work-ends": workEnds, "produce-at": produceAt,
+		"refusals": queueRefusals, "work": work, "work-ends": workEnds, "work-unsettled": workUnsettled, "produce-at": produceAt,
 	}
 	forEach(t, cluster.Config{}, func(w *world) {
 		c := w.client()
@@ -353,7 +353,7 @@ func queueRefusals(k *queueCase) {
 	}
 	for _, c := range []client.QueueConfig{
 		{Filters: []string{"a b"}}, {Filters: []string{"a.*", "*.b"}}, {Start: 99}, {StartOffset: 3}, {Start: client.QueueFromTime},
-		{AckWait: -1}, {MaxOut: -2}, {DeadLetters: k.name},
+		{AckWait: -1}, {MaxOut: -2}, {DeadLetters: k.name}, {Start: client.QueueFromTime, StartTime: time.UnixMilli(1 << 60)},
 	} {
 		k.refused(k.q.Create(k.ctx, c), fault.InvalidConfig)
 	}
@@ -367,7 +367,7 @@ func queueRefusals(k *queueCase) {
 	_, err = k.q.Take(k.ctx, 0)
 	for _, err := range []error{
 		err, t.Later(k.ctx, -1), k.c.Queue(k.name, "other").Ack(k.ctx, t), k.q.Ack(k.ctx, nil), k.q.Work(k.ctx, nil),
-		k.q.Reset(k.ctx, client.FromOffset(-1)), k.q.Reset(k.ctx, client.Start{}, 1, 1),
+		k.q.Reset(k.ctx, client.FromOffset(-1)), k.q.Reset(k.ctx, client.Start{}, 1, 1), k.q.Pause(k.ctx, time.UnixMilli(1<<60)),
 	} {
 		k.refused(err, fault.InvalidRequest)
 	}
@@ -405,6 +405,21 @@ func work(k *queueCase) {
 	end()
 	k.ok(<-result)
 	k.same("done and given up", []any{done.Load(), k.describe().GivenUp}, []any{int32(39), int64(1)})
+}
+
+// A handler whose own outcome is refused has failed like any other: its record does not sit out the ack wait.
+func workUnsettled(k *queueCase) {
+	k.ok(k.q.Create(k.ctx, client.QueueConfig{AckWait: long}))
+	k.put(0, "a")
+	end, result := k.working(k.q, func(ctx context.Context, t *client.Taken) error {
+		if t.Deliveries == 1 {
+			return t.Later(ctx, -time.Second)
+		}
+		return nil
+	}, client.WithRetryDelays())
+	eventually(k.t, "it is done at its second delivery", func() bool { return k.describe().Partitions[0].Floor == 1 })
+	end()
+	k.ok(<-result)
 }
 
 // A handler that takes long keeps its record: it is due ever later, while its one delivery stays.
