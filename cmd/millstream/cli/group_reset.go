@@ -139,6 +139,9 @@ func (s *shell) resetMeant(ctx context.Context, c *urfave.Context, cl *client.Cl
 		return nil, err
 	}
 	if q != nil {
+		if !c.IsSet("queue-of") { // the table looks the same for a group
+			s.notef("this is the %s", queueText(q.Name()))
+		}
 		return queueReset(ctx, cl, q, to, only, c.Bool("execute"))
 	}
 	rows, err := resetRows(ctx, cl, name, to, only)

@@ -44,8 +44,11 @@ func (s *shell) queueMeant(ctx context.Context, c *urfave.Context, cl *client.Cl
 		return cl.Queue(c.String("queue-of"), name), nil
 	}
 	_, err := cl.DescribeGroup(ctx, name)
-	group := !errors.Is(err, fault.GroupIDNotFound) // the group's own command tells of other errors
-	if group {                                      // only for the note, which the group does not wait for
+	group := err == nil
+	if !group && !errors.Is(err, fault.GroupIDNotFound) { // asking again would only find the time used up
+		return nil, refused(fmt.Sprintf("group %q could not be looked up", name), err)
+	}
+	if group { // only for the note, which the group does not wait for
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, min(c.Duration("timeout")/4, time.Second))
 		defer cancel()

@@ -5,6 +5,7 @@ import (
 	"net"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/proto/api/wire"
+	"github.com/millstream-io/millstream/proto/fault"
 )
 
 var timesAndPorts = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?|127\.0\.0\.1:\d+`)
@@ -77,7 +80,9 @@ func TestQueueNames(t *testing.T) {
 	for _, line := range []string{"describe same", "lag same", "reset same --to-end", "delete same --yes"} {
 		cmd("group "+line).must(t, exitUsage).says(t, `2 topics have a queue "same"`, "--queue-of a")
 	}
-	cmd("group reset same --to-end --topic b").must(t, 0)
+	if o := cmd("group reset same --to-end --topic b").must(t, 0); !strings.Contains(o.stderr, `this is the queue "same" of topic "b"`) {
+		t.Errorf("a reset that could have made a group: %s", o.stderr)
+	}
 	cmd("group reset same --to-end --topic b --queue-of a").must(t, exitUsage).says(t, `does not read topic "b"`)
 	cmd("group describe other --queue-of a").must(t, exitNotFound).says(t, `there is no queue "other" of topic "a"`)
 	cmd("consume c --queue same").must(t, exitNotFound).says(t, `no topic "c"`)
@@ -97,6 +102,7 @@ func TestQueueNames(t *testing.T) {
 type earlier struct {
 	apiv1.UnimplementedTopicsServer
 	apiv1.UnimplementedGroupsServer
+	refusals *atomic.Int32
 }
 
 func (earlier) DescribeCluster(context.Context, *apiv1.DescribeClusterRequest) (*apiv1.DescribeClusterResponse, error) {
@@ -107,7 +113,10 @@ func (earlier) ListGroups(context.Context, *apiv1.ListGroupsRequest) (*apiv1.Lis
 	return &apiv1.ListGroupsResponse{Groups: []*apiv1.ListedGroup{{Name: "old", State: "Empty"}}}, nil
 }
 
-func (earlier) DescribeGroups(_ context.Context, r *apiv1.DescribeGroupsRequest) (*apiv1.DescribeGroupsResponse, error) {
+func (e earlier) DescribeGroups(_ context.Context, r *apiv1.DescribeGroupsRequest) (*apiv1.DescribeGroupsResponse, error) {
+	if r.Names[0] == "odd" {
+		return nil, wire.StatusOf(fault.New(fault.InvalidRequest, "refusal %d", e.refusals.Add(1)))
+	}
 	d := &apiv1.GroupDescription{Name: r.Names[0], State: "Dead"}
 	if d.Name == "old" {
 		d.State = "Empty"
@@ -124,7 +133,7 @@ func TestGroupsOfAnEarlierMember(t *testing.T) {
 	}
 	s := grpc.NewServer()
 	apiv1.RegisterTopicsServer(s, earlier{})
-	apiv1.RegisterGroupsServer(s, earlier{})
+	apiv1.RegisterGroupsServer(s, earlier{refusals: new(atomic.Int32)})
 	go func() { _ = s.Serve(l) }()
 	defer s.Stop()
 	cmd := func(line string) outcome {
@@ -135,5 +144,6 @@ func TestGroupsOfAnEarlierMember(t *testing.T) {
 	}
 	cmd("group describe old").must(t, 0)
 	cmd("group describe new").must(t, exitNotFound).says(t, `there is no group "new"`)
-	cmd("group describe new --queue-of t").must(t, exitFailure).says(t, "does not know the call")
+	cmd("group describe new --queue-of t").must(t, exitFailure).says(t, "knows no queues", "upgrade")
+	cmd("group describe odd").must(t, exitFailure).says(t, "refusal 1") // after a timeout only the first attempt knows why
 }
