@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	runSuite    = flag.Bool("suite", false, "run nats.go's own tests of JetStream against members; building them needs modules from the network")
+	runSuite    = flag.Bool("suite", false, "run the JetStream tests of nats.go against members; their modules are fetched")
 	suiteBinary = flag.String("suite-binary", "", "those tests, where they are built already")
 )
 
