@@ -23,6 +23,7 @@ func TestStreamsOfThree(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		w.spread(ctx, "t", []record.MemberID{1, 2, 3})
 		w.streamsWaitForAnUpgrade(ctx)
+		w.streamsOfAnyTime()
 		w.streamsAtAnyMember()
 		w.takesEndWithTheirMember()
 		w.streamsOutliveTheirLeader()
@@ -49,6 +50,16 @@ func (w *trio) streamsWaitForAnUpgrade(ctx context.Context) {
 		w.t.Errorf("after %v there are the topics %v", time.Since(began), u.m.table.Load().Topics)
 	}
 	w.runsBuild(ctx, meta.Newest)
+}
+
+// streamsOfAnyTime describes topic "far" when a producer has given it a time that JSON cannot spell.
+func (w *trio) streamsOfAnyTime() {
+	u := streamUser{w.t, w.member(1), "far"}
+	refusedWith(w.t, "the record", insist(func() error { return u.produce(record.CodecNone, nil, record.Record{TimestampMs: -1 << 60}) }),
+		fault.None)
+	if d, err := tried(u, u.m.cluster.DescribeStream, stream.Describe{}); err != nil || d.Records != 1 {
+		w.t.Errorf("with a record of an ancient time: %+v, %v", d, err)
+	}
 }
 
 // streamsAtAnyMember leaves the records a0 a2 a5 a6 at the offsets that they name, and queue q, which has a2 out.

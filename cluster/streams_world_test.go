@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -99,7 +100,7 @@ func (u streamUser) produce(codec record.Codec, expect *record.Offset, records .
 	u.t.Helper()
 	var b record.Builder
 	for _, r := range records {
-		if r.TimestampMs = time.Now().UnixMilli(); b.Append(&r) != nil {
+		if r.TimestampMs = cmp.Or(r.TimestampMs, time.Now().UnixMilli()); b.Append(&r) != nil {
 			u.t.Fatal("too large")
 		}
 	}
