@@ -90,6 +90,8 @@ func (h *streamHost) activate(p *placed, term uint64) (actors.Ref, error) {
 	case fault.ThrottlingQuotaExceeded:
 		err = fault.New(fault.ThrottlingQuotaExceeded, "%s: too many streams are in use on this member: %w", p.name(), err).
 			WithHint("add members, or delete the queues that nobody needs")
+	case fault.LeaderNotAvailable:
+		err = fault.New(fault.LeaderNotAvailable, "%s: %w", p.name(), broker.ErrFallingAsleep).WithHint("retry in a moment")
 	case fault.FencedLeaderEpoch:
 		err = fault.New(fault.NotLeader, "%s has a new term in this moment: %w", p.name(), err).WithHint("retry")
 	}

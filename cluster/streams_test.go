@@ -85,6 +85,26 @@ func TestStreamsWake(t *testing.T) {
 	})
 }
 
+// Goal: a request that meets a stream as it falls asleep is answered by the next life. Method: end the actor, and ask at once.
+func TestStreamFallsAsleep(t *testing.T) {
+	streaming(t, func(u streamUser) {
+		u.queue("q", queue.Config{})
+		at, answers := broker.At{Topic: u.topic}, make(chan error, 3)
+		for range 10 {
+			actor := u.living(streamactor.KindName)[0]
+			u.m.broker.Take(at, stream.Take{Name: "q", Wait: time.Second}, func(_ broker.Taken, err error) { answers <- err })
+			u.m.system.Stop(streamactor.KindName, actor.Identity().Name)
+			u.m.broker.PutQueue(at, stream.PutQueue{Name: "q"}, func(_ stream.Put, err error) { answers <- err })
+			u.m.broker.Take(at, stream.Take{Name: "q"}, func(_ broker.Taken, err error) { answers <- err })
+			for range cap(answers) {
+				if err := <-answers; err != nil {
+					u.t.Fatal(err)
+				}
+			}
+		}
+	})
+}
+
 // Goal: a deleted topic takes all of its stream with it, and a new one of its name begins empty. Method: a stream that is large
 // enough for a cache, with a queue at which a take waits; then the databases, and the rows after two sweeps.
 func TestStreamsGoWithTheirTopic(t *testing.T) {

@@ -22,13 +22,8 @@ func (b *Broker) Take(at At, t stream.Take, done func(Taken, error)) (cancel fun
 	if at.Deadline.IsZero() {
 		at.Deadline = b.by(at.Deadline).Add(t.Wait)
 	}
-	s, err := b.stream(at)
-	if err != nil {
-		done(Taken{}, err)
-		return func() {}
-	}
-	k := &taking{b: b, s: s, take: t, until: now.Add(t.Wait), ticket: b.watches.Add(1), done: done}
-	k.ask()
+	k := &taking{b: b, take: t, until: now.Add(t.Wait), ticket: b.watches.Add(1), done: done}
+	b.awake(at, k.found)
 	return k.abandon
 }
 
@@ -46,7 +41,17 @@ type taking struct {
 	gone atomic.Bool
 }
 
+func (k *taking) found(s streamAt, err error) {
+	if err != nil {
+		k.done(Taken{}, err)
+		return
+	}
+	k.s = s
+	k.ask()
+}
+
 func (k *taking) ask() {
+	k.take.Wait = max(0, k.until.Sub(k.b.c.Now()))
 	ref := k.s.ref
 	k.at.Store(&ref)
 	Ask(ref, k.s.deadline, streamactor.Request{Body: k.take, Deadline: k.s.deadline, Ticket: k.ticket}, k.answered)
@@ -55,23 +60,18 @@ func (k *taking) ask() {
 	}
 }
 
-func (k *taking) again() {
-	k.take.Wait = max(0, k.until.Sub(k.b.c.Now()))
-	k.ask()
-}
-
 func (k *taking) abandon() {
 	k.gone.Store(true)
-	k.at.Load().Tell(streamactor.GiveUp{Ticket: k.ticket})
+	if ref := k.at.Load(); ref != nil {
+		ref.Tell(streamactor.GiveUp{Ticket: k.ticket})
+	}
 }
 
 func (k *taking) answered(a stream.Taken, err error) {
 	if fault.CodeOf(err) == fault.NotLeader && !k.woken {
-		if k.s, err = k.b.afterEnd(k.s, err); err == nil {
-			k.woken = true
-			k.again()
-			return
-		}
+		k.woken = true
+		k.b.afterEnd(k.s, err, k.found)
+		return
 	}
 	if err != nil || len(a.Deliveries) == 0 {
 		k.done(Taken{Taken: a}, err)
@@ -118,7 +118,7 @@ func (k *taking) join(a stream.Taken, p *picker, err error) {
 	case err != nil:
 		k.done(Taken{}, err)
 	default:
-		k.again()
+		k.ask()
 	}
 }
 

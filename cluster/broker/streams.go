@@ -16,6 +16,12 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+// ErrFallingAsleep says that the next life of a stream cannot begin yet.
+var ErrFallingAsleep = errors.New("its stream is falling asleep")
+
+// asleepPause is how long a request waits for that at a time. A life does nothing slow at its end.
+const asleepPause = 2 * time.Millisecond
+
 // streamAt is a stream that this member decides for.
 type streamAt struct {
 	topic     *placement.Topic
@@ -38,6 +44,17 @@ func (b *Broker) stream(at At) (streamAt, error) {
 	}
 	ref, err := b.c.Directory.Stream(record.TopicPartition{Topic: t.ID, Partition: at.Partition})
 	return streamAt{t, at.Partition, r, ref, b.by(at.Deadline)}, err
+}
+
+// awake is stream for a request that may lose its place in the order: where the actor is falling asleep, it waits for the next.
+func (b *Broker) awake(at At, then func(streamAt, error)) {
+	s, err := b.stream(at)
+	if !errors.Is(err, ErrFallingAsleep) || s.deadline.Sub(b.c.Now()) <= asleepPause {
+		then(s, err)
+		return
+	}
+	at.Deadline = s.deadline
+	time.AfterFunc(asleepPause, func() { b.awake(at, then) })
 }
 
 // CheckStreams refuses where a cluster cannot have streams. Errors: fault.UnsupportedVersion while a member has a build without
@@ -63,26 +80,29 @@ func QueuesTopic(table *placement.Table) *placement.Topic {
 
 // afterEnd looks at a stream whose actor has ended under a request. One that has only gone to sleep is woken; else the error
 // says what has become of it.
-func (b *Broker) afterEnd(s streamAt, why error) (streamAt, error) {
-	if b.Table().ByID[s.topic.ID] == nil {
-		return s, fault.New(fault.UnknownTopicOrPartition, "topic %q was deleted", s.topic.Name)
-	}
-	next, err := b.stream(At{TopicID: s.topic.ID, Partition: s.partition, Deadline: s.deadline})
-	if err != nil || next.ref == s.ref || next.ref.Identity().Epoch != s.ref.Identity().Epoch {
-		return s, cmp.Or(err, why)
-	}
-	return next, nil
+func (b *Broker) afterEnd(s streamAt, why error, then func(streamAt, error)) {
+	b.awake(At{TopicID: s.topic.ID, Partition: s.partition, Deadline: s.deadline}, func(next streamAt, err error) {
+		switch {
+		case b.Table().ByID[s.topic.ID] == nil:
+			then(s, fault.New(fault.UnknownTopicOrPartition, "topic %q was deleted", s.topic.Name))
+		case err != nil || next.ref == s.ref || next.ref.Identity().Epoch != s.ref.Identity().Epoch:
+			then(s, cmp.Or(err, why))
+		default:
+			then(next, nil)
+		}
+	})
 }
 
 // askStream puts a request to the actor of a stream, and takes an answer of type A.
 func askStream[A any](b *Broker, at At, body any, done func(A, error)) {
-	s, err := b.stream(at)
-	if err != nil {
-		var none A
-		done(none, err)
-		return
-	}
-	askAwake(b, s, body, func(_ streamAt, a A, err error) { done(a, err) })
+	b.awake(at, func(s streamAt, err error) {
+		if err != nil {
+			var none A
+			done(none, err)
+			return
+		}
+		askAwake(b, s, body, func(_ streamAt, a A, err error) { done(a, err) })
+	})
 }
 
 // askAwake asks once more where the actor goes to sleep in this moment. done is told who has answered.
@@ -93,12 +113,13 @@ func askAwake[A any](b *Broker, s streamAt, body any, done func(streamAt, A, err
 			done(s, a, err)
 			return
 		}
-		next, err := b.afterEnd(s, err)
-		if err != nil {
-			done(s, a, err)
-			return
-		}
-		Ask(next.ref, s.deadline, request, func(a A, err error) { done(next, a, err) })
+		b.afterEnd(s, err, func(next streamAt, err error) {
+			if err != nil {
+				done(s, a, err)
+				return
+			}
+			Ask(next.ref, s.deadline, request, func(a A, err error) { done(next, a, err) })
+		})
 	})
 }
 
@@ -182,12 +203,13 @@ func (b *Broker) Settle(at At, s stream.Settle, done func(stream.Done, error)) {
 
 // FindRecords implements Streams. Where the log has none of what the index has found, the index is told and asked again.
 func (b *Broker) FindRecords(at At, q stream.Find, done func(FoundRecords, error)) {
-	s, err := b.stream(at)
-	if err != nil {
-		done(FoundRecords{}, err)
-		return
-	}
-	b.find(s, q, done)
+	b.awake(at, func(s streamAt, err error) {
+		if err != nil {
+			done(FoundRecords{}, err)
+			return
+		}
+		b.find(s, q, done)
+	})
 }
 
 func (b *Broker) find(s streamAt, q stream.Find, done func(FoundRecords, error)) {
