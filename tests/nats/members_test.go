@@ -2,6 +2,7 @@ package nats
 
 import (
 	"errors"
+	"flag"
 	"os"
 	"sync"
 	"testing"
@@ -29,7 +30,7 @@ func newMembers(t *testing.T, n int) *members {
 		m.addresses = append(m.addresses, harness.FreeAddress(t))
 	}
 	if n == 1 {
-		m.dirs = []string{t.TempDir()}
+		m.dirs = []string{dataDir(t)}
 		m.try = func(int) (*harness.Server, error) {
 			return harness.TryServer(t, m.dirs[0], "--nats-listen", m.addresses[0])
 		}
@@ -39,6 +40,17 @@ func newMembers(t *testing.T, n int) *members {
 	c.NATS, m.dirs = [3]string(m.addresses), c.Dirs[:]
 	m.try = func(i int) (*harness.Server, error) { return c.TryMember(i, c.Dirs[i]) }
 	return m
+}
+
+var dataIn = flag.String("data-in", "", "the folder for the data of single members; some tests of the suite need an fsync under 1 ms")
+
+func dataDir(t *testing.T) string {
+	dir, err := os.MkdirTemp(*dataIn, "millstream-nats-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
 }
 
 func (m *members) start(i int) (err error) {

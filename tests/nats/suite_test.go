@@ -3,6 +3,7 @@ package nats
 import (
 	"bytes"
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,29 +31,49 @@ func TestSuite(t *testing.T) {
 	}
 	leftOut := readLeftOut(t, names)
 	harness.Binary(t)
-	for _, name := range names {
-		if slices.Contains(leftOut, name) {
-			continue
+	s := suite{folder, binary, pattern(leftOut)}
+	failed := make(chan string, len(names))
+	t.Run("together", func(t *testing.T) {
+		for _, name := range slices.DeleteFunc(names, func(name string) bool { return slices.Contains(leftOut, name) }) {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				if err := s.run(t, name); err != nil {
+					t.Logf("it runs again alone: %v", err)
+					failed <- name
+				}
+			})
 		}
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			home := newMembers(t, 1)
-			if err := home.found(); err != nil {
-				t.Fatal(err)
-			}
-			tester := serveTester(t, home.addresses[0])
-			test := exec.CommandContext(t.Context(), binary, "-test.v", "-test.timeout", "4m", "-test.run", "^"+name+"$",
-				"-test.skip", pattern(leftOut))
-			test.Dir, test.Env = folder, append(os.Environ(), "TESTER_NATS_URL=nats://"+home.addresses[0])
-			// Its TestMain ends without a status of its own.
-			switch out, err := test.CombinedOutput(); {
-			case err == nil && bytes.Contains(out, []byte("--- SKIP: "+name+" ")):
-				t.Skipf("it skips itself:\n%s", out)
-			case err != nil || !bytes.Contains(out, []byte("--- PASS: "+name+" ")):
-				t.Errorf("%v:\n%s\nthe last members logged:\n%s", err, tail(passed.ReplaceAllString(string(out), ""), 6000), tail(tester.logs(), 2000))
+	})
+	// Many of them give a server some milliseconds, which it does not always get beside five others.
+	close(failed)
+	for name := range failed {
+		t.Run("alone/"+name, func(t *testing.T) {
+			if err := s.run(t, name); err != nil {
+				t.Error(err)
 			}
 		})
 	}
+}
+
+// suite is nats.go's tests, built.
+type suite struct{ folder, binary, skip string }
+
+func (s suite) run(t *testing.T, name string) error {
+	home := newMembers(t, 1)
+	if err := home.found(); err != nil {
+		return err
+	}
+	tester := serveTester(t, home.addresses[0])
+	test := exec.CommandContext(t.Context(), s.binary, "-test.v", "-test.timeout", "4m", "-test.run", "^"+name+"$", "-test.skip", s.skip)
+	test.Dir, test.Env = s.folder, append(os.Environ(), "TESTER_NATS_URL=nats://"+home.addresses[0])
+	switch out, err := test.CombinedOutput(); {
+	case err == nil && bytes.Contains(out, []byte("--- SKIP: "+name+" ")):
+		t.Skipf("it skips itself:\n%s", out)
+	case err != nil || !bytes.Contains(out, []byte("--- PASS: "+name+" ")):
+		return fmt.Errorf("%v:\n%s\nthe last members logged:\n%s", err, tail(passed.ReplaceAllString(string(out), ""), 6000),
+			tail(tester.logs(), 2000))
+	}
+	return nil
 }
 
 var passed = regexp.MustCompile(`(?m)^\s*--- PASS.*\n`)
