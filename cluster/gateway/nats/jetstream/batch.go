@@ -66,7 +66,12 @@ func (b *batch) add(p *proposal, inbox []byte, size int) {
 }
 
 // charge is what the batch takes of the budgets.
-func (b *batch) charge() int64 { return int64(max(b.size, leastBatchBytes)) }
+func (b *batch) charge() int64 {
+	return int64(max(b.size+len(b.proposals)*proposalBytes, leastBatchBytes))
+}
+
+// proposalBytes is about what a stream.Proposal and its receipt take beside the record's bytes.
+const proposalBytes = 200
 
 // start hands the batch to the port. Its charge has been taken.
 func (b *batch) start() {

@@ -48,7 +48,8 @@ type publisher struct {
 	nowMs     int64 // when the first of the open messages came
 	flights   []flight
 
-	leaderless time.Time // when the wait for a leader began that has not ended well
+	leaderless time.Time      // when the wait for a leader began that has not ended well
+	awaited    record.TopicID // whose that was
 }
 
 // flight is a batch that is under way.
@@ -172,15 +173,18 @@ func (p *publisher) await(wanted func(flight) bool) bool {
 	return true
 }
 
-// awaitLeader reports whether the stream has a leader. A connection that has waited in vain does not wait again for a minute: it
-// has other streams too.
+// awaitLeader reports whether the stream has a leader. A connection that has waited in vain does not wait again for a minute, or
+// until that stream has one: it has other streams too.
 func (p *publisher) awaitLeader(st *streamView) bool {
 	who, ref := p.client.Who(), broker.TopicRef{ID: st.topic.ID}
 	if elected(p.s.port.Leader(who, ref, 0)) {
+		if p.awaited == st.topic.ID {
+			p.leaderless = time.Time{}
+		}
 		return true
 	}
 	if now := p.s.now(); now.Sub(p.leaderless) > time.Minute {
-		p.leaderless = now
+		p.leaderless, p.awaited = now, st.topic.ID
 	}
 	poll := time.NewTicker(leaderPoll)
 	defer poll.Stop()

@@ -179,6 +179,13 @@ func TestLeaderChanges(t *testing.T) {
 		if !slices.Equal(p.answers, []string{again, unknown, unknown, again, again}) || time.Since(began) != leaderWait {
 			t.Errorf("after %v: %q", time.Since(began), p.answers)
 		}
+		p.leaderless.Store(false)
+		offer(c, withID)
+		p.end(t, "i", nil)
+		p.leaderless.Store(true) // the next election is waited for again
+		time.AfterFunc(leaderWait/2, func() { p.leaderless.Store(false) })
+		offer(c, withID)
+		p.end(t, "i", nil)
 	})
 }
 
