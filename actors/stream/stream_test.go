@@ -23,7 +23,7 @@ import (
 // the core, and with a whole member.
 type bench struct {
 	ref      actors.Ref
-	stopped  chan error
+	stopped  chan struct{}
 	settings atomic.Pointer[config.Stream]
 	fenced   atomic.Bool
 
@@ -55,10 +55,10 @@ func (b *bench) ports(actors.Identity) Ports {
 // withBench also checks that the life leaves no fetch unreleased, and no queue in the metrics.
 func withBench(t *testing.T, f func(t *testing.T, b *bench)) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &bench{stopped: make(chan error, 1)}
+		b := &bench{stopped: make(chan struct{}, 1)}
 		system := actors.New(actors.Options{
 			OnUnknown: func(_ actors.Identity, m any) { t.Errorf("unknown %T", m) },
-			OnStopped: func(_ actors.Identity, err error) { b.stopped <- err },
+			OnStopped: func(actors.Identity, error) { b.stopped <- struct{}{} },
 			Now:       func() time.Time { b.clocked.Add(1); return time.Now() },
 		})
 		workers := pool.New(pool.Options{Size: 2})

@@ -50,13 +50,13 @@ const (
 )
 
 // compact makes a codec of how a message is written and read.
-func compact[M any](number uint32, lane bool, write func(*writer, M), read func(*reader) M) actors.Codec {
+func compact[M any](number uint32, inBulk bool, write func(*writer, M), read func(*reader) M) actors.Codec {
 	var zero M
 	return actors.Codec{
-		Number: number, Type: zero, Bulk: lane,
+		Number: number, Type: zero, Bulk: inBulk,
 		Encode: func(m any) ([]byte, error) {
 			w := &writer{b: make([]byte, 0, headBytes)}
-			if lane == bulk {
+			if inBulk {
 				w = newWriter(headBytes)
 			}
 			write(w, m.(M))

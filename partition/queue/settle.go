@@ -47,7 +47,9 @@ func (q *Queue) settle(now time.Time, s *Settlement) error {
 	}
 	upTo := s.Outcome == Ack && q.cfg.Acks == AckUpTo
 	if s.Offset >= q.cursor {
-		if err := q.catchUp(s.Offset, upTo); err != nil || s.Offset >= q.cursor && !(upTo && q.heir && s.Offset < q.end) {
+		err := q.catchUp(s.Offset, upTo)
+		coversEarlier := upTo && q.heir && s.Offset < q.end
+		if err != nil || s.Offset >= q.cursor && !coversEarlier {
 			return err
 		}
 	}

@@ -185,7 +185,7 @@ func (l *load) publish(ctx context.Context, js jetstream.JetStream, publisher in
 			futures[i], _ = js.PublishAsync("load."+payload[len(payload)-1:], []byte(payload), options...)
 		}
 		for i, f := range futures {
-			if ack := await(ctx, f); ack != nil {
+			if ack, err := await(ctx, f); err == nil {
 				l.with(func() { l.published[sent[i]] = ack.Sequence })
 			} else if ids {
 				next = append(next, sent[i])
@@ -194,17 +194,18 @@ func (l *load) publish(ctx context.Context, js jetstream.JetStream, publisher in
 	}
 }
 
-func await(ctx context.Context, f jetstream.PubAckFuture) *jetstream.PubAck {
+func await(ctx context.Context, f jetstream.PubAckFuture) (*jetstream.PubAck, error) {
 	if f == nil {
-		return nil
+		return nil, errors.New("it was not sent")
 	}
 	select {
 	case ack := <-f.Ok():
-		return ack
-	case <-f.Err():
+		return ack, nil
+	case err := <-f.Err():
+		return nil, err
 	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
-	return nil
 }
 
 // work acknowledges most of what it gets, so that something is always out.

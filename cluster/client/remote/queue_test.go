@@ -165,7 +165,7 @@ func eachOnce(k *queueCase) {
 	for i := range times {
 		k.same(fmt.Sprint("deliveries of record ", i), times[i].Load(), int32(1))
 	}
-	k.same("counts", k.describe().QueueCounts.Out+k.describe().Waiting, int64(0))
+	k.same("counts", k.describe().Out+k.describe().Waiting, int64(0))
 }
 
 // Of 60 takes all miss one of three partitions once in 10^10 runs.

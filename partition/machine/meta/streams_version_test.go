@@ -38,9 +38,9 @@ func TestStreamsNeedTheirBuild(t *testing.T) {
 			t.Fatal(err)
 		}
 		change := alterTopic(made.Table().Topics[c.topic].ID, config.Change{Set: map[string]string{c.key: c.value}})
-		if planned.Command.stored.Version > versionOfTransactions != c.refused || s.Version > snapshotOfTransactions != c.refused ||
+		if planned.stored.Version > versionOfTransactions != c.refused || s.Version > snapshotOfTransactions != c.refused ||
 			!internal && change.stored.Version > versionOfTransactions != c.refused {
-			t.Errorf("%+v: versions %d and %d, snapshot of version %d", c, planned.Command.stored.Version, change.stored.Version, s.Version)
+			t.Errorf("%+v: versions %d and %d, snapshot of version %d", c, planned.stored.Version, change.stored.Version, s.Version)
 		}
 	}
 }

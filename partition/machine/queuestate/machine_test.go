@@ -224,7 +224,10 @@ snapshot 01010000000000000000000000000000000000000200000003000000000000000100000
 01010000000000000000000000000000000000000263  true`
 	m, save := small(t)
 	got := fmt.Sprintf("\npartitions %d %d\nsnapshot %x", PartitionOf(one, 8), PartitionOf(two, 8), m.Snapshot())
-	for rec := range record.Batch(save[state.FrameRoom:]).Records(0) {
+	for rec, err := range record.Batch(save[state.FrameRoom:]).Records(0) {
+		if err != nil {
+			t.Fatal(err)
+		}
 		got += fmt.Sprintf("\n%x %x %v", rec.Key, rec.Value, rec.Value != nil)
 	}
 	if got != pinned {
@@ -242,7 +245,10 @@ snapshot 01010000000000000000000000000000000000000200000003000000000000000100000
 // Goal: no bytes make the machine panic, and it reads its own snapshots. Method: they are a snapshot, then a record.
 func FuzzMachine(f *testing.F) {
 	m, save := small(f)
-	for rec := range record.Batch(save[state.FrameRoom:]).Records(0) {
+	for rec, err := range record.Batch(save[state.FrameRoom:]).Records(0) {
+		if err != nil {
+			f.Fatal(err)
+		}
 		f.Add(m.Snapshot(), rec.Key, rec.Value)
 	}
 	f.Fuzz(func(t *testing.T, snapshot, key, value []byte) {

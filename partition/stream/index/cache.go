@@ -270,7 +270,7 @@ func (x *Index) write() error {
 	n := 0
 	for size := 0; n < len(h.uncached) && size < maxWriteBytes; n++ {
 		b := h.uncached[n]
-		h.buffer = b.facts.encode(h.buffer[:0], b.base)
+		h.buffer = b.encode(h.buffer[:0], b.base)
 		rows = append(rows, state.StateRow{Key: blockKey(b.base), Value: bytes.Clone(h.buffer)})
 		m.low, m.end = min(m.low, b.base), max(m.end, b.base+blockOffsets)
 		size += len(h.buffer)

@@ -118,7 +118,7 @@ func (x *Index) subjectFor(name []byte) *subject {
 		*t = subjects{blind: true}
 		for _, b := range x.blocks {
 			if b.facts != nil {
-				clear(b.facts.subjects)
+				clear(b.subjects)
 			}
 		}
 	}
