@@ -157,7 +157,9 @@ func crossing() []record.Record {
 
 func recordDoors(t *testing.T) (map[string]recordDoor, jetstream.JetStream, *client.Client) {
 	ctx := testContext(t)
-	m, err := cluster.Start(ctx, cluster.Config{DataDir: t.TempDir(), Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0", NATS: "127.0.0.1:0"})
+	m, err := cluster.Start(ctx, cluster.Config{
+		DataDir: t.TempDir(), Kafka: "127.0.0.1:0", GRPC: "127.0.0.1:0", NATS: "127.0.0.1:0", OnlyKnownTopics: true,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
