@@ -69,8 +69,13 @@ func (c *Client) whileStarting(ctx context.Context, wait bool, ask func() error)
 	if !wait {
 		return ask()
 	}
+	var last error
 	for wait := leastBackoff; ; wait = min(2*wait, mostQueryBackoff) {
 		err := ask()
+		if err != nil && last != nil && ctx.Err() != nil { // the try that was cut off says less
+			return last
+		}
+		last = err
 		code := fault.CodeOf(err)
 		if err == nil || !code.Retryable() && code != fault.UnknownApp || c.shut.Load() || !pause(ctx, jitter(wait)) {
 			return err
