@@ -287,7 +287,7 @@ func newPlaced(h placement.Hosted) *placed {
 func settingsOf(t *placement.Topic) partition.Settings {
 	return partition.Settings{
 		Class: t.Config.Class(), LogAppendTime: t.Config.LogAppendTime, FlushMs: t.Config.FlushMs,
-		MinInsync: t.Config.MinInsync, RetentionMs: t.Config.RetentionMs, RetentionBytes: t.Config.RetentionBytes,
+		MinInsync: t.Config.MinInsync, RetentionMs: t.Config.LogRetentionMs(), RetentionBytes: t.Config.RetentionBytes,
 		Compact: t.Config.Compact, MinLagMs: t.Config.MinLagMs, MaxLagMs: t.Config.MaxLagMs,
 		DeleteRetentionMs: t.Config.DeleteRetentionMs, DirtyRatio: t.Config.DirtyRatio, KeepPerKey: t.Config.KeepPerKey,
 	}

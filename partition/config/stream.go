@@ -2,6 +2,7 @@ package config
 
 import (
 	"encoding/json"
+	"math"
 	"time"
 )
 
@@ -52,7 +53,29 @@ type Stream struct {
 	AllowRollup bool `json:"allow_rollup,omitempty"`
 	AllowTTL    bool `json:"allow_ttl,omitempty"` // Nats-TTL counts; Millstream-TTL always does
 
+	// MarkerTTL, if not 0, has a subject that loses its last record to age or to a time to live get a marker: a record with a null
+	// value, which lives so long. It is at least MinMarkerTTL, and needs AllowTTL and AllowRollup.
+	MarkerTTL time.Duration `json:"marker_ttl_ns,omitempty"`
+
 	Client json.RawMessage `json:"client,omitempty"` // what a client has set and the engine has no use for
+}
+
+// MinMarkerTTL is the least Stream.MarkerTTL.
+const MinMarkerTTL = time.Second
+
+// Marks reports whether the stream writes subject delete markers. Nil does not.
+func (s *Stream) Marks() bool { return s != nil && s.MarkerTTL > 0 && !s.Sealed }
+
+// markerGraceMs is how much longer than retention.ms the log keeps the records of a stream that writes markers.
+const markerGraceMs = 24 * 60 * 60 * 1000
+
+// LogRetentionMs is the age at which the log lets go of records by itself, KeepAll for never. A stream that writes markers has to see
+// its records when they are too old, also after its members were down, and then moves the log start itself.
+func (t *Topic) LogRetentionMs() int64 {
+	if t.RetentionMs > 0 && t.Stream.Marks() {
+		return min(t.RetentionMs+markerGraceMs, math.MaxInt64/int64(time.Millisecond))
+	}
+	return t.RetentionMs
 }
 
 // Tended reports whether somebody has to follow the log all the time, to take out what the stream does not keep. All

@@ -77,6 +77,10 @@ func (s *Stream) check() error {
 		return fmt.Errorf("retention %q is neither %s nor %s", clip(string(s.Retention)), RetainInterest, RetainWork)
 	case min(s.MaxRecords, s.MaxBytes, s.MaxPerSubject, int64(s.MaxRecordBytes), int64(s.MaxQueues), int64(s.DuplicateWindow)) < 0:
 		return errors.New("a limit is negative; 0 is none")
+	case s.MarkerTTL != 0 && s.MarkerTTL < MinMarkerTTL:
+		return fmt.Errorf("marker_ttl_ns is %v, and neither 0 nor at least %v", s.MarkerTTL, MinMarkerTTL)
+	case s.Marks() && (!s.AllowTTL || !s.AllowRollup):
+		return errors.New("marker_ttl_ns needs allow_ttl and allow_rollup")
 	}
 	for i, subject := range s.Subjects {
 		if !nats.ValidFilter(subject) {

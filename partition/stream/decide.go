@@ -42,6 +42,7 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 	if r.Record.TimestampMs <= 0 {
 		r.Record.TimestampMs = c.now.UnixMilli()
 	}
+	c.raiseTTL(&r.Record)
 	if c.settings.Limits.DuplicateWindow > 0 {
 		r.id = header(&r.Record, nats.HeaderMsgID)
 	}
@@ -55,6 +56,10 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 	if d.guarded {
 		r.subject, r.rollup = string(nats.AppendSubject(nil, c.settings.Prefix, r.Record.Key)), header(&r.Record, nats.HeaderRollup)
 		r.bytes = index.StoredBytes(len(r.subject), headerBytes(&r.Record), len(r.Record.Value))
+	}
+	if p.markers {
+		c.decideMarker(d, p, &r)
+		return true
 	}
 	// The order is that of a NATS server.
 	receipt := c.checkSequences(d, &r)
@@ -88,7 +93,7 @@ func (c *Core) prepare(d *draft, p *publishing, r *proposed) bool {
 		if d.records == 0 {
 			d.guarded, d.base = true, c.index.End()
 		}
-		return r.SubjectSequence == nil || !d.sweeps
+		return r.SubjectSequence == nil || !d.sweeps || p.markers
 	}
 	return len(r.id) == 0 || c.serving && c.index.End() >= max(p.view.LastStable, c.pub.toldAt) && len(c.pub.ids) < maxUnreadIDs
 }

@@ -126,12 +126,17 @@ func (c *Core) open() {
 	c.beginRetention()
 }
 
-// expire removes what is too old. Whoever asks finds that done, so only a stream that gives space back needs a timer for it.
+// expire removes what is too old. Whoever asks finds that done, so only a stream that gives space back or writes markers needs
+// a timer for it.
 func (c *Core) expire() {
 	c.index.Expire(c.now)
 	held := c.ownsLog() && c.index.Keep() < c.index.First() // by message ids
 	if at, ok := c.index.NextExpiry(); ok && (held || c.settings.Stream.Tended()) {
-		if soonest := c.now.Add(trimEvery); at.Before(soonest) {
+		soonest := c.now.Add(trimEvery)
+		if c.settings.Limits.Markers {
+			soonest = c.now.Add(markEvery)
+		}
+		if at.Before(soonest) {
 			at = soonest
 		}
 		c.wakeAt(at)

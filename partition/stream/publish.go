@@ -40,9 +40,10 @@ type publisher struct {
 	lostSince time.Time          // since when other doors have always written first
 }
 
-// publishing is one Publish.
+// publishing is one Publish, or one round of markers.
 type publishing struct {
 	req       ReqID
+	markers   bool
 	view      View
 	proposals []Proposal
 	receipts  []Receipt
@@ -79,25 +80,27 @@ type idPlace struct {
 }
 
 func (c *Core) onPublish(r Request, body Publish) {
-	p := &publishing{
-		req: r.Req, view: r.View, proposals: body.Records, receipts: make([]Receipt, len(body.Records)),
-		open: len(body.Records),
-	}
-	for i := range body.Records {
-		p.bytes += record.RecordSize(&body.Records[i].Record)
-	}
 	switch {
-	case p.open == 0:
+	case len(body.Records) == 0:
 		c.reply(r.Req, Published{})
 	case c.pub.bytes > maxLineBytes:
 		c.reply(r.Req, fault.New(fault.ThrottlingQuotaExceeded, "%d bytes wait to be published to %s already", c.pub.bytes, c.name).
 			WithHint("slow down and try again"))
 	default:
-		c.pub.bytes += p.bytes
-		c.pub.line = append(c.pub.line, p)
-		p.timer.ring = func() { c.abandon(p, c.whyHeld()) }
-		c.timers.set(&p.timer, c.lastMoment(r.Deadline))
+		c.enqueue(&publishing{req: r.Req, view: r.View, proposals: body.Records}, c.lastMoment(r.Deadline))
 	}
+}
+
+// enqueue puts proposals into the line. Those that are not decided by a time fail.
+func (c *Core) enqueue(p *publishing, until time.Time) {
+	p.receipts, p.open = make([]Receipt, len(p.proposals)), len(p.proposals)
+	for i := range p.proposals {
+		p.bytes += record.RecordSize(&p.proposals[i].Record)
+	}
+	c.pub.bytes += p.bytes
+	c.pub.line = append(c.pub.line, p)
+	p.timer.ring = func() { c.abandon(p, c.whyHeld()) }
+	c.timers.set(&p.timer, until)
 }
 
 // publish decides what can be decided, and appends it.
@@ -146,11 +149,12 @@ func (c *Core) send(d *draft) {
 }
 
 // makeWay gives the first publish up, where an open transaction has held it for long and others wait behind it.
+// Markers give way at once.
 func (c *Core) makeWay() bool {
 	if len(c.pub.line) < 2 || len(c.pub.flights) > 0 || !c.behindTransaction() {
 		return false
 	}
-	if !c.due(c.stableSince.Add(maxHold)) {
+	if !c.pub.line[0].markers && !c.due(c.stableSince.Add(maxHold)) {
 		return false
 	}
 	c.abandon(c.pub.line[0], c.whyHeld())
@@ -183,17 +187,23 @@ func (c *Core) abandon(p *publishing, err error) {
 
 // conclude makes a receipt final.
 func (c *Core) conclude(p *publishing, i int) {
-	switch p.receipts[i].Verdict {
-	case Stored:
+	switch verdict := p.receipts[i].Verdict; {
+	case p.markers: // no client has published them
+	case verdict == Stored:
 		c.out.Counts.Stored++
-	case Duplicate:
+	case verdict == Duplicate:
 		c.out.Counts.Duplicates++
 	default:
 		c.out.Counts.Refused++
 	}
-	if p.open--; p.open == 0 {
-		c.pub.bytes -= p.bytes
-		c.timers.stop(&p.timer)
+	if p.open--; p.open > 0 {
+		return
+	}
+	c.pub.bytes -= p.bytes
+	c.timers.stop(&p.timer)
+	if p.markers {
+		c.onMarked(p.receipts)
+	} else {
 		c.reply(p.req, Published{Receipts: p.receipts})
 	}
 }
@@ -261,9 +271,8 @@ func (c *Core) decideAgain(f *flight, err error) {
 		back = back[:len(back)-1]
 	}
 	c.pub.line = append(back, c.pub.line...)
-	if c.pub.lostSince.IsZero() {
-		c.pub.lostSince = c.now
-	} else if c.now.Sub(c.pub.lostSince) > maxHold && len(c.pub.line) > 1 {
+	c.pub.lostSince = earlier(c.pub.lostSince, c.now)
+	if len(c.pub.line) > 1 && (c.pub.line[0].markers || c.now.Sub(c.pub.lostSince) > maxHold) {
 		c.abandon(c.pub.line[0], c.whyHeld())
 	}
 }

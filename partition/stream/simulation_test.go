@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	seeds     = flag.Uint64("seeds", 36, "how many seeds the simulation runs")
+	seeds     = flag.Uint64("seeds", 48, "how many seeds the simulation runs")
 	firstSeed = flag.Uint64("first-seed", 0, "the seed that it begins with")
 )
 
@@ -42,7 +42,11 @@ var kinds = []config.Stream{
 	{MaxRecords: 20},
 	{Retention: config.RetainWork},
 	{Retention: config.RetainInterest},
+	withMarkers(config.Stream{MaxPerSubject: 1}),
+	withMarkers(config.Stream{MaxPerSubject: 3}),
 }
+
+func kindOf(seed uint64) *config.Stream { return &kinds[seed%uint64(len(kinds))] }
 
 // simulation is clients in a world with faults, and what they have heard.
 type simulation struct {
@@ -72,7 +76,7 @@ type taken struct {
 }
 
 func simulate(seed uint64, d defect) map[string]string {
-	kind := kinds[seed%uint64(len(kinds))]
+	kind := *kindOf(seed)
 	kind.DuplicateWindow = time.Hour
 	s := &simulation{
 		world: newWorld(seed, &kind), kind: kind, findings: map[string]string{},
@@ -115,6 +119,9 @@ func (s *simulation) key() string { return fmt.Sprint(s.rand.IntN(keysInPlay)) }
 func (s *simulation) queueName() string { return string(rune('a' + s.rand.IntN(2))) }
 
 func (s *simulation) operate() {
+	if s.kind.Marks() && s.rand.IntN(5) == 0 {
+		s.writeBrief()
+	}
 	switch n := s.rand.IntN(100); {
 	case n < 35:
 		s.publish()
@@ -326,6 +333,10 @@ func (s *simulation) finish() {
 	}
 	s.run(patience, nil)
 	s.checkLog()
+	if s.kind.Marks() {
+		s.run(patience, nil)
+		s.checkMarkers()
+	}
 	if s.rand.IntN(2) == 0 {
 		s.restart()
 	}
@@ -378,7 +389,7 @@ func (s *simulation) live() (offsets []record.Offset) {
 	newer := map[string]int64{}
 	for o := s.committed - 1; o >= 0; o-- {
 		r := &s.log[o]
-		if !r.visible() || s.removes[o] || o < s.start && s.kind.MaxRecords+s.kind.MaxPerSubject == 0 {
+		if !r.visible() || r.brief() || s.removes[o] || o < s.start && s.kind.MaxRecords+s.kind.MaxPerSubject == 0 {
 			continue
 		}
 		if newer[string(r.Key)]++; s.exact() && newer[string(r.Key)] > s.kind.MaxPerSubject {

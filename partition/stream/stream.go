@@ -39,6 +39,7 @@ type Core struct {
 
 	waiters []*waiter // requests but Publish, in the order of their arrival
 	pub     publisher
+	marking marking
 	saver   saver
 	trimmer trimmer
 
@@ -129,6 +130,7 @@ func (c *Core) advance() {
 	if c.stopped != nil {
 		return
 	}
+	c.mark()
 	c.serve()
 	c.publish()
 	if c.serving {

@@ -341,10 +341,14 @@ func (w *world) write(records []logged, done func(error)) {
 
 // produce is another door.
 func (w *world) produce(key string, inTransaction bool) {
+	w.produceRecord(record.Record{Key: []byte(key), Value: []byte("foreign")}, inTransaction)
+}
+
+func (w *world) produceRecord(r record.Record, inTransaction bool) {
 	if inTransaction && w.openAt < 0 {
 		w.openAt = record.Offset(len(w.log))
 	}
-	w.write([]logged{{Record: record.Record{Key: []byte(key), Value: []byte("foreign")}, inTransaction: inTransaction}}, func(error) {})
+	w.write([]logged{{Record: r, inTransaction: inTransaction}}, func(error) {})
 }
 
 func (w *world) endTransaction(abort bool) {

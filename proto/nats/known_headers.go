@@ -14,6 +14,8 @@ const (
 	HeaderRollup      = "Nats-Rollup"
 	HeaderTTL         = "Nats-TTL"
 	HeaderKVOperation = "KV-Operation"
+
+	HeaderMarkerReason = "Nats-Marker-Reason" // the message tells that its subject has lost its last one
 )
 
 // ParseTTL reads a time to live or a delay: a duration such as "1h30m", or whole seconds. It is never negative.

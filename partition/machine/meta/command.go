@@ -44,7 +44,7 @@ func createTopic(name string, internal bool, settings map[string]string, plan []
 		created.stored.Version = versionOfTransactions
 	}
 	if name == config.QueuesTopic || ofStreams(settings) {
-		created.stored.Version = versionOfStreams
+		created.stored.Version = max(created.stored.Version, versionOfStreams)
 	}
 	return created
 }
@@ -91,7 +91,7 @@ func alterTopic(id record.TopicID, c config.Change) Command {
 	altered.stored.Version = versionOfAlterTopic
 	altered.stored.Version = max(altered.stored.Version, versionOf(config.Stored(c.Set)))
 	if ofStreams(c.Set) {
-		altered.stored.Version = versionOfStreams
+		altered.stored.Version = max(altered.stored.Version, versionOfStreams)
 	}
 	return altered
 }
@@ -99,6 +99,8 @@ func alterTopic(id record.TopicID, c config.Change) Command {
 // versionOf is the oldest version that knows what these settings ask for.
 func versionOf(t config.Topic) uint32 {
 	switch {
+	case ofMarkers(t):
+		return versionOfMarkers
 	case t.FlushMs > 0:
 		return versionOfRelaxed
 	case t.Compact:
@@ -114,11 +116,14 @@ func ofStreams(settings map[string]string) bool {
 	return bound || several
 }
 
+func ofMarkers(t config.Topic) bool { return t.Stream != nil && t.Stream.MarkerTTL > 0 }
+
 // The oldest versions that know a command: what began with the format, and what came later. A build that does
 // not know compaction must not take such a topic for one whose records go by age, and one that gives tasks no
 // producers must not give their ids to others. One that has no class for relaxed topics must not look for their
 // records elsewhere, and one without transactions must not show aborted records to readers of committed ones. One
-// without streams must not compact away what a key keeps, nor the rows of queues without their machine.
+// without streams must not compact away what a key keeps, nor the rows of queues without their machine. One without subject
+// delete markers must not let records age out that are owed one.
 const (
 	versionOfMost          = 1
 	versionOfAlterTopic    = 2
@@ -129,6 +134,7 @@ const (
 	versionOfHosts         = 6 // applications that several members host
 	versionOfTransactions  = 7 // their topic, which comes before the first marker in any log
 	versionOfStreams       = 8 // the topic of queues, and the topic keys of streams
+	versionOfMarkers       = 9 // a stream with subject delete markers
 )
 
 func command(c *diskv1.MetadataCommand) Command {

@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest version of a command that this build reads: what it says of itself when it registers.
-const Newest = versionOfStreams
+const Newest = versionOfMarkers
 
 // Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
 // that says nothing of its build is taken to read what a single member writes. Error: fault.UnsupportedVersion.

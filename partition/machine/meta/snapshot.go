@@ -26,6 +26,7 @@ const (
 	snapshotOfHosts         = 5
 	snapshotOfTransactions  = 6
 	snapshotOfStreams       = 7
+	snapshotOfMarkers       = 8
 )
 
 // Snapshot returns the whole state, encoded. Equal states give equal bytes within one build.
@@ -68,7 +69,10 @@ func (m *Machine) Snapshot() []byte {
 	}
 	for name, topic := range m.table.Topics {
 		if name == config.QueuesTopic && topic.Internal || ofStreams(topic.Config.Overrides) {
-			s.Version = snapshotOfStreams
+			s.Version = max(s.Version, snapshotOfStreams)
+		}
+		if ofMarkers(topic.Config) {
+			s.Version = max(s.Version, snapshotOfMarkers)
 		}
 	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)

@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -41,6 +42,30 @@ func TestStreamsNeedTheirBuild(t *testing.T) {
 		if planned.stored.Version > versionOfTransactions != c.refused || s.Version > snapshotOfTransactions != c.refused ||
 			!internal && change.stored.Version > versionOfTransactions != c.refused {
 			t.Errorf("%+v: versions %d and %d, snapshot of version %d", c, planned.stored.Version, change.stored.Version, s.Version)
+		}
+	}
+}
+
+// Goal: no member leads a stream with subject delete markers whose build would write none, and other streams do not wait for an
+// upgrade. Method: the versions of commands and snapshot, with markers and without.
+func TestMarkersNeedTheirBuild(t *testing.T) {
+	for value, want := range map[string][2]uint32{
+		`{"subjects":["t"],"allow_rollup":true,"allow_ttl":true}`:                            {versionOfStreams, snapshotOfStreams},
+		`{"subjects":["t"],"allow_rollup":true,"allow_ttl":true,"marker_ttl_ns":1000000000}`: {versionOfMarkers, snapshotOfMarkers},
+	} {
+		settings := map[string]string{config.KeyStream: value}
+		create := createTopic("t", false, settings, [][]record.MemberID{{1}})
+		made, _ := replay([]state.Entry{entry(1, initCluster("c", 1)), entry(2, registerMember(1, "", "")), entry(3, create)})
+		var s diskv1.MetadataSnapshot
+		if err := proto.Unmarshal(made.Snapshot(), &s); err != nil {
+			t.Fatal(err)
+		}
+		change := alterTopic(made.Table().Topics["t"].ID, config.Change{Set: settings})
+		if create.stored.Version != want[0] || change.stored.Version != want[0] || s.Version != want[1] {
+			t.Errorf("%s: versions %d and %d, snapshot of version %d", value, create.stored.Version, change.stored.Version, s.Version)
+		}
+		if err := New().Restore(made.Snapshot()); err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -22,6 +22,8 @@ type block struct {
 	timed bool     // some have one, whether it counts or not
 	sieve []uint64 // a Bloom filter of its subjects; nil while it is open
 
+	lapsed *bitmap // those of live that wait for a marker; nil until one does
+
 	*facts        // nil where only the cache has them
 	cached bool   // the cache has them
 	used   uint64 // when they were last asked for

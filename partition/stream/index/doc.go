@@ -10,6 +10,9 @@
 // What is known of records lies in blocks of 4096 offsets, which never change once they are full. In memory are a bit for
 // each offset, a summary of each block and of each subject, the message ids of the duplicate window, and a few blocks.
 //
+// With Limits.Markers the last record of a subject lapses when its time is over: it stays, with one more bit, until the subject gets
+// another record. The owner sees to that.
+//
 // Its owner goes this way:
 //  1. New, with the rows of all Changes so far.
 //  2. Up to the last stable offset: Load, and where that gives nothing, Add and Advance from End on.

@@ -6,12 +6,16 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Expire removes the records whose age or time to live is over, and forgets the message ids that have left the window. It
-// belongs behind a rebuild, not into it: limits would find fewer records than they did.
+// Expire removes the records whose age or time to live is over, or lets them lapse, and forgets the message ids that have left the
+// window. It belongs behind a rebuild, not into it: limits would find fewer records than they did.
 func (x *Index) Expire(now time.Time) {
 	nowMs := now.UnixMilli()
+	if !x.marking() {
+		x.RemoveLapsed()
+	}
 	x.expireLives(nowMs)
-	for x.endOfAge() <= nowMs && x.Remove(x.aged) {
+	for ; x.endOfAge() <= nowMs; x.aged++ {
+		x.retire(x.find(x.aged))
 	}
 	x.ids.forget(nowMs-x.limits.DuplicateWindow.Milliseconds(), x.options.MaxIDs)
 }
@@ -57,7 +61,7 @@ func (x *Index) endOfLife(ms int64, more *extra) int64 {
 	return due
 }
 
-// expireLives removes the records whose time to live is over. Only the earliest end in each block is kept in memory.
+// expireLives retires the records whose time to live is over. Only the earliest end in each block is kept in memory.
 func (x *Index) expireLives(nowMs int64) {
 	if x.dueMs > nowMs {
 		return
@@ -91,8 +95,7 @@ func (x *Index) expireIn(b *block, nowMs int64) {
 		if due := x.endOfLife(f.ms, &facts.extras[f.extra]); due > nowMs {
 			b.dueMs = min(b.dueMs, due)
 		} else {
-			x.removeFact(b, facts, f)
-			x.saved.unsaved = true
+			x.retire(b, facts, f)
 		}
 	}
 }

@@ -50,6 +50,7 @@ const (
 	immortal // Nats-TTL: never
 	rollsSubject
 	rollsAll
+	isMarker // or the purge of a key. Blocks that builds without markers have cached lack it, which costs one marker too many.
 
 	hasExtra = hasID | hasLife | hasDelay
 )
@@ -77,7 +78,7 @@ func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
 		return f, more, nil
 	}
 	f.size += uint32(nats.HeaderBytes(r.Headers))
-	var rollup, natsLife, life, delay []byte
+	var rollup, natsLife, life, delay, reason, operation []byte
 	for i := len(r.Headers) - 1; i >= 0; i-- {
 		switch h := &r.Headers[i]; h.Key {
 		case nats.HeaderMsgID:
@@ -90,6 +91,10 @@ func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
 			life = h.Value
 		case record.HeaderDelay:
 			delay = h.Value
+		case nats.HeaderMarkerReason:
+			reason = h.Value
+		case nats.HeaderKVOperation:
+			operation = h.Value
 		}
 	}
 	more = extra{lifeMs: spanMs(life), natsLifeMs: spanMs(natsLife), delayMs: spanMs(delay)}
@@ -101,7 +106,8 @@ func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
 	}
 	f.flags = hasHeaders | hasID.when(len(id) > 0) | hasLife.when(more.lifeMs > 0 || more.natsLifeMs > 0) |
 		hasDelay.when(more.delayMs > 0) | immortal.when(bytes.EqualFold(natsLife, []byte("never"))) |
-		rollsSubject.when(bytes.EqualFold(rollup, []byte("sub"))) | rollsAll.when(bytes.EqualFold(rollup, []byte("all")))
+		rollsSubject.when(bytes.EqualFold(rollup, []byte("sub"))) | rollsAll.when(bytes.EqualFold(rollup, []byte("all"))) |
+		isMarker.when(len(reason) > 0 || string(operation) == "PURGE")
 	return f, more, id
 }
 

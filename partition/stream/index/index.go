@@ -60,9 +60,10 @@ type Index struct {
 	lastMs     int64
 	lastID     string
 
-	aged  record.Offset // records before it are spared by MaxAge, or gone
+	aged  record.Offset // records before it are spared by MaxAge, lapsed, or gone
 	dueMs int64         // no time to live ends earlier
 
+	lapses   lapses
 	subjects subjects
 	ids      ids
 	saved    checkpoint
@@ -200,7 +201,11 @@ func (x *Index) admit(nowMs int64, o record.Offset, name []byte, f fact, more *e
 			x.first = x.end
 		}
 	} else {
+		lapsed, last := s.lapsed, s.last
 		x.enter(b, o, s, f, more)
+		if lapsed {
+			x.Remove(last)
+		}
 		if ruled {
 			x.enforce(o, s, f.flags)
 		}

@@ -13,9 +13,10 @@ type Limits struct {
 	MaxRecords, MaxBytes, MaxPerSubject int64
 	AllowRollup, AllowTTL               bool // Nats-Rollup and Nats-TTL count
 
-	// These two go by the clock, not by the log, and are no part of a checkpoint.
+	// These go by the clock, not by the log, and are no part of a checkpoint.
 	MaxAge          time.Duration // a record goes when it and those before it are so old, by their timestamps
 	DuplicateWindow time.Duration
+	Markers         bool // the last record of a subject does not go when its time is over: it lapses
 }
 
 // LimitsOf returns the limits of a topic's streams.
@@ -27,6 +28,7 @@ func LimitsOf(t *config.Topic) Limits {
 	if s := t.Stream; s != nil {
 		l.MaxRecords, l.MaxBytes, l.MaxPerSubject = max(0, s.MaxRecords), max(0, s.MaxBytes), max(0, s.MaxPerSubject)
 		l.AllowRollup, l.AllowTTL, l.DuplicateWindow = s.AllowRollup, s.AllowTTL, s.DuplicateWindow
+		l.Markers = s.Marks()
 	}
 	if keep := int64(max(1, t.KeepPerKey)); t.Compact && (l.MaxPerSubject == 0 || keep < l.MaxPerSubject) {
 		l.MaxPerSubject = keep
@@ -36,7 +38,7 @@ func LimitsOf(t *config.Topic) Limits {
 
 // ofLog leaves out what goes by the clock.
 func (l Limits) ofLog() Limits {
-	l.MaxAge, l.DuplicateWindow = 0, 0
+	l.MaxAge, l.DuplicateWindow, l.Markers = 0, 0, false
 	return l
 }
 
@@ -92,7 +94,8 @@ func (x *Index) tighten() {
 // enforce removes what the record at an offset displaces.
 func (x *Index) enforce(o record.Offset, s *subject, flags flags) {
 	most := x.limits.MaxPerSubject
-	if x.limits.AllowRollup && flags&(rollsAll|rollsSubject) != 0 {
+	// A marker may be newer than the checkpoint that would have allowed its rollup.
+	if (x.limits.AllowRollup || x.limits.Markers && flags&isMarker != 0) && flags&(rollsAll|rollsSubject) != 0 {
 		x.saved.unsaved = true // compaction may take the record that says so
 		switch {
 		case flags&rollsAll != 0:
@@ -118,6 +121,9 @@ func (x *Index) enforce(o record.Offset, s *subject, flags flags) {
 func (x *Index) enforceTotals() {
 	l := &x.limits
 	for l.MaxRecords > 0 && x.records > l.MaxRecords || l.MaxBytes > 0 && x.bytes > l.MaxBytes {
+		if x.lapses.count > 0 && x.Remove(x.firstLapsed()) {
+			continue // a record whose time is over pushes no other out
+		}
 		if !x.removeAt(x.first) {
 			return
 		}
@@ -175,6 +181,13 @@ func (x *Index) removeFact(b *block, facts *facts, f *fact) {
 
 // remove is the one way out of the stream. s is nil where subjects are not counted.
 func (x *Index) remove(b *block, h held, name string, s *subject) {
+	if b.hasLapsed(h.offset) {
+		b.lapsed.clear(int(h.offset - b.base))
+		x.lapses.count--
+		if s != nil {
+			s.lapsed = false
+		}
+	}
 	b.live.clear(int(h.offset - b.base))
 	b.count--
 	x.records--

@@ -97,6 +97,8 @@ type subject struct {
 
 	in   record.Offset // the end of the last block that it was put into,
 	slot uint16        // and its place among the names there
+
+	lapsed bool // its only record, at last, waits for a marker
 }
 
 // held is a record and its StoredBytes.

@@ -14,8 +14,8 @@ package diskv1
 // command carries the oldest version that knows it, so that an older build can still read what it
 // understands.
 const (
-	MetadataCommandVersion  = 8
-	MetadataSnapshotVersion = 7
+	MetadataCommandVersion  = 9
+	MetadataSnapshotVersion = 8
 	MemberFileVersion       = 1
 	TaskMarkVersion         = 1
 )

@@ -69,8 +69,11 @@ func (w *wanted) settle() error {
 	if len(w.Subjects) == 0 {
 		w.Subjects = []string{w.Name}
 	}
-	if why := cmp.Or(w.contradiction(), w.badSubjects()); why != "" {
+	if why := cmp.Or(w.contradiction(), w.badMarkers(), w.badSubjects()); why != "" {
 		return errInvalidConfig.saying("%s", why)
+	}
+	if w.SubjectDeleteMarkerTTL > 0 { // a marker is a rollup with a time to live
+		w.AllowMsgTTL, w.AllowRollup, w.DenyPurge = true, true, false
 	}
 	if w.Sealed {
 		w.MaxAge, w.Discard, w.DenyDelete, w.DenyPurge, w.AllowRollup = 0, js.DiscardNew, true, true, false
@@ -99,8 +102,6 @@ func (w *wanted) missingFeature() string {
 		return "allow_batched"
 	case w.AllowMsgSchedules:
 		return "allow_msg_schedules"
-	case w.SubjectDeleteMarkerTTL != 0:
-		return "subject_delete_marker_ttl"
 	case w.FirstSeq > 1:
 		return "first_seq"
 	case w.Placement != nil && (w.Placement.Cluster != "" || len(w.Placement.Tags) > 0):
@@ -162,6 +163,21 @@ func (w *wanted) contradiction() string {
 		return "discard new per subject requires max msgs per subject > 0"
 	case w.PersistMode == js.AsyncPersistMode && w.Storage != js.FileStorage:
 		return "async persist mode is only supported on file storage"
+	}
+	return ""
+}
+
+func (w *wanted) badMarkers() string {
+	switch ttl := w.SubjectDeleteMarkerTTL; {
+	case ttl == 0:
+	case ttl < 0:
+		return "subject delete marker TTL must not be negative"
+	case ttl < config.MinMarkerTTL:
+		return "subject delete marker TTL must be at least 1 second"
+	case w.Pedantic && !w.AllowMsgTTL:
+		return "subject delete marker cannot be set if message TTLs are disabled"
+	case w.Pedantic && !w.AllowRollup:
+		return "subject delete marker cannot be set if roll-ups are disabled"
 	}
 	return ""
 }

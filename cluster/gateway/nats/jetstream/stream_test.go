@@ -51,6 +51,10 @@ func TestRefusedRequests(t *testing.T) {
 		create(`"max_age":1000000000,"duplicate_window":2000000000`, 10052, "max age"), create(`"later":true`, 10025, "later"),
 		create(`"max_msgs":-2,"pedantic":true`, 10157, "max_msgs"), create(`"deny_purge":true,"allow_rollup_hdrs":true`, 10052, "purge"),
 		create(`"discard_new_per_subject":true`, 10052, "discard new"), create(`"retention":"x"`, 10025, "JSON"),
+		create(`"subject_delete_marker_ttl":5`, 10052, "1 second"), create(`"subject_delete_marker_ttl":-1`, 10052, "negative"),
+		create(`"subject_delete_marker_ttl":1000000000,"pedantic":true`, 10052, "TTLs are disabled"),
+		create(`"subject_delete_marker_ttl":1000000000,"pedantic":true,"allow_msg_ttl":true`, 10052, "roll-ups are disabled"),
+		{"STREAM.UPDATE.D", `{"name":"D","deny_delete":true,"deny_purge":true,"subject_delete_marker_ttl":1000000000}`, 10052, "deny purge"},
 		create(`"metadata":{"a":"`+strings.Repeat("x", 40_000)+`"}`, 10052, "bytes"),
 		{"STREAM.CREATE.N", `{"name":"M"}`, 10056, "match"}, {"STREAM.CREATE.a/b", `{"name":"a/b"}`, 10128, "path"},
 		{"STREAM.CREATE.ü", `{"name":"ü"}`, 10052, "a-z"}, {"STREAM.CREATE.S", `{"name":"S"}`, 10058, "in use"},
@@ -68,7 +72,7 @@ func TestRefusedRequests(t *testing.T) {
 	for field, value := range map[string]string{
 		"mirror": `{"name":"S"}`, "sources": `[{"name":"S"}]`, "subject_transform": `{"dest":"x"}`, "republish": `{"dest":"x"}`,
 		"allow_msg_counter": "true", "allow_atomic": "true", "allow_batched": "true", "allow_msg_schedules": "true",
-		"subject_delete_marker_ttl": "1000000000", "first_seq": "2", "placement": `{"tags":["a"]}`, "template_owner": `"t"`,
+		"first_seq": "2", "placement": `{"tags":["a"]}`, "template_owner": `"t"`,
 	} {
 		cases = append(cases, create(fmt.Sprintf("%q:%s", field, value), 10052, field+" is not supported"))
 	}

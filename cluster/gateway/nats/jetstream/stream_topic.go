@@ -39,7 +39,7 @@ func (w *wanted) binding(o origin) *config.Stream {
 		MaxRecordBytes: max(w.MaxMsgSize, 0), MaxQueues: max(w.MaxConsumers, 0),
 		DiscardNew: w.Discard == js.DiscardNew, DiscardNewPerSubject: w.DiscardNewPerSubject, DuplicateWindow: w.Duplicates,
 		Sealed: w.Sealed, DenyDelete: w.DenyDelete, DenyPurge: w.DenyPurge, AllowRollup: w.AllowRollup, AllowTTL: w.AllowMsgTTL,
-		Client: client,
+		MarkerTTL: w.SubjectDeleteMarkerTTL, Client: client,
 	}
 }
 
@@ -121,6 +121,7 @@ func (st *streamView) settings() js.StreamConfig {
 		Sealed: s.Sealed, DenyDelete: s.DenyDelete, DenyPurge: s.DenyPurge, AllowRollup: s.AllowRollup, AllowMsgTTL: s.AllowTTL,
 		Description: c.Description, Metadata: c.Metadata, Storage: c.Storage, Compression: c.Compression, PersistMode: c.PersistMode,
 		FirstSeq: c.FirstSeq, NoAck: c.NoAck, AllowDirect: c.AllowDirect, MirrorDirect: c.MirrorDirect, ConsumerLimits: c.ConsumerLimits,
+		SubjectDeleteMarkerTTL: s.MarkerTTL,
 	}
 	if s.DiscardNew {
 		out.Discard = js.DiscardNew
