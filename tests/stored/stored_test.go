@@ -35,6 +35,7 @@ func TestStoredOpens(t *testing.T) {
 			open(t, dir, func(ctx context.Context, m *cluster.Member) {
 				holds(t, ctx, m, w)
 				w.Streamed.goesOn(t, ctx, m)
+				w.Marked.goesOn(t, ctx, m)
 				for i := range w.Topics {
 					w.Topics[i].writeOn(t, ctx, m)
 				}
@@ -43,6 +44,7 @@ func TestStoredOpens(t *testing.T) {
 			open(t, dir, func(ctx context.Context, m *cluster.Member) {
 				holds(t, ctx, m, w)
 				w.Streamed.goesOn(t, ctx, m)
+				w.Marked.goesOn(t, ctx, m)
 				goOn(t, ctx, m, &w)
 				topic := w.Topics[0]
 				topic.Records = slices.Clone(topic.Records)

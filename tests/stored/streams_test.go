@@ -82,3 +82,14 @@ func (x *Streamed) works(t *testing.T, ctx context.Context, s jetstream.Stream) 
 		t.Errorf("delivered, with how often before: %v, want %v", got, x.Open)
 	}
 }
+
+// goesOn has one more marker written. Without such a stream it does nothing.
+func (x *Marked) goesOn(t *testing.T, ctx context.Context, m *cluster.Member) {
+	t.Helper()
+	if x == nil {
+		return
+	}
+	if err := x.Expire(ctx, m); err != nil {
+		t.Error(err)
+	}
+}

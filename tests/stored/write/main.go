@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
@@ -21,10 +22,10 @@ func main() {
 		name, c.Link = os.Args[1]+"-linked", "127.0.0.1:0"
 	case len(os.Args) == 3 && os.Args[2] == "transactions":
 		name, c.GRPC = os.Args[1]+"-transactions", "127.0.0.1:0"
-	case len(os.Args) == 3 && os.Args[2] == "streams":
-		name, c.NATS = os.Args[1]+"-streams", "127.0.0.1:0"
+	case len(os.Args) == 3 && (os.Args[2] == "streams" || os.Args[2] == "markers"):
+		name, c.NATS = os.Args[1]+"-"+os.Args[2], "127.0.0.1:0"
 	default:
-		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams]")
+		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers]")
 		os.Exit(2)
 	}
 	if err := write(name, c); err != nil {
@@ -55,6 +56,9 @@ func write(name string, c cluster.Config) error {
 		return stored.Pack(name+".tar.zst", dir, w)
 	}
 	w, err := stored.Fill(ctx, m)
+	if err == nil && strings.HasSuffix(name, "-markers") {
+		err = mark(ctx, m, &w)
+	}
 	switch {
 	case err != nil:
 	case m.GRPCAddr() != "": // only transactions need that door

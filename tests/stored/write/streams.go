@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/tests/stored"
 )
 
@@ -67,4 +68,16 @@ func work(ctx context.Context, s jetstream.Stream) error {
 	}
 	_, err = s.UpdateConsumer(ctx, q.CachedInfo().Config) // it is answered when all before it is stored
 	return err
+}
+
+// mark adds a stream that has written a subject delete marker.
+func mark(ctx context.Context, m *cluster.Member, w *stored.Written) error {
+	w.Marked = &stored.Marked{Topic: "marked"}
+	_, err := m.Client().CreateTopic(ctx, client.NewTopic{Name: "marked", Partitions: 1, Configs: map[string]string{
+		"stream.config": `{"subjects":["marked.>"],"prefix":"marked.","allow_rollup":true,"allow_ttl":true,"marker_ttl_ns":3153600000000000000}`,
+	}})
+	if err != nil {
+		return err
+	}
+	return w.Marked.Expire(ctx, m)
 }
