@@ -7,6 +7,7 @@ import "github.com/millstream-io/millstream/proto/record"
 // left already, and may be asked for an entry more than once, then with all behind it once more.
 type Compaction struct {
 	Replica record.ReplicaID
+	From    uint64 // spans that end below it stay as they are, and Keep is not asked for their entries
 	Through uint64 // entries above it stay as they are
 	Seal    bool   // what is written to may be closed for it; the store may still leave that for a later call
 

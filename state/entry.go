@@ -15,11 +15,11 @@ const FrameRoom = 64
 // EntryType says what the payload of an entry is.
 type EntryType uint8
 
-// The entry types: Records holds one or more whole batches; Control a command of a machine, or nothing (the
-// first entry of a term); Conf a membership change; Trim a new log start; Compacted stands in the place of
-// entries of one term of which log compaction left nothing; Clean says how far the log has been compacted and
-// through where tombstones may go; Fence shuts out the older epochs of a producer. Only Records takes offsets;
-// Compacted keeps those of what it stands for.
+// The entry types: Records holds one or more whole batches; Control a command of a machine, an order to erase where
+// there is none, or nothing (the first entry of a term); Conf a membership change; Trim a new log start; Compacted
+// stands in the place of entries of one term of which log compaction left nothing; Clean says how far the log has
+// been compacted and through where tombstones may go; Fence shuts out the older epochs of a producer. Only Records
+// takes offsets; Compacted keeps those of what it stands for.
 const (
 	EntryRecords EntryType = 1 + iota
 	EntryControl

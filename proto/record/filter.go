@@ -22,18 +22,25 @@ func (f *Filter) Append(dst []byte, b Batch, limit int, keep func(Record) bool) 
 	if err != nil || kept == 0 || kept == b.Count() {
 		return dst, kept, err
 	}
-	at := len(dst)
-	out := append(dst, b[:HeaderSize]...)
-	if c := b.Codec(); c == CodecNone {
-		out = append(out, all...)
-	} else if out, err = compress(c, out, all); err != nil {
+	if dst, err = b.appendWith(dst, all, kept); err != nil {
 		return dst, 0, err
 	}
-	n := Batch(out[at:])
+	return dst, kept, nil
+}
+
+// appendWith appends the header of b with other records, which are not compressed yet. After an error dst is as it was.
+func (b Batch) appendWith(dst, records []byte, count int32) (out []byte, err error) {
+	out = append(dst, b[:HeaderSize]...)
+	if c := b.Codec(); c == CodecNone {
+		out = append(out, records...)
+	} else if out, err = compress(c, out, records); err != nil {
+		return dst, err
+	}
+	n := Batch(out[len(dst):])
 	binary.BigEndian.PutUint32(n[atLength:], uint32(len(n)-lengthOverhead))
-	binary.BigEndian.PutUint32(n[atCount:], uint32(kept))
+	binary.BigEndian.PutUint32(n[atCount:], uint32(count))
 	n.putCRC()
-	return out, kept, nil
+	return out, nil
 }
 
 // walk asks keep for every record and returns the bytes of those that stay, where some do and some do not.

@@ -218,6 +218,10 @@ func FuzzFilter(f *testing.F) {
 			want []Offset
 		)
 		keep := func(r Record) bool { return r.Offset%2 == 0 }
+		erased, err := fl.AppendErased(nil, p, limit, func(r Record) Erasure { return Erasure(uint64(r.Offset) % 3) })
+		if err == nil && Batch(p).Check() == nil && Batch(erased).Check() != nil {
+			t.Fatal(Batch(erased).Check())
+		}
 		out, kept, err := fl.Append(nil, p, limit, keep)
 		if err != nil || len(out) == 0 {
 			return

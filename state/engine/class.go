@@ -25,7 +25,8 @@ type class struct {
 	active *handle
 	group  groupRow // of the newest group
 	next   *upcoming
-	loose  loose // what was acknowledged and is not durable yet
+	loose  loose         // what was acknowledged and is not durable yet
+	young  time.Duration // see oldEnough
 
 	durable atomic.Uint64                // sequence of the newest durable group
 	noteMu  sync.Mutex                   // held while the sidecar is written

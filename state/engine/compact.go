@@ -143,7 +143,7 @@ func (s *Store) idle() error {
 func (k *compaction) ahead(sv *survey, log []piece) []piece {
 	var ps []piece
 	for _, p := range log {
-		if p.hi <= k.result.Through || k.result.Through >= k.Through {
+		if p.hi < k.From || p.hi <= k.result.Through || k.result.Through >= k.Through {
 			continue
 		}
 		if p.lo > k.Through || !sv.parts[p.h].shut {

@@ -17,6 +17,7 @@ const (
 	turnLasts   = time.Minute      // for all to notice that it is their turn
 	forgetAsker = 3 * time.Minute  // after its last question
 	youngBucket = 20 * time.Second // a bucket is not closed for compaction before: others want to be in the same rewrite
+	mostYoung   = 10 * time.Minute // nor before that, at most, in a class where one after the other is closed and none are merged
 )
 
 // turns knows who asked whether compaction is worth it.
@@ -151,9 +152,22 @@ func (s *Store) sealFor(ks []*compaction) error {
 		if !wanted {
 			continue
 		}
-		if _, err := c.rollNow(active, func() bool { return s.byHand || c.age() >= youngBucket }); err != nil {
+		if _, err := c.rollNow(active, func() bool { return s.byHand || c.oldEnough() }); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// oldEnough reports whether the active bucket may be closed for a compaction now. Only the class of compacted logs merges small
+// buckets. Elsewhere records are erased, and who does that without a pause waits ever longer, so that there are few of them.
+func (c *class) oldEnough() bool {
+	age, least := c.age(), max(c.young, youngBucket)
+	if age < least {
+		return false
+	}
+	if c.young = 0; c.id != state.ClassCompact && age < 2*least {
+		c.young = min(2*least, mostYoung)
+	}
+	return true
 }

@@ -89,3 +89,29 @@ func TestMergedOnlyWithEquals(t *testing.T) {
 		}
 	}
 }
+
+// Goal: who erases without a pause makes few buckets, and who does so now and then never waits long. Method: a class that is asked
+// every second for an hour, then once after a day.
+func TestBucketsAreClosedEverLater(t *testing.T) {
+	for id, want := range map[state.Class]int{state.ClassLong: 9, state.ClassCompact: 180} {
+		now := time.UnixMilli(0)
+		c := &class{s: &Store{o: Options{Now: func() time.Time { return now }}}, id: id, active: &handle{}}
+		asked := func(after time.Duration) bool {
+			now = now.Add(after)
+			closed := c.oldEnough()
+			if closed {
+				c.active.id.createdMs = now.UnixMilli()
+			}
+			return closed
+		}
+		closed := 0
+		for range 3600 {
+			if asked(time.Second) {
+				closed++
+			}
+		}
+		if closed != want || !asked(24*time.Hour) || !asked(youngBucket) {
+			t.Errorf("class %s: %d buckets in an hour, want %d; then it waits %v", id, closed, want, c.young)
+		}
+	}
+}

@@ -65,6 +65,7 @@ func Run(t *testing.T, s Subject) {
 		{"bound", testBound},
 		{"retention model", testRetentionModel},
 		{"compact", testCompact},
+		{"compact one span", testCompactFrom},
 		{"runs merge", testRunsMerge},
 		{"follower runs", testFollowerRuns},
 		{"compact shared", testCompactShared},

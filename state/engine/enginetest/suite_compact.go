@@ -167,6 +167,39 @@ func testCompact(t *testing.T, s Subject) {
 	b.check(l)
 }
 
+// Goal: a compaction from an index on neither reads nor changes the spans before it, in any class. Method: Keep for one span in the
+// middle of a log fails for every other entry.
+func testCompactFrom(t *testing.T, s Subject) {
+	b := open(t, s, engine.Options{BucketBytes: smallBucket, SalvageBelow: -1})
+	l := NewLog(1, state.ClassLong)
+	for range 7 {
+		b.put(l.Class, l.Append(1, some(20, 12_000)...))
+	}
+	b.settleSeals(l)
+	span := b.spans(l)[1]
+	j := func(e state.Entry) Verdict {
+		if e.Index == span.First+1 {
+			return Less
+		}
+		return Whole
+	}
+	k := l.Compact(span.Last, j)
+	keep := k.Keep
+	k.From, k.Keep = span.First, func(e state.Entry) (state.Entry, bool, error) {
+		if e.Index < span.First {
+			return e, false, fmt.Errorf("asked for entry %d", e.Index)
+		}
+		return keep(e)
+	}
+	c := b.compact(k)
+	b.reclaim()
+	if err := c.wait(); err != nil || c.result.Through != span.Last {
+		t.Fatalf("%+v for %+v: %v", c.result, span, err)
+	}
+	l.Compacted(span.Last, j)
+	b.check(l)
+}
+
 // Goal: neighbours of one term become one run within a bucket, runs that stand there too; terms stay apart; a
 // log may begin inside a run. Method: drop everything in two steps; trim into a run; read and rewrite around
 // it.
