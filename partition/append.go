@@ -191,6 +191,12 @@ func (r *Replica) take(p pending) error {
 		if r.trimmed(p) {
 			return nil
 		}
+	case state.EntryControl:
+		if r.cfg.Machine == nil {
+			if err := r.checkOrder(payload); err != nil {
+				return err
+			}
+		}
 	case state.EntryRecords:
 		if settled, err := r.checkRecords(p, payload); settled || err != nil {
 			return err

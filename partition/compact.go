@@ -47,7 +47,7 @@ type cleaning struct {
 	commits compaction.Commits // the commit markers that the last pass has left
 
 	keep    int    // the most records of a key that passes have left through cleaned; 0 for 1
-	changed uint64 // how far passes had come when cleaned was taken back
+	changed uint64 // how far passes had come when cleaned was taken back, or records were erased
 }
 
 // lasting is what the store has made durable: a pass must not go beyond it, or a restart would lack what

@@ -8,6 +8,7 @@
 //	Fence → an entry with producer and epoch → committed → older epochs are refused, whoever leads
 //	the first batch of a transaction → held → Enlist → Enlisted → as any Append; Mark → a marker → committed → last stable offset
 //	compaction: Spans → Compact → store → Compacted → carried row; what a leader says of tombstones → an entry → all
+//	Erase → an entry with the order → committed → on each replica: Spans → Rewrite → store → Rewritten → carried row
 //	a follower that needs older entries ← the log's start with what followed from them, by raft's snapshot
 //	ChangeMembers → learners get the log → one joint change → left, and known to a majority → Reply; Dismiss whoever is out
 //	nothing to do: a sign of the leader once an election timeout, raft's clock stands
@@ -21,9 +22,10 @@
 //   - behind a fence no batch of an older epoch of its producer is ever appended;
 //   - a transaction begins here only on the word of its coordinator, with no marker that ends it since that was asked;
 //   - every view tells the last stable offset and the aborted transactions of all that lies below its high watermark;
-//   - a frame never changes once it was proposed, and is equal on every replica that has not compacted it;
+//   - a frame never changes once it was proposed, and is equal on every replica that has not compacted it or erased from it;
 //   - the log start never goes back on a replica, nor from one leader to the next; it moves by committed entries alone;
 //   - the first index follows it, never behind the applied entry, and never without snapshots of what the entries did;
+//     it waits in front of a record that is to be erased, unless the disk is full;
 //   - a pass of compaction goes only over what is committed, applied and durable with all that followed from it, and
 //     only a committed mark lets tombstones go: until every replica holds what they hide and readers had their time;
 //   - who decides changes by committed entries alone, and never to two replicas; the tail row has the membership of its

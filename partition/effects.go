@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/millstream-io/millstream/partition/erasure"
 	"github.com/millstream-io/millstream/partition/producer"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
@@ -21,6 +22,7 @@ type Effects struct {
 	Read    *Read
 	Spans   *Spans   // at most one is under way
 	Compact *Compact // at most one is under way
+	Rewrite *Rewrite // at most one is under way
 	Send    []Message
 	Bulk    []Message          // to be sent, too, but not in the way of others: a learner gets the log
 	Dismiss []record.ReplicaID // give them Dismissed: they were removed and do not know
@@ -73,6 +75,19 @@ type Compact struct {
 	Stable     record.Offset
 	Aborts     producer.Aborts
 	KeepPerKey int
+}
+
+// Rewrite asks for Orders to be carried out on the entries From through Through, which are durable and committed. The end comes back
+// as Rewritten. Nobody changes Orders.
+type Rewrite struct {
+	From, Through uint64
+	Orders        erasure.List
+}
+
+// Compaction is what the store is asked to do, and the eraser that does it.
+func (k Rewrite) Compaction(id record.ReplicaID) (state.Compaction, *erasure.Eraser) {
+	x := erasure.NewEraser(k.Orders)
+	return state.Compaction{Replica: id, From: k.From, Through: k.Through, Seal: true, Keep: x.Keep}, x
 }
 
 // Reply answers one request. Base is the offset of the first appended record, the log start for Trim,

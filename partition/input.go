@@ -86,6 +86,15 @@ type Fence struct {
 	Deadline time.Time
 }
 
+// Erase asks for the record at Offset to leave the files of every replica. In a compacted log a tombstone stays in its place. Only the
+// leader does it. The reply comes when the order is committed; each replica carries it out in the background. Errors:
+// fault.RecordNotFound outside the log, fault.ThrottlingQuotaExceeded where too many wait, fault.InvalidRequest for a log with a Machine.
+type Erase struct {
+	Req      ReqID
+	Offset   record.Offset
+	Deadline time.Time
+}
+
 // Persisted says that the write of Persist.Token is durable, or why not.
 type Persisted struct {
 	By    state.Incarnation
@@ -124,6 +133,15 @@ type Compacted struct {
 	Facts         compaction.Facts
 	Before, After int64
 	Err           error
+}
+
+// Rewritten answers a Rewrite effect: Through is the last index that the store came to, Tombstone what the eraser says. The core tries
+// again after every error.
+type Rewritten struct {
+	By        state.Incarnation
+	Through   uint64
+	Tombstone uint64
+	Err       error
 }
 
 // Damaged tells of an entry of this replica's log that its reader could not verify.
@@ -204,6 +222,8 @@ func (Watch) input()          {}
 func (Cancel) input()         {}
 func (Trim) input()           {}
 func (Fence) input()          {}
+func (Erase) input()          {}
+func (Rewritten) input()      {}
 func (Persisted) input()      {}
 func (Loaded) input()         {}
 func (Measured) input()       {}

@@ -3,6 +3,7 @@ package partition
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -123,6 +124,9 @@ func (r *Replica) install(snap *raftpb.Snapshot) {
 	r.clean.marks, r.clean.waiting, r.clean.commits = s.marks, 0, compaction.Commits{}
 	r.reread()
 	r.carryClean()
+	if w := r.erase.waiting; len(w) > 0 { // their entries are gone with the log
+		r.forgetOrders(slices.Clone(w))
+	}
 	// The peer may have held entries below its log start for others; they come here too.
 	r.trim.behind, r.trim.holdUntil, r.trim.spans = true, r.now, nil
 	r.lookLater()

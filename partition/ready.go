@@ -168,6 +168,9 @@ func (r *Replica) takeCommit(commit uint64) {
 				must(false, "committed entry %d is not in memory", i)
 			}
 			r.commitProducers(e)
+			if err := r.commitOrder(e); err != nil {
+				must(false, "commit entry %d: %v", i, err)
+			}
 			r.commitEnd = e.Next()
 			r.countWatches(e)
 			if e.Type == state.EntryConf {
@@ -242,6 +245,7 @@ func (r *Replica) snapshotDue() bool {
 func (r *Replica) takeSnapshot() {
 	producers, machine := r.snapshots()
 	r.write.row(RowProducers, producers)
+	r.carryErasures()
 	if machine != nil {
 		r.write.row(RowMachine, machine)
 	}

@@ -48,6 +48,7 @@ type Replica struct {
 	members members
 	trim    trimming
 	clean   cleaning
+	erase   erasing
 	durable lasting
 	damage  error // not nil: an entry can't be read, so this replica does not want to lead
 	snaps   []snapshotSent
@@ -122,6 +123,15 @@ func (r *Replica) Step(now time.Time, in Input) Effects {
 		r.started = true
 		r.startReplay()
 	}
+	r.dispatch(in)
+	r.settle()
+	if r.expire() {
+		r.settle()
+	}
+	return r.finish()
+}
+
+func (r *Replica) dispatch(in Input) {
 	switch in := in.(type) {
 	case Append:
 		r.onAppend(in)
@@ -137,6 +147,8 @@ func (r *Replica) Step(now time.Time, in Input) Effects {
 		r.onTrim(in)
 	case Fence:
 		r.onFence(in)
+	case Erase:
+		r.onErase(in)
 	case Mark:
 		r.onMark(in)
 	case Enlisted:
@@ -149,6 +161,8 @@ func (r *Replica) Step(now time.Time, in Input) Effects {
 		r.onMeasured(in)
 	case Compacted:
 		r.onCompacted(in)
+	case Rewritten:
+		r.onRewritten(in)
 	case Damaged:
 		r.onDamaged(in)
 	case TransferLeader:
@@ -170,11 +184,6 @@ func (r *Replica) Step(now time.Time, in Input) Effects {
 	default:
 		must(false, "unknown input %T", in)
 	}
-	r.settle()
-	if r.expire() {
-		r.settle()
-	}
-	return r.finish()
 }
 
 // settle lets raft work until nothing moves any more: each proposal may make new work, and the other way
@@ -198,6 +207,9 @@ func (r *Replica) settle() {
 
 // finish turns what the Step gathered into effects.
 func (r *Replica) finish() Effects {
+	if r.erase.urgent {
+		r.carryErasures()
+	}
 	r.issueWrite()
 	r.askWanted()
 	r.askSpans()
@@ -344,6 +356,8 @@ func (r *Replica) refuseStopped(in Input) {
 		r.refuse(in.Req, err)
 	case Fence:
 		r.refuse(in.Req, err)
+	case Erase:
+		r.refuse(in.Req, err)
 	case Mark:
 		r.refuse(in.Req, err)
 	case ChangeMembers:
@@ -367,6 +381,7 @@ func (r *Replica) publish() {
 			LeaderReplica: record.ReplicaID(r.lead), Voters: r.voters, InSync: r.follow.inSync, LogStart: start,
 			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones, Aborts: r.producers.Aborts(),
 			HighWatermark: highWatermark, LastStable: r.lastStable(), LogEnd: end, Epochs: r.epochs, Open: r.producers.OpenTransactions(),
+			Erasures: len(r.erase.waiting),
 		}, r.commit, r.shown())
 		r.eff.View = r.view
 	}

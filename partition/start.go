@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/millstream-io/millstream/partition/erasure"
 	"github.com/millstream-io/millstream/partition/producer"
 	"github.com/millstream-io/millstream/partition/raftlog"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -22,6 +23,7 @@ const (
 	RowProducers = 2 // producer snapshot
 	RowMachine   = 3 // machine snapshot
 	RowClean     = 4 // how far log compaction has come
+	RowErasures  = 5 // the records that wait to be erased
 )
 
 const (
@@ -90,6 +92,8 @@ func (r *Replica) openExisting() error {
 			}
 		case RowClean:
 			err = r.openClean(row.Value)
+		case RowErasures:
+			r.erase.waiting, r.erase.through, err = erasure.DecodeList(row.Value)
 		}
 		if err != nil {
 			return fmt.Errorf("carried row of kind %d: %w", row.Kind, err)
@@ -238,6 +242,9 @@ func (r *Replica) replayChunk(entries []state.Entry) error {
 		}
 		// Whoever proposed it had the machine's answer in an earlier life.
 		if _, err := r.applyOne(e); err != nil {
+			return err
+		}
+		if err := r.commitOrder(e); err != nil {
 			return err
 		}
 		r.countApplied(e)

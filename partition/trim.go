@@ -27,6 +27,7 @@ type trimming struct {
 	behind    bool      // the log holds entries below the log start
 	holdUntil time.Time // as long as a follower may need them
 	spans     []state.Span
+	proposed  record.Offset // the highest log start that was asked of this leader
 }
 
 func (r *Replica) onTrim(in Trim) {
@@ -62,11 +63,12 @@ func trimOf(payload []byte) (record.Offset, error) {
 	return record.Offset(binary.BigEndian.Uint64(payload[1:])), nil
 }
 
-// trimmed answers a proposal whose log start is reached already.
+// trimmed answers a proposal whose log start is reached already, and notes every other.
 func (r *Replica) trimmed(p pending) bool {
 	to, err := trimOf(p.frame[state.FrameRoom:])
 	must(err == nil, "a proposed log start: %v", err)
 	if to > r.tail.LogStart {
+		r.trim.proposed = max(r.trim.proposed, to)
 		return false
 	}
 	if p.acks != noReply {
@@ -132,7 +134,7 @@ func (r *Replica) onConfigure(in Configure) {
 
 // measures reports whether the settings need to know what lies where.
 func (r *Replica) measures() bool {
-	return r.compacts() || r.ready && r.policy().Limited()
+	return r.compacts() || len(r.erase.waiting) > 0 || r.ready && r.policy().Limited()
 }
 
 func (r *Replica) lookLater() { r.lookAfter(r.cfg.RetentionCheck) }
@@ -144,8 +146,10 @@ func (r *Replica) lookAfter(idle time.Duration) {
 	if r.ready && r.policy().Limited() {
 		at = r.now.Add(idle)
 	}
-	if clean := r.compactionAt(); !clean.IsZero() && (at.IsZero() || clean.Before(at)) {
-		at = clean
+	for _, other := range [...]time.Time{r.compactionAt(), r.erasureAt()} {
+		if !other.IsZero() && (at.IsZero() || other.Before(at)) {
+			at = other
+		}
 	}
 	if again := r.now.Add(max(r.cfg.TrimHold/8, r.cfg.TickInterval)); r.trim.behind && (at.IsZero() || again.Before(at)) {
 		at = again
@@ -162,8 +166,9 @@ func (r *Replica) askSpans() {
 		return
 	}
 	r.trim.asked, r.trim.lookAt = true, time.Time{}
-	r.eff.Spans = &Spans{From: r.tail.LogStart}
+	r.eff.Spans = &Spans{From: r.keepFrom()}
 	if r.measures() {
+		r.measuring()
 		r.eff.Spans.Measure, r.eff.Spans.Known, r.eff.Spans.Dirt = true, r.trim.spans, r.clean.dirt
 	}
 }
@@ -180,6 +185,7 @@ func (r *Replica) onMeasured(in Measured) {
 		if errors.Is(in.Err, fault.CorruptRecord) {
 			r.spoil(in.Err)
 		}
+		r.erase.measured, r.erase.at = 0, r.now.Add(r.cfg.RetentionCheck)
 		r.lookLater()
 		return
 	}
@@ -188,6 +194,7 @@ func (r *Replica) onMeasured(in Measured) {
 		idle = r.retain(in.Spans)
 	}
 	r.planCompaction(in)
+	r.planErasure(in.Spans)
 	r.markClean()
 	if r.trim.behind && in.Index >= r.tail.First {
 		first, ok := r.firstAt(in.Index)
@@ -223,7 +230,7 @@ func (r *Replica) firstAt(at uint64) (first uint64, ok bool) {
 	if !ok {
 		return at, true // found on the disk, so it holds records
 	}
-	for at < r.applied && e.Last < r.tail.LogStart {
+	for at < r.applied && e.Last < r.keepFrom() {
 		at++
 		e, ok = r.log.At(at)
 		must(ok, "entry %d up to the applied %d is not in memory", at, r.applied)

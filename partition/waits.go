@@ -99,7 +99,7 @@ func (r *Replica) dropRequests(err error) {
 	r.refuseAsked(err)
 	r.members = members{index: r.members.index, sole: r.members.sole}
 	r.reading = readIndex{asked: r.reading.asked}
-	r.gather = gather{}
+	r.gather, r.trim.proposed = gather{}, 0
 	r.dropHolds(err)
 	for _, p := range r.intake.drop() {
 		if p.acks != 0 {

@@ -201,3 +201,12 @@ func (s *shell) rewrite(p planned) {
 		})
 	})
 }
+
+// erase lets the store take single records out.
+func (s *shell) erase(k partition.Rewrite) {
+	work, eraser := k.Compaction(s.p.Config.ID)
+	post, by := s.post, s.by
+	s.p.Store.Compact(work, func(r state.CompactionResult, err error) {
+		post(partition.Rewritten{By: by, Through: r.Through, Tombstone: eraser.Tombstone(), Err: err})
+	})
+}

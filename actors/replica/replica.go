@@ -123,7 +123,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case loaded:
 		s.begin(c, m)
 	case partition.Append, partition.Propose, partition.Query, partition.Trim, partition.Fence, partition.Mark,
-		partition.ChangeMembers, Watch:
+		partition.Erase, partition.ChangeMembers, Watch:
 		s.request(c, request{m, c.Asker()})
 	case Unwatch:
 		s.unwatch(c, m)
@@ -136,6 +136,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case partition.Measured:
 		s.step(c, m)
 	case partition.Compacted:
+		s.step(c, m)
+	case partition.Rewritten:
 		s.step(c, m)
 	case partition.Damaged:
 		s.step(c, m)
@@ -243,6 +245,9 @@ func (s *shell) request(c actors.Context, r request) {
 	case partition.Fence:
 		m.Req = s.lastReq
 		s.step(c, m)
+	case partition.Erase:
+		m.Req = s.lastReq
+		s.step(c, m)
 	case partition.Mark:
 		m.Req = s.lastReq
 		s.step(c, m)
@@ -319,6 +324,9 @@ func (s *shell) step(c actors.Context, in partition.Input) {
 	}
 	if e.Compact != nil {
 		s.compact(c, *e.Compact)
+	}
+	if e.Rewrite != nil {
+		s.erase(*e.Rewrite)
 	}
 	for _, q := range e.Enlist {
 		s.enlist(q)

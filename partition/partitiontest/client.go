@@ -167,7 +167,7 @@ func (cl *client) frame(o *outgoing) []byte {
 	for i := range o.count {
 		v := value(cl.id, o.first+i) + strings.Repeat(".", o.size)
 		r := &record.Record{TimestampMs: cl.c.now.UnixMilli(), Value: []byte(v)}
-		if cl.c.o.Compact {
+		if cl.c.sparse() {
 			key, deletes := cl.c.keyOf(cl.id, o.first+i)
 			if r.Key = []byte(key); deletes {
 				r.Value, r.Headers = nil, []record.Header{{Key: "value", Value: []byte(v)}}

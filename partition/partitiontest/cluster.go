@@ -28,6 +28,7 @@ type Options struct {
 	Trim        bool          // records are deleted, on request and by retention
 	Compact     bool          // the log is compacted by key, by each replica on its own
 	KeepPerKey  int           // and so many records of a key stay; 0 for 1
+	Erase       bool          // single records are erased; not with Machine
 	Fence       bool          // tasks have one life after the other, each of which fences those before
 	Relaxed     bool          // records are acknowledged before they are durable; with one replica and no consumers
 	Move        bool          // replicas come and go, disks are lost and older copies of them brought back
@@ -76,6 +77,9 @@ const (
 	ForgetBumped           // T6: partitions are not told that a marker carries the epoch of the next transaction
 	TrustMemory            // T7: a coordinator that was replaced believes that its writes succeed
 	SkipCommitted          // T8: readers step over committed records
+	ForgetOrders           // P13: a restart forgets which records wait to be erased
+	CutBeforeErasing       // P13: the log is cut off behind a record that waits for it
+	EraseNext              // P4: the record behind one that is erased goes too
 )
 
 // Cluster is one run: hosts, clients and consumers in one loop in virtual time. Not safe for concurrent use.
@@ -180,6 +184,10 @@ func newCluster(o Options, l *loop, p *part) *Cluster {
 	if o.Trim {
 		c.scheduleTrims()
 	}
+	if o.Erase {
+		c.history.compacts = true
+		c.scheduleErasures()
+	}
 	for i := range 2 {
 		if o.Relaxed || p != nil {
 			break // they would see what is lost afterwards, or markers
@@ -266,6 +274,7 @@ func (c *Cluster) Run() *History {
 		c.history.logs = append(c.history.logs, h.readAll())
 	}
 	c.history.assemble()
+	c.checkErased()
 	return &c.history
 }
 
@@ -312,7 +321,7 @@ func (c *Cluster) converged() bool {
 		if err != nil || tail.Last < h.view.LastIndex() || tail.LastTerm != uint64(l.view.Epoch) {
 			return false
 		}
-		if !h.agrees() || c.o.Trim && !h.cutOff(tail) {
+		if !h.agrees() || h.view.Erasures > 0 || c.o.Trim && !h.cutOff(tail) {
 			return false
 		}
 	}

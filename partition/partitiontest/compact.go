@@ -45,6 +45,9 @@ func (c *Cluster) chooseCompaction() {
 // keyOf is the key of a client's record n, and whether the record deletes it. It is the same for every
 // attempt.
 func (c *Cluster) keyOf(client, n int) (key string, deletes bool) {
+	if !c.o.Compact {
+		return fmt.Sprint("k", client, "-", n), false
+	}
 	x := (uint64(client)<<32 + uint64(n) + c.o.Seed<<48) * 0x9e3779b97f4a7c15
 	x ^= x >> 29
 	x *= 0xbf58476d1ce4e5b9
@@ -209,7 +212,7 @@ func (h *host) readFrom(v *segment.View) (all []seen, whole bool) {
 			return all, false
 		}
 		if len(batches) == 0 {
-			if !h.c.o.Compact {
+			if !h.c.sparse() {
 				h.c.history.fail("P4", "host %d has nothing at offset %d of %d", h.id, at, v.HighWatermark)
 			}
 			return all, true
@@ -251,6 +254,9 @@ func (h *History) checkCompacted() {
 	h.checkDense(all, 0)
 	want := map[string]string{}
 	for _, r := range all {
+		if h.erased[r.offset] {
+			r = left(r)
+		}
 		if r.offset >= h.start {
 			want = fold(want, r)
 		}
@@ -258,7 +264,7 @@ func (h *History) checkCompacted() {
 	for i, log := range h.logs {
 		table, last := map[string]string{}, record.Offset(-1)
 		for _, r := range log {
-			if r.offset <= last || h.final(r.offset) != r {
+			if r.offset <= last || !h.is(r) {
 				h.fail("P4", "log %d holds %+v behind offset %d, what was put there is %+v", i+1, r, last, h.final(r.offset))
 				break
 			}
@@ -269,7 +275,7 @@ func (h *History) checkCompacted() {
 		}
 	}
 	for _, o := range slices.Sorted(maps.Keys(h.observed)) {
-		if s := h.observed[o]; h.final(o) != s {
+		if s := h.observed[o]; !h.is(s) {
 			h.fail("P4", "offset %d was read as %+v, what was put there is %+v", o, s, h.final(o))
 			break
 		}
@@ -311,14 +317,19 @@ func (h *History) checkTables() {
 	for _, s := range h.scans {
 		want := map[string]string{}
 		later := map[string]bool{} // a newer record of the key came afterwards
+		either := map[string]bool{}
 		for _, r := range h.whole {
 			switch {
+			case h.erased[r.offset]: // sooner or later
+				delete(s.table, r.key)
+				either[r.key] = true
 			case r.offset >= s.end:
 				later[r.key] = true
 			case r.offset >= s.start:
 				want = fold(want, r.seen)
 			}
 		}
+		maps.DeleteFunc(want, func(k, _ string) bool { return either[k] })
 		for _, k := range sorted(want) {
 			if got := s.table[k]; got != want[k] && (s.strict || !later[k]) {
 				h.fail("P4", "host %d with the log [%d, %d) has %q for %s, the newest is %q", s.host, s.start, s.end, got, k, want[k])
@@ -349,7 +360,7 @@ func (h *History) checkSkipped() {
 			r, ok := at[o]
 			n, replaced := next[o]
 			switch {
-			case !ok || replaced && n < s.end:
+			case !ok || h.erased[o] || replaced && n < s.end:
 			case !r.deletes:
 				h.fail("P4", "offset %d, the newest of %s below %d, was not given to a consumer", o, r.key, s.end)
 			case s.at.UnixMilli()-r.appendMs < h.deleteMs:

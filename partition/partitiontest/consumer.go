@@ -92,11 +92,11 @@ func (co *consumer) fetch(h *host) {
 		}
 	}
 	got, next, err := decode(batches, co.at)
-	if err != nil || len(got) == 0 && co.at < v.HighWatermark && !co.c.o.Compact {
+	if err != nil || len(got) == 0 && co.at < v.HighWatermark && !co.c.sparse() {
 		co.c.history.fail("P4", "consumer %d reads %d records at %d of %d: %v", co.id, len(got), co.at, v.HighWatermark, err)
 		return
 	}
-	if co.c.o.Compact {
+	if co.c.sparse() {
 		if len(batches) == 0 {
 			next = v.HighWatermark // nothing is left up to there
 		}

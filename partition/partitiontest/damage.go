@@ -149,7 +149,7 @@ func (h *host) served(got []seen) {
 // checkSuspect: P11, what a replica with damage serves is right.
 func (h *History) checkSuspect() {
 	for _, s := range h.suspect {
-		if s.offset >= h.start && h.final(s.offset) != s {
+		if s.offset >= h.start && !h.is(s) {
 			h.fail("P11", "a replica with damage served %+v, what was put there is %+v", s, h.final(s.offset))
 			return
 		}

@@ -40,6 +40,8 @@ type History struct {
 	scans    []scanned
 	skips    []skipped
 
+	erasures
+
 	suspect []seen // what a replica with damage served
 
 	failures []string
@@ -59,6 +61,7 @@ func newHistory() History {
 		bumped: map[int]bool{}, observed: map[record.Offset]seen{}, leaders: map[record.Epoch]record.ReplicaID{},
 		chains: map[uint64]uint64{}, silent: map[uint64]bool{}, starts: map[record.Epoch]record.Offset{},
 		made: map[place][]made{}, terms: map[uint64]uint64{},
+		erasures: erasures{orders: map[place]record.Offset{}, erased: map[record.Offset]bool{}},
 	}
 }
 
@@ -109,7 +112,7 @@ func (h *History) sawStart(epoch record.Epoch, start record.Offset, now time.Tim
 
 // observe notes what a consumer read; a record that was read once stays what it was.
 func (h *History) observe(s seen) {
-	if old, ok := h.observed[s.offset]; ok && old != s {
+	if old, ok := h.observed[s.offset]; ok && old != s && old != left(s) && s != left(old) {
 		h.fail("P4", "offset %d was read as %+v, and then as %+v", s.offset, old, s)
 	}
 	h.observed[s.offset] = s

@@ -35,7 +35,8 @@ type host struct {
 	full     bool      // the disk has no room
 	broken   bool      // the next write of the disk fails
 	ledger   *ledger
-	last     uint64 // the last index that it wanted written
+	last     uint64        // the last index that it wanted written
+	excused  record.Offset // it need not erase what lies below
 
 	terms     map[uint64]uint64 // by index, as it wanted it written
 	committed uint64            // the history was told of what it knows to be committed through here
@@ -193,18 +194,7 @@ func (h *host) step(in partition.Input) {
 	}
 	eff := h.replica.Step(h.c.now, in)
 	h.c.note('s', uint64(h.id), uint64(len(eff.Persist)), uint64(len(eff.Send)), uint64(len(eff.Replies)))
-	for _, p := range eff.Persist {
-		h.persist(p)
-	}
-	if r := eff.Read; r != nil {
-		h.read(*r)
-	}
-	if m := eff.Spans; m != nil {
-		h.measure(*m)
-	}
-	if k := eff.Compact; k != nil {
-		h.compact(*k)
-	}
+	h.useStore(eff)
 	h.send(eff)
 	h.c.part.stepped(h, eff)
 	if eff.View != nil {
@@ -256,6 +246,25 @@ func (h *host) step(in partition.Input) {
 	}
 }
 
+// useStore begins what is for the store.
+func (h *host) useStore(eff partition.Effects) {
+	for _, p := range eff.Persist {
+		h.persist(p)
+	}
+	if r := eff.Read; r != nil {
+		h.read(*r)
+	}
+	if m := eff.Spans; m != nil {
+		h.measure(*m)
+	}
+	if k := eff.Compact; k != nil {
+		h.compact(*k)
+	}
+	if k := eff.Rewrite; k != nil {
+		h.erase(*k)
+	}
+}
+
 // send gives the network what is for others.
 func (h *host) send(eff partition.Effects) {
 	for _, to := range eff.Dismiss {
@@ -271,7 +280,7 @@ func (h *host) persist(p partition.Persist) {
 	h.note(p.Write)
 	if t := p.Write.Tail; t.First > 2 && t.Last < t.First {
 		h.c.reached["installed"]++
-		h.last = t.Last
+		h.last, h.excused = t.Last, max(h.excused, t.LogStart)
 	}
 	for _, e := range p.Write.Entries {
 		switch e.Type {

@@ -45,17 +45,23 @@ func (h *History) assemble() {
 	for i := uint64(0); i <= h.known; i++ {
 		if t, ok := h.terms[i]; ok {
 			h.whole = append(h.whole, h.made[place{i, t}]...)
+			if o, ok := h.orders[place{i, t}]; ok {
+				h.erased[o] = true
+			}
 		}
 	}
 }
 
 // note tells the history of what is written and committed.
 func (h *host) note(w state.Write) {
-	if !h.c.o.Compact {
+	if !h.c.sparse() {
 		return
 	}
 	for _, e := range w.Entries {
 		h.c.history.wrote(e)
+		if h.c.o.Erase {
+			h.c.history.erasures.ordered(e)
+		}
 		for i := e.Index; i <= e.Through(); i++ {
 			h.terms[i] = e.Term
 		}
@@ -73,7 +79,7 @@ func (h *host) note(w state.Write) {
 
 // recall forgets what a crash took and what is there instead.
 func (h *host) recall(tail state.Tail) {
-	if !h.c.o.Compact {
+	if !h.c.sparse() {
 		return
 	}
 	for i := range h.terms {

@@ -176,6 +176,9 @@ func TestCheckersSee(t *testing.T) {
 		{"vote while joining", "P5", "both lead", Options{Break: VoteJoining, Move: true, Seed: 4}}, // a seed before it takes a minute
 		{"drop the type of a membership entry", "P12", "knows the members", Options{Break: DropType, Move: true}},
 		{"expire early", "P4", "is given up, kept are", Options{Break: ExpireEarly, Trim: true}},
+		{"forget orders to erase", "P13", "still holds", Options{Break: ForgetOrders, Erase: true, Seed: 13}},
+		{"cut off before erasing", "P13", "still holds", Options{Break: CutBeforeErasing, Erase: true, Trim: true}},
+		{"erase the next record too", "P4", "without compaction with", Options{Break: EraseNext, Erase: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for s := max(1, c.o.Seed); s <= 60; s++ {

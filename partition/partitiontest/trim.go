@@ -2,6 +2,7 @@ package partitiontest
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/partition"
@@ -73,6 +74,9 @@ func (h *host) reclaim() {
 func (h *host) measure(m partition.Spans) {
 	h.live(h.c.between(100*time.Microsecond, 5*time.Millisecond), func() {
 		got := partition.Measured{By: h.by, From: m.From, Open: true}
+		if h.c.o.Break == CutBeforeErasing && h.view != nil {
+			m.From = h.view.LogStart
+		}
 		if got.Index, got.Err = h.store.Seek(h.id, m.From); got.Err == nil && m.Measure {
 			got.Spans, got.Err = h.store.Spans(h.id, m.Known)
 		}
@@ -92,6 +96,8 @@ func (h *host) breakTrim(o *partition.Config) {
 		o.Tail.LogStart = 0
 	case ExpireEarly:
 		o.Settings.RetentionMs /= 2
+	case ForgetOrders:
+		o.Rows = slices.DeleteFunc(o.Rows, func(r state.Row) bool { return r.Kind == partition.RowErasures })
 	}
 }
 

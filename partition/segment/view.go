@@ -32,6 +32,7 @@ type View struct {
 	Tombstones    uint64          // the index through which compaction may have taken them
 	Aborts        producer.Aborts // all that begin below LastStable and have records in the log, and perhaps more
 	Open          int             // how many transactions are open
+	Erasures      int             // how many records wait to be erased from the files of this replica
 
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed

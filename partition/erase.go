@@ -1,0 +1,201 @@
+package partition
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/erasure"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// An order to erase a record is the control entry of a log that has no Machine. Builds that do not know it step over it. Every replica
+// carries it out by itself: it has the store rewrite the span that holds the record.
+
+const (
+	maxErasures   = 250_000 // that wait on the leader
+	erasureChecks = 10      // a log with orders is looked at this many times more often
+)
+
+// erasing is the orders that this replica has still to carry out.
+type erasing struct {
+	waiting erasure.List
+	through uint64 // the orders through this entry are in waiting, or done
+	unsaved bool   // the carried row says something else
+	urgent  bool   // and a replay would not make up for it
+
+	at       time.Time // no rewrite begins before
+	underWay *Rewrite
+	told     bool // that one failed was logged
+
+	// What was applied when the spans were asked for: they are right for that much. 0 where they were not asked for.
+	measured uint64
+	end      record.Offset
+}
+
+func (r *Replica) onErase(in Erase) {
+	o := erasure.Order{Offset: in.Offset, Tombstone: r.cfg.Settings.Compact}
+	p := pending{
+		req: in.Req, acks: -1, epoch: record.NoEpoch, entry: state.EntryControl, deadline: in.Deadline,
+		frame: o.Append(make([]byte, state.FrameRoom, state.FrameRoom+16)),
+	}
+	var err error
+	switch {
+	case r.cfg.Machine != nil:
+		err = fault.New(fault.InvalidRequest, "%s is internal: none of its records can be erased", r.cfg.Name)
+	case !r.ready:
+	case in.Offset < 0 || in.Offset >= r.commitEnd:
+		err = fault.New(fault.RecordNotFound, "%s has no record at offset %d: it ends before %d", r.cfg.Name, in.Offset, r.commitEnd)
+	case len(r.erase.waiting) >= maxErasures:
+		err = fault.New(fault.ThrottlingQuotaExceeded, "%d records of %s wait to be erased already", maxErasures, r.cfg.Name).
+			WithHint("try again in some minutes, or delete without erasing")
+	}
+	r.enqueue(p, err)
+}
+
+// checkOrder refuses an order behind a log start that passes its record: a replica may have let go of that, and cannot rewrite it.
+func (r *Replica) checkOrder(payload []byte) error {
+	o, err := erasure.Decode(payload)
+	must(err == nil, "a proposed order: %v", err)
+	if start := max(r.tail.LogStart, r.trim.proposed); o.Offset < start {
+		return fault.New(fault.RecordNotFound, "%s has no record at offset %d: it begins at %d", r.cfg.Name, o.Offset, start)
+	}
+	return nil
+}
+
+// commitOrder takes in a committed entry, if it is an order that is not known yet. That is done at the commit because a snapshot has
+// all that is committed, and the replay begins behind it. Error: fault.CorruptRecord.
+func (r *Replica) commitOrder(e state.Entry) error {
+	x := &r.erase
+	if e.Type != state.EntryControl || r.cfg.Machine != nil || len(e.Payload()) == 0 || e.Index <= x.through {
+		return nil
+	}
+	o, err := erasure.Decode(e.Payload())
+	if err != nil {
+		return err
+	}
+	x.waiting, x.through, x.unsaved = x.waiting.Add(o), e.Index, true
+	r.viewStale = true
+	if r.node != nil {
+		x.urgent = x.urgent || e.Index <= r.snapped.producers // the snapshot came from a replica that was ahead
+		r.lookLater()
+	}
+	return nil
+}
+
+// carryErasures puts the orders that wait into the next write, unless an earlier one has them.
+func (r *Replica) carryErasures() {
+	if x := &r.erase; x.unsaved {
+		r.write.row(RowErasures, x.waiting.Append(nil, x.through))
+		r.write.dirty, x.unsaved, x.urgent = true, false, false
+	}
+}
+
+// keepFrom is the offset from which the store must keep the log. What it has let go of may lie in its files for long, and cannot be
+// rewritten, so an order holds it back.
+func (r *Replica) keepFrom() record.Offset {
+	if w := r.erase.waiting; len(w) > 0 {
+		return min(w[0].Offset, r.tail.LogStart)
+	}
+	return r.tail.LogStart
+}
+
+// erasureAt is when the log should be looked at for orders; the zero time for never.
+func (r *Replica) erasureAt() time.Time {
+	x := &r.erase
+	if len(x.waiting) == 0 || x.underWay != nil {
+		return time.Time{}
+	}
+	if soon := r.now.Add(r.cfg.TickInterval); soon.After(x.at) {
+		return soon
+	}
+	return x.at
+}
+
+// measuring notes that the spans are asked for.
+func (r *Replica) measuring() {
+	end, ok := r.log.At(r.applied)
+	must(ok, "the applied entry %d is not in memory", r.applied)
+	r.erase.measured, r.erase.end = r.applied, end.Next()
+}
+
+// planErasure has the span rewritten that holds the oldest record that waits.
+func (r *Replica) planErasure(spans []state.Span) {
+	x := &r.erase
+	through, end := x.measured, x.end
+	if x.measured = 0; through == 0 || len(spans) == 0 || len(x.waiting) == 0 || x.underWay != nil || r.now.Before(x.at) {
+		return
+	}
+	for len(spans) > 1 && spans[1].First <= through && spans[1].Base <= x.waiting[0].Offset {
+		spans = spans[1:]
+	}
+	if len(spans) > 1 && spans[1].First <= through {
+		through, end = spans[0].Last, spans[1].Base
+	}
+	if n := x.waiting.Below(end); n > 0 && through >= r.tail.First {
+		x.underWay = &Rewrite{From: spans[0].First, Through: through, Orders: slices.Clone(x.waiting[:n])}
+		r.eff.Rewrite = x.underWay
+	}
+}
+
+// onRewritten takes in what the store has done.
+func (r *Replica) onRewritten(in Rewritten) {
+	x := &r.erase
+	if in.By != r.cfg.Incarnation || x.underWay == nil {
+		r.cfg.Observer.dropped("rewritten by an older incarnation")
+		return
+	}
+	k := x.underWay
+	x.underWay = nil
+	switch {
+	case in.Err != nil:
+		x.at = r.now.Add(r.cfg.RetentionCheck)
+		r.erasureFailed(in.Err)
+	case in.Through < k.Through: // the store is not ready to close what it writes to
+		x.at = r.now.Add(r.cfg.RetentionCheck / erasureChecks)
+	default:
+		r.cfg.Logger.Info("records erased", "partition", r.cfg.Name, "records", len(k.Orders),
+			"from", k.Orders[0].Offset, "offset", k.Orders[len(k.Orders)-1].Offset)
+		x.told = false
+		r.forgetOrders(k.Orders)
+		r.clean.changed = max(r.clean.changed, k.Through)
+		r.log.Reread(k.Through)
+		r.reread()
+		r.noteTombstone(in.Tombstone)
+	}
+	r.lookLater()
+}
+
+// forgetOrders ends orders that wait.
+func (r *Replica) forgetOrders(done erasure.List) {
+	r.erase.waiting, r.erase.unsaved = r.erase.waiting.Without(done), true
+	r.viewStale = true
+	r.carryErasures()
+}
+
+// erasureFailed says once that a rewrite did not come to its end. On a full disk, orders must not keep the log from making room.
+func (r *Replica) erasureFailed(err error) {
+	x := &r.erase
+	if errors.Is(err, fault.CorruptRecord) {
+		r.spoil(err)
+	}
+	if n := x.waiting.Below(r.tail.LogStart); n > 0 && errors.Is(err, fault.DiskFull) {
+		r.cfg.Logger.Error("no room to erase records below the log start, they go with their bucket", "partition", r.cfg.Name,
+			"records", n, "from", x.waiting[0].Offset, "offset", x.waiting[n-1].Offset)
+		r.forgetOrders(slices.Clone(x.waiting[:n]))
+	}
+	if !x.told && len(x.waiting) > 0 {
+		x.told = true
+		r.cfg.Logger.Warn("records were not erased, it will be tried again", "partition", r.cfg.Name, "err", err)
+	}
+}
+
+// noteTombstone tells compaction of a tombstone that has come into what it has gone over, so that the key goes in its time.
+func (r *Replica) noteTombstone(index uint64) {
+	if c := &r.clean; index > 0 && index <= c.cleaned && (c.waiting == 0 || index < c.waiting) {
+		c.waiting = index
+		r.carryClean()
+	}
+}

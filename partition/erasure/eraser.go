@@ -1,0 +1,66 @@
+package erasure
+
+import (
+	"fmt"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// Eraser carries orders out on the entries that a store rewrites. One goroutine at a time.
+type Eraser struct {
+	orders    List
+	filter    record.Filter
+	tombstone uint64
+}
+
+// NewEraser keeps orders, which must not change.
+func NewEraser(orders List) *Eraser { return &Eraser{orders: orders} }
+
+// Tombstone is the lowest index of an entry in which a tombstone was ordered; 0 for none. Not while Keep runs.
+func (x *Eraser) Tombstone() uint64 { return x.tombstone }
+
+// Keep is the Keep of a state.Compaction. Something stays of every entry. Errors: those of a batch that cannot be read.
+func (x *Eraser) Keep(e state.Entry) (kept state.Entry, some bool, err error) {
+	if e.Type != state.EntryRecords || len(x.between(e.Base, e.Last)) == 0 {
+		return e, true, nil
+	}
+	frame := append(make([]byte, 0, len(e.Frame)), e.Frame[:state.FrameRoom]...)
+	for rest := e.Payload(); len(rest) > 0; {
+		var b record.Batch
+		if b, rest, err = record.Next(rest); err == nil {
+			frame, err = x.appendBatch(frame, e.Index, b)
+		}
+		if err != nil {
+			return state.Entry{}, false, fmt.Errorf("erase in entry %d: %w", e.Index, err)
+		}
+	}
+	e.Frame = frame
+	e.Seal()
+	return e, true, nil
+}
+
+// between returns the orders for the offsets first to last.
+func (x *Eraser) between(first, last record.Offset) List {
+	from := x.orders.Below(first)
+	return x.orders[from:max(from, x.orders.Below(last+1))]
+}
+
+// appendBatch appends what stays of b. A marker is no record of a client, and stays.
+func (x *Eraser) appendBatch(dst []byte, index uint64, b record.Batch) ([]byte, error) {
+	if b.Control() || len(x.between(b.BaseOffset(), b.LastOffset())) == 0 {
+		return append(dst, b...), nil
+	}
+	return x.filter.AppendErased(dst, b, 0, func(r record.Record) record.Erasure {
+		switch ordered := x.between(r.Offset, r.Offset); {
+		case len(ordered) == 0:
+			return record.NotErased
+		case !ordered[0].Tombstone || r.Key == nil:
+			return record.ErasedWhole
+		}
+		if x.tombstone == 0 {
+			x.tombstone = index
+		}
+		return record.ErasedButKey
+	})
+}
