@@ -189,6 +189,7 @@ func (p *placed) observed() observe.Partition {
 		o.Leader, o.Epoch = v.Leader, v.Epoch
 		o.LogStart, o.HighWatermark, o.LastStable, o.LogEnd = v.LogStart, v.HighWatermark, v.LastStable, v.LogEnd
 		o.OpenTransactions, o.AbortedTransactions = v.Open, v.Aborts.Len()
+		o.Erasures = v.Erasures
 	}
 	return o
 }

@@ -18,6 +18,8 @@ type Streams interface {
 	// FindRecords reads what the index finds, up to MaxAnswerBytes and at least one record.
 	FindRecords(at At, q stream.Find, done func(FoundRecords, error))
 	PurgeStream(at At, p stream.Purge, done func(stream.Removed, error))
+	// RemoveRecord with Erase is refused with fault.UnsupportedVersion while a member has a build that does not erase, and has the
+	// errors of partition.Erase.
 	RemoveRecord(at At, r stream.Remove, done func(stream.Removed, error))
 
 	PutQueue(at At, p stream.PutQueue, done func(stream.Put, error))

@@ -145,11 +145,6 @@ func (b *Broker) PurgeStream(at At, p stream.Purge, done func(stream.Removed, er
 	askStream(b, at, p, done)
 }
 
-// RemoveRecord implements Streams.
-func (b *Broker) RemoveRecord(at At, r stream.Remove, done func(stream.Removed, error)) {
-	askStream(b, at, r, done)
-}
-
 // PutQueue implements Streams.
 func (b *Broker) PutQueue(at At, p stream.PutQueue, done func(stream.Put, error)) {
 	if err := b.checkDeadLetters(at, p.Config.DeadLetters); err != nil {

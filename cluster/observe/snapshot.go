@@ -48,6 +48,7 @@ type Partition struct {
 	Epoch     record.Epoch
 
 	DamagedRanges int // of its entries, that readers found
+	Erasures      int // records that wait to be erased from its files
 
 	LogStart, HighWatermark, LastStable, LogEnd record.Offset
 
@@ -93,6 +94,8 @@ var (
 	lost   = describe("millstream_engine_lost", "1 where a class lost durable writes and takes no more.", "class")
 	ranges = describe("millstream_store_damaged_ranges",
 		"Ranges of damaged entries that readers found, over all partitions.")
+	erasures = describe("millstream_store_unerased_records",
+		"Records that wait to be erased from the files of this member, over all partitions.")
 )
 
 // The metrics of each partition.
@@ -126,7 +129,7 @@ var (
 // Describe implements prometheus.Collector.
 func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		memberInfo, ready, topics, hosted, serving, leading, unlisted, hostedTasks, jobs, free, fenced, lost, ranges,
+		memberInfo, ready, topics, hosted, serving, leading, unlisted, hostedTasks, jobs, free, fenced, lost, ranges, erasures,
 		logStart, watermark, stable, logEnd, epoch, isLeader, entries, batches, bytes, stalls, leaders, readOnly,
 		damaged, compactions, compactRead, compactLeft, dirty, stateMemory, stateOpen, stateIdle, openTransactions, oldestTransaction,
 		openIn, abortedIn, mostOpen, mostAborted,
@@ -174,10 +177,11 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	if s.States != nil {
 		c.state.collectStates(out, s.States)
 	}
-	var n struct{ all, serving, leading, unlisted, open, aborted int }
+	var n struct{ all, serving, leading, unlisted, open, aborted, erasures int }
 	meters, shared := c.partitions.now()
 	for p := range s.Partitions {
 		n.all++
+		n.erasures += p.Erasures
 		n.open, n.aborted = max(n.open, p.OpenTransactions), max(n.aborted, p.AbortedTransactions)
 		if p.Serving {
 			n.serving++
@@ -198,6 +202,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.gauge(serving, float64(n.serving))
 	out.gauge(leading, float64(n.leading))
 	out.gauge(unlisted, float64(n.unlisted))
+	out.gauge(erasures, float64(n.erasures))
 	out.gauge(mostOpen, float64(n.open))
 	out.gauge(mostAborted, float64(n.aborted))
 }

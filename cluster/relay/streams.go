@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/machine/queuestate"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
@@ -141,6 +142,10 @@ func (r *Relay) PurgeStream(at broker.At, p stream.Purge, done func(stream.Remov
 
 // RemoveRecord implements broker.Streams.
 func (r *Relay) RemoveRecord(at broker.At, m stream.Remove, done func(stream.Removed, error)) {
+	if err := meta.KnowErasure(r.Table()); m.Erase && err != nil { // a leader of an earlier build would only remove it
+		done(stream.Removed{}, err)
+		return
+	}
 	askStream(r, at, m, once, done)
 }
 

@@ -136,6 +136,17 @@ func (c *Core) remove(req ReqID, r Remove) error {
 	return nil
 }
 
+func (c *Core) checkRemove(req ReqID, r CheckRemove) error {
+	if err := c.allowed("deletes", c.rules().DenyDelete); err != nil {
+		return err
+	}
+	if _, ok := c.index.Get(r.Offset); !ok {
+		return c.noRecord()
+	}
+	c.reply(req, Done{})
+	return nil
+}
+
 func (c *Core) allowed(what string, denied bool) error {
 	switch {
 	case c.rules().Sealed:

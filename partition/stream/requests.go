@@ -115,7 +115,13 @@ type Purge struct {
 
 // Remove removes one record, and is answered with Removed when that is durable. Errors: fault.RecordNotFound,
 // fault.PolicyViolation.
-type Remove struct{ Offset record.Offset }
+type Remove struct {
+	Offset record.Offset
+	Erase  bool // it leaves the log too. The broker sees to that, before the core gets the request.
+}
+
+// CheckRemove is refused as Remove would be, or answered with Done. It changes nothing.
+type CheckRemove struct{ Offset record.Offset }
 
 // Removed answers Purge and Remove.
 type Removed struct{ Records int64 }

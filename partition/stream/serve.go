@@ -82,6 +82,8 @@ func (c *Core) handle(w *waiter) error {
 		return c.purge(w.Req, r)
 	case Remove:
 		return c.remove(w.Req, r)
+	case CheckRemove:
+		return c.checkRemove(w.Req, r)
 	case PutQueue:
 		return c.putQueue(w.Req, r)
 	case DeleteQueue:

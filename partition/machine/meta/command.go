@@ -130,11 +130,12 @@ const (
 	versionOfCompaction    = 3
 	versionOfTaskProducers = 4
 	versionOfRelaxed       = 4
-	versionOfSeveral       = 5 // what only clusters of several members have
-	versionOfHosts         = 6 // applications that several members host
-	versionOfTransactions  = 7 // their topic, which comes before the first marker in any log
-	versionOfStreams       = 8 // the topic of queues, and the topic keys of streams
-	versionOfMarkers       = 9 // a stream with subject delete markers
+	versionOfSeveral       = 5  // what only clusters of several members have
+	versionOfHosts         = 6  // applications that several members host
+	versionOfTransactions  = 7  // their topic, which comes before the first marker in any log
+	versionOfStreams       = 8  // the topic of queues, and the topic keys of streams
+	versionOfMarkers       = 9  // a stream with subject delete markers
+	versionOfErasure       = 10 // no command has it: a member says by it that its replicas carry out orders to erase
 )
 
 func command(c *diskv1.MetadataCommand) Command {

@@ -3,6 +3,7 @@ package meta
 import (
 	"bytes"
 	"encoding/hex"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -114,7 +115,7 @@ func TestReadable(t *testing.T) {
 		says    string
 	}{
 		"known by all":              {c.m.Table(), mark, ""},
-		"known by nobody":           {c.m.Table(), newer, "member 1 reads up to 9"},
+		"known by nobody":           {c.m.Table(), newer, fmt.Sprint("member 1 reads up to ", Newest)},
 		"a build that says nothing": {alone.Table(), mark, "member 1 reads up to 4"},
 		"what it wrote itself":      {alone.Table(), placeTasks("a", map[string]record.MemberID{"0_0": 1}), ""},
 		"it has a new build now":    {alone.Table(), first, ""},

@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest version of a command that this build reads: what it says of itself when it registers.
-const Newest = versionOfMarkers
+const Newest = versionOfErasure
 
 // Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
 // that says nothing of its build is taken to read what a single member writes. Error: fault.UnsupportedVersion.
@@ -40,9 +40,18 @@ func KnowTransactions(t *placement.Table) error {
 
 // KnowStreams refuses to begin with streams and queues while a member has a build without them. Error: fault.UnsupportedVersion.
 func KnowStreams(t *placement.Table) error {
-	if err, ok := errors.AsType[*fault.Error](Readable(t, Command{&diskv1.MetadataCommand{Version: versionOfStreams}})); ok {
-		return fault.New(fault.UnsupportedVersion, "streams and queues begin when every member has a build that knows them: %s",
-			err.Message).WithHint("finish the upgrade of all members, then try again")
+	return know(t, versionOfStreams, "streams and queues begin when every member has a build that knows them")
+}
+
+// KnowErasure refuses to erase a record while a member has a build that would keep it. Error: fault.UnsupportedVersion.
+func KnowErasure(t *placement.Table) error {
+	return know(t, versionOfErasure, "records can be erased when every member has a build that does it")
+}
+
+func know(t *placement.Table, version uint32, when string) error {
+	if err, ok := errors.AsType[*fault.Error](Readable(t, Command{&diskv1.MetadataCommand{Version: version}})); ok {
+		return fault.New(fault.UnsupportedVersion, "%s: %s", when, err.Message).
+			WithHint("finish the upgrade of all members, then try again")
 	}
 	return nil
 }

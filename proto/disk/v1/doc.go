@@ -14,7 +14,7 @@ package diskv1
 // command carries the oldest version that knows it, so that an older build can still read what it
 // understands.
 const (
-	MetadataCommandVersion  = 9
+	MetadataCommandVersion  = 10
 	MetadataSnapshotVersion = 8
 	MemberFileVersion       = 1
 	TaskMarkVersion         = 1

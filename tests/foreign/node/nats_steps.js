@@ -83,6 +83,8 @@ const steps = {
     await jsm.streams.purge('orders', { keep: 2 })
     const { state } = await jsm.streams.info('orders')
     assert.deepEqual([state.messages, state.first_seq, state.last_seq], [2, 4, 5])
+    assert.equal(await jsm.streams.deleteMessage('orders', 4), true)
+    assert.equal((await jsm.streams.info('orders')).state.messages, 1)
     assert.equal((await jsm.getAccountInfo()).streams, 2)
     await jsm.streams.delete('orders')
     await assert.rejects(jsm.streams.info('orders'), /stream not found/)

@@ -85,6 +85,8 @@ async def manage(nc, js):
     await js.purge_stream("orders", keep=2)
     state = (await js.stream_info("orders")).state
     same((state.messages, state.first_seq, state.last_seq), (2, 4, 5))
+    same(await js.delete_msg("orders", 4), True)
+    await refused(errors.NotFoundError, js.get_msg("orders", 4))
     same((await js.account_info()).streams, 2)
     await js.delete_stream("orders")
     await refused(errors.NotFoundError, js.stream_info("orders"))

@@ -54,8 +54,7 @@ func (s *Service) purgeStream(r *request, name string) (any, error) {
 	return answer, nil
 }
 
-// deleteMessage serves STREAM.MSG.DELETE. The record stays in the log until the log's start passes it, so who asks for it to be
-// overwritten is refused.
+// deleteMessage serves STREAM.MSG.DELETE.
 func (s *Service) deleteMessage(r *request, name string) (any, error) {
 	var q struct {
 		Sequence uint64 `json:"seq"`
@@ -71,13 +70,10 @@ func (s *Service) deleteMessage(r *request, name string) (any, error) {
 		return nil, errSealed
 	case st.config.DenyDelete:
 		return nil, errMessageDelete
-	case !q.NoErase:
-		return nil, errMessageDelete.saying("erasing a message is not supported by Millstream, and nothing was deleted; " +
-			"with no_erase it leaves the stream, and its bytes stay in the log until retention or compaction takes them")
 	case q.Sequence == 0:
 		err = fault.RecordNotFound
 	default:
-		_, err = call(r, st, s.port.RemoveRecord, stream.Remove{Offset: offsetAt(q.Sequence)})
+		_, err = call(r, st, s.port.RemoveRecord, stream.Remove{Offset: offsetAt(q.Sequence), Erase: !q.NoErase})
 	}
 	switch {
 	case fault.CodeOf(err) == fault.RecordNotFound:

@@ -1,0 +1,48 @@
+package broker
+
+import (
+	"cmp"
+
+	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// RemoveRecord implements Streams.
+func (b *Broker) RemoveRecord(at At, r stream.Remove, done func(stream.Removed, error)) {
+	if !r.Erase {
+		askStream(b, at, r, done)
+		return
+	}
+	b.awake(at, func(s streamAt, err error) {
+		if err = cmp.Or(meta.KnowErasure(b.Table()), err); err != nil {
+			done(stream.Removed{}, err)
+			return
+		}
+		askAwake(b, s, stream.CheckRemove{Offset: r.Offset}, func(s streamAt, _ stream.Done, err error) {
+			if err != nil {
+				done(stream.Removed{}, err)
+				return
+			}
+			b.erase(s, r, done)
+		})
+	})
+}
+
+// erase gives the log its order first: once the stream has removed the record, the log start may pass it, and who hears an error
+// could not ask again.
+func (b *Broker) erase(s streamAt, r stream.Remove, done func(stream.Removed, error)) {
+	s.replica.Ref.Ask(s.deadline, partition.Erase{Offset: r.Offset, Deadline: s.deadline}, func(answer any, err error) {
+		if _, err := replyOf(answer, err); err != nil {
+			done(stream.Removed{}, err)
+			return
+		}
+		askAwake(b, s, r, func(_ streamAt, a stream.Removed, err error) {
+			if fault.CodeOf(err) == fault.RecordNotFound { // a limit has taken it meanwhile, or the erasure itself
+				a, err = stream.Removed{Records: 1}, nil
+			}
+			done(a, err)
+		})
+	})
+}
