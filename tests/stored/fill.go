@@ -24,6 +24,7 @@ type Written struct {
 	Transacted *Transacted // nil: there was no transaction
 	Streamed   *Streamed   // nil: there was no stream
 	Marked     *Marked     // nil: no stream wrote subject delete markers
+	Thinned    []Thinned
 }
 
 // Streamed is a stream and its queue, as a NATS client sees them. Each record has its value as its message id.

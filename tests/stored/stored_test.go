@@ -81,6 +81,11 @@ func holds(t *testing.T, ctx context.Context, m *cluster.Member, w Written) {
 	if d := m.Damage(); len(d.Lost)+len(d.ReadOnly)+len(d.Ranges) > 0 {
 		t.Errorf("damage: %+v", d)
 	}
+	for _, topic := range w.Thinned {
+		if err := topic.Await(ctx, m.Client()); err != nil {
+			t.Error(err)
+		}
+	}
 	for _, topic := range w.Topics {
 		for _, fault := range topic.compare(readAll(t, ctx, m, topic.Name)) {
 			t.Errorf("%s: %s", topic.Name, fault)

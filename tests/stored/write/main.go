@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,10 +23,10 @@ func main() {
 		name, c.Link = os.Args[1]+"-linked", "127.0.0.1:0"
 	case len(os.Args) == 3 && os.Args[2] == "transactions":
 		name, c.GRPC = os.Args[1]+"-transactions", "127.0.0.1:0"
-	case len(os.Args) == 3 && (os.Args[2] == "streams" || os.Args[2] == "markers"):
+	case len(os.Args) == 3 && slices.Contains([]string{"streams", "markers", "erasure"}, os.Args[2]):
 		name, c.NATS = os.Args[1]+"-"+os.Args[2], "127.0.0.1:0"
 	default:
-		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers]")
+		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure]")
 		os.Exit(2)
 	}
 	if err := write(name, c); err != nil {
@@ -58,6 +59,9 @@ func write(name string, c cluster.Config) error {
 	w, err := stored.Fill(ctx, m)
 	if err == nil && strings.HasSuffix(name, "-markers") {
 		err = mark(ctx, m, &w)
+	}
+	if err == nil && strings.HasSuffix(name, "-erasure") {
+		err = thin(ctx, m, &w)
 	}
 	switch {
 	case err != nil:

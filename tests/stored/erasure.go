@@ -1,0 +1,44 @@
+package stored
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/client"
+)
+
+// Thinned is a topic of one partition that has lost records, or is about to: the values that stay of it, the last record among them.
+type Thinned struct {
+	Topic  string
+	Values []string
+}
+
+// Await waits until the topic has its values and no others.
+func (x Thinned) Await(ctx context.Context, c *client.Client) error {
+	for {
+		values, err := x.read(ctx, c)
+		if err != nil {
+			return fmt.Errorf("%s has %q, want %q: %w", x.Topic, values, x.Values, err)
+		}
+		if slices.Equal(values, x.Values) {
+			return nil
+		}
+		<-time.After(50 * time.Millisecond)
+	}
+}
+
+func (x Thinned) read(ctx context.Context, c *client.Client) (values []string, err error) {
+	k := c.Consumer()
+	defer k.Close()
+	err = k.Assign(ctx, x.Topic, client.FromEarliest())
+	for err == nil && !slices.Contains(values, x.Values[len(x.Values)-1]) {
+		var records []client.Record
+		records, err = k.Poll(ctx)
+		for _, r := range records {
+			values = append(values, string(r.Value))
+		}
+	}
+	return values, err
+}
