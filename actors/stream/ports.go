@@ -65,7 +65,7 @@ type Ports struct {
 	// Cache opens the state database of the index, with wipe an empty one in its place, on the pool, and may block. The life closes
 	// it, maybe after the next life has begun. Nil keeps all in memory.
 	Cache func(wipe bool) (index.Cache, error)
-	// Count is told what has happened, in Receive. When a life ends without a crash its Queues add up to 0. May be nil.
+	// Count is told what has happened, in Receive. However a life ends, its Queues add up to 0. May be nil.
 	Count func(stream.Counts)
 }
 

@@ -71,6 +71,17 @@ type slept struct{}
 
 // Receive implements actors.Actor.
 func (s *shell) Receive(c actors.Context, m any) {
+	panics := true
+	defer func() {
+		if panics { // the life gets no Stopping
+			s.end(c)
+		}
+	}()
+	s.receive(c, m)
+	panics = false
+}
+
+func (s *shell) receive(c actors.Context, m any) {
 	switch m := m.(type) {
 	case actors.Started:
 		s.start(c)
@@ -153,7 +164,7 @@ func (s *shell) run(c actors.Context) {
 	if s.running || len(s.inbox) == 0 {
 		return
 	}
-	core, inputs, now, unfetch, release := s.core, s.inbox, c.Now(), s.unfetch, func() {}
+	core, inputs, now, release := s.core, s.inbox, c.Now(), func() {}
 	if s.fetched {
 		release = s.loan.take()
 	}
@@ -162,11 +173,7 @@ func (s *shell) run(c actors.Context) {
 	err := s.submit(func() {
 		done := step(core, now, inputs)
 		release()
-		if done.crash != nil { // the life gets no Stopping
-			s.loan.end()
-			unfetch()
-			core.Close()
-		} else if !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
+		if done.crash != nil || !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
 			core.Close()
 		}
 		s.post(done)
@@ -190,6 +197,7 @@ func step(core *stream.Core, now time.Time, inputs []stream.Input) (done stepped
 // finish carries out what a job has decided, and starts the next one.
 func (s *shell) finish(c actors.Context, done stepped) {
 	if done.crash != nil {
+		s.end(c) // the life gets no Stopping
 		c.Fail(done.crash)
 		return
 	}
@@ -267,15 +275,17 @@ func (s *shell) rest(c actors.Context) {
 	c.Stop(nil)
 }
 
-// end gives the core up. A job that is still running closes it, else a new one: that may wait for the disk.
+// end gives the core up, once. A job that is still running, or has crashed, closes it, else a new one: that may wait for the disk.
 func (s *shell) end(c actors.Context) {
-	if s.core == nil {
+	core := s.core
+	if core == nil {
 		return
 	}
+	s.core = nil
 	s.count(stream.Counts{Queues: -s.queues})
 	s.loan.end()
 	s.unfetch()
 	if !s.owner.CompareAndSwap(ownedByJob, leftToJob) {
-		c.Go(func() any { s.core.Close(); return nil })
+		c.Go(func() any { core.Close(); return nil })
 	}
 }

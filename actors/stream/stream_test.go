@@ -26,6 +26,7 @@ type bench struct {
 	stopped  chan struct{}
 	settings atomic.Pointer[config.Stream]
 	fenced   atomic.Bool
+	broken   atomic.Bool // a save panics
 
 	clocked, loans, queues atomic.Int64
 }
@@ -43,6 +44,9 @@ func (b *bench) ports(actors.Identity) Ports {
 			return sync.OnceFunc(func() { done(nil, func() { b.loans.Add(-1) }, nil) })
 		},
 		Save: func(_ stream.Save, _ time.Time, done func(error)) {
+			if b.broken.Load() {
+				panic("a bug")
+			}
 			if b.fenced.Load() {
 				done(fault.New(fault.FencedLeaderEpoch, "a newer life has begun"))
 			} else {
@@ -172,6 +176,27 @@ func TestEnds(t *testing.T) {
 			cause(b)
 			if err, _ := (<-waiting).(error); !fault.CodeOf(err).Retryable() || time.Since(begin) > 0 || !b.ends(time.Second) {
 				t.Errorf("%s: after %v: %v", name, time.Since(begin), err)
+			}
+		})
+	}
+}
+
+// bug is an error that makes whoever looks into it panic.
+type bug struct{ error }
+
+func (bug) Unwrap() error { panic("a bug") }
+
+// Goal: a life that crashes leaves no fetch behind, and no queue in the metrics. Method: a panic in a Step, and one in a port.
+func TestCrashes(t *testing.T) {
+	for name, cause := range map[string]func(*bench){
+		"step": func(b *bench) { b.ref.Tell(stream.Saved{Err: bug{fault.Closing}}) },
+		"port": func(b *bench) { b.broken.Store(true); b.ask(stream.PutQueue{Name: "other"}, 0) },
+	} {
+		withBench(t, func(t *testing.T, b *bench) {
+			<-b.ask(stream.PutQueue{Name: "q"}, 0)
+			cause(b)
+			if synctest.Wait(); b.loans.Load() != 0 || b.queues.Load() != 0 {
+				t.Errorf("%s: %d fetches and %d queues are left", name, b.loans.Load(), b.queues.Load())
 			}
 		})
 	}
