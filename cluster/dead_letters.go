@@ -18,12 +18,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// letterRoom is how many bytes a topic that is made for dead letters takes beyond the topic that they come from, and
-// mostReasonBytes how much of a reason goes into a letter.
-const (
-	letterRoom      = 8 << 10
-	mostReasonBytes = 1 << 10
-)
+// letterRoom is how many bytes a topic that is made for dead letters takes beyond the topic that they come from.
+const letterRoom = 8 << 10
 
 // burial writes the dead letters of one stream.Bury, as many at a time as one read gives. After an error some may have been
 // written, and are written again. One goroutine works on it at a time.
@@ -104,9 +100,6 @@ func (b *burial) next() {
 // left out: one record must not hold up its queue for ever.
 func (b *burial) letter(to *placement.Topic, l stream.Letter, r record.Record, leftOut string) record.Record {
 	reason := l.Reason
-	if len(reason) > mostReasonBytes {
-		reason = strings.ToValidUTF8(reason[:mostReasonBytes], "")
-	}
 	if leftOut != "" {
 		reason = strings.TrimSpace(fmt.Sprintf("%s (the record is left out: %s)", reason, leftOut))
 		r = record.Record{Value: []byte{}}

@@ -72,14 +72,15 @@ func (l streamLog) view() stream.View {
 	}
 }
 
-func (l streamLog) fetch(f stream.Fetch, deadline time.Time, done func([][]byte, func(), error)) (cancel func()) {
+// fetch borrows nothing, so its answer has nothing to release.
+func (l streamLog) fetch(f stream.Fetch, deadline time.Time, done func([][]byte, error)) (cancel func()) {
 	return l.broker.Fetch(broker.Fetch{
 		MinBytes: 1, MaxBytes: f.MaxBytes, Deadline: deadline, ReadCommitted: true,
 		Partitions: []broker.FetchPartition{{
 			TopicID: l.p.tp.Topic, Partition: l.p.tp.Partition, From: f.From, MaxBytes: f.MaxBytes,
 			Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
 		}},
-	}, func(a broker.Fetched) { done(a.Partitions[0].Batches, a.Release, a.Partitions[0].Err) })
+	}, func(a broker.Fetched) { done(a.Partitions[0].Batches, a.Partitions[0].Err) })
 }
 
 func (l streamLog) append(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(record.Offset, error)) {

@@ -12,7 +12,7 @@
 // next job, which is why many publishers share one append.
 //
 // Invariants: the core is touched by one job at a time, and closed once, behind the last; a request is answered exactly once;
-// every fetch is released, however the life ends.
+// every fetch is cancelled, however the life ends.
 //
 // It must not decide anything about records or queues, and never block.
 package stream

@@ -46,8 +46,8 @@ type Ports struct {
 	// View has all that was acknowledged before the call. Any goroutine calls it.
 	View func() stream.View
 	// Fetch reads committed batches as stream.Fetched describes them, and waits until the deadline for the first. The deadline
-	// alone is no error. After cancel, which any goroutine may call, done still runs. release may be nil.
-	Fetch func(f stream.Fetch, deadline time.Time, done func(batches [][]byte, release func(), err error)) (cancel func())
+	// alone is no error. After cancel, which any goroutine may call, done still runs. The batches are only read, and never given back.
+	Fetch func(f stream.Fetch, deadline time.Time, done func(batches [][]byte, err error)) (cancel func())
 	// Append appends with acks=all, in the order of the calls, if the leader's term is still the activation's epoch. It owns
 	// the frame. base is that of stream.Appended. fault.NotLeader and fault.FencedLeaderEpoch end the life.
 	Append func(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(base record.Offset, err error))

@@ -37,8 +37,6 @@ type shell struct {
 	askers  map[stream.ReqID]asker
 	tickets map[uint64]stream.ReqID
 
-	loan    loan
-	fetched bool   // the inbox has what the loan is about
 	unfetch func() // ends the wait of the newest fetch
 
 	alarm  actors.Alarm
@@ -96,7 +94,6 @@ func (s *shell) receive(c actors.Context, m any) {
 		s.take(c, m)
 	case stream.Fetched:
 		s.configure() // the records may have been written under a limit that was just raised
-		s.fetched = true
 		s.take(c, m)
 	case stream.Input:
 		s.take(c, m)
@@ -164,22 +161,17 @@ func (s *shell) run(c actors.Context) {
 	if s.running || len(s.inbox) == 0 {
 		return
 	}
-	core, inputs, now, release := s.core, s.inbox, c.Now(), func() {}
-	if s.fetched {
-		release = s.loan.take()
-	}
-	s.running, s.fetched, s.inbox = true, false, nil
+	core, inputs, now := s.core, s.inbox, c.Now()
+	s.running, s.inbox = true, nil
 	s.owner.Store(ownedByJob)
 	err := s.submit(func() {
 		done := step(core, now, inputs)
-		release()
 		if done.crash != nil || !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
 			core.Close()
 		}
 		s.post(done)
 	})
 	if err != nil { // the member closes: each stream has one job at most
-		release()
 		s.owner.Store(ownedByShell)
 		c.Stop(fault.New(fault.Closing, "no worker for stream %s: %w", s.p.Name, err))
 	}
@@ -242,8 +234,7 @@ func (s *shell) act(e stream.Effects, now time.Time) {
 		s.unfetch()
 	}
 	if e.Fetch != nil {
-		s.unfetch = s.p.Fetch(*e.Fetch, now.Add(fetchTime), func(batches [][]byte, release func(), err error) {
-			s.loan.hold(release)
+		s.unfetch = s.p.Fetch(*e.Fetch, now.Add(fetchTime), func(batches [][]byte, err error) {
 			post(stream.Fetched{Batches: batches, View: view(), Err: err})
 		})
 	}
@@ -283,7 +274,6 @@ func (s *shell) end(c actors.Context) {
 	}
 	s.core = nil
 	s.count(stream.Counts{Queues: -s.queues})
-	s.loan.end()
 	s.unfetch()
 	if !s.owner.CompareAndSwap(ownedByJob, leftToJob) {
 		c.Go(func() any { core.Close(); return nil })

@@ -28,7 +28,7 @@ type bench struct {
 	fenced   atomic.Bool
 	broken   atomic.Bool // a save panics
 
-	clocked, loans, queues atomic.Int64
+	clocked, fetches, queues atomic.Int64
 }
 
 func (b *bench) ports(actors.Identity) Ports {
@@ -39,9 +39,9 @@ func (b *bench) ports(actors.Identity) Ports {
 		Load:     func(_ time.Time, done func([]state.StateRow, error)) { done(nil, nil) },
 		Count:    func(n stream.Counts) { b.queues.Add(int64(n.Queues)) },
 		Append:   func(_ []byte, _ *record.Offset, _ time.Time, done func(record.Offset, error)) { done(0, nil) },
-		Fetch: func(_ stream.Fetch, _ time.Time, done func([][]byte, func(), error)) func() {
-			b.loans.Add(1)
-			return sync.OnceFunc(func() { done(nil, func() { b.loans.Add(-1) }, nil) })
+		Fetch: func(_ stream.Fetch, _ time.Time, done func([][]byte, error)) func() {
+			b.fetches.Add(1)
+			return sync.OnceFunc(func() { b.fetches.Add(-1); done(nil, nil) })
 		},
 		Save: func(_ stream.Save, _ time.Time, done func(error)) {
 			if b.broken.Load() {
@@ -56,7 +56,7 @@ func (b *bench) ports(actors.Identity) Ports {
 	}
 }
 
-// withBench also checks that the life leaves no fetch unreleased, and no queue in the metrics.
+// withBench also checks that the life leaves no fetch waiting, and no queue in the metrics.
 func withBench(t *testing.T, f func(t *testing.T, b *bench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bench{stopped: make(chan struct{}, 1)}
@@ -76,8 +76,8 @@ func withBench(t *testing.T, f func(t *testing.T, b *bench)) {
 		f(t, b)
 		system.Close()
 		workers.Close()
-		if b.loans.Load() != 0 || b.queues.Load() != 0 {
-			t.Errorf("%d fetches and %d queues are left", b.loans.Load(), b.queues.Load())
+		if b.fetches.Load() != 0 || b.queues.Load() != 0 {
+			t.Errorf("%d fetches and %d queues are left", b.fetches.Load(), b.queues.Load())
 		}
 	})
 }
@@ -195,8 +195,8 @@ func TestCrashes(t *testing.T) {
 		withBench(t, func(t *testing.T, b *bench) {
 			<-b.ask(stream.PutQueue{Name: "q"}, 0)
 			cause(b)
-			if synctest.Wait(); b.loans.Load() != 0 || b.queues.Load() != 0 {
-				t.Errorf("%s: %d fetches and %d queues are left", name, b.loans.Load(), b.queues.Load())
+			if synctest.Wait(); b.fetches.Load() != 0 || b.queues.Load() != 0 {
+				t.Errorf("%s: %d fetches and %d queues are left", name, b.fetches.Load(), b.queues.Load())
 			}
 		})
 	}

@@ -55,7 +55,7 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 	}
 	if d.guarded {
 		r.subject, r.rollup = string(nats.AppendSubject(nil, c.settings.Prefix, r.Record.Key)), header(&r.Record, nats.HeaderRollup)
-		r.bytes = index.StoredBytes(len(r.subject), headerBytes(&r.Record), len(r.Record.Value))
+		r.bytes = index.StoredBytes(len(r.subject), nats.HeaderBytes(r.Record.Headers), len(r.Record.Value))
 	}
 	if p.markers {
 		c.decideMarker(d, p, &r)
@@ -235,11 +235,4 @@ func header(r *record.Record, name string) []byte {
 		}
 	}
 	return nil
-}
-
-func headerBytes(r *record.Record) int {
-	if len(r.Headers) == 0 {
-		return 0
-	}
-	return nats.HeaderBytes(r.Headers)
 }
