@@ -96,7 +96,7 @@ type Config struct {
 	AutoCreateTopics bool
 
 	// OnlyKnownTopics has the program that embeds the member make its topics itself. Without it those that are missing
-	// are made when a client in the process writes to them, or when a topology names them.
+	// are made when a client in the process writes to them, when a topology names them, or for dead letters.
 	OnlyKnownTopics bool
 
 	// DefaultPartitions is the partition count of a topic whose creator names none.

@@ -31,11 +31,15 @@ type burial struct {
 	done     func(error)
 }
 
-// begin makes the topic where it is missing.
+// begin makes the topic where it is missing, if the member makes topics.
 func (b *burial) begin() {
 	table := b.m.table.Load()
 	if table.Topics[b.bury.Topic] != nil {
 		b.next()
+		return
+	}
+	if !b.m.config.makesTopics() {
+		b.end(fault.New(fault.UnknownTopicOrPartition, "it is missing, and with Config.OnlyKnownTopics the member makes none: create it"))
 		return
 	}
 	size := b.from.topic.Config.MaxMessageBytes

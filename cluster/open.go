@@ -120,7 +120,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	m.table.Store(meta.New().Table())
 	m.broker = broker.New(broker.Config{
 		Self: m.id.member, Table: &m.table, Directory: m.directory, Store: m.reader, Submit: m.jobs.Submit,
-		Now: m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics,
+		Now: m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		MemberConfig: m.describe, Volume: m.volume, Logger: m.config.Logger,
 		Apps: m.apps, Runs: m.apps.Runs, Damage: m.Damage, Settle: m.settled,
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) },

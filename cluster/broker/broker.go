@@ -60,6 +60,9 @@ type Config struct {
 	// it has it at once, because the controller is always here.
 	Settle func(deadline time.Time, done func())
 
+	// OnlyKnownTopics says that nobody makes a topic for dead letters.
+	OnlyKnownTopics bool
+
 	AutoCreate   bool
 	MemberConfig func() []config.Entry // what DescribeConfigs tells of this member
 

@@ -151,7 +151,19 @@ func (b *Broker) PutQueue(at At, p stream.PutQueue, done func(stream.Put, error)
 		done(stream.Put{}, err)
 		return
 	}
-	askStream(b, at, p, done)
+	topic := p.Config.DeadLetters
+	if topic == "" || p.Spread || !b.c.OnlyKnownTopics || b.Table().Topics[topic] != nil {
+		askStream(b, at, p, done)
+		return
+	}
+	b.settle(b.by(at.Deadline), func() { // it may just have been made at another member
+		if b.Table().Topics[topic] != nil {
+			askStream(b, at, p, done)
+			return
+		}
+		done(stream.Put{}, fault.New(fault.InvalidConfig, "dead letters cannot go to topic %q: it is missing, and with "+
+			"Config.OnlyKnownTopics the member makes none", topic).WithHint("create it before the queue"))
+	})
 }
 
 // checkDeadLetters refuses a topic that could never take dead letters, or would give them to their queue again.

@@ -144,12 +144,21 @@ func (b *Broker) InitProducer(p InitProducer, done func(InitedProducer)) {
 // ask puts a change to the controller and takes an answer of type A, when the table has the change.
 func ask[A any](b *Broker, deadline time.Time, m any, done func(A, error)) {
 	AskController(b.c.Directory, deadline, m, func(a A, err error) {
-		if err != nil || b.c.Settle == nil {
+		if err != nil {
 			done(a, err)
 			return
 		}
-		b.c.Settle(deadline, func() { done(a, nil) })
+		b.settle(deadline, func() { done(a, nil) })
 	})
+}
+
+// settle is Config.Settle, which may be nil.
+func (b *Broker) settle(deadline time.Time, done func()) {
+	if b.c.Settle == nil {
+		done()
+		return
+	}
+	b.c.Settle(deadline, done)
 }
 
 // AskController puts a request to the controller and takes an answer of type A. It does not block; done runs exactly

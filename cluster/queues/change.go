@@ -46,10 +46,11 @@ func (c Caller) PutQueue(ctx context.Context, q client.QueueName, settings clien
 	case mode == client.QueueCreate: // the partition knows what the same settings are
 		same := changed(has[0].value.Config, config)
 		same.Start, same.StartOffset, same.StartTime = config.Start, config.StartOffset, config.StartTime
-		err = t.put(ctx, first, stream.Create, func(record.Partition) queue.Config { return same })
+		err = t.put(ctx, first, stream.PutQueue{Mode: stream.Create}, func(record.Partition) queue.Config { return same })
 	case mode != client.QueueEnsure:
 		there := slices.DeleteFunc(t.all(), func(p record.Partition) bool { return has[p].missing() })
-		err = t.put(ctx, there, stream.Update, func(p record.Partition) queue.Config { return changed(has[p].value.Config, config) })
+		update := stream.PutQueue{Mode: stream.Update}
+		err = t.put(ctx, there, update, func(p record.Partition) queue.Config { return changed(has[p].value.Config, config) })
 	}
 	if err != nil {
 		return err
@@ -59,12 +60,12 @@ func (c Caller) PutQueue(ctx context.Context, q client.QueueName, settings clien
 
 // create makes a queue that the first partition does not have. Others may have it from an attempt that failed.
 func (t target) create(ctx context.Context, config queue.Config, mode client.QueuePut) error {
-	how := stream.CreateOrUpdate
+	how := stream.PutQueue{Mode: stream.CreateOrUpdate}
 	switch mode {
 	case client.QueueCreate:
-		how = stream.Create
+		how.Mode = stream.Create
 	case client.QueueEnsure:
-		how = stream.Ensure
+		how.Mode = stream.Ensure
 	}
 	same := func(record.Partition) queue.Config { return config }
 	if err := t.put(ctx, t.all()[1:], how, same); err != nil {
@@ -73,9 +74,11 @@ func (t target) create(ctx context.Context, config queue.Config, mode client.Que
 	return t.put(ctx, first, how, same)
 }
 
-func (t target) put(ctx context.Context, to []record.Partition, mode stream.PutMode, config func(record.Partition) queue.Config) error {
+// put asks partitions for how, with the name of the queue and the settings for each.
+func (t target) put(ctx context.Context, to []record.Partition, how stream.PutQueue, config func(record.Partition) queue.Config) error {
 	answers, err := each(ctx, t, to, func(at broker.At, done func(stream.Put, error)) {
-		t.Port.PutQueue(at, stream.PutQueue{Name: t.name, Config: config(at.Partition), Mode: mode}, done)
+		how.Name, how.Config = t.name, config(at.Partition)
+		t.Port.PutQueue(at, how, done)
 	})
 	for _, a := range answers {
 		if a.err == nil && a.value.Objection != stream.NoObjection {
@@ -96,7 +99,8 @@ func (t target) spread(ctx context.Context, to []record.Partition) error {
 	if err != nil {
 		return err
 	}
-	if err := t.put(ctx, to, stream.Ensure, func(record.Partition) queue.Config { return fromFirst(config) }); err != nil {
+	how := stream.PutQueue{Mode: stream.Ensure, Spread: true}
+	if err := t.put(ctx, to, how, func(record.Partition) queue.Config { return fromFirst(config) }); err != nil {
 		return err
 	}
 	if _, err = t.config(ctx); fault.CodeOf(err) == fault.UnknownQueue { // a delete has passed these partitions meanwhile

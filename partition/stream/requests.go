@@ -132,6 +132,7 @@ type PutQueue struct {
 	Name   string
 	Config queue.Config // a change leaves PausedUntil as it is
 	Mode   PutMode
+	Spread bool // other partitions have the queue already, so it is not refused for a topic of dead letters that is missing
 }
 
 // PutMode says whether the queue of a PutQueue may be there.
