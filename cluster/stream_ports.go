@@ -46,11 +46,7 @@ func (h *streamHost) settings(p *placed) func() stream.Settings {
 
 func streamSettings(t *placement.Topic) stream.Settings {
 	c := &t.Config
-	s := stream.Settings{Stream: c.Stream, Prefix: t.Name + ".", Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes}
-	if c.Stream != nil {
-		s.Prefix = c.Stream.Prefix
-	}
-	return s
+	return stream.Settings{Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes}
 }
 
 // streamLog is the partition of a stream, in one term of its replica here.

@@ -19,12 +19,7 @@ var starts = []queue.Start{
 }
 
 // prefix is what stands before the keys of the topic in their subjects.
-func (t target) prefix() string {
-	if t.topic.Config != nil && t.topic.Config.Stream != nil {
-		return t.topic.Config.Stream.Prefix
-	}
-	return t.topic.Name + "."
-}
+func (t target) prefix() string { return t.topic.Config.SubjectPrefix(t.topic.Name) }
 
 // engineConfig translates settings. What does not depend on the words of the client is checked by the partitions.
 func engineConfig(c client.QueueConfig, prefix string) (queue.Config, error) {

@@ -12,7 +12,7 @@ import (
 // Settings are what a stream obeys of its topic. They are compared with ==, so Stream stays the same pointer until it changes.
 type Settings struct {
 	Stream        *config.Stream // nil: the topic has none
-	Prefix        string         // what keys leave out of subjects: Stream.Prefix, or the topic's name and a dot
+	Prefix        string         // what keys leave out of subjects: config.Topic.SubjectPrefix
 	Limits        index.Limits   // what the stream keeps
 	MaxBatchBytes int            // max.message.bytes
 }

@@ -53,12 +53,13 @@ const partitionMark = "~"
 func streamName(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
 
 func newView(t broker.Topic) *streamView {
-	st := &streamView{name: streamName(t.Name), topic: t, config: t.Config.Stream, conditionMs: new(atomic.Int64)}
+	st := &streamView{
+		name: streamName(t.Name), topic: t, prefix: t.Config.SubjectPrefix(t.Name), config: t.Config.Stream, conditionMs: new(atomic.Int64),
+	}
 	if st.config == nil {
-		st.prefix, st.config, st.client.AllowDirect = t.Name+".", &config.Stream{}, true
+		st.config, st.client.AllowDirect = &config.Stream{}, true
 		return st
 	}
-	st.prefix = st.config.Prefix
 	// Whoever sets the topic key by hand may put anything there. What cannot be read counts as not set.
 	_ = json.Unmarshal(st.config.Client, &st.client)
 	return st
