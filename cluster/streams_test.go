@@ -225,3 +225,17 @@ func TestDeadLetters(t *testing.T) {
 		refusedWith(u.t, "to an internal topic", err, fault.InvalidTopic)
 	})
 }
+
+// Goal: keys count for the size of a take, also beyond what the index keeps of them. Method: ten of 100 kB, and room for one.
+func TestTakeOfHugeKeys(t *testing.T) {
+	streaming(t, func(u streamUser) {
+		for range 10 {
+			refusedWith(u.t, "produce", u.produce(record.CodecNone, nil, record.Record{Key: make([]byte, 100_000), Value: []byte("v")}), fault.None)
+		}
+		u.queue("q", queue.Config{})
+		take := func(at broker.At, t stream.Take, done func(broker.Taken, error)) { u.m.cluster.Take(at, t, done) }
+		for range 10 {
+			u.is("taken", insisted(u, take, stream.Take{Name: "q", Records: 10, Bytes: 40_000}), "v×1")
+		}
+	})
+}

@@ -13,9 +13,6 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// mostTakenBytes is a limit that no take meets: its queue keeps to MaxAnswerBytes, by a count of its own.
-const mostTakenBytes = 8 * MaxAnswerBytes
-
 // Take implements Streams. Where the log has none of the records that the queue hands out, the queue is told and asked again.
 func (b *Broker) Take(at At, t stream.Take, done func(Taken, error)) (cancel func()) {
 	now := b.c.Now()
@@ -85,7 +82,7 @@ func (k *taking) answered(a stream.Taken, err error) {
 	if !ascending {
 		slices.Sort(offsets)
 	}
-	k.b.pick(k.s, offsets, mostTakenBytes, func(p *picker, err error) {
+	k.b.pick(k.s, offsets, k.mostBytes(), func(p *picker, err error) {
 		if ascending && len(p.records) == len(offsets) {
 			k.done(Taken{Taken: a, Records: p.records}, nil)
 			return
@@ -94,8 +91,17 @@ func (k *taking) answered(a stream.Taken, err error) {
 	})
 }
 
+// mostBytes is where the reading ends. The queue keeps to the size of the take by a count of its own, which has only the beginning of
+// a huge key. So only such keys meet this limit.
+func (k *taking) mostBytes() int {
+	if k.take.Bytes > 0 {
+		return 2 * min(k.take.Bytes, MaxAnswerBytes)
+	}
+	return 2 * MaxAnswerBytes
+}
+
 // join answers with the records that were read, in the order of their deliveries. The others go back to the queue: the next take
-// meets what has kept them from being read.
+// has room for them, or meets what has kept them from being read.
 func (k *taking) join(a stream.Taken, p *picker, err error) {
 	out := Taken{Taken: a, Records: make([]record.Record, 0, len(p.records))}
 	out.Deliveries = make([]queue.Delivery, 0, len(p.records))

@@ -2,8 +2,6 @@ package index
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/nats"
@@ -12,7 +10,7 @@ import (
 
 // MaxSubjectBytes is the longest subject, and the longest LastID, that the index keeps as it is. The end of a longer one is
 // replaced by a digest: it still is told from all others, but wildcards do not see the tokens there.
-const MaxSubjectBytes = 2048
+const MaxSubjectBytes = nats.ShortBytes
 
 // StoredBytes is what a record counts for in Bytes and MaxBytes: as much as in the file store of a NATS server. headerBytes is
 // nats.HeaderBytes, 0 without headers.
@@ -72,7 +70,7 @@ func (f *fact) stored(subject string) int64 {
 // read returns the facts of a record and its message id, and leaves its subject in x.name. Of a header that repeats the first
 // counts; one that cannot be read counts for nothing.
 func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
-	x.name = clip(nats.AppendSubject(x.name[:0], x.options.Prefix, r.Key))
+	x.name = nats.Shorten(nats.AppendSubject(x.name[:0], x.options.Prefix, r.Key))
 	f = fact{ms: r.TimestampMs, size: uint32(len(r.Value))}
 	if len(r.Headers) == 0 {
 		return f, more, nil
@@ -102,7 +100,7 @@ func (x *Index) read(r *record.Record) (f fact, more extra, id []byte) {
 		more.id = digestOf(id)
 	}
 	if len(id) > MaxSubjectBytes {
-		id = clip(bytes.Clone(id))
+		id = nats.Shorten(bytes.Clone(id))
 	}
 	f.flags = hasHeaders | hasID.when(len(id) > 0) | hasLife.when(more.lifeMs > 0 || more.natsLifeMs > 0) |
 		hasDelay.when(more.delayMs > 0) | immortal.when(bytes.EqualFold(natsLife, []byte("never"))) |
@@ -130,18 +128,9 @@ func spanMs(text []byte) int64 {
 	return int64((d-1)/time.Millisecond) + 1
 }
 
-// clip shortens a name to MaxSubjectBytes, in place.
-func clip(name []byte) []byte {
-	if len(name) <= MaxSubjectBytes {
-		return name
-	}
-	sum := sha256.Sum256(name)
-	return hex.AppendEncode(name[:MaxSubjectBytes-2*len(sum)], sum[:])
-}
-
 func clipped(name string) string {
 	if len(name) <= MaxSubjectBytes {
 		return name
 	}
-	return string(clip([]byte(name)))
+	return string(nats.Shorten([]byte(name)))
 }

@@ -162,7 +162,7 @@ func directMessages(st *streamView, q *getRequest, found broker.FoundRecords) []
 	}
 	for i := 0; i < len(found.Records) && (q.MaxBytes == 0 || size < q.MaxBytes); i++ {
 		rec, m := &found.Records[i], nats.Message{Payload: found.Records[i].Value}
-		subject := nats.AppendSubject(nil, st.prefix, rec.Key)
+		subject := st.appendSubject(nil, rec.Key)
 		pending--
 		headers := []record.Header{
 			{Key: "Nats-Stream", Value: []byte(st.name)}, {Key: "Nats-Subject", Value: subject},

@@ -30,7 +30,7 @@ func tellable(t time.Time) time.Time {
 // which is returned; the payload is the record's.
 func (st *streamView) message(buf []byte, r *record.Record, more ...record.Header) (nats.Message, []byte) {
 	start := len(buf)
-	buf = nats.AppendSubject(buf, st.prefix, r.Key)
+	buf = st.appendSubject(buf, r.Key)
 	m := nats.Message{Subject: buf[start:len(buf):len(buf)], Payload: r.Value}
 	if len(r.Headers)+len(more) > 0 {
 		start = len(buf)
@@ -38,6 +38,16 @@ func (st *streamView) message(buf []byte, r *record.Record, more ...record.Heade
 		m.Header = buf[start:len(buf):len(buf)]
 	}
 	return m, buf
+}
+
+// appendSubject appends the subject of a key as clients see it. One that is too long for any client to publish to, or to ask for,
+// is told as the index knows it.
+func (st *streamView) appendSubject(dst, key []byte) []byte {
+	start := len(dst)
+	if dst = nats.AppendSubject(dst, st.prefix, key); len(dst)-start > nats.MaxLineBytes {
+		dst = dst[:start+len(nats.Shorten(dst[start:]))]
+	}
+	return dst
 }
 
 // headerValue finds the first header of a name in a block.
