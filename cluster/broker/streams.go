@@ -126,18 +126,9 @@ func askAwake[A any](b *Broker, s streamAt, body any, done func(streamAt, A, err
 // DescribeStream implements Streams.
 func (b *Broker) DescribeStream(at At, q stream.Describe, done func(stream.Description, error)) {
 	askStream(b, at, q, func(d stream.Description, err error) {
-		d.FirstTime, d.LastTime = tellable(d.FirstTime), tellable(d.LastTime)
+		d.FirstTime, d.LastTime = recordTime(d.FirstTime), recordTime(d.LastTime)
 		done(d, err)
 	})
-}
-
-// tellable is the time of a record, or zero where its producer has given it one that JSON cannot spell: members and NATS
-// clients get descriptions as that.
-func tellable(t time.Time) time.Time {
-	if year := t.Year(); year < 1 || year >= 9999 { // in any zone
-		return time.Time{}
-	}
-	return t
 }
 
 // PurgeStream implements Streams.

@@ -140,9 +140,8 @@ func (t target) delete(ctx context.Context, from []record.Partition) ([]answer[s
 
 // PauseQueue implements client.QueueTransport. A partition that gets the queue later gets the pause with it.
 func (c Caller) PauseQueue(ctx context.Context, q client.QueueName, until time.Time) error {
-	if !tellable(until) {
-		return fault.New(fault.InvalidRequest, "queue %q cannot be paused until the year %d", q.Name, until.UTC().Year()).
-			WithHint("name a time up to the year 9999")
+	if err := broker.CheckQueueTimes(fault.InvalidRequest, until); err != nil {
+		return err
 	}
 	t, err := c.find(q, record.TopicID{})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -30,9 +31,8 @@ func engineConfig(c client.QueueConfig, prefix string) (queue.Config, error) {
 		return queue.Config{}, fault.New(fault.InvalidConfig, "the start of the queue does not go with its offset or its time").
 			WithHint("set an offset only with the start at an offset, and a time with the start at a time")
 	}
-	if !tellable(c.StartTime) {
-		return queue.Config{}, fault.New(fault.InvalidConfig, "a queue cannot start in the year %d", c.StartTime.UTC().Year()).
-			WithHint("name a time up to the year 9999")
+	if err := broker.CheckQueueTimes(fault.InvalidConfig, c.StartTime); err != nil {
+		return queue.Config{}, err
 	}
 	out := queue.Config{
 		Start: starts[c.Start], StartOffset: c.StartOffset, StartTime: c.StartTime.UTC(), AckWait: c.AckWait,
@@ -50,12 +50,6 @@ func engineConfig(c client.QueueConfig, prefix string) (queue.Config, error) {
 		}
 	}
 	return out, nil
-}
-
-// tellable reports whether JSON can hold a time. A queue with another could not be described to other members.
-func tellable(t time.Time) bool {
-	year := t.UTC().Year()
-	return year >= 0 && year <= 9999
 }
 
 // changed is the settings that a queue has, with those replaced that a client can change.

@@ -7,6 +7,7 @@ import (
 
 	js "github.com/nats-io/nats.go/jetstream"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -124,6 +125,9 @@ type pauseState struct {
 func (cs *consumers) pause(r *request, st *streamView, name string) (any, error) {
 	var q pauseState
 	if err := r.decode(&q); err != nil {
+		return nil, err
+	}
+	if err := broker.CheckQueueTimes(fault.InvalidRequest, q.Until); err != nil {
 		return nil, err
 	}
 	if _, err := call(r, st, cs.s.port.PauseQueue, stream.PauseQueue{Name: name, Until: q.Until.UTC()}); err != nil {

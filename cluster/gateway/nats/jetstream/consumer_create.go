@@ -8,6 +8,7 @@ import (
 
 	js "github.com/nats-io/nats.go/jetstream"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -111,6 +112,9 @@ func (q *consumerRequest) name(path string, durable bool) error {
 // put makes the consumer, or changes the one that is there as far as the mode and JetStream's rules allow.
 func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode stream.PutMode) (*js.ConsumerInfo, error) {
 	put := stream.PutQueue{Name: c.Name, Config: queueConfig(c), Mode: stream.Create}
+	if err := broker.CheckQueueTimes(fault.InvalidConfig, put.Config.StartTime, put.Config.PausedUntil); err != nil {
+		return nil, err
+	}
 	d, err := describeQueue(r, st, c.Name)
 	switch missing := errors.Is(err, fault.UnknownQueue); {
 	case missing && mode == stream.Update:

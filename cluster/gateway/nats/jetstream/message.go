@@ -15,7 +15,7 @@ func sequenceOf(o record.Offset) uint64 { return uint64(o) + 1 }
 // timeOf is when a record was stored, as far as it tells.
 func timeOf(r *record.Record) time.Time { return tellable(time.UnixMilli(r.TimestampMs)) }
 
-// tellable is the nearest time that JSON and nanoseconds since 1970 can hold; zero stays zero. Producers of other doors give
+// tellable is the nearest time that JetStream's nanoseconds since 1970 can hold; zero stays zero. Producers of other doors give
 // records any time, such as microseconds for milliseconds.
 func tellable(t time.Time) time.Time {
 	if first := time.Unix(0, 0); t.Before(first) && !t.IsZero() {
