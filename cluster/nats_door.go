@@ -71,7 +71,7 @@ func (m *Member) openNATS() error {
 		DrainTimeout: closeTimeout, Observer: m.metrics.NATS(),
 		MaxConnections: min(nats.DefaultMaxConnections, openFiles()/4*3), // the log needs files too
 		Service: func(s router.Sender) router.Service {
-			return jetstream.New(m.port(), s, jetstream.Options{Logger: m.config.Logger, Now: m.config.Now})
+			return jetstream.New(m.port(), s, jetstream.Options{Logger: m.config.Logger, Now: m.config.Now, Unstored: m.metrics.Unstored})
 		},
 	}
 	if m.config.linked() {

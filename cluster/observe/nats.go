@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millstream-io/millstream/cluster/gateway/nats"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/jetstream"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 )
 
@@ -12,7 +13,7 @@ type natsMeter struct {
 	opened, refused, dropped   prometheus.Counter
 	in, inBytes, out, outBytes prometheus.Counter
 	open, subscriptions        prometheus.Gauge
-	closed                     *prometheus.CounterVec
+	closed, unstored           *prometheus.CounterVec
 }
 
 // NATS is the observer of the member's NATS door.
@@ -20,6 +21,9 @@ func (m *Metrics) NATS() nats.Observer { return m.nats }
 
 // Router is the observer of the plain subjects behind that door.
 func (m *Metrics) Router() router.Observer { return m.nats }
+
+// Unstored counts a publish for jetstream.Options.
+func (m *Metrics) Unstored(why jetstream.Loss) { m.nats.unstored.WithLabelValues(string(why)).Inc() }
 
 func newNATSMeter(r *prometheus.Registry) *natsMeter {
 	n := &natsMeter{
@@ -34,7 +38,11 @@ func newNATSMeter(r *prometheus.Registry) *natsMeter {
 		refused:       counter(r, "millstream_nats_refused_subscriptions_total", "Subscriptions that were one too many."),
 		dropped: counter(r, "millstream_nats_dropped_messages_total",
 			"Plain messages for clients of another member that did not fit what waits for it, or may not have reached it."),
+		unstored: counters(r, "millstream_nats_unstored_messages_total",
+			"Publishes that get no answer and that their stream has not taken, by cause.", "cause"),
 	}
+	n.unstored.WithLabelValues(string(jetstream.LossRefused))
+	n.unstored.WithLabelValues(string(jetstream.LossUnavailable))
 	for _, c := range []nats.Cause{
 		nats.CauseClient, nats.CauseDrain, nats.CauseMalformed, nats.CauseTimeout, nats.CauseSlow, nats.CausePanic, nats.CauseLimit,
 	} {

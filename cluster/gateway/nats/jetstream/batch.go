@@ -105,6 +105,9 @@ func (b *batch) start() {
 // finish answers all messages, and gives the charge back.
 func (b *batch) finish(receipt func(i int) stream.Receipt) {
 	p, charge := b.p, b.charge()
+	if b.silent {
+		b.countUnstored(func(i int) *apiError { r := receipt(i); return refusalOf(&r) })
+	}
 	close(b.done)
 	b.answer(func(i int) nats.Message {
 		r, start := receipt(i), len(b.answers)
@@ -125,7 +128,22 @@ func (b *batch) finish(receipt func(i int) stream.Receipt) {
 
 // turnAway answers a batch that was not started: nothing was appended, so clients may publish it again.
 func (b *batch) turnAway() {
+	b.countUnstored(func(int) *apiError { return errUnavailable })
 	b.answer(func(int) nats.Message { return nats.Message{Header: noResponders} })
+}
+
+// countUnstored tells of the refused messages that get no answer.
+func (b *batch) countUnstored(refusal func(i int) *apiError) {
+	begin := 0
+	for i, s := range b.senders {
+		if s.inboxEnd > begin {
+			begin = s.inboxEnd
+		} else if err := refusal(i); err != nil && err.ErrCode == errUnavailable.ErrCode {
+			b.p.s.unstored(LossUnavailable)
+		} else if err != nil {
+			b.p.s.unstored(LossRefused)
+		}
+	}
 }
 
 // answer sends all answers at once, and ends the batch.

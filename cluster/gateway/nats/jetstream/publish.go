@@ -82,6 +82,8 @@ func (p *publisher) publish(m *nats.Message) bool {
 	if err := p.next.read(st, m); err != nil {
 		if len(inbox) > 0 {
 			p.client.Send([]router.Outgoing{{To: inbox, Message: nats.Message{Payload: appendRefusal(nil, st, err)}}})
+		} else {
+			p.s.unstored(LossRefused)
 		}
 		return true
 	}

@@ -32,11 +32,12 @@ type heldPort struct {
 	ways    string // l for each batch that went to the log, i for each to the index
 	held    []func(error)
 	answers []string
+	losses  []Loss
 }
 
 func holdPublishes(t *testing.T) (*heldPort, router.Session) {
 	p := &heldPort{gone: make(chan struct{})}
-	s := New(p, p, Options{})
+	s := New(p, p, Options{Unstored: func(why Loss) { p.losses = append(p.losses, why) }})
 	t.Cleanup(s.Close)
 	return p, s.Open(p)
 }
@@ -186,6 +187,29 @@ func TestLeaderChanges(t *testing.T) {
 		time.AfterFunc(leaderWait/2, func() { p.leaderless.Store(false) })
 		offer(c, withID)
 		p.end(t, "i", nil)
+	})
+}
+
+// Goal: a publish that is lost is counted where nobody is told, and only there. Method: each way to lose one, beside one with a reply.
+func TestUnstoredPublishes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, c := holdPublishes(t)
+		both := func(header string) {
+			c.Publish(&nats.Message{Subject: []byte("s"), Header: []byte("NATS/1.0\r\n" + header + "\r\n\r\n")})
+			offer(c, header)
+		}
+		both("a: b")
+		p.end(t, "l", nil)
+		both("Nats-Incr: 1")
+		both("a: b")
+		p.end(t, "l", fault.New(fault.DiskFull, "full"))
+		both(withID)
+		p.end(t, "i", fault.New(fault.NotLeader, "moved"))
+		p.leaderless.Store(true)
+		both("a: b")
+		if !slices.Equal(p.losses, []Loss{LossRefused, LossRefused, LossUnavailable, LossUnavailable}) {
+			t.Error(p.losses)
+		}
 	})
 }
 

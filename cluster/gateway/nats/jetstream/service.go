@@ -23,7 +23,20 @@ type Port interface {
 type Options struct {
 	Logger *slog.Logger     // nil: nothing is logged
 	Now    func() time.Time // nil: time.Now
+
+	// Unstored is told of each publish that its stream has not taken and that gets no answer: nobody else hears of it. Any goroutine
+	// calls it, and it must not block. May be nil.
+	Unstored func(Loss)
 }
+
+// Loss says why a stream has not taken a publish.
+type Loss string
+
+// The reasons.
+const (
+	LossRefused     Loss = "refused"     // by the stream's rules or limits, or for what the message is
+	LossUnavailable Loss = "unavailable" // no leader, or no answer of it: then the message may be stored all the same
+)
 
 // APILevel is the newest level of the JetStream API that a request may ask for.
 const APILevel = 4
@@ -48,6 +61,8 @@ type Service struct {
 	log    *slog.Logger
 	now    func() time.Time
 
+	unstored func(Loss)
+
 	consumers *consumers
 
 	catalog    atomic.Pointer[catalog]
@@ -68,7 +83,7 @@ var _ router.Service = (*Service)(nil)
 // New makes the service of a member. It begins to look for push consumers, and has to be closed.
 func New(port Port, sender router.Sender, o Options) *Service {
 	s := &Service{
-		port: port, sender: sender, log: o.Logger, now: o.Now,
+		port: port, sender: sender, log: o.Logger, now: o.Now, unstored: o.Unstored,
 		bytes: budget.New(mostBytes), requests: budget.New(mostRequests), closing: make(chan struct{}),
 	}
 	if s.log == nil {
@@ -76,6 +91,9 @@ func New(port Port, sender router.Sender, o Options) *Service {
 	}
 	if s.now == nil {
 		s.now = time.Now
+	}
+	if s.unstored == nil {
+		s.unstored = func(Loss) {}
 	}
 	s.consumers = newConsumers(s)
 	return s
