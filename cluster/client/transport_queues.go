@@ -94,11 +94,22 @@ type QueueDescription struct {
 	QueueName
 	QueueCounts
 	Config      QueueConfig // with the defaults filled in
+	Acks        QueueAcks
 	Created     time.Time
 	PausedUntil time.Time        // zero: it is not paused
 	Hold        string           // why it delivers nothing now, for people; empty where it does
 	Partitions  []QueuePartition // all of the topic, in order
 }
+
+// QueueAcks is what an acknowledgement means: the ack policy of JetStream. Only a NATS client makes a queue with another than the first.
+type QueueAcks uint8
+
+// The policies.
+const (
+	QueueAcksExplicit QueueAcks = iota // it counts for its record
+	QueueAcksAll                       // it counts for all earlier records too
+	QueueAcksNone                      // none is needed: a record is done when it is taken
+)
 
 // QueueCounts is how much there is in a queue.
 type QueueCounts struct {

@@ -20,6 +20,11 @@ var holds = []queue.Hold{
 	queue.HeldDelayed, queue.HeldEmpty,
 }
 
+// acks has the client's word for each of the engine's.
+var acks = map[queue.Acks]client.QueueAcks{
+	queue.AckEach: client.QueueAcksExplicit, queue.AckUpTo: client.QueueAcksAll, queue.AckNone: client.QueueAcksNone,
+}
+
 // DescribeQueue implements client.QueueTransport. It changes nothing: a partition that does not have the queue is told as such.
 func (c Caller) DescribeQueue(ctx context.Context, q client.QueueName, oldest int) (client.QueueDescription, error) {
 	t, err := c.find(q, record.TopicID{})
@@ -33,6 +38,7 @@ func (c Caller) DescribeQueue(ctx context.Context, q client.QueueName, oldest in
 	}
 	model := answers[known].value
 	d := client.QueueDescription{QueueName: q, Config: clientConfig(model.Config, t.prefix()), Created: inMs(model.Created)}
+	d.Acks = acks[model.Config.Acks]
 	if model.Config.PausedUntil.After(c.Now()) {
 		d.PausedUntil = inMs(model.Config.PausedUntil)
 	}

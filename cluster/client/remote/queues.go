@@ -79,7 +79,7 @@ func (t *transport) DescribeQueue(ctx context.Context, q client.QueueName, oldes
 	c := a.GetConfig()
 	d := client.QueueDescription{
 		QueueName: q, QueueCounts: queueCounts(a.Counts), Created: wire.Time(a.CreatedMs), PausedUntil: wire.Time(a.PausedUntilMs),
-		Hold: a.Hold, Partitions: convert(a.Partitions, queuePartition), Config: client.QueueConfig{
+		Acks: client.QueueAcks(a.Acks), Hold: a.Hold, Partitions: convert(a.Partitions, queuePartition), Config: client.QueueConfig{
 			Filters: c.GetFilters(), Start: client.QueueStart(c.GetStart()), StartOffset: record.Offset(c.GetStartOffset()),
 			StartTime: wire.Time(c.GetStartTimeMs()), AckWait: wire.Duration(c.GetAckWaitMs()), MaxDeliveries: int(c.GetMaxDeliveries()),
 			DeadLetters: c.GetDeadLetterTopic(), MaxOut: int(c.GetMaxOut()),

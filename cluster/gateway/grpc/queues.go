@@ -94,7 +94,7 @@ func (s *queue) DescribeQueue(ctx context.Context, r *apiv1.DescribeQueueRequest
 	}
 	out := &apiv1.QueueDescription{
 		Topic: d.Topic, Name: d.Name, Config: queueConfig(d.Config), CreatedMs: wire.Ms(d.Created), PausedUntilMs: wire.Ms(d.PausedUntil),
-		Counts: queueCounts(d.QueueCounts), Hold: asText(d.Hold),
+		Counts: queueCounts(d.QueueCounts), Hold: asText(d.Hold), Acks: apiv1.QueueAcks(d.Acks),
 	}
 	for _, p := range d.Partitions {
 		part := &apiv1.QueuePartition{

@@ -37,6 +37,7 @@ type queueDetail struct {
 type queueSettings struct {
 	Filters       []string `json:"filters"`
 	Start         string   `json:"start"`
+	AckPolicy     string   `json:"ack_policy"`
 	AckWaitMs     int64    `json:"ack_wait_ms"`
 	BackoffMs     []int64  `json:"backoff_ms"`
 	MaxDeliveries int      `json:"max_deliveries"`
@@ -113,7 +114,7 @@ func queueDetailOf(q client.QueueDescription) queueDetail {
 		Hold: q.Hold, Waiting: q.Waiting, Delayed: q.Delayed, Out: q.Out, Redelivered: q.Redelivered, GivenUp: q.GivenUp, Takers: q.Takers,
 		Records: []queueRecord{}, Settings: queueSettings{ // empty lists are [] in JSON
 			Filters: append([]string{}, c.Filters...), Start: startText(c), AckWaitMs: c.AckWait.Milliseconds(), BackoffMs: []int64{},
-			MaxDeliveries: c.MaxDeliveries, DeadLetters: c.DeadLetters, MaxOut: c.MaxOut,
+			MaxDeliveries: c.MaxDeliveries, DeadLetters: c.DeadLetters, MaxOut: c.MaxOut, AckPolicy: acksText(q.Acks),
 		},
 	}
 	for _, wait := range c.Backoff {
@@ -154,6 +155,19 @@ func startText(c client.QueueConfig) string {
 	return "unknown"
 }
 
+// acksText is an ack policy in JetStream's word.
+func acksText(a client.QueueAcks) string {
+	switch a {
+	case client.QueueAcksExplicit:
+		return "explicit"
+	case client.QueueAcksAll:
+		return "all"
+	case client.QueueAcksNone:
+		return "none"
+	}
+	return "unknown"
+}
+
 // queueLines is the head of a description: a word and its value on each line.
 func queueLines(d queueDetail) [][2]string {
 	c := d.Settings
@@ -182,7 +196,8 @@ func queueLines(d queueDetail) [][2]string {
 		{"waiting", fmt.Sprintf("%d, of which %d delayed", d.Waiting, d.Delayed)},
 		{"out", fmt.Sprintf("%d, of which %d delivered again", d.Out, d.Redelivered)},
 		{"given up", known(d.GivenUp)}, {"takers", known(d.Takers)},
-		{"filters", orDash(strings.Join(filters, " "))}, {"begins at", c.Start}, {"ack wait", strings.Join(waitTexts, ", ")},
+		{"filters", orDash(strings.Join(filters, " "))}, {"begins at", c.Start},
+		{"ack policy", c.AckPolicy}, {"ack wait", strings.Join(waitTexts, ", ")},
 		{"max deliveries", limit(c.MaxDeliveries)}, {"dead letters", orDash(c.DeadLetters)}, {"max out", limit(c.MaxOut)},
 	}
 }

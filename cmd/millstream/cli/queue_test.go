@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"google.golang.org/grpc"
 
+	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
@@ -146,4 +148,30 @@ func TestGroupsOfAnEarlierMember(t *testing.T) {
 	cmd("group describe new").must(t, exitNotFound).says(t, `there is no group "new"`)
 	cmd("group describe new --queue-of t").must(t, exitFailure).says(t, "knows no queues", "upgrade")
 	cmd("group describe odd").must(t, exitFailure).says(t, "refusal 1") // after a timeout only the first attempt knows why
+}
+
+// Goal: a description says what an acknowledgement means. Method: a NATS client makes a consumer of each policy.
+func TestQueueAckPolicy(t *testing.T) {
+	t.Parallel()
+	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0", NATS: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = m.Close() }()
+	env := []string{"MILLSTREAM_ADDR=" + m.GRPCAddr()}
+	commandLine(t, "", env, "topic", "create", "t", "--partitions", "1").must(t, 0)
+	nc, err := nats.Connect(m.NATSAddr(), nats.Timeout(time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	for _, policy := range []string{"explicit", "all", "none"} {
+		body := `{"stream_name":"t","config":{"durable_name":"` + policy + `","ack_policy":"` + policy + `"}}`
+		if _, err := nc.Request("$JS.API.CONSUMER.CREATE.t."+policy, []byte(body), time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		if o := commandLine(t, "", env, "group", "describe", policy).must(t, 0); !strings.Contains(o.stdout, "ack policy     "+policy+"\n") {
+			t.Errorf("%s:\n%s", policy, o.stdout)
+		}
+	}
 }

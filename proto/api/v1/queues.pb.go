@@ -143,6 +143,59 @@ func (QueuePut) EnumDescriptor() ([]byte, []int) {
 	return file_proto_api_v1_queues_proto_rawDescGZIP(), []int{1}
 }
 
+// QueueAcks is what an acknowledgement means. Only a NATS client makes a queue with another than the first.
+type QueueAcks int32
+
+const (
+	// It counts for its record.
+	QueueAcks_QUEUE_ACKS_EXPLICIT QueueAcks = 0
+	// It counts for all earlier records too.
+	QueueAcks_QUEUE_ACKS_ALL QueueAcks = 1
+	// None is needed: a record is done when it is taken.
+	QueueAcks_QUEUE_ACKS_NONE QueueAcks = 2
+)
+
+// Enum value maps for QueueAcks.
+var (
+	QueueAcks_name = map[int32]string{
+		0: "QUEUE_ACKS_EXPLICIT",
+		1: "QUEUE_ACKS_ALL",
+		2: "QUEUE_ACKS_NONE",
+	}
+	QueueAcks_value = map[string]int32{
+		"QUEUE_ACKS_EXPLICIT": 0,
+		"QUEUE_ACKS_ALL":      1,
+		"QUEUE_ACKS_NONE":     2,
+	}
+)
+
+func (x QueueAcks) Enum() *QueueAcks {
+	p := new(QueueAcks)
+	*p = x
+	return p
+}
+
+func (x QueueAcks) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (QueueAcks) Descriptor() protoreflect.EnumDescriptor {
+	return file_proto_api_v1_queues_proto_enumTypes[2].Descriptor()
+}
+
+func (QueueAcks) Type() protoreflect.EnumType {
+	return &file_proto_api_v1_queues_proto_enumTypes[2]
+}
+
+func (x QueueAcks) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use QueueAcks.Descriptor instead.
+func (QueueAcks) EnumDescriptor() ([]byte, []int) {
+	return file_proto_api_v1_queues_proto_rawDescGZIP(), []int{2}
+}
+
 // QueueOutcome is what a worker says of a record.
 type QueueOutcome int32
 
@@ -192,11 +245,11 @@ func (x QueueOutcome) String() string {
 }
 
 func (QueueOutcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_proto_api_v1_queues_proto_enumTypes[2].Descriptor()
+	return file_proto_api_v1_queues_proto_enumTypes[3].Descriptor()
 }
 
 func (QueueOutcome) Type() protoreflect.EnumType {
-	return &file_proto_api_v1_queues_proto_enumTypes[2]
+	return &file_proto_api_v1_queues_proto_enumTypes[3]
 }
 
 func (x QueueOutcome) Number() protoreflect.EnumNumber {
@@ -205,7 +258,7 @@ func (x QueueOutcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QueueOutcome.Descriptor instead.
 func (QueueOutcome) EnumDescriptor() ([]byte, []int) {
-	return file_proto_api_v1_queues_proto_rawDescGZIP(), []int{2}
+	return file_proto_api_v1_queues_proto_rawDescGZIP(), []int{3}
 }
 
 // QueueConfig is the settings of a queue. Zero values are the defaults.
@@ -838,6 +891,7 @@ type QueueDescription struct {
 	Hold string `protobuf:"bytes,7,opt,name=hold,proto3" json:"hold,omitempty"`
 	// All of the topic, in order.
 	Partitions    []*QueuePartition `protobuf:"bytes,8,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	Acks          QueueAcks         `protobuf:"varint,9,opt,name=acks,proto3,enum=millstream.api.v1.QueueAcks" json:"acks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -926,6 +980,13 @@ func (x *QueueDescription) GetPartitions() []*QueuePartition {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *QueueDescription) GetAcks() QueueAcks {
+	if x != nil {
+		return x.Acks
+	}
+	return QueueAcks_QUEUE_ACKS_EXPLICIT
 }
 
 type QueueCounts struct {
@@ -1767,7 +1828,7 @@ const file_proto_api_v1_queues_proto_rawDesc = "" +
 	"\x14DescribeQueueRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06oldest\x18\x03 \x01(\rR\x06oldest\"\xca\x02\n" +
+	"\x06oldest\x18\x03 \x01(\rR\x06oldest\"\xfc\x02\n" +
 	"\x10QueueDescription\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x126\n" +
@@ -1779,7 +1840,8 @@ const file_proto_api_v1_queues_proto_rawDesc = "" +
 	"\x04hold\x18\a \x01(\tR\x04hold\x12A\n" +
 	"\n" +
 	"partitions\x18\b \x03(\v2!.millstream.api.v1.QueuePartitionR\n" +
-	"partitions\"\xa8\x01\n" +
+	"partitions\x120\n" +
+	"\x04acks\x18\t \x01(\x0e2\x1c.millstream.api.v1.QueueAcksR\x04acks\"\xa8\x01\n" +
 	"\vQueueCounts\x12\x18\n" +
 	"\awaiting\x18\x01 \x01(\x03R\awaiting\x12\x18\n" +
 	"\adelayed\x18\x02 \x01(\x03R\adelayed\x12\x10\n" +
@@ -1853,7 +1915,11 @@ const file_proto_api_v1_queues_proto_rawDesc = "" +
 	"\x1aQUEUE_PUT_CREATE_OR_UPDATE\x10\x00\x12\x14\n" +
 	"\x10QUEUE_PUT_CREATE\x10\x01\x12\x14\n" +
 	"\x10QUEUE_PUT_UPDATE\x10\x02\x12\x14\n" +
-	"\x10QUEUE_PUT_ENSURE\x10\x03*\xad\x01\n" +
+	"\x10QUEUE_PUT_ENSURE\x10\x03*M\n" +
+	"\tQueueAcks\x12\x17\n" +
+	"\x13QUEUE_ACKS_EXPLICIT\x10\x00\x12\x12\n" +
+	"\x0eQUEUE_ACKS_ALL\x10\x01\x12\x13\n" +
+	"\x0fQUEUE_ACKS_NONE\x10\x02*\xad\x01\n" +
 	"\fQueueOutcome\x12\x1d\n" +
 	"\x19QUEUE_OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11QUEUE_OUTCOME_ACK\x10\x01\x12\x17\n" +
@@ -1886,76 +1952,78 @@ func file_proto_api_v1_queues_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_queues_proto_rawDescData
 }
 
-var file_proto_api_v1_queues_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_proto_api_v1_queues_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_proto_api_v1_queues_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_proto_api_v1_queues_proto_goTypes = []any{
 	(QueueStart)(0),              // 0: millstream.api.v1.QueueStart
 	(QueuePut)(0),                // 1: millstream.api.v1.QueuePut
-	(QueueOutcome)(0),            // 2: millstream.api.v1.QueueOutcome
-	(*QueueConfig)(nil),          // 3: millstream.api.v1.QueueConfig
-	(*PutQueueRequest)(nil),      // 4: millstream.api.v1.PutQueueRequest
-	(*PutQueueResponse)(nil),     // 5: millstream.api.v1.PutQueueResponse
-	(*DeleteQueueRequest)(nil),   // 6: millstream.api.v1.DeleteQueueRequest
-	(*DeleteQueueResponse)(nil),  // 7: millstream.api.v1.DeleteQueueResponse
-	(*PauseQueueRequest)(nil),    // 8: millstream.api.v1.PauseQueueRequest
-	(*PauseQueueResponse)(nil),   // 9: millstream.api.v1.PauseQueueResponse
-	(*ResetQueueRequest)(nil),    // 10: millstream.api.v1.ResetQueueRequest
-	(*QueueReset)(nil),           // 11: millstream.api.v1.QueueReset
-	(*ResetQueueResponse)(nil),   // 12: millstream.api.v1.ResetQueueResponse
-	(*DescribeQueueRequest)(nil), // 13: millstream.api.v1.DescribeQueueRequest
-	(*QueueDescription)(nil),     // 14: millstream.api.v1.QueueDescription
-	(*QueueCounts)(nil),          // 15: millstream.api.v1.QueueCounts
-	(*QueuePartition)(nil),       // 16: millstream.api.v1.QueuePartition
-	(*QueueRecord)(nil),          // 17: millstream.api.v1.QueueRecord
-	(*ListQueuesRequest)(nil),    // 18: millstream.api.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),   // 19: millstream.api.v1.ListQueuesResponse
-	(*ListedQueue)(nil),          // 20: millstream.api.v1.ListedQueue
-	(*TakeRequest)(nil),          // 21: millstream.api.v1.TakeRequest
-	(*TakeResponse)(nil),         // 22: millstream.api.v1.TakeResponse
-	(*TakenRecord)(nil),          // 23: millstream.api.v1.TakenRecord
-	(*SettleRequest)(nil),        // 24: millstream.api.v1.SettleRequest
-	(*QueueSettlement)(nil),      // 25: millstream.api.v1.QueueSettlement
-	(*SettleResponse)(nil),       // 26: millstream.api.v1.SettleResponse
-	(*Error)(nil),                // 27: millstream.api.v1.Error
-	(*Record)(nil),               // 28: millstream.api.v1.Record
+	(QueueAcks)(0),               // 2: millstream.api.v1.QueueAcks
+	(QueueOutcome)(0),            // 3: millstream.api.v1.QueueOutcome
+	(*QueueConfig)(nil),          // 4: millstream.api.v1.QueueConfig
+	(*PutQueueRequest)(nil),      // 5: millstream.api.v1.PutQueueRequest
+	(*PutQueueResponse)(nil),     // 6: millstream.api.v1.PutQueueResponse
+	(*DeleteQueueRequest)(nil),   // 7: millstream.api.v1.DeleteQueueRequest
+	(*DeleteQueueResponse)(nil),  // 8: millstream.api.v1.DeleteQueueResponse
+	(*PauseQueueRequest)(nil),    // 9: millstream.api.v1.PauseQueueRequest
+	(*PauseQueueResponse)(nil),   // 10: millstream.api.v1.PauseQueueResponse
+	(*ResetQueueRequest)(nil),    // 11: millstream.api.v1.ResetQueueRequest
+	(*QueueReset)(nil),           // 12: millstream.api.v1.QueueReset
+	(*ResetQueueResponse)(nil),   // 13: millstream.api.v1.ResetQueueResponse
+	(*DescribeQueueRequest)(nil), // 14: millstream.api.v1.DescribeQueueRequest
+	(*QueueDescription)(nil),     // 15: millstream.api.v1.QueueDescription
+	(*QueueCounts)(nil),          // 16: millstream.api.v1.QueueCounts
+	(*QueuePartition)(nil),       // 17: millstream.api.v1.QueuePartition
+	(*QueueRecord)(nil),          // 18: millstream.api.v1.QueueRecord
+	(*ListQueuesRequest)(nil),    // 19: millstream.api.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),   // 20: millstream.api.v1.ListQueuesResponse
+	(*ListedQueue)(nil),          // 21: millstream.api.v1.ListedQueue
+	(*TakeRequest)(nil),          // 22: millstream.api.v1.TakeRequest
+	(*TakeResponse)(nil),         // 23: millstream.api.v1.TakeResponse
+	(*TakenRecord)(nil),          // 24: millstream.api.v1.TakenRecord
+	(*SettleRequest)(nil),        // 25: millstream.api.v1.SettleRequest
+	(*QueueSettlement)(nil),      // 26: millstream.api.v1.QueueSettlement
+	(*SettleResponse)(nil),       // 27: millstream.api.v1.SettleResponse
+	(*Error)(nil),                // 28: millstream.api.v1.Error
+	(*Record)(nil),               // 29: millstream.api.v1.Record
 }
 var file_proto_api_v1_queues_proto_depIdxs = []int32{
 	0,  // 0: millstream.api.v1.QueueConfig.start:type_name -> millstream.api.v1.QueueStart
-	3,  // 1: millstream.api.v1.PutQueueRequest.config:type_name -> millstream.api.v1.QueueConfig
+	4,  // 1: millstream.api.v1.PutQueueRequest.config:type_name -> millstream.api.v1.QueueConfig
 	1,  // 2: millstream.api.v1.PutQueueRequest.mode:type_name -> millstream.api.v1.QueuePut
-	11, // 3: millstream.api.v1.ResetQueueRequest.partitions:type_name -> millstream.api.v1.QueueReset
-	3,  // 4: millstream.api.v1.QueueDescription.config:type_name -> millstream.api.v1.QueueConfig
-	15, // 5: millstream.api.v1.QueueDescription.counts:type_name -> millstream.api.v1.QueueCounts
-	16, // 6: millstream.api.v1.QueueDescription.partitions:type_name -> millstream.api.v1.QueuePartition
-	27, // 7: millstream.api.v1.QueuePartition.error:type_name -> millstream.api.v1.Error
-	15, // 8: millstream.api.v1.QueuePartition.counts:type_name -> millstream.api.v1.QueueCounts
-	17, // 9: millstream.api.v1.QueuePartition.oldest:type_name -> millstream.api.v1.QueueRecord
-	20, // 10: millstream.api.v1.ListQueuesResponse.queues:type_name -> millstream.api.v1.ListedQueue
-	23, // 11: millstream.api.v1.TakeResponse.records:type_name -> millstream.api.v1.TakenRecord
-	28, // 12: millstream.api.v1.TakenRecord.record:type_name -> millstream.api.v1.Record
-	25, // 13: millstream.api.v1.SettleRequest.settlements:type_name -> millstream.api.v1.QueueSettlement
-	2,  // 14: millstream.api.v1.QueueSettlement.outcome:type_name -> millstream.api.v1.QueueOutcome
-	4,  // 15: millstream.api.v1.Queue.PutQueue:input_type -> millstream.api.v1.PutQueueRequest
-	6,  // 16: millstream.api.v1.Queue.DeleteQueue:input_type -> millstream.api.v1.DeleteQueueRequest
-	8,  // 17: millstream.api.v1.Queue.PauseQueue:input_type -> millstream.api.v1.PauseQueueRequest
-	10, // 18: millstream.api.v1.Queue.ResetQueue:input_type -> millstream.api.v1.ResetQueueRequest
-	13, // 19: millstream.api.v1.Queue.DescribeQueue:input_type -> millstream.api.v1.DescribeQueueRequest
-	18, // 20: millstream.api.v1.Queue.ListQueues:input_type -> millstream.api.v1.ListQueuesRequest
-	21, // 21: millstream.api.v1.Queue.Take:input_type -> millstream.api.v1.TakeRequest
-	24, // 22: millstream.api.v1.Queue.Settle:input_type -> millstream.api.v1.SettleRequest
-	5,  // 23: millstream.api.v1.Queue.PutQueue:output_type -> millstream.api.v1.PutQueueResponse
-	7,  // 24: millstream.api.v1.Queue.DeleteQueue:output_type -> millstream.api.v1.DeleteQueueResponse
-	9,  // 25: millstream.api.v1.Queue.PauseQueue:output_type -> millstream.api.v1.PauseQueueResponse
-	12, // 26: millstream.api.v1.Queue.ResetQueue:output_type -> millstream.api.v1.ResetQueueResponse
-	14, // 27: millstream.api.v1.Queue.DescribeQueue:output_type -> millstream.api.v1.QueueDescription
-	19, // 28: millstream.api.v1.Queue.ListQueues:output_type -> millstream.api.v1.ListQueuesResponse
-	22, // 29: millstream.api.v1.Queue.Take:output_type -> millstream.api.v1.TakeResponse
-	26, // 30: millstream.api.v1.Queue.Settle:output_type -> millstream.api.v1.SettleResponse
-	23, // [23:31] is the sub-list for method output_type
-	15, // [15:23] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	12, // 3: millstream.api.v1.ResetQueueRequest.partitions:type_name -> millstream.api.v1.QueueReset
+	4,  // 4: millstream.api.v1.QueueDescription.config:type_name -> millstream.api.v1.QueueConfig
+	16, // 5: millstream.api.v1.QueueDescription.counts:type_name -> millstream.api.v1.QueueCounts
+	17, // 6: millstream.api.v1.QueueDescription.partitions:type_name -> millstream.api.v1.QueuePartition
+	2,  // 7: millstream.api.v1.QueueDescription.acks:type_name -> millstream.api.v1.QueueAcks
+	28, // 8: millstream.api.v1.QueuePartition.error:type_name -> millstream.api.v1.Error
+	16, // 9: millstream.api.v1.QueuePartition.counts:type_name -> millstream.api.v1.QueueCounts
+	18, // 10: millstream.api.v1.QueuePartition.oldest:type_name -> millstream.api.v1.QueueRecord
+	21, // 11: millstream.api.v1.ListQueuesResponse.queues:type_name -> millstream.api.v1.ListedQueue
+	24, // 12: millstream.api.v1.TakeResponse.records:type_name -> millstream.api.v1.TakenRecord
+	29, // 13: millstream.api.v1.TakenRecord.record:type_name -> millstream.api.v1.Record
+	26, // 14: millstream.api.v1.SettleRequest.settlements:type_name -> millstream.api.v1.QueueSettlement
+	3,  // 15: millstream.api.v1.QueueSettlement.outcome:type_name -> millstream.api.v1.QueueOutcome
+	5,  // 16: millstream.api.v1.Queue.PutQueue:input_type -> millstream.api.v1.PutQueueRequest
+	7,  // 17: millstream.api.v1.Queue.DeleteQueue:input_type -> millstream.api.v1.DeleteQueueRequest
+	9,  // 18: millstream.api.v1.Queue.PauseQueue:input_type -> millstream.api.v1.PauseQueueRequest
+	11, // 19: millstream.api.v1.Queue.ResetQueue:input_type -> millstream.api.v1.ResetQueueRequest
+	14, // 20: millstream.api.v1.Queue.DescribeQueue:input_type -> millstream.api.v1.DescribeQueueRequest
+	19, // 21: millstream.api.v1.Queue.ListQueues:input_type -> millstream.api.v1.ListQueuesRequest
+	22, // 22: millstream.api.v1.Queue.Take:input_type -> millstream.api.v1.TakeRequest
+	25, // 23: millstream.api.v1.Queue.Settle:input_type -> millstream.api.v1.SettleRequest
+	6,  // 24: millstream.api.v1.Queue.PutQueue:output_type -> millstream.api.v1.PutQueueResponse
+	8,  // 25: millstream.api.v1.Queue.DeleteQueue:output_type -> millstream.api.v1.DeleteQueueResponse
+	10, // 26: millstream.api.v1.Queue.PauseQueue:output_type -> millstream.api.v1.PauseQueueResponse
+	13, // 27: millstream.api.v1.Queue.ResetQueue:output_type -> millstream.api.v1.ResetQueueResponse
+	15, // 28: millstream.api.v1.Queue.DescribeQueue:output_type -> millstream.api.v1.QueueDescription
+	20, // 29: millstream.api.v1.Queue.ListQueues:output_type -> millstream.api.v1.ListQueuesResponse
+	23, // 30: millstream.api.v1.Queue.Take:output_type -> millstream.api.v1.TakeResponse
+	27, // 31: millstream.api.v1.Queue.Settle:output_type -> millstream.api.v1.SettleResponse
+	24, // [24:32] is the sub-list for method output_type
+	16, // [16:24] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_queues_proto_init() }
@@ -1971,7 +2039,7 @@ func file_proto_api_v1_queues_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_queues_proto_rawDesc), len(file_proto_api_v1_queues_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
