@@ -68,8 +68,8 @@ func (c settings) servers() []peer {
 		return load.Kafka{Brokers: []string{p.Kafka}, Configs: map[string]string{"flush.policy": "interval"}}
 	}
 	grpc := func(p *server.Process) load.Door { return load.GRPC{Address: p.GRPC} }
-	jetstream := func(p *server.Process) load.Door { return jetStream{address: p.Kafka, replicas: 1} }
-	nats := func(p *server.Process) load.Door { return jetStream{address: p.NATS, replicas: 1} }
+	jetstream := func(p *server.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 1} }
+	nats := func(p *server.Process) load.Door { return load.NATS{Address: p.NATS, Replicas: 1} }
 	redis := func(p *server.Process) load.Door { return redisStreams{p.Kafka} }
 	member := func(data string) (*server.Process, error) {
 		return server.Start(server.Member(c.self, data, "--log-level", "info"))

@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/raw"
 	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
 // trial is one way to drive servers.
@@ -55,8 +56,8 @@ func (t trial) do(c settings, s peer) (figures map[string]float64, err error) {
 	l.Records = c.records / int64(l.Producers)
 	err = c.with(s.start, func(p *server.Process) (err error) {
 		driven := s.driven(p)
-		if door, ok := driven.Door.(jetStream); ok {
-			door.acks = t.acks
+		if door, ok := driven.Door.(load.NATS); ok {
+			door.Acks = t.acks
 			driven.Door = door
 		}
 		figures, err = t.how(context.Background(), driven, l)

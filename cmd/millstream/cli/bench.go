@@ -14,7 +14,7 @@ import (
 
 func (s *shell) benchCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "bench", Usage: "measure a member, or any server that speaks Kafka's protocol",
+		Name: "bench", Usage: "measure a member, or any server that speaks Kafka's protocol or JetStream",
 		Description: "With --rate the load is open: so many records a second, whatever the server does, and a latency counts\n" +
 			"from the moment a record was meant to be sent. Without, produce sends as fast as --in-flight allows, and\n" +
 			"measures the rate. Client and server share the machine where they run on one: then both are measured.",
@@ -59,16 +59,17 @@ func benchFlags() []urfave.Flag {
 	return []urfave.Flag{
 		&urfave.IntFlag{Name: "clients", Value: 1, Usage: "how many, each on a connection of its own"},
 		&urfave.DurationFlag{Name: "for", Value: 10 * time.Second, Usage: "measure for `DURATION`"},
-		&urfave.StringFlag{Name: "door", Value: "kafka", Usage: "kafka or grpc"},
+		&urfave.StringFlag{Name: "door", Value: "kafka", Usage: "kafka, grpc or nats"},
 		&urfave.StringFlag{Name: kafkaDoor.flag, Usage: "Kafka `ADDRESS` of one or more members, by commas (" +
 			kafkaDoor.variable + ", or else the current context, or " + defaultBrokers + ")"},
 		&urfave.StringFlag{Name: grpcDoor.flag, Usage: "gRPC `ADDRESS` of a member, which says --door grpc too (" +
 			grpcDoor.variable + ", or else the current context, or " + defaultGRPC + ")"},
+		&urfave.StringFlag{Name: natsFlag, Usage: "NATS `ADDRESS` of one or more members, which says --door nats too (or " + defaultNATS + ")"},
 		timeoutFlag(), outputFlag(),
 	}
 }
 
-// benchDoor is what both doors can do.
+// benchDoor is what all doors can do.
 type benchDoor interface {
 	load.Door
 	Delete(ctx context.Context, topics ...string) error
@@ -156,13 +157,18 @@ func (b *bench) open(writes bool) (benchDoor, error) {
 	if c.String(grpcDoor.flag) != "" && !c.IsSet("door") {
 		b.Door = "grpc"
 	}
+	if c.String(natsFlag) != "" && !c.IsSet("door") {
+		b.Door = "nats"
+	}
 	switch b.Door {
 	case "kafka":
 		return b.kafka(writes)
 	case "grpc":
 		return b.grpc(writes)
+	case "nats":
+		return b.nats(writes)
 	}
-	return nil, usage("--door %q is unknown", b.Door).hint("kafka or grpc")
+	return nil, usage("--door %q is unknown", b.Door).hint("kafka, grpc or nats")
 }
 
 func (b *bench) grpc(writes bool) (benchDoor, error) {
@@ -199,23 +205,25 @@ func (b *bench) end() error {
 	return nil
 }
 
-// failed turns an error of either door into what a person is told.
+// failed turns an error of any door into what a person is told.
 func (b *bench) failed(what string, err error) error {
 	if b.c.Context.Err() != nil {
 		return b.c.Context.Err()
 	}
-	f := refused(what, err)
-	if b.Door == "kafka" {
-		f = kafkaRefused(what, err)
+	f, flag := refused(what, err), grpcDoor.flag
+	switch b.Door {
+	case "kafka":
+		f, flag = kafkaRefused(what, err), kafkaDoor.flag
+	case "nats":
+		f, flag = natsRefused(what, err), natsFlag
 	}
 	switch f.code {
 	case exitNotFound:
 		f.hint("millstream topic create %s, or leave it out", b.topic)
-	case exitUnreachable:
-		flag := kafkaDoor.flag
-		if b.Door == "grpc" {
-			flag = grpcDoor.flag
+		if b.Door == "nats" {
+			f.hint("the name of a stream, or leave it out")
 		}
+	case exitUnreachable:
 		f.hint("start a member with `millstream dev`, or name another with --%s", flag)
 	}
 	return f

@@ -13,7 +13,7 @@ import (
 // figure are the numbers of a bench, which differ from run to run.
 var figure = regexp.MustCompile(`("(?:seconds|records|rate_per_s|mb_per_s|p50|p90|p99|p999|max)": )[0-9.e+-]+`)
 
-// Goal: bench measures through both doors, prints what stays the same, and leaves no topic behind. Method:
+// Goal: bench measures through the doors of Kafka and gRPC, prints what stays the same, and leaves no topic behind. Method:
 // a member in this process, short times.
 func TestBench(t *testing.T) {
 	t.Parallel()
@@ -68,6 +68,37 @@ func TestBench(t *testing.T) {
 	}
 }
 
+// Goal: bench runs through the NATS door, and leaves no stream behind. Method: a member in this process, short times; one stream is
+// there before, with a wildcard.
+func TestBenchNATS(t *testing.T) {
+	t.Parallel()
+	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0", NATS: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = m.Close() }()
+	env, at := []string{"HOME=" + t.TempDir(), "MILLSTREAM_ADDR=" + m.GRPCAddr()}, " --nats "+m.NATSAddr()
+	cmd := func(line string) outcome { return commandLine(t, "", env, strings.Fields(line)...) }
+	cmd("topic create kept --partitions 1").must(t, 0)
+	cmd("bench produce kept"+at).must(t, exitFailure).says(t, "no subjects")
+	cmd("bench consume none"+at).must(t, exitNotFound).says(t, "the name of a stream")
+	cmd("bench consume kept --door nats").must(t, 2).says(t, "--nats ADDRESS")
+	cmd(`topic alter kept --config stream.config={"subjects":["kept.*.>"]}`).must(t, 0)
+	const short = " --size 64 --warm-up 0s --for 100ms"
+	for _, line := range []string{
+		"produce kept --in-flight 8 --clients 2" + short, "produce --in-flight 1" + short, "consume kept --for 1m", "e2e kept --rate 200" + short,
+	} {
+		o := cmd("bench "+line+at+" --timeout 1m --output json").must(t, 0)
+		var r benchReport
+		if err := json.Unmarshal([]byte(o.stdout), &r); err != nil || r.Door != "nats" || r.Records == 0 && r.TargetRate == 0 {
+			t.Errorf("%s: %v\n%s", line, err, o.stdout)
+		}
+	}
+	if o := cmd("topic ls --output name").must(t, 0); o.stdout != "kept\n" {
+		t.Errorf("topics left: %q", o.stdout)
+	}
+}
+
 // Goal: what cannot be measured is refused before anything is dialled, and a door where nobody is is told.
 // Method: a table of command lines.
 func TestBenchUsage(t *testing.T) {
@@ -84,7 +115,8 @@ func TestBenchUsage(t *testing.T) {
 		"bench e2e --rate -1":                           {2, "--rate -1 is out of range"},
 		"bench e2e --for 0s":                            {2, "times that pass"},
 		"bench e2e --acks 2":                            {2, `--acks "2" is unknown`},
-		"bench e2e --door nats":                         {2, "kafka or grpc"},
+		"bench e2e --door mqtt":                         {2, "kafka, grpc or nats"},
+		"bench e2e --door nats --partitions 2":          {2, "a stream has one partition"},
 		"bench e2e --compression rar --addr [::1]:1":    {2, "none, gzip, snappy, lz4 or zstd"},
 		"bench consume x --output xml":                  {2, "unknown form"},
 		"bench produce --brokers 127.0.0.1:1":           {6, "no member answers at 127.0.0.1:1"},
