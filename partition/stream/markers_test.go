@@ -80,7 +80,7 @@ func TestWhatLeavesAMarker(t *testing.T) {
 		"behind a marker": {proposals: []Proposal{proposal("a", "", nats.HeaderMarkerReason, "MaxAge", nats.HeaderTTL, "1h"), brief("a")},
 			want: "a! a a!"},
 		"purge":          {proposals: []Proposal{brief("a")}, then: Purge{}, want: "a"},
-		"remove":         {proposals: []Proposal{brief("a")}, then: Remove{0}, want: "a"},
+		"remove":         {proposals: []Proposal{brief("a")}, then: Remove{Offset: 0}, want: "a"},
 		"a limit":        {stream: config.Stream{MaxRecords: 1}, proposals: []Proposal{brief("a"), brief("b")}, want: "a b b!"},
 		"a long subject": {proposals: []Proposal{brief(long)}, want: long},
 		"full": {stream: config.Stream{DiscardNew: true, MaxRecords: 1, MaxPerSubject: 1, DiscardNewPerSubject: true},

@@ -43,19 +43,19 @@ func TestPutQueue(t *testing.T) {
 		most int
 		want any
 	}{
-		"the same":     {PutQueue{"a", of("s.a"), Create}, 1, NoObjection},
-		"another":      {PutQueue{"a", of("s.b"), Create}, 0, fault.QueueAlreadyExists},
-		"ensured":      {PutQueue{"a", queue.Config{Acks: queue.AckNone}, Ensure}, 0, NoObjection},
-		"widened":      {PutQueue{"a", of(), Update}, 1, NoObjection},
-		"missing":      {PutQueue{"b", of("s.b"), Update}, 0, fault.UnknownQueue},
-		"fixed":        {PutQueue{"a", queue.Config{Transient: true}, Update}, 0, fault.InvalidConfig},
-		"bad name":     {PutQueue{"a.b", of("s.b"), Create}, 0, fault.InvalidConfig},
-		"beside":       {PutQueue{"b", of("s.b"), Create}, 2, NoObjection},
-		"one too many": {PutQueue{"b", of("s.b"), Create}, 1, TooManyQueues},
-		"no acks":      {PutQueue{"b", queue.Config{Acks: queue.AckUpTo}, Create}, 0, WorkNeedsAcks},
-		"late":         {PutQueue{"b", queue.Config{Start: queue.StartNew}, Create}, 0, WorkNeedsAll},
-		"no filter":    {PutQueue{"b", of(), Create}, 0, WorkNeedsFilters},
-		"overlap":      {PutQueue{"b", of("s.*"), Create}, 0, WorkOverlaps},
+		"the same":     {PutQueue{Name: "a", Config: of("s.a"), Mode: Create}, 1, NoObjection},
+		"another":      {PutQueue{Name: "a", Config: of("s.b"), Mode: Create}, 0, fault.QueueAlreadyExists},
+		"ensured":      {PutQueue{Name: "a", Config: queue.Config{Acks: queue.AckNone}, Mode: Ensure}, 0, NoObjection},
+		"widened":      {PutQueue{Name: "a", Config: of(), Mode: Update}, 1, NoObjection},
+		"missing":      {PutQueue{Name: "b", Config: of("s.b"), Mode: Update}, 0, fault.UnknownQueue},
+		"fixed":        {PutQueue{Name: "a", Config: queue.Config{Transient: true}, Mode: Update}, 0, fault.InvalidConfig},
+		"bad name":     {PutQueue{Name: "a.b", Config: of("s.b"), Mode: Create}, 0, fault.InvalidConfig},
+		"beside":       {PutQueue{Name: "b", Config: of("s.b"), Mode: Create}, 2, NoObjection},
+		"one too many": {PutQueue{Name: "b", Config: of("s.b"), Mode: Create}, 1, TooManyQueues},
+		"no acks":      {PutQueue{Name: "b", Config: queue.Config{Acks: queue.AckUpTo}, Mode: Create}, 0, WorkNeedsAcks},
+		"late":         {PutQueue{Name: "b", Config: queue.Config{Start: queue.StartNew}, Mode: Create}, 0, WorkNeedsAll},
+		"no filter":    {PutQueue{Name: "b", Config: of(), Mode: Create}, 0, WorkNeedsFilters},
+		"overlap":      {PutQueue{Name: "b", Config: of("s.*"), Mode: Create}, 0, WorkOverlaps},
 	} {
 		w := newWorld(1, &config.Stream{Retention: config.RetainWork, MaxQueues: c.most})
 		put(t, w, "a", of("s.a"))
@@ -171,7 +171,7 @@ func TestDormantQueue(t *testing.T) {
 func TestRecords(t *testing.T) {
 	w := newWorld(1, nil)
 	fill(t, w, "a", "b", "a", "b", "c")
-	same(t, "removed", got[Removed](t, w, Remove{0}).Records, int64(1))
+	same(t, "removed", got[Removed](t, w, Remove{Offset: 0}).Records, int64(1))
 	w.run(time.Minute, nil)
 	same(t, "log start", w.start, record.Offset(0))
 	for _, c := range []struct{ request, want any }{
@@ -180,7 +180,7 @@ func TestRecords(t *testing.T) {
 		{Find{By: FindLast, Filters: []string{"s.b"}}, Found{[]record.Offset{3}, 0}},
 		{Find{By: FindLastPerSubject, Limit: 2}, Found{[]record.Offset{2, 3}, 1}},
 		{Find{Filters: []string{"s..b"}}, fault.InvalidRequest},
-		{Remove{0}, fault.RecordNotFound},
+		{Remove{Offset: 0}, fault.RecordNotFound},
 		{Purge{Filter: "s.b", Keep: 1}, Removed{1}},
 		{"what", fault.InvalidRequest},
 	} {
@@ -193,7 +193,7 @@ func TestRecords(t *testing.T) {
 	w.run(10*time.Millisecond, nil)
 	same(t, "log start", w.start, record.Offset(2))
 	w.configure(settingsOf(&config.Stream{DenyPurge: true, DenyDelete: true}))
-	same(t, "denied", []any{codeOf(w.ask(Purge{})), codeOf(w.ask(Remove{2}))}, []any{fault.PolicyViolation, fault.PolicyViolation})
+	same(t, "denied", []any{codeOf(w.ask(Purge{})), codeOf(w.ask(Remove{Offset: 2}))}, []any{fault.PolicyViolation, fault.PolicyViolation})
 }
 
 // Goal: a topic that is bound while its stream is awake gets its new subjects, and keeps its removals and queues. Method: another
@@ -202,7 +202,7 @@ func TestNewPrefix(t *testing.T) {
 	w := newWorld(1, nil)
 	put(t, w, "q", queue.Config{Filters: []string{"new.a"}})
 	fill(t, w, "b", "a", "a")
-	got[Removed](t, w, Remove{1})
+	got[Removed](t, w, Remove{Offset: 1})
 	s := settingsOf(&config.Stream{})
 	s.Prefix = "new."
 	w.configure(s)
@@ -257,7 +257,7 @@ func TestManyKeys(t *testing.T) {
 	w.run(time.Second, nil)
 	same(t, "counts", codeOf(w.ask(Describe{Subjects: "s.1.1"})), fault.PolicyViolation)
 	same(t, "taken", offsetsOf(got[Taken](t, w, Take{Name: "q", Records: 2})), []record.Offset{1, 3})
-	got[Removed](t, w, Remove{5})
+	got[Removed](t, w, Remove{Offset: 5})
 	same(t, "pending", described(t, w, "q").Pending, int64(len(keys)/2-3))
 	w.configure(settingsOf(&config.Stream{}))
 	same(t, "subjects", got[Description](t, w, Describe{}).Subjects, len(keys)-1)

@@ -314,7 +314,7 @@ func (s *simulation) takeAway() {
 
 func (s *simulation) remove(o record.Offset) {
 	s.removes[o] = true
-	s.request(s.life, Remove{o}, func(answer any) {
+	s.request(s.life, Remove{Offset: o}, func(answer any) {
 		if _, ok := answer.(Removed); ok {
 			s.removed[o] = true
 		}
