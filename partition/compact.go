@@ -300,8 +300,8 @@ func (r *Replica) minMatch() uint64 {
 	return least
 }
 
-// applyClean takes in a committed mark. Error: fault.CorruptRecord.
-func (r *Replica) applyClean(e state.Entry) error {
+// commitClean takes in a committed mark. Error: fault.CorruptRecord.
+func (r *Replica) commitClean(e state.Entry) error {
 	before := r.clean.marks
 	if err := r.clean.marks.Apply(e.Payload(), e.AppendTimeMs); err != nil {
 		return err

@@ -88,7 +88,7 @@ func TestApplyWhatIsLeft(t *testing.T) {
 		run,
 		{Index: 8, Type: state.EntryControl, Frame: frame([]byte("command"))},
 	} {
-		if _, err := r.applyOne(e); err != nil {
+		if _, err := r.applyOne(e); err != nil || r.commitUpkeep(e) != nil {
 			t.Errorf("entry %d: %v", e.Index, err)
 		}
 		if e.Index == 2 && r.producers.Len() != 1 {
@@ -101,7 +101,7 @@ func TestApplyWhatIsLeft(t *testing.T) {
 	if r.clean.marks.Newest.Cleaned != 3 {
 		t.Errorf("marks %+v", r.clean.marks)
 	}
-	_, err = r.applyOne(state.Entry{Index: 9, Type: state.EntryClean, Frame: frame([]byte("x"))})
+	err = r.commitUpkeep(state.Entry{Index: 9, Type: state.EntryClean, Frame: frame([]byte("x"))})
 	if !errors.Is(err, fault.CorruptRecord) {
 		t.Errorf("a mark that is none: %v", err)
 	}

@@ -65,11 +65,10 @@ func (r *Replica) checkOrder(payload []byte) error {
 	return nil
 }
 
-// commitOrder takes in a committed entry, if it is an order that is not known yet. That is done at the commit because a snapshot has
-// all that is committed, and the replay begins behind it. Error: fault.CorruptRecord.
+// commitOrder takes in a control entry, if it is an order that is not known yet. Error: fault.CorruptRecord.
 func (r *Replica) commitOrder(e state.Entry) error {
 	x := &r.erase
-	if e.Type != state.EntryControl || r.cfg.Machine != nil || len(e.Payload()) == 0 || e.Index <= x.through {
+	if r.cfg.Machine != nil || len(e.Payload()) == 0 || e.Index <= x.through {
 		return nil
 	}
 	o, err := erasure.Decode(e.Payload())

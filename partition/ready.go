@@ -168,7 +168,7 @@ func (r *Replica) takeCommit(commit uint64) {
 				must(false, "committed entry %d is not in memory", i)
 			}
 			r.commitProducers(e)
-			if err := r.commitOrder(e); err != nil {
+			if err := r.commitUpkeep(e); err != nil {
 				must(false, "commit entry %d: %v", i, err)
 			}
 			r.commitEnd = e.Next()
@@ -197,6 +197,20 @@ func (r *Replica) commitProducers(e state.Entry) {
 		must(false, "commit entry %d: %v", e.Index, err)
 	}
 	r.has.producers = e.Index
+}
+
+// commitUpkeep takes in what a committed entry says of the log itself. That cannot wait until it is applied: a snapshot may be taken
+// in between, and the replay begins behind all that was committed then. Error: fault.CorruptRecord.
+func (r *Replica) commitUpkeep(e state.Entry) error {
+	switch e.Type {
+	case state.EntryTrim:
+		return r.commitTrim(e)
+	case state.EntryClean:
+		return r.commitClean(e)
+	case state.EntryControl:
+		return r.commitOrder(e)
+	}
+	return nil
 }
 
 // apply feeds committed entries to the machine, and tells raft so at once: it is memory.
@@ -264,17 +278,13 @@ func (r *Replica) snapshots() (producers, machine []byte) {
 	return producers, machine
 }
 
-// applyOne takes one committed entry into everything that follows from the log, leaving out what a snapshot
+// applyOne takes one committed entry into the producer table and the machine, leaving out what a snapshot
 // brought. answer is what the machine said.
 func (r *Replica) applyOne(e state.Entry) (answer, err error) {
 	switch e.Type {
-	case state.EntryTrim:
-		return nil, r.applyTrim(e)
-	case state.EntryClean:
-		return nil, r.applyClean(e)
 	case state.EntryFence:
 		return nil, r.applyFence(e)
-	case state.EntryCompacted, state.EntryConf:
+	case state.EntryCompacted, state.EntryConf, state.EntryTrim, state.EntryClean:
 		return nil, nil
 	}
 	if e.Index > r.has.producers {

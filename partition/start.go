@@ -244,7 +244,7 @@ func (r *Replica) replayChunk(entries []state.Entry) error {
 		if _, err := r.applyOne(e); err != nil {
 			return err
 		}
-		if err := r.commitOrder(e); err != nil {
+		if err := r.commitUpkeep(e); err != nil {
 			return err
 		}
 		r.countApplied(e)

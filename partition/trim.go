@@ -19,7 +19,7 @@ const (
 	trimSize    = 9 // version, log start
 )
 
-// trimming is how the log is cut off at its beginning: the log start moves when its entry is applied, the
+// trimming is how the log is cut off at its beginning: the log start moves when its entry is committed, the
 // first index follows once the store has said where that is.
 type trimming struct {
 	lookAt    time.Time // when the store is asked; zero for never
@@ -92,9 +92,9 @@ func (r *Replica) releaseTrims(index uint64) {
 	r.waits[onTrim] = behind(list, n)
 }
 
-// applyTrim moves the log start. What is below it is not shown to anybody from now on. Error:
+// commitTrim moves the log start. What is below it is not shown to anybody from now on. Error:
 // fault.CorruptRecord.
-func (r *Replica) applyTrim(e state.Entry) error {
+func (r *Replica) commitTrim(e state.Entry) error {
 	to, err := trimOf(e.Payload())
 	if err != nil {
 		return err
