@@ -95,3 +95,19 @@ func TestFails(t *testing.T) {
 		}
 	})
 }
+
+// Goal: the cause of a failure is told, however long a log follows it. Method: a test that says much more than is printed.
+func TestLongOutput(t *testing.T) {
+	r, out := chance(t, `func TestTalks(t *testing.T) {
+		t.Error("the cause")
+		for range 5000 { t.Log("a line of a member's log, which is long") }
+		t.Log("the last word") }`)
+	if r.run() == nil {
+		t.Error("it passes")
+	}
+	for _, want := range []string{"the cause", "are left out", "the last word"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not told", want)
+		}
+	}
+}

@@ -149,7 +149,7 @@ var (
 	because  = regexp.MustCompile(`^\s*\S+\.go:\d+: `)
 )
 
-// maxTold is how much of what a failed test said is printed: its end.
+// maxTold is how much of what a failed test said is printed: its beginning, where the cause stands when a log follows it, and its end.
 const maxTold = 64 << 10
 
 func (s *suite) tell(u unit) {
@@ -158,7 +158,7 @@ func (s *suite) tell(u unit) {
 	}
 	text := s.said[u].String()
 	if cut := len(text) - maxTold; cut > 0 {
-		text = fmt.Sprintf("(%d bytes before are left out)\n%s", cut, text[cut:])
+		text = fmt.Sprintf("%s\n(%d bytes are left out)\n%s", text[:maxTold/4], cut, text[maxTold/4+cut:])
 	}
 	s.print("%s", text)
 	delete(s.said, u)
