@@ -116,7 +116,7 @@ func TestHistorySeeds(t *testing.T) {
 // Goal: a batch is not written twice because compaction has removed it before its retry. Method: the one seed of 10,000 that showed
 // it. The control calls a batch a duplicate that nobody has sent.
 func TestRetryOfCompactedBatch(t *testing.T) {
-	h, _ := play(t, optionsFor(2794))
+	h, _ := play(t, optionsFor(8568))
 	if faults := h.Check(); len(faults) > 0 || len(h.repeated) == 0 {
 		t.Fatalf("%d duplicates, %v", len(h.repeated), faults)
 	}
