@@ -70,8 +70,9 @@ func (s *Store) refuseCompactions(err error) {
 	}
 }
 
-// compactWaiting does what waits and reports whether there was anything. Whoever calls it holds tidying.
-func (s *Store) compactWaiting() bool {
+// compactWaiting does what waits and reports whether there was anything. It calls between from one bucket to the next.
+// Whoever calls it holds tidying.
+func (s *Store) compactWaiting(between func()) bool {
 	ks := s.takeCompactions(false)
 	did := len(ks) > 0
 	if err := s.sealFor(ks); err != nil {
@@ -88,7 +89,9 @@ func (s *Store) compactWaiting() bool {
 				k.done(k.result, k.err)
 			}
 		}
-		ks = slices.DeleteFunc(ks, func(k *compaction) bool { return k == nil })
+		if ks = slices.DeleteFunc(ks, func(k *compaction) bool { return k == nil }); len(ks) > 0 {
+			between()
+		}
 	}
 	return did
 }

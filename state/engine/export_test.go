@@ -54,7 +54,7 @@ func (m *Memory) ReclaimLate(meanwhile func()) error {
 		return err
 	}
 	meanwhile()
-	_, err = m.gain(sv)
+	_, err = m.gain(sv, true)
 	return err
 }
 

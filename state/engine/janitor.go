@@ -118,8 +118,8 @@ func (s *Store) tidy() (next time.Duration, err error) {
 			s.refuseCompactions(err)
 			return 0, err
 		}
-		done, err := s.gain(sv)
-		compacted := s.compactWaiting() // what cannot be given back is no reason not to
+		done, err := s.gain(sv, true)
+		compacted := s.compactWaiting(s.gainMeanwhile) // what cannot be given back is no reason not to
 		if err != nil {
 			return 0, err
 		}
@@ -130,8 +130,19 @@ func (s *Store) tidy() (next time.Duration, err error) {
 	return 0, s.fencedErr()
 }
 
+// gainMeanwhile gives space back between two buckets of a compaction, which may take hours. It merges none: what a compaction has
+// behind it must not come in front of it again. An error is met again when the compaction is over.
+func (s *Store) gainMeanwhile() {
+	if s.idle() != nil {
+		return
+	}
+	if sv, err := s.survey(); err == nil {
+		_, _ = s.gain(sv, false)
+	}
+}
+
 // gain takes one step of each class that has something to give back and reports whether there was one.
-func (s *Store) gain(sv *survey) (done bool, err error) {
+func (s *Store) gain(sv *survey, merges bool) (done bool, err error) {
 	for _, c := range s.classes {
 		// What is removed was dead: the survey still holds without it. Were it the only step, a class that always
 		// has something to remove would never rewrite what is kept by little.
@@ -140,7 +151,11 @@ func (s *Store) gain(sv *survey) (done bool, err error) {
 			return done, fmt.Errorf("give back space of class %s: %w", c.id, err)
 		}
 		done = done || removed
-		for _, step := range []func(*survey) (bool, error){c.rollWorthless, c.salvageOne, c.mergeSmall} {
+		steps := []func(*survey) (bool, error){c.rollWorthless, c.salvageOne}
+		if merges {
+			steps = append(steps, c.mergeSmall)
+		}
+		for _, step := range steps {
 			did, err := step(sv)
 			if err != nil {
 				return done, fmt.Errorf("give back space of class %s: %w", c.id, err)

@@ -80,7 +80,7 @@ func (m *Memory) step(all bool) bool {
 	}
 	m.tidying.Lock()
 	defer m.tidying.Unlock()
-	return m.compactWaiting()
+	return m.compactWaiting(func() {})
 }
 
 // Pending is the number of writes, barriers and compactions that wait, over all classes.

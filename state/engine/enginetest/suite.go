@@ -66,6 +66,7 @@ func Run(t *testing.T, s Subject) {
 		{"retention model", testRetentionModel},
 		{"compact", testCompact},
 		{"compact one span", testCompactFrom},
+		{"space during a compaction", testSpaceDuringCompaction},
 		{"runs merge", testRunsMerge},
 		{"follower runs", testFollowerRuns},
 		{"compact shared", testCompactShared},

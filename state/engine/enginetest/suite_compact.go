@@ -200,6 +200,34 @@ func testCompactFrom(t *testing.T, s Subject) {
 	b.check(l)
 }
 
+// Goal: a long compaction does not keep space from coming back. Method: three buckets that are kept by little, and a compaction of
+// more; the order in which they are rewritten.
+func testSpaceDuringCompaction(t *testing.T, s Subject) {
+	var salvaged, beforeLast atomic.Int64
+	b := open(t, s, engine.Options{BucketBytes: smallBucket, Observer: engine.Observer{
+		BucketRewritten: func(c state.Class, _, _ int64) {
+			if c == state.ClassLong {
+				salvaged.Add(1)
+			} else if beforeLast.Load() < 3 {
+				beforeLast.Store(salvaged.Load())
+			}
+		},
+	}})
+	busy, few, table := NewLog(1, state.ClassLong), NewLog(2, state.ClassLong), NewLog(3, state.ClassCompact)
+	for range 3 {
+		b.put(few.Class, few.Append(1, some(2, 700)...))
+		b.rollBy(busy, 1)
+	}
+	b.rollBy(table, 4)
+	b.settleSeals(busy, table)
+	b.put(busy.Class, busy.Trim(busy.Tail.Last-1))
+	b.compacted(every(1, Less, Less), table)
+	if n := beforeLast.Load(); n != 3 {
+		t.Fatalf("%d of %d buckets were salvaged before the compaction's last", n, salvaged.Load())
+	}
+	b.check(busy, few)
+}
+
 // Goal: neighbours of one term become one run within a bucket, runs that stand there too; terms stay apart; a
 // log may begin inside a run. Method: drop everything in two steps; trim into a run; read and rewrite around
 // it.
