@@ -2,7 +2,6 @@ package stateful
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 
@@ -46,12 +45,11 @@ func AwaitCaughtUp(t testing.TB, s *harness.Server) {
 // behind is how many records of topics the application has not committed.
 func behind(ctx context.Context, t testing.TB, admin *kadm.Client, topics []string) (n int64) {
 	t.Helper()
-	committed, err1 := admin.FetchOffsets(ctx, appName)
-	ends, err2 := admin.ListEndOffsets(ctx, topics...)
-	if err := errors.Join(err1, err2, ends.Error()); err != nil {
+	committed, err := admin.FetchOffsets(ctx, appName)
+	if err != nil {
 		t.Fatal(err)
 	}
-	ends.Each(func(end kadm.ListedOffset) {
+	endsOf(ctx, t, admin, topics...).Each(func(end kadm.ListedOffset) {
 		at, _ := committed.Lookup(end.Topic, end.Partition) // 0 where nothing was ever committed
 		n += end.Offset - at.At
 	})

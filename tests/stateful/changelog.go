@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // changelogTopics are those of the application.
@@ -42,10 +44,7 @@ func ReadAll(t testing.TB, address string, topics ...string) map[string]*Changel
 	c := connect(t, address, kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer c.Close()
-	ends, err := kadm.NewClient(c).ListEndOffsets(ctx, topics...)
-	if err = errors.Join(err, ends.Error()); err != nil {
-		t.Fatal(err)
-	}
+	ends := endsOf(ctx, t, kadm.NewClient(c), topics...)
 	logs, missing := map[string]*Changelog{}, map[*Changelog]bool{}
 	ends.Each(func(o kadm.ListedOffset) {
 		l := &Changelog{End: record.Offset(o.Offset)}
@@ -69,6 +68,21 @@ func ReadAll(t testing.TB, address string, topics ...string) map[string]*Changel
 		}
 	}
 	return logs
+}
+
+// endsOf returns the high watermarks of topics. A leader that was just elected does not tell its own yet.
+func endsOf(ctx context.Context, t testing.TB, admin *kadm.Client, topics ...string) (ends kadm.ListedOffsets) {
+	t.Helper()
+	var err error
+	harness.Await(t, limit, func() bool {
+		ends, err = admin.ListEndOffsets(ctx, topics...)
+		err = errors.Join(err, ends.Error())
+		return !kerr.IsRetriable(err)
+	}, "the ends of %v", topics)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ends
 }
 
 func nameOf(topic string, partition int32) string { return fmt.Sprintf("%s/%d", topic, partition) }

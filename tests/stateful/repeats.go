@@ -22,11 +22,11 @@ func TakeCheckpoint(t testing.TB, address string) (k Checkpoint) {
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	committed, err1 := kadm.NewClient(c).FetchOffsets(ctx, appName)
-	ends, err2 := kadm.NewClient(c).ListEndOffsets(ctx, seenTopic)
-	if err := errors.Join(err1, err2, committed.Error(), ends.Error()); err != nil {
+	committed, err := kadm.NewClient(c).FetchOffsets(ctx, appName)
+	if err := errors.Join(err, committed.Error()); err != nil {
 		t.Fatal(err)
 	}
+	ends := endsOf(ctx, t, kadm.NewClient(c), seenTopic)
 	for p := range int32(Partitions) {
 		k.Committed[p], k.Seen[p] = committed[OrdersTopic][p].At, ends[seenTopic][p].Offset
 	}
