@@ -4,14 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/record"
@@ -45,15 +48,20 @@ func ReadAll(t testing.TB, address string, topics ...string) map[string]*Changel
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer c.Close()
 	ends := endsOf(ctx, t, kadm.NewClient(c), topics...)
-	logs, missing := map[string]*Changelog{}, map[*Changelog]bool{}
+	logs, missing := map[string]*Changelog{}, map[*Changelog]place{}
 	ends.Each(func(o kadm.ListedOffset) {
 		l := &Changelog{End: record.Offset(o.Offset)}
 		if logs[nameOf(o.Topic, o.Partition)] = l; o.Offset > 0 {
-			missing[l] = true
+			missing[l] = place{o.Topic, o.Partition, 0}
 		}
 	})
 	for len(missing) > 0 {
-		f := c.PollFetches(ctx)
+		brief, stop := context.WithTimeout(ctx, 5*time.Second)
+		f := c.PollFetches(brief)
+		if stop(); errors.Is(f.Err(), context.DeadlineExceeded) && ctx.Err() == nil {
+			maps.DeleteFunc(missing, func(l *Changelog, p place) bool { return p.emptyUpTo(ctx, c, l.End) })
+			continue
+		}
 		if err := f.Err(); err != nil {
 			t.Fatalf("read %v: %v", topics, err)
 		}
@@ -62,12 +70,40 @@ func ReadAll(t testing.TB, address string, topics ...string) map[string]*Changel
 			if record.Offset(r.Offset) < l.End && !r.Attrs.IsControl() {
 				l.Records = append(l.Records, r)
 			}
-			if record.Offset(r.Offset) >= l.End-1 { // the last may be aborted, and then its marker follows
+			if missing[l] = (place{r.Topic, r.Partition, r.Offset + 1}); record.Offset(r.Offset) >= l.End-1 { // the last may be aborted, and then its marker follows
 				delete(missing, l)
 			}
 		}
 	}
 	return logs
+}
+
+// place is where a reader goes on.
+type place struct {
+	topic     string
+	partition int32
+	offset    int64
+}
+
+// emptyUpTo reports whether the leader has no committed record from here to an offset. Compaction leaves only the header of the marker
+// that ends a log, and a consumer does not tell that it has passed that.
+func (p place) emptyUpTo(ctx context.Context, c *kgo.Client, end record.Offset) bool {
+	topics, err := kadm.NewClient(c).ListTopics(ctx, p.topic)
+	if err != nil {
+		return false
+	}
+	part, request := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.partition, p.offset, 1<<20
+	request.IsolationLevel = 1
+	topic := topics[p.topic]
+	request.Topics = []kmsg.FetchRequestTopic{{Topic: p.topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	answer, err := request.RequestWith(ctx, c.Broker(int(topic.Partitions[p.partition].Leader)))
+	if err != nil || len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
+		return false
+	}
+	how := kgo.ProcessFetchPartitionOpts{Topic: p.topic, Partition: p.partition, Offset: p.offset, IsolationLevel: kgo.ReadCommitted()}
+	got, next := kgo.ProcessFetchPartition(how, &answer.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	return got.Err == nil && len(got.Records) == 0 && record.Offset(next) >= end
 }
 
 // endsOf returns the high watermarks of topics. A leader that was just elected does not tell its own yet.
