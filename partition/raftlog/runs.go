@@ -13,8 +13,9 @@ const maxExpanded = 16 << 10
 // never written: its replica holds a run instead.
 var bare = make([]byte, state.FrameRoom)
 
-// unrolled is entry i of those that run e stands for. All take no offsets but the last, which keeps them.
-func unrolled(e state.Entry, i uint64) state.Entry {
+// unrolled is entry i of those that run e stands for. All take no offsets but the last, which keeps them. The first of the
+// log has a frame too: who gets it behind a log start has no entry before it to tell its offset.
+func (l *Log) unrolled(e state.Entry, i uint64) state.Entry {
 	if e.Type != state.EntryCompacted || e.Index == e.Through() {
 		return e
 	}
@@ -24,6 +25,9 @@ func unrolled(e state.Entry, i uint64) state.Entry {
 	}
 	if i == e.Through() {
 		return state.Compacted(one, e)
+	}
+	if i == l.first {
+		return state.Compacted(one, one)
 	}
 	return one
 }
@@ -39,7 +43,7 @@ func (l *Log) restoreRun(e state.Entry) {
 		from = low
 	}
 	for i := from; i <= through; i++ {
-		l.push(unrolled(e, i))
+		l.push(l.unrolled(e, i))
 	}
 }
 
@@ -57,7 +61,7 @@ func (l *Log) expand(w *window, e state.Entry, lo uint64, room int) (whole bool)
 		if e.Type == state.EntryCompacted && room == 0 {
 			return false
 		}
-		w.entries = append(w.entries, ToRaft(unrolled(e, i)))
+		w.entries = append(w.entries, ToRaft(l.unrolled(e, i)))
 		room--
 	}
 	return true
@@ -65,8 +69,12 @@ func (l *Log) expand(w *window, e state.Entry, lo uint64, room int) (whole bool)
 
 // Follow is what a replica writes for the end of a run that another one sent, e, behind prev: the same, with
 // the offsets that prev leaves to it. All of what the run stands for came before it as entries that took
-// none, or as entries that are still there.
+// none, or as entries that are still there. Where the log begins with e, prev has no frame, and knows only the log
+// start: that may lie behind e.
 func Follow(e, prev state.Entry) state.Entry {
+	if prev.Frame == nil {
+		return e
+	}
 	first, last := e, e
 	first.Base, last.Last = prev.Next(), max(e.Last, prev.Last)
 	last.AppendTimeMs = max(e.AppendTimeMs, prev.AppendTimeMs)

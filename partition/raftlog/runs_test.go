@@ -154,3 +154,29 @@ func TestRoll(t *testing.T) {
 		t.Error("a row without runs was copied")
 	}
 }
+
+// Goal: a replica that begins behind a log start gets the offsets of a run at the beginning right, also where that log start lies far
+// behind the run. Method: a log that begins with a run of one entry and of three, from memory and from the store, entry by entry.
+func TestRunAtTheBeginning(t *testing.T) {
+	terms := []TermStart{{Term: 2, Index: 2}, {Term: 4, Index: 53, Offset: 68}}
+	for _, through := range []uint64{53, 55} {
+		run := state.Compacted(state.Entry{Index: 53, Term: 4, Base: 68}, state.Entry{Index: through, Term: 4, Last: 70})
+		tail := state.Tail{First: 53, Last: through, Commit: 53}
+		inMemory, stored := New(tail, raftpb.ConfState{}, terms, 125, 1<<20), New(tail, raftpb.ConfState{}, terms, 125, 1<<20)
+		inMemory.Restore(run)
+		stored.AddWindow(53, []state.Entry{run})
+		for _, leader := range []*Log{inMemory, stored} {
+			sent, err := leader.Entries(53, through+1, 1<<20)
+			follower := New(state.Tail{First: 53, Last: 52, Commit: 52}, raftpb.ConfState{}, terms[:1], 125, 1<<20)
+			for i := 0; i < len(sent) && err == nil; i++ {
+				var e state.Entry
+				if e, err = FromRaft(sent[i], follower.End()); err == nil {
+					follower.Append(e)
+				}
+			}
+			if err != nil || follower.End().Next() != 71 || !slices.Equal(follower.Terms(), terms) {
+				t.Errorf("through %d: the log ends at %d with the terms %v, %v", through, follower.End().Next(), follower.Terms(), err)
+			}
+		}
+	}
+}
