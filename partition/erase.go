@@ -65,15 +65,16 @@ func (r *Replica) checkOrder(payload []byte) error {
 	return nil
 }
 
-// commitOrder takes in a control entry, if it is an order that is not known yet. Error: fault.CorruptRecord.
-func (r *Replica) commitOrder(e state.Entry) error {
+// commitOrder takes in a control entry, if it is an order that is not known yet. It may be a command instead: who only inspects a log
+// opens it without its machine.
+func (r *Replica) commitOrder(e state.Entry) {
 	x := &r.erase
-	if r.cfg.Machine != nil || len(e.Payload()) == 0 || e.Index <= x.through {
-		return nil
+	if r.cfg.Machine != nil || e.Index <= x.through {
+		return
 	}
 	o, err := erasure.Decode(e.Payload())
 	if err != nil {
-		return err
+		return
 	}
 	x.waiting, x.through, x.unsaved = x.waiting.Add(o), e.Index, true
 	r.viewStale = true
@@ -81,7 +82,6 @@ func (r *Replica) commitOrder(e state.Entry) error {
 		x.urgent = x.urgent || e.Index <= r.snapped.producers // the snapshot came from a replica that was ahead
 		r.lookLater()
 	}
-	return nil
 }
 
 // carryErasures puts the orders that wait into the next write, unless an earlier one has them.

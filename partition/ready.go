@@ -208,7 +208,7 @@ func (r *Replica) commitUpkeep(e state.Entry) error {
 	case state.EntryClean:
 		return r.commitClean(e)
 	case state.EntryControl:
-		return r.commitOrder(e)
+		r.commitOrder(e)
 	}
 	return nil
 }

@@ -77,7 +77,10 @@ func TestEraser(t *testing.T) {
 		var b record.Batch
 		b, rest, err = record.Next(rest)
 		got += fmt.Sprintf("[%d", b.BaseOffset())
-		for r := range b.Records(0) {
+		for r, err := range b.Records(0) {
+			if err != nil {
+				t.Fatal(err)
+			}
 			got += fmt.Sprintf(" %s=%s", r.Key, r.Value)
 		}
 		got += "]"
