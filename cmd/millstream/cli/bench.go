@@ -219,10 +219,10 @@ func (b *bench) failed(what string, err error) error {
 	}
 	switch f.code {
 	case exitNotFound:
-		f.hint("millstream topic create %s, or leave it out", b.topic)
 		if b.Door == "nats" {
-			f.hint("the name of a stream, or leave it out")
+			return f.hint("the name of a stream, or leave it out")
 		}
+		return f.hint("millstream topic create %s, or leave it out", b.topic)
 	case exitUnreachable:
 		f.hint("start a member with `millstream dev`, or name another with --%s", flag)
 	}
