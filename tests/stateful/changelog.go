@@ -70,7 +70,8 @@ func ReadAll(t testing.TB, address string, topics ...string) map[string]*Changel
 			if record.Offset(r.Offset) < l.End && !r.Attrs.IsControl() {
 				l.Records = append(l.Records, r)
 			}
-			if missing[l] = (place{r.Topic, r.Partition, r.Offset + 1}); record.Offset(r.Offset) >= l.End-1 { // the last may be aborted, and then its marker follows
+			missing[l] = place{r.Topic, r.Partition, r.Offset + 1}
+			if record.Offset(r.Offset) >= l.End-1 { // the last may be aborted, and then its marker follows
 				delete(missing, l)
 			}
 		}
