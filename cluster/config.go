@@ -88,8 +88,11 @@ type Config struct {
 	// means that it shares nothing with others.
 	Rack string
 
-	// Insecure allows doors on other addresses than loopback. This version has neither TLS nor
-	// authentication, so whoever reaches such a door may read and write everything.
+	// Security says what the doors ask of clients. A door beyond loopback needs TLS and logins.
+	Security Security
+
+	// Insecure allows doors beyond loopback without them. Without logins whoever reaches such a door may read and write
+	// everything.
 	Insecure bool
 
 	// AutoCreateTopics lets a client's first use of a topic make it, also where the client comes through a door.

@@ -53,6 +53,7 @@ type Port interface {
 	Transactions
 	Streams
 	Applications
+	Access
 }
 
 // Inner is Port for who lives inside of a member: what no door offers comes with it.

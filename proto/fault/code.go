@@ -96,6 +96,18 @@ const (
 	UnknownQueue       // the topic has no queue of that name
 	QueueAlreadyExists // with other settings
 	SubjectsOverlap    // another stream takes some of the subjects
+	TopicDenied        // no rule allows it, whether the topic exists or not
+	GroupDenied
+	ClusterDenied
+	TransactionalIDDenied
+	SubjectDenied
+	AuthenticationFailed // nobody has logged in, the login is wrong, or it is over
+	LoginUnavailable     // a login cannot be checked now
+	UnsupportedSASLMechanism
+	IllegalSASLState
+	ResourceNotFound // no such user or credential
+	DuplicateResource
+	UnacceptableCredential
 	codeCount
 )
 
@@ -116,6 +128,7 @@ const (
 	grpcDeadlineExceeded   = 4
 	grpcNotFound           = 5
 	grpcAlreadyExists      = 6
+	grpcPermissionDenied   = 7
 	grpcResourceExhausted  = 8
 	grpcFailedPrecondition = 9
 	grpcAborted            = 10
@@ -123,6 +136,7 @@ const (
 	grpcUnimplemented      = 12
 	grpcUnavailable        = 14
 	grpcDataLoss           = 15
+	grpcUnauthenticated    = 16
 )
 
 // table is THE error table: one row a code.
@@ -204,6 +218,19 @@ var table = [codeCount]row{
 	UnknownQueue:       {"unknown queue", 69, grpcNotFound, 404, FamilyCaller, false},
 	QueueAlreadyExists: {"queue already exists", 42, grpcAlreadyExists, 409, FamilyCaller, false},
 	SubjectsOverlap:    {"subjects overlap", 40, grpcAlreadyExists, 409, FamilyCaller, false},
+
+	TopicDenied:              {"topic authorization failed", 29, grpcPermissionDenied, 403, FamilyCaller, false},
+	GroupDenied:              {"group authorization failed", 30, grpcPermissionDenied, 403, FamilyCaller, false},
+	ClusterDenied:            {"cluster authorization failed", 31, grpcPermissionDenied, 403, FamilyCaller, false},
+	TransactionalIDDenied:    {"transactional id authorization failed", 53, grpcPermissionDenied, 403, FamilyCaller, false},
+	SubjectDenied:            {"subject authorization failed", 29, grpcPermissionDenied, 403, FamilyCaller, false},
+	AuthenticationFailed:     {"authentication failed", 58, grpcUnauthenticated, 401, FamilyCaller, false},
+	LoginUnavailable:         {"login unavailable", 7, grpcUnavailable, 503, FamilyWait, true},
+	UnsupportedSASLMechanism: {"unsupported sasl mechanism", 33, grpcUnauthenticated, 401, FamilyCaller, false},
+	IllegalSASLState:         {"illegal sasl state", 34, grpcUnauthenticated, 401, FamilyCaller, false},
+	ResourceNotFound:         {"resource not found", 91, grpcNotFound, 404, FamilyCaller, false},
+	DuplicateResource:        {"duplicate resource", 92, grpcInvalidArgument, 400, FamilyCaller, false},
+	UnacceptableCredential:   {"unacceptable credential", 93, grpcInvalidArgument, 400, FamilyCaller, false},
 }
 
 // Kafka returns the error code of the Kafka protocol.
@@ -214,6 +241,9 @@ func (c Code) GRPC() uint32 { return c.row().grpc }
 
 // HTTP returns the HTTP status.
 func (c Code) HTTP() int { return c.row().http }
+
+// Denied reports whether the code says that the rules do not allow something.
+func (c Code) Denied() bool { return c.row().grpc == grpcPermissionDenied }
 
 // Family says what the receiver should do.
 func (c Code) Family() Family { return c.row().family }

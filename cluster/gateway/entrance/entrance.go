@@ -1,0 +1,84 @@
+package entrance
+
+import (
+	"context"
+	"crypto/tls"
+	"net/netip"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+)
+
+// Entrance is what one door asks of its clients. The zero value asks nothing.
+type Entrance struct {
+	TLS    *tls.Config // nil: plain text. It follows the files by itself. A door that needs ALPN adds it with WithProtocols.
+	Logins Logins      // nil: nobody is asked
+	Quotas Quotas      // nil: nobody is slowed down
+
+	// Turned is told of each connection that is turned away before a login was tried. It must not block. May be nil.
+	Turned func(remote string, why Reason, err error)
+}
+
+// Origin is where a login comes from.
+type Origin struct {
+	Door   string               // "kafka", "grpc", "nats" or "http"
+	Remote string               // "host:port"
+	TLS    *tls.ConnectionState // nil: plain text
+}
+
+// Host is the IP address of Remote, empty where it has none.
+func (o Origin) Host() string {
+	at, err := netip.ParseAddrPort(o.Remote)
+	if err != nil {
+		return ""
+	}
+	return at.Addr().Unmap().WithZone("").String()
+}
+
+// Private reports whether nobody on the network can read along, so that a password or a token may be sent as it is.
+func (o Origin) Private() bool {
+	host, err := netip.ParseAddr(o.Host())
+	return o.TLS != nil || err == nil && host.IsLoopback()
+}
+
+// Logins finds out who somebody is. It notes each success and failure for the audit, so a door asks once for a connection, not
+// for each request. It is safe for concurrent use. A refusal is fault.AuthenticationFailed, with a message for the client that is
+// the same for a wrong name and a wrong password; what may pass, such as a member that starts, is fault.LoginUnavailable.
+type Logins interface {
+	// Mechanisms lists those of SASL that are offered to an origin.
+	Mechanisms(o Origin) []string
+	// Begin begins a login by SASL. Error: fault.UnsupportedSASLMechanism.
+	Begin(o Origin, mechanism string) (Exchange, error)
+	// Password checks a name and a password. It may block, for its turn to compute.
+	Password(ctx context.Context, o Origin, user, password string) (*caller.Principal, error)
+	// Token checks a bearer token. It may block, for the keys of its issuer.
+	Token(ctx context.Context, o Origin, token string) (*caller.Principal, error)
+	// Certificate is who the verified certificate of the origin names; nil without an error where it has shown none.
+	Certificate(o Origin) (*caller.Principal, error)
+	// Check says whether a login still holds: it has not expired, and its user was not deleted. It is cheap, and does not block.
+	Check(p *caller.Principal) error
+}
+
+// Exchange is one login by SASL, for one goroutine.
+type Exchange interface {
+	// Step answers a message of the client. The login is over with a principal or an error. It may block, as Password does.
+	Step(ctx context.Context, message []byte) (answer []byte, p *caller.Principal, err error)
+}
+
+// Use is what a request has cost.
+type Use struct {
+	Produced, Fetched int           // bytes
+	Busy              time.Duration // that the door worked for it, without waiting
+}
+
+// Quotas holds clients to their shares. It is safe for concurrent use, and does not block.
+type Quotas interface {
+	// Any reports whether there is a quota at all. A door need not measure while there is none.
+	Any() bool
+	// Charge counts a use, and returns for how long the door is to take nothing more from that client: at most MaxPause. An empty
+	// use is fine.
+	Charge(who caller.Who, use Use) time.Duration
+}
+
+// MaxPause bounds one pause of Quotas, so that clients do not take it for a dead member. What is still owed comes with the next.
+const MaxPause = 10 * time.Second

@@ -1,0 +1,248 @@
+package entrance
+
+import (
+	"container/list"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"time"
+)
+
+// Reason says why a connection was turned away.
+type Reason string
+
+// The reasons.
+const (
+	Crowded    Reason = "crowded"    // it made room in the lobby for a newer one
+	Late       Reason = "late"       // it has not logged in within LoginTimeout
+	Full       Reason = "full"       // the door has all the connections that it takes
+	PlainText  Reason = "plain_text" // a client without TLS at a door with it
+	SpeaksTLS  Reason = "speaks_tls" // a client with TLS at a door without it
+	Handshake  Reason = "handshake"  // TLS has failed in another way
+	NoLogin    Reason = "no_login"   // it asked for something before it had logged in
+	Unreadable Reason = "unreadable" // what it sent is not of the protocol
+)
+
+// LoginTimeout is how long TLS and the login may take together.
+const LoginTimeout = 10 * time.Second
+
+// LobbySize is how many connections of a door may wait for their login.
+const LobbySize = 1024
+
+// Turn tells that a connection is turned away. err may be nil.
+func (e Entrance) Turn(remote string, why Reason, err error) {
+	if e.Turned != nil {
+		e.Turned(remote, why, err)
+	}
+}
+
+// Asks reports whether a client has anything to do before it is let in.
+func (e Entrance) Asks() bool { return e.TLS != nil || e.Logins != nil }
+
+// Listen gives the connections of l a place in a lobby, where they stay until Admit, for at most LoginTimeout. At most connections
+// are admitted at one time. Closing the result closes l.
+//
+// A full lobby makes room, so that those who only sit there keep nobody out. It closes a connection of the address that has the
+// most: the oldest that has not got as far as Progress, else the oldest.
+func (e Entrance) Listen(l net.Listener, connections int) net.Listener {
+	return &lobby{Listener: l, entrance: e, free: connections, hosts: map[string]*party{}}
+}
+
+type lobby struct {
+	net.Listener
+	entrance Entrance
+
+	mu      sync.Mutex
+	free    int // places for those who are admitted
+	waiting int
+	hosts   map[string]*party
+}
+
+// party is those of one address who wait, the oldest first.
+type party struct{ idle, busy list.List }
+
+func (p *party) size() int { return p.idle.Len() + p.busy.Len() }
+
+// guest is a connection that has come through a lobby. All below lobby belongs to its lock.
+type guest struct {
+	net.Conn
+	host  string
+	lobby *lobby
+
+	queue    *list.List // nil once it waits no more
+	place    *list.Element
+	late     *time.Timer
+	admitted bool
+}
+
+// Accept implements net.Listener.
+func (l *lobby) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	g := &guest{Conn: c, host: networkOf(c.RemoteAddr()), lobby: l}
+	if out := l.seat(g); out != nil {
+		out.turn(Crowded)
+	}
+	return g, nil
+}
+
+// networkOf names whoever has an address. One machine has a whole /64 of IPv6.
+func networkOf(a net.Addr) string {
+	at, ok := a.(*net.TCPAddr)
+	switch {
+	case !ok:
+		return ""
+	case at.IP.To4() == nil:
+		return at.IP.Mask(net.CIDRMask(64, 128)).String()
+	}
+	return at.IP.String()
+}
+
+// seat lets g wait, and returns who has to go for it, if anybody.
+func (l *lobby) seat(g *guest) (out *guest) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.waiting >= LobbySize {
+		out = l.spare()
+		l.unseat(out)
+	}
+	if l.hosts[g.host] == nil {
+		l.hosts[g.host] = &party{}
+	}
+	g.queue = &l.hosts[g.host].idle
+	g.place = g.queue.PushBack(g)
+	l.waiting++
+	g.late = time.AfterFunc(LoginTimeout, func() {
+		l.mu.Lock()
+		waited := l.unseat(g)
+		l.mu.Unlock()
+		if waited {
+			g.turn(Late)
+		}
+	})
+	return out
+}
+
+// spare chooses who makes room. Those without progress go first only while they are many: else stalled logins could fill the
+// lobby, and each newcomer would push out the one before.
+func (l *lobby) spare() *guest {
+	var most *party
+	for _, p := range l.hosts {
+		if most == nil || p.size() > most.size() {
+			most = p
+		}
+	}
+	if most.idle.Len() >= most.busy.Len() {
+		return most.idle.Front().Value.(*guest)
+	}
+	return most.busy.Front().Value.(*guest)
+}
+
+// unseat ends the wait of g, and reports whether it was waiting.
+func (l *lobby) unseat(g *guest) bool {
+	if g.queue == nil {
+		return false
+	}
+	g.queue.Remove(g.place)
+	g.queue, g.place = nil, nil
+	g.late.Stop()
+	l.waiting--
+	if l.hosts[g.host].size() == 0 {
+		delete(l.hosts, g.host)
+	}
+	return true
+}
+
+func (g *guest) turn(why Reason) {
+	g.lobby.entrance.Turn(g.RemoteAddr().String(), why, nil)
+	_ = g.Conn.Close()
+}
+
+// Close implements net.Conn.
+func (g *guest) Close() error {
+	l := g.lobby
+	l.mu.Lock()
+	l.unseat(g)
+	if g.admitted {
+		g.admitted = false
+		l.free++
+	}
+	l.mu.Unlock()
+	return g.Conn.Close()
+}
+
+// NetConn returns the socket, for what only that can do, such as writev.
+func (g *guest) NetConn() net.Conn { return g.Conn }
+
+// guestOf finds the guest below a connection of TLS, or of anything else that has a method NetConn.
+func guestOf(c net.Conn) *guest {
+	for {
+		switch at := c.(type) {
+		case *guest:
+			return at
+		case interface{ NetConn() net.Conn }:
+			c = at.NetConn()
+		default:
+			return nil
+		}
+	}
+}
+
+// Progress says that a connection in the lobby has spoken the protocol, which keeps it there longer than silent ones.
+func Progress(c net.Conn) {
+	g := guestOf(c)
+	if g == nil {
+		return
+	}
+	g.lobby.mu.Lock()
+	defer g.lobby.mu.Unlock()
+	if p := g.lobby.hosts[g.host]; p != nil && g.queue == &p.idle {
+		p.idle.Remove(g.place)
+		g.queue, g.place = &p.busy, p.busy.PushBack(g)
+	}
+}
+
+// ErrFull is the error of Admit at a door that has all the connections that it takes.
+var ErrFull = errors.New("the door has all the connections that it takes")
+
+// Admit takes a connection out of the lobby. It may be called again, and for one that came through none. After an error the
+// connection is the caller's to close: ErrFull, or net.ErrClosed for one that was turned away meanwhile.
+func Admit(c net.Conn) error {
+	g := guestOf(c)
+	if g == nil {
+		return nil
+	}
+	err := g.lobby.admit(g)
+	if errors.Is(err, ErrFull) {
+		g.lobby.entrance.Turn(g.RemoteAddr().String(), Full, nil)
+	}
+	return err
+}
+
+func (l *lobby) admit(g *guest) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case g.admitted:
+		return nil
+	case g.queue == nil:
+		return net.ErrClosed
+	case l.free == 0:
+		return ErrFull
+	}
+	l.unseat(g)
+	l.free--
+	g.admitted = true
+	return nil
+}
+
+// Cut closes a connection at once. Close of a TLS connection may write for some seconds first.
+func Cut(c net.Conn) {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	_ = c.Close()
+}
