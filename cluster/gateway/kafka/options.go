@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 )
 
 // The defaults of Options.
@@ -28,6 +29,8 @@ type Options struct {
 	// Advertised is the "host:port" that clients are told to dial. Empty means the listener's own
 	// address, which must then be one that can be dialled.
 	Advertised string
+	// Entrance is what the door asks of its clients: TLS, a login, and to keep to their quotas.
+	Entrance entrance.Entrance
 	// MaxFrameBytes is the largest request; a larger one costs its connection.
 	MaxFrameBytes int
 	// ConnectionBytes is what one connection may hold in flight, requests and answers together.
