@@ -17,7 +17,8 @@ var doors = map[string][]string{
 		"partition/config", "partition/machine/group", "proto/fault", "proto/record",
 	},
 	"cluster/gateway/nats": {
-		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router", "proto/nats", "proto/record",
+		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/nats/router",
+		"proto/nats", "proto/record",
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
 	"cluster/gateway/nats/jetstream": {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 )
 
@@ -33,6 +34,8 @@ type Options struct {
 	Name, Cluster string
 	// Advertised is the "host:port" at which clients of other members may find this door; empty keeps it from them.
 	Advertised string
+	// Entrance is what clients are asked; the zero value asks nothing.
+	Entrance entrance.Entrance
 	// Router knows who listens, and stays the caller's to close; nil means one of the door's own.
 	Router *router.Router
 	// Service makes what sees all that clients publish; nil means plain subjects only.
