@@ -68,7 +68,7 @@ func (s *shell) readContexts() (contexts, error) {
 		return c, fail(exitFailure, "the contexts cannot be read").because("%v", err)
 	}
 	if err := yaml.UnmarshalWithOptions(text, &c, yaml.Strict()); err != nil {
-		return c, usage("%s holds no contexts", name).because("%s", yaml.FormatError(err, false, false)).
+		return c, usage("%s holds no contexts", name).because("%s", yamlFault(text, err)).
 			hint("mend it, or move it away and `millstream context add` them again")
 	}
 	if c.Contexts == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml"
@@ -16,17 +17,19 @@ func (s *shell) serverCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "server", Usage: "run one member",
 		Description: "Options go before the environment (MILLSTREAM_KAFKA_LISTEN and so on), that goes before\n" +
-			"the file, and that before the defaults. A termination signal ends the member in good order.",
+			"the file, and that before the defaults. A termination signal ends the member in good order.\n" +
+			"Each door may have a TLS of its own, or none: --kafka-tls-cert, --grpc-tls-key, --nats-tls-client-ca, --http-tls-off\n" +
+			"and so on.",
 		Flags:  settingFlags(),
 		Action: s.server,
 		Subcommands: []*urfave.Command{
 			{Name: "check-config", Usage: "say whether the configuration holds", Flags: settingFlags(),
 				Action: s.checkConfig},
-			{Name: "print-config", Usage: "print the configuration as a file", Action: s.printConfig,
+			{Name: "print-config", Usage: "print the configuration as a file, without secrets", Action: s.printConfig,
 				Flags: append(settingFlags(), &urfave.BoolFlag{
 					Name: "origins", Usage: "also where each value comes from",
 				}, &urfave.BoolFlag{
-					Name: "redacted", Usage: "without secrets, so that others may see it",
+					Name: "redacted", Hidden: true, // secrets are always left out
 				})},
 		},
 	}
@@ -102,29 +105,29 @@ func (s *shell) checkConfig(c *urfave.Context) error {
 	return err
 }
 
-// printConfig prints a file that would give the same configuration.
+// printConfig prints a file that would give the same configuration, once the secrets are put in.
 func (s *shell) printConfig(c *urfave.Context) error {
 	all, err := s.loadSettings(c)
 	if err != nil {
 		return err
 	}
-	group := ""
+	var above []string // the keys that the last line stands below
 	for _, o := range all {
-		prefix, name, nested := strings.Cut(o.key, ".")
-		if !nested {
-			prefix, name = "", o.key
+		if o.rare() && o.from == defaultLayer {
+			continue
 		}
-		if prefix != group && nested {
-			fmt.Fprintf(s.Stdout, "%s:\n", prefix)
+		path := strings.Split(o.key, ".")
+		depth := len(path) - 1
+		for i := range depth {
+			if i >= len(above) || !slices.Equal(path[:i+1], above[:i+1]) {
+				fmt.Fprintf(s.Stdout, "%s%s:\n", strings.Repeat("  ", i), path[i])
+			}
 		}
-		group = prefix
-		if o.key == secretKey && o.given != "" && c.Bool("redacted") {
-			o.given = "REDACTED"
+		above = path[:depth]
+		if o.secret() {
+			o.given = redacted
 		}
-		line := name + ": " + yamlScalar(o.given)
-		if nested {
-			line = "  " + line
-		}
+		line := strings.Repeat("  ", depth) + path[depth] + ": " + yamlScalar(o.given)
 		if c.Bool("origins") {
 			line = fmt.Sprintf("%-44s # %s", line, o.from)
 		}

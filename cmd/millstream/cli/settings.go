@@ -29,6 +29,8 @@ type serverConfig struct {
 	member    cluster.Config
 	logLevel  slog.Level
 	logFormat string
+	listen    string // the host of all doors
+	guessed   bool   // nobody has said what Kafka's clients are told
 }
 
 // defaultBrokers is where Kafka's clients are served.
@@ -51,19 +53,24 @@ const defaultHTTP = "127.0.0.1:8080"
 const secretKey = "link.secret"
 
 // settings is every key, in the order in which it is printed.
-var settings = []setting{
+var settings = withDoorTLS(slices.Concat(placeSettings, securitySettings, workSettings))
+
+// placeSettings say where a member is.
+var placeSettings = []setting{
 	{"data", "", "directory of the log", func(c *serverConfig, v string) error {
 		c.member.DataDir = v
 		return nil
 	}},
-	{"insecure", "false", "allow doors beyond loopback; there is no TLS and no authentication yet",
+	{"insecure", "false", "allow doors beyond loopback without TLS and logins",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.Insecure, v) }},
+	textSetting(listenKey, "host of the doors that have none of their own; 0.0.0.0 is every address of the machine",
+		func(c *serverConfig) *string { return &c.listen }),
 	{"kafka.listen", defaultBrokers, "address of the Kafka door; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.Kafka = v
 			return nil
 		}},
-	{"kafka.advertise", "", "address that Kafka clients are told; empty is the one listened on",
+	{"kafka.advertise", "", "address that Kafka clients are told; empty is the one listened on, or the machine's name",
 		func(c *serverConfig, v string) error {
 			c.member.AdvertisedKafka = v
 			return nil
@@ -108,6 +115,10 @@ var settings = []setting{
 			c.member.Rack = v
 			return nil
 		}},
+}
+
+// workSettings say how it works.
+var workSettings = []setting{
 	{"topics.auto_create", "false", "make a topic when it is first used",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.AutoCreateTopics, v) }},
 	{"topics.default_partitions", "1", "partitions of a topic whose maker names none",
@@ -189,10 +200,10 @@ func settingFlags() []urfave.Flag {
 	}
 	for _, k := range settings {
 		if k.value == "true" || k.value == "false" {
-			flags = append(flags, &urfave.BoolFlag{Name: k.flag(), Usage: k.help})
+			flags = append(flags, &urfave.BoolFlag{Name: k.flag(), Usage: k.help, Hidden: k.rare()})
 			continue
 		}
-		flags = append(flags, &urfave.StringFlag{Name: k.flag(), Value: k.value, Usage: k.help})
+		flags = append(flags, &urfave.StringFlag{Name: k.flag(), Value: k.value, Usage: k.help, Hidden: k.rare()})
 	}
 	return flags
 }
@@ -276,7 +287,7 @@ func (s *shell) loadSettings(c *urfave.Context) ([]origin, error) {
 		}
 		out = append(out, o)
 	}
-	return out, nil
+	return out, spreadListen(out)
 }
 
 // fileLayer reads the YAML file, if there is one.
@@ -294,7 +305,7 @@ func (s *shell) fileLayer(name string) (layer, error) {
 		return l, fail(exitNotFound, "the configuration file cannot be read").because("%v", err)
 	}
 	if err := yaml.Unmarshal(text, &l.values); err != nil {
-		return l, usage("%s is no YAML", name).because("%s", yaml.FormatError(err, false, false))
+		return l, usage("%s is no YAML", name).because("%s", yamlFault(text, err))
 	}
 	if l.values == nil {
 		l.values = map[string]any{}
@@ -317,7 +328,15 @@ func checkKey(where, key string, value any) error {
 	for _, k := range settings {
 		known = append(known, k.key)
 	}
+	if _, isText := value.(string); key == adminKey && !isText && value != nil { // 007 would be the password 7
+		return usage("key %q in %s is no text", key, where).hint("put the password in quotes")
+	}
 	if !slices.Contains(known, key) {
+		for _, secret := range []string{adminKey, secretKey} { // what follows may be the secret, taken for a key
+			if rest, ok := strings.CutPrefix(key, secret); ok && rest != "" && strings.ContainsAny(rest[:1], ".:= ") {
+				return usage("key %q in %s has no plain value", secret, where).hint("a colon, a space, and the value in quotes")
+			}
+		}
 		f := usage("unknown key %q in %s", key, where).because("the keys are: %s", strings.Join(known, ", ")).
 			hint("millstream server print-config shows a whole file")
 		if n := nearest(key, known); n != "" {
@@ -371,15 +390,20 @@ func typed(all []origin) (*serverConfig, error) {
 			continue // the member's own default
 		}
 		if o.key == natsKey {
-			c.member.NATSOptional = o.from == defaultLayer
+			c.member.NATSOptional = strings.HasPrefix(o.from, defaultLayer)
 		}
-		if err := o.take(c, o.given); err != nil {
+		err := o.checkSecret()
+		if err == nil {
+			err = o.take(c, o.given)
+		}
+		if err != nil {
 			faults = append(faults, fmt.Sprintf("%s (%s): %v", o.key, o.from, err))
 		}
 	}
 	if c.member.DataDir == "" {
 		faults = append(faults, "data is empty: a server keeps its log in a directory that you name")
 	}
+	c.advertise()
 	if err := c.member.Validate(); err != nil {
 		faults = append(faults, strings.Split(err.Error(), "\n")...)
 	}

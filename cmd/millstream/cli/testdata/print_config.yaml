@@ -1,5 +1,6 @@
 data: d
 insecure: false
+listen: ""
 kafka:
   listen: 127.0.0.1:9092
   advertise: ""
@@ -15,6 +16,18 @@ link:
   advertise: ""
   secret: ""
 rack: ""
+tls:
+  cert: ""
+  key: ""
+  client_ca: ""
+security:
+  admin: ""
+  super_users: ""
+oauth:
+  issuer: ""
+  audience: ""
+  keys: ""
+  claim: ""
 topics:
   auto_create: false
   default_partitions: 1
