@@ -1,0 +1,178 @@
+package certs
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+const (
+	authorityYears = 10
+	leafYears      = 2         // Apple's systems take no more than 825 days
+	backDating     = time.Hour // for clocks that are behind
+	maxCommonName  = 64        // characters, by RFC 5280
+)
+
+// Pair is a certificate and its key in PEM. Keys that are made here are ECDSA on P-256, in PKCS#8.
+type Pair struct{ Cert, Key []byte }
+
+// Authority signs the certificates of members and clients. It never changes, and is safe for concurrent use.
+type Authority struct {
+	own         keyed
+	pair        Pair
+	from, until time.Time // of what it signs; zero: the usual
+}
+
+// NewAuthority makes one that holds for 10 years. Error: fault.InvalidConfig for a name that does not fit a certificate.
+func NewAuthority(name string) (*Authority, error) {
+	now := time.Now()
+	return NewAuthorityBetween(name, now.Add(-backDating), now.AddDate(authorityYears, 0, 0))
+}
+
+// NewAuthorityBetween is NewAuthority with a validity of one's choice, as tests need it.
+func NewAuthorityBetween(name string, from, until time.Time) (*Authority, error) {
+	if err := fitsCommonName(name); err != nil {
+		return nil, err
+	}
+	pair, err := sign(&x509.Certificate{
+		// With the organisation no leaf has the same subject, which verifiers would take for one that has signed itself.
+		Subject:   pkix.Name{CommonName: name, Organization: []string{"Millstream"}},
+		NotBefore: from, NotAfter: until,
+		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		IsCA:     true, MaxPathLenZero: true,
+	}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return LoadAuthority(pair.Cert, pair.Key)
+}
+
+// LoadAuthority takes what Pair has returned, or the files of any other authority. Errors: fault.InvalidConfig.
+func LoadAuthority(certPEM, keyPEM []byte) (*Authority, error) {
+	cert := file{"the authority's certificate", certPEM}
+	own, err := parsePair(cert, file{"the authority's key", keyPEM})
+	if err != nil {
+		return nil, err
+	}
+	if c := own.chain[0]; !c.IsCA || c.KeyUsage != 0 && c.KeyUsage&x509.KeyUsageCertSign == 0 {
+		return nil, cert.bad("is that of %q, who may not sign others", c.Subject).WithHint("take the files of its issuer")
+	}
+	pair, err := encode(own.key, own.certificate().Certificate...)
+	if err != nil {
+		return nil, err
+	}
+	return &Authority{own: own, pair: pair}, nil
+}
+
+// Pair returns the authority's own: Cert is for all who are to trust it, Key for nobody. The bytes are read-only.
+func (a *Authority) Pair() Pair { return a.pair }
+
+// Between returns the same authority, whose certificates have a validity of one's choice, as tests need it. Without it they
+// hold for 2 years.
+func (a *Authority) Between(from, until time.Time) *Authority {
+	with := *a
+	with.from, with.until = from, until
+	return &with
+}
+
+var hostName = regexp.MustCompile(`^(\*\.)?[a-z0-9_-]+(\.[a-z0-9_-]+)*$`)
+
+// Server makes the pair of a member that clients reach at hosts: names and IP addresses. Nobody can log in with it. Error:
+// fault.InvalidConfig.
+func (a *Authority) Server(hosts ...string) (Pair, error) {
+	if len(hosts) == 0 {
+		return Pair{}, fault.New(fault.InvalidConfig, "the certificate of a member names no host").WithHint("say where clients reach it")
+	}
+	c := &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
+	for _, host := range hosts {
+		name := strings.TrimSuffix(strings.ToLower(host), ".")
+		if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+			c.IPAddresses = append(c.IPAddresses, ip.Unmap().AsSlice())
+		} else if hostName.MatchString(name) {
+			c.DNSNames = append(c.DNSNames, name)
+		} else {
+			return Pair{}, fault.New(fault.InvalidConfig, "a certificate cannot name the host %q", host).
+				WithHint("take an IP address or a name in ASCII, without a port")
+		}
+	}
+	if c.Subject.CommonName = hosts[0]; fitsCommonName(hosts[0]) != nil {
+		c.Subject.CommonName = "member"
+	}
+	return a.issue(c)
+}
+
+// Client makes a pair to log in with. Its subject is "CN=name". Error: fault.InvalidConfig.
+func (a *Authority) Client(name string) (Pair, error) {
+	if err := fitsCommonName(name); err != nil {
+		return Pair{}, err
+	}
+	return a.issue(&x509.Certificate{Subject: pkix.Name{CommonName: name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+}
+
+func fitsCommonName(name string) error {
+	if name == "" || !utf8.ValidString(name) || utf8.RuneCountInString(name) > maxCommonName {
+		return fault.New(fault.InvalidConfig, "%q cannot be the name in a certificate", name).WithHint("take 1 to %d characters", maxCommonName)
+	}
+	return nil
+}
+
+func (a *Authority) issue(c *x509.Certificate) (Pair, error) {
+	c.KeyUsage, c.NotBefore, c.NotAfter = x509.KeyUsageDigitalSignature, a.from, a.until
+	if now := time.Now(); a.until.IsZero() {
+		c.NotBefore, c.NotAfter = now.Add(-backDating), now.AddDate(leafYears, 0, 0)
+	}
+	return sign(c, &a.own)
+}
+
+// sign makes a key and its certificate. Without an issuer that signs itself.
+func sign(c *x509.Certificate, issuer *keyed) (Pair, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return Pair{}, fmt.Errorf("make a key: %w", err)
+	}
+	public, err := key.PublicKey.Bytes()
+	if err != nil {
+		return Pair{}, fmt.Errorf("encode a public key: %w", err)
+	}
+	id := sha256.Sum256(public) // RFC 7093, 2: strict verifiers want the ids of both keys
+	c.SubjectKeyId, c.BasicConstraintsValid = id[:20], true
+	if issuer == nil {
+		c.AuthorityKeyId, issuer = c.SubjectKeyId, &keyed{[]*x509.Certificate{c}, key}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, c, issuer.chain[0], key.Public(), issuer.key)
+	if err != nil {
+		return Pair{}, fmt.Errorf("sign the certificate of %s: %w", c.Subject, err)
+	}
+	chain := [][]byte{der}
+	for _, link := range issuer.chain {
+		if string(link.RawIssuer) != string(link.RawSubject) { // the other side has only the root
+			chain = append(chain, link.Raw)
+		}
+	}
+	return encode(key, chain...)
+}
+
+func encode(key crypto.Signer, chain ...[]byte) (Pair, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return Pair{}, fmt.Errorf("encode a key: %w", err)
+	}
+	pair := Pair{Key: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})}
+	for _, link := range chain {
+		pair.Cert = append(pair.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: link})...)
+	}
+	return pair, nil
+}
