@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -18,6 +19,7 @@ type Table struct {
 	ByID         map[record.TopicID]*Topic
 	Apps         map[string]*App
 	NextProducer record.ProducerID // the first producer id that was not given in a block
+	Access       *permit.Table     // users, rules and quotas; nil where there are none
 }
 
 // Member is one process of the cluster. All below Rack is zero for the only member of a cluster that nobody can join.

@@ -135,7 +135,7 @@ func pureCore(s *source) []finding {
 	}
 	for _, to := range sortedImports(s) {
 		for _, io := range ioImports {
-			if covers(io, to) {
+			if covers(io, to) && to != "net/netip" { // addresses as values: it opens nothing
 				us = append(us, use{"import of " + to, 1})
 			}
 		}

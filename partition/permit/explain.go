@@ -1,0 +1,142 @@
+package permit
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/nats"
+)
+
+// Explain says what Allows says, and why. The command is safe to paste into a shell, whatever the names are. There is none where no
+// rule can have these names.
+func (t *Table) Explain(q access.Question) access.Explanation {
+	if q.Resource.Kind == access.Cluster {
+		q.Resource.Name = access.ClusterName
+	}
+	v := t.judge(q.User, q.Host, q.Operation, q.Resource)
+	asked := fmt.Sprintf("%s for user %.200q on %s", q.Operation, q.User, resourceInWords(q.Resource))
+	switch {
+	case v.deny != nil:
+		r := v.deny.Rule
+		reason := fmt.Sprintf("%s is denied by the rule %s", asked, ruleInWords(r))
+		if v.allow == nil {
+			reason += ", and no rule allows it"
+		}
+		return access.Explanation{Rule: &r, Reason: reason, Command: commandOf("rm", r)}
+	case v.allow != nil:
+		r := v.allow.Rule
+		return access.Explanation{Allowed: true, Rule: &r, Reason: fmt.Sprintf("%s is allowed by the rule %s", asked, ruleInWords(r))}
+	}
+	wanted := access.Rule{
+		Principal: access.UserPrefix + q.User, Host: wildcard, Permission: access.Allow, Operation: q.Operation,
+		Kind: q.Resource.Kind, Name: q.Resource.Name, Pattern: access.Literal,
+	}
+	e := access.Explanation{Reason: "no rule allows " + asked + t.nearMiss(q)}
+	if CheckRule(wanted) != nil {
+		e.Reason += "; no rule can name exactly this"
+		return e
+	}
+	if q.User == wildcard || q.Resource.Name == wildcard && q.Resource.Kind != access.Subject {
+		e.Reason += `; mind that "*" in a rule stands for all`
+	}
+	e.Command = commandOf("allow", wanted)
+	return e
+}
+
+// nearMiss names a rule that was probably meant to allow what is asked.
+func (t *Table) nearMiss(q access.Question) string {
+	k := kindAt(q.Resource.Kind)
+	if t == nil || k < 0 {
+		return ""
+	}
+	v := verdict{op: q.Operation, host: q.Host}
+	for _, g := range [...]*grants{t.grantsOf(q.User), t.everybody} {
+		if g == nil {
+			continue
+		}
+		v.hearNamed(g[k][byPrefix], wildcard)
+		if q.Resource.Kind == access.Subject && !nats.Match(wildcard, q.Resource.Name) {
+			v.hearNamed(g[k][byTrial], wildcard)
+		}
+	}
+	if v.allow == nil {
+		return ""
+	}
+	return "; " + Warning(v.allow.Rule)
+}
+
+// Warning says why a rule probably does not do what was meant. It is empty for most.
+func Warning(r access.Rule) string {
+	switch {
+	case r.Name != wildcard:
+		return ""
+	case r.Pattern == access.Prefixed:
+		return fmt.Sprintf(`the prefixed rule "*" is for names that begin with an asterisk: the literal "*" is every %s`, r.Kind)
+	case r.Kind == access.Subject:
+		return `the rule "*" is for subjects of one token: ">" is every subject`
+	}
+	return ""
+}
+
+// resourceInWords shortens the name, which is as long as a client likes.
+func resourceInWords(r access.Resource) string {
+	if r.Kind == access.Cluster {
+		return r.String()
+	}
+	return fmt.Sprintf("%s %.250q", r.Kind, r.Name)
+}
+
+func ruleInWords(r access.Rule) string {
+	who, what, from := fmt.Sprintf("user %.200q", userOf(r.Principal)), resourceInWords(access.Resource{Kind: r.Kind, Name: r.Name}), ""
+	if r.Principal == access.Everybody {
+		who = "everybody"
+	}
+	switch {
+	case r.Kind == access.Cluster:
+	case r.Pattern == access.Prefixed:
+		what = fmt.Sprintf("every %s that begins with %.250q", r.Kind, r.Name)
+	case r.Name == wildcard && r.Kind != access.Subject:
+		what = "every " + r.Kind.String()
+	}
+	if r.Host != wildcard {
+		from = " from " + r.Host
+	}
+	return fmt.Sprintf("[%s %s for %s%s on %s]", r.Permission, r.Operation, who, from, what)
+}
+
+// commandOf is the command line that makes or removes a rule.
+func commandOf(verb string, r access.Rule) string {
+	words := []string{userOf(r.Principal), r.Operation.String(), r.Kind.String()}
+	if r.Kind != access.Cluster {
+		words = append(words, r.Name)
+	}
+	var options []string
+	if r.Permission == access.Deny {
+		options = append(options, "--deny")
+	}
+	if r.Pattern == access.Prefixed {
+		options = append(options, "--prefix")
+	}
+	if r.Host != wildcard {
+		options = append(options, "--host", r.Host)
+	}
+	line := slices.Concat(words, options)
+	if slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "-") }) {
+		line = slices.Concat(options, []string{"--"}, words) // or the name would be read as an option
+	}
+	for i, word := range line {
+		line[i] = quoted(word)
+	}
+	return "millstream acl " + verb + " " + strings.Join(line, " ")
+}
+
+// quoted makes one word of a shell. A backslash stands outside the quotes too, because not every shell leaves it alone inside.
+func quoted(word string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/@+"
+	if word != "" && strings.Trim(word, plain) == "" {
+		return word
+	}
+	return "'" + strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`).Replace(word) + "'"
+}

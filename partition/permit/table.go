@@ -1,0 +1,55 @@
+package permit
+
+import "github.com/millstream-io/millstream/proto/access"
+
+// Table is the users, rules and quotas of a cluster. It is immutable and safe for concurrent use. The nil Table is empty: its
+// methods may be called.
+type Table struct {
+	users     shards[string, User]
+	grants    shards[string, grants] // by the name of a user, and "*"
+	everybody *grants                // those of "*" again, which every question needs
+	quotas    shards[access.Entity, access.Quota]
+	rules     int
+	bytes     int // about what all of it takes when it is stored
+}
+
+// Change is what With does, in the order of the fields.
+type Change struct {
+	Users  []access.UserChange
+	Life   uint64 // of the users that it makes: not 0, and another than ever before
+	Remove []access.Rule
+	Add    []access.Rule
+	Quotas []access.QuotaChange
+}
+
+// With returns the table after a change: t itself where nothing changes, nil where nothing is left. To add what is there, or to
+// remove what is not, does nothing. The bytes of credentials belong to the table from then on.
+func (t *Table) With(c Change) *Table {
+	d := &draft{}
+	if t != nil {
+		d.Table, d.shared = *t, *t
+	}
+	for _, u := range c.Users {
+		d.changeUser(u, c.Life)
+	}
+	d.changeRules(c.Remove, false)
+	d.changeRules(c.Add, true)
+	for _, q := range c.Quotas {
+		d.changeQuota(q)
+	}
+	switch {
+	case d.Table == d.shared:
+		return t
+	case d.users.count+d.rules+d.quotas.count == 0:
+		return nil
+	}
+	next := d.Table
+	next.everybody = next.grants.get(shardOf(wildcard), wildcard)
+	return &next
+}
+
+// draft is a table that nobody has seen yet, and the one that it began as.
+type draft struct {
+	Table
+	shared Table
+}
