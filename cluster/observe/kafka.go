@@ -84,7 +84,7 @@ func newKafkaMeter(r *prometheus.Registry) *kafkaMeter {
 	}
 	for _, c := range []kafka.Cause{
 		kafka.CauseClient, kafka.CauseDrain, kafka.CauseMalformed, kafka.CauseTimeout, kafka.CausePanic,
-		kafka.CauseRefused, kafka.CauseLimit,
+		kafka.CauseRefused, kafka.CauseLimit, kafka.CauseLogin,
 	} {
 		k.closed.WithLabelValues(string(c))
 	}

@@ -13,7 +13,7 @@ var doors = map[string][]string{
 	"cluster/gateway/listener": {},
 	"cluster/gateway/http":     {"cluster/broker", "cluster/gateway/listener", "proto/fault"},
 	"cluster/gateway/kafka": {
-		"cluster/broker", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
+		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/fault", "proto/record",
 	},
 	"cluster/gateway/nats": {

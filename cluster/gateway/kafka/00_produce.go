@@ -84,6 +84,10 @@ func (c *conn) produce(f *frame, k *call) error {
 	if f.err != nil {
 		return f.err
 	}
+	if k.meter != nil {
+		k.meter.use.Produced = k.inBytes
+		k.slowDown(k.spend())
+	}
 	taken = true
 	if !answered {
 		return nil
@@ -158,6 +162,7 @@ func (c *conn) producePartition(f *frame, k *call, h produceHead, t *produceTopi
 	if f.err != nil {
 		return nil
 	}
+	defer k.meter.stop(k.meter.start())
 	charged := len(entry)
 	if err := checkRecords(entry[broker.FrameRoom:], k.version); err != nil {
 		k.refund(charged)

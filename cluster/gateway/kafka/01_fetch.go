@@ -47,6 +47,7 @@ type fetchCall struct {
 	req       *kmsg.FetchRequest
 	fetched   broker.Fetched
 	errorCode int16
+	empty     bool // the answer names no topic
 	nodes     leaderNodes
 }
 
@@ -58,7 +59,10 @@ func (c *conn) fetch(k *call, body []byte) error {
 	fc := &fetchCall{c: c, k: k, req: req, nodes: leaderNodes{c: c, who: k.who}}
 	k.answer = fc.encode
 	if k.version >= fetchSessions && req.SessionEpoch != 0 && req.SessionEpoch != -1 {
-		fc.errorCode = wireFetchSessionIDNotFound
+		fc.errorCode, fc.empty = wireFetchSessionIDNotFound, true
+		return nil
+	}
+	if fc.empty = k.overdrawn(); fc.empty {
 		return nil
 	}
 	committed := req.IsolationLevel == readCommitted
@@ -76,8 +80,11 @@ func (c *conn) fetch(k *call, body []byte) error {
 	c.watch(k, c.s.port.Fetch(f, func(r broker.Fetched) {
 		fc.fetched = r
 		k.release = r.Release
-		k.cost.Add(fc.bytes())
-		c.force(fc.bytes())
+		n := fc.bytes()
+		k.force(int(n))
+		if k.meter != nil {
+			k.meter.use.Fetched = int(n)
+		}
 		c.credit.Give(reserved)
 		k.done()
 	}))
@@ -120,13 +127,13 @@ func (fc *fetchCall) bytes() (n int64) {
 // encode appends the answer.
 func (fc *fetchCall) encode(o *output) {
 	v, flexible := fc.k.version, fc.k.flexible
-	o.int32(0) // throttled for
+	o.int32(o.throttleMs)
 	if v >= fetchSessions {
 		o.int16(fc.errorCode)
 		o.int32(0) // session
 	}
 	topics := fc.req.Topics
-	if fc.errorCode != 0 {
+	if fc.empty {
 		topics = nil
 	}
 	o.count(len(topics), flexible)

@@ -8,18 +8,25 @@ package kafka
 // like ones. It also brings features: transaction.version is at 2, so that clients which know it end their
 // epoch with every transaction and add no partitions themselves (KIP-890). Only v4 may be told of a range that
 // begins at 0.
+//
+// A client that has left TLS out is answered as helps it most. The Java client without SASL would connect again until its time is
+// up: it is told of the keys of a login only, and fails at once. Others are led on to their login, which tells them why. Where there
+// is none the connection ends here, at which librdkafka and franz-go ask whether TLS is missing.
 
 import (
 	"regexp"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
 const (
 	apiVersionsSoftware int16 = 3
 	apiVersionsFromZero int16 = 4
+
+	javaClient = "apache-kafka-java"
 
 	transactionFeature       = "transaction.version"
 	transactionVersion int16 = 2
@@ -38,9 +45,18 @@ func (c *conn) apiVersions(k *call, body []byte) error {
 	r := kmsg.NewPtrApiVersionsResponse()
 	named := softwareName.MatchString(req.ClientSoftwareName) &&
 		softwareName.MatchString(req.ClientSoftwareVersion)
-	if k.version >= apiVersionsSoftware && !named {
+	switch {
+	case c.login.plainText && req.ClientSoftwareName == javaClient:
+		for _, a := range served() {
+			if a.key == keyApiVersions || ofSASL(a.key) {
+				r.ApiKeys = append(r.ApiKeys, apiRange(&a))
+			}
+		}
+	case c.login.plainText && c.s.o.Entrance.Logins == nil:
+		return turnedAway{err: entrance.ErrPlainText}
+	case k.version >= apiVersionsSoftware && !named:
 		r.ErrorCode = fault.InvalidRequest.Kafka()
-	} else {
+	default:
 		for _, a := range served() {
 			r.ApiKeys = append(r.ApiKeys, apiRange(&a))
 		}

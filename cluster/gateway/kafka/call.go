@@ -21,9 +21,11 @@ type call struct {
 	key, version int16
 	correlation  int32
 	flexible     bool // the body is; the answer's header too, but for ApiVersions
+	bare         bool // a message of SASL: its answer has no header
 	who          broker.Who
 	inBytes      int
 	began        time.Time
+	meter        *meter // nil: it counts for no quota
 
 	state atomic.Int32
 	open  atomic.Int32  // dones that are owed, and one for the reader while it reads
@@ -32,6 +34,14 @@ type call struct {
 	answer  func(o *output) // encodes the answer; runs on the writer
 	release func()          // gives the answer's buffers back
 	cost    atomic.Int64    // bytes charged to the connection and the member
+}
+
+// newCall begins the request that the reader is at, of size bytes.
+func (c *conn) newCall(key, version int16, size int) *call {
+	k := &call{conn: c, key: key, version: version, inBytes: size, began: c.s.o.Now(), ready: make(chan struct{})}
+	k.open.Store(1)
+	c.serving = k
+	return k
 }
 
 // charge takes n bytes of credit for the call. It blocks; false means that the connection ends.

@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 )
 
 // queueCalls is the number of requests of one connection that may be in flight.
@@ -21,11 +24,14 @@ const queueCalls = 256
 // conn is one connection. Its reader runs in run, its writer in write.
 type conn struct {
 	s      *server
-	nc     net.Conn
+	nc     net.Conn  // the socket, also below TLS
+	secure *tls.Conn // nil: plain text. It is set before the writer starts.
 	in     *input
 	remote string
 	credit *budget.Bytes
 	queue  chan *call
+	login  login
+	held   atomic.Pointer[time.Time] // until when a quota lets nothing be read; nil: it may be
 
 	stopping atomic.Bool   // no further request is read
 	stop     chan struct{} // closed with stopping
@@ -41,20 +47,28 @@ type conn struct {
 	active     atomic.Int64 // when it was last in use, in nanoseconds since 1970
 	clientID   string       // the newest, so that equal ones share their bytes
 	serving    *call        // the request that the reader is at
+	last       error        // why that one is the last that is answered
 }
 
 func newConn(s *server, nc net.Conn) *conn {
-	return &conn{
+	c := &conn{
 		s: s, nc: nc, in: newInput(nc), remote: nc.RemoteAddr().String(),
 		credit: budget.New(s.o.ConnectionBytes),
 		queue:  make(chan *call, queueCalls),
 		stop:   make(chan struct{}), dead: make(chan struct{}),
 		waits: map[*call]func(){},
 	}
+	c.login.origin = entrance.Origin{Door: "kafka", Remote: c.remote}
+	c.login.admitted = !s.o.Entrance.Asks()
+	return c
 }
 
 // run serves the connection until it ends, and returns when its writer has ended too.
 func (c *conn) run() {
+	if err := c.enter(); err != nil {
+		c.kill(causeOf(c.unlessStopping(err)))
+		return
+	}
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
@@ -65,6 +79,7 @@ func (c *conn) run() {
 	c.endReading(causeOf(err))
 	close(c.queue)
 	<-written
+	sayGoodbye(c.secure)
 	c.kill(CauseClient)
 }
 
@@ -82,8 +97,16 @@ func (c *conn) read() (err error) {
 		if err != nil {
 			return c.unlessStopping(err)
 		}
+		if !c.hold(size) {
+			return nil
+		}
 		f := &frame{in: c.in, left: size}
-		if err = c.request(f, size); err != nil {
+		if c.login.bare {
+			err = c.bareMessage(f, size)
+		} else {
+			err = c.request(f, size)
+		}
+		if err = cmp.Or(err, c.last); err != nil {
 			return c.unlessStopping(err)
 		}
 	}
@@ -130,18 +153,29 @@ func (c *conn) nextFrame() (int, error) {
 		return 0, err
 	}
 	size := int(int32(uint32(b[0])<<24 | uint32(b[1])<<16 | uint32(b[2])<<8 | uint32(b[3])))
-	if speaks := greeting(b); size > c.s.o.MaxFrameBytes && speaks != "" {
+	least, most := c.frameSizes()
+	if speaks := greeting(b); size > most && speaks != "" {
 		return 0, speaks
 	}
 	c.in.discard(4)
-	if size < minRequest || size > c.s.o.MaxFrameBytes {
-		return 0, malformed("frame of %d bytes, at least %d and at most %d are taken",
-			size, minRequest, c.s.o.MaxFrameBytes)
+	if size < least || size > most {
+		return 0, malformed("frame of %d bytes, at least %d and at most %d are taken", size, least, most)
 	}
 	if c.in.buffered() < size {
 		c.readDeadline(c.s.o.transferTimeout(size))
 	}
 	return size, nil
+}
+
+// frameSizes bounds the next frame, in bytes.
+func (c *conn) frameSizes() (least, most int) {
+	switch {
+	case c.login.bare:
+		return 0, maxLoginFrame
+	case !c.login.admitted:
+		return minRequest, maxLoginFrame
+	}
+	return minRequest, c.s.o.MaxFrameBytes
 }
 
 // touch notes that the connection is in use.
@@ -193,7 +227,7 @@ func (c *conn) kill(cause Cause) {
 	c.endReading(cause)
 	c.deadOnce.Do(func() {
 		close(c.dead)
-		c.nc.Close()
+		entrance.Cut(c.nc)
 	})
 }
 
@@ -270,13 +304,24 @@ func (c *conn) who(clientID []byte) broker.Who {
 	if string(clientID) != c.clientID {
 		c.clientID = string(clientID)
 	}
-	return broker.Who{ClientID: c.clientID, Remote: c.remote}
+	return broker.Who{ClientID: c.clientID, Remote: c.remote, Principal: c.login.principal.Load()}
 }
 
-// report logs why the reader ended, where that is worth a line.
+// report logs why the reader ended, where that is worth a line. Anybody can fail at the entrance, as often as they like:
+// that goes to Turned, which bounds its lines.
 func (c *conn) report(err error) {
-	switch {
+	turned, isTurned := errors.AsType[turnedAway](err)
+	switch e := c.s.o.Entrance; {
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, errPanicked), errors.Is(err, net.ErrClosed):
+	case c.login.plainText, isTurned && turned.why == "": // it has been told of
+	case isTurned:
+		e.Turn(c.remote, turned.why, turned.err)
+	case errors.Is(err, speaksTLS):
+		e.Turn(c.remote, entrance.SpeaksTLS, errSpeaksTLS)
+	case !c.login.admitted:
+		if errors.Is(err, errMalformed) {
+			e.Turn(c.remote, entrance.Unreadable, err)
+		}
 	case errors.As(err, new(otherProtocol)):
 		c.s.o.Logger.Info("not a kafka client", "remote", c.remote, "err", err)
 	case errors.Is(err, errMalformed), errors.Is(err, io.ErrUnexpectedEOF):
@@ -290,6 +335,8 @@ func causeOf(err error) Cause {
 	switch {
 	case err == nil:
 		return CauseDrain
+	case errors.As(err, new(turnedAway)):
+		return CauseLogin
 	case errors.Is(err, errMalformed):
 		return CauseMalformed
 	case errors.Is(err, os.ErrDeadlineExceeded):

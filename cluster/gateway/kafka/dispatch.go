@@ -22,6 +22,7 @@ const (
 	keySyncGroup               int16 = 14
 	keyDescribeGroups          int16 = 15
 	keyListGroups              int16 = 16
+	keySaslHandshake           int16 = 17
 	keyApiVersions             int16 = 18
 	keyCreateTopics            int16 = 19
 	keyDeleteTopics            int16 = 20
@@ -36,6 +37,7 @@ const (
 	keyDescribeConfigs         int16 = 32
 	keyAlterConfigs            int16 = 33
 	keyDescribeLogDirs         int16 = 35
+	keySaslAuthenticate        int16 = 36
 	keyCreatePartitions        int16 = 37
 	keyDeleteGroups            int16 = 42
 	keyElectLeaders            int16 = 43
@@ -85,6 +87,7 @@ func served() []api {
 		{keySyncGroup, 0, 5, 4, syncGroupShape, (*conn).syncGroup},
 		{keyDescribeGroups, 0, 6, 5, describeGroupsShape, (*conn).describeGroups},
 		{keyListGroups, 0, 5, 3, listGroupsShape, (*conn).listGroups},
+		{keySaslHandshake, 0, 1, never, saslHandshakeShape, (*conn).saslHandshake},
 		{keyApiVersions, 0, 4, 3, apiVersionsShape, (*conn).apiVersions},
 		{keyCreateTopics, 0, 7, 5, createTopicsShape, (*conn).createTopics},
 		{keyDeleteTopics, 0, 6, 4, deleteTopicsShape, (*conn).deleteTopics},
@@ -99,6 +102,7 @@ func served() []api {
 		{keyDescribeConfigs, 0, 4, 4, describeConfigsShape, (*conn).describeConfigs},
 		{keyAlterConfigs, 0, 2, 2, alterConfigsShape, (*conn).alterConfigs},
 		{keyDescribeLogDirs, 0, 5, 2, describeLogDirsShape, (*conn).describeLogDirs},
+		{keySaslAuthenticate, 0, 2, 2, saslAuthenticateShape, (*conn).saslAuthenticate},
 		{keyCreatePartitions, 0, 3, 2, createPartitionsShape, (*conn).createPartitions},
 		{keyDeleteGroups, 0, 3, 2, deleteGroupsShape, (*conn).deleteGroups},
 		{keyElectLeaders, 0, 2, 2, electLeadersShape, (*conn).electLeaders},
@@ -129,15 +133,13 @@ var apis = func() map[int16]*api {
 // request reads one request and hands it to the port. An error ends the connection.
 func (c *conn) request(f *frame, size int) error {
 	key, version := f.int16(), f.int16()
-	k := &call{
-		conn: c, key: key, version: version, correlation: f.int32(),
-		inBytes: size, began: c.s.o.Now(), ready: make(chan struct{}),
-	}
-	k.open.Store(1)
-	if f.err != nil {
+	k := c.newCall(key, version, size)
+	if k.correlation = f.int32(); f.err != nil {
 		return f.err
 	}
-	c.serving = k
+	if err := c.mayAsk(key); err != nil {
+		return err
+	}
 	a, ok := apis[key]
 	if !ok {
 		return malformed("api key %d is not served", key)
@@ -158,6 +160,7 @@ func (c *conn) request(f *frame, size int) error {
 	if f.err != nil {
 		return fmt.Errorf("read header of api key %d: %w", key, f.err)
 	}
+	k.meter = c.meterFor(key)
 	if key == keyProduce {
 		return c.produce(f, k)
 	}
@@ -187,7 +190,7 @@ func (c *conn) control(f *frame, k *call, a *api) error {
 		k.done()
 	}()
 	paid := n + min(n/2, maxElements)*elementBytes
-	large := n > inputBytes
+	large := n > inputBytes && c.login.admitted
 	if large && !k.charge(paid) {
 		return errStopping
 	}
@@ -200,14 +203,21 @@ func (c *conn) control(f *frame, k *call, a *api) error {
 		return fmt.Errorf("read api key %d version %d: %w", k.key, k.version, err)
 	}
 	cost := min(paid, n+elements*elementBytes)
-	if large {
+	switch {
+	case !c.login.admitted: // strangers get none of the member's credit, and wait for none
+		if elements > maxLoginElements {
+			return malformed("%d tagged fields before a login", elements)
+		}
+	case large:
 		k.refund(paid - cost)
-	} else if !k.charge(cost) {
+	case !k.charge(cost):
 		return errStopping
 	}
+	began := k.meter.start()
 	if err := a.handle(c, k, body); err != nil {
 		return fmt.Errorf("serve api key %d version %d: %w", k.key, k.version, err)
 	}
+	k.meter.stop(began)
 	taken = true
 	return c.enqueue(k)
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 )
 
 // errMalformed marks what cannot be read: the connection ends, as with Kafka.
@@ -11,6 +13,11 @@ var errMalformed = errors.New("malformed request")
 
 // otherProtocol is what a client speaks that looks for another door.
 type otherProtocol string
+
+const speaksTLS otherProtocol = "TLS"
+
+var errSpeaksTLS = errors.New("it speaks TLS and this door does not: set its security.protocol to PLAINTEXT or " +
+	"SASL_PLAINTEXT, or give the member a certificate")
 
 // Error is as error's.
 func (p otherProtocol) Error() string { return "it speaks " + string(p) }
@@ -27,8 +34,8 @@ func greeting(b []byte) otherProtocol {
 	case "PRI ":
 		return "HTTP/2 or gRPC"
 	}
-	if b[0] == 0x16 && b[1] == 3 { // a handshake, of any version
-		return "TLS"
+	if entrance.LooksLikeTLS(b) {
+		return speaksTLS
 	}
 	return ""
 }

@@ -14,6 +14,7 @@ const (
 	CausePanic     Cause = "panic"     // a handler panicked
 	CauseRefused   Cause = "refused"   // a Produce with acks 0 was refused
 	CauseLimit     Cause = "limit"     // it was one too many and was never taken
+	CauseLogin     Cause = "login"     // it did not get through TLS and the login, or its login is over
 )
 
 // Observer is told what a door does. Its calls come from many goroutines and must not block.

@@ -38,7 +38,7 @@ type Options struct {
 	// MemberBytes is the same for the whole member, shared by its doors; nil means no limit but the
 	// connections' own.
 	MemberBytes *budget.Bytes
-	// MaxConnections is the number of connections at one time; further ones are closed at once.
+	// MaxConnections is the number of connections at one time; further ones are closed at once, or after their login.
 	MaxConnections int
 	// IdleTimeout closes a connection that asks for nothing and waits for nothing.
 	IdleTimeout time.Duration
@@ -68,6 +68,11 @@ func (o Options) withDefaults() Options {
 	o.MinRate = orDefault(o.MinRate, DefaultMinRate)
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Entrance.Turned == nil {
+		o.Entrance.Turned = func(remote string, why entrance.Reason, err error) {
+			o.Logger.Info("kafka connection turned away", "remote", remote, "reason", string(why), "err", err)
+		}
 	}
 	if o.Observer == nil {
 		o.Observer = nobody{}

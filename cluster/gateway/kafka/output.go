@@ -13,10 +13,11 @@ const keepHead = 256 << 10
 // output collects the answers of one write: what was encoded, in one buffer, and the batches that belong
 // in between.
 type output struct {
-	version int16 // of the answer being encoded
-	head    []byte
-	cuts    []cut
-	spliced int // bytes of batches
+	version    int16 // of the answer being encoded
+	throttleMs int32 // that it tells
+	head       []byte
+	cuts       []cut
+	spliced    int // bytes of batches
 }
 
 // cut says that data stands in front of head[at].
@@ -26,13 +27,13 @@ type cut struct {
 }
 
 // begin starts an answer: room for its size, then its header.
-func (o *output) begin(correlation int32, flexible bool, version int16) (start, spliced int) {
+func (o *output) begin(k *call, throttleMs int32) (start, spliced int) {
 	start, spliced = len(o.head), o.spliced
-	o.version = version
+	o.version, o.throttleMs = k.version, throttleMs
 	o.head = append(o.head, 0, 0, 0, 0)
-	o.head = binary.BigEndian.AppendUint32(o.head, uint32(correlation))
-	if flexible {
-		o.head = append(o.head, 0)
+	if !k.bare {
+		o.int32(k.correlation)
+		o.noTags(k.flexible && k.key != keyApiVersions)
 	}
 	return start, spliced
 }
@@ -47,6 +48,11 @@ func (o *output) end(start, spliced int) int {
 // message appends a body that kmsg encodes.
 func (o *output) message(m kmsg.Response) {
 	m.SetVersion(o.version)
+	if o.throttleMs > 0 {
+		if told, ok := m.(kmsg.SetThrottleResponse); ok {
+			told.SetThrottle(o.throttleMs)
+		}
+	}
 	o.head = m.AppendTo(o.head)
 }
 

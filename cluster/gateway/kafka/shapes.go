@@ -65,6 +65,10 @@ var metadataShape = shape{fields: []field{
 
 var apiVersionsShape = shape{fields: []field{text().since(3), text().since(3)}}
 
+var saslHandshakeShape = shape{fields: []field{text()}}
+
+var saslAuthenticateShape = shape{fields: []field{bytesOf()}}
+
 var createTopicsShape = shape{fields: []field{
 	structs(
 		text(),

@@ -1,9 +1,11 @@
 package kafka
 
 import (
+	"bufio"
 	"errors"
 	"net"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
@@ -75,8 +77,17 @@ func (w *writer) encode(k *call) (ok bool) {
 			ok = false
 		}
 	}()
-	start, spliced := w.out.begin(k.correlation, k.flexible && k.key != keyApiVersions, k.version)
+	throttleMs := int32(0)
+	if k.meter != nil {
+		throttleMs = w.throttle(k)
+	}
+	began := k.meter.start()
+	start, spliced := w.out.begin(k, throttleMs)
 	k.answer(&w.out)
+	if k.meter != nil {
+		k.meter.stop(began)
+		k.spend() // the next answer tells what that comes to
+	}
 	w.done = append(w.done, written{k, w.out.end(start, spliced)})
 	return true
 }
@@ -89,8 +100,7 @@ func (w *writer) flush() {
 	c := w.c
 	c.nc.SetWriteDeadline(time.Now().Add(c.s.o.transferTimeout(w.out.size())))
 	w.buffers = w.out.buffers(w.buffers[:0])
-	toWrite := w.buffers // WriteTo consumes its receiver
-	_, err := listener.WriteBuffers(c.nc, &toWrite)
+	err := c.send(w.buffers)
 	if err != nil {
 		c.s.o.Logger.Debug("kafka answer not written", "remote", c.remote, "err", err)
 		cause := CauseClient
@@ -111,6 +121,29 @@ func (w *writer) flush() {
 	clear(w.buffers)
 	w.done = w.done[:0]
 	w.out.reset()
+}
+
+// recordBytes is the most that one record of TLS holds.
+const recordBytes = 16 << 10
+
+// joiners are shared, so that a connection has none while it is silent.
+var joiners = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, recordBytes) }}
+
+// send writes pieces, and may change the list. TLS makes a record and a system call of each write, so small pieces are joined
+// for it; large ones are not copied.
+func (c *conn) send(pieces net.Buffers) error {
+	if c.secure == nil {
+		_, err := listener.WriteBuffers(c.nc, &pieces)
+		return err
+	}
+	joiner := joiners.Get().(*bufio.Writer)
+	defer joiners.Put(joiner)
+	defer joiner.Reset(nil)
+	joiner.Reset(c.secure)
+	for _, piece := range pieces {
+		_, _ = joiner.Write(piece) // Flush tells
+	}
+	return joiner.Flush()
 }
 
 // drop frees a call whose answer will not be written.

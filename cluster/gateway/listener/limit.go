@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"crypto/tls"
 	"net"
 	"sync"
 )
@@ -43,11 +44,17 @@ type conn struct {
 
 // WriteBuffers writes all of b to a connection, with one system call where the connection can do that. It consumes b.
 func WriteBuffers(c net.Conn, b *net.Buffers) (int64, error) {
-	if limited, ok := c.(*conn); ok {
-		c = limited.Conn // package net looks for its own types
+	for { // package net looks for its own types
+		wrapper, wraps := c.(interface{ NetConn() net.Conn })
+		if _, secure := c.(*tls.Conn); secure || !wraps { // below TLS it would be plain text
+			return b.WriteTo(c)
+		}
+		c = wrapper.NetConn()
 	}
-	return b.WriteTo(c)
 }
+
+// NetConn returns the socket, for what only that can do.
+func (c *conn) NetConn() net.Conn { return c.Conn }
 
 // Close implements net.Conn.
 func (c *conn) Close() error {
