@@ -11,7 +11,7 @@ import (
 var doors = map[string][]string{
 	"cluster/gateway/budget":   {},
 	"cluster/gateway/listener": {},
-	"cluster/gateway/http":     {"cluster/broker", "cluster/gateway/listener", "proto/fault"},
+	"cluster/gateway/http":     {"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/listener", "proto/fault"},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/fault", "proto/record",
@@ -26,10 +26,10 @@ var doors = map[string][]string{
 		"partition/config", "partition/queue", "partition/stream", "proto/fault", "proto/nats", "proto/record",
 	},
 	"cluster/gateway/grpc": {
-		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener",
+		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
 		"cluster/queues",       // makes one queue of those of a topic's partitions, and asks the port
 		"cluster/subscription", // the memberships behind Consume, which ask the port
-		"partition/config", "partition/machine/group", "proto/api/v1", "proto/api/wire", "proto/fault", "proto/record",
+		"partition/config", "partition/machine/group", "proto/access", "proto/api/v1", "proto/api/wire", "proto/fault", "proto/record",
 		"topology/plan", "topology/query",
 	},
 }

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"crypto/tls"
 	"log/slog"
 	"net"
 	"strings"
@@ -10,7 +11,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 
@@ -39,6 +39,8 @@ type options struct {
 	logger   *slog.Logger
 	dial     func(ctx context.Context, addr string) (net.Conn, error)
 	client   []client.Option
+	tls      *tls.Config                               // nil: plain text
+	login    func(ctx context.Context) (string, error) // gives the authorization of a call; nil: there is none
 }
 
 // Option changes how Dial connects, and the client that it makes.
@@ -72,7 +74,8 @@ func WithDialer(dial func(ctx context.Context, addr string) (net.Conn, error)) O
 // connection. Of several addresses with commas, which are members of one cluster, the first that answers is taken, and the
 // next one when that goes or answers nothing any more. It blocks until the member has answered, at most 10 s where ctx has no
 // deadline, so that a wrong address is told at once; ctx does not matter afterwards. A connection that breaks later is made
-// again. Error: fault.Unreachable.
+// again. Errors: fault.Unreachable, also for what goes wrong with TLS, whose error it wraps; fault.AuthenticationFailed. A user
+// needs no rule to connect.
 func Dial(ctx context.Context, addr string, opts ...Option) (*client.Client, error) {
 	o := options{clientID: "millstream-go", logger: slog.New(slog.DiscardHandler)}
 	for _, opt := range opts {
@@ -93,8 +96,9 @@ func Dial(ctx context.Context, addr string, opts ...Option) (*client.Client, err
 // open makes a transport without connecting.
 func open(addr string, o options) (*transport, error) {
 	params := backoff.Config{BaseDelay: leastReconnect, Multiplier: 2, Jitter: 0.2, MaxDelay: mostReconnect}
+	t := &transport{addr: addr, o: o}
 	opts := []grpc.DialOption{
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(newHandshake(t)),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(wire.Codec()), grpc.MaxCallRecvMsgSize(maxMessageBytes),
 			grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: params, MinConnectTimeout: connectTimeout}),
@@ -104,7 +108,9 @@ func open(addr string, o options) (*transport, error) {
 		experimental.WithBufferPool(wire.Buffers()),
 		grpc.WithDisableServiceConfig(), grpc.WithUserAgent("millstream-go"), grpc.WithNoProxy(),
 	}
-	t := &transport{addr: addr, o: o}
+	if o.login != nil {
+		opts = append(opts, grpc.WithUnaryInterceptor(t.call), grpc.WithStreamInterceptor(t.stream))
+	}
 	if several := strings.Split(addr, ","); len(several) > 1 {
 		opts = append(opts, grpc.WithContextDialer(t.nextOf(several)))
 	} else if o.dial != nil {
@@ -118,6 +124,7 @@ func open(addr string, o options) (*transport, error) {
 	t.groups, t.consumer = apiv1.NewGroupsClient(conn), apiv1.NewConsumerClient(conn)
 	t.apps, t.members = apiv1.NewAppsClient(conn), apiv1.NewMembersClient(conn)
 	t.txns, t.queues = apiv1.NewTransactionsClient(conn), apiv1.NewQueueClient(conn)
+	t.access = apiv1.NewAccessClient(conn)
 	t.life, t.end = context.WithCancel(context.Background())
 	t.out, t.rows = newProducing(t), newRowCalls(t)
 	return t, nil
@@ -141,9 +148,9 @@ func (t *transport) nextOf(several []string) func(context.Context, string) (net.
 	var next atomic.Int64
 	return func(ctx context.Context, _ string) (conn net.Conn, err error) {
 		for range several {
-			at := int(next.Add(1)-1) % len(several)
-			if conn, err = dial(ctx, strings.TrimSpace(several[at])); err == nil {
-				return newPulse(t, conn), nil
+			addr := strings.TrimSpace(several[int(next.Add(1)-1)%len(several)])
+			if conn, err = dial(ctx, addr); err == nil {
+				return newPulse(t, conn, addr), nil
 			}
 		}
 		return nil, err

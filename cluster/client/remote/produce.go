@@ -48,7 +48,19 @@ type request struct {
 // produceStream is one life of the stream.
 type produceStream struct {
 	apiv1.Records_ProduceClient
-	end context.CancelFunc
+	end  context.CancelFunc
+	over chan struct{} // closed when err is set
+	err  error         // how it ended
+}
+
+// ended reports whether the stream takes nothing more.
+func (s *produceStream) ended() bool {
+	select {
+	case <-s.over:
+		return true
+	default:
+		return false
+	}
 }
 
 func newProducing(t *transport) *producing {
@@ -130,7 +142,7 @@ func (p *producing) write() {
 			<-p.signal
 			continue
 		}
-		if s == nil {
+		if s == nil || s.ended() {
 			var err error
 			if s, err = p.connect(); err != nil {
 				p.fail(func(r *request) bool { return r.on == nil }, err)
@@ -166,7 +178,7 @@ func (p *producing) connect() (*produceStream, error) {
 		cancel()
 		return nil, p.broken(err)
 	}
-	s := &produceStream{c, cancel}
+	s := &produceStream{Records_ProduceClient: c, end: cancel, over: make(chan struct{})}
 	if !p.t.spawn(func() { p.read(s) }) {
 		cancel()
 		return nil, fault.New(fault.Closing, "the client is closed")
@@ -174,15 +186,17 @@ func (p *producing) connect() (*produceStream, error) {
 	return s, nil
 }
 
-// broken is the error of what a stream leaves open. Whatever ended the stream, a batch may have been written.
+// broken is the error of what a stream leaves open. Whatever ended the stream, a batch may have been written; only
+// a login that was refused has let none in, and another stream would fare no better.
 func (p *producing) broken(err error) error {
 	if errors.Is(err, io.EOF) {
 		err = errors.New("it ended the stream")
 	}
-	if refused := p.t.refusal(p.t.life, err); fault.CodeOf(refused) != fault.Unreachable {
-		return unreachable(p.t.addr, refused)
+	refused := p.t.refusal(p.t.life, err)
+	if code := fault.CodeOf(refused); code == fault.Unreachable || code == fault.AuthenticationFailed {
+		return refused
 	}
-	return p.t.refusal(p.t.life, err)
+	return unreachable(p.t.addr, refused)
 }
 
 // send puts one request on the stream, and reports whether that can take more.
@@ -208,8 +222,11 @@ func (p *producing) send(s *produceStream, r *request) bool {
 	if err == nil {
 		return true
 	}
-	s.end() // why is what its reader gets; it answers what it finds, but perhaps it was faster than r
-	p.fail(func(r *request) bool { return r.on == s }, unreachable(p.t.addr, errors.New("the stream of batches broke")))
+	if !errors.Is(err, io.EOF) { // else it has ended already
+		s.end()
+	}
+	<-s.over // why is what its reader gets; it answers what it finds, but perhaps it was faster than r
+	p.fail(func(r *request) bool { return r.on == s }, s.err)
 	return false
 }
 
@@ -229,7 +246,9 @@ func (p *producing) read(s *produceStream) {
 	for {
 		a, err := s.Recv()
 		if err != nil {
-			if p.fail(func(r *request) bool { return r.on == s }, p.broken(err)) > 0 {
+			s.err = p.broken(err)
+			close(s.over)
+			if p.fail(func(r *request) bool { return r.on == s }, s.err) > 0 {
 				p.t.o.logger.Warn("connection broke under batches", "member", p.t.addr, "err", err)
 			}
 			return

@@ -21,6 +21,7 @@ const (
 type pulse struct {
 	net.Conn
 	t     *transport
+	addr  string // as it was dialled
 	look  *time.Timer
 	beats atomic.Bool  // look will run
 	reads atomic.Int64 // how often something came
@@ -29,8 +30,8 @@ type pulse struct {
 	over  atomic.Bool
 }
 
-func newPulse(t *transport, c net.Conn) *pulse {
-	p := &pulse{Conn: c, t: t}
+func newPulse(t *transport, c net.Conn, addr string) *pulse {
+	p := &pulse{Conn: c, t: t, addr: addr}
 	p.look = time.AfterFunc(time.Hour, func() { t.spawn(p.feel) })
 	return p
 }

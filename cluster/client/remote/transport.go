@@ -3,8 +3,10 @@ package remote
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -32,6 +34,9 @@ type transport struct {
 	members  apiv1.MembersClient
 	txns     apiv1.TransactionsClient
 	queues   apiv1.QueueClient
+	access   apiv1.AccessClient
+
+	failure atomic.Pointer[error] // the last of a handshake
 
 	life context.Context // ends in Close, and all streams with it
 	end  context.CancelFunc
@@ -101,9 +106,18 @@ func (t *transport) refusal(ctx context.Context, err error) error {
 		return fault.New(fault.UnsupportedVersion, "member %s does not know the call: %s", t.addr, s.Message()).
 			WithHint("is that the gRPC door of a member, of this version?")
 	case codes.Unavailable:
+		if last := t.failure.Load(); last != nil && tells(s.Message(), *last) {
+			return *last
+		}
 		return unreachable(t.addr, errors.New(plain(s.Message())))
 	}
 	return fault.New(fault.Unknown, "call to member %s: %s", t.addr, s.Message())
+}
+
+// tells reports whether a message of gRPC is about err, which it quotes.
+func tells(message string, err error) bool {
+	quoted := strconv.Quote(err.Error())
+	return strings.Contains(message, quoted[1:len(quoted)-1])
 }
 
 // plain takes off what gRPC wraps around the reason why a connection was not made.

@@ -98,6 +98,7 @@ func (d *door) server() (*rpc.Server, *health) {
 	apiv1.RegisterTransactionsServer(s, &transactions{d: d})
 	apiv1.RegisterMembersServer(s, &members{d: d})
 	apiv1.RegisterQueueServer(s, &queue{d: d})
+	apiv1.RegisterAccessServer(s, &rights{d: d})
 	alive := newHealth(s, d.o.Ready)
 	healthv1.RegisterHealthServer(s, alive)
 	reflection.Register(s)

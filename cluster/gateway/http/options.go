@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	nethttp "net/http"
 	"time"
+
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 )
 
 // The defaults of Options.
@@ -23,6 +25,8 @@ const (
 type Options struct {
 	// Logger takes the door's log lines; nil drops them.
 	Logger *slog.Logger
+	// Entrance is what is asked of clients: TLS and a login. The zero value asks nothing. Quotas do not count here.
+	Entrance entrance.Entrance
 	// Metrics answers /metrics; nil leaves the path out.
 	Metrics nethttp.Handler
 	// Health says why the member can do nothing more; none means that it can. It must not block. Nil is

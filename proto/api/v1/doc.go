@@ -5,6 +5,7 @@
 //	Topics    topics, their configuration, the cluster
 //	Groups    consumer groups and their committed offsets
 //	Queue     hand records to workers one by one: Take, Settle
+//	Access    users, rules and quotas, and how a call logs in
 //
 // Transactions makes records and offsets count together or not at all.
 //
