@@ -50,6 +50,8 @@ func (m *Member) registerCodecs() {
 		plain.Message[controller.OfferHeard](36, now),
 		plain.Message[controller.PauseApp](37, now),
 		plain.Message[controller.HoldApp](38, now),
+		plain.Message[controller.ChangeAccess](39, now),
+		plain.Message[controller.AccessChanged](40, now),
 	}...) {
 		m.system.RegisterCodec(c)
 	}

@@ -32,7 +32,7 @@ func TestErasure(t *testing.T) {
 		refusedWith(t, "records", err, fault.None)
 		refusedWith(t, "a batch of its own", u.produce(record.CodecNone, nil, worded("last-secret")), fault.None)
 
-		w.runsBuild(ctx, meta.Newest-1)
+		w.runsBuild(ctx, 9) // the last without erasure
 		refusedWith(t, "with an earlier build", u.erase(0), fault.UnsupportedVersion)
 		w.runsBuild(ctx, meta.Newest)
 		refusedWith(t, "behind the end", u.erase(5), fault.RecordNotFound)

@@ -64,6 +64,7 @@ type shell struct {
 	lastJob uint64
 	open    int // changes on their way
 	adding  int // partitions that they add
+	access  int // bytes of users, rules and quotas on their way
 	block   producerBlock
 	apps    map[string]*hosted // that several members may host
 	plans   bool               // a planAgain is due
@@ -107,6 +108,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.createPartitions(c, m)
 	case AlterTopics:
 		s.alterTopics(c, m)
+	case ChangeAccess:
+		s.changeAccess(c, m)
 	case AllocateProducerID:
 		s.allocateProducer(c, m)
 	case InitCluster:

@@ -166,6 +166,21 @@ type ReplaceMember struct {
 	Deadline time.Time
 }
 
+// ChangeAccess asks for users, rules and quotas to change, in one entry of the log; answered by AccessChanged. With ValidateOnly
+// nothing changes. Errors: fault.UnsupportedVersion, fault.InvalidRequest for more than meta.MaxAccessBytes,
+// fault.ThrottlingQuotaExceeded, and what kept the entry from being committed.
+type ChangeAccess struct {
+	Change       meta.AccessChange
+	ValidateOnly bool
+	Deadline     time.Time
+}
+
+// AccessChanged answers ChangeAccess: one error, or nil, for each item in the order of the request's fields.
+type AccessChanged struct {
+	Errs    []error
+	Version uint64 // of a table that has the change
+}
+
 // AllocateProducerID asks for a producer id that nobody else ever gets; answered by ProducerIDAllocated.
 type AllocateProducerID struct{ Deadline time.Time }
 

@@ -4,11 +4,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/actors/controller"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-var errNoAccess error = fault.New(fault.UnsupportedVersion, "the metadata has no users, rules or quotas")
+// maxSelectedRules bounds the answer of one DeleteRules, in which each filter lists all that it selects.
+const maxSelectedRules = 2 * permit.MaxRules
 
 // Authorize implements Access.
 func (b *Broker) Authorize(Who, access.Operation, access.Resource) error { return nil }
@@ -17,35 +21,211 @@ func (b *Broker) Authorize(Who, access.Operation, access.Resource) error { retur
 func (b *Broker) Operations(_ Who, r access.Resource) access.Operations { return r.Kind.Operations() }
 
 // Explain implements Access.
-func (b *Broker) Explain(Who, access.Question) (access.Explanation, error) {
-	return access.Explanation{}, errNoAccess
+func (b *Broker) Explain(_ Who, q access.Question) (access.Explanation, error) {
+	if err := permit.CheckQuestion(q); err != nil {
+		return access.Explanation{}, err
+	}
+	return b.Table().Access.Explain(q), nil
 }
 
 // DescribeUsers implements Access.
-func (b *Broker) DescribeUsers(Who) ([]access.User, error) { return nil, nil }
+func (b *Broker) DescribeUsers(Who) ([]access.User, error) {
+	var users []access.User
+	for _, u := range b.Table().Access.Users() {
+		told := access.User{Name: u.Name}
+		for _, c := range u.Credentials {
+			told.Passwords = append(told.Passwords, access.Password{Mechanism: c.Mechanism, Iterations: c.Iterations})
+		}
+		users = append(users, told)
+	}
+	return users, nil
+}
 
-// AlterUsers implements Access.
-func (b *Broker) AlterUsers(_ Who, c []access.UserChange, _ time.Time, done func([]error)) {
-	done(slices.Repeat([]error{errNoAccess}, len(c)))
+// AlterUsers implements Access. A name that stands in c twice is refused each time.
+func (b *Broker) AlterUsers(_ Who, c []access.UserChange, deadline time.Time, done func([]error)) {
+	errs := checked(c, permit.CheckUser)
+	refuseRepeated(c, errs, fault.DuplicateResource, "user", func(u access.UserChange) string { return u.Name })
+	parts := partsOf(c, errs, permit.UserBytes, func(u []access.UserChange) meta.AccessChange { return meta.AccessChange{Users: u} })
+	accessJob{b, false, deadline, errs, done}.ask(parts)
 }
 
 // DescribeRules implements Access.
-func (b *Broker) DescribeRules(Who, access.Filter) ([]access.Rule, error) { return nil, nil }
-
-// CreateRules implements Access.
-func (b *Broker) CreateRules(_ Who, r []access.Rule, _ time.Time, done func([]error)) {
-	done(slices.Repeat([]error{errNoAccess}, len(r)))
+func (b *Broker) DescribeRules(_ Who, f access.Filter) ([]access.Rule, error) {
+	if err := permit.CheckFilter(f); err != nil {
+		return nil, err
+	}
+	return b.Table().Access.Rules(f), nil
 }
 
-// DeleteRules implements Access.
-func (b *Broker) DeleteRules(_ Who, f []access.Filter, _ time.Time, done func([]DeletedRules)) {
-	done(slices.Repeat([]DeletedRules{{Err: errNoAccess}}, len(f)))
+// CreateRules implements Access.
+func (b *Broker) CreateRules(_ Who, r []access.Rule, deadline time.Time, done func([]error)) {
+	errs := checked(r, permit.CheckRule)
+	parts := partsOf(r, errs, permit.RuleBytes, func(r []access.Rule) meta.AccessChange { return meta.AccessChange{Add: r} })
+	accessJob{b, false, deadline, errs, done}.ask(parts)
+}
+
+// DeleteRules implements Access. The filters are put to the table here, once that has all that the controller had when it was asked.
+// So the log names each rule that goes, and the answer is exactly those.
+func (b *Broker) DeleteRules(_ Who, f []access.Filter, deadline time.Time, done func([]DeletedRules)) {
+	f = slices.Clone(f)
+	refuse := func(err error) { done(slices.Repeat([]DeletedRules{{Err: err}}, len(f))) }
+	accessJob{b, true, deadline, make([]error, 1), func(errs []error) {
+		err := errs[0]
+		if err == nil {
+			err = b.c.Submit(func() { b.removeRules(b.selectRules(f, deadline), deadline, done) })
+		}
+		if err != nil {
+			refuse(err)
+		}
+	}}.ask([]accessPart{{places: []int{0}}})
+}
+
+func (b *Broker) selectRules(filters []access.Filter, deadline time.Time) []DeletedRules {
+	out, table, selected := make([]DeletedRules, len(filters)), b.Table().Access, 0
+	for i, f := range filters {
+		switch out[i].Err = permit.CheckFilter(f); {
+		case out[i].Err != nil:
+		case selected > maxSelectedRules:
+			out[i].Err = fault.New(fault.InvalidRequest, "the filters before this one select %d rules", selected).
+				WithHint("ask with fewer filters at a time")
+		case !deadline.IsZero() && b.c.Now().After(deadline):
+			out[i].Err = fault.New(fault.RequestTimedOut, "time was up after %d filters", i).WithHint("ask with fewer at a time")
+		default:
+			out[i].Rules = table.Rules(f)
+			selected += len(out[i].Rules)
+		}
+	}
+	return out
+}
+
+// removeRules answers with the rules that are gone, and for each filter with the first error of those that may not be.
+func (b *Broker) removeRules(out []DeletedRules, deadline time.Time, done func([]DeletedRules)) {
+	var rules []access.Rule
+	place := map[access.Rule]int{}
+	for _, d := range out {
+		for _, r := range d.Rules {
+			if _, twice := place[r]; !twice {
+				place[r], rules = len(rules), append(rules, r)
+			}
+		}
+	}
+	errs := make([]error, len(rules))
+	parts := partsOf(rules, errs, permit.RuleBytes, func(r []access.Rule) meta.AccessChange { return meta.AccessChange{Remove: r} })
+	accessJob{b, false, deadline, errs, func(errs []error) {
+		for i := range out {
+			d := &out[i]
+			d.Rules = slices.DeleteFunc(d.Rules, func(r access.Rule) bool {
+				if d.Err == nil {
+					d.Err = errs[place[r]]
+				}
+				return errs[place[r]] != nil
+			})
+		}
+		done(out)
+	}}.ask(parts)
 }
 
 // DescribeQuotas implements Access.
-func (b *Broker) DescribeQuotas(Who) ([]access.Quota, error) { return nil, nil }
+func (b *Broker) DescribeQuotas(Who) ([]access.Quota, error) { return b.Table().Access.Quotas(), nil }
 
-// AlterQuotas implements Access.
-func (b *Broker) AlterQuotas(_ Who, c []access.QuotaChange, _ bool, _ time.Time, done func([]error)) {
-	done(slices.Repeat([]error{errNoAccess}, len(c)))
+// AlterQuotas implements Access. An entity that stands in c twice is refused each time.
+func (b *Broker) AlterQuotas(_ Who, c []access.QuotaChange, validateOnly bool, deadline time.Time, done func([]error)) {
+	errs := checked(c, permit.CheckQuota)
+	refuseRepeated(c, errs, fault.InvalidRequest, "entity", func(q access.QuotaChange) access.Entity { return q.Entity })
+	parts := partsOf(c, errs, permit.QuotaBytes, func(q []access.QuotaChange) meta.AccessChange { return meta.AccessChange{Quotas: q} })
+	accessJob{b, validateOnly, deadline, errs, done}.ask(parts)
+}
+
+// checked says what is wrong with each item. The controller checks again, but what is no UTF-8, or no number, would not reach it as
+// it is.
+func checked[T any](items []T, check func(T) error) []error {
+	errs := make([]error, len(items))
+	for i, item := range items {
+		errs[i] = check(item)
+	}
+	return errs
+}
+
+func refuseRepeated[T any, K comparable](items []T, errs []error, code fault.Code, what string, key func(T) K) {
+	seen := make(map[K]int, len(items))
+	for _, item := range items {
+		seen[key(item)]++
+	}
+	for i, item := range items {
+		if n := seen[key(item)]; n > 1 && errs[i] == nil {
+			errs[i] = fault.New(code, "the %s stands in the request %d times", what, n).WithHint("name each %s once", what)
+		}
+	}
+}
+
+// accessPart is as much of a request as one entry of the metadata log takes, and where its items stand in the request.
+type accessPart struct {
+	change meta.AccessChange
+	places []int
+}
+
+// partsOf cuts the items that have no error into parts.
+func partsOf[T any](items []T, errs []error, bytesOf func(T) int, change func([]T) meta.AccessChange) (parts []accessPart) {
+	for i := 0; i < len(items); {
+		var taken []T
+		var places []int
+		for bytes := 0; i < len(items); i++ {
+			if errs[i] != nil {
+				continue
+			}
+			if bytes += bytesOf(items[i]); bytes > meta.MaxAccessBytes && len(taken) > 0 {
+				break
+			}
+			taken, places = append(taken, items[i]), append(places, i)
+		}
+		if len(taken) > 0 {
+			parts = append(parts, accessPart{change(taken), places})
+		}
+	}
+	return parts
+}
+
+// accessJob is a request on its way. done gets errs, which has a place for each item.
+type accessJob struct {
+	b            *Broker
+	validateOnly bool
+	deadline     time.Time
+	errs         []error
+	done         func([]error)
+}
+
+// ask puts parts to the controller one after the other. Each is decided when the table here has the one before.
+func (j accessJob) ask(parts []accessPart) {
+	if len(parts) == 0 {
+		j.done(j.errs)
+		return
+	}
+	giveUp := func(err error) {
+		for _, part := range parts {
+			for _, at := range part.places {
+				j.errs[at] = err
+			}
+		}
+		j.done(j.errs)
+	}
+	// A controller of an earlier build could not even read the request.
+	if err := meta.KnowAccess(j.b.Table()); err != nil {
+		giveUp(err)
+		return
+	}
+	m := controller.ChangeAccess{Change: parts[0].change, ValidateOnly: j.validateOnly, Deadline: j.deadline}
+	ask(j.b, j.deadline, m, func(a controller.AccessChanged, err error) {
+		if err == nil && j.b.Table().Version < a.Version {
+			err = fault.New(fault.RequestTimedOut, "this member has not heard yet what the controller has decided").
+				WithHint("the change may have been made: look, or ask again")
+		}
+		if err != nil {
+			giveUp(err)
+			return
+		}
+		for i, at := range parts[0].places[:min(len(a.Errs), len(parts[0].places))] {
+			j.errs[at] = a.Errs[i]
+		}
+		j.ask(parts[1:])
+	})
 }

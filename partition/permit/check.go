@@ -1,6 +1,7 @@
 package permit
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -38,7 +39,7 @@ func checkMeaning(r access.Rule) error {
 	case r.Pattern != access.Literal && r.Pattern != access.Prefixed:
 		return invalid("the pattern is %s", r.Pattern).WithHint("a rule is literal or prefixed")
 	case r.Name == "":
-		return invalid("the rule names no %s", r.Kind).WithHint("give a name")
+		return invalid("no %s is named", r.Kind).WithHint("give a name")
 	case r.Kind == access.Cluster && r.Name != access.ClusterName:
 		return invalid("%.100q is not the name of the cluster in a rule", r.Name).WithHint("write %s", access.ClusterName)
 	case r.Kind == access.Subject && r.Pattern == access.Prefixed:
@@ -60,6 +61,21 @@ func CheckRule(r access.Rule) error {
 
 // CheckFilter refuses a filter with a text that no rule can have. Error: fault.InvalidRequest.
 func CheckFilter(f access.Filter) error { return checkRuleTexts(f.Principal, f.Host, f.Name) }
+
+// CheckQuestion refuses a question that has no meaning. Error: fault.InvalidRequest.
+func CheckQuestion(q access.Question) error {
+	r := access.Rule{
+		Principal: access.UserPrefix + q.User, Host: cmp.Or(q.Host, wildcard), Permission: access.Allow, Operation: q.Operation,
+		Kind: q.Resource.Kind, Name: q.Resource.Name, Pattern: access.Literal,
+	}
+	switch {
+	case q.User == "":
+		return invalid("the question names no user").WithHint("give one")
+	case r.Kind == access.Cluster:
+		r.Name = access.ClusterName
+	}
+	return checkMeaning(r)
+}
 
 func checkRuleTexts(principal, host, name string) error {
 	if err := checkText(fault.InvalidRequest, "the name of the user", userOf(principal), MaxUserBytes); err != nil {

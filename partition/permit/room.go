@@ -39,6 +39,18 @@ func quotaBytes(e access.Entity, limits map[string]float64) (n int) {
 	return n + itemBytes + len(e.User.Name) + len(e.ClientID.Name)
 }
 
+// UserBytes is at least what the change of a user takes when it is stored.
+func UserBytes(c access.UserChange) int { return itemBytes + len(c.Name) + userBytes("", c.Set) }
+
+// QuotaBytes is at least what the change of a quota takes when it is stored.
+func QuotaBytes(c access.QuotaChange) int {
+	n := itemBytes + len(c.Entity.User.Name) + len(c.Entity.ClientID.Name) + quotaBytes(access.Entity{}, c.Set)
+	for _, key := range c.Remove {
+		n += itemBytes + len(key)
+	}
+	return n
+}
+
 // Room is what a table still takes. It checks the changes of one request, and counts those that it lets pass. What only replaces or
 // removes passes in a full table too.
 type Room struct {

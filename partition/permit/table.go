@@ -37,6 +37,32 @@ func (t *Table) With(c Change) *Table {
 	for _, q := range c.Quotas {
 		d.changeQuota(q)
 	}
+	return d.done(t)
+}
+
+// Of makes the table whose lists these are, nil of empty ones. The bytes of credentials belong to it from then on.
+func Of(users []*User, rules []access.Rule, quotas []access.Quota) *Table {
+	d := &draft{}
+	for _, u := range users {
+		d.changeUser(access.UserChange{Name: u.Name, Set: u.Credentials}, u.Life)
+	}
+	d.changeRules(rules, true)
+	for _, q := range quotas {
+		d.changeQuota(access.QuotaChange{Entity: q.Entity, Set: q.Limits})
+	}
+	return d.done(nil)
+}
+
+// Counts says how many users, rules and quotas there are.
+func (t *Table) Counts() (users, rules, quotas int) {
+	if t == nil {
+		return 0, 0, 0
+	}
+	return t.users.count, t.rules, t.quotas.count
+}
+
+// done returns what has become of t.
+func (d *draft) done(t *Table) *Table {
 	switch {
 	case d.Table == d.shared:
 		return t

@@ -18,7 +18,7 @@ import (
 const firstProducer record.ProducerID = 1
 
 // apply checks first and changes afterwards, so that a refusal leaves everything as it was.
-func (m *Machine) apply(c *diskv1.MetadataCommand) error {
+func (m *Machine) apply(c *diskv1.MetadataCommand, index uint64) error {
 	if init, ok := c.Change.(*diskv1.MetadataCommand_InitCluster); ok {
 		return m.initCluster(init.InitCluster)
 	}
@@ -56,6 +56,9 @@ func (m *Machine) apply(c *diskv1.MetadataCommand) error {
 		return m.changeApp(c.ChangeApp)
 	case *diskv1.MetadataCommand_PauseApp:
 		return m.pauseApp(c.PauseApp)
+	case *diskv1.MetadataCommand_ChangeAccess:
+		m.changeAccess(c.ChangeAccess, index)
+		return nil
 	default:
 		must(false, "command %T was decoded but is not applied", c)
 		return nil

@@ -136,6 +136,7 @@ const (
 	versionOfStreams       = 8  // the topic of queues, and the topic keys of streams
 	versionOfMarkers       = 9  // a stream with subject delete markers
 	versionOfErasure       = 10 // no command has it: a member says by it that its replicas carry out orders to erase
+	versionOfAccess        = 11 // users, rules and quotas
 )
 
 func command(c *diskv1.MetadataCommand) Command {
@@ -215,6 +216,9 @@ func wellFormed(c *diskv1.MetadataCommand) bool {
 		return version >= versionOfHosts && wellFormedApp(c.ChangeApp)
 	case *diskv1.MetadataCommand_PauseApp:
 		return version >= versionOfHosts && c.PauseApp.GetApp() != ""
+	case *diskv1.MetadataCommand_ChangeAccess:
+		_, ok := changeOf(c.ChangeAccess)
+		return version >= versionOfAccess && ok
 	default:
 		return false
 	}

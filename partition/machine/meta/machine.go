@@ -69,7 +69,7 @@ func (m *Machine) Apply(e state.Entry) error {
 	c, err := decode(e.Payload())
 	must(err == nil, "entry %d: %v", e.Index, err)
 	m.changed = false
-	if err := m.apply(c); err != nil {
+	if err := m.apply(c, e.Index); err != nil {
 		must(!m.changed, "entry %d was refused and changed the state", e.Index)
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest version of a command that this build reads: what it says of itself when it registers.
-const Newest = versionOfErasure
+const Newest = versionOfAccess
 
 // Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
 // that says nothing of its build is taken to read what a single member writes. Error: fault.UnsupportedVersion.
@@ -46,6 +46,11 @@ func KnowStreams(t *placement.Table) error {
 // KnowErasure refuses to erase a record while a member has a build that would keep it. Error: fault.UnsupportedVersion.
 func KnowErasure(t *placement.Table) error {
 	return know(t, versionOfErasure, "records can be erased when every member has a build that does it")
+}
+
+// KnowAccess refuses users, rules and quotas while a member has a build without them. Error: fault.UnsupportedVersion.
+func KnowAccess(t *placement.Table) error {
+	return know(t, versionOfAccess, "users, rules and quotas begin when every member has a build that knows them")
 }
 
 func know(t *placement.Table, version uint32, when string) error {

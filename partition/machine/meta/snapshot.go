@@ -16,7 +16,7 @@ import (
 // The oldest versions that know a snapshot: what began with the format, one with a topic that compacts, one
 // with the producer of a task or with a topic that is not durable before it is acknowledged, one with what only
 // clusters of several members have, one with the hosts of an application, one with the topic of transactions,
-// and one with the topic of queues or a topic key of streams.
+// one with the topic of queues or a topic key of streams, one with subject delete markers, and one with a user, a rule or a quota.
 const (
 	snapshotOfMost          = 1
 	snapshotOfCompaction    = 2
@@ -27,6 +27,7 @@ const (
 	snapshotOfTransactions  = 6
 	snapshotOfStreams       = 7
 	snapshotOfMarkers       = 8
+	snapshotOfAccess        = 9
 )
 
 // Snapshot returns the whole state, encoded. Equal states give equal bytes within one build.
@@ -75,6 +76,9 @@ func (m *Machine) Snapshot() []byte {
 			s.Version = max(s.Version, snapshotOfMarkers)
 		}
 	}
+	if m.table.Access != nil {
+		s.Version, s.Access = snapshotOfAccess, storedTable(m.table.Access)
+	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)
 	return b
@@ -113,6 +117,9 @@ func (m *Machine) Restore(snapshot []byte) error {
 		if err := r.restoreApp(app); err != nil {
 			return err
 		}
+	}
+	if err := r.restoreAccess(s); err != nil {
+		return err
 	}
 	*m = *r
 	return nil

@@ -14,8 +14,8 @@ package diskv1
 // command carries the oldest version that knows it, so that an older build can still read what it
 // understands.
 const (
-	MetadataCommandVersion  = 10
-	MetadataSnapshotVersion = 8
+	MetadataCommandVersion  = 11
+	MetadataSnapshotVersion = 9
 	MemberFileVersion       = 1
 	TaskMarkVersion         = 1
 )

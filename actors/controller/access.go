@@ -1,0 +1,35 @@
+package controller
+
+import (
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// MaxOpenAccessBytes limits the users, rules and quotas that are on their way to the log. Requests that are decided at the same time
+// do not see each other, so it also bounds how far they can overshoot what a table takes.
+const MaxOpenAccessBytes = 8 << 20
+
+func (s *shell) changeAccess(c actors.Context, m ChangeAccess) {
+	asker, bytes := c.Asker(), m.Change.Bytes()
+	command, errs, err := s.p.Policy.ChangeAccess(s.table(), m.Change)
+	switch {
+	case err != nil:
+		c.Reply(err)
+		return
+	case m.ValidateOnly:
+		c.Reply(AccessChanged{Errs: errs, Version: s.table().Version})
+		return
+	case s.access+bytes > MaxOpenAccessBytes:
+		c.Reply(fault.New(fault.ThrottlingQuotaExceeded, "%d bytes of users, rules and quotas are on their way already", s.access).
+			WithHint("ask again in a moment"))
+		return
+	}
+	s.access += bytes
+	s.propose(c, []step{{command: command}}, m.Deadline, func(c actors.Context, steps []step) {
+		if s.access -= bytes; steps[0].err != nil {
+			c.ReplyTo(asker, steps[0].err)
+			return
+		}
+		c.ReplyTo(asker, AccessChanged{Errs: errs, Version: s.table().Version})
+	})
+}
