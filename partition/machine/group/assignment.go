@@ -62,8 +62,8 @@ func ownAssignment(b []byte) (parts []TopicPartition, ok bool) {
 	return parts, true
 }
 
-// subscription reads the topics that a member told that it reads.
-func subscription(protocolType string, b []byte) (topics []string, ok bool) {
+// Subscribed reads the topics that a member told that it reads. It is false as Assigned is.
+func Subscribed(protocolType string, b []byte) (topics []string, ok bool) {
 	switch protocolType {
 	case TypeConsumer:
 		return consumerSubscription(b)

@@ -57,6 +57,6 @@ func FuzzAssigned(f *testing.F) {
 		if !slices.IsSortedFunc(parts, compare) {
 			t.Errorf("%v", parts)
 		}
-		subscription(of, b)
+		Subscribed(of, b)
 	})
 }

@@ -282,7 +282,7 @@ func (g *Coordinator) deletions(gone []TopicPartition, all bool) (frames [][]byt
 func (g *Coordinator) subscribed() (map[string]bool, error) {
 	read := map[string]bool{}
 	for _, m := range g.members {
-		topics, ok := subscription(g.protocolType, m.metadata(g.protocol))
+		topics, ok := Subscribed(g.protocolType, m.metadata(g.protocol))
 		if !ok {
 			return nil, g.notEmpty()
 		}

@@ -1,0 +1,148 @@
+package security
+
+import (
+	"cmp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/security/audit"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Bounds of what a client has chosen, in bytes, where it is written down.
+const (
+	mostNameBytes   = 300
+	mostDetailBytes = 2000
+)
+
+var deniedCodes = map[access.Kind]fault.Code{
+	access.Topic: fault.TopicDenied, access.Group: fault.GroupDenied, access.TransactionalID: fault.TransactionalIDDenied,
+	access.Subject: fault.SubjectDenied,
+}
+
+const auditIsOurs = "only the members make, write and delete the audit"
+
+// refuse makes the refusal of something that may has said no to, and tells the audit and the log.
+func (a asker) refuse(op access.Operation, r access.Resource) error {
+	if a.out != nil {
+		a.denied(op, r, a.out.Error(), "")
+		return a.out
+	}
+	why, hint := a.explain(op, r)
+	a.denied(op, r, why, hint)
+	return a.refusal(op, r, why, hint)
+}
+
+// explain says why something is not allowed, and what to try. It depends on the rules alone, never on what exists.
+func (a asker) explain(op access.Operation, r access.Resource) (why, hint string) {
+	if protected(op, r) {
+		return auditIsOurs, "it can be read, and its retention altered"
+	}
+	p := a.who.Principal
+	e := a.table.Access.Explain(access.Question{User: p.Name, Host: p.Host, Operation: op, Resource: r})
+	if e.Command == "" || len(r.Name) > mostNameBytes {
+		return e.Reason, "ask an administrator for a rule"
+	}
+	return e.Reason, "an administrator can allow it: " + e.Command
+}
+
+func (a asker) refusal(op access.Operation, r access.Resource, why, hint string) *fault.Error {
+	code := cmp.Or(deniedCodes[r.Kind], fault.ClusterDenied)
+	return fault.New(code, "%s is not allowed: %s", op, why).WithHint("%s", hint)
+}
+
+// forbid is refuse for a reason that is not in the rules.
+func (a asker) forbid(op access.Operation, r access.Resource, why, hint string) error {
+	a.denied(op, r, why, hint)
+	return a.refusal(op, r, why, hint)
+}
+
+// denied tells the audit and the log of a refusal.
+func (a asker) denied(op access.Operation, r access.Resource, why, hint string) {
+	e := a.event(audit.Denied, change{op.String(), r.Kind.String(), r.Name, why})
+	a.g.o.Note(e)
+	if a.g.logged.admit(line{e.User, e.Door, e.Operation, e.Resource, e.Name}, a.g.o.Now()) {
+		a.g.o.Logger.Warn("request denied", "user", e.User, "door", e.Door, "remote", e.Remote, "operation", e.Operation,
+			"resource", e.Resource, "name", e.Name, "reason", e.Detail, "hint", hint)
+	}
+}
+
+// change is what the audit is told of an intent. It has no credential and nothing of a record.
+type change struct{ operation, resource, name, detail string }
+
+// changed tells the audit how a change has ended.
+func (a asker) changed(c change, err error) {
+	e := a.event(audit.Changed, c)
+	if err != nil {
+		e.Error = clip(err.Error(), mostDetailBytes)
+	}
+	a.g.o.Note(e)
+}
+
+// noting has the audit told of a change before done is.
+func (a asker) noting(c change, done func(error)) func(error) {
+	return func(err error) {
+		a.changed(c, err)
+		done(err)
+	}
+}
+
+func (a asker) event(kind audit.Kind, c change) audit.Event {
+	e := audit.Event{
+		Kind: kind, Remote: a.who.Remote, ClientID: clip(a.who.ClientID, mostNameBytes),
+		Operation: c.operation, Resource: c.resource, Name: clip(c.name, mostNameBytes), Detail: clip(c.detail, mostDetailBytes),
+	}
+	if p := a.who.Principal; p != nil {
+		e.User, e.Door = p.Name, p.Door
+	}
+	return e
+}
+
+// clip returns a short copy: the text may be part of a large request, which must not stay in memory for it.
+func clip(text string, most int) string {
+	if len(text) <= most {
+		return strings.Clone(text)
+	}
+	return strings.ToValidUTF8(text[:most], "") + "…"
+}
+
+// A line is logged once in linePause. Beyond mostLines different ones in that time, only the audit is told.
+const (
+	linePause = time.Minute
+	mostLines = 1024
+)
+
+// line is what makes two refusals the same one for the log.
+type line struct{ user, door, operation, resource, name string }
+
+// recentLines is the lines that were logged within linePause.
+type recentLines struct {
+	mu    sync.Mutex
+	has   map[line]bool
+	order []loggedLine // the oldest first
+}
+
+type loggedLine struct {
+	line
+	at time.Time
+}
+
+// admit reports whether a line is to be logged now.
+func (r *recentLines) admit(l line, now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.order) > 0 && now.Sub(r.order[0].at).Abs() >= linePause {
+		delete(r.has, r.order[0].line)
+		r.order = r.order[1:]
+	}
+	if r.has[l] || len(r.order) >= mostLines {
+		return false
+	}
+	if r.has == nil {
+		r.has = map[line]bool{}
+	}
+	r.has[l], r.order = true, append(r.order, loggedLine{l, now})
+	return true
+}

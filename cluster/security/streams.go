@@ -1,0 +1,113 @@
+package security
+
+import (
+	"fmt"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/access"
+)
+
+func (a asker) needAt(op access.Operation, at broker.At) error {
+	return a.needTopic(op, at.Topic, at.TopicID)
+}
+
+// topicAt is the topic that the broker will use.
+func (a asker) topicAt(at broker.At) access.Resource {
+	return topicNamed(a.nameOf(at.Topic, at.TopicID))
+}
+
+// Publish takes Write on the topic. Records that roll others up take Delete too, and are stream.Failed without.
+func (g *Guard) Publish(at broker.At, p stream.Publish, done func(stream.Published, error)) {
+	a := g.asker(at.Who)
+	if err := a.needAt(access.Write, at); err != nil {
+		done(stream.Published{}, err)
+		return
+	}
+	for i := range p.Records {
+		if !rollsUp(&p.Records[i].Record) {
+			continue
+		}
+		if err := a.need(access.Delete, a.topicAt(at)); err != nil {
+			g.publishSome(at, p, err, done)
+			return
+		}
+		break
+	}
+	g.port.Publish(at, p, done)
+}
+
+// publishSome publishes the records that roll nothing up.
+func (g *Guard) publishSome(at broker.At, p stream.Publish, refusal error, done func(stream.Published, error)) {
+	s := sift(p.Records, func(p stream.Proposal) error {
+		if rollsUp(&p.Record) {
+			return refusal
+		}
+		return nil
+	})
+	answer := func(published stream.Published, err error) {
+		if err == nil {
+			published.Receipts = merge(s, published.Receipts, func(_ stream.Proposal, err error) stream.Receipt {
+				return stream.Receipt{Verdict: stream.Failed, Err: err}
+			})
+		}
+		done(published, err)
+	}
+	if p.Records = s.allowed; len(p.Records) == 0 {
+		answer(stream.Published{}, nil)
+		return
+	}
+	g.port.Publish(at, p, answer)
+}
+
+// DescribeStream takes Describe on the topic. To list subjects takes Read: they are the keys of its records.
+func (g *Guard) DescribeStream(at broker.At, q stream.Describe, done func(stream.Description, error)) {
+	op := access.Describe
+	if q.Subjects != "" {
+		op = access.Read
+	}
+	if err := g.asker(at.Who).needAt(op, at); err != nil {
+		done(stream.Description{}, err)
+		return
+	}
+	g.port.DescribeStream(at, q, done)
+}
+
+// FindRecords takes Read on the topic.
+func (g *Guard) FindRecords(at broker.At, q stream.Find, done func(broker.FoundRecords, error)) {
+	if err := g.asker(at.Who).needAt(access.Read, at); err != nil {
+		done(broker.FoundRecords{}, err)
+		return
+	}
+	g.port.FindRecords(at, q, done)
+}
+
+// PurgeStream takes Delete on the topic. The audit is not told the filter, which may be the key of a record.
+func (g *Guard) PurgeStream(at broker.At, p stream.Purge, done func(stream.Removed, error)) {
+	a := g.asker(at.Who)
+	if err := a.needAt(access.Delete, at); err != nil {
+		done(stream.Removed{}, err)
+		return
+	}
+	g.port.PurgeStream(at, p, func(r stream.Removed, err error) {
+		a.changed(change{"purge stream", "topic", a.topicAt(at).Name, fmt.Sprintf("partition %d, %d records", at.Partition, r.Records)}, err)
+		done(r, err)
+	})
+}
+
+// RemoveRecord takes Delete on the topic.
+func (g *Guard) RemoveRecord(at broker.At, r stream.Remove, done func(stream.Removed, error)) {
+	a := g.asker(at.Who)
+	if err := a.needAt(access.Delete, at); err != nil {
+		done(stream.Removed{}, err)
+		return
+	}
+	c := change{"remove record", "topic", a.topicAt(at).Name, fmt.Sprintf("partition %d, offset %d", at.Partition, r.Offset)}
+	if r.Erase {
+		c.operation = "erase record"
+	}
+	g.port.RemoveRecord(at, r, func(removed stream.Removed, err error) {
+		a.changed(c, err)
+		done(removed, err)
+	})
+}
