@@ -18,7 +18,7 @@ var layer = map[string]int{
 var testPackages = []string{
 	"state/engine/enginetest", "state/statetest", "partition/partitiontest", "topology/topologytest", "tests/harness",
 	"tests/stateful", "proto/promise", "actors/link/linktest", "actors/link/mem", "topology/batchtest",
-	"tests/kafkaserver",
+	"tests/kafkaserver", "cluster/security/login/logintest",
 }
 
 // clientState is what topology may know of state: it links no engine.
@@ -52,6 +52,9 @@ var owners = []owner{
 	{what: "github.com/nats-io/nats-server", may: []string{"benchmarks/peers/..."}},
 	{what: "github.com/nats-io", tests: true, may: []string{"cluster/gateway/nats/...", "cmd/...", "tests/...", "benchmarks/..."}},
 	{what: "github.com/anishathalye/porcupine", tests: true, may: []string{"tests/..."}},
+	{what: "github.com/coreos/go-oidc", may: []string{"cluster/security/login"}},
+	{what: "github.com/go-jose/go-jose", may: []string{"cluster/security/login/..."}},
+	{what: "github.com/xdg-go/scram", tests: true, may: []string{"tests/...", "benchmarks/..."}},
 	{what: "github.com/prometheus", may: []string{"cluster/observe/..."}},
 	{what: "go.opentelemetry.io", may: []string{"cluster/observe/..."}},
 	{what: "google.golang.org/grpc", tests: true, may: []string{

@@ -1,0 +1,160 @@
+package login
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/big"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition/permit"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+var scramMechanisms = [...]access.Mechanism{access.ScramSHA256, access.ScramSHA512}
+
+var errWrong = fault.New(fault.AuthenticationFailed, "authentication failed: wrong user name or password")
+
+func newAdmin(password string) (*permit.User, error) {
+	if password == "" {
+		return nil, nil
+	}
+	admin := &permit.User{Name: permit.Admin}
+	for _, m := range scramMechanisms {
+		c, err := access.NewCredential(m, password, access.DefaultIterations)
+		if err != nil {
+			return nil, fault.New(fault.InvalidConfig, "the password of the admin: %w", err)
+		}
+		admin.Credentials = append(admin.Credentials, c)
+	}
+	return admin, nil
+}
+
+// account is what the member has under a name that somebody claims.
+type account struct {
+	name  string
+	user  *permit.User     // nil: nobody has the name
+	table *placement.Table // nil only for the admin
+}
+
+// find looks a name up, and tells the audit what a failure would mean. Its only error is that the member is starting.
+func (a *attempt) find(name string) (account, error) {
+	found := account{name: name, table: a.options.Table()}
+	switch {
+	case name == permit.Admin && a.admin != nil:
+		found.user = a.admin
+	case found.table == nil:
+		return found, errStarting
+	case name != permit.Admin && usable(name):
+		found.user = found.table.Access.User(name)
+	}
+	a.user, a.why = "", "no such user"
+	if found.user != nil {
+		a.user, a.why = name, "wrong password"
+	}
+	return found, nil
+}
+
+func (a *attempt) admitUser(u *permit.User) *caller.Principal {
+	return a.admit(caller.Principal{Name: u.Name, Life: u.Life, Super: u == a.admin})
+}
+
+// credential returns the one of a mechanism. Where there is none it makes one up, which no password fits.
+func (s *Service) credential(of account, m access.Mechanism) (c access.Credential, stored bool) {
+	madeUp := s.makeUp(of, m) // in either case, so that the time tells nothing
+	if c, ok := of.user.Credential(m); ok {
+		return c, true
+	}
+	return madeUp, false
+}
+
+// makeUp gives a name the same salt on all members and after each start, as a stored one has it.
+//
+// The key is the id of the cluster: 128 random bits that no door tells before a login. A key made of the admin's password or of
+// stored keys would be secret from users too, but each made-up salt would let them try passwords offline, and all these salts
+// would change with a password while the real ones stay.
+func (s *Service) makeUp(of account, m access.Mechanism) access.Credential {
+	key, users := s.secret, (*permit.Table)(nil)
+	if t := of.table; t != nil && t.ClusterID != "" {
+		key, users = t.ClusterID, t.Access
+	}
+	seed := access.ScramSHA256.Sign([]byte(key), []byte("millstream salt\x00"+m.String()+"\x00"+of.name))
+	random := rand.NewChaCha8([32]byte(seed))
+	like := s.shapesOf(users).choose(m, random.Uint64())
+	salt := make([]byte, like.saltBytes)
+	if like.javas {
+		salt = make([]byte, 17)
+	}
+	_, _ = random.Read(salt) // it never fails
+	if like.javas {
+		salt[0] &= 3
+		salt = new(big.Int).SetBytes(salt).Append(nil, 36)
+	}
+	none := make([]byte, m.Hash()().Size())
+	return access.Credential{Mechanism: m, Iterations: like.iterations, Salt: salt, StoredKey: none, ServerKey: none}
+}
+
+// shape is what SCRAM tells everybody about a credential. It differs with the tool that has made it, so made-up ones take the
+// shapes that are in use.
+type shape struct {
+	iterations int
+	saltBytes  int  // 0 with javas
+	javas      bool // the salt is as Kafka's tools make it: a number of 130 bits in base 36
+}
+
+func shapeOf(c access.Credential) shape {
+	if n := len(c.Salt); n >= 20 && n <= 26 && strings.Trim(string(c.Salt), "0123456789abcdefghijklmnopqrstuvwxyz") == "" {
+		return shape{iterations: c.Iterations, javas: true}
+	}
+	return shape{iterations: c.Iterations, saltBytes: len(c.Salt)}
+}
+
+// shapes is those of one table. It never changes.
+type shapes struct {
+	of    *permit.Table
+	inUse map[access.Mechanism][]numberedShape
+}
+
+type numberedShape struct {
+	shape
+	number uint64 // the same on all members
+}
+
+// shapesOf walks the users once for each table that a login meets.
+func (s *Service) shapesOf(t *permit.Table) *shapes {
+	if known := s.shapes.Load(); known != nil && known.of == t {
+		return known
+	}
+	all, users := &shapes{of: t, inUse: map[access.Mechanism][]numberedShape{}}, t.Users()
+	for _, m := range scramMechanisms {
+		seen := map[shape]numberedShape{}
+		for _, u := range users {
+			if c, ok := u.Credential(m); ok {
+				if like := shapeOf(c); seen[like].shape != like {
+					sum := sha256.Sum256(fmt.Append(nil, like.iterations, like.saltBytes))
+					seen[like] = numberedShape{like, binary.BigEndian.Uint64(sum[:])}
+				}
+			}
+		}
+		all.inUse[m] = slices.Collect(maps.Values(seen))
+	}
+	s.shapes.Store(all)
+	return all
+}
+
+// choose draws by rendezvous, so that a shape that comes or goes changes only the names that take it.
+func (all *shapes) choose(m access.Mechanism, lot uint64) shape {
+	best, highest := shape{iterations: access.DefaultIterations, saltBytes: access.SaltBytes}, uint64(0)
+	for _, candidate := range all.inUse[m] {
+		if score := rand.NewPCG(lot, candidate.number).Uint64(); score >= highest {
+			best, highest = candidate.shape, score
+		}
+	}
+	return best
+}

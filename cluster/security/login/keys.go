@@ -1,0 +1,167 @@
+package login
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+const (
+	fetchPause   = 3 * time.Second // after a fetch that has failed or that a token has caused
+	refreshEvery = 5 * time.Minute // so long a key that the issuer has withdrawn may still count
+	rereadEvery  = 10 * time.Second
+)
+
+var (
+	errForged = badToken("is not signed by a key of the issuer that this member knows")
+	errIssuer = fault.New(fault.LoginUnavailable, "the token cannot be checked: the member cannot get the keys of its issuer").
+			WithHint("try again; the member's log says why")
+)
+
+// keys follows those of an issuer. While it cannot be reached, the keys that it had last stay.
+type keys struct {
+	fetch  func(context.Context) ([]byte, error)
+	every  time.Duration
+	log    *slog.Logger
+	wanted chan struct{} // has one when a token could not be verified
+	now    atomic.Pointer[keySet]
+}
+
+// keySet is the result of one fetch. It never changes.
+type keySet struct {
+	keys     []jose.JSONWebKey
+	problem  error
+	replaced chan struct{} // closed by the next fetch
+}
+
+// newKeys returns nil without an issuer. A file must be in order at once: nothing that passes by itself can be wrong with it.
+func newKeys(o OAuth, log *slog.Logger) (*keys, error) {
+	if err := o.Validate(); err != nil || o.Issuer == "" {
+		return nil, err
+	}
+	k := &keys{fetch: o.fetch, every: refreshEvery, log: log, wanted: make(chan struct{}, 1)}
+	first := &keySet{replaced: make(chan struct{})}
+	if o.inFile() {
+		k.every = rereadEvery
+		if first = k.next(context.Background(), first); first.problem != nil {
+			return nil, fault.New(fault.InvalidConfig, "%w", first.problem)
+		}
+	}
+	k.now.Store(first)
+	return k, nil
+}
+
+// follow fetches until ctx ends. However many tokens ask for it, they cause one fetch in fetchPause.
+func (k *keys) follow(ctx context.Context) {
+	for asked := false; ; {
+		old := k.now.Load()
+		set := k.next(ctx, old)
+		if ctx.Err() != nil {
+			return
+		}
+		k.publish(old, set)
+		if asked || set.problem != nil {
+			select {
+			case <-time.After(fetchPause):
+			case <-ctx.Done():
+				return
+			}
+		}
+		if set.problem == nil {
+			select {
+			case <-k.wanted:
+				asked = true
+			case <-time.After(k.every):
+				asked = false
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+func (k *keys) next(ctx context.Context, old *keySet) *keySet {
+	set := &keySet{replaced: make(chan struct{})}
+	document, err := k.fetch(ctx)
+	if err == nil {
+		set.keys, err = parseKeys(document)
+	}
+	if err != nil {
+		set.problem = fmt.Errorf("get the keys of tokens: %w", err)
+		if !errors.Is(err, errNoKeys) {
+			set.keys = old.keys
+		}
+	}
+	return set
+}
+
+func (k *keys) publish(old, set *keySet) {
+	switch {
+	case set.problem != nil && old.problem == nil:
+		k.log.Warn("keys of tokens cannot be had", "kept", len(set.keys), "err", set.problem)
+	case set.problem == nil && old.problem != nil:
+		k.log.Info("keys of tokens can be had again", "keys", len(set.keys))
+	}
+	select {
+	case <-k.wanted: // who has asked so far is answered by this
+	default:
+	}
+	k.now.Store(set)
+	close(old.replaced)
+}
+
+// verify returns what is signed. For a key that it does not know it waits for the next fetch, since the issuer may have a new one.
+func (k *keys) verify(ctx context.Context, closed <-chan struct{}, signed *jose.JSONWebSignature) ([]byte, error) {
+	set := k.now.Load()
+	payload, known, ok := set.verify(signed)
+	if ok {
+		return payload, nil
+	}
+	select {
+	case k.wanted <- struct{}{}: // also for a key that is known: some issuers give the new one the id of the old
+	default:
+	}
+	if !known && set.problem == nil {
+		select {
+		case <-set.replaced: // within fetchPause and fetchTimeout
+		case <-ctx.Done():
+			return nil, givenUp(ctx)
+		case <-closed:
+			return nil, errClosing
+		}
+		set = k.now.Load()
+		payload, known, ok = set.verify(signed)
+	}
+	switch {
+	case ok:
+		return payload, nil
+	case !known && set.problem != nil:
+		return nil, errIssuer
+	}
+	return nil, errForged
+}
+
+// verify also reports whether the set has a key that the token may mean. Keys that a token brings or points to are not looked at.
+func (s *keySet) verify(signed *jose.JSONWebSignature) (payload []byte, known, ok bool) {
+	header := signed.Signatures[0].Header
+	for _, key := range s.keys {
+		if header.KeyID != "" && key.KeyID != "" && header.KeyID != key.KeyID {
+			continue
+		}
+		known = true
+		if key.Algorithm != "" && key.Algorithm != header.Algorithm {
+			continue
+		}
+		if payload, err := signed.Verify(key.Key); err == nil {
+			return payload, true, true
+		}
+	}
+	return nil, known, false
+}

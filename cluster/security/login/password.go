@@ -1,0 +1,135 @@
+package login
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"sync"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Password implements entrance.Logins. The password of either mechanism of SCRAM counts.
+func (s *Service) Password(ctx context.Context, o entrance.Origin, user, password string) (*caller.Principal, error) {
+	a := s.attempt(o, "password")
+	if !o.Private() {
+		return nil, a.refuse(notPrivate(fault.AuthenticationFailed, "a password"))
+	}
+	return a.password(ctx, user, password)
+}
+
+func (a *attempt) password(ctx context.Context, name, password string) (*caller.Principal, error) {
+	found, err := a.find(name)
+	if err != nil {
+		return nil, a.refuse(err)
+	}
+	from := networkOf(a.origin)
+	if a.recent.has(from, found, password) {
+		return a.admitUser(found.user), nil
+	}
+	if err := a.turns.take(ctx, a.closed, from); err != nil {
+		a.why = ""
+		return nil, a.refuse(err)
+	}
+	// The user may have changed during the wait, and another connection of the same client may have done the work.
+	found, err = a.find(name)
+	if err == nil && !a.recent.has(from, found, password) {
+		if a.fits(found, password) {
+			a.recent.keep(from, found, password)
+		} else {
+			err = errWrong
+		}
+	}
+	a.turns.give()
+	if err != nil {
+		return nil, a.fail(ctx, err)
+	}
+	return a.admitUser(found.user), nil
+}
+
+// fits computes for some milliseconds. Each refusal costs one derivation of each mechanism, whatever the name has.
+func (s *Service) fits(found account, password string) bool {
+	var madeUp []access.Credential
+	for _, m := range scramMechanisms {
+		if c, stored := s.credential(found, m); !stored {
+			madeUp = append(madeUp, c)
+		} else if derives(c, password) {
+			return true
+		}
+	}
+	for _, c := range madeUp {
+		derives(c, password)
+	}
+	return false
+}
+
+func derives(c access.Credential, password string) bool {
+	got, err := access.Derive(c.Mechanism, password, c.Salt, c.Iterations)
+	return err == nil && hmac.Equal(got.StoredKey, c.StoredKey)
+}
+
+// maxRecent bounds the logins that are remembered, at 64 bytes each.
+const maxRecent = 8192
+
+type digest [sha256.Size]byte
+
+// recent remembers passwords that were right, so that clients who connect often cost a microsecond and need no turn.
+//
+// It must not become a fast way to guess. So an entry is for the address that has earned it, and a wrong password ends it.
+type recent struct {
+	key []byte // of this process
+
+	mu     sync.Mutex
+	proofs map[digest]digest // by address and name
+}
+
+func newRecent() *recent { return &recent{key: []byte(rand.Text()), proofs: map[digest]digest{}} }
+
+// sign has the stored keys in the proof, which therefore holds no longer than they do.
+func (r *recent) sign(from string, found account, password string) (who, proof digest) {
+	mac := hmac.New(sha256.New, r.key)
+	add := func(part []byte) {
+		mac.Write(binary.BigEndian.AppendUint64(nil, uint64(len(part))))
+		mac.Write(part)
+	}
+	add([]byte(from))
+	add([]byte(found.name))
+	mac.Sum(who[:0])
+	add([]byte(password))
+	for _, m := range scramMechanisms {
+		c, _ := found.user.Credential(m)
+		add(c.StoredKey)
+	}
+	mac.Sum(proof[:0])
+	return who, proof
+}
+
+func (r *recent) has(from string, found account, password string) bool {
+	who, proof := r.sign(from, found, password)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	kept, ok := r.proofs[who]
+	if ok && found.user != nil && hmac.Equal(kept[:], proof[:]) {
+		return true
+	}
+	delete(r.proofs, who)
+	return false
+}
+
+func (r *recent) keep(from string, found account, password string) {
+	who, proof := r.sign(from, found, password)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.proofs) >= maxRecent {
+		for some := range r.proofs {
+			delete(r.proofs, some)
+			break
+		}
+	}
+	r.proofs[who] = proof
+}

@@ -1,0 +1,147 @@
+package login
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+const (
+	plain       = "PLAIN"
+	oauthBearer = "OAUTHBEARER"
+
+	maxMessageBytes = 64 << 10
+)
+
+// Mechanisms implements entrance.Logins. It leaves out those that nobody has a password for.
+func (s *Service) Mechanisms(o entrance.Origin) []string {
+	var offered []string
+	t := s.options.Table()
+	for _, m := range scramMechanisms {
+		if s.admin != nil || t == nil || len(s.shapesOf(t.Access).inUse[m]) > 0 {
+			offered = append(offered, m.String())
+		}
+	}
+	if o.Private() && len(offered) > 0 {
+		offered = append(offered, plain)
+	}
+	if o.Private() && s.keys != nil {
+		offered = append(offered, oauthBearer)
+	}
+	return offered
+}
+
+// Begin implements entrance.Logins.
+func (s *Service) Begin(o entrance.Origin, mechanism string) (entrance.Exchange, error) {
+	a := s.attempt(o, mechanism)
+	if offered := s.Mechanisms(o); !slices.Contains(offered, mechanism) {
+		return nil, a.refuse(a.notOffered(offered))
+	}
+	for _, m := range scramMechanisms {
+		if mechanism == m.String() {
+			return &exchange{attempt: a, next: (&scram{attempt: a, mechanism: m}).first}, nil
+		}
+	}
+	if mechanism == plain {
+		return &exchange{attempt: a, next: a.plain}, nil
+	}
+	return &exchange{attempt: a, next: a.bearer}, nil
+}
+
+func (a *attempt) notOffered(offered []string) error {
+	known := []string{plain, oauthBearer, access.ScramSHA256.String(), access.ScramSHA512.String(), "GSSAPI"}
+	switch {
+	case !slices.Contains(known, a.method):
+		a.method = "unknown" // what a stranger has typed stays out of the audit
+	case !a.origin.Private() && (a.method == plain || a.method == oauthBearer):
+		return notPrivate(fault.UnsupportedSASLMechanism, a.method)
+	}
+	err := fault.New(fault.UnsupportedSASLMechanism, "the mechanism of SASL (%s) is not offered here", a.method)
+	if len(offered) == 0 {
+		return err.WithHint("none is: log in with a certificate")
+	}
+	return err.WithHint("take one of %s", strings.Join(offered, ", "))
+}
+
+// step takes one message of a client.
+type step func(ctx context.Context, message string) (outcome, error)
+
+// outcome has either who has logged in, or the step that goes on.
+type outcome struct {
+	answer []byte
+	who    *caller.Principal
+	next   step
+}
+
+// exchange makes sure that no step runs twice: a proof has one try.
+type exchange struct {
+	*attempt
+	next step
+}
+
+// Step implements entrance.Exchange.
+func (e *exchange) Step(ctx context.Context, message []byte) ([]byte, *caller.Principal, error) {
+	now := e.next
+	e.next = nil
+	switch {
+	case now == nil:
+		return nil, nil, fault.New(fault.IllegalSASLState, "this login is over, and takes no more messages")
+	case len(message) > maxMessageBytes:
+		return nil, nil, e.malformed(ctx, "it is too long")
+	}
+	out, err := now(ctx, string(message))
+	e.next = out.next
+	return out.answer, out.who, err
+}
+
+// malformed never quotes the message: a client that is set up for another mechanism has its password there.
+func (a *attempt) malformed(ctx context.Context, why string) error {
+	a.why = ""
+	return a.fail(ctx, fault.New(fault.AuthenticationFailed, "authentication failed: the message is not one of %s: %s", a.method, why))
+}
+
+var errOtherIdentity = fault.New(fault.AuthenticationFailed, "authentication failed: nobody may act as another user").
+	WithHint("leave the authorization id out")
+
+// plain is RFC 4616.
+func (a *attempt) plain(ctx context.Context, message string) (outcome, error) {
+	parts := strings.SplitN(message, "\x00", 4)
+	if len(parts) != 3 {
+		return outcome{}, a.malformed(ctx, "it has not three parts")
+	}
+	if parts[0] != "" && parts[0] != parts[1] {
+		return outcome{}, a.fail(ctx, errOtherIdentity)
+	}
+	who, err := a.password(ctx, parts[1], parts[2])
+	return outcome{who: who}, err
+}
+
+// cutHeader reads the header of RFC 5801 that SCRAM and OAUTHBEARER begin with. as is whom the client wants to act as, if it says.
+// "y" is a client that could bind to the channel, and sees that this is not offered.
+func cutHeader(message string) (as, rest string, ok bool) {
+	parts := strings.SplitN(message, ",", 3)
+	if len(parts) != 3 || parts[0] != "n" && parts[0] != "y" {
+		return "", "", false
+	}
+	if parts[1] == "" {
+		return "", parts[2], true
+	}
+	as, ok = cutName(parts[1], "a=")
+	return as, parts[2], ok
+}
+
+var unescapeName = strings.NewReplacer("=2C", ",", "=3D", "=")
+
+// cutName reads an attribute that is a name, in which commas and equals signs are escaped.
+func cutName(attribute, prefix string) (name string, ok bool) {
+	escaped, ok := strings.CutPrefix(attribute, prefix)
+	if !ok || strings.Count(escaped, "=") != strings.Count(escaped, "=2C")+strings.Count(escaped, "=3D") {
+		return "", false
+	}
+	return unescapeName.Replace(escaped), true
+}

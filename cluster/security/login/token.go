@@ -1,0 +1,153 @@
+package login
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// maxTokenBytes is above tokens that list some hundred groups.
+const maxTokenBytes = 48 << 10
+
+// algorithms are those with a public key. With "none" or HMAC, whoever can read the issuer's keys could sign.
+var algorithms = []string{
+	oidc.RS256, oidc.RS384, oidc.RS512, oidc.PS256, oidc.PS384, oidc.PS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.EdDSA,
+}
+
+func badToken(format string, args ...any) *fault.Error {
+	return fault.New(fault.AuthenticationFailed, "authentication failed: the token "+format, args...)
+}
+
+var errNoToken = badToken("is no JSON Web Token that is signed with RSA, ECDSA or Ed25519")
+
+// Token implements entrance.Logins.
+func (s *Service) Token(ctx context.Context, o entrance.Origin, token string) (*caller.Principal, error) {
+	a := s.attempt(o, "token")
+	switch {
+	case !o.Private():
+		return nil, a.refuse(notPrivate(fault.AuthenticationFailed, "a token"))
+	case s.keys == nil:
+		return nil, a.refuse(badToken("cannot be checked: this member knows no issuer").WithHint("log in with a password or a certificate"))
+	}
+	p, err := s.verify(ctx, token)
+	if err != nil {
+		return nil, a.fail(ctx, err)
+	}
+	return a.admit(p), nil
+}
+
+// bearer is RFC 7628. A client is told of a bad token by a challenge, and the login fails with its answer to that.
+func (a *attempt) bearer(ctx context.Context, message string) (outcome, error) {
+	as, token, ok := parseBearer(message)
+	if !ok {
+		return outcome{}, a.malformed(ctx, "it has no header and bearer token")
+	}
+	p, err := a.verify(ctx, token)
+	if err == nil && as != "" && as != p.Name {
+		a.user, err = p.Name, errOtherIdentity
+	}
+	if err == nil {
+		return outcome{who: a.admit(p)}, nil
+	}
+	if err = a.fail(ctx, err); !errors.Is(err, fault.AuthenticationFailed) {
+		return outcome{}, err
+	}
+	refuse := func(context.Context, string) (outcome, error) { return outcome{}, err }
+	return outcome{answer: []byte(`{"status":"invalid_token"}`), next: refuse}, nil
+}
+
+// parseBearer steps over the extensions of a client.
+func parseBearer(message string) (as, token string, ok bool) {
+	as, pairs, ok := cutHeader(message)
+	if !ok || !strings.HasPrefix(pairs, "\x01") || !strings.HasSuffix(pairs, "\x01\x01") {
+		return "", "", false
+	}
+	for pair := range strings.SplitSeq(pairs, "\x01") {
+		if value, found := strings.CutPrefix(pair, "auth="); found {
+			scheme, token, _ := strings.Cut(value, " ")
+			return as, strings.TrimLeft(token, " "), strings.EqualFold(scheme, "Bearer")
+		}
+	}
+	return "", "", false
+}
+
+// verify returns the name and the end of a token. The library decides; its errors are dropped, since they quote the token.
+func (s *Service) verify(ctx context.Context, token string) (caller.Principal, error) {
+	if len(token) > maxTokenBytes {
+		return caller.Principal{}, badToken("has more than %d KiB", maxTokenBytes>>10)
+	}
+	if strings.Count(token, ".") != 2 || strings.Contains(token, "{") { // the library would also read a signature in JSON
+		return caller.Principal{}, errNoToken
+	}
+	o, seen := s.options.OAuth, &signature{service: s, refusal: errNoToken}
+	config := &oidc.Config{ClientID: o.Audience, SupportedSigningAlgs: algorithms, Now: s.options.Now}
+	verified, err := oidc.NewVerifier(o.Issuer, seen, config).Verify(ctx, token)
+	if err != nil {
+		return caller.Principal{}, s.explain(seen)
+	}
+	var claims map[string]any
+	if verified.Claims(&claims) != nil {
+		return caller.Principal{}, errNoToken
+	}
+	claim := cmp.Or(o.Claim, "sub")
+	name, _ := claims[claim].(string)
+	if !usable(name) {
+		return caller.Principal{}, badToken("names no user in its claim %q", claim).WithHint(usableNames)
+	}
+	// At many issuers a user may enter any address.
+	if sure, told := claims["email_verified"]; claim == "email" && told && sure != true && sure != "true" {
+		return caller.Principal{}, badToken("has an address that its issuer has not verified")
+	}
+	return caller.Principal{Name: name, Expires: verified.Expiry}, nil
+}
+
+// explain says why a token was refused. What this member expects is told only to those whom the issuer has given one.
+func (s *Service) explain(seen *signature) error {
+	if seen.refusal != nil {
+		return seen.refusal
+	}
+	var claims jwt.Claims
+	switch o, now := s.options.OAuth, s.options.Now(); {
+	case json.Unmarshal(seen.payload, &claims) != nil:
+	case claims.Issuer != o.Issuer:
+		return badToken("does not name %q as its issuer", o.Issuer).WithHint("the two must be the same to the last slash")
+	case !claims.Audience.Contains(o.Audience):
+		return badToken("is not meant for the audience %q", o.Audience).WithHint("ask the issuer for one that is")
+	case claims.Expiry == nil:
+		return badToken("never expires").WithHint("ask the issuer for one with the claim exp")
+	case claims.Expiry.Time().Before(now):
+		return badToken("has expired").WithHint("get a new one")
+	case claims.NotBefore.Time().After(now):
+		return badToken("is not valid yet").WithHint("compare the clocks of the issuer and the member")
+	}
+	return badToken("has claims that cannot be read")
+}
+
+// signature is the oidc.KeySet of one token, and keeps how that has fared.
+type signature struct {
+	service *Service
+	payload []byte
+	refusal error
+}
+
+// VerifySignature implements oidc.KeySet.
+func (v *signature) VerifySignature(ctx context.Context, token string) ([]byte, error) {
+	allowed := make([]jose.SignatureAlgorithm, len(algorithms))
+	for i, name := range algorithms {
+		allowed[i] = jose.SignatureAlgorithm(name)
+	}
+	if signed, err := jose.ParseSignedCompact(token, allowed); err == nil {
+		v.payload, v.refusal = v.service.keys.verify(ctx, v.service.closed, signed)
+	}
+	return v.payload, v.refusal
+}
