@@ -84,6 +84,11 @@ type Config struct {
 	// has it, or none.
 	ClusterSecret string
 
+	// ClusterSecretFile names a file with one secret on each line, in the place of ClusterSecret. The member proves itself with the
+	// first and takes who proves any. It looks at the file every 10 seconds, so the secret can be changed while the cluster runs: add
+	// the new one as the second line on all members, then swap the lines on all, then remove the old one.
+	ClusterSecretFile string
+
 	// Rack names what fails together with this member, a rack or a zone. Replicas and standbys are spread over them. Empty
 	// means that it shares nothing with others.
 	Rack string
@@ -344,7 +349,7 @@ func (c Config) validateLink(bad func(field, format string, args ...any)) {
 	if c.Link != "" {
 		if _, err := listener.Resolve(c.Link, true); err != nil {
 			bad("Link", "%v", err)
-		} else if _, err := listener.Resolve(c.Link, c.ClusterSecret != ""); err != nil {
+		} else if _, err := listener.Resolve(c.Link, c.hasClusterSecret()); err != nil {
 			bad("Link", "%q is not a loopback address: beyond one machine members need a ClusterSecret (link.secret), which all of "+
 				"them know, and speak TLS with it", c.Link)
 		}
@@ -353,6 +358,9 @@ func (c Config) validateLink(bad func(field, format string, args ...any)) {
 		if _, _, err := net.SplitHostPort(c.AdvertisedLink); err != nil {
 			bad("AdvertisedLink", "%q is not host:port", c.AdvertisedLink)
 		}
+	}
+	if c.ClusterSecret != "" && c.ClusterSecretFile != "" {
+		bad("ClusterSecretFile", "ClusterSecret (link.secret) is set too: write it into the file, and leave the setting out")
 	}
 	if c.ClusterSecret != "" && len(c.ClusterSecret) < link.MinSecretBytes {
 		bad("ClusterSecret", "it has %d bytes, at least %d are needed; take random ones", len(c.ClusterSecret), link.MinSecretBytes)

@@ -52,7 +52,7 @@ func (m *Member) Damage() DamageReport {
 
 // notes is what an operator should know of a member that does its work.
 func (m *Member) notes() []string {
-	notes := m.disk.notes()
+	notes := append(m.disk.notes(), m.secretFile.notes()...)
 	if !m.ready.Load() {
 		return notes
 	}

@@ -43,6 +43,7 @@ type Member struct {
 	standing      membership.Standing
 	linkDoor      net.Listener // the link closes it, once there is one
 	linkAddress   string
+	secretFile    *secretFile
 	store         *engine.Store
 	reader        *watchedStore // the store as readers and replicas see it
 	damage        *damageLog
@@ -147,6 +148,9 @@ func (m *Member) ClusterID() string { return m.id.cluster }
 func (m *Member) DataDir() string { return m.dir }
 
 func (m *Member) start(ctx context.Context) error {
+	if err := m.openSecretFile(); err != nil {
+		return err
+	}
 	if err := m.openDir(); err != nil {
 		return err
 	}
@@ -296,6 +300,7 @@ func (m *Member) shutdown() error {
 	} else {
 		listener.Close(m.linkDoor)
 	}
+	m.secretFile.close()
 	if m.system != nil {
 		m.system.Close()
 		m.raftLog.kinds.close()

@@ -56,7 +56,7 @@ func (m *Member) openPeers() error {
 	}
 	l, err := open(link.Options{
 		Cluster: m.id.cluster, Member: m.id.member, Start: m.started, Life: m.life, Versions: versions(),
-		Secret: []byte(m.config.ClusterSecret), Listener: m.linkDoor, Contact: m.standing.Contact,
+		Secret: []byte(m.config.ClusterSecret), Secrets: m.secretFile.secrets(), Listener: m.linkDoor, Contact: m.standing.Contact,
 		Admit: p.admit, Refused: p.refused, Down: p.down,
 		Addresses: p.addresses, Receive: p.receive, Letter: m.system.Letter, Lost: p.lost, Came: p.came, Gone: p.gone,
 		Logger: m.config.Logger, Now: m.config.Now,

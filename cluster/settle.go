@@ -21,6 +21,8 @@ import (
 type network struct {
 	open   func(link.Options) (link.Link, error)
 	settle func(context.Context, membership.Options) (membership.Standing, error)
+
+	secretFileEvery time.Duration // 0: the constant
 }
 
 // oldestFormat is the oldest version of what members store and send that this build can work with.
@@ -35,7 +37,7 @@ func versions() link.Versions {
 func (m *Member) settle(ctx context.Context) error {
 	o := membership.Options{
 		Directory: m.file, Join: m.config.Join, Secret: []byte(m.config.ClusterSecret), Versions: versions(), LetIn: m.letIn,
-		Progress: m.reached, Logger: m.config.Logger,
+		Secrets: m.secretFile.secrets(), Progress: m.reached, Logger: m.config.Logger,
 	}
 	if err := m.listen(&o); err != nil {
 		return err
@@ -62,7 +64,7 @@ func (m *Member) listen(o *membership.Options) error {
 	if c.Link == "" && c.LinkListener == nil {
 		c.Link = DefaultLink
 	}
-	l, err := listener.Door{Name: "link", Given: c.LinkListener, Address: c.Link, Insecure: c.ClusterSecret != ""}.Open()
+	l, err := listener.Door{Name: "link", Given: c.LinkListener, Address: c.Link, Insecure: c.hasClusterSecret()}.Open()
 	if err != nil {
 		return err
 	}

@@ -34,15 +34,52 @@ var (
 )
 
 // credentialsOf returns how connections begin: with TLS where there is a secret.
-func credentialsOf(secret []byte, refused func(from string, why error)) (credentials.TransportCredentials, error) {
-	if len(secret) == 0 {
+func credentialsOf(o Options, refused func(from string, why error)) (_ credentials.TransportCredentials, err error) {
+	if !o.secured() {
 		return &doorway{insecure.NewCredentials(), true, refused}, nil
 	}
-	config, err := configOf(secret)
-	if err != nil {
-		return nil, err
+	if o.Secrets == nil {
+		if o.Secrets, err = NewSecrets(o.Secret); err != nil {
+			return nil, err
+		}
 	}
-	return &doorway{credentials.NewTLS(config), false, refused}, nil
+	return &doorway{&proving{credentials.NewTLS(o.Secrets.config()), o.Secrets}, false, refused}, nil
+}
+
+// proving is TLS whose connections end with the secret that they were proved by.
+type proving struct {
+	credentials.TransportCredentials
+	s *Secrets
+}
+
+// Clone implements credentials.TransportCredentials.
+func (p *proving) Clone() credentials.TransportCredentials {
+	return &proving{p.TransportCredentials.Clone(), p.s}
+}
+
+// ServerHandshake implements credentials.TransportCredentials.
+func (p *proving) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	c := &proved{Conn: conn, s: p.s}
+	return c.begun(p.TransportCredentials.ServerHandshake(c))
+}
+
+// ClientHandshake implements credentials.TransportCredentials.
+func (p *proving) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	c := &proved{Conn: conn, s: p.s}
+	return c.begun(p.TransportCredentials.ClientHandshake(ctx, authority, c))
+}
+
+// begun takes the result of the handshake.
+func (c *proved) begun(through net.Conn, info credentials.AuthInfo, err error) (net.Conn, credentials.AuthInfo, error) {
+	if err != nil {
+		return nil, nil, err
+	}
+	shown, _ := info.(credentials.TLSInfo) // without it there is no key, and that is refused
+	if err := c.keep(shown.State); err != nil {
+		_ = c.Close()
+		return nil, nil, err
+	}
+	return through, info, nil
 }
 
 // doorway says in plain words why a connection does not begin, on both sides. gRPC keeps that for itself.

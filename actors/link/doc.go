@@ -19,7 +19,7 @@
 //     arrives after something of a newer one.
 //   - The bytes of an entry are not copied on the way to the carrier, and once on the way in. They must never change.
 //   - Nobody is heard before both sides have greeted: same cluster, the member that was meant, versions that fit. With a
-//     secret both sides prove first that they have it.
+//     secret both sides prove first that they have it, and the connection ends when a side does not know that secret any more.
 //   - A message that cannot be read costs its connection, never the process.
 //   - Close returns when no goroutine of the link is left. A link that is not opened costs nothing.
 //

@@ -46,6 +46,8 @@ type Options struct {
 	// Secret is what all members of the cluster know. With one, links speak TLS 1.3; without, they stay on the loopback
 	// interface. Every member has it, or none.
 	Secret []byte
+	// Secrets stand in the place of Secret where it may change. Only Open looks at them.
+	Secrets *Secrets
 	// Listener takes the connections of other members. The link closes it.
 	Listener net.Listener
 	// Addresses finds where a member listens: "host:port", the best first. It is asked before each dial, and names are
@@ -117,11 +119,17 @@ func (o Options) Validate() error {
 	if len(o.Secret) > 0 && len(o.Secret) < MinSecretBytes {
 		bad("Secret has %d bytes, at least %d are needed; take random ones", len(o.Secret), MinSecretBytes)
 	}
+	if len(o.Secret) > 0 && o.Secrets != nil {
+		bad("Secret and Secrets are both set")
+	}
 	if o.Receive == nil {
 		bad("Receive is nil")
 	}
 	return errors.Join(errs...)
 }
+
+// secured reports whether links speak TLS.
+func (o Options) secured() bool { return len(o.Secret) > 0 || o.Secrets != nil }
 
 func (o Options) withDefaults() Options {
 	o.ControlBytes = orDefault(o.ControlBytes, DefaultControlBytes)

@@ -35,7 +35,8 @@ var errNoMember = errors.New("does not speak as members do: name the address of 
 type PorchOptions struct {
 	// Listener is that of the link to come. It has to know deadlines, as those of package net do.
 	Listener net.Listener
-	Secret   []byte // as in Options
+	Secret   []byte   // as in Options
+	Secrets  *Secrets // as in Options
 	// Contact answers. Each question ends with its context at the latest.
 	Contact peerv1.ContactServer
 	Logger  *slog.Logger // takes refusals; nil drops them
@@ -51,14 +52,14 @@ type Porch struct {
 // OpenPorch opens a porch. The listener stays the caller's. Beyond the loopback interface a secret is required.
 func OpenPorch(o PorchOptions) (*Porch, error) {
 	t := &transport{o: Options{
-		Cluster: "none", Member: 1, Listener: o.Listener, Secret: o.Secret, Logger: o.Logger, Contact: o.Contact,
+		Cluster: "none", Member: 1, Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Logger: o.Logger, Contact: o.Contact,
 		Receive: func(Arrival) {}, Addresses: func(context.Context, record.MemberID) ([]string, error) { return nil, nil },
 	}.withDefaults(), codec: newCodec()}
 	p := &Porch{t: t}
 	t.refusals = func(from string, why error) { p.said.warn(t.o.Logger, "link refused", from, why) }
 	err := errors.Join(t.o.Validate(), t.o.validateTransport())
 	if err == nil {
-		t.creds, err = credentialsOf(o.Secret, t.refusals)
+		t.creds, err = credentialsOf(t.o, t.refusals)
 	}
 	if err == nil {
 		p.lent, err = lend(o.Listener)

@@ -19,37 +19,57 @@ const secretUse = "millstream link v1"
 
 var errOtherSecret = errors.New("the other side has another cluster secret")
 
-// configOf makes TLS of the cluster secret: every member derives the same key from it, and each end proves that it has
-// that key. No certificate has to be made or renewed; the one here only carries the key.
-func configOf(secret []byte) (*tls.Config, error) {
+// key is what every member derives from a cluster secret. No certificate has to be made or renewed; the one here only carries
+// the key.
+type key struct {
+	cert   *tls.Certificate
+	public ed25519.PublicKey
+}
+
+func keyOf(secret []byte) (key, error) {
 	seed, err := hkdf.Key(sha256.New, secret, nil, secretUse, ed25519.SeedSize)
 	if err != nil {
-		return nil, fmt.Errorf("derive the key of the link: %w", err)
+		return key{}, fmt.Errorf("derive the key of the link: %w", err)
 	}
-	key := ed25519.NewKeyFromSeed(seed)
+	private := ed25519.NewKeyFromSeed(seed)
+	public := private.Public().(ed25519.PublicKey)
 	form := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "millstream member"},
 		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC),
 	}
-	cert, err := x509.CreateCertificate(rand.Reader, form, form, key.Public(), key)
+	cert, err := x509.CreateCertificate(rand.Reader, form, form, public, private)
 	if err != nil {
-		return nil, fmt.Errorf("make the certificate of the link: %w", err)
+		return key{}, fmt.Errorf("make the certificate of the link: %w", err)
 	}
+	return key{&tls.Certificate{Certificate: [][]byte{cert}, PrivateKey: private}, public}, nil
+}
+
+// config makes TLS in which each end proves that it has the key of a secret that the other one knows.
+func (s *Secrets) config() *tls.Config {
+	first := func() (*tls.Certificate, error) { return (*s.keys.Load())[0].cert, nil }
 	return &tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}},
-		MinVersion:   tls.VersionTLS13,
+		GetCertificate:       func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return first() },
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return first() },
+		MinVersion:           tls.VersionTLS13,
 		// Names and authorities mean nothing here. What counts is checked below, and TLS has the other side sign with
 		// the key that it shows.
 		InsecureSkipVerify:     true,
 		ClientAuth:             tls.RequireAnyClientCert,
 		SessionTicketsDisabled: true,
-		VerifyConnection: func(s tls.ConnectionState) error {
-			if len(s.PeerCertificates) == 1 {
-				if theirs, ok := s.PeerCertificates[0].PublicKey.(ed25519.PublicKey); ok && theirs.Equal(key.Public()) {
-					return nil
-				}
+		VerifyConnection: func(state tls.ConnectionState) error {
+			if !s.knows(shownKey(state)) {
+				return errOtherSecret
 			}
-			return errOtherSecret
+			return nil
 		},
-	}, nil
+	}
+}
+
+// shownKey is the key of the other side, nil where it shows none as members do.
+func shownKey(state tls.ConnectionState) ed25519.PublicKey {
+	if len(state.PeerCertificates) != 1 {
+		return nil
+	}
+	theirs, _ := state.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
+	return theirs
 }

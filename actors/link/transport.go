@@ -50,7 +50,7 @@ func Open(o Options) (Link, error) {
 	t := &transport{o: o.withDefaults(), codec: newCodec()}
 	err := o.validateTransport()
 	if err == nil {
-		t.creds, err = credentialsOf(o.Secret, func(from string, why error) { t.refusals(from, why) })
+		t.creds, err = credentialsOf(o, func(from string, why error) { t.refusals(from, why) })
 	}
 	if err != nil {
 		if o.Listener != nil {
@@ -68,7 +68,7 @@ func (o Options) validateTransport() error {
 		return errors.New("no Listener is given")
 	case o.Addresses == nil:
 		return errors.New("no Addresses are given")
-	case len(o.Secret) == 0 && !isLocal(o.Listener.Addr()):
+	case !o.secured() && !isLocal(o.Listener.Addr()):
 		return fmt.Errorf("%s can be reached from other machines, so the link needs a cluster secret", o.Listener.Addr())
 	}
 	return nil
@@ -148,7 +148,7 @@ func (t *transport) try(ctx context.Context, address string, of int) (net.Conn, 
 	if err != nil {
 		return nil, err
 	}
-	if len(t.o.Secret) == 0 && !isLocal(conn.RemoteAddr()) {
+	if !t.o.secured() && !isLocal(conn.RemoteAddr()) {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%s %w", address, errNeedsSecret)
 	}

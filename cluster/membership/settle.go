@@ -34,9 +34,10 @@ type Options struct {
 	Join []string
 	// Address is where others reach the link of this member.
 	Address string
-	// Listener is that of the link to come, and stays open. Secret and Versions are as in link.Options.
+	// Listener is that of the link to come, and stays open. Secret, Secrets and Versions are as in link.Options.
 	Listener net.Listener
 	Secret   []byte
+	Secrets  *link.Secrets
 	Versions link.Versions
 	// LetIn lets others in, once Settle has returned. Nil lets nobody in.
 	LetIn LetIn
@@ -125,7 +126,7 @@ func settle(ctx context.Context, o Options, c *contact) (met int, err error) {
 	if err := o.Directory.keep(); err != nil { // a directory that forgets its number would be let in twice
 		return 0, err
 	}
-	porch, err := link.OpenPorch(link.PorchOptions{Listener: o.Listener, Secret: o.Secret, Contact: c, Logger: o.Logger})
+	porch, err := link.OpenPorch(link.PorchOptions{Listener: o.Listener, Secret: o.Secret, Secrets: o.Secrets, Contact: c, Logger: o.Logger})
 	if err != nil {
 		return 0, err
 	}

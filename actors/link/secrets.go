@@ -1,0 +1,93 @@
+package link
+
+import (
+	"crypto/ed25519"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// MaxSecrets is how many cluster secrets a member may know at a time. Changing one takes two.
+const MaxSecrets = 8
+
+// Secrets are the cluster secrets of a member, which may change while it runs. It proves itself with the first, and takes who
+// proves any. They are safe for concurrent use, and may serve a Porch and then a link.
+type Secrets struct {
+	keys atomic.Pointer[[]key] // replaced under mu, never changed
+
+	mu     sync.Mutex
+	proved map[*proved]struct{}
+}
+
+// NewSecrets takes 1 to MaxSecrets secrets of at least MinSecretBytes each. Its errors tell nothing of them.
+func NewSecrets(secrets ...[]byte) (*Secrets, error) {
+	s := &Secrets{proved: map[*proved]struct{}{}}
+	if _, err := s.Replace(secrets...); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Replace takes other secrets, and ends the connections whose other side has proved one that is gone. It says how many those were.
+// On an error, as of NewSecrets, all stays as it was.
+func (s *Secrets) Replace(secrets ...[]byte) (ended int, err error) {
+	if len(secrets) == 0 || len(secrets) > MaxSecrets {
+		return 0, fmt.Errorf("there are %d secrets, 1 to %d are taken", len(secrets), MaxSecrets)
+	}
+	keys := make([]key, len(secrets))
+	for i, secret := range secrets {
+		if len(secret) < MinSecretBytes {
+			return 0, fmt.Errorf("secret %d has %d bytes, at least %d are needed; take random ones", i+1, len(secret), MinSecretBytes)
+		}
+		if keys[i], err = keyOf(secret); err != nil {
+			return 0, err
+		}
+	}
+	var gone []*proved
+	s.mu.Lock()
+	s.keys.Store(&keys)
+	for c := range s.proved {
+		if !s.knows(c.theirs) {
+			gone = append(gone, c)
+		}
+	}
+	s.mu.Unlock()
+	for _, c := range gone {
+		_ = c.Close() // whoever reads it ends the rest
+	}
+	return len(gone), nil
+}
+
+// knows reports whether a key is that of one of the secrets.
+func (s *Secrets) knows(theirs ed25519.PublicKey) bool {
+	return slices.ContainsFunc(*s.keys.Load(), func(k key) bool { return k.public.Equal(theirs) })
+}
+
+// proved is a connection below TLS, and the key that its other side has proved.
+type proved struct {
+	net.Conn
+	s      *Secrets
+	theirs ed25519.PublicKey
+}
+
+// keep has a connection end with its secret. That may have gone since the handshake looked at it.
+func (c *proved) keep(state tls.ConnectionState) error {
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	if c.theirs = shownKey(state); !c.s.knows(c.theirs) {
+		return errOtherSecret
+	}
+	c.s.proved[c] = struct{}{}
+	return nil
+}
+
+// Close implements net.Conn.
+func (c *proved) Close() error {
+	c.s.mu.Lock()
+	delete(c.s.proved, c)
+	c.s.mu.Unlock()
+	return c.Conn.Close()
+}

@@ -1,0 +1,174 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/actors/link"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+const (
+	secretFileEvery    = 10 * time.Second // between two looks at Config.ClusterSecretFile
+	maxSecretFileBytes = 64 << 10
+)
+
+// hasClusterSecret reports whether links speak TLS.
+func (c Config) hasClusterSecret() bool { return c.ClusterSecret != "" || c.ClusterSecretFile != "" }
+
+// secretFile follows Config.ClusterSecretFile. A member without one has none: it is nil.
+type secretFile struct {
+	name    string
+	logger  *slog.Logger
+	ring    *link.Secrets
+	broken  atomic.Bool
+	stop    chan struct{}
+	stopped chan struct{}
+
+	taken, seen [][]byte // the secrets in use, and others that the last look has found
+	problem     string   // why the file is not taken
+}
+
+// openSecretFile reads the cluster secrets, and looks for others until the member closes.
+func (m *Member) openSecretFile() error {
+	c := m.config
+	if c.ClusterSecretFile == "" || !c.linked() {
+		return nil
+	}
+	f := &secretFile{name: c.ClusterSecretFile, logger: c.Logger, stop: make(chan struct{}), stopped: make(chan struct{})}
+	var err error
+	if f.taken, err = readSecrets(f.name); err == nil {
+		f.ring, err = link.NewSecrets(f.taken...)
+	}
+	if err != nil {
+		return fault.New(fault.InvalidConfig, "the cluster secrets in %s (link.secret_file) cannot be taken: %w", f.name, err).
+			WithHint("write one secret on each line and nothing else; `head -c 32 /dev/urandom | base64` makes one")
+	}
+	m.secretFile = f
+	every := secretFileEvery
+	if c.network.secretFileEvery > 0 {
+		every = c.network.secretFileEvery
+	}
+	go f.follow(every)
+	return nil
+}
+
+func (f *secretFile) secrets() *link.Secrets {
+	if f == nil {
+		return nil
+	}
+	return f.ring
+}
+
+// notes says that the file is broken while it is.
+func (f *secretFile) notes() []string {
+	if f == nil || !f.broken.Load() {
+		return nil
+	}
+	return []string{"link.secret_file is not taken, and the member would not start with it: see the log"}
+}
+
+func (f *secretFile) close() {
+	if f != nil {
+		close(f.stop)
+		<-f.stopped
+	}
+}
+
+func (f *secretFile) follow(every time.Duration) {
+	defer close(f.stopped)
+	timer := time.NewTimer(every)
+	defer timer.Stop()
+	for {
+		select {
+		case <-f.stop:
+			return
+		case <-timer.C:
+		}
+		if f.look(); f.seen != nil {
+			timer.Reset(every / 20)
+		} else {
+			timer.Reset(every)
+		}
+	}
+}
+
+// look takes other secrets when it finds them for the second time: a file that is being written may lack a line, which would end
+// the connections of that secret.
+func (f *secretFile) look() {
+	before := f.seen
+	secrets, err := readSecrets(f.name)
+	switch f.seen = nil; {
+	case err != nil || slices.EqualFunc(secrets, f.taken, bytes.Equal):
+	case !slices.EqualFunc(secrets, before, bytes.Equal):
+		f.seen = secrets
+		return
+	default:
+		var ended int
+		if ended, err = f.ring.Replace(secrets...); err == nil {
+			f.taken = secrets
+			f.logger.Info("cluster secrets changed", "file", f.name, "secrets", len(secrets), "connections_ended", ended)
+		}
+	}
+	switch {
+	case err == nil && f.problem != "":
+		f.problem = ""
+		f.logger.Info("the file of cluster secrets can be read again", "file", f.name)
+	case err != nil && f.problem != err.Error():
+		f.problem = err.Error()
+		f.logger.Warn("the file of cluster secrets is not taken: they stay as they were", "file", f.name, "err", err)
+	}
+	f.broken.Store(err != nil)
+}
+
+// readSecrets reads a file of secrets. Its errors name lines, and never what stands there.
+func readSecrets(name string) ([][]byte, error) {
+	if info, err := os.Stat(name); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() { // a pipe would block, and can be read only once
+		return nil, errors.New("it is no regular file")
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.LimitReader(file, maxSecretFileBytes+1))
+	if err := errors.Join(err, file.Close()); err != nil {
+		return nil, err
+	}
+	if len(text) > maxSecretFileBytes {
+		return nil, fmt.Errorf("it has more than %d bytes", maxSecretFileBytes)
+	}
+	return parseSecrets(text)
+}
+
+// parseSecrets has no comments: a line that was meant as one would be a secret that others can guess.
+func parseSecrets(text []byte) (secrets [][]byte, err error) {
+	for i, line := range bytes.Split(text, []byte("\n")) {
+		// Each line may have a byte order mark, where files were joined.
+		switch line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))); {
+		case len(line) == 0:
+			continue
+		case !utf8.Valid(line) || bytes.ContainsFunc(line, unicode.IsControl):
+			return nil, fmt.Errorf("line %d has a control character or is no UTF-8", i+1)
+		case line[0] == '#':
+			return nil, fmt.Errorf("line %d begins with #, and the file has no comments", i+1)
+		case len(line) < link.MinSecretBytes:
+			return nil, fmt.Errorf("line %d has %d bytes, at least %d are needed", i+1, len(line), link.MinSecretBytes)
+		}
+		secrets = append(secrets, line)
+	}
+	if len(secrets) == 0 || len(secrets) > link.MaxSecrets {
+		return nil, fmt.Errorf("it has %d secrets, 1 to %d are taken", len(secrets), link.MaxSecrets)
+	}
+	return secrets, nil
+}
