@@ -14,7 +14,7 @@ var doors = map[string][]string{
 	"cluster/gateway/http":     {"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/listener", "proto/fault"},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
-		"partition/config", "partition/machine/group", "proto/fault", "proto/record",
+		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record",
 	},
 	"cluster/gateway/nats": {
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/nats/router",

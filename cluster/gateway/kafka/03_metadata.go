@@ -11,6 +11,8 @@ package kafka
 // answered LEADER_NOT_AVAILABLE with leader -1; clients ask again. What can be no topic's name is answered
 // INVALID_TOPIC_EXCEPTION: Java waits until its time is up for a topic that is only unknown. This member stands in the answer under
 // the address that the door advertises. Every replica counts as in sync.
+//
+// A topic that the client may not describe is TOPIC_AUTHORIZATION_FAILED by name and UNKNOWN_TOPIC_ID by id, whether it exists or not.
 
 import (
 	"time"
@@ -19,6 +21,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -31,13 +34,6 @@ const (
 	autoCreateMost = 100
 	// autoCreateTimeout is how long a Metadata request waits for the topics that it makes.
 	autoCreateTimeout = 5 * time.Second
-)
-
-// The operations that the protocol can name, as a bit field by their numbers. Nothing is denied without
-// an authoriser.
-const (
-	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
-	topicOperations   int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
 )
 
 // metadataCall is a Metadata request on its way.
@@ -103,7 +99,7 @@ func (m *metadataCall) answer() kmsg.Response {
 	r.ClusterID = &cluster.ID
 	r.ControllerID = controllerID(cluster, nodes)
 	if m.req.IncludeClusterAuthorizedOperations {
-		r.AuthorizedOperations = clusterOperations
+		r.AuthorizedOperations = m.k.operations(access.Cluster, access.ClusterName)
 	}
 	for _, n := range nodes {
 		b := kmsg.NewMetadataResponseBroker()
@@ -182,7 +178,7 @@ func (m *metadataCall) topic(nodes []node, t *broker.Topic) kmsg.MetadataRespons
 	r.TopicID = t.ID
 	r.IsInternal = t.Internal
 	if m.req.IncludeTopicAuthorizedOperations {
-		r.AuthorizedOperations = topicOperations
+		r.AuthorizedOperations = m.k.operations(access.Topic, t.Name)
 	}
 	r.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i := range t.Partitions {

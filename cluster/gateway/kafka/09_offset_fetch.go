@@ -6,12 +6,13 @@ package kafka
 // only": one that an open transaction is about to move is UNSTABLE_OFFSET_COMMIT (KIP-447) · v8 several groups
 // in one request · v9 the member and its epoch in the newer protocol, which is not served. An unknown group has
 // no positions, which is no error, and an offset of -1 says that there is none. A group that stands twice is
-// answered once.
+// answered once. Partitions of a topic that the client may not describe are refused one by one, and the others are told.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -28,13 +29,18 @@ func (c *conn) offsetFetch(k *call, body []byte) error {
 	}
 	groups := askedGroups(req)
 	answers := make([]broker.Committed, len(groups))
-	k.answer = func(o *output) { o.message(fetchedOffsets(k, groups, answers)) }
+	denied := map[string]error{}
+	k.answer = func(o *output) { o.message(fetchedOffsets(k, groups, answers, denied)) }
 	for i, g := range groups {
 		q := broker.CommittedQuery{Who: k.who, Group: g.Group, Deadline: c.after(groupTimeoutMs), Stable: req.RequireStable}
 		if g.Topics != nil {
 			q.Partitions = []broker.CommitOffset{}
 		}
 		for _, t := range g.Topics {
+			if err := k.may(access.Describe, access.Topic, t.Topic); err != nil {
+				denied[t.Topic] = err
+				continue
+			}
 			for _, p := range t.Partitions {
 				q.Partitions = append(q.Partitions, broker.CommitOffset{Topic: t.Topic, Partition: record.Partition(p)})
 			}
@@ -76,10 +82,13 @@ func askedGroups(req *kmsg.OffsetFetchRequest) []kmsg.OffsetFetchRequestGroup {
 	return []kmsg.OffsetFetchRequestGroup{g}
 }
 
-func fetchedOffsets(k *call, groups []kmsg.OffsetFetchRequestGroup, answers []broker.Committed) kmsg.Response {
+func fetchedOffsets(k *call, groups []kmsg.OffsetFetchRequestGroup, answers []broker.Committed, denied map[string]error) kmsg.Response {
 	r := kmsg.NewPtrOffsetFetchResponse()
 	for i, g := range groups {
 		rg := fetchedGroup(k, g, answers[i])
+		if rg.ErrorCode == 0 {
+			rg.Topics = append(rg.Topics, deniedOffsets(k, g, denied)...)
+		}
 		if k.version >= offsetFetchGroups {
 			r.Groups = append(r.Groups, rg)
 			continue
@@ -95,6 +104,23 @@ func fetchedOffsets(k *call, groups []kmsg.OffsetFetchRequestGroup, answers []br
 		}
 	}
 	return r
+}
+
+// deniedOffsets answers for the topics of a group that the port was not asked about.
+func deniedOffsets(k *call, g kmsg.OffsetFetchRequestGroup, denied map[string]error) (list []kmsg.OffsetFetchResponseGroupTopic) {
+	for _, t := range g.Topics {
+		if denied[t.Topic] == nil {
+			continue
+		}
+		rt := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			rt.Partitions = append(rt.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
+				Partition: p, Offset: -1, LeaderEpoch: int32(record.NoEpoch), Metadata: kmsg.StringPtr(""), ErrorCode: k.code(denied[t.Topic]),
+			})
+		}
+		list = append(list, rt)
+	}
+	return list
 }
 
 // fetchedGroup is the answer for one group. A group that can't be asked says so; each of its partitions does

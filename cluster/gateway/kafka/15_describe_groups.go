@@ -2,7 +2,7 @@ package kafka
 
 // DescribeGroups, versions 0 to 6.
 //
-// A group that does not exist is "Dead". v3 operations where they are asked for: all, since nothing is denied ·
+// A group that does not exist is "Dead". v3 operations where they are asked for ·
 // v4 static members · v5 flexible · v6 says GROUP_ID_NOT_FOUND of a dead one. A group that stands twice is
 // answered once.
 
@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -20,8 +21,6 @@ const (
 	describeGroupsNotFound int16 = 6
 	// operationsUnknown says that nobody was asked what is allowed.
 	operationsUnknown int32 = math.MinInt32
-	// groupOperations are those that Kafka knows of a group: read, delete, describe, and both of its configuration.
-	groupOperations int32 = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 )
 
 func (c *conn) describeGroups(k *call, body []byte) error {
@@ -30,7 +29,14 @@ func (c *conn) describeGroups(k *call, body []byte) error {
 		return err
 	}
 	r := kmsg.NewPtrDescribeGroupsResponse()
-	k.answer = func(o *output) { o.message(r) }
+	k.answer = func(o *output) {
+		for i := range r.Groups {
+			if g := &r.Groups[i]; req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
+				g.AuthorizedOperations = k.operations(access.Group, g.Group)
+			}
+		}
+		o.message(r)
+	}
 	k.owe()
 	c.s.port.DescribeGroups(k.who, once(req.Groups), c.after(groupTimeoutMs), func(list []broker.DescribedGroup) {
 		n := 0
@@ -38,11 +44,7 @@ func (c *conn) describeGroups(k *call, body []byte) error {
 			for _, m := range list[i].Members {
 				n += elementBytes + len(m.Metadata) + len(m.Assignment)
 			}
-			rg := describedGroup(k, &list[i])
-			if req.IncludeAuthorizedOperations && rg.ErrorCode == 0 {
-				rg.AuthorizedOperations = groupOperations
-			}
-			r.Groups = append(r.Groups, rg)
+			r.Groups = append(r.Groups, describedGroup(k, &list[i]))
 		}
 		k.force(n)
 		k.done()

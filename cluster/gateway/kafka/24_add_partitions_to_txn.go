@@ -2,13 +2,14 @@ package kafka
 
 // AddPartitionsToTxn, versions 0 to 3; later ones are between Kafka's brokers.
 //
-// v2 PRODUCER_FENCED · v3 flexible. All partitions are added or none: where one does not exist it is
-// UNKNOWN_TOPIC_OR_PARTITION, and the others are OPERATION_NOT_ATTEMPTED. Clients of transaction version 2 do not send it.
+// v2 PRODUCER_FENCED · v3 flexible. All partitions are added or none: one that the client may not write to or that does not
+// exist is told as that, and the others are OPERATION_NOT_ATTEMPTED. Clients of transaction version 2 do not send it.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -26,19 +27,23 @@ func (c *conn) addPartitionsToTxn(k *call, body []byte) error {
 		Who: k.who, Transactor: transactor(req.TransactionalID, req.ProducerID, req.ProducerEpoch),
 		Deadline: c.after(coordinatorTimeoutMs),
 	}
-	unknown := map[partitionName]bool{}
+	if err := k.may(access.Write, access.TransactionalID, req.TransactionalID); err != nil {
+		k.answer = func(o *output) { o.message(addedPartitions(req, nil, k.code(err))) }
+		return nil
+	}
+	refused := map[partitionName]int16{}
 	for _, t := range req.Topics {
-		topic, err := c.s.port.Topic(k.who, broker.TopicRef{Name: t.Topic})
+		topic, err := k.topicUnless(k.may(access.Write, access.Topic, t.Topic), t.Topic)
 		for _, p := range t.Partitions {
-			if err != nil || p < 0 || int(p) >= len(topic.Partitions) {
-				unknown[partitionName{t.Topic, p}] = true
+			if err := partitionIn(topic, err, p); err != nil {
+				refused[partitionName{t.Topic, p}] = k.code(err)
 			}
 			add.Partitions = append(add.Partitions, broker.PartitionName{Topic: t.Topic, Partition: record.Partition(p)})
 		}
 	}
 	code := fault.OperationNotAttempted.Kafka()
-	k.answer = func(o *output) { o.message(addedPartitions(req, unknown, code)) }
-	if len(unknown) > 0 || len(add.Partitions) == 0 {
+	k.answer = func(o *output) { o.message(addedPartitions(req, refused, code)) }
+	if len(refused) > 0 || len(add.Partitions) == 0 {
 		return nil
 	}
 	k.owe()
@@ -49,8 +54,8 @@ func (c *conn) addPartitionsToTxn(k *call, body []byte) error {
 	return nil
 }
 
-// addedPartitions makes the answer in the shape of the request; code is that of the partitions that exist.
-func addedPartitions(req *kmsg.AddPartitionsToTxnRequest, unknown map[partitionName]bool, code int16) kmsg.Response {
+// addedPartitions makes the answer in the shape of the request; code is that of the partitions that are not refused.
+func addedPartitions(req *kmsg.AddPartitionsToTxnRequest, refused map[partitionName]int16, code int16) kmsg.Response {
 	r := kmsg.NewPtrAddPartitionsToTxnResponse()
 	for _, t := range req.Topics {
 		rt := kmsg.NewAddPartitionsToTxnResponseTopic()
@@ -58,8 +63,8 @@ func addedPartitions(req *kmsg.AddPartitionsToTxnRequest, unknown map[partitionN
 		for _, p := range t.Partitions {
 			rp := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
 			rp.Partition, rp.ErrorCode = p, code
-			if unknown[partitionName{t.Topic, p}] {
-				rp.ErrorCode = fault.UnknownTopicOrPartition.Kafka()
+			if own, ok := refused[partitionName{t.Topic, p}]; ok {
+				rp.ErrorCode = own
 			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}

@@ -7,9 +7,12 @@ package kafka
 // what may be aborted in the others. v1 flexible · v2 the transaction version, which says nothing about an abort by hand.
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -42,7 +45,7 @@ func (c *conn) abortByHand(k *call, m *kmsg.WriteTxnMarkersRequestMarker, r *kms
 			rp := &rt.Partitions[j]
 			rp.Partition = p
 			if m.Committed {
-				rp.ErrorCode = fault.InvalidRequest.Kafka()
+				rp.ErrorCode = cmp.Or(k.code(k.onCluster(access.Alter)), fault.InvalidRequest.Kafka())
 				continue
 			}
 			mark.PartitionName = broker.PartitionName{Topic: t.Topic, Partition: record.Partition(p)}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -44,6 +45,10 @@ func (c *conn) describeLogDirs(k *call, body []byte) error {
 // describedLogDir makes the answer. With an error it tells no sizes: a part of them would pass for all.
 func describedLogDir(d broker.LogDir) kmsg.Response {
 	r := kmsg.NewPtrDescribeLogDirsResponse()
+	if fault.CodeOf(d.Err).Denied() { // older clients take an answer without directories for that
+		r.ErrorCode = fault.ClusterDenied.Kafka()
+		return r
+	}
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir, dir.TotalBytes, dir.UsableBytes = d.Path, d.TotalBytes, d.UsableBytes
 	dir.ErrorCode = kafkaCode(d.Err)

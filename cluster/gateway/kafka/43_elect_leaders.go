@@ -9,7 +9,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 func (c *conn) electLeaders(k *call, body []byte) error {
@@ -20,10 +20,12 @@ func (c *conn) electLeaders(k *call, body []byte) error {
 	k.answer = func(o *output) {
 		r := kmsg.NewPtrElectLeadersResponse()
 		r.Topics = []kmsg.ElectLeadersResponseTopic{}
+		denied := k.onCluster(access.Alter)
+		r.ErrorCode = k.code(denied)
 		for _, t := range req.Topics {
 			rt := kmsg.NewElectLeadersResponseTopic()
 			rt.Topic = t.Topic
-			topic, err := c.s.port.Topic(k.who, broker.TopicRef{Name: t.Topic})
+			topic, err := k.topicUnless(denied, t.Topic)
 			for _, p := range t.Partitions {
 				rp := kmsg.NewElectLeadersResponseTopicPartition()
 				rp.Partition, rp.ErrorCode = p, wireElectionNotNeeded

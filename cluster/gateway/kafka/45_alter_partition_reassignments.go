@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -23,10 +24,12 @@ func (c *conn) alterPartitionReassignments(k *call, body []byte) error {
 		r := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 		r.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 		r.Topics = []kmsg.AlterPartitionAssignmentsResponseTopic{}
+		denied := k.onCluster(access.Alter)
+		r.ErrorCode, r.ErrorMessage = k.code(denied), kafkaMessage(denied)
 		for _, t := range req.Topics {
 			rt := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 			rt.Topic = t.Topic
-			topic, err := c.s.port.Topic(k.who, broker.TopicRef{Name: t.Topic})
+			topic, err := k.topicUnless(denied, t.Topic)
 			for _, p := range t.Partitions {
 				rp := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 				rp.Partition = p.Partition

@@ -6,6 +6,8 @@ package kafka
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 func (c *conn) listPartitionReassignments(k *call, body []byte) error {
@@ -15,6 +17,8 @@ func (c *conn) listPartitionReassignments(k *call, body []byte) error {
 	k.answer = func(o *output) {
 		r := kmsg.NewPtrListPartitionReassignmentsResponse()
 		r.Topics = []kmsg.ListPartitionReassignmentsResponseTopic{}
+		denied := k.onCluster(access.Describe)
+		r.ErrorCode, r.ErrorMessage = k.code(denied), kafkaMessage(denied)
 		o.message(r)
 	}
 	return nil

@@ -2,12 +2,14 @@ package kafka
 
 // AlterClientQuotas, versions 0 and 1.
 //
-// v1 flexible. To remove a quota is done at once, since there is none. To set one is refused: whoever does it relies on
-// others being held back.
+// One result for each entry, whose operations are done all or none. A null name is the default; an empty one is refused, and
+// so are other types than "user" and "client-id". An entity that stands twice is refused both times: clients keep one result for
+// it. v1 flexible.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -16,32 +18,58 @@ func (c *conn) alterClientQuotas(k *call, body []byte) error {
 	if err := k.decode(body, req); err != nil {
 		return err
 	}
+	changes, errs := make([]access.QuotaChange, len(req.Entries)), make([]error, len(req.Entries))
+	times := map[access.Entity]int{}
+	for i := range req.Entries {
+		changes[i], errs[i] = quotaChange(&req.Entries[i])
+		times[changes[i].Entity]++
+	}
+	for i, change := range changes {
+		if n := times[change.Entity]; n > 1 && errs[i] == nil {
+			errs[i] = fault.New(fault.InvalidRequest, "the entity stands %d times in the request", n)
+		}
+	}
 	k.answer = func(o *output) {
 		r := kmsg.NewPtrAlterClientQuotasResponse()
-		r.Entries = []kmsg.AlterClientQuotasResponseEntry{}
-		for _, e := range req.Entries {
-			re := kmsg.NewAlterClientQuotasResponseEntry()
-			for _, x := range e.Entity {
-				entity := kmsg.NewAlterClientQuotasResponseEntryEntity()
-				entity.Type, entity.Name = x.Type, x.Name
-				re.Entity = append(re.Entity, entity)
+		for i, e := range req.Entries {
+			re := kmsg.AlterClientQuotasResponseEntry{ErrorCode: k.code(errs[i]), ErrorMessage: kafkaMessage(errs[i])}
+			for _, part := range e.Entity {
+				re.Entity = append(re.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name})
 			}
-			err := quotaRefused(e.Ops)
-			re.ErrorCode, re.ErrorMessage = k.code(err), kafkaMessage(err)
 			r.Entries = append(r.Entries, re)
 		}
 		o.message(r)
 	}
+	askRest(k, changes, errs, func(rest []access.QuotaChange, done func([]error)) {
+		c.s.port.AlterQuotas(k.who, rest, req.ValidateOnly, c.after(accessTimeoutMs), done)
+	})
 	return nil
 }
 
-// quotaRefused refuses operations that set a quota.
-func quotaRefused(ops []kmsg.AlterClientQuotasRequestEntryOp) error {
-	for _, op := range ops {
-		if !op.Remove {
-			return fault.New(fault.InvalidRequest, "quota %q cannot be set: this version has no client quotas", op.Key).
-				WithHint("leave it out; the member bounds the memory of all clients by itself")
+// quotaChange translates one entry.
+func quotaChange(e *kmsg.AlterClientQuotasRequestEntry) (access.QuotaChange, error) {
+	parts := map[string]access.Party{}
+	for _, part := range e.Entity {
+		_, twice := parts[part.Type]
+		if err := checkEntityType(part.Type, twice); err != nil {
+			return access.QuotaChange{}, err
+		}
+		if part.Name != nil && *part.Name == "" { // to the port it would be no part at all
+			return access.QuotaChange{}, fault.New(fault.InvalidRequest, "the name of the %s is empty", part.Type).
+				WithHint("give one, or null for the default")
+		}
+		parts[part.Type] = access.Party{Name: orEmpty(part.Name), Default: part.Name == nil}
+	}
+	change := access.QuotaChange{Entity: access.Entity{User: parts[entityUser], ClientID: parts[entityClientID]}, Set: map[string]float64{}}
+	for _, op := range e.Ops {
+		if _, twice := change.Set[op.Key]; twice {
+			return change, fault.New(fault.InvalidRequest, "%.100q is changed twice", op.Key).WithHint("set it or remove it, once")
+		}
+		if op.Remove {
+			change.Remove = append(change.Remove, op.Key)
+		} else {
+			change.Set[op.Key] = op.Value
 		}
 	}
-	return nil
+	return change, nil
 }

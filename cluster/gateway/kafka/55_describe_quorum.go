@@ -9,6 +9,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -22,6 +23,11 @@ func (c *conn) describeQuorum(k *call, body []byte) error {
 	k.answer = func(o *output) {
 		r := kmsg.NewPtrDescribeQuorumResponse()
 		r.Topics, r.Nodes = []kmsg.DescribeQuorumResponseTopic{}, []kmsg.DescribeQuorumResponseNode{}
+		if err := k.onCluster(access.Describe); err != nil {
+			r.ErrorCode, r.ErrorMessage = k.code(err), kafkaMessage(err)
+			o.message(r)
+			return
+		}
 		told := false
 		for _, t := range req.Topics {
 			rt := kmsg.NewDescribeQuorumResponseTopic()

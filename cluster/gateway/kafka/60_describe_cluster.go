@@ -7,6 +7,8 @@ package kafka
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 const (
@@ -51,7 +53,7 @@ func (c *conn) describedCluster(k *call, req *kmsg.DescribeClusterRequest) kmsg.
 		r.Brokers = append(r.Brokers, b)
 	}
 	if req.IncludeClusterAuthorizedOperations {
-		r.ClusterAuthorizedOperations = clusterOperations
+		r.ClusterAuthorizedOperations = k.operations(access.Cluster, access.ClusterName)
 	}
 	return r
 }

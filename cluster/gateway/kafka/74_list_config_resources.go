@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -37,8 +38,10 @@ func (c *conn) listConfigResources(k *call, body []byte) error {
 		wants := func(kind int8) bool {
 			return k.version > 0 && (len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, kind))
 		}
-		if slices.ContainsFunc(req.ResourceTypes, unknown) {
+		if r.ErrorCode = k.code(k.onCluster(access.DescribeConfigs)); r.ErrorCode == 0 && slices.ContainsFunc(req.ResourceTypes, unknown) {
 			r.ErrorCode = fault.UnsupportedVersion.Kafka()
+		}
+		if r.ErrorCode != 0 {
 			o.message(r)
 			return
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -89,6 +90,7 @@ func (c *conn) describedTopicPartitions(k *call, req *kmsg.DescribeTopicPartitio
 			break
 		}
 		topic := c.topicPartitions(k.who, nodes, &t.Topic, int(first), left)
+		topic.AuthorizedOperations = k.operations(access.Topic, t.Name)
 		r.Topics = append(r.Topics, topic)
 		left -= len(topic.Partitions)
 		if next := int(first) + len(topic.Partitions); next < len(t.Partitions) {
@@ -120,7 +122,7 @@ func cursorAt(topic string, partition int32) *kmsg.DescribeTopicPartitionsRespon
 func (c *conn) topicPartitions(who broker.Who, nodes []node, t *broker.Topic, first, most int,
 ) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal, out.AuthorizedOperations = &t.Name, t.ID, t.Internal, topicOperations
+	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, t.Internal
 	end := min(len(t.Partitions), first+most)
 	out.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, 0, max(end-first, 0))
 	for i := first; i < end; i++ {

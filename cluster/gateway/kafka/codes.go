@@ -5,7 +5,11 @@ package kafka
 // up that was refused with THROTTLING_QUOTA_EXCEEDED. So a refusal goes out as the nearest one that they
 // know. The tables follow what the Java client and librdkafka do with the answers of each key.
 
-import "github.com/millstream-io/millstream/proto/fault"
+import (
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
 
 // vocabulary is what the clients of one key know. A refusal that is not among codes, or is known to later
 // versions only, is told as instead says; without a word there as again, where the same request may succeed
@@ -204,6 +208,34 @@ var vocabularies = map[int16]*vocabulary{
 	},
 }
 
+// denials has, for the keys with a vocabulary, the refusals of the rules that Kafka gives. Any other is told as the first.
+var denials = map[int16][]fault.Code{
+	keyProduce:              {fault.TopicDenied, fault.TransactionalIDDenied},
+	keyFetch:                {fault.TopicDenied},
+	keyListOffsets:          {fault.TopicDenied},
+	keyMetadata:             {fault.TopicDenied},
+	keyOffsetForLeaderEpoch: {fault.TopicDenied},
+	keyDescribeProducers:    {fault.TopicDenied},
+	keyInitProducerID:       {fault.ClusterDenied, fault.TransactionalIDDenied},
+	keyAddPartitionsToTxn:   {fault.TransactionalIDDenied, fault.TopicDenied},
+	keyAddOffsetsToTxn:      {fault.TransactionalIDDenied, fault.GroupDenied},
+	keyEndTxn:               {fault.TransactionalIDDenied},
+	keyTxnOffsetCommit:      {fault.TransactionalIDDenied, fault.GroupDenied, fault.TopicDenied},
+	keyWriteTxnMarkers:      {fault.ClusterDenied},
+	keyDescribeTransactions: {fault.TransactionalIDDenied},
+	keyOffsetCommit:         {fault.GroupDenied, fault.TopicDenied},
+	keyOffsetFetch:          {fault.GroupDenied, fault.TopicDenied},
+	keyOffsetDelete:         {fault.GroupDenied, fault.TopicDenied},
+	keyFindCoordinator:      {fault.GroupDenied, fault.TransactionalIDDenied},
+	keyJoinGroup:            {fault.GroupDenied},
+	keySyncGroup:            {fault.GroupDenied},
+	keyHeartbeat:            {fault.GroupDenied},
+	keyLeaveGroup:           {fault.GroupDenied},
+	keyDescribeGroups:       {fault.GroupDenied},
+	keyDeleteGroups:         {fault.GroupDenied},
+	keyListGroups:           {fault.GroupDenied},
+}
+
 // coordinated is what the clients know of a request that they send to a group's coordinator, and more.
 func coordinated(more ...fault.Code) *vocabulary {
 	return &vocabulary{
@@ -258,6 +290,9 @@ func (v *vocabulary) knows(code fault.Code, version int16) bool {
 
 // told is the refusal that the clients of a key and version are told for a code.
 func told(key, version int16, code fault.Code) fault.Code {
+	if known := denials[key]; code.Denied() && known != nil {
+		return known[max(slices.Index(known, code), 0)]
+	}
 	v := vocabularies[key]
 	if code == fault.None || v == nil || v.knows(code, version) {
 		return code
@@ -265,7 +300,7 @@ func told(key, version int16, code fault.Code) fault.Code {
 	if nearest, ok := v.instead[code]; ok {
 		return nearest
 	}
-	if code.Retryable() {
+	if code.Retryable() || code == fault.AuthenticationFailed { // a login that has just ended: the next connection has a new one
 		return v.again
 	}
 	return v.never

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millstream-io/millstream/proto/access"
+
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -55,7 +57,7 @@ func partitionsTold(t *testing.T, r *raw, limit int32, cursor *kmsg.DescribeTopi
 	for _, topic := range resp.Topics {
 		if topic.ErrorCode != 0 {
 			told = append(told, fmt.Sprintf("%s!%d", *topic.Topic, topic.ErrorCode))
-		} else if topic.TopicID == [16]byte{} || topic.AuthorizedOperations != topicOperations {
+		} else if topic.TopicID == [16]byte{} || topic.AuthorizedOperations != int32(access.Topic.Operations()) {
 			t.Fatalf("%+v", topic)
 		}
 		for _, p := range topic.Partitions {

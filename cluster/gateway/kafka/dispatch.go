@@ -34,6 +34,9 @@ const (
 	keyEndTxn                  int16 = 26
 	keyWriteTxnMarkers         int16 = 27
 	keyTxnOffsetCommit         int16 = 28
+	keyDescribeACLs            int16 = 29
+	keyCreateACLs              int16 = 30
+	keyDeleteACLs              int16 = 31
 	keyDescribeConfigs         int16 = 32
 	keyAlterConfigs            int16 = 33
 	keyDescribeLogDirs         int16 = 35
@@ -47,6 +50,8 @@ const (
 	keyOffsetDelete            int16 = 47
 	keyDescribeClientQuotas    int16 = 48
 	keyAlterClientQuotas       int16 = 49
+	keyDescribeUserCredentials int16 = 50
+	keyAlterUserCredentials    int16 = 51
 	keyDescribeQuorum          int16 = 55
 	keyDescribeCluster         int16 = 60
 	keyDescribeProducers       int16 = 61
@@ -99,6 +104,9 @@ func served() []api {
 		{keyEndTxn, 0, 5, 3, endTxnShape, (*conn).endTxn},
 		{keyWriteTxnMarkers, 0, 2, 1, writeTxnMarkersShape, (*conn).writeTxnMarkers},
 		{keyTxnOffsetCommit, 0, 6, 3, txnOffsetCommitShape, (*conn).txnOffsetCommit},
+		{keyDescribeACLs, 0, 3, 2, describeACLsShape, (*conn).describeACLs},
+		{keyCreateACLs, 0, 3, 2, createACLsShape, (*conn).createACLs},
+		{keyDeleteACLs, 0, 3, 2, deleteACLsShape, (*conn).deleteACLs},
 		{keyDescribeConfigs, 0, 4, 4, describeConfigsShape, (*conn).describeConfigs},
 		{keyAlterConfigs, 0, 2, 2, alterConfigsShape, (*conn).alterConfigs},
 		{keyDescribeLogDirs, 0, 5, 2, describeLogDirsShape, (*conn).describeLogDirs},
@@ -112,6 +120,8 @@ func served() []api {
 		{keyOffsetDelete, 0, 0, never, offsetDeleteShape, (*conn).offsetDelete},
 		{keyDescribeClientQuotas, 0, 1, 1, describeClientQuotasShape, (*conn).describeClientQuotas},
 		{keyAlterClientQuotas, 0, 1, 1, alterClientQuotasShape, (*conn).alterClientQuotas},
+		{keyDescribeUserCredentials, 0, 0, 0, describeUserCredentialsShape, (*conn).describeUserCredentials},
+		{keyAlterUserCredentials, 0, 0, 0, alterUserCredentialsShape, (*conn).alterUserCredentials},
 		{keyDescribeQuorum, 0, 2, 0, describeQuorumShape, (*conn).describeQuorum},
 		{keyDescribeCluster, 0, 2, 0, describeClusterShape, (*conn).describeCluster},
 		{keyDescribeProducers, 0, 0, 0, describeProducersShape, (*conn).describeProducers},

@@ -13,7 +13,12 @@
 // entry. A Fetch answer is never assembled: its head is encoded by hand and the batches are handed to
 // writev as they are.
 //
+// Where the door has an entrance, a connection does TLS and its login first (login.go). Every request then carries the
+// principal to the port, before which a guard decides. Quotas pause the reader (quota.go).
+//
 // Invariants:
+//   - Before its login a connection reaches neither the port nor the member's credit. It may send a few small requests of keys
+//     17, 18 and 36.
 //   - Answers leave in the order of the requests; a Produce with acks 0 has none.
 //   - No count and no length of a request is believed before the bytes for it were seen: skim walks a
 //     body against its shape, without allocating, before kmsg decodes it.

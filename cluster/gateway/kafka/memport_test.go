@@ -20,6 +20,7 @@ import (
 type memPort struct {
 	memGroups
 	memTransactions
+	memAccess
 	unheard
 	broker.Catalog // of the table
 

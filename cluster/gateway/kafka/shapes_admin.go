@@ -19,6 +19,27 @@ var listPartitionReassignmentsShape = shape{fields: []field{
 	structs(text(), list(number32)).orNull(),
 }}
 
+var ruleFilterFields = []field{
+	number8, text().orNull(), number8.since(1), // type, name, pattern
+	text().orNull(), text().orNull(), // principal, host
+	number8, number8, // operation, permission
+}
+
+var describeACLsShape = shape{fields: ruleFilterFields}
+
+var createACLsShape = shape{fields: []field{
+	structs(number8, text(), number8.since(1), text(), text(), number8, number8), // as in a filter
+}}
+
+var deleteACLsShape = shape{fields: []field{structs(ruleFilterFields...)}}
+
+var describeUserCredentialsShape = shape{fields: []field{structs(text()).orNull()}}
+
+var alterUserCredentialsShape = shape{fields: []field{
+	structs(text(), number8),                                 // user, mechanism
+	structs(text(), number8, number32, bytesOf(), bytesOf()), // and iterations, salt, salted password
+}}
+
 var describeClientQuotasShape = shape{fields: []field{
 	structs(text(), number8, text().orNull()), // type, kind of match, name
 	boolean, // strict

@@ -4,17 +4,17 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Goal: what tools ask of any broker is answered: no quotas, no elections, no reassignments, one voter, and what has a
+// Goal: what tools ask of any broker is answered: no elections, no reassignments, one voter, and what has a
 // configuration. Method: kadm, as an operator's tool.
 func TestKadmAsksOfAnyBroker(t *testing.T) {
 	port := newMemPort()
@@ -23,19 +23,6 @@ func TestKadmAsksOfAnyBroker(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	adm := kadm.NewClient(d.client())
-	if quotas, err := adm.DescribeClientQuotas(ctx, false, nil); err != nil || len(quotas) != 0 {
-		t.Errorf("quotas: %+v, %v", quotas, err)
-	}
-	user := "u"
-	entity := kadm.ClientQuotaEntity{{Type: "user", Name: &user}}
-	altered, err := adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{
-		{Entity: entity, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1}}},
-		{Entity: entity, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Remove: true}}},
-	})
-	if err != nil || len(altered) != 2 || altered[0].Err == nil || altered[1].Err != nil ||
-		!strings.Contains(altered[0].ErrMessage, "no client quotas") || *altered[0].Entity[0].Name != "u" {
-		t.Errorf("altered quotas: %+v, %v", altered, err)
-	}
 	all, err := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
 	if err != nil || len(all) != 0 {
 		t.Errorf("elections of all: %+v, %v", all, err)
@@ -123,7 +110,7 @@ func TestGroupOperations(t *testing.T) {
 		resp := r.ask(req).(*kmsg.DescribeGroupsResponse)
 		want := operationsUnknown
 		if ask {
-			want = groupOperations
+			want = int32(access.Group.Operations())
 		}
 		if got := resp.Groups[0]; got.ErrorCode != 0 || got.AuthorizedOperations != want {
 			t.Errorf("asked %t: %+v", ask, got)
