@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
 )
 
 // pipeListener hands out one end of a net.Pipe for each dial.
@@ -30,7 +32,7 @@ func (l *pipeListener) Close() error   { l.once.Do(func() { close(l.closed) }); 
 func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 9092} }
 
 // servePipes serves port over net.Pipe, in a bubble, until stop; dial opens a connection.
-func servePipes(t *testing.T, port *memPort, o Options) (dial func() *raw, stop func()) {
+func servePipes(t *testing.T, port broker.Port, o Options) (dial func() *raw, stop func()) {
 	t.Helper()
 	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	ctx, cancel := context.WithCancel(t.Context())

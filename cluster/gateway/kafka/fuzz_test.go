@@ -6,10 +6,14 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 )
 
 // silentConn is a connection that reads from memory and forgets what is written.
@@ -24,13 +28,18 @@ func (silentConn) SetReadDeadline(time.Time) error  { return nil }
 func (silentConn) SetWriteDeadline(time.Time) error { return nil }
 
 // fuzzDoor runs one connection over the bytes, in this goroutine and its writer's, and reports whether
-// all is given back.
+// all is given back: at a door that asks nobody, and at one that wants a login.
 func fuzzDoor(t *testing.T, b []byte) {
+	fuzzEntrance(t, b, entrance.Entrance{})
+	fuzzEntrance(t, b, (&wordLogins{}).entrance(nil))
+}
+
+func fuzzEntrance(t *testing.T, b []byte, e entrance.Entrance) {
 	port := newMemPort()
 	port.topic("t", 2)
 	seen := &ledger{}
 	member := budget.New(64 << 20)
-	o := Options{Observer: seen, MemberBytes: member}.withDefaults()
+	o := Options{Observer: seen, MemberBytes: member, Entrance: e}.withDefaults()
 	s := &server{port: port, o: o, conns: map[*conn]struct{}{}}
 	c := newConn(s, silentConn{bytes.NewReader(b)})
 	c.run()
@@ -43,13 +52,19 @@ func fuzzDoor(t *testing.T, b []byte) {
 }
 
 // FuzzConnection. Goal: no bytes make a handler panic or keep credit. Method: a connection reads the
-// fuzzer's bytes; seeds are random requests of every key and version, and the hostile frames.
+// fuzzer's bytes; seeds are random requests of every key and version, logins, and the hostile frames.
 func FuzzConnection(f *testing.F) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for _, a := range served() {
 		for v := a.min; v <= a.max; v++ {
 			f.Add(formatter.AppendRequest(nil, randomRequest(r, a.key, v), 1))
 		}
+	}
+	for version, login := range [][]byte{
+		[]byte("\x00\x00\x00\x03ann"), formatter.AppendRequest(nil, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("ann")}, 2),
+	} {
+		handshake := formatter.AppendRequest(nil, &kmsg.SASLHandshakeRequest{Version: int16(version), Mechanism: "WORD"}, 1)
+		f.Add(slices.Concat(handshake, login, formatter.AppendRequest(nil, metadataRequest(9, nil, false), 3)))
 	}
 	for _, b := range hostileFrames() {
 		f.Add(b[:min(len(b), 4<<10)])
