@@ -12,6 +12,7 @@ const (
 	LoginFailed Kind = "login_failed"
 	Denied      Kind = "denied"
 	Changed     Kind = "changed" // or tried by somebody who may: then Error says why not
+	Dropped     Kind = "dropped" // events are missing here
 )
 
 // Event is one record of the audit. Empty fields are left out.
