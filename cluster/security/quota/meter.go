@@ -1,0 +1,135 @@
+package quota
+
+import (
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/partition/permit"
+	"github.com/millstream-io/millstream/proto/access"
+)
+
+const (
+	burst    = time.Second      // what an account saves up
+	mostDebt = 10 * time.Minute // what it can owe, so that one mistake is over some time
+
+	mostAccounts  = 50_000 // beyond it the new client ids of a user share one
+	clientIDBytes = 256    // what counts of a client id
+	sweepPause    = time.Second
+)
+
+// Options are the settings of a Meter. All are needed.
+type Options struct {
+	Table     func() *permit.Table
+	Now       func() time.Time
+	Throttled func(limit string, pause time.Duration) // must not block
+}
+
+// Meter implements entrance.Quotas.
+type Meter struct {
+	o Options
+
+	mu       sync.Mutex
+	accounts map[share]*account
+	swept    time.Time
+}
+
+var _ entrance.Quotas = (*Meter)(nil)
+
+// share is who draws on one account: as in Kafka, all clients that a quota does not tell apart.
+type share struct {
+	limit, user, clientID string
+	of                    access.Entity
+}
+
+type account struct {
+	balance float64 // in the limit's unit times seconds
+	rate    float64
+	at      time.Time
+}
+
+// New makes a meter.
+func New(o Options) *Meter { return &Meter{o: o, accounts: map[share]*account{}} }
+
+// Any implements entrance.Quotas.
+func (m *Meter) Any() bool { return m.o.Table().HasQuotas() }
+
+// Charge implements entrance.Quotas.
+func (m *Meter) Charge(who caller.Who, use entrance.Use) time.Duration {
+	t := m.o.Table()
+	if !t.HasQuotas() {
+		return 0
+	}
+	user := access.Anonymous
+	if who.Principal != nil {
+		user = who.Principal.Name
+	}
+	return max(
+		m.charge(t, share{limit: access.ProduceBytes, user: user, clientID: who.ClientID}, float64(use.Produced)),
+		m.charge(t, share{limit: access.FetchBytes, user: user, clientID: who.ClientID}, float64(use.Fetched)),
+		m.charge(t, share{limit: access.RequestTime, user: user, clientID: who.ClientID}, 100*use.Busy.Seconds()),
+	)
+}
+
+func (m *Meter) charge(t *permit.Table, s share, amount float64) time.Duration {
+	if amount <= 0 {
+		return 0
+	}
+	rate, of, ok := t.Limit(s.user, s.clientID, s.limit)
+	if !ok {
+		return 0
+	}
+	if s.of = of; of.User == (access.Party{}) {
+		s.user = ""
+	}
+	if s.clientID = s.clientID[:min(len(s.clientID), clientIDBytes)]; of.ClientID == (access.Party{}) {
+		s.clientID = ""
+	}
+	now := m.o.Now()
+	m.mu.Lock()
+	pause := m.accountOf(s, rate, now).draw(amount, rate, now)
+	m.mu.Unlock()
+	if pause > 0 {
+		m.o.Throttled(s.limit, pause)
+	}
+	return pause
+}
+
+func (m *Meter) accountOf(s share, rate float64, now time.Time) *account {
+	if a := m.accounts[s]; a != nil {
+		return a
+	}
+	if len(m.accounts) >= mostAccounts/2 && now.Sub(m.swept).Abs() >= sweepPause {
+		m.swept = now
+		maps.DeleteFunc(m.accounts, func(_ share, a *account) bool { return a.filled(now) >= a.rate*burst.Seconds() })
+	}
+	if len(m.accounts) >= mostAccounts && s.clientID != "" {
+		s.clientID = ""
+		return m.accountOf(s, rate, now)
+	}
+	s.clientID = strings.Clone(s.clientID)
+	a := &account{balance: rate * burst.Seconds(), rate: rate, at: now}
+	m.accounts[s] = a
+	return a
+}
+
+// filled is the balance at a later time.
+func (a *account) filled(now time.Time) float64 {
+	return min(a.balance+a.rate*max(now.Sub(a.at), 0).Seconds(), a.rate*burst.Seconds())
+}
+
+// draw takes an amount, and returns how long it takes to pay for it.
+func (a *account) draw(amount, rate float64, now time.Time) time.Duration {
+	if rate <= 0 {
+		return entrance.MaxPause
+	}
+	a.rate = rate
+	a.balance = max(a.filled(now)-amount, -rate*mostDebt.Seconds())
+	if now.After(a.at) || a.at.Sub(now) > burst { // callers read the clock before the lock, and a clock may be set back
+		a.at = now
+	}
+	return min(time.Duration(max(-a.balance/rate, 0)*float64(time.Second)), entrance.MaxPause)
+}
