@@ -273,14 +273,7 @@ func (c Config) Validate() error {
 	bad := func(field, format string, args ...any) {
 		faults = append(faults, fmt.Errorf("cluster.Config.%s: %s", field, fmt.Sprintf(format, args...)))
 	}
-	for _, door := range []struct{ field, address string }{{"Kafka", c.Kafka}, {"GRPC", c.GRPC}, {"NATS", c.NATS}, {"HTTP", c.HTTP}} {
-		if door.address == "" {
-			continue
-		}
-		if _, err := listener.Resolve(door.address, c.Insecure); err != nil {
-			bad(door.field, "%v", err)
-		}
-	}
+	c.validateDoors(bad)
 	if c.AdvertisedKafka != "" {
 		if _, _, err := net.SplitHostPort(c.AdvertisedKafka); err != nil {
 			bad("AdvertisedKafka", "%q is not host:port", c.AdvertisedKafka)
@@ -365,11 +358,6 @@ func (c Config) validateLink(bad func(field, format string, args ...any)) {
 	if c.ClusterSecret != "" && len(c.ClusterSecret) < link.MinSecretBytes {
 		bad("ClusterSecret", "it has %d bytes, at least %d are needed; take random ones", len(c.ClusterSecret), link.MinSecretBytes)
 	}
-}
-
-// door says where a door listens; given is a listener that the embedding program has opened.
-func (c Config) door(name string, given net.Listener, address string) listener.Door {
-	return listener.Door{Name: name, Given: given, Address: address, Insecure: c.Insecure}
 }
 
 // requestBytes is a quarter of the memory that the process may use.

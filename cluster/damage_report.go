@@ -56,6 +56,7 @@ func (m *Member) notes() []string {
 	if !m.ready.Load() {
 		return notes
 	}
+	notes = append(notes, m.securityNotes()...)
 	for i, r := range relaxedOf(m.table.Load()) {
 		if i == maxUnready {
 			notes = append(notes, "relaxed: there are more such topics")

@@ -76,12 +76,12 @@ func (m *Member) openKafka(l net.Listener) {
 	o := kafka.Options{
 		Logger: m.config.Logger, Advertised: m.kafka.advertised, Now: m.config.Now,
 		MemberBytes: m.inFlight, DrainTimeout: closeTimeout,
-		Observer: m.config.doorObserver,
+		Observer: m.config.doorObserver, Entrance: m.entrance("kafka"),
 	}
 	if o.Observer == nil {
 		o.Observer = m.metrics.Kafka()
 	}
-	m.serve(m.kafka, "kafka", func(ctx context.Context) error { return kafka.Serve(ctx, l, m.broker, o) })
+	m.serve(m.kafka, "kafka", func(ctx context.Context) error { return kafka.Serve(ctx, l, m.guarded(m.broker), o) })
 }
 
 // advertised is what clients of the Kafka door are told, empty where it stays closed.
@@ -104,9 +104,9 @@ func (m *Member) openGRPC(l net.Listener) {
 	o := grpc.Options{
 		Logger: m.config.Logger, Now: m.config.Now, MemberBytes: m.inFlight, DrainTimeout: closeTimeout,
 		ReadBytes: m.config.RequestBytes / 4,
-		Observer:  m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready,
+		Observer:  m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Entrance: m.entrance("grpc"),
 	}
-	m.serve(m.grpc, "grpc", func(ctx context.Context) error { return grpc.Serve(ctx, l, m.port(), o) })
+	m.serve(m.grpc, "grpc", func(ctx context.Context) error { return grpc.Serve(ctx, l, m.guarded(m.port()), o) })
 }
 
 // closeDoors drains the doors that clients use, at the same time. Listeners that were given and never served are closed.

@@ -7,6 +7,7 @@ import (
 	nethttp "net/http"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
@@ -42,20 +43,21 @@ func (m *Member) MetricsHandler() nethttp.Handler { return m.metrics.Handler() }
 // openHTTP opens the listener and serves it from the start on: a member that is slow to start says so, and
 // can be looked into.
 func (m *Member) openHTTP() error {
-	l, err := m.config.door("HTTP", m.config.HTTPListener, m.config.HTTP).Open()
+	l, err := m.config.door("http").Open()
 	if l == nil {
 		return err
 	}
 	m.http = newDoor(l)
 	o := http.Options{
 		Logger: m.config.Logger, Metrics: m.metrics.Handler(), Health: m.unhealthy, Ready: m.unready,
-		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout,
+		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Entrance: m.entrance("http"),
 	}
+	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
 	port := func() broker.Port {
 		if !m.ready.Load() {
 			return nil
 		}
-		return m.port()
+		return guarded()
 	}
 	_ = m.lock.Note(httpNote + m.http.listens) // on a full disk HTTPDoorOf knows nothing, and that is all
 	m.serve(m.http, "http", func(ctx context.Context) error { return http.Serve(ctx, l, port, o) })

@@ -70,10 +70,12 @@ type Member struct {
 	nats, http    *door
 	router        *router.Router // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
+	protection    protection
 
-	stage  atomic.Pointer[string] // of the start
-	ready  atomic.Bool            // the start is over: what it set may be read by anybody
-	fenced atomic.Pointer[error]  // why the store takes nothing more
+	stage    atomic.Pointer[string] // of the start
+	caughtUp atomic.Bool            // the table is not an old one from the disk any more
+	ready    atomic.Bool            // the start is over: what it set may be read by anybody
+	fenced   atomic.Pointer[error]  // why the store takes nothing more
 
 	expelled  atomic.Pointer[error] // why the cluster does not take this member
 	stopStart context.CancelCauseFunc
@@ -154,6 +156,9 @@ func (m *Member) start(ctx context.Context) error {
 	if err := m.openDir(); err != nil {
 		return err
 	}
+	if err := m.openSecurity(); err != nil {
+		return err
+	}
 	m.reached("opening the log")
 	if err := m.openHTTP(); err != nil {
 		return err
@@ -165,7 +170,7 @@ func (m *Member) start(ctx context.Context) error {
 		return err
 	}
 	m.reached("reading the metadata")
-	kafka, err := m.config.door("Kafka", m.config.KafkaListener, m.config.Kafka).Open()
+	kafka, err := m.config.door("kafka").Open()
 	if err != nil {
 		return err
 	}
@@ -174,6 +179,8 @@ func (m *Member) start(ctx context.Context) error {
 		listener.Close(kafka)
 		return err
 	}
+	m.caughtUp.Store(true)
+	m.startAudit()
 	m.openKafka(kafka)
 	m.openGRPC(grpc)
 	if err := m.openNATS(); err != nil {
@@ -186,6 +193,9 @@ func (m *Member) start(ctx context.Context) error {
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
 		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr())
+	for _, note := range m.securityNotes() {
+		m.config.Logger.Warn("doors need attention", "note", note)
+	}
 	return nil
 }
 
@@ -214,7 +224,7 @@ func (m *Member) populate(ctx context.Context, kafka string) (grpc net.Listener,
 	if err := m.directory.transactions.awaitAwake(ctx); err != nil {
 		return nil, err
 	}
-	return m.config.door("gRPC", m.config.GRPCListener, m.config.GRPC).Open()
+	return m.config.door("grpc").Open()
 }
 
 // reached notes how far the start is.
@@ -280,6 +290,7 @@ const closeTimeout = 10 * time.Second
 func (m *Member) shutdown() error {
 	var faults []error
 	faults = append(faults, m.closeDoors())
+	m.closeSecurity()
 	if m.router != nil {
 		m.router.Close()
 	}

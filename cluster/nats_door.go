@@ -56,7 +56,7 @@ func (m *Member) openRouter() error {
 // openNATS serves the NATS protocol, unless the door stays closed. It comes after the other doors: where it is optional, they
 // have the first claim to an address.
 func (m *Member) openNATS() error {
-	l, err := m.config.door("NATS", m.config.NATSListener, m.config.NATS).Open()
+	l, err := m.config.door("nats").Open()
 	if err != nil && m.config.NATSOptional {
 		m.config.Logger.Warn("nats door stays closed", "err", err)
 		return nil
@@ -68,7 +68,7 @@ func (m *Member) openNATS() error {
 	o := nats.Options{
 		Logger: m.config.Logger, Name: fmt.Sprintf("millstream-%d", m.id.member), Router: m.router, APILevel: jetstream.APILevel,
 		MemberBytes: m.inFlight, MemberPendingBytes: max(m.config.RequestBytes/2, 2*nats.DefaultPendingBytes),
-		DrainTimeout: closeTimeout, Observer: m.metrics.NATS(),
+		DrainTimeout: closeTimeout, Observer: m.metrics.NATS(), Entrance: m.entrance("nats"),
 		MaxConnections: min(nats.DefaultMaxConnections, openFiles()/4*3), // the log needs files too
 		Service: func(s router.Sender) router.Service {
 			return jetstream.New(m.port(), s, jetstream.Options{Logger: m.config.Logger, Now: m.config.Now, Unstored: m.metrics.Unstored})

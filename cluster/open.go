@@ -468,7 +468,7 @@ func (m *Member) describe() []config.Entry {
 	running := tell(m.config)
 	running.DataDir = m.dir
 	if m.kafka != nil {
-		running.Listener, running.Advertised = m.kafka.listens, m.kafka.advertised
+		running.Listener, running.Advertised, running.Protocol = m.kafka.listens, m.kafka.advertised, m.config.kafkaProtocol()
 	}
 	return config.DescribeBroker(running, tell(Defaults()))
 }

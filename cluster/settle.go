@@ -64,7 +64,7 @@ func (m *Member) listen(o *membership.Options) error {
 	if c.Link == "" && c.LinkListener == nil {
 		c.Link = DefaultLink
 	}
-	l, err := listener.Door{Name: "link", Given: c.LinkListener, Address: c.Link, Insecure: c.hasClusterSecret()}.Open()
+	l, err := listener.Door{Name: "link", Given: c.LinkListener, Address: c.Link, Anywhere: c.hasClusterSecret()}.Open()
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (c Config) grpcAddress() string {
 	if c.GRPCListener != nil {
 		return c.GRPCListener.Addr().String()
 	}
-	at, err := listener.Resolve(c.GRPC, c.Insecure)
+	at, err := listener.Resolve(c.GRPC, true)
 	if _, port, _ := net.SplitHostPort(at); c.GRPC == "" || err != nil || port == "0" {
 		return ""
 	}

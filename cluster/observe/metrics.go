@@ -56,6 +56,7 @@ type Metrics struct {
 
 	transactions *Transactions
 	streams      *Streams
+	security     *Security
 }
 
 // New makes the metrics of a member, all at zero.
@@ -78,6 +79,7 @@ func New(o Options) *Metrics {
 
 		transactions: newTransactions(r),
 		streams:      newStreams(r),
+		security:     newSecurity(r),
 	}
 	r.MustRegister(
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), buildInfo(),

@@ -61,6 +61,12 @@ func busy(n int, o Options) *Metrics {
 		}
 	}
 	m := New(o)
+	s := m.Security()
+	s.Login("kafka", true)
+	s.Denied("nats")
+	s.Turned("http", "late")
+	s.Throttled("producer_byte_rate", time.Second)
+	s.Expires("cert.pem", time.Unix(2e9, 0))
 	for i := range n {
 		odd := fmt.Sprintf("name%d", i)
 		a, k, h, p := m.Actors(), m.Kafka(), m.HTTP(), m.Partition(record.ReplicaID(i+1))
@@ -142,11 +148,11 @@ func gather(t *testing.T, g prometheus.Gatherer) []family {
 
 // The last word of a name says what is counted or in what unit.
 var (
-	packages = "actors|build|engine|grpc|http|kafka|member|nats|partition|query|queue|state|store|stream|task|txn"
+	packages = "actors|build|engine|grpc|http|kafka|member|nats|partition|query|queue|security|state|store|stream|task|txn"
 	units    = "messages|calls|restarts|wipes|timeouts|jobs|info|seconds|bytes|answers|connections|panics|throttles|ready|topics|" +
 		"partitions|tasks|inputs|offset|epoch|leader|entries|batches|stalls|changes|records|resets|retries|steps|fenced|" +
 		"buckets|compactions|groups|lost|only|ranges|rows|gets|walks|applies|rests|wakes|databases|failures|subscriptions|transactions|" +
-		"queues"
+		"queues|logins|operations|events"
 	ruleOfNames = regexp.MustCompile(`^millstream_(` + packages + `)_([a-z]+_)*(` + units + `)(_total)?$`)
 )
 
@@ -162,8 +168,8 @@ func breaches(f family) []string {
 	bad(f.counter == strings.HasSuffix(f.name, "_total"), "counters, and only they, end in _total")
 	bad(strings.HasSuffix(f.help, ".") && len(f.help) > 10, "help is no sentence")
 	known := []string{
-		"api", "app", "call", "cause", "class", "cluster", "decision", "goversion", "kind", "node", "partition", "reason",
-		"revision", "route", "status", "subtopology", "topic", "version",
+		"api", "app", "call", "cause", "class", "cluster", "decision", "door", "file", "goversion", "kind", "limit", "node", "outcome",
+		"partition", "reason", "revision", "route", "status", "subtopology", "topic", "version",
 	}
 	for _, l := range f.labels {
 		bad(slices.Contains(known, l), "unknown label "+l)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 )
@@ -14,6 +15,7 @@ type Broker struct {
 	AutoCreate bool
 	Listener   string // "host:port" that the Kafka door listens on
 	Advertised string // "host:port" that clients are told
+	Protocol   string // of both, as Kafka names it; empty is PLAINTEXT
 	DataDir    string
 	MaxRequest int   // largest request frame in bytes
 	Offsets    int32 // partitions of the topic of committed offsets
@@ -68,9 +70,9 @@ var brokerKeys = []struct {
 		"Replicas of a topic that does not say."},
 	{"auto.create.topics.enable", TypeBool, func(b Broker) string { return strconv.FormatBool(b.AutoCreate) },
 		"Whether a topic is made when it is first used and the client allows it."},
-	{"listeners", TypeString, func(b Broker) string { return plaintext(b.Listener) },
+	{"listeners", TypeString, func(b Broker) string { return b.url(b.Listener) },
 		"Address that the Kafka door listens on."},
-	{"advertised.listeners", TypeString, func(b Broker) string { return plaintext(b.Advertised) },
+	{"advertised.listeners", TypeString, func(b Broker) string { return b.url(b.Advertised) },
 		"Address that clients are told."},
 	{"log.dirs", TypeList, func(b Broker) string { return b.DataDir }, "Data directory."},
 	{"socket.request.max.bytes", TypeInt, func(b Broker) string { return positive(b.MaxRequest) },
@@ -108,11 +110,11 @@ var clusterKey = map[string]string{
 	KeyFlushMs:           "log.flush.interval.ms",
 }
 
-func plaintext(address string) string {
+func (b Broker) url(address string) string {
 	if address == "" {
 		return ""
 	}
-	return "PLAINTEXT://" + address
+	return cmp.Or(b.Protocol, "PLAINTEXT") + "://" + address
 }
 
 // positive is the decimal of n, or nothing where n was not given.

@@ -92,7 +92,8 @@ func Salted(m Mechanism, salted, salt []byte, iterations int) (Credential, error
 	}
 	stored := m.Hash()()
 	if len(salted) != stored.Size() {
-		return Credential{}, fault.New(fault.UnacceptableCredential, "a salted password of %s has %d bytes, not %d", m, stored.Size(), len(salted))
+		return Credential{}, fault.New(fault.UnacceptableCredential, "a salted password of %s has %d bytes, not %d",
+			m, stored.Size(), len(salted))
 	}
 	stored.Write(m.Sign(salted, []byte("Client Key")))
 	return Credential{m, iterations, salt, stored.Sum(nil), m.Sign(salted, []byte("Server Key"))}, nil

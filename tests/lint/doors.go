@@ -10,6 +10,7 @@ import (
 // come from. Whatever else there is lies behind the port, where a door has no way to ask who may see it.
 var doors = map[string][]string{
 	"cluster/gateway/budget":   {},
+	"cluster/gateway/entrance": {"cluster/caller"},
 	"cluster/gateway/listener": {},
 	"cluster/gateway/http":     {"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/listener", "proto/fault"},
 	"cluster/gateway/kafka": {

@@ -5,7 +5,7 @@
 //	                             ↘ closed at once, and counted
 //
 // Invariants:
-//   - Without Insecure nobody beyond this machine reaches a door.
+//   - Without Anywhere nobody beyond this machine reaches a door.
 //   - The place of a connection is free again once it has been closed, however often.
 //
 // It must not know what is spoken on a connection.

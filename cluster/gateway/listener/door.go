@@ -1,8 +1,10 @@
 package listener
 
 import (
+	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 )
 
 // Door says where a door listens.
@@ -10,7 +12,7 @@ type Door struct {
 	Name     string       // as errors call it: "Kafka"
 	Given    net.Listener // one that is open already; it is taken as it is, and Address does not count
 	Address  string       // "host:port"; without a host it is loopback; empty: the door stays closed
-	Insecure bool         // listen on other addresses than loopback too
+	Anywhere bool         // other addresses than loopback are fine too
 }
 
 // Open opens the door's listener, which is the caller's to close. It is nil without an error where the door stays closed.
@@ -19,7 +21,7 @@ func (d Door) Open() (net.Listener, error) {
 	if d.Given != nil || d.Address == "" {
 		return d.Given, nil
 	}
-	address, err := Resolve(d.Address, d.Insecure)
+	address, err := Resolve(d.Address, d.Anywhere)
 	if err != nil {
 		return nil, fmt.Errorf("open the %s door: %w", d.Name, err)
 	}
@@ -30,9 +32,11 @@ func (d Door) Open() (net.Listener, error) {
 	return l, nil
 }
 
-// Resolve completes the address of a door: no host means loopback. Another host than loopback is refused unless insecure,
-// since there is nothing yet that would ask a client who it is.
-func Resolve(address string, insecure bool) (string, error) {
+// ErrExposed is why Resolve refuses an address that others can reach.
+var ErrExposed = errors.New("not a loopback address")
+
+// Resolve completes the address of a door: no host means loopback. Another host than loopback is refused unless anywhere.
+func Resolve(address string, anywhere bool) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return "", fmt.Errorf("%q is not host:port: %w", address, err)
@@ -40,11 +44,16 @@ func Resolve(address string, insecure bool) (string, error) {
 	if host == "" || host == "localhost" {
 		return net.JoinHostPort("127.0.0.1", port), nil
 	}
-	if ip := net.ParseIP(host); ip != nil && ip.IsLoopback() || insecure {
+	if ip := net.ParseIP(host); ip != nil && ip.IsLoopback() || anywhere {
 		return address, nil
 	}
-	return "", fmt.Errorf("%q is not a loopback address: this version has no TLS or authentication; "+
-		"listen on 127.0.0.1, or set Insecure if everybody who reaches it may read and write", address)
+	return "", fmt.Errorf("%q is %w", address, ErrExposed)
+}
+
+// Exposed reports whether other machines may reach a listener, by the address that it tells.
+func Exposed(listens string) bool {
+	at, err := netip.ParseAddrPort(listens)
+	return err == nil && !at.Addr().IsLoopback()
 }
 
 // Close closes a listener that was not served. Nil is fine.

@@ -9,7 +9,7 @@ import (
 )
 
 // Goal: a door listens on loopback alone unless it is told that everybody may come. Method: a table of addresses, with
-// and without Insecure; none is opened.
+// and without Anywhere; none is opened.
 func TestResolve(t *testing.T) {
 	for address, want := range map[string]struct{ safe, insecure string }{
 		":9092":          {"127.0.0.1:9092", "127.0.0.1:9092"},
@@ -48,7 +48,7 @@ func TestOpen(t *testing.T) {
 	}
 	for address, wants := range map[string][]string{
 		l.Addr().String(): {"open the Kafka door on " + l.Addr().String(), "free the port, or give another address"},
-		"0.0.0.0:0":       {"open the Kafka door", `"0.0.0.0:0" is not a loopback address`, "set Insecure"},
+		"0.0.0.0:0":       {"open the Kafka door", `"0.0.0.0:0" is not a loopback address`},
 	} {
 		_, err := listener.Door{Name: "Kafka", Address: address}.Open()
 		for _, want := range wants {

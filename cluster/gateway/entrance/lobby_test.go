@@ -1,0 +1,105 @@
+package entrance
+
+import (
+	"errors"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// socket is a connection that only knows where it is from, and whether it is closed.
+type socket struct {
+	net.Conn
+	from   string
+	closed bool
+}
+
+func (s *socket) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(s.from), Port: 1} }
+func (s *socket) Close() error         { s.closed = true; return nil }
+
+// hall is a lobby whose connections come when the test says so.
+type hall struct {
+	net.Listener
+	next   *socket
+	lobby  net.Listener
+	turned chan Reason
+}
+
+func newHall(connections int) *hall {
+	h := &hall{turned: make(chan Reason, 20*LobbySize)}
+	h.lobby = Entrance{Turned: func(_ string, why Reason, _ error) { h.turned <- why }}.Listen(h, connections)
+	return h
+}
+
+func (h *hall) Accept() (net.Conn, error) { return h.next, nil }
+
+func (h *hall) come(from string) (net.Conn, *socket) {
+	h.next = &socket{from: from}
+	c, _ := h.lobby.Accept()
+	return c, h.next
+}
+
+// Goal: a crowd is bounded, and keeps nobody out. Method: somebody comes into a full lobby and stays while many more come: from
+// another address, from the same one, silent, or stalled in their logins. The control is one that must go.
+func TestCrowdKeepsNobodyOut(t *testing.T) {
+	for name, c := range map[string]struct {
+		from, crowd     string
+		stalled, speaks bool
+		after           int
+		stays           bool
+	}{
+		"another address":        {"10.0.0.1", "10.0.0.2", true, false, 10_000, true},
+		"speaks among silent":    {"10.0.0.1", "10.0.0.1", false, true, 10_000, true},
+		"new among stalled":      {"10.0.0.1", "10.0.0.1", true, false, LobbySize / 2, true},
+		"another network of v6":  {"fd00:0:0:1::1", "fd00::2", false, false, 10_000, true},
+		"control: same network":  {"fd00::1", "fd00::2", false, false, LobbySize, false},
+		"control: silent itself": {"10.0.0.1", "10.0.0.1", false, false, LobbySize, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHall(1)
+			crowd := func(n int) {
+				for range n {
+					if g, _ := h.come(c.crowd); c.stalled {
+						Progress(g)
+					}
+				}
+			}
+			crowd(LobbySize)
+			one, _ := h.come(c.from)
+			if c.speaks {
+				Progress(one)
+			}
+			crowd(c.after)
+			if err := Admit(one); (err == nil) != c.stays || len(h.turned) != c.after+1 {
+				t.Errorf("%s: admitted with %v, %d turned away", name, err, len(h.turned))
+			}
+		})
+	}
+}
+
+// Goal: only those who wait have a deadline, and places come back once. Method: three connections at a door for one, in fake time.
+func TestPlacesAndDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHall(1)
+		first, in := h.come("10.0.0.1")
+		second, out := h.come("10.0.0.1")
+		if err := errors.Join(Admit(first), Admit(first)); err != nil {
+			t.Fatal(err)
+		}
+		if err := Admit(second); !errors.Is(err, ErrFull) || <-h.turned != Full {
+			t.Fatalf("the second: %v", err)
+		}
+		<-time.After(LoginTimeout)
+		synctest.Wait()
+		if why := <-h.turned; why != Late || in.closed || !out.closed || !errors.Is(Admit(second), net.ErrClosed) {
+			t.Fatalf("%s; closed: the admitted one %v, the other %v", why, in.closed, out.closed)
+		}
+		_, _, _ = first.Close(), first.Close(), second.Close()
+		third, _ := h.come("10.0.0.1")
+		fourth, _ := h.come("10.0.0.1")
+		if a, b := Admit(third), Admit(fourth); a != nil || !errors.Is(b, ErrFull) {
+			t.Errorf("after the closes: %v, %v", a, b)
+		}
+	})
+}

@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/security/audit"
+	"github.com/millstream-io/millstream/partition/config"
+)
+
+// auditGrace is how long a member that closes waits for the last records of its audit.
+const auditGrace = 2 * time.Second
+
+// auditPause is the time between two tries to make the topic.
+const auditPause = time.Second
+
+// startAudit has the events written, from those of the start on. It needs the member's client.
+func (m *Member) startAudit() {
+	p := &m.protection
+	if p.audit == nil {
+		return
+	}
+	p.runs.Go(func() {
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		late := time.AfterFunc(time.Duration(1<<63-1), cancel)
+		defer late.Stop()
+		defer context.AfterFunc(p.life, func() { late.Reset(auditGrace) })()
+
+		c := client.New(local{m}, client.WithClientID("audit"), client.WithCloseTimeout(time.Millisecond))
+		m.makeAuditTopic(ctx, c)
+		p.audit.Run(p.life, uint64(m.id.member), func(records [][]byte) int { return m.writeAudit(ctx, c, records) })
+		_ = c.Close() // what it has not written is counted
+	})
+}
+
+// makeAuditTopic returns when the topic is there, or ctx has ended.
+func (m *Member) makeAuditTopic(ctx context.Context, c *client.Client) {
+	topic := client.NewTopic{Name: audit.Topic, Partitions: 1, Configs: map[string]string{
+		config.KeyRetentionMs: "7776000000", config.KeyRetentionBytes: "1073741824", // 90 days, 1 GiB
+	}}
+	for told := false; m.table.Load().Topics[audit.Topic] == nil; told = true {
+		_, err := c.EnsureTopic(ctx, topic)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		if !told {
+			m.config.Logger.Warn("audit waits for its topic", "topic", audit.Topic, "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(auditPause):
+		}
+	}
+}
+
+// writeAudit returns how many records were not stored.
+func (m *Member) writeAudit(ctx context.Context, c *client.Client, records [][]byte) (lost int) {
+	m.makeAuditTopic(ctx, c) // the program that embeds the member may have deleted it
+	var stored atomic.Int64
+	var refusal atomic.Pointer[error]
+	for _, text := range records {
+		c.ProduceAsync(ctx, client.Record{Topic: audit.Topic, Value: text}, func(d client.Delivery) {
+			if d.Err != nil {
+				refusal.Store(&d.Err)
+				return
+			}
+			stored.Add(1)
+		})
+	}
+	err := c.Flush(ctx)
+	if why := refusal.Load(); why != nil {
+		err = *why
+	}
+	if lost = len(records) - int(stored.Load()); lost > 0 {
+		m.config.Logger.Warn("audit records not written", "topic", audit.Topic, "records", lost, "err", err)
+	}
+	return lost
+}

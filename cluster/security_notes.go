@@ -1,0 +1,118 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/security/certs"
+)
+
+// certificateLook is how often the files of certificates are looked at.
+const certificateLook = 10 * time.Second
+
+// expiryWarning is how long before its end a certificate is a note of health.
+const expiryWarning = 14 * 24 * time.Hour
+
+// openCertificates reads the files of the doors that open, and follows them from then on.
+func (m *Member) openCertificates() error {
+	p := &m.protection
+	p.certificates = map[certs.Files]*certs.Source{}
+	for _, d := range m.config.doors() {
+		if !d.opens() || d.files.Cert == "" || p.certificates[d.files] != nil {
+			continue
+		}
+		source, err := certs.Open(d.files, m.config.Logger)
+		if err != nil {
+			return fmt.Errorf("read the certificate of the %s door: %w", d.title, err)
+		}
+		p.certificates[d.files] = source
+	}
+	if len(p.certificates) == 0 {
+		return nil
+	}
+	m.meterExpiries()
+	p.runs.Go(func() {
+		looks := time.NewTicker(certificateLook)
+		defer looks.Stop()
+		for {
+			select {
+			case <-p.life.Done():
+				return
+			case <-looks.C:
+				m.ReloadCertificates()
+			}
+		}
+	})
+	return nil
+}
+
+// ReloadCertificates looks at the files of Config.Security now, as the member does every 10 s. Files that cannot be used leave
+// the old ones at work, and health tells why.
+func (m *Member) ReloadCertificates() {
+	for _, source := range m.protection.certificates {
+		source.Reload()
+	}
+	m.meterExpiries()
+}
+
+func (m *Member) meterExpiries() {
+	first := map[string]time.Time{}
+	for _, source := range m.protection.certificates {
+		for _, e := range source.Expiries() {
+			if at, ok := first[e.File]; !ok || e.NotAfter.Before(at) {
+				first[e.File] = e.NotAfter
+			}
+		}
+	}
+	for file, at := range first {
+		m.metrics.Security().Expires(file, at)
+	}
+}
+
+// securityNotes is what an operator should know of the doors' protection. The member is ready.
+func (m *Member) securityNotes() (notes []string) {
+	for _, d := range m.config.doors() {
+		at := m.served(d.name)
+		if at == nil {
+			continue
+		}
+		if lack := m.config.lacks(d); lack != "" && listener.Exposed(at.listens) {
+			notes = append(notes, fmt.Sprintf("insecure: the %s door on %s has %s", d.title, at.listens, lack))
+		}
+		if source := m.protection.certificates[d.files]; source != nil {
+			notes = append(notes, certificateNotes(source, m.config.Now())...)
+			if host, _, _ := net.SplitHostPort(at.advertised); d.name == "kafka" {
+				if err := source.Names(host); err != nil {
+					notes = append(notes, fmt.Sprintf("certificate: Kafka clients are sent to %s (kafka.advertise), and will refuse it: %v",
+						at.advertised, err))
+				}
+			}
+		}
+	}
+	slices.Sort(notes)
+	return slices.Compact(notes)
+}
+
+func certificateNotes(source *certs.Source, now time.Time) (notes []string) {
+	if err := source.Problem(); err != nil {
+		notes = append(notes, fmt.Sprintf("certificate: the files have changed and cannot be used, the old ones still serve: %v", err))
+	}
+	for _, e := range source.Expiries() {
+		verb := "expires"
+		if e.NotAfter.Before(now) {
+			verb = "has expired"
+		}
+		if e.NotAfter.Sub(now) < expiryWarning && len(notes) < maxUnready {
+			notes = append(notes, fmt.Sprintf("certificate: %q in %s %s on %s", e.Subject, e.File, verb, e.NotAfter.UTC().Format(time.DateOnly)))
+		}
+	}
+	return notes
+}
+
+// served is the door of a name, nil where it is closed.
+func (m *Member) served(name string) *door {
+	return map[string]*door{"kafka": m.kafka, "grpc": m.grpc, "nats": m.nats, "http": m.http}[name]
+}
