@@ -28,6 +28,8 @@ type Server struct {
 	mu    sync.Mutex
 	lines []string
 	kafka string
+	grpc  string
+	nats  string
 	http  string
 	ready chan struct{}
 }
@@ -114,6 +116,12 @@ func (s *Server) tellOwnEnd() {
 // Kafka is the address of the Kafka door.
 func (s *Server) Kafka() string { return s.kafka }
 
+// GRPC is the address of the gRPC door.
+func (s *Server) GRPC() string { return s.grpc }
+
+// NATS is the address of the NATS door.
+func (s *Server) NATS() string { return s.nats }
+
 // HTTP is the address of the HTTP door.
 func (s *Server) HTTP() string { return s.http }
 
@@ -184,9 +192,9 @@ func (s *Server) take(line string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lines = append(s.lines, line)
-	var entry struct{ Msg, Kafka, HTTP string }
+	var entry struct{ Msg, Kafka, GRPC, NATS, HTTP string }
 	if json.Unmarshal([]byte(line), &entry) == nil && entry.Msg == "member ready" && s.kafka == "" {
-		s.kafka, s.http = entry.Kafka, entry.HTTP
+		s.kafka, s.grpc, s.nats, s.http = entry.Kafka, entry.GRPC, entry.NATS, entry.HTTP
 		close(s.ready)
 	}
 }
