@@ -11,10 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
-
 	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -25,6 +21,8 @@ type Config struct {
 	Address string
 	// TLS, where it is not nil, is used for the connections to the cluster.
 	TLS *tls.Config
+	// TLSFiles switches TLS on too, and adds to it whom to trust and a certificate to log in with.
+	TLSFiles TLSFiles
 	// SASL is how the host logs in to the cluster. Zero: it does not.
 	SASL SASL
 
@@ -64,12 +62,6 @@ type Config struct {
 	patience time.Duration // see assignor.Config
 }
 
-// SASL is a user of the cluster.
-type SASL struct {
-	Mechanism      string // "PLAIN", "SCRAM-SHA-256" or "SCRAM-SHA-512"
-	User, Password string
-}
-
 // maxWorkers is what hosts take each other's word for.
 const maxWorkers = 1 << 16
 
@@ -100,9 +92,8 @@ func (c Config) Validate() error {
 	check(c.Listen == "" || isAddress(c.Listen), "Listen", "%q is not host:port", c.Listen)
 	check(c.Advertise == "" || isAddress(c.Advertise), "Advertise", "%q is not host:port", c.Advertise)
 	check(c.Advertise == "" || c.Listen != "", "Advertise", "nothing listens there without Listen")
-	check(c.SASL == SASL{} || c.SASL.mechanism() != nil, "SASL", "mechanism %q is not PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512",
-		c.SASL.Mechanism)
-	check(c.SASL == SASL{} || c.SASL.User != "", "SASL", "it names no user")
+	check(c.SASL.objection() == "", "SASL", "%s", c.SASL.objection())
+	check(c.TLSFiles.Cert != "" || c.TLSFiles.Key == "", "TLSFiles", "it has a Key and no Cert")
 	check(c.Workers > 0 && c.Workers <= maxWorkers, "Workers", "%d is not in 1..%d", c.Workers, maxWorkers)
 	check(c.Replicas >= 0 && c.Replicas < 1<<15, "Replicas", "%d is not in 0..32767", c.Replicas)
 	check(c.SessionTimeout >= assignor.MinSession && c.SessionTimeout <= time.Hour, "SessionTimeout", "%s is not in %s..1h",
@@ -124,17 +115,4 @@ func (c Config) seeds() []string {
 func isAddress(s string) bool {
 	_, port, err := net.SplitHostPort(s)
 	return err == nil && port != "" && !strings.ContainsAny(s, "/?#@ ")
-}
-
-// mechanism is nil where there is none of that name.
-func (s SASL) mechanism() sasl.Mechanism {
-	switch strings.ToUpper(s.Mechanism) {
-	case "PLAIN":
-		return plain.Auth{User: s.User, Pass: s.Password}.AsMechanism()
-	case "SCRAM-SHA-256":
-		return scram.Auth{User: s.User, Pass: s.Password}.AsSha256Mechanism()
-	case "SCRAM-SHA-512":
-		return scram.Auth{User: s.User, Pass: s.Password}.AsSha512Mechanism()
-	}
-	return nil
 }

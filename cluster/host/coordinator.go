@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/host/assignor"
+	"github.com/millstream-io/millstream/cluster/host/kafka"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -175,11 +177,19 @@ func (c *coordinator) find(ctx context.Context) (*kgo.Broker, error) {
 
 // failed is why there was no answer. A login that is refused does not pass.
 func (c *coordinator) failed(err error) error {
+	if kept := c.keptOut(err); kept != nil {
+		return kept
+	}
 	var said *kerr.Error
 	if errors.As(err, &said) && !said.Retriable {
 		return c.refused(said.Code)
 	}
 	return fault.New(fault.Unreachable, "the coordinator of group %q does not answer: %w", c.group, err)
+}
+
+// keptOut is the fault where err is about the login or a rule, else nil.
+func (c *coordinator) keptOut(err error) error {
+	return kafka.NotAdmitted(err, fmt.Sprintf("take part in group %q", c.group))
 }
 
 // groupCodes are the refusals that a member acts on.
@@ -203,6 +213,9 @@ func (c *coordinator) refused(code int16) error {
 	case said.Retriable:
 		c.at.Store(nil)
 		return fault.New(fault.CoordinatorNotAvailable, "the coordinator of group %q: %w", c.group, said)
+	}
+	if kept := c.keptOut(said); kept != nil {
+		return kept
 	}
 	return fault.New(fault.InvalidRequest, "the coordinator of group %q refuses: %w", c.group, said)
 }

@@ -72,7 +72,7 @@ type Host struct {
 }
 
 // Open takes the directory and reaches the cluster, for which ctx is the limit. Errors: fault.InvalidConfig,
-// fault.StorageError for a directory that is in use, and why the cluster does not answer.
+// fault.StorageError for a directory that is in use, fault.AuthenticationFailed, and why the cluster does not answer.
 func Open(ctx context.Context, c Config) (*Host, error) { return open(ctx, c, programName()) }
 
 func open(ctx context.Context, c Config, name string) (*Host, error) {
@@ -91,6 +91,9 @@ func open(ctx context.Context, c Config, name string) (*Host, error) {
 
 func (h *Host) start(ctx context.Context, name string) (err error) {
 	c := h.c
+	if c.TLS, err = c.tlsConfig(); err != nil {
+		return err
+	}
 	if h.home, err = takeHome(c.Dir, name); err != nil {
 		return err
 	}
@@ -171,7 +174,8 @@ func (h *Host) stopped(id actors.Identity, err error) {
 //
 // It returns the reason when a task stops by an error, and ErrClosed when the host is closed. A panic in user code costs a life
 // of its task only. fault.PolicyViolation says that the application runs with other inputs or stores, or inside a member of the
-// cluster, or that ordinary consumers have its group.
+// cluster, or that ordinary consumers have its group. A rule that is missing ends it with fault.TopicDenied, fault.GroupDenied or
+// fault.TransactionalIDDenied, and a login that does not hold any more with fault.AuthenticationFailed.
 func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	g, err := h.groups.add(t.App())
 	if err != nil {

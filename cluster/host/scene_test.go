@@ -51,13 +51,21 @@ type scene struct {
 	lines   topology.Topic[string, string]
 	counts  topology.Topic[string, int64]
 	sent    map[string]int64
+
+	security cluster.Security // of the member
+	login    []kgo.Opt        // of the scene's own clients
 }
 
 func newScene(t *testing.T) *scene {
 	t.Parallel()
+	return sceneWith(t, cluster.Security{})
+}
+
+func sceneWith(t *testing.T, security cluster.Security, login ...kgo.Opt) *scene {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	t.Cleanup(cancel)
 	s := &scene{T: t, ctx: ctx, address: *broker, app: fmt.Sprintf("count%x", rand.Uint32()), sent: map[string]int64{}}
+	s.security, s.login = security, login
 	s.lines = topology.NewTopic(s.app+"-lines", serde.String, serde.String)
 	s.counts = topology.NewTopic(s.app+"-counts", serde.String, serde.Int64)
 	if s.address == "" {
@@ -73,15 +81,17 @@ func newScene(t *testing.T) *scene {
 
 // serve starts the member, at a new address.
 func (s *scene) serve() {
-	member, err := cluster.Start(s.ctx, cluster.Config{DataDir: s.data, Kafka: "127.0.0.1:0"})
+	member, err := cluster.Start(s.ctx, cluster.Config{DataDir: s.data, Kafka: "127.0.0.1:0", Security: s.security})
 	s.must(err)
 	s.member, s.address = member, member.KafkaAddr()
 }
 
 func (s *scene) connect() {
 	var err error
-	s.client, err = kgo.NewClient(kgo.SeedBrokers(s.address), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(0),
-		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(100*time.Millisecond))
+	s.client, err = kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(s.address), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(0),
+		kgo.UnknownTopicRetries(-1), kgo.MetadataMinAge(100 * time.Millisecond),
+	}, s.login...)...)
 	s.must(err)
 	s.Cleanup(s.client.Close)
 }
@@ -123,7 +133,7 @@ func (s *scene) send(lines int) {
 	s.Helper()
 	records := make([]*kgo.Record, lines)
 	for i := range records {
-		records[i] = &kgo.Record{Topic: s.app + "-lines"}
+		records[i] = &kgo.Record{Topic: s.lines.Name}
 		for range 3 {
 			word := fmt.Sprint("w", rand.IntN(20))
 			s.sent[word]++

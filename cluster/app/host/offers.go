@@ -97,7 +97,8 @@ func (a *application) takeOffered(m offered) {
 		if o.granted, o.revision = o.sent.Add(placement.HostTrust), m.revision; admitted {
 			a.look()
 		}
-	case code == fault.PolicyViolation || code == fault.InvalidRequest || !a.view.shared && !code.Retryable():
+	case code == fault.PolicyViolation, code == fault.InvalidRequest, code == fault.AuthenticationFailed, code.Denied(),
+		!a.view.shared && !code.Retryable():
 		a.leave(fmt.Errorf("place the tasks of %s: %w", a.view.graph.App, m.err))
 		o.again = a.now.Add(leasePause)
 	case a.view.shared && passing(m.err):

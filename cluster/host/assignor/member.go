@@ -319,7 +319,8 @@ func (m *Member) trouble(err error) {
 
 // fail ends the membership for a reason, with a code that ends the application.
 func (m *Member) fail(err error) {
-	if code := fault.CodeOf(err); code != fault.PolicyViolation && code != fault.InvalidRequest {
+	code := fault.CodeOf(err)
+	if code != fault.PolicyViolation && code != fault.InvalidRequest && code != fault.AuthenticationFailed && !code.Denied() {
 		err = fault.New(fault.InvalidRequest, "group %q: %w", m.c.App, err)
 	}
 	m.phase, m.failure = settled, err

@@ -197,7 +197,9 @@ func ungreeted(ctx context.Context, c Config, at string, err error) error {
 	switch refused := broken(err, "log in at "+at); {
 	case ctx.Err() != nil:
 		return fault.New(fault.Unreachable, "reach %s: %w", at, ctx.Err())
-	case !fault.CodeOf(refused).Retryable():
+	case c.TLS == nil && errors.Is(refused, fault.AuthenticationFailed) && strings.Contains(err.Error(), "TLS"):
+		return fault.New(fault.AuthenticationFailed, "log in at %s: %w", at, err).WithHint("set TLS or TLSFiles")
+	case !fault.CodeOf(refused).Retryable(), errors.Is(refused, fault.LoginUnavailable):
 		return refused
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fault.New(fault.Unreachable, "nothing listens at %s: %w", at, err).

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,16 +17,17 @@ import (
 // codes are those of Kafka's numbers. Where several share a number, the first is the one that Kafka means.
 var codes = func() map[int16]fault.Code {
 	m := map[int16]fault.Code{
-		kerr.NotEnoughReplicasAfterAppend.Code: fault.NotEnoughReplicas,
-		kerr.BrokerNotAvailable.Code:           fault.LeaderNotAvailable,
-		kerr.ReplicaNotAvailable.Code:          fault.LeaderNotAvailable,
-		kerr.TopicAuthorizationFailed.Code:     fault.PolicyViolation,
-		kerr.GroupAuthorizationFailed.Code:     fault.PolicyViolation,
-		kerr.ClusterAuthorizationFailed.Code:   fault.PolicyViolation,
-		kerr.SaslAuthenticationFailed.Code:     fault.PolicyViolation,
-		kerr.UnsupportedSaslMechanism.Code:     fault.PolicyViolation,
-		kerr.IllegalSaslState.Code:             fault.PolicyViolation,
-		kerr.TopicDeletionDisabled.Code:        fault.PolicyViolation,
+		kerr.NotEnoughReplicasAfterAppend.Code:       fault.NotEnoughReplicas,
+		kerr.BrokerNotAvailable.Code:                 fault.LeaderNotAvailable,
+		kerr.ReplicaNotAvailable.Code:                fault.LeaderNotAvailable,
+		kerr.TopicAuthorizationFailed.Code:           fault.TopicDenied,
+		kerr.GroupAuthorizationFailed.Code:           fault.GroupDenied,
+		kerr.ClusterAuthorizationFailed.Code:         fault.ClusterDenied,
+		kerr.TransactionalIDAuthorizationFailed.Code: fault.TransactionalIDDenied,
+		kerr.SaslAuthenticationFailed.Code:           fault.AuthenticationFailed,
+		kerr.UnsupportedSaslMechanism.Code:           fault.UnsupportedSASLMechanism,
+		kerr.IllegalSaslState.Code:                   fault.IllegalSASLState,
+		kerr.TopicDeletionDisabled.Code:              fault.PolicyViolation,
 	}
 	for c := fault.None; c <= fault.TransactionAbortable; c++ {
 		if _, taken := m[c.Kafka()]; !taken {
@@ -41,7 +43,7 @@ var hints = map[int16]string{
 	kerr.GroupAuthorizationFailed.Code:           "allow this user to read the group that is named as the application",
 	kerr.ClusterAuthorizationFailed.Code:         "allow this user to do that on the cluster; before Kafka 2.8 writing needs IdempotentWrite",
 	kerr.TransactionalIDAuthorizationFailed.Code: "allow this user to write the transactional ids that begin with the application's name",
-	kerr.SaslAuthenticationFailed.Code:           "check the user's name and password",
+	kerr.SaslAuthenticationFailed.Code:           "check the user's name and password, or the token",
 	kerr.UnsupportedSaslMechanism.Code:           "choose a SASL mechanism that the broker has enabled",
 	kerr.IllegalSaslState.Code:                   "leave SASL out, or give the address of a listener that wants a login",
 	kerr.MessageTooLarge.Code:                    "raise max.message.bytes of the topic, or write smaller records",
@@ -81,12 +83,28 @@ func refusal(number int16, said *string, format string, args ...any) error {
 	return fault.New(code, "%s: %s", fmt.Sprintf(format, args...), why).WithHint("%s", hints[number])
 }
 
+// NotAdmitted is the fault for an error of a client that says that its login is refused or a rule is missing; nil for all others.
+func NotAdmitted(err error, what string) error {
+	f := broken(err, what)
+	if code := fault.CodeOf(f); code.Denied() || code == fault.AuthenticationFailed {
+		return f
+	}
+	return nil
+}
+
 // broken is the fault for a request that had no answer.
 func broken(err error, what string) error {
 	var refused *kerr.Error
+	var alert *net.OpError
 	switch {
 	case errors.As(err, &refused):
-		return refusal(refused.Code, nil, "%s", what)
+		_, said, _ := strings.Cut(err.Error(), refused.Error()+": ") // the broker's words about a login
+		return refusal(refused.Code, &said, "%s", what)
+	case errors.Is(err, fault.LoginUnavailable):
+		return fault.New(fault.LoginUnavailable, "%s: %w", what, err)
+	case errors.As(err, &alert) && alert.Op == "remote error" && strings.Contains(alert.Error(), "certificate"): // tls exports no alerts
+		return fault.New(fault.AuthenticationFailed, "%s: the broker does not take this client's certificate: %w", what, err).
+			WithHint("give one that has not expired, signed by an authority that the cluster trusts for clients")
 	case errors.Is(err, context.Canceled), errors.Is(err, kgo.ErrClientClosed):
 		return fault.New(fault.Closing, "%s: %w", what, err)
 	case errors.Is(err, context.DeadlineExceeded):

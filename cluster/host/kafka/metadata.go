@@ -108,7 +108,7 @@ func (p *Port) TopicNames(caller.Who) []string {
 }
 
 // Watch asks for topics, and keeps what Topic says of them fresh from then on. One that does not exist is no error; one that
-// this user may not see is fault.PolicyViolation.
+// this user may not see is fault.TopicDenied.
 func (p *Port) Watch(ctx context.Context, topics ...string) error {
 	for _, name := range topics {
 		_, _ = p.topics.watch(name)

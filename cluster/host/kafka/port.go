@@ -76,7 +76,7 @@ var (
 )
 
 // Dial reaches a cluster and learns its topics; ctx limits only that. It does not wait for a broker that is not there yet.
-// Errors: fault.Unreachable, fault.PolicyViolation for a login that is refused, fault.InvalidConfig.
+// Errors: fault.Unreachable, fault.AuthenticationFailed, fault.LoginUnavailable, fault.InvalidConfig.
 func Dial(ctx context.Context, c Config) (*Port, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -191,6 +191,11 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	same(t, "not leader", fault.CodeOf(refusal(kerr.NotLeaderForPartition.Code, nil, "do")), fault.NotLeader)
+	for _, code := range []fault.Code{
+		fault.TopicDenied, fault.GroupDenied, fault.ClusterDenied, fault.TransactionalIDDenied, fault.AuthenticationFailed,
+	} {
+		same(t, fmt.Sprint("the fault for ", code.Kafka()), fault.CodeOf(refusal(code.Kafka(), nil, "do")), code)
+	}
 	denied := refusal(kerr.TopicAuthorizationFailed.Code, nil, "do")
 	same(t, denied.Error(), !passing(denied) && strings.Contains(denied.Error(), "allow this user"), true)
 }
