@@ -233,6 +233,9 @@ var otherTools = map[string][]struct{ here, instead string }{
 	"topic":          {{"acks", bareTopic}, {"offset", bareTopic}},
 	"t":              {{"acks", bareTopic}, {"offset", bareTopic}},
 	"o":              {{"output", "--output, or -f"}},
+	"password":       {{passwordFileFlag, "--password-file FILE, or set " + passwordVariable + ": everybody sees a command line"}},
+	"token":          {{"token-file", "--token-file FILE, or set " + tokenVariable + ": everybody sees a command line"}},
+	"client-id":      {{"request-time", "client-id NAME, without an option"}},
 }
 
 // doorOptions are words for a member's address where a command has another one.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
@@ -64,7 +65,10 @@ func benchFlags() []urfave.Flag {
 			kafkaDoor.variable + ", or else the current context, or " + defaultBrokers + ")"},
 		&urfave.StringFlag{Name: grpcDoor.flag, Usage: "gRPC `ADDRESS` of a member, which says --door grpc too (" +
 			grpcDoor.variable + ", or else the current context, or " + defaultGRPC + ")"},
-		&urfave.StringFlag{Name: natsFlag, Usage: "NATS `ADDRESS` of one or more members, which says --door nats too (or " + defaultNATS + ")"},
+		&urfave.StringFlag{Name: natsFlag, Usage: "NATS `ADDRESS` of one or more members, which says --door nats too (or else the context, or " +
+			defaultNATS + ")"},
+		&urfave.StringFlag{Name: "mechanism", Value: mechanisms[0],
+			Usage: "how a password is shown to the Kafka door: " + strings.Join(mechanisms, ", ")},
 		timeoutFlag(), outputFlag(),
 	}
 }
@@ -172,11 +176,11 @@ func (b *bench) open(writes bool) (benchDoor, error) {
 }
 
 func (b *bench) grpc(writes bool) (benchDoor, error) {
-	where, err := b.s.address(b.c.String(grpcDoor.flag), grpcDoor)
+	w, err := b.s.wayTo(b.c.String(grpcDoor.flag), grpcDoor)
 	if err != nil {
 		return nil, err
 	}
-	g := load.GRPC{Address: where}
+	g := load.GRPC{Address: w.addr, Connect: w.remote()}
 	if writes {
 		if g.Options, err = produceOptions(b.c); err != nil {
 			return nil, err

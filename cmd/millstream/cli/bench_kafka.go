@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cmd/millstream/load"
@@ -17,12 +21,16 @@ import (
 // kafka makes the Kafka door of a bench: it measures any server of the protocol, by a client that is not of this project.
 // It blocks until the server answers, at most a few seconds, so that a wrong address is told at once.
 func (b *bench) kafka(writes bool) (benchDoor, error) {
-	where, err := b.s.address(b.c.String(kafkaDoor.flag), kafkaDoor)
+	if b.s.mechanism = strings.ToLower(b.c.String("mechanism")); !slices.Contains(mechanisms, b.s.mechanism) {
+		return nil, usage("--mechanism %q is unknown", b.c.String("mechanism")).hint("%s", strings.Join(mechanisms, ", "))
+	}
+	w, err := b.s.wayTo(b.c.String(kafkaDoor.flag), kafkaDoor)
 	if err != nil {
 		return nil, err
 	}
 	k := load.Kafka{
-		Brokers: strings.Split(where, ","), Connect: []kgo.Opt{kgo.ClientID("millstream"), kgo.DialTimeout(dialTimeout)},
+		Brokers: strings.Split(w.addr, ","),
+		Connect: slices.Clip(append(w.kafka(b.s.mechanism), kgo.ClientID("millstream"), kgo.DialTimeout(dialTimeout))),
 	}
 	if writes {
 		if k.Options, err = kafkaOptions(b.c); err != nil {
@@ -41,14 +49,55 @@ func (b *bench) kafka(writes bool) (benchDoor, error) {
 		if b.c.Context.Err() != nil {
 			return nil, b.c.Context.Err()
 		}
-		why := oneLine(err.Error())
-		if errors.Is(err, io.EOF) {
-			why = "it closed the connection: is that a Kafka door?"
-		}
-		return nil, fail(exitUnreachable, "no member answers at "+where).because("%s", why).
-			hint("start one with `millstream dev`, or name another with --%s", kafkaDoor.flag)
+		return nil, w.kafkaUnanswered(b.c.Context, err)
 	}
 	return k, nil
+}
+
+const plainMechanism = "plain"
+
+// mechanisms are those of SASL for a password; the first is the default.
+var mechanisms = []string{"scram-sha-512", "scram-sha-256", plainMechanism}
+
+// kafka is the way in at a Kafka door.
+func (w way) kafka(mechanism string) (opts []kgo.Opt) {
+	if w.tls != nil {
+		opts = append(opts, kgo.DialTLSConfig(w.tls))
+	}
+	switch password := (scram.Auth{User: w.user, Pass: w.password}); {
+	case w.token != "":
+		opts = append(opts, kgo.SASL(oauth.Auth{Token: w.token}.AsMechanism()))
+	case w.user == "":
+	case mechanism == plainMechanism:
+		opts = append(opts, kgo.SASL(plain.Auth{User: w.user, Pass: w.password}.AsMechanism()))
+	case mechanism == mechanisms[0]:
+		opts = append(opts, kgo.SASL(password.AsSha512Mechanism()))
+	default:
+		opts = append(opts, kgo.SASL(password.AsSha256Mechanism()))
+	}
+	return opts
+}
+
+// kafkaUnanswered says why the first request to a Kafka door has failed.
+func (w way) kafkaUnanswered(ctx context.Context, err error) *failure {
+	why := oneLine(err.Error())
+	if errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.IllegalSaslState) {
+		return w.loginRefused(why).hint("another --mechanism, or no login where the server asks for none")
+	}
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		return w.loginRefused(why)
+	}
+	if f := w.atOdds(ctx); f != nil {
+		return f
+	}
+	if w.user == "" && w.token == "" && w.answersKafka(ctx) { // such a door hangs up on who has not logged in
+		return w.loginRefused("it answers the first question of Kafka's protocol, and hangs up at the second")
+	}
+	if errors.Is(err, io.EOF) {
+		why = "it closed the connection: is that a Kafka door?"
+	}
+	return fail(exitUnreachable, "no member answers at "+w.addr).because("%s", why).
+		hint("start one with `millstream dev`, or name another with --%s", kafkaDoor.flag)
 }
 
 // kafkaOptions are what produceOptions are, for the Kafka door. The bound on what is in flight is the driver's own; a batch
@@ -91,6 +140,11 @@ func kafkaRefused(what string, err error) *failure {
 		f.code = exitNotFound
 	case kerr.TopicAlreadyExists.Code:
 		f.code = exitConflict
+	case kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code:
+		f.code = exitDenied
+		f.hint("`millstream acl why` names the rule that is missing")
+	case kerr.SaslAuthenticationFailed.Code:
+		f.code = exitDenied
 	case kerr.RequestTimedOut.Code, kerr.LeaderNotAvailable.Code, kerr.NotLeaderForPartition.Code,
 		kerr.BrokerNotAvailable.Code, kerr.NotController.Code:
 		f.code = exitUnreachable

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"errors"
+	"net/http"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -9,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
-// natsFlag names the NATS door of a bench. Contexts do not know that door.
+// natsFlag names the NATS door of a bench.
 const natsFlag = "nats"
 
 // nats makes the NATS door of a bench: it measures any server with JetStream. It blocks until the server answers, at most a few
@@ -27,15 +29,51 @@ func (b *bench) nats(writes bool) (benchDoor, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := load.NATS{Address: where, Timeout: c.Duration("timeout")}
+	w, err := b.s.wayTo(where, natsDoor)
+	if err != nil {
+		return nil, err
+	}
+	d := load.NATS{Address: where, Timeout: c.Duration("timeout"), Connect: w.nats()}
 	if err := d.Ping(); err != nil {
-		return nil, fail(exitUnreachable, "no member answers at "+where).because("%s", oneLine(err.Error())).
-			hint("start one with `millstream dev`, or name another with --%s", natsFlag)
+		return nil, w.natsUnanswered(err)
 	}
 	return d, nil
 }
 
-// natsAddress is the option, or the usual address where nothing names a cluster: nobody measures another one by accident.
+// nats is the way in at a NATS door.
+func (w way) nats() (opts []nats.Option) {
+	if w.tls != nil {
+		opts = append(opts, nats.Secure(w.tls))
+	} else if w.user != "" || w.token != "" { // a password in plain text goes to no server that this one names
+		opts = append(opts, nats.IgnoreDiscoveredServers())
+	}
+	if w.token != "" {
+		opts = append(opts, nats.Token(w.token))
+	}
+	if w.user != "" {
+		opts = append(opts, nats.UserInfo(w.user, w.password))
+	}
+	return opts
+}
+
+// natsUnanswered says why no connection to a NATS door was made. That door says by itself that it speaks TLS.
+func (w way) natsUnanswered(err error) *failure {
+	why := oneLine(err.Error())
+	switch untrusted := w.distrusted(err); {
+	case untrusted != nil:
+		return untrusted
+	case errors.Is(err, nats.ErrSecureConnWanted):
+		return w.lacksTLS()
+	case errors.Is(err, nats.ErrAuthorization):
+		return w.loginRefused(why)
+	case strings.Contains(why, "remote error: tls"):
+		return w.certificateRefused(why)
+	}
+	return fail(exitUnreachable, "no member answers at "+w.addr).because("%s", why).
+		hint("start one with `millstream dev`, or name another with --%s", natsFlag)
+}
+
+// natsAddress is the option, the context's, or the usual address where nothing names a cluster: nobody measures another one by accident.
 func (s *shell) natsAddress(option string) (string, error) {
 	if option != "" {
 		return option, checkAddresses(natsFlag, option)
@@ -44,7 +82,11 @@ func (s *shell) natsAddress(option string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if s.named(c) != "" || s.env(kafkaDoor.variable) != "" || s.env(grpcDoor.variable) != "" {
+	elsewhere := s.env(kafkaDoor.variable) != "" || s.env(grpcDoor.variable) != ""
+	if known := c.Contexts[s.named(c)].NATS; known != "" && (s.context != "" || !elsewhere) {
+		return known, nil
+	}
+	if s.named(c) != "" || elsewhere {
 		return "", usage("the address of the NATS door is missing").because("a context or a variable names a cluster, but not that door").
 			hint("--%s ADDRESS", natsFlag)
 	}
@@ -57,9 +99,16 @@ func natsRefused(what string, err error) *failure {
 	switch {
 	case errors.Is(err, jetstream.ErrStreamNotFound):
 		f.code = exitNotFound
+	case errors.Is(err, nats.ErrPermissionViolation), errors.Is(err, nats.ErrAuthorization), isForbidden(err):
+		f.code = exitDenied
 	case errors.Is(err, jetstream.ErrAsyncPublishTimeout), errors.Is(err, jetstream.ErrNoStreamResponse),
 		errors.Is(err, nats.ErrNoServers), errors.Is(err, nats.ErrDisconnected), errors.Is(err, nats.ErrNoResponders):
 		f.code = exitUnreachable
 	}
 	return f
+}
+
+func isForbidden(err error) bool {
+	refusal, ok := errors.AsType[*jetstream.APIError](err)
+	return ok && refusal.Code == http.StatusForbidden
 }

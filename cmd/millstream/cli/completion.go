@@ -12,6 +12,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 // The scripts ask the hidden command __complete; it knows commands, options, their values, and asks a member
@@ -75,6 +76,7 @@ var fixedValues = map[string][]string{
 	"compression": {"none", "gzip", "snappy", "lz4", "zstd"}, "offset": {"start", "end"}, "o": {"start", "end"},
 	"input": {"lines", "json", "binary"}, "encoding": {"utf-8", "utf-16le", "utf-16be", "latin1", "none"},
 	"to": {"end"}, "door": {"kafka", "grpc"}, "speed": {"0.5x", "1x", "10x", "max"},
+	"kind": kindWords, "operation": operationWords(^access.Operations(0)), "mechanism": mechanisms,
 }
 
 // complete returns what the last word could become, given the words before it.
@@ -85,7 +87,7 @@ func (s *shell) complete(ctx context.Context, app *urfave.App, words []string) [
 	last, before := words[len(words)-1], words[:len(words)-1]
 	commands, flags := app.Commands, app.Flags
 	var command *urfave.Command
-	addr, wants := "", ""
+	wants, options := "", map[string]string{}
 	var said []string // of the command's words, those before the last
 	for i, w := range before {
 		name := strings.TrimLeft(w, "-")
@@ -93,12 +95,8 @@ func (s *shell) complete(ctx context.Context, app *urfave.App, words []string) [
 			if flagTable(flags)[name] && i == len(before)-1 {
 				wants = name
 			}
-			if name == grpcDoor.flag && i+1 < len(before) {
-				addr = before[i+1]
-			}
-			if name == "context" && i+1 < len(before) {
-				s.context = before[i+1]
-			}
+			name, value := optionAt(flags, before[i:])
+			options[name] = value
 			continue
 		}
 		if c := findCommand(commands, w); c != nil {
@@ -107,6 +105,8 @@ func (s *shell) complete(ctx context.Context, app *urfave.App, words []string) [
 			said = append(said, w)
 		}
 	}
+	addr := options[grpcDoor.flag]
+	s.context, s.login, s.completing = options["context"], loginOptions(func(name string) string { return options[name] }), true
 	var found []string
 	switch {
 	case wants == "group" || wants == "g":
@@ -137,6 +137,19 @@ func (s *shell) complete(ctx context.Context, app *urfave.App, words []string) [
 	return matching(found, last)
 }
 
+// optionAt is the option that some words begin with, and its value.
+func optionAt(flags []urfave.Flag, words []string) (name, value string) {
+	name, value, joined := strings.Cut(strings.TrimLeft(words[0], "-"), "=")
+	switch takesValue, known := flagTable(flags)[name]; {
+	case joined:
+	case known && !takesValue:
+		value = "true"
+	case len(words) > 1:
+		value = words[1]
+	}
+	return name, value
+}
+
 // argumentsOf is what the next word of a command may be that is no option.
 func (s *shell) argumentsOf(
 	ctx context.Context, app *urfave.App, command *urfave.Command, said []string, addr string,
@@ -153,6 +166,12 @@ func (s *shell) argumentsOf(
 		return slices.Compact(slices.Sorted(slices.Values(append(s.groupNames(ctx, addr), s.queueNames(ctx, addr)...))))
 	case within("txn"):
 		return s.txnNames(ctx, addr, command)
+	case within("user") && (command.Name == "passwd" || command.Name == "rm"):
+		return s.userNames(ctx, addr)
+	case within("acl"):
+		return s.ruleCompletions(ctx, addr, command, said)
+	case within("quota"):
+		return s.quotaCompletions(ctx, addr, command, said)
 	case takesTopic(command):
 		return s.topicNames(ctx, addr)
 	}
@@ -254,11 +273,11 @@ const completionTime = 2 * time.Second
 func (s *shell) quickly(ctx context.Context, option string, ask func(context.Context, *client.Client)) {
 	ctx, cancel := context.WithTimeout(ctx, completionTime)
 	defer cancel()
-	addr, err := s.address(option, grpcDoor)
+	w, err := s.wayTo(option, grpcDoor)
 	if err != nil {
 		return
 	}
-	cl, err := dialMember(ctx, addr)
+	cl, err := dialMember(ctx, w)
 	if err != nil {
 		return
 	}

@@ -15,17 +15,19 @@ func (s *shell) contextCommand() *urfave.Command {
 		Description: "A context is a name for the addresses of a cluster's doors: commands use the gRPC door, doctor the HTTP door,\n" +
 			"bench the one that it measures. Commands without an address of their own use the context that --context names,\n" +
 			"or else MILLSTREAM_CONTEXT, or else the current one. They are kept in millstream/contexts.yaml below\n" +
-			"XDG_CONFIG_HOME, or else below ~/.config.",
+			"XDG_CONFIG_HOME, or else below ~/.config. A context also keeps how to log in, for its own addresses alone:\n" +
+			"the names of files, and no secret.",
 		Subcommands: []*urfave.Command{
 			{
 				Name: "add", Usage: "name a cluster", ArgsUsage: "NAME", Action: s.contextAdd,
-				Flags: []urfave.Flag{
+				Flags: append([]urfave.Flag{
 					&urfave.StringFlag{Name: "kafka", Usage: "Kafka `ADDRESS` of one or more members, by commas"},
 					&urfave.StringFlag{Name: "grpc", Usage: "`ADDRESS` of a gRPC door"},
 					&urfave.StringFlag{Name: "http", Usage: "`ADDRESS` of an HTTP door"},
+					&urfave.StringFlag{Name: natsFlag, Usage: "`ADDRESS` of a NATS door"},
 					&urfave.BoolFlag{Name: "use", Usage: "also make it the current one"},
 					&urfave.BoolFlag{Name: "replace", Usage: "in the place of one that is there"},
-				},
+				}, loginFlags()...),
 			},
 			{Name: "ls", Usage: "list the contexts", Action: s.contextList, Flags: []urfave.Flag{outputFlag()}},
 			{
@@ -44,13 +46,14 @@ func (s *shell) contextAdd(c *urfave.Context) error {
 		return err
 	}
 	p := place{Kafka: c.String("kafka"), GRPC: c.String("grpc"), HTTP: strings.TrimPrefix(c.String("http"), "http://")}
+	p.NATS = c.String(natsFlag)
 	if p == (place{}) {
 		return usage("context add takes at least one address").hint("--grpc host:7070")
 	}
 	if strings.TrimSpace(name) != name || name == "" {
 		return usage("%q is no name of a context", name).hint("a word")
 	}
-	for flag, value := range map[string]string{"kafka": p.Kafka, "grpc": p.GRPC, "http": p.HTTP} {
+	for flag, value := range map[string]string{"kafka": p.Kafka, "grpc": p.GRPC, "http": p.HTTP, natsFlag: p.NATS} {
 		if value == "" {
 			continue
 		}
@@ -60,6 +63,9 @@ func (s *shell) contextAdd(c *urfave.Context) error {
 		if flag == "http" && strings.Contains(value, ",") {
 			return usage("--%s takes one address", flag).hint("--%s host:port", flag)
 		}
+	}
+	if p.Login, err = s.forKeeping(s.login); err != nil {
+		return err
 	}
 	all, err := s.readContexts()
 	if err != nil {
@@ -90,6 +96,8 @@ type contextRow struct {
 	Kafka   string `json:"kafka"`
 	GRPC    string `json:"grpc"`
 	HTTP    string `json:"http"`
+	NATS    string `json:"nats,omitempty"`
+	loginSource
 }
 
 func (s *shell) contextList(c *urfave.Context) error {
@@ -110,9 +118,15 @@ func (s *shell) contextList(c *urfave.Context) error {
 		if name == current {
 			mark = "*"
 		}
-		rows = append(rows, contextRow{name, name == current, p.Kafka, p.GRPC, p.HTTP})
+		rows = append(rows, contextRow{name, name == current, p.Kafka, p.GRPC, p.HTTP, p.NATS, p.Login})
 		l.rows = append(l.rows, []string{mark, name, p.Kafka, p.GRPC, p.HTTP})
 		l.names = append(l.names, name)
+	}
+	if slices.ContainsFunc(rows, func(r contextRow) bool { return r.loginSource != loginSource{} }) {
+		l.columns = append(l.columns, "login")
+		for i, r := range rows {
+			l.rows[i] = append(l.rows[i], r.words())
+		}
 	}
 	l.value = rows
 	return s.show(c.String("output"), l)

@@ -19,6 +19,9 @@ type place struct {
 	Kafka string `yaml:"kafka,omitempty" json:"kafka,omitempty"`
 	GRPC  string `yaml:"grpc,omitempty" json:"grpc,omitempty"`
 	HTTP  string `yaml:"http,omitempty" json:"http,omitempty"`
+	NATS  string `yaml:"nats,omitempty" json:"nats,omitempty"`
+
+	Login loginSource `yaml:",inline" json:"-"`
 }
 
 // contexts is the user's file of places.
@@ -97,13 +100,14 @@ func (s *shell) writeContexts(c contexts) error {
 	return nil
 }
 
+// replaceFile writes a file that only its owner may read: whole, or not at all.
 func replaceFile(name string, text []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(name), ".contexts-")
+	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+"-")
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(text)
-	if err = errors.Join(err, f.Close()); err == nil {
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), name)
 	}
 	if err != nil {
@@ -136,6 +140,7 @@ var (
 	kafkaDoor = door{"Kafka", "brokers", "MILLSTREAM_BROKERS", defaultBrokers, func(p place) string { return p.Kafka }}
 	grpcDoor  = door{"gRPC", "addr", "MILLSTREAM_ADDR", defaultGRPC, func(p place) string { return p.GRPC }}
 	httpDoor  = door{"HTTP", "http", "MILLSTREAM_HTTP_LISTEN", defaultHTTP, func(p place) string { return p.HTTP }}
+	natsDoor  = door{"NATS", natsFlag, "", defaultNATS, func(p place) string { return p.NATS }}
 )
 
 // address is where a door is: the command's own option, or else the context that --context names, or else

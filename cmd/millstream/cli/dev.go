@@ -33,6 +33,7 @@ func (s *shell) devCommand() *urfave.Command {
 				Usage: "`ADDRESS` of metrics, health and profiles, or nothing; a free port as with kafka"},
 			&urfave.BoolFlag{Name: "insecure",
 				Usage: "allow an address beyond loopback: anybody may then read and write"},
+			&urfave.BoolFlag{Name: "secure", Usage: "ask for TLS and a login, as a server does with this option"},
 			&urfave.BoolFlag{Name: "verbose", Usage: "also log what changes inside"},
 		},
 		Action: s.dev,
@@ -50,14 +51,27 @@ func (s *shell) dev(c *urfave.Context) error {
 		return s.devNodes(c)
 	}
 	begin := time.Now()
-	m, err := s.startDev(c)
+	config := s.devConfig(c)
+	d, remove, err := secureDev(c, &config)
+	defer remove()
 	if err != nil {
 		return err
 	}
-	s.greet(m, c.String("data"), time.Since(begin))
-	if c.Bool("demo") {
+	m, err := s.startDev(c, config)
+	if err != nil {
+		return err
+	}
+	s.greet(m, config, time.Since(begin))
+	if d != nil {
+		s.welcome(s.Stderr, d, m, config.Security)
+	}
+	switch {
+	case c.Bool("demo"):
 		err = s.demo(c.Context, m)
-	} else {
+	case d != nil:
+		s.notef("Ctrl-C ends it.")
+		d.tend(c.Context, m, config.Logger)
+	default:
 		s.suggest(m, "Try in another terminal:",
 			"millstream produce lines         # every line you type is a record",
 			"millstream consume lines", "millstream topic ls")
@@ -70,19 +84,40 @@ func (s *shell) dev(c *urfave.Context) error {
 	return err
 }
 
-// startDev starts the member; when nobody asked for a certain port and the default one is taken, it takes a
-// free one.
-func (s *shell) startDev(c *urfave.Context) (*cluster.Member, error) {
+func (s *shell) devConfig(c *urfave.Context) cluster.Config {
 	level := slog.LevelWarn
 	if c.Bool("verbose") {
 		level = slog.LevelDebug
 	}
-	config := cluster.Config{
+	return cluster.Config{
 		DataDir: c.String("data"), Kafka: c.String("kafka"), GRPC: c.String("grpc"), HTTP: c.String("http"),
 		NATS: c.String("nats"), NATSOptional: !c.IsSet("nats"),
 		Insecure: c.Bool("insecure"), AutoCreateTopics: true,
 		Logger: slog.New(slog.NewTextHandler(s.Stderr, &slog.HandlerOptions{Level: level})),
 	}
+}
+
+// secureDev does for dev what --secure asks for; d is nil without it. remove takes away what is not to be kept.
+func secureDev(c *urfave.Context, config *cluster.Config) (d *secured, remove func(), err error) {
+	dir, remove := "", func() {}
+	if !c.Bool("secure") {
+		return nil, remove, nil
+	}
+	if config.DataDir == "" {
+		if dir, err = os.MkdirTemp("", "millstream-"); err != nil {
+			return nil, remove, fail(exitFailure, "there is no room for the keys").because("%v", err)
+		}
+		remove = func() { _ = os.RemoveAll(dir) } // it is among temporary files
+	}
+	if d, err = planSecure(config, dir); err == nil {
+		err = d.prepare()
+	}
+	return d, remove, err
+}
+
+// startDev starts the member; when nobody asked for a certain port and the default one is taken, it takes a
+// free one.
+func (s *shell) startDev(c *urfave.Context, config cluster.Config) (*cluster.Member, error) {
 	if err := config.Validate(); err != nil {
 		return nil, usage("these options do not hold").because("%v", err)
 	}
@@ -126,9 +161,9 @@ func addressOf(err error) string {
 	return ""
 }
 
-func (s *shell) greet(m *cluster.Member, data string, took time.Duration) {
+func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Duration) {
 	kept := "gone when this ends; --data DIR keeps it"
-	if data != "" {
+	if config.DataDir != "" {
 		kept = "kept"
 	}
 	s.notef("Millstream: one member, ready in %s", took.Round(time.Millisecond))
@@ -140,7 +175,7 @@ func (s *shell) greet(m *cluster.Member, data string, took time.Duration) {
 		s.notef("  NATS   %s", addr)
 	}
 	if addr := m.HTTPAddr(); addr != "" {
-		s.notef("  HTTP   http://%s/metrics  /healthz  /readyz  /debug/pprof/", addr)
+		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/", scheme(config.Security.TLS.Cert != ""), addr)
 	}
 	s.notef("  data   %s (%s)\n", m.DataDir(), kept)
 }

@@ -37,6 +37,8 @@ func checkNodes(c *urfave.Context) error {
 	case n > 1 && c.Bool("demo"):
 		return usage("--demo runs inside of one member, and --nodes %d starts processes of their own", n).
 			hint("`millstream dev --demo`, or --nodes %d without it", n)
+	case n > 1 && c.Bool("secure"):
+		return usage("--secure is for one member").hint("`millstream secure init DIR`, and servers with --secure and --join")
 	case n == 1 && hasLinks(c.String("data")):
 		return usage("%s has the data of several members", c.String("data")).hint("--nodes 3, or another directory")
 	}

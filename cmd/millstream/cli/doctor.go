@@ -86,8 +86,10 @@ func (e *examination) find() (err error) {
 	if e.addr == "" && e.dir != "" && e.s.context == "" {
 		return nil
 	}
-	e.addr, err = e.s.address(e.addr, httpDoor)
-	return err
+	if e.addr, err = e.s.address(e.addr, httpDoor); err != nil {
+		return err
+	}
+	return e.enter()
 }
 
 // locate looks for the member that has the data directory, whose cluster is id: where the member says it
@@ -97,7 +99,7 @@ func (e *examination) locate(id string) bool {
 	if e.addr != "" {
 		return true
 	}
-	noted := cluster.HTTPDoorOf(e.dir)
+	noted := fromHere(cluster.HTTPDoorOf(e.dir))
 	known, err := e.s.address("", httpDoor)
 	if err != nil {
 		known = "" // a context without an HTTP door
@@ -107,12 +109,16 @@ func (e *examination) locate(id string) bool {
 		if e.addr == "" || slices.Contains(tried, e.addr) {
 			continue
 		}
-		if e.metrics().cluster == id {
+		if e.enterUnnamed(e.addr == known, e.addr == noted) == nil && e.metrics().cluster == id {
 			return true
 		}
 		tried = append(tried, e.addr)
 	}
 	if e.addr = noted; noted != "" {
+		if err := e.enterUnnamed(noted == known, true); err != nil {
+			e.warn("member", "", "the running member was not asked: %v", err)
+			return false
+		}
 		return true // it should answer there, and does not
 	}
 	e.warn("member", "millstream doctor --data "+e.dir+" --http ADDRESS",
@@ -175,8 +181,11 @@ type examination struct {
 	ctx    context.Context
 	dir    string
 	addr   string
+	way    way // to addr
 	began  time.Time
 	checks []check
+
+	damageNotes []string // of its health; /damage tells more to who may ask
 
 	memberTime, askedAt time.Time // the member's clock when it last answered, and the one here
 }
@@ -226,6 +235,7 @@ func (e *examination) data() {
 		return
 	}
 	e.ok("lock", "no member has the directory")
+	e.keptCertificates()
 	if limit, ok := openFileLimit(); ok {
 		e.openFiles("a member started from here", limit)
 	}

@@ -22,6 +22,12 @@ const doctorPatience = 10 * time.Second
 // member asks the running member. id is the cluster that it should belong to, if that is known.
 func (e *examination) member(id string) {
 	code, health, err := e.get("/healthz")
+	if err != nil || code == http.StatusBadRequest { // which is what plain text gets at a door with TLS
+		if f := e.way.atOdds(e.ctx); f != nil {
+			e.bad("member", f.try, "%s: %s", f.what, f.why)
+			return
+		}
+	}
 	if err != nil {
 		mend := "millstream server --data " + e.place()
 		if e.dir != "" { // somebody has the directory
@@ -38,6 +44,9 @@ func (e *examination) member(id string) {
 	}
 	e.wellbeing(code, health)
 	e.apart()
+	if e.keptOut(metrics) {
+		return
+	}
 	e.counted(metrics)
 	var d cluster.DamageReport
 	code, text, err := e.get("/damage")
@@ -73,8 +82,8 @@ func (e *examination) wellbeing(code int, health string) {
 	}
 	e.ok("member", "answers at %s", e.addr)
 	for line := range strings.Lines(health) {
-		if says, ok := strings.CutPrefix(strings.TrimSpace(line), "note: relaxed: "); ok {
-			e.relaxed(says)
+		if says, ok := strings.CutPrefix(strings.TrimSpace(line), "note: "); ok {
+			e.note(says)
 		}
 	}
 	switch code, ready, err := e.get("/readyz"); {
@@ -135,13 +144,18 @@ type counts struct {
 	told    bool
 	sum     map[string]float64
 	cluster string
+	code    int    // of the answer
+	refusal string // its text, where they are not told
 }
 
 var clusterLabel = regexp.MustCompile(`^millstream_member_info\{cluster="([^"]*)"`)
 
 func (e *examination) metrics() counts {
 	code, text, err := e.get("/metrics")
-	m := counts{told: err == nil && code == http.StatusOK, sum: map[string]float64{}}
+	m := counts{told: err == nil && code == http.StatusOK, sum: map[string]float64{}, code: code}
+	if !m.told {
+		m.refusal = text
+	}
 	for lines := bufio.NewScanner(strings.NewReader(text)); lines.Scan(); {
 		line := lines.Text()
 		if found := clusterLabel.FindStringSubmatch(line); found != nil {
@@ -161,11 +175,19 @@ func (e *examination) metrics() counts {
 
 // get asks the member's HTTP door.
 func (e *examination) get(path string) (code int, text string, err error) {
-	req, err := http.NewRequestWithContext(e.ctx, http.MethodGet, "http://"+strings.TrimPrefix(e.addr, "http://")+path, nil)
+	req, err := http.NewRequestWithContext(e.ctx, http.MethodGet, scheme(e.way.tls != nil)+e.way.addr+path, nil)
 	if err != nil {
 		return 0, "", fmt.Errorf("%q is no address: %w", e.addr, err)
 	}
-	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: doctorPatience}
+	if e.way.token != "" {
+		req.Header.Set("Authorization", "Bearer "+e.way.token)
+	} else if e.way.user != "" {
+		req.SetBasicAuth(e.way.user, e.way.password)
+	}
+	c := http.Client{
+		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: e.way.tls}, Timeout: doctorPatience,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // a login goes nowhere else
+	}
 	resp, err := c.Do(req)
 	if err != nil {
 		return 0, "", err

@@ -45,6 +45,13 @@ func TestDoctorOverAConnection(t *testing.T) {
 			want: "groups 3 to 4 are missing", mend: "--storage-accept-loss"},
 		"damage not told yet": {codes: map[string]int{"/damage": 503}, change: map[string]string{"/damage": "the member is starting"},
 			code: 1, want: "does not tell what is damaged: the member is starting"},
+		"open door": {change: map[string]string{"/healthz": "ok\nnote: insecure: the Kafka door has no TLS"}, code: 1,
+			want: "warn  doors         the Kafka door has no TLS", mend: "--secure"},
+		"old certificate": {change: map[string]string{"/healthz": "ok\nnote: certificate: it expires"}, code: 1,
+			want: "warn  certificates  it expires", mend: "while it runs"},
+		"other note": {change: map[string]string{"/healthz": "ok\nnote: something new"}, code: 1, want: "something new"},
+		"no login": {codes: map[string]int{"/metrics": 401}, change: map[string]string{"/healthz": "ok\nnote: damaged: lines/0"}, code: 2,
+			want: "asks for a login", mend: "--user"},
 		"no metrics": {codes: map[string]int{"/metrics": 404}, code: 1, want: "tells no metrics"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"io"
 	"net"
@@ -20,18 +21,24 @@ const probePatience = 4 * time.Second
 // blocks for two questions at most. HTTP is asked for first: its question ends a connection to a Kafka door at once, while
 // an HTTP door would wait for the end of a line that never comes.
 func doorAt(ctx context.Context, addr string) string {
-	answer := probe(ctx, addr, []byte("GET /healthz HTTP/1.0\r\n\r\n"), 7)
+	answer := way{}.probe(ctx, addr, []byte("GET /healthz HTTP/1.0\r\n\r\n"), 7)
 	if bytes.Equal(answer, []byte("HTTP/1.")) {
 		return httpDoor.noun
 	}
 	if answer == nil {
 		return ""
 	}
-	answer = probe(ctx, addr, apiVersions(probeCorrelation), 8) // size and correlation id
-	if len(answer) == 8 && binary.BigEndian.Uint32(answer) < 1<<20 && binary.BigEndian.Uint32(answer[4:]) == probeCorrelation {
+	if (way{addr: addr}).answersKafka(ctx) {
 		return kafkaDoor.noun
 	}
 	return ""
+}
+
+// answersKafka asks the first address what every Kafka door answers, also before a login.
+func (w way) answersKafka(ctx context.Context) bool {
+	first, _, _ := strings.Cut(w.addr, ",")
+	answer := w.probe(ctx, first, apiVersions(probeCorrelation), 8) // size and correlation id
+	return len(answer) == 8 && binary.BigEndian.Uint32(answer) < 1<<20 && binary.BigEndian.Uint32(answer[4:]) == probeCorrelation
 }
 
 // probeCorrelation comes back in the answer of a Kafka door.
@@ -49,10 +56,14 @@ func apiVersions(correlation uint32) []byte {
 
 // probe says something at an address and returns the first n bytes of the answer, fewer where no more come, nil where
 // nobody listens.
-func probe(ctx context.Context, addr string, hello []byte, n int) []byte {
+func (w way) probe(ctx context.Context, addr string, hello []byte, n int) []byte {
 	ctx, cancel := context.WithTimeout(ctx, probePatience)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+	dial := (&net.Dialer{}).DialContext
+	if w.tls != nil {
+		dial = (&tls.Dialer{Config: w.tls}).DialContext
+	}
+	conn, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil
 	}
@@ -71,7 +82,7 @@ func probe(ctx context.Context, addr string, hello []byte, n int) []byte {
 func grpcBeside(ctx context.Context, addr, noun, other string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probePatience)
 	defer cancel()
-	cl, err := dialMember(ctx, addr)
+	cl, err := dialMember(ctx, way{addr: addr}) // nobody has named this address, so it gets no login
 	if err != nil {
 		return false
 	}

@@ -16,6 +16,7 @@ const (
 	exitUsage       = 2
 	exitNotFound    = 3
 	exitConflict    = 4
+	exitDenied      = 5
 	exitUnreachable = 6
 	exitPartial     = 7
 	exitInterrupted = 130
@@ -120,13 +121,18 @@ func behindTimeout(err error) *fault.Error {
 func exitOf(err error) int {
 	switch code := fault.CodeOf(err); code {
 	case fault.UnknownTopicOrPartition, fault.UnknownTopicID, fault.InconsistentTopicID, fault.GroupIDNotFound,
-		fault.UnknownApp, fault.UnknownStore, fault.TransactionalIDNotFound, fault.UnknownQueue:
+		fault.UnknownApp, fault.UnknownStore, fault.TransactionalIDNotFound, fault.UnknownQueue, fault.ResourceNotFound:
 		return exitNotFound
 	case fault.TopicAlreadyExists, fault.NonEmptyGroup, fault.GroupSubscribedToTopic, fault.UnknownMember,
 		fault.RebalanceInProgress, fault.IllegalGeneration, fault.InconsistentGroupProtocol, fault.InvalidTransactionState,
 		fault.QueueAlreadyExists:
 		return exitConflict
+	case fault.AuthenticationFailed:
+		return exitDenied
 	default:
+		if code.Denied() {
+			return exitDenied
+		}
 		if f := code.Family(); code.Retryable() && (f == fault.FamilyPlace || f == fault.FamilyWait) {
 			return exitUnreachable
 		}

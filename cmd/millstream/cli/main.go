@@ -40,7 +40,7 @@ func Main(p Process) int {
 
 // run is Main without the process's signals.
 func run(ctx context.Context, p Process) int {
-	s := &shell{Process: p}
+	s := &shell{Process: p, secrets: map[string]string{}}
 	app := s.app()
 	args, err := arrange(app, p.Args[1:])
 	if err == nil {
@@ -54,6 +54,11 @@ type shell struct {
 	Process
 	quiet   bool   // nothing for the eye but errors
 	context string // --context
+
+	login      loginSource       // what the options say
+	mechanism  string            // of SASL, for a bench of the Kafka door
+	secrets    map[string]string // what was read or typed, by file or by user
+	completing bool              // somebody has pressed a key, and expects no question
 }
 
 // env returns a variable of the environment, "" if it is not set.
@@ -94,7 +99,8 @@ func (s *shell) app() *urfave.App {
 		ExitErrHandler:            func(*urfave.Context, error) {}, // report does it
 		Commands: []*urfave.Command{
 			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(), s.replayCommand(),
-			s.groupCommand(), s.txnCommand(), s.appCommand(), s.clusterCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
+			s.groupCommand(), s.txnCommand(), s.appCommand(), s.clusterCommand(), s.userCommand(), s.aclCommand(), s.quotaCommand(),
+			s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
 			s.debugCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
 		},
 	}
@@ -112,11 +118,14 @@ var loud = []string{"dev", "server", "completion", "version", nodeCommand}
 var synonyms = map[string][]string{"ls": {"list"}, "rm": {"remove", "delete"}, "delete": {"rm", "remove"}}
 
 // tidy gives every command the same manners: --help, no command called help (a topic may be), wrong values told as
-// usage, other words for the same, --quiet where there is anything to be quiet about, and --context where it talks to a
-// member.
+// usage, other words for the same, --quiet where there is anything to be quiet about, and --context and the options of a login
+// where it talks to a member.
 func (s *shell) tidy(commands []*urfave.Command, quiet bool) {
 	for _, c := range commands {
 		c.HideHelp, c.OnUsageError = true, badValue
+		if known := flagTable(c.Flags); known[grpcDoor.flag] || known["context"] {
+			c.Flags = append(c.Flags, loginFlags()...)
+		}
 		c.Flags = append(c.Flags, helpFlag())
 		c.Aliases = append(c.Aliases, synonyms[c.Name]...)
 		for _, f := range c.Flags {
@@ -132,7 +141,7 @@ func (s *shell) tidy(commands []*urfave.Command, quiet bool) {
 			}
 			c.Flags = append(c.Flags, quietFlag())
 			c.Before = func(c *urfave.Context) error {
-				s.quiet, s.context = c.Bool("quiet"), c.String("context")
+				s.quiet, s.context, s.login = c.Bool("quiet"), c.String("context"), loginOptions(optionsOf(c))
 				return nil
 			}
 		}

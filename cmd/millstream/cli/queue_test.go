@@ -37,7 +37,7 @@ func TestQueueLife(t *testing.T) {
 	commandLine(t, "late\n", env, "produce", "jobs", "--partition", "0", "--delay", "1h", "--ttl", "2h").must(t, 0)
 	say("consume jobs --partition 0 -n 1 -f %h\\n", "consume jobs --queue work -n 1")
 
-	cl, err := dialMember(t.Context(), strings.TrimPrefix(env[0], "MILLSTREAM_ADDR="))
+	cl, err := dialMember(t.Context(), way{addr: strings.TrimPrefix(env[0], "MILLSTREAM_ADDR=")})
 	if err != nil {
 		t.Fatal(err)
 	}

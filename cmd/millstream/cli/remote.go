@@ -33,6 +33,9 @@ func timeoutFlag() urfave.Flag {
 
 // member connects for one command, whose answer has to come within --timeout.
 func (s *shell) member(c *urfave.Context, do func(context.Context, *client.Client) error) error {
+	if _, err := s.wayTo(c.String(grpcDoor.flag), grpcDoor); err != nil { // the time to type a password does not count
+		return err
+	}
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	cl, err := s.connect(ctx, c)
@@ -47,25 +50,34 @@ func (s *shell) member(c *urfave.Context, do func(context.Context, *client.Clien
 // blocks until the member has answered, at most a few seconds, so that a wrong address is told at once. The caller closes
 // the client; ctx does not matter to it any more.
 func (s *shell) connect(ctx context.Context, c *urfave.Context, opts ...client.Option) (*client.Client, error) {
-	addr, err := s.address(c.String(grpcDoor.flag), grpcDoor)
+	w, err := s.wayTo(c.String(grpcDoor.flag), grpcDoor)
 	if err != nil {
 		return nil, err
 	}
-	cl, err := dialMember(ctx, addr, opts...)
+	cl, err := dialMember(ctx, w, opts...)
 	if err == nil {
 		return cl, nil
 	}
 	if c.Context.Err() != nil {
 		return nil, c.Context.Err()
 	}
-	return nil, s.unanswered(c.Context, addr, err)
+	if f := w.atOdds(c.Context); f != nil {
+		return nil, f
+	}
+	if refusal, ok := errors.AsType[*fault.Error](err); ok && refusal.Code == fault.AuthenticationFailed {
+		return nil, w.loginRefused(refusal.Message)
+	}
+	if code := fault.CodeOf(err); code == fault.LoginUnavailable || code.Denied() {
+		return nil, refused(w.addr+" lets nobody in now", err)
+	}
+	return nil, s.unanswered(c.Context, w.addr, err)
 }
 
 // dialMember connects to a gRPC door.
-func dialMember(ctx context.Context, addr string, opts ...client.Option) (*client.Client, error) {
+func dialMember(ctx context.Context, w way, opts ...client.Option) (*client.Client, error) {
 	ping, cancel := context.WithTimeout(ctx, dialTimeout+dialTimeout/2)
 	defer cancel()
-	return remote.Dial(ping, addr, remote.WithClientID("millstream"), remote.With(opts...))
+	return remote.Dial(ping, w.addr, append(w.remote(), remote.WithClientID("millstream"), remote.With(opts...))...)
 }
 
 // unanswered says why nobody answers at an address, and looks for the door that was meant.

@@ -104,7 +104,7 @@ func TestReplayInterrupted(t *testing.T) {
 // behind a committed and an aborted one.
 func TestReplayCommitted(t *testing.T) {
 	env := memberWith(t, 1, "t", "to")
-	cl, err := dialMember(t.Context(), strings.TrimPrefix(env[0], "MILLSTREAM_ADDR="))
+	cl, err := dialMember(t.Context(), way{addr: strings.TrimPrefix(env[0], "MILLSTREAM_ADDR=")})
 	if err != nil {
 		t.Fatal(err)
 	}

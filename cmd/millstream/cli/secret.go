@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/goccy/go-yaml"
+	"golang.org/x/term"
 )
 
 // mostSecretBytes bounds a password or a token; the largest tokens have a few KiB.
@@ -74,3 +75,40 @@ func yamlFault(text []byte, err error) string {
 	}
 	return advice
 }
+
+// askSecret asks on the terminal, which shows nothing of the answer; asked is false where there is none, or nobody waits for a
+// question. Standard input may be the records of produce meanwhile.
+func (s *shell) askSecret(question string) (answer string, asked bool, err error) {
+	in := s.Stdin
+	if _, real := s.Stderr.(*os.File); real && !isTerminal(in) && isTerminal(s.Stderr) {
+		if tty, err := os.Open("/dev/tty"); err == nil {
+			defer func() { _ = tty.Close() }() // it was only read
+			in = tty
+		}
+	}
+	if s.completing || !isTerminal(in) {
+		return "", false, nil
+	}
+	if f, ok := in.(*os.File); ok { // raw, so that Ctrl-C ends the question and leaves the terminal as it was
+		before, err := term.MakeRaw(int(f.Fd()))
+		if err != nil {
+			return "", true, unreadable("terminal", err)
+		}
+		defer func() { _ = term.Restore(int(f.Fd()), before) }() // nothing else could be done
+	}
+	answer, err = term.NewTerminal(byteWise{in, s.Stderr}, "").ReadPassword(question)
+	if err != nil && !errors.Is(err, term.ErrPasteIndicator) {
+		fmt.Fprint(s.Stderr, "\r\n")
+		return "", true, silent(exitInterrupted)
+	}
+	return answer, true, nil
+}
+
+// byteWise is a terminal that is read byte by byte: what is typed behind an answer belongs to the next who reads.
+type byteWise struct {
+	in io.Reader
+	io.Writer
+}
+
+// Read is as io.Reader's.
+func (k byteWise) Read(p []byte) (int, error) { return k.in.Read(p[:min(len(p), 1)]) }

@@ -47,21 +47,28 @@ func (s *shell) server(c *urfave.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.serve(c.Context, config, func(*cluster.Member) {})
+	return s.serve(c.Context, config, func(m *cluster.Member) {
+		if config.guessed {
+			fmt.Fprintf(s.Stdout, "Kafka's clients are told to come to %s; --kafka-advertise HOST:PORT names another address.\n", m.KafkaAddr())
+		}
+		if config.secured != nil {
+			s.welcome(s.Stdout, config.secured, m, config.member.Security)
+		}
+	})
 }
 
 // serve runs a member until ctx ends or the member does.
 func (s *shell) serve(ctx context.Context, config *serverConfig, ready func(*cluster.Member)) error {
 	config.member.Logger = s.logger(config)
+	if err := config.secured.prepare(); err != nil {
+		return err
+	}
 	m, err := cluster.Start(ctx, config.member)
 	if err != nil {
 		return notStarted(ctx, err)
 	}
 	ready(m)
-	select {
-	case <-ctx.Done():
-	case <-m.Done():
-	}
+	config.secured.tend(ctx, m, config.member.Logger)
 	config.member.Logger.Info("member stops", "node", uint64(m.ID()))
 	if err := m.Close(); err != nil {
 		return fail(exitFailure, "the member did not stop in good order").because("%v", err)

@@ -31,6 +31,9 @@ type serverConfig struct {
 	logFormat string
 	listen    string // the host of all doors
 	guessed   bool   // nobody has said what Kafka's clients are told
+	secure    bool
+	secureDir string
+	secured   *secured // nil without secure
 }
 
 // defaultBrokers is where Kafka's clients are served.
@@ -110,6 +113,8 @@ var placeSettings = []setting{
 			c.member.ClusterSecret = v
 			return nil
 		}},
+	textSetting("link.secret_file", "file with that secret, by which it can be changed while members run",
+		func(c *serverConfig) *string { return &c.member.ClusterSecretFile }),
 	{"rack", "", "what fails together with this member, a rack or a zone; replicas and standbys are spread over them",
 		func(c *serverConfig, v string) error {
 			c.member.Rack = v
@@ -365,7 +370,7 @@ func (s *shell) envLayer() (layer, error) {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
 		case !strings.HasPrefix(name, "MILLSTREAM_"), name == "MILLSTREAM_CONFIG", name == kafkaDoor.variable, name == grpcDoor.variable,
-			name == contextVariable,
+			name == contextVariable, slices.Contains(loginVariables, name),
 			strings.HasPrefix(name, "MILLSTREAM_SERVICE_"), strings.HasPrefix(name, "MILLSTREAM_PORT"):
 			continue
 		case keys[name] == "":
@@ -403,7 +408,16 @@ func typed(all []origin) (*serverConfig, error) {
 	if c.member.DataDir == "" {
 		faults = append(faults, "data is empty: a server keeps its log in a directory that you name")
 	}
+	if c.secureDir != "" && !c.secure {
+		faults = append(faults, "secure_dir is given, and secure is off")
+	}
 	c.advertise()
+	if c.secure {
+		var err error
+		if c.secured, err = planSecure(&c.member, c.secureDir); err != nil {
+			return nil, err
+		}
+	}
 	if err := c.member.Validate(); err != nil {
 		faults = append(faults, strings.Split(err.Error(), "\n")...)
 	}

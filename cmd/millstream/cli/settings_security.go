@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/security/login"
 )
 
 const (
@@ -25,6 +27,10 @@ const (
 
 // securitySettings are about who may come in.
 var securitySettings = []setting{
+	{"secure", "false", "ask for TLS and a login, and make what that needs: an authority, a certificate, the password of admin",
+		func(c *serverConfig, v string) error { return takeBool(&c.secure, v) }},
+	textSetting("secure_dir", "directory of those; empty is the folder "+secureFolder+" of the data directory",
+		func(c *serverConfig) *string { return &c.secureDir }),
 	textSetting("tls.cert", "PEM file with the certificate of all doors, and those of its issuers",
 		func(c *serverConfig) *string { return &c.member.Security.TLS.Cert }),
 	textSetting("tls.key", "PEM file with its key", func(c *serverConfig) *string { return &c.member.Security.TLS.Key }),
@@ -35,6 +41,11 @@ var securitySettings = []setting{
 		c.member.Security.SuperUsers = splitUsers(v)
 		return nil
 	}},
+	{"security.certificate_names", "", "which user a certificate names: rules as Kafka's ssl.principal.mapping.rules; empty is its subject",
+		func(c *serverConfig, v string) error {
+			c.member.Security.CertificateNames = login.SplitCertificateNames(v)
+			return nil
+		}},
 	textSetting("oauth.issuer", "URL of who issues the tokens that clients may log in with",
 		func(c *serverConfig) *string { return &c.member.Security.OAuth.Issuer }),
 	textSetting("oauth.audience", "what tokens must be meant for", func(c *serverConfig) *string { return &c.member.Security.OAuth.Audience }),
@@ -161,6 +172,16 @@ func spreadListen(all []origin) error {
 	return nil
 }
 
+var hostName = regexp.MustCompile(`^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$`)
+
+// machineName is empty where the machine has none that could stand in an address.
+func machineName() string {
+	if name, err := os.Hostname(); err == nil && hostName.MatchString(name) {
+		return name
+	}
+	return ""
+}
+
 // advertise names the member to Kafka's clients where the address that it listens on would not do: that of all interfaces leads
 // nowhere, and a certificate has the name rather than its address. Members that are insecure and have no listen go on telling
 // the address, which works on their own machine.
@@ -172,7 +193,7 @@ func (c *serverConfig) advertise() {
 	}
 	switch ip := net.ParseIP(host); {
 	case ip.IsUnspecified():
-		if host, err = os.Hostname(); err != nil {
+		if host = machineName(); host == "" {
 			return
 		}
 	case ip != nil, host == "", host == "localhost":

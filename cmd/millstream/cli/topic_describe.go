@@ -25,6 +25,8 @@ type topicDetail struct {
 	Internal   bool              `json:"internal"`
 	Partitions []partitionDetail `json:"partitions"`
 	Configs    []configDetail    `json:"configs"`
+
+	unseen *failure // why there are no Configs
 }
 
 // partitionDetail is one partition: records lie in [start, end), the newest timestamp of them is in milliseconds
@@ -68,12 +70,15 @@ func (s *shell) topicDescribe(c *urfave.Context) error {
 		if err != nil {
 			return err
 		}
+		if d.unseen != nil {
+			defer s.sayf("note: %s", printable(d.unseen.Error()))
+		}
 		partitions := partitionListing(d)
 		if form != "table" {
 			return s.show(form, partitions)
 		}
 		fmt.Fprintf(s.Stdout, "topic %s\nid    %s\n%s\n", d.Name, d.ID, d.risk())
-		if err := s.show(form, partitions); err != nil {
+		if err := s.show(form, partitions); err != nil || d.unseen != nil {
 			return err
 		}
 		fmt.Fprintln(s.Stdout)
@@ -206,7 +211,9 @@ func describeTopic(ctx context.Context, cl *client.Client, name string) (topicDe
 		d.Partitions = append(d.Partitions, of)
 	}
 	entries, err := cl.DescribeConfigs(ctx, name)
-	if err != nil {
+	if fault.CodeOf(err).Denied() { // who may read or write a topic may see the rest
+		d.unseen = refused("its settings are left out", err)
+	} else if err != nil {
 		return d, refused(fmt.Sprintf("the configuration of topic %q could not be read", name), err)
 	}
 	for _, k := range entries {

@@ -112,7 +112,7 @@ func TestComplete(t *testing.T) {
 		"consume -o ":        "end start",
 		"topic create ":      "",
 		"consume text-input -": "--addr --context --exit-at-end --format --group --help --number --offset --output --partition " +
-			"--queue --quiet --read-committed --timeout",
+			"--password-file --queue --quiet --read-committed --timeout --tls --tls-ca --tls-cert --tls-key --token-file --user",
 	} {
 		o := commandLine(t, "", env, append([]string{"__complete"}, strings.Split(line, " ")...)...).must(t, 0)
 		if got := strings.Join(strings.Fields(o.stdout), " "); got != want {

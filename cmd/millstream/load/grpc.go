@@ -11,11 +11,16 @@ import (
 type GRPC struct {
 	Address string
 	Options []client.Option // of the writers
+	Connect []remote.Option // of every connection
+}
+
+func (g GRPC) dial(ctx context.Context, opts ...client.Option) (*client.Client, error) {
+	return remote.Dial(ctx, g.Address, append([]remote.Option{remote.With(opts...)}, g.Connect...)...)
 }
 
 // Create makes topics.
 func (g GRPC) Create(ctx context.Context, partitions int, topics ...string) error {
-	c, err := remote.Dial(ctx, g.Address)
+	c, err := g.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -30,7 +35,7 @@ func (g GRPC) Create(ctx context.Context, partitions int, topics ...string) erro
 
 // Delete removes topics.
 func (g GRPC) Delete(ctx context.Context, topics ...string) error {
-	c, err := remote.Dial(ctx, g.Address)
+	c, err := g.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -45,7 +50,7 @@ func (g GRPC) Delete(ctx context.Context, topics ...string) error {
 
 // Length is how many offsets a topic holds. Error: also fault.UnknownTopicOrPartition.
 func (g GRPC) Length(ctx context.Context, topic string) (records int64, err error) {
-	c, err := remote.Dial(ctx, g.Address)
+	c, err := g.dial(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -67,7 +72,7 @@ func (g GRPC) Length(ctx context.Context, topic string) (records int64, err erro
 
 // Writer connects a producer, on a connection of its own.
 func (g GRPC) Writer(ctx context.Context, topic string) (Writer, error) {
-	c, err := remote.Dial(ctx, g.Address, remote.With(g.Options...))
+	c, err := g.dial(ctx, g.Options...)
 	return grpcWriter{c, topic}, err
 }
 
@@ -98,7 +103,7 @@ func (g GRPC) ReaderFromEnd(ctx context.Context, topics ...string) (Reader, erro
 }
 
 func (g GRPC) reader(ctx context.Context, from client.Start, topics []string) (Reader, error) {
-	c, err := remote.Dial(ctx, g.Address)
+	c, err := g.dial(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -20,10 +20,11 @@ type NATS struct {
 	Replicas int           // of the streams that it makes; 0: as the server likes
 	Acks     bool          // readers are durable consumers that acknowledge each message, and not ordered ones
 	Timeout  time.Duration // after which a publish without an answer has failed; 0: Send waits for ever
+	Connect  []nats.Option // of every connection
 }
 
 func (d NATS) connect(opts ...jetstream.JetStreamOpt) (*nats.Conn, jetstream.JetStream, error) {
-	c, err := nats.Connect("nats://" + d.Address)
+	c, err := nats.Connect("nats://"+d.Address, d.Connect...)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -15,7 +15,10 @@ link:
   listen: ""
   advertise: ""
   secret: ""
+  secret_file: ""
 rack: ""
+secure: false
+secure_dir: ""
 tls:
   cert: ""
   key: ""
@@ -23,6 +26,7 @@ tls:
 security:
   admin: ""
   super_users: ""
+  certificate_names: ""
 oauth:
   issuer: ""
   audience: ""

@@ -1,0 +1,304 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
+)
+
+const ruleArguments = "USER OPERATION[,OPERATION] KIND NAME"
+
+const ruleHelp = "USER '*' is everybody, and NAME '*' every name. The kinds, and their operations beside `all`:\n" +
+	"  topic             read, write, create, delete, alter, describe, describe-configs, alter-configs\n" +
+	"  group             read, delete, describe\n" +
+	"  transactional-id  write, describe\n" +
+	"  subject           read, write: plain messages of NATS, with its wildcards\n" +
+	"  cluster           create, alter, describe, describe-configs, alter-configs; it has no NAME\n" +
+	"The word `producer` is write, describe and create on a topic; `consumer` is read and describe, and read on --group."
+
+func ruleFlags(more ...urfave.Flag) []urfave.Flag {
+	return append(more,
+		&urfave.BoolFlag{Name: "prefix", Usage: "for all names that begin so"},
+		&urfave.StringFlag{Name: "host", Usage: "only for clients from this IP `ADDRESS`"},
+		&urfave.StringFlag{Name: "group", Usage: "group `NAME` of a consumer"},
+		&urfave.StringFlag{Name: "transactional-id", Usage: "transactional `ID` of a producer"},
+		addrFlag(), timeoutFlag())
+}
+
+func (s *shell) aclCommand() *urfave.Command {
+	return &urfave.Command{
+		Name: "acl", Usage: "say who may do what",
+		Description: "Without a rule a user may do nothing, and a rule that denies wins over all that allow. They are Kafka's ACLs:\n" +
+			"its tools see the same ones.",
+		Subcommands: []*urfave.Command{
+			{
+				Name: "allow", Usage: "add rules that allow", ArgsUsage: ruleArguments, Description: ruleHelp, Flags: ruleFlags(),
+				Action: func(c *urfave.Context) error { return s.aclAdd(c, access.Allow) },
+			},
+			{
+				Name: "deny", Usage: "add rules that deny", ArgsUsage: ruleArguments, Description: ruleHelp, Flags: ruleFlags(),
+				Action: func(c *urfave.Context) error { return s.aclAdd(c, access.Deny) },
+			},
+			{
+				Name: "ls", Usage: "list rules: all, or those that name USER", ArgsUsage: "[USER]", Action: s.aclList,
+				Flags: []urfave.Flag{
+					&urfave.StringFlag{Name: "kind", Usage: "only those of a `KIND`"},
+					&urfave.StringFlag{Name: "name", Usage: "only those that apply to `NAME`, also by a prefix or by '*'"},
+					&urfave.StringFlag{Name: "operation", Usage: "only those with this `OPERATION`"},
+					&urfave.StringFlag{Name: "host", Usage: "only those with this IP `ADDRESS`"},
+					&urfave.BoolFlag{Name: "deny", Usage: "only those that deny"},
+					outputFlag(), addrFlag(), timeoutFlag(),
+				},
+			},
+			{
+				Name: "rm", Usage: "remove rules, by the words that made them", ArgsUsage: ruleArguments, Action: s.aclRemove,
+				Flags: ruleFlags(&urfave.BoolFlag{Name: "deny", Usage: "the rules that deny, instead of those that allow"}),
+			},
+			{
+				Name: "why", Usage: "say whether a user may do something, and by which rule", ArgsUsage: "USER OPERATION [KIND] NAME",
+				Description: "Without a KIND it is a topic. Exit code: 0 allowed, 5 not allowed.", Action: s.aclWhy,
+				Flags: []urfave.Flag{
+					&urfave.StringFlag{Name: "host", Usage: "from this IP `ADDRESS`; else only rules for all hosts count"},
+					outputFlag(), addrFlag(), timeoutFlag(),
+				},
+			},
+		},
+		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
+	}
+}
+
+func (s *shell) aclAdd(c *urfave.Context, permission access.Permission) error {
+	rules, err := rulesOf(c, permission, false)
+	if err != nil {
+		return err
+	}
+	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+		if err := cl.CreateRules(ctx, rules...); err != nil {
+			return refused("not all rules were added", err)
+		}
+		var warned []string
+		for _, r := range rules {
+			fmt.Fprintf(s.Stdout, "%s %s\n", r.Permission, printable(ruleWords(r)))
+			if warning := starWarning(r); warning != "" && !slices.Contains(warned, warning) {
+				warned = append(warned, warning)
+				s.sayf("warning: %s", warning)
+			}
+		}
+		return nil
+	})
+}
+
+// starWarning is for a rule whose asterisk is most likely meant as a wildcard, and is none.
+func starWarning(r access.Rule) string {
+	switch {
+	case r.Pattern == access.Prefixed && r.Name == "*":
+		return "the prefix * means names that begin with an asterisk; every name is the literal '*', without --prefix"
+	case r.Kind != access.Subject && r.Name != "*" && strings.HasSuffix(r.Name, "*"):
+		return fmt.Sprintf("the * in %q is a letter like any other; names that begin so are %q with --prefix",
+			r.Name, strings.TrimRight(r.Name, "*"))
+	}
+	return ""
+}
+
+func (s *shell) aclRemove(c *urfave.Context) error {
+	permission := access.Allow
+	if c.Bool("deny") {
+		permission = access.Deny
+	}
+	rules, err := rulesOf(c, permission, true)
+	if err != nil {
+		return err
+	}
+	var filters []access.Filter
+	for _, r := range rules {
+		filters = append(filters, access.Filter{
+			Principal: r.Principal, Host: r.Host, Permission: r.Permission, Operation: r.Operation, Kind: r.Kind, Name: r.Name, Pattern: r.Pattern,
+		})
+	}
+	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+		gone, err := cl.DeleteRules(ctx, filters...)
+		for _, r := range gone {
+			fmt.Fprintf(s.Stdout, "removed: %s %s\n", r.Permission, printable(ruleWords(r)))
+		}
+		if err != nil {
+			return refused("not all rules were removed", err)
+		}
+		missing := slices.DeleteFunc(slices.Clone(rules), func(r access.Rule) bool { return slices.Contains(gone, r) })
+		if len(gone) == 0 {
+			return noSuchRule(ctx, cl, missing[0])
+		}
+		for _, r := range missing {
+			s.notef("there was no rule: %s %s", r.Permission, printable(ruleWords(r)))
+		}
+		return nil
+	})
+}
+
+// noSuchRule names a rule that differs in little, where there is one.
+func noSuchRule(ctx context.Context, cl *client.Client, r access.Rule) error {
+	f := fail(exitNotFound, fmt.Sprintf("there is no rule: %s %s", r.Permission, ruleWords(r))).hint("`millstream acl ls`")
+	like := access.Filter{Principal: r.Principal, Operation: r.Operation, Kind: r.Kind, Name: r.Name}
+	if near, err := cl.Rules(ctx, like); err == nil && len(near) > 0 {
+		f.try = removal(near[0])
+	}
+	return f
+}
+
+// ruleRow is one rule in JSON.
+type ruleRow struct {
+	User       string `json:"user"`
+	Permission string `json:"permission"`
+	Operation  string `json:"operation"`
+	Kind       string `json:"kind"`
+	Name       string `json:"name"`
+	Pattern    string `json:"pattern"`
+	Host       string `json:"host"`
+}
+
+func rowOf(r access.Rule) ruleRow {
+	return ruleRow{
+		strings.TrimPrefix(r.Principal, access.UserPrefix), r.Permission.String(), r.Operation.String(), r.Kind.String(), r.Name,
+		r.Pattern.String(), r.Host,
+	}
+}
+
+func filterOf(c *urfave.Context) (f access.Filter, err error) {
+	if c.NArg() > 1 {
+		return f, usage("acl ls takes one USER at most, %d given", c.NArg()).hint("--kind, --name and --operation; a * needs quotes")
+	}
+	if c.NArg() == 1 {
+		f.Principal = access.UserPrefix + strings.TrimPrefix(c.Args().First(), access.UserPrefix)
+	}
+	if f.Name = c.String("name"); f.Name != "" {
+		f.Pattern = access.Matching
+	}
+	if c.Bool("deny") {
+		f.Permission = access.Deny
+	}
+	if c.IsSet("kind") {
+		f.Kind, err = access.ParseKind(c.String("kind"))
+	}
+	if c.IsSet("operation") && err == nil {
+		f.Operation, err = access.ParseOperation(c.String("operation"))
+	}
+	if err != nil {
+		return f, misspelt(err)
+	}
+	f.Host, err = hostOf(c)
+	return f, err
+}
+
+func (s *shell) aclList(c *urfave.Context) error {
+	filter, err := filterOf(c)
+	if err != nil {
+		return err
+	}
+	return s.showFromMember(c, func(ctx context.Context, cl *client.Client) (listing, error) {
+		l, rows := listing{columns: []string{"user", "permission", "operation", "kind", "name", "pattern", "host"}}, []ruleRow{}
+		rules, err := cl.Rules(ctx, filter)
+		if err != nil {
+			return l, refused("the rules could not be listed", err)
+		}
+		for _, rule := range rules {
+			r := rowOf(rule)
+			rows, l.names = append(rows, r), append(l.names, r.Permission+" "+ruleWords(rule))
+			l.rows = append(l.rows, []string{r.User, r.Permission, r.Operation, r.Kind, r.Name, r.Pattern, r.Host})
+		}
+		l.value = rows
+		return l, nil
+	})
+}
+
+func questionOf(c *urfave.Context) (q access.Question, err error) {
+	said, err := parseSentence(c.Command.HelpName, c.Args().Slice())
+	if err != nil {
+		return q, err
+	}
+	q.User, q.Resource = said.user, said.resource
+	if len(said.operations) > 1 {
+		return q, usage("acl why takes one operation").hint("ask for each")
+	}
+	if q.Operation, err = operationOn(q.Resource.Kind, said.operations[0]); err != nil {
+		return q, err
+	}
+	if q.Host, err = hostOf(c); q.Host == "*" {
+		q.Host = ""
+	}
+	return q, err
+}
+
+func (s *shell) aclWhy(c *urfave.Context) error {
+	q, err := questionOf(c)
+	if err != nil {
+		return err
+	}
+	form := c.String("output")
+	if err := checkOutput(form); err != nil {
+		return err
+	}
+	return s.member(c, func(ctx context.Context, cl *client.Client) error {
+		e, err := cl.Explain(ctx, q)
+		if err != nil {
+			f := refused("the member does not explain it", err)
+			if f.code == exitDenied {
+				f.code = exitFailure // that code is the answer no
+			}
+			return f
+		}
+		if err := s.showExplanation(form, e); err != nil || e.Allowed {
+			return err
+		}
+		return silent(exitDenied)
+	})
+}
+
+func (s *shell) showExplanation(form string, e access.Explanation) error {
+	answer := struct {
+		Allowed bool     `json:"allowed"`
+		Reason  string   `json:"reason"`
+		Rule    *ruleRow `json:"rule,omitempty"`
+		Command string   `json:"command,omitempty"`
+	}{Allowed: e.Allowed, Reason: e.Reason, Command: e.Command}
+	word := "denied"
+	if e.Allowed {
+		word = "allowed"
+	}
+	lines := word + ": " + printable(e.Reason) + "\n"
+	if e.Rule != nil {
+		answer.Rule = new(rowOf(*e.Rule))
+	}
+	if e.Command != "" {
+		lines += "  try: " + printable(e.Command) + "\n"
+	}
+	if form != "table" {
+		return s.show(form, listing{names: []string{word}, value: answer})
+	}
+	_, err := fmt.Fprint(s.Stdout, lines)
+	return err
+}
+
+// ruleCompletions are what the next word of a rule may be.
+func (s *shell) ruleCompletions(ctx context.Context, addr string, command *urfave.Command, said []string) []string {
+	switch {
+	case len(said) == 0:
+		return s.userNames(ctx, addr)
+	case command.Name == "ls":
+	case len(said) == 1 && command.Name == "why":
+		return operationWords(^access.Operations(1 << access.All))
+	case len(said) == 1:
+		return append(operationWords(^access.Operations(0)), asProducer, asConsumer)
+	case len(said) == 2:
+		return kindWords
+	case len(said) == 3 && said[2] == "topic":
+		return s.topicNames(ctx, addr)
+	case len(said) == 3 && said[2] == "group":
+		return s.groupNames(ctx, addr)
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+package cli
+
+// What `server --secure` gives to those who want to get in: files for Kafka's clients, and the lines to type.
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"unicode/utf16"
+
+	"github.com/millstream-io/millstream/cluster"
+)
+
+const clientHead = "# Logs in as admin. Each start with --secure writes this file anew: copy it to change it.\n"
+
+// writeClients writes the settings of Kafka's tools and of librdkafka for the Kafka door at addr.
+func (d *secured) writeClients(addr string, own cluster.TLS) error {
+	protocol := "SASL_SSL"
+	if own.Off {
+		protocol = "SASL_PLAINTEXT"
+	}
+	both := fmt.Sprintf("%sbootstrap.servers=%s\nsecurity.protocol=%s\nsasl.mechanism=SCRAM-SHA-512\n", clientHead, addr, protocol)
+	quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(d.password)
+	java := both + "sasl.jaas.config=" + javaValue(
+		`org.apache.kafka.common.security.scram.ScramLoginModule required username="`+adminUser+`" password="`+quoted+`";`) + "\n"
+	kcat := both + fmt.Sprintf("sasl.username=%s\nsasl.password=%s\n", adminUser, d.password)
+	if d.signs(own) {
+		ca, err := readText(d.path(caFile))
+		if err != nil {
+			return err
+		}
+		lines := strings.ReplaceAll(strings.TrimSpace(string(blocksOf(ca, "CERTIFICATE"))), "\n", " \\\n  ")
+		java += "ssl.truststore.type=PEM\nssl.truststore.certificates=" + lines + "\n" // so the file works on any machine
+		kcat += "ssl.ca.location=" + d.path(caFile) + "\n"
+	}
+	return cmp.Or(d.write(javaFile, []byte(java)), d.write(kcatFile, []byte(kcat)))
+}
+
+// signs reports whether a door with these settings of its own shows the certificate of the directory.
+func (d *secured) signs(own cluster.TLS) bool { return d.hosts != nil && own.Cert == "" && !own.Off }
+
+// javaValue escapes for a file of properties, which Java reads as Latin-1.
+func javaValue(v string) string {
+	var b strings.Builder
+	for _, unit := range utf16.Encode([]rune(v)) {
+		switch {
+		case unit == '\\':
+			b.WriteString(`\\`)
+		case unit < ' ' || unit > '~':
+			fmt.Fprintf(&b, `\u%04x`, unit)
+		default:
+			b.WriteByte(byte(unit))
+		}
+	}
+	return b.String()
+}
+
+// welcome writes the files of clients and tells how to get in. The password is shown once, and only on a terminal: whatever
+// else takes the output of a server is a log.
+func (s *shell) welcome(out io.Writer, d *secured, m *cluster.Member, sec cluster.Security) {
+	say := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
+	say("Millstream asks for a login. Its files are in %s", d.dir)
+	switch {
+	case d.fresh && isTerminal(out):
+		say("  %-18s the password of admin, shown this once: %s", adminFile, d.password)
+	case d.ownAdmin:
+		say("  %-18s the password of admin", adminFile)
+	}
+	if d.hosts != nil {
+		say("  %-18s the authority that clients have to trust", caFile)
+	}
+	kafka := fromHere(m.KafkaAddr())
+	if kafka != "" {
+		if err := d.writeClients(kafka, sec.KafkaTLS); err != nil {
+			say("  the files for Kafka's clients cannot be written: %v", err)
+			kafka = ""
+		} else {
+			say("  %-18s for Kafka's tools, as admin\n  %-18s for kcat and librdkafka, as admin", javaFile, kcatFile)
+		}
+	}
+	say("Try in another terminal:")
+	if m.GRPCAddr() != "" {
+		program := programName(s.Args[0])
+		say("  %s context add secure --use --replace %s", program, d.contextOptions(m, sec))
+		say("  %s user add alice\n  %[1]s acl allow alice producer topic orders", program)
+	}
+	if kafka != "" {
+		say("  kcat -F %s -L", shellWord(d.path(kcatFile)))
+		say("  kafka-topics.sh --bootstrap-server %s --command-config %s --list", kafka, shellWord(d.path(javaFile)))
+	}
+}
+
+// contextOptions are those of `context add` that lead to the member as admin.
+func (d *secured) contextOptions(m *cluster.Member, sec cluster.Security) string {
+	var words []string
+	for _, door := range []struct {
+		flag, addr string
+		own        cluster.TLS
+	}{
+		{"--grpc", m.GRPCAddr(), sec.GRPCTLS}, {"--kafka", m.KafkaAddr(), sec.KafkaTLS},
+		{"--nats", m.NATSAddr(), sec.NATSTLS}, {"--http", m.HTTPAddr(), sec.HTTPTLS},
+	} {
+		if door.addr != "" && door.own.Off == sec.GRPCTLS.Off { // a context speaks TLS at all doors, or at none
+			words = append(words, door.flag, shellWord(fromHere(door.addr)))
+		}
+	}
+	words = append(words, "\\\n     ")
+	if d.signs(sec.GRPCTLS) {
+		words = append(words, "--tls-ca", shellWord(d.path(caFile)))
+	} else if !sec.GRPCTLS.Off {
+		words = append(words, "--tls")
+	}
+	if words = append(words, "--user", adminUser); d.ownAdmin {
+		words = append(words, "--"+passwordFileFlag, shellWord(d.path(adminFile)))
+	}
+	return strings.Join(words, " ")
+}
+
+// fromHere is where this machine finds a door, also one that listens on every address.
+func fromHere(addr string) string {
+	if host, port, err := net.SplitHostPort(addr); err == nil && net.ParseIP(host).IsUnspecified() {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return addr
+}
+
+// shellWord quotes a word where a shell would make something else of it.
+func shellWord(word string) string {
+	plain := func(r rune) bool {
+		return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("_-.,/:=@+", r) ||
+			r == os.PathSeparator
+	}
+	if word != "" && !strings.ContainsFunc(word, func(r rune) bool { return !plain(r) }) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
