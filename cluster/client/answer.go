@@ -103,10 +103,10 @@ func neverWritten(c fault.Code) bool {
 		fault.CorruptRecord, fault.InvalidRecord, fault.InvalidTimestamp, fault.RecordTooLarge,
 		fault.RecordListTooLarge, fault.UnsupportedCompression, fault.UnsupportedFormat, fault.InvalidTopic,
 		fault.InvalidRequiredAcks, fault.InvalidRequest, fault.PolicyViolation, fault.ThrottlingQuotaExceeded,
-		fault.UnknownTopicOrPartition, fault.UnknownTopicID, fault.InconsistentTopicID:
+		fault.UnknownTopicOrPartition, fault.UnknownTopicID, fault.InconsistentTopicID, fault.AuthenticationFailed:
 		return true
 	}
-	return false
+	return c.Denied()
 }
 
 // lost is the error of a batch that is refused for good.

@@ -15,7 +15,8 @@ import (
 // where a position moved over offsets that hold no records. A refusal of one partition is a *PartitionError; the
 // membership goes on. Errors that end it come again with each call: fault.InconsistentGroupProtocol (members of
 // another kind are in the group), fault.FencedInstanceID, fault.GroupMaxSizeReached, fault.InvalidGroupID,
-// fault.InvalidSessionTimeout; ctx.Err() when ctx ends, which ends nothing else.
+// fault.InvalidSessionTimeout, fault.GroupDenied, fault.TopicDenied, fault.AuthenticationFailed;
+// ctx.Err() when ctx ends, which ends nothing else.
 func (g *Group) Poll(ctx context.Context) ([]Record, error) {
 	g.settle()
 	if err := g.open(); err != nil {

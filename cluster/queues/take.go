@@ -200,7 +200,7 @@ func (k *taking) note(ctx context.Context, r reply) error {
 		s.spread = false
 	}
 	switch code := fault.CodeOf(err); {
-	case code == fault.UnknownQueue, code == fault.UnknownTopicID && k.deleted():
+	case code == fault.UnknownQueue, code == fault.UnknownTopicID && k.deleted(), code == fault.AuthenticationFailed:
 		return err
 	case err != nil:
 		s.state, k.trouble = seatRefused, err

@@ -26,7 +26,7 @@ func (s *shell) ask(a member.Ask) {
 		port.Heartbeat(broker.Heartbeat{Who: who, Group: name, Deadline: a.Deadline, Heartbeat: q},
 			func(err error) { answered(nil, err) })
 	case group.Leave:
-		port.LeaveGroup(broker.LeaveGroup{Who: who, Group: name, Deadline: a.Deadline, Leave: q},
+		port.LeaveGroup(broker.LeaveGroup{Who: leaver(who), Group: name, Deadline: a.Deadline, Leave: q},
 			func(_ []error, err error) { answered(nil, err) })
 	case group.CommitOffsets:
 		s.commitAll(q, a.Deadline, answered)

@@ -12,6 +12,7 @@
 //   - What waits in the outbox is bounded: records by the credit and one batch, events by their number.
 //   - Buffers that were fetched are given back once, whether the client took the records or not, and also where the
 //     membership ended before their answer came.
+//   - A membership whose user may no longer read its group, or one of its topics, leaves the group and ends with that refusal.
 //   - Every Commit is answered once, whatever ends the membership: its client, its group, its host or a crash.
 //
 // It must not know of a wire, and has neither goroutines nor locks.

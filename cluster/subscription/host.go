@@ -29,9 +29,14 @@ func NewHost(s *actors.System, now func() time.Time) *Host {
 const forever = 100 * 365 * 24 * time.Hour
 
 // Open begins a membership of who, which asks port for all that it needs; it does not wait for it. It lasts until it is
-// closed, refused, or the host is closed. Errors: fault.InvalidRequest, fault.InvalidGroupID, fault.Closing.
+// closed, refused, or the host is closed. Errors: fault.InvalidRequest, fault.InvalidGroupID, fault.Closing,
+// fault.GroupDenied, fault.TopicDenied.
 func (h *Host) Open(r client.SubscribeRequest, port broker.Port, who broker.Who) (*Subscription, error) {
 	if err := fill(&r); err != nil {
+		return nil, err
+	}
+	may := rights{port: port, who: who, group: r.Group, topics: r.Topics}
+	if err := may.lost(); err != nil {
 		return nil, err
 	}
 	ref, err := h.system.Activate(KindName, strconv.FormatUint(h.last.Add(1), 10), 1)
@@ -41,7 +46,7 @@ func (h *Host) Open(r client.SubscribeRequest, port broker.Port, who broker.Who)
 	s := &Subscription{
 		group: r.Group, ref: ref, never: h.now().Add(forever), out: newOutbox(), over: make(chan struct{}),
 	}
-	ref.Ask(s.never, begin{r, port, who, s.never, s.out}, func(end any, _ error) {
+	ref.Ask(s.never, begin{r, port, who, may, s.never, s.out}, func(end any, _ error) {
 		why, ok := end.(ended)
 		if !ok { // it has crashed, or the system is closing
 			why.err = errOver(r.Group)

@@ -24,11 +24,12 @@ const MaxEvents = 10_000
 type (
 	// begin is asked once and answered with ended when the membership is over.
 	begin struct {
-		req   client.SubscribeRequest
-		port  broker.Port
-		who   broker.Who
-		never time.Time
-		out   *outbox
+		req    client.SubscribeRequest
+		port   broker.Port
+		who    broker.Who
+		rights rights
+		never  time.Time
+		out    *outbox
 	}
 	ended struct{ err error }
 	// commit is answered with []error, one for each offset.
@@ -147,6 +148,11 @@ func (s *shell) carryOut(c actors.Context, e member.Effects, f *fetched) {
 	for _, token := range e.Cancel {
 		if cancel := s.cancels[token]; cancel != nil {
 			cancel()
+		}
+	}
+	if len(e.Ask) > 0 {
+		if err := s.rights.lost(); err != nil {
+			s.self.Tell(member.Close{Err: err}) // it comes before the answers
 		}
 	}
 	for _, a := range e.Ask {

@@ -12,7 +12,10 @@ var doors = map[string][]string{
 	"cluster/gateway/budget":   {},
 	"cluster/gateway/entrance": {"cluster/caller"},
 	"cluster/gateway/listener": {},
-	"cluster/gateway/http":     {"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/listener", "proto/fault"},
+	"cluster/gateway/visit":    {"cluster/caller", "cluster/gateway/entrance", "proto/fault"},
+	"cluster/gateway/http": {
+		"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/visit", "proto/access", "proto/fault",
+	},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record",
@@ -28,6 +31,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/grpc": {
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
+		"cluster/caller", "cluster/gateway/visit",
 		"cluster/queues",       // makes one queue of those of a topic's partitions, and asks the port
 		"cluster/subscription", // the memberships behind Consume, which ask the port
 		"partition/config", "partition/machine/group", "proto/access", "proto/api/v1", "proto/api/wire", "proto/fault", "proto/record",

@@ -70,7 +70,7 @@ func (s *rights) DeleteRules(ctx context.Context, r *apiv1.DeleteRulesRequest) (
 	if err := s.d.some("filters", len(r.Filters)); err != nil {
 		return nil, err
 	}
-	a, err := broker.Await(ctx, func(done func([]broker.DeletedRules)) {
+	a, err := answerOf(ctx, func(done func([]broker.DeletedRules)) {
 		s.d.port.DeleteRules(whoOf(ctx), each(r.Filters, wire.Filter), s.d.by(ctx), done)
 	})
 	return &apiv1.DeleteRulesResponse{Results: each(a, func(d broker.DeletedRules) *apiv1.DeletedRules {
@@ -114,7 +114,7 @@ func (s *rights) change(ctx context.Context, what string, n int, ask func(done f
 	if err := s.d.some(what, n); err != nil {
 		return nil, err
 	}
-	a, err := broker.Await(ctx, ask)
+	a, err := answerOf(ctx, ask)
 	return each(a, func(err error) *apiv1.AccessResult { return &apiv1.AccessResult{Error: wire.ErrorOf(err)} }), err
 }
 

@@ -17,8 +17,9 @@ type apps struct {
 	d *door
 }
 
-// within bounds a call that has no deadline.
+// within bounds a call that has no deadline. What follows is a wait.
 func (s *apps) within(ctx context.Context) (context.Context, context.CancelFunc) {
+	waits(ctx)
 	return context.WithDeadline(ctx, s.d.by(ctx))
 }
 

@@ -85,6 +85,7 @@ func unless(handed *bool, fn func()) {
 
 // await waits until the member's budget has room for n bytes and takes them. It ends with ctx.
 func (d *door) await(ctx context.Context, n int64) error {
+	defer waits(ctx)()
 	begun := d.o.Now()
 	waited, ok := d.o.MemberBytes.Take(ctx.Done(), n)
 	if waited {

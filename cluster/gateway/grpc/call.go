@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/visit"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -29,32 +31,49 @@ const maxClientID = 255
 
 // call is around every unary call.
 func (d *door) call(ctx context.Context, req any, info *rpc.UnaryServerInfo, next rpc.UnaryHandler) (answer any, err error) {
-	end := d.begin(info.FullMethod)
-	defer func() { err = end(recover(), err) }()
+	end := d.begin(info.FullMethod, !isStranger(ctx))
+	defer func() {
+		d.tellOver(ctx, err)
+		err = end(recover(), err)
+	}()
 	if err := d.admit(); err != nil {
 		return nil, err
 	}
-	if r, ok := req.(*apiv1.ReadRequest); ok {
-		return d.records.read(ctx, r)
-	}
-	return next(ctx, req)
+	return d.meter(ctx, info.FullMethod, req, func(ctx context.Context) (any, error) {
+		if r, ok := req.(*apiv1.ReadRequest); ok {
+			return d.records.read(ctx, r)
+		}
+		return next(ctx, req)
+	})
 }
 
 // stream is around every stream.
 func (d *door) stream(srv any, s rpc.ServerStream, info *rpc.StreamServerInfo, next rpc.StreamHandler) (err error) {
-	end := d.begin(info.FullMethod)
-	defer func() { err = end(recover(), err) }()
+	ctx, leave, err := d.enter(s.Context(), info.FullMethod)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	end := d.begin(info.FullMethod, !isStranger(ctx))
+	defer func() {
+		d.tellOver(ctx, err)
+		err = end(recover(), err)
+	}()
 	if err := d.admit(); err != nil {
 		return err
 	}
 	// Returning ends the stream, and so what the handler waits for.
-	w := &watched{ServerStream: s, begun: time.Now()}
+	w := &watched{ServerStream: s, d: d, ctx: ctx, who: principalOf(ctx), begun: time.Now()}
 	ended := d.beside(info.FullMethod, func() error { return next(srv, w) })
 	draining := d.draining
 	if strings.HasPrefix(info.FullMethod, ownMethods) {
 		draining = nil // they see to it; streams of health and reflection know nothing of it
 	}
-	look := time.NewTicker(max(d.o.SendTimeout/4, time.Millisecond))
+	every := max(d.o.SendTimeout/4, time.Millisecond)
+	if w.who != nil {
+		every = min(every, visit.LookEvery)
+	}
+	look := time.NewTicker(every)
 	defer look.Stop()
 	for {
 		select {
@@ -63,6 +82,9 @@ func (d *door) stream(srv any, s rpc.ServerStream, info *rpc.StreamServerInfo, n
 		case <-draining:
 			return closing()
 		case <-look.C:
+			if err := d.over(w.who); err != nil {
+				return err
+			}
 			if w.stuck(d.o.SendTimeout) {
 				d.o.Observer.Stuck(info.FullMethod)
 				return fault.New(fault.RequestTimedOut, "the client has not taken a message for %s", d.o.SendTimeout).
@@ -72,15 +94,35 @@ func (d *door) stream(srv any, s rpc.ServerStream, info *rpc.StreamServerInfo, n
 	}
 }
 
-// watched is a stream that tells how long the message that is being sent has been waiting.
+// watched is a stream that tells how long the message that is being sent has been waiting. No message passes once its
+// login is over.
 type watched struct {
 	rpc.ServerStream
+	d     *door
+	ctx   context.Context
+	who   *caller.Principal // nil: there is no login
 	begun time.Time
 	since atomic.Int64 // nanoseconds from begun to when sending began; 0: none is being sent
 }
 
-// SendMsg implements grpc.ServerStream.
+// Context implements grpc.ServerStream.
+func (w *watched) Context() context.Context { return w.ctx }
+
+// RecvMsg implements grpc.ServerStream.
+func (w *watched) RecvMsg(m any) error {
+	if err := w.ServerStream.RecvMsg(m); err != nil {
+		return err
+	}
+	return w.d.over(w.who)
+}
+
+// SendMsg implements grpc.ServerStream. So what the port has refused for a login that has just ended is not told as the refusal
+// of one batch, which would be for good: the stream ends, and the next one may go on.
 func (w *watched) SendMsg(m any) error {
+	if err := w.d.over(w.who); err != nil {
+		wire.Unsent(m)
+		return err
+	}
 	w.since.Store(int64(time.Since(w.begun)) + 1)
 	defer w.since.Store(0)
 	return w.ServerStream.SendMsg(m)
@@ -94,13 +136,18 @@ func (w *watched) stuck(long time.Duration) bool {
 // ownMethods begin the names of this project's calls.
 const ownMethods = "/millstream."
 
-// begin counts a call; what it returns ends it, with what it panicked with if it did, and gives its status.
-func (d *door) begin(method string) func(panicked any, err error) error {
-	d.streams.Add(1)
+// begin counts a call; what it returns ends it, with what it panicked with if it did, and gives its status. Calls of
+// strangers take no place of others.
+func (d *door) begin(method string, placed bool) func(panicked any, err error) error {
+	var places int64
+	if placed {
+		places = 1
+	}
+	d.streams.Add(places)
 	d.o.Observer.Began(method)
 	begun := d.o.Now()
 	return func(panicked any, err error) error {
-		d.streams.Add(-1)
+		d.streams.Add(-places)
 		if panicked != nil {
 			err = d.broken(method, panicked)
 		}
@@ -149,13 +196,12 @@ func closing() error {
 
 // whoOf says where a call comes from.
 func whoOf(ctx context.Context) broker.Who {
-	who := broker.Who{Remote: "unknown"}
+	who := broker.Who{Remote: "unknown", Principal: principalOf(ctx)}
 	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {
 		who.Remote = p.Addr.String()
 	}
-	md, _ := metadata.FromIncomingContext(ctx)
 	for _, key := range []string{"client-id", "user-agent"} {
-		if v := md.Get(key); len(v) > 0 && v[0] != "" {
+		if v := metadata.ValueFromIncomingContext(ctx, key); len(v) > 0 && v[0] != "" {
 			who.ClientID = v[0][:min(len(v[0]), maxClientID)]
 			break
 		}

@@ -9,6 +9,7 @@ import (
 
 	rpc "google.golang.org/grpc"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/subscription"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
@@ -35,6 +36,7 @@ type consumeStream struct {
 	d        *door
 	ctx      context.Context
 	s        rpc.BidiStreamingServer[apiv1.ConsumeRequest, apiv1.ConsumeResponse]
+	who      broker.Who
 	sub      *subscription.Subscription
 	group    string
 	form     apiv1.Form
@@ -76,9 +78,8 @@ func (s *consumer) Consume(g rpc.BidiStreamingServer[apiv1.ConsumeRequest, apiv1
 	if err != nil {
 		return err
 	}
-	who := whoOf(g.Context())
-	request.ClientID = who.ClientID
-	c.sub, err = s.d.o.Memberships.Open(request, readerPort{s.d.port, c.reader}, who)
+	request.ClientID = c.who.ClientID
+	c.sub, err = s.d.o.Memberships.Open(request, readerPort{s.d.port, c.reader}, c.who)
 	if err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func (s *consumer) Consume(g rpc.BidiStreamingServer[apiv1.ConsumeRequest, apiv1
 
 func (d *door) newConsume(g rpc.BidiStreamingServer[apiv1.ConsumeRequest, apiv1.ConsumeResponse], j *apiv1.ConsumeJoin) *consumeStream {
 	return &consumeStream{
-		d: d, ctx: g.Context(), s: g, group: j.Group, form: j.Form, maxBytes: answerBytes(j.MaxMessageBytes),
+		d: d, ctx: g.Context(), s: g, who: whoOf(g.Context()), group: j.Group, form: j.Form, maxBytes: answerBytes(j.MaxMessageBytes),
 		isolated: committed(j.Isolation), reader: d.newReader(), answers: newInbox[*apiv1.ConsumeCommitted](),
 		commits:     make(chan struct{}, consumeCommits),
 		revocations: map[uint64][]client.TopicPartition{}, positions: map[client.TopicPartition]uint32{},

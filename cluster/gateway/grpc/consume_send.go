@@ -148,7 +148,7 @@ func (c *consumeStream) sendStructured(e client.GroupRecords) error {
 	defer c.sent(n)
 	o := opener{from: e.From}
 	for rest := e.Batches; ; {
-		list, _, err := o.records(min(c.maxBytes, structuredBytes))
+		list, _, err := c.d.opened(c.who, &o, min(c.maxBytes, structuredBytes))
 		if err != nil {
 			return c.unopened(tp, e, err)
 		}
@@ -249,8 +249,8 @@ func (c *consumeStream) find(tp client.TopicPartition, ms int64) (record.Offset,
 		{Topic: tp.Topic, Partition: tp.Partition, TimestampMs: broker.TimestampLatest, Epoch: noEpoch, ReadCommitted: c.isolated},
 		{Topic: tp.Topic, Partition: tp.Partition, TimestampMs: max(ms, 0), Epoch: noEpoch, ReadCommitted: c.isolated},
 	}
-	a, err := broker.Await(c.ctx, func(done func([]broker.OffsetAnswer)) {
-		c.d.port.ListOffsets(whoOf(c.ctx), q, c.d.by(context.Background()), done)
+	a, err := answerOf(c.ctx, func(done func([]broker.OffsetAnswer)) {
+		c.d.port.ListOffsets(c.who, q, c.d.by(context.Background()), done)
 	})
 	switch {
 	case err != nil:

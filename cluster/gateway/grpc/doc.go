@@ -15,8 +15,11 @@
 //     small answer for each.
 //   - Every call ends when its context does, and gives back everything; Serve returns after every goroutine that it
 //     started.
+//   - Where the door asks for a login, only the health service answers without one. Of a connection that has none, little is
+//     read, and no call of it takes the place of another's. A stream ends within a second of its login.
+//   - Who is over a quota pauses before the next call, batch or read, and holds nothing meanwhile but that call's message.
 //   - A panic in a handler costs its own call.
 //
-// It must not decide: every refusal comes from the port, but for those of the request's form. Codes and their
+// It must not decide: every refusal comes from the port, but for those of the request's form and the login. Codes and their
 // properties are those of package fault.
 package grpc

@@ -172,7 +172,7 @@ func (f *fetchStream) flushOne(w *opening) (more bool, err error) {
 	if p.gone {
 		return false, nil
 	}
-	list, size, wrong := o.records(int(min(int64(f.maxBytes), f.credit, structuredBytes)))
+	list, size, wrong := f.d.opened(f.who, o, int(min(int64(f.maxBytes), f.credit, structuredBytes)))
 	moved := o.from > p.next // also without records: a client that reads to the end has to hear of a marker there
 	p.next = max(p.next, o.from)
 	if moved {

@@ -26,7 +26,7 @@ type answered[A any] struct {
 
 // ListGroups implements apiv1.GroupsServer.
 func (s *groups) ListGroups(ctx context.Context, _ *apiv1.ListGroupsRequest) (*apiv1.ListGroupsResponse, error) {
-	r, err := broker.Await(ctx, func(done func(answered[[]broker.ListedGroup])) {
+	r, err := answerOf(ctx, func(done func(answered[[]broker.ListedGroup])) {
 		s.d.port.ListGroups(whoOf(ctx), s.d.by(ctx), func(l []broker.ListedGroup, err error) {
 			done(answered[[]broker.ListedGroup]{l, err})
 		})
@@ -67,7 +67,7 @@ func (s *groups) DescribeGroups(ctx context.Context, r *apiv1.DescribeGroupsRequ
 }
 
 func (s *groups) described(ctx context.Context, names []string) ([]broker.DescribedGroup, error) {
-	return broker.Await(ctx, func(done func([]broker.DescribedGroup)) {
+	return answerOf(ctx, func(done func([]broker.DescribedGroup)) {
 		s.d.port.DescribeGroups(whoOf(ctx), names, s.d.by(ctx), done)
 	})
 }
@@ -105,7 +105,7 @@ func (s *groups) DeleteGroups(ctx context.Context, r *apiv1.DeleteGroupsRequest)
 	if err := s.d.some("groups", len(r.Names)); err != nil {
 		return nil, err
 	}
-	errs, err := broker.Await(ctx, func(done func([]error)) {
+	errs, err := answerOf(ctx, func(done func([]error)) {
 		s.d.port.DeleteGroups(whoOf(ctx), r.Names, s.d.by(ctx), done)
 	})
 	if err != nil {
@@ -137,7 +137,7 @@ func (s *groups) commit(ctx context.Context, r *apiv1.CommitOffsetsRequest, in *
 	for _, o := range r.Offsets {
 		c.Offsets = append(c.Offsets, commitOf(o))
 	}
-	errs, err := broker.Await(ctx, func(done func([]error)) { s.d.port.CommitGroup(c, done) })
+	errs, err := answerOf(ctx, func(done func([]error)) { s.d.port.CommitGroup(c, done) })
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +204,7 @@ func (s *groups) committed(ctx context.Context, name string, wanted []broker.Com
 		return nil, fault.New(fault.InvalidGroupID, "no group is named").WithHint("set group")
 	}
 	q := broker.CommittedQuery{Who: whoOf(ctx), Group: name, Partitions: wanted, Deadline: s.d.by(ctx), Stable: stable}
-	a, err := broker.Await(ctx, func(done func(broker.Committed)) { s.d.port.Committed(q, done) })
+	a, err := answerOf(ctx, func(done func(broker.Committed)) { s.d.port.Committed(q, done) })
 	if err == nil {
 		err = cmp.Or(a.Err, a.Unstable(name))
 	}
@@ -220,7 +220,7 @@ func (s *groups) DeleteOffsets(ctx context.Context, r *apiv1.DeleteOffsetsReques
 	for _, p := range r.Partitions {
 		wanted = append(wanted, group.TopicPartition{Topic: p.GetTopic(), Partition: record.Partition(p.GetPartition())})
 	}
-	a, err := broker.Await(ctx, func(done func(answered[[]error])) {
+	a, err := answerOf(ctx, func(done func(answered[[]error])) {
 		s.d.port.DeleteGroupOffsets(whoOf(ctx), r.Group, wanted, s.d.by(ctx), func(errs []error, err error) {
 			done(answered[[]error]{errs, err})
 		})

@@ -53,12 +53,14 @@ func (h *health) Check(ctx context.Context, r *healthv1.HealthCheckRequest) (*he
 	return &healthv1.HealthCheckResponse{Status: now}, nil
 }
 
-// List implements the service.
+// List implements the service. A stranger hears of the member as a whole only.
 func (h *health) List(ctx context.Context, _ *healthv1.HealthListRequest) (*healthv1.HealthListResponse, error) {
 	now := &healthv1.HealthCheckResponse{Status: h.of(ctx, "")}
 	all := map[string]*healthv1.HealthCheckResponse{"": now}
 	for name := range h.services() {
-		all[name] = now
+		if !isStranger(ctx) {
+			all[name] = now
+		}
 	}
 	return &healthv1.HealthListResponse{Statuses: all}, nil
 }

@@ -31,7 +31,7 @@ func (s *topics) DescribeLogs(ctx context.Context, r *apiv1.DescribeLogsRequest)
 	if err := s.d.some("partitions", len(wanted)); err != nil {
 		return nil, err
 	}
-	logs, err := broker.Await(ctx, func(done func([]broker.PartitionLog)) {
+	logs, err := answerOf(ctx, func(done func([]broker.PartitionLog)) {
 		broker.DescribeLogs(s.d.port, who, wanted, s.d.by(ctx), done)
 	})
 	if err != nil {

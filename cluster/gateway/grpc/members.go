@@ -17,7 +17,7 @@ type members struct {
 
 // DescribeState implements apiv1.MembersServer.
 func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateRequest) (*apiv1.DescribeStateResponse, error) {
-	o, err := broker.Await(ctx, func(done func(broker.Overview)) { s.d.port.Overview(whoOf(ctx), s.d.by(ctx), done) })
+	o, err := answerOf(ctx, func(done func(broker.Overview)) { s.d.port.Overview(whoOf(ctx), s.d.by(ctx), done) })
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (s *members) AlterReplicas(ctx context.Context, r *apiv1.AlterReplicasReque
 	for i, t := range r.Topics {
 		ask[i] = broker.ReplicaCount{Topic: t.GetTopic(), Replicas: int(countOf(t.GetReplicas()))}
 	}
-	a, err := broker.Await(ctx, func(done func([]broker.TopicResult)) {
+	a, err := answerOf(ctx, func(done func([]broker.TopicResult)) {
 		s.d.port.AlterReplicas(whoOf(ctx), ask, r.ValidateOnly, s.d.by(ctx), done)
 	})
 	if err != nil {
@@ -79,7 +79,7 @@ func (s *members) AlterReplicas(ctx context.Context, r *apiv1.AlterReplicasReque
 // ReplaceMember implements apiv1.MembersServer.
 func (s *members) ReplaceMember(ctx context.Context, r *apiv1.ReplaceMemberRequest) (*apiv1.ReplaceMemberResponse, error) {
 	type answer struct{ err error }
-	a, err := broker.Await(ctx, func(done func(answer)) {
+	a, err := answerOf(ctx, func(done func(answer)) {
 		s.d.port.ReplaceMember(whoOf(ctx), record.MemberID(r.Old), record.MemberID(r.New), s.d.by(ctx), func(err error) { done(answer{err}) })
 	})
 	if err == nil {

@@ -7,8 +7,10 @@ import (
 	"sync"
 
 	rpc "google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -28,6 +30,7 @@ type produceStream struct {
 	ctx     context.Context
 	s       rpc.ServerStream
 	who     broker.Who
+	work    *work // of the reader
 	sharer  sharer
 	answers *inbox[*apiv1.ProduceResponse]
 
@@ -41,9 +44,10 @@ type produceStream struct {
 // Produce implements apiv1.RecordsServer.
 func (s *records) Produce(g rpc.BidiStreamingServer[apiv1.ProduceRequest, apiv1.ProduceResponse]) error {
 	p := &produceStream{
-		d: s.d, ctx: g.Context(), s: g, who: whoOf(g.Context()),
+		d: s.d, s: g, who: whoOf(g.Context()),
 		sharer: sharer{now: s.d.o.Now, next: s.d.published.Add(1)}, answers: newInbox[*apiv1.ProduceResponse](),
 	}
+	p.ctx, p.work = withWork(g.Context())
 	p.room.L = &p.mu
 	defer p.end()
 	return p.answer(s.d.beside(apiv1.Records_Produce_FullMethodName, p.read))
@@ -106,12 +110,15 @@ func (p *produceStream) sent(n int) (idle bool) {
 // read takes requests until the client closes its side or the stream ends.
 func (p *produceStream) read() error {
 	for p.place() {
+		if err := p.d.payUp(p.ctx, p.who, aWrite); err != nil {
+			return err
+		}
 		m := &wire.Produce{Room: frameRoom}
 		if err := p.s.RecvMsg(m); err != nil {
 			return err
 		}
 		p.began()
-		if refused := p.take(m); refused != nil {
+		if refused := p.metered(m); refused != nil {
 			p.answers.put(&apiv1.ProduceResponse{Id: m.Request.Id, Error: wire.ErrorOf(refused)})
 		}
 	}
@@ -152,6 +159,17 @@ func (p *produceStream) charge(n int64) (give func(), err error) {
 		p.mu.Unlock()
 		p.room.Signal()
 	}, nil
+}
+
+// metered is take, with what it costs of the client's quotas.
+func (p *produceStream) metered(m *wire.Produce) error {
+	if !p.d.metered() {
+		return p.take(m)
+	}
+	size := max(len(m.Frame)-frameRoom, 0) + proto.Size(&m.Request)
+	p.work.begin()
+	defer func() { p.d.used(p.who, entrance.Use{Produced: size, Busy: p.work.take()}) }()
+	return p.take(m)
 }
 
 // take hands a request to the port, or says why not.

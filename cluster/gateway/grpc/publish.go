@@ -108,7 +108,7 @@ func (s *records) Publish(ctx context.Context, r *apiv1.PublishRequest) (*apiv1.
 		port: s.d.port, who: who, topic: t, acks: acks, deadline: s.d.by(ctx), parts: parts, observer: s.d.o.Observer,
 		expectEnd: expectEnd,
 	}
-	out, err := broker.Await(ctx, func(done func([]*apiv1.Appended)) {
+	out, err := answerOf(ctx, func(done func([]*apiv1.Appended)) {
 		a.run(func(out []*apiv1.Appended) {
 			back()
 			done(out)

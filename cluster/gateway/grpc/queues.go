@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/queues"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
@@ -19,7 +20,9 @@ type queue struct {
 	d *door
 }
 
+// of is the queues as the caller sees them. What follows is a wait.
 func (s *queue) of(ctx context.Context) queues.Caller {
+	waits(ctx)
 	return queues.Caller{Port: s.d.port, Who: whoOf(ctx), Now: s.d.o.Now, Stop: s.d.draining}
 }
 
@@ -30,21 +33,18 @@ func queueName(r interface {
 	return client.QueueName{Topic: r.GetTopic(), Name: r.GetName()}
 }
 
-// enum narrows the number of an enum. One that does not fit stays unknown.
-func enum[To ~uint8, From ~int32](n From) To { return To(min(uint32(n), math.MaxUint8)) }
-
 // PutQueue implements apiv1.QueueServer.
 func (s *queue) PutQueue(ctx context.Context, r *apiv1.PutQueueRequest) (*apiv1.PutQueueResponse, error) {
 	from := r.GetConfig()
 	c := client.QueueConfig{
-		Filters: from.GetFilters(), Start: enum[client.QueueStart](from.GetStart()), StartOffset: record.Offset(from.GetStartOffset()),
+		Filters: from.GetFilters(), Start: wire.Word[client.QueueStart](from.GetStart()), StartOffset: record.Offset(from.GetStartOffset()),
 		StartTime: wire.Time(from.GetStartTimeMs()), AckWait: wire.Duration(from.GetAckWaitMs()),
 		MaxDeliveries: int(from.GetMaxDeliveries()), DeadLetters: from.GetDeadLetterTopic(), MaxOut: int(from.GetMaxOut()),
 	}
 	for _, ms := range from.GetBackoffMs() {
 		c.Backoff = append(c.Backoff, wire.Duration(ms))
 	}
-	return &apiv1.PutQueueResponse{}, s.of(ctx).PutQueue(ctx, queueName(r), c, enum[client.QueuePut](r.Mode))
+	return &apiv1.PutQueueResponse{}, s.of(ctx).PutQueue(ctx, queueName(r), c, wire.Word[client.QueuePut](r.Mode))
 }
 
 // DeleteQueue implements apiv1.QueueServer.
@@ -141,10 +141,14 @@ func (s *queue) Take(ctx context.Context, r *apiv1.TakeRequest) (*apiv1.TakeResp
 	if err := s.d.await(ctx, 0); err != nil {
 		return nil, err
 	}
-	got, err := s.of(ctx).Take(ctx, client.TakeRequest{
+	of := s.of(ctx)
+	got, err := of.Take(ctx, client.TakeRequest{
 		QueueName: queueName(r), MaxRecords: int(min(r.MaxRecords, math.MaxInt32)), MaxBytes: answerBytes(r.MaxBytes),
-		MaxWait: wire.Duration(int64(r.MaxWaitMs)),
+		MaxWait: s.d.waitWithin(of.Who, wire.Duration(int64(r.MaxWaitMs))),
 	})
+	if len(got) > 0 {
+		err = s.d.stillReads(of.Who, broker.TopicRef{Name: r.Topic}) // else they come again after their ack wait
+	}
 	if err != nil || len(got) == 0 {
 		return &apiv1.TakeResponse{}, err
 	}
@@ -172,7 +176,7 @@ func (s *queue) Settle(ctx context.Context, r *apiv1.SettleRequest) (*apiv1.Sett
 	copy(ask.TopicID[:], r.TopicId)
 	for i, o := range r.Settlements {
 		ask.Settlements[i] = client.Settlement{
-			Partition: record.Partition(o.GetPartition()), Offset: record.Offset(o.GetOffset()), Outcome: enum[client.Outcome](o.GetOutcome()),
+			Partition: record.Partition(o.GetPartition()), Offset: record.Offset(o.GetOffset()), Outcome: wire.Word[client.Outcome](o.GetOutcome()),
 			Deliveries: int(o.GetDeliveries()), Delay: wire.Duration(o.GetDelayMs()), Reason: o.GetReason(),
 		}
 	}

@@ -46,6 +46,7 @@ func (s *records) read(ctx context.Context, r *apiv1.ReadRequest) (*wire.ReadAns
 	reader := s.d.newReader()
 	cancel := reader.Fetch(f, func(a broker.Fetched) { answer <- a })
 	var got broker.Fetched
+	waited := waits(ctx)
 	select {
 	case got = <-answer:
 	case <-ctx.Done():
@@ -56,14 +57,16 @@ func (s *records) read(ctx context.Context, r *apiv1.ReadRequest) (*wire.ReadAns
 		cancel()
 		got = <-answer
 	}
+	waited()
 	return s.answerRead(ctx, r, f, got, reader.account), nil
 }
 
 // readOf is what the port is asked.
 func (s *records) readOf(ctx context.Context, r *apiv1.ReadRequest) (broker.Fetch, error) {
-	wait := min(time.Duration(r.MaxWaitMs)*time.Millisecond, maxReadWait)
+	who := whoOf(ctx)
+	wait := s.d.waitWithin(who, min(time.Duration(r.MaxWaitMs)*time.Millisecond, maxReadWait))
 	f := broker.Fetch{
-		Who: whoOf(ctx), MinBytes: int(min(r.MinBytes, maxAnswerBytes)), MaxBytes: answerBytes(r.MaxBytes),
+		Who: who, MinBytes: int(min(r.MinBytes, maxAnswerBytes)), MaxBytes: answerBytes(r.MaxBytes),
 		Deadline: s.d.o.Now().Add(wait), ReadCommitted: committed(r.Isolation),
 		Partitions: make([]broker.FetchPartition, len(r.Partitions)),
 	}

@@ -1,11 +1,14 @@
 package grpc
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -93,9 +96,35 @@ type question struct {
 	cancel   func() // of that
 }
 
-// Fetch is broker.Port.Fetch within the budget: the answer may be smaller than what was asked for.
+// Fetch is broker.Port.Fetch within the budget and the quotas: the answer may be smaller than what was asked for, and later.
 func (r *reader) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
 	q := &question{r: r, f: f, done: done}
+	if owed := r.d.owed(f.Who, aRead); owed > 0 {
+		q.postpone(owed)
+	} else {
+		q.begin()
+	}
+	return q.giveUp
+}
+
+// postpone asks after a pause, in which the stream goes on with all else. A question that is given up before has found nothing:
+// else giving up would be a way around the quota.
+func (q *question) postpone(owed time.Duration) {
+	d, stop, since := q.r.d, make(chan struct{}), time.Now()
+	q.cancel = sync.OnceFunc(func() { close(stop) })
+	d.wg.Go(func() {
+		if !d.pay(stop, q.f.Who, aRead, owed) {
+			q.done(broker.Fetched{Partitions: q.unread(), Release: func() {}})
+			return
+		}
+		q.f.Deadline = q.f.Deadline.Add(time.Since(since))
+		q.begin()
+	})
+}
+
+// begin asks for as much as there is room for.
+func (q *question) begin() {
+	r, f := q.r, q.f
 	most := int64(f.MaxBytes)
 	large := (r.hungry.Load() || f.MinBytes > smallRead) && r.d.reading.reserve(most)
 	switch {
@@ -109,7 +138,6 @@ func (r *reader) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()
 	default:
 		q.ask(f, func(a broker.Fetched) { q.answer(a, most) })
 	}
-	return q.giveUp
 }
 
 // park keeps a question until its stream holds little, and reports whether it does.
@@ -234,6 +262,8 @@ func (q *question) answer(a broker.Fetched, reserved int64) {
 		n += bytesOf(p.Batches)
 	}
 	r, release := q.r, a.Release
+	r.d.used(q.f.Who, entrance.Use{Fetched: int(n)})
+	a.Partitions = q.stillAllowed(a.Partitions)
 	r.hungry.Store(n >= smallRead)
 	r.account.force(n)
 	r.d.reading.unreserve(reserved)
@@ -243,6 +273,28 @@ func (q *question) answer(a broker.Fetched, reserved int64) {
 		r.resume()
 	}
 	q.done(a)
+}
+
+// stillAllowed refuses what has come while the rules or the login have changed. Then the other partitions have nothing either,
+// and are asked again: beside an answer without a batch, their ends would mean that compaction has left nothing of them.
+func (q *question) stillAllowed(got []broker.FetchedPartition) []broker.FetchedPartition {
+	for i, p := range got {
+		if len(p.Batches) == 0 {
+			continue
+		}
+		asked := &q.f.Partitions[i]
+		if err := q.r.d.stillReads(q.f.Who, broker.TopicRef{Name: asked.Topic, ID: asked.TopicID}); err != nil {
+			none := q.unread()
+			none[i].Err = err
+			return none
+		}
+	}
+	return got
+}
+
+// unread is an answer that tells nothing of any partition.
+func (q *question) unread() []broker.FetchedPartition {
+	return slices.Repeat([]broker.FetchedPartition{{HighWatermark: -1, LastStable: -1, LogStart: -1}}, len(q.f.Partitions))
 }
 
 // readerPort is a port whose readings are those of a reader.

@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -30,13 +31,17 @@ func (s *rows) GetRows(r *apiv1.GetRowsRequest, out apiv1.Rows_GetRowsServer) er
 		return fault.New(fault.InvalidRequest, "the target has %d bytes, at most %d are taken", n, maxTargetBytes).
 			WithHint("check the names of the application and the store")
 	}
+	who := whoOf(out.Context())
+	if err := s.d.payUp(out.Context(), who, aRead); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithDeadline(out.Context(), s.d.by(out.Context()))
 	defer cancel()
 	gets, of := make([]query.Get, len(r.Keys)), targetOf(r.Target)
 	for i, k := range r.Keys {
 		gets[i] = query.Get{Target: of, Row: k.Row, Owner: k.Owner, Partition: partitionOr(k.Partition)}
 	}
-	for part := range s.d.port.QueryRows(ctx, whoOf(ctx), gets) {
+	for part := range s.d.port.QueryRows(ctx, who, gets) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -46,7 +51,11 @@ func (s *rows) GetRows(r *apiv1.GetRowsRequest, out apiv1.Rows_GetRowsServer) er
 				answers[i].Row = rowOf(a.Got)
 			}
 		}
-		if err := out.Send(&apiv1.GetRowsResponse{Answers: answers}); err != nil {
+		m := &apiv1.GetRowsResponse{Answers: answers}
+		if s.d.metered() {
+			s.d.used(who, entrance.Use{Fetched: proto.Size(m)})
+		}
+		if err := out.Send(m); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/gateway/visit"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 )
@@ -38,7 +39,9 @@ type door struct {
 	records *records
 	reading *readBudget
 
-	draining  chan struct{} // closed when the door ends: streams say so and end
+	life      context.Context // ends with draining
+	end       context.CancelFunc
+	draining  <-chan struct{} // closed when the door ends: streams say so and end
 	streams   atomic.Int64
 	published atomic.Uint32  // spreads records without a key
 	wg        sync.WaitGroup // of goroutines beside the handlers'
@@ -48,7 +51,9 @@ type door struct {
 // nothing more, lets what is in flight finish, for at most DrainTimeout, tells streams that it closes, and returns when
 // all its goroutines have ended. It closes l. The error is nil where ctx was the reason.
 func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error {
-	d := &door{port: p, o: o.withDefaults(), draining: make(chan struct{})}
+	d := &door{port: p, o: o.withDefaults()}
+	d.life, d.end = context.WithCancel(context.Background())
+	d.draining = d.life.Done()
 	d.records = &records{d: d}
 	d.reading = &readBudget{member: d.o.MemberBytes, limit: d.o.ReadBytes}
 	s, alive := d.server()
@@ -58,7 +63,7 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 		alive.end()
 		d.drain(s)
 	})
-	err := s.Serve(listener.Limit(l, d.o.MaxConnections, func(net.Conn) { d.o.Observer.Refused() }))
+	err := s.Serve(d.listen(l))
 	if unhook() { // the listener failed by itself
 		alive.end()
 		d.drain(s)
@@ -70,9 +75,17 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 	return nil
 }
 
+// listen bounds the connections of l.
+func (d *door) listen(l net.Listener) net.Listener {
+	if d.o.Entrance.Asks() {
+		return visit.Door{Name: "grpc", Entrance: d.o.Entrance, Connections: d.o.MaxConnections, Full: d.o.Observer.Refused}.Listen(l)
+	}
+	return listener.Limit(l, d.o.MaxConnections, func(net.Conn) { d.o.Observer.Refused() })
+}
+
 // server makes the gRPC server with everything that it serves.
 func (d *door) server() (*rpc.Server, *health) {
-	s := rpc.NewServer(
+	options := []rpc.ServerOption{
 		rpc.ForceServerCodecV2(wire.Codec()),
 		rpc.MaxRecvMsgSize(MaxMessageBytes),
 		rpc.MaxConcurrentStreams(uint32(d.o.ConnStreams)),
@@ -86,7 +99,11 @@ func (d *door) server() (*rpc.Server, *health) {
 		rpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: d.o.MinPing, PermitWithoutStream: true}),
 		rpc.ChainUnaryInterceptor(d.call), rpc.ChainStreamInterceptor(d.stream),
 		rpc.StatsHandler(connections{d}),
-	)
+	}
+	if d.o.Entrance.Asks() {
+		options = append(options, rpc.Creds(handshake{d}), rpc.InTapHandle(countCall), rpc.ReadBufferSize(0))
+	}
+	s := doorway{rpc.NewServer(options...), d}
 	apiv1.RegisterRecordsServer(s, d.records)
 	apiv1.RegisterTopicsServer(s, &topics{d: d})
 	apiv1.RegisterGroupsServer(s, &groups{d: d})
@@ -99,15 +116,15 @@ func (d *door) server() (*rpc.Server, *health) {
 	apiv1.RegisterMembersServer(s, &members{d: d})
 	apiv1.RegisterQueueServer(s, &queue{d: d})
 	apiv1.RegisterAccessServer(s, &rights{d: d})
-	alive := newHealth(s, d.o.Ready)
+	alive := newHealth(s.Server, d.o.Ready)
 	healthv1.RegisterHealthServer(s, alive)
 	reflection.Register(s)
-	return s, alive
+	return s.Server, alive
 }
 
 // drain ends the server: politely, and after DrainTimeout at once.
 func (d *door) drain(s *rpc.Server) {
-	close(d.draining)
+	d.end()
 	late := time.AfterFunc(d.o.DrainTimeout, s.Stop)
 	defer late.Stop()
 	s.GracefulStop()

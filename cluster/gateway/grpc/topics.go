@@ -82,7 +82,7 @@ func (s *topics) CreateTopics(ctx context.Context, r *apiv1.CreateTopicsRequest)
 			ask[i].Configs[k] = &v
 		}
 	}
-	a, err := broker.Await(ctx, func(done func([]broker.CreatedTopic)) {
+	a, err := answerOf(ctx, func(done func([]broker.CreatedTopic)) {
 		s.d.port.CreateTopics(whoOf(ctx), ask, r.ValidateOnly, s.d.by(ctx), done)
 	})
 	if err != nil {
@@ -125,7 +125,7 @@ func (s *topics) DeleteTopics(ctx context.Context, r *apiv1.DeleteTopicsRequest)
 	for i, n := range r.Names {
 		refs[i] = broker.TopicRef{Name: n}
 	}
-	a, err := broker.Await(ctx, func(done func([]broker.DeletedTopic)) {
+	a, err := answerOf(ctx, func(done func([]broker.DeletedTopic)) {
 		s.d.port.DeleteTopics(whoOf(ctx), refs, s.d.by(ctx), done)
 	})
 	if err != nil {
@@ -147,7 +147,7 @@ func (s *topics) CreatePartitions(ctx context.Context, r *apiv1.CreatePartitions
 	for i, t := range r.Topics {
 		ask[i] = broker.MorePartitions{Topic: t.GetTopic(), Count: t.GetTotal()}
 	}
-	a, err := broker.Await(ctx, func(done func([]broker.TopicResult)) {
+	a, err := answerOf(ctx, func(done func([]broker.TopicResult)) {
 		s.d.port.CreatePartitions(whoOf(ctx), ask, r.ValidateOnly, s.d.by(ctx), done)
 	})
 	if err != nil {
@@ -222,7 +222,7 @@ func (s *topics) AlterConfigs(ctx context.Context, r *apiv1.AlterConfigsRequest)
 			ask[i].Ops = append(ask[i].Ops, config.Op{Key: op.GetKey(), Verb: verb, Value: &op.Value})
 		}
 	}
-	a, err := broker.Await(ctx, func(done func([]broker.AlteredConfig)) {
+	a, err := answerOf(ctx, func(done func([]broker.AlteredConfig)) {
 		s.d.port.AlterConfigs(whoOf(ctx), ask, r.ValidateOnly, s.d.by(ctx), done)
 	})
 	if err != nil {

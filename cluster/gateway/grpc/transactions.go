@@ -31,7 +31,7 @@ func (s *transactions) InitTransactions(ctx context.Context, r *apiv1.InitTransa
 		Who: whoOf(ctx), TransactionalID: &id, ID: record.NoProducer, Epoch: -1, Deadline: s.d.by(ctx),
 		Timeout: cmp.Or(time.Duration(r.TimeoutMs)*time.Millisecond, client.DefaultTransactionTimeout),
 	}
-	a, err := broker.Await(ctx, func(done func(broker.InitedProducer)) { s.d.port.InitProducer(p, done) })
+	a, err := answerOf(ctx, func(done func(broker.InitedProducer)) { s.d.port.InitProducer(p, done) })
 	if err = cmp.Or(err, a.Err); err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (s *transactions) EndTransaction(ctx context.Context, r *apiv1.EndTransacti
 		return nil, err
 	}
 	e := broker.EndTransaction{Who: whoOf(ctx), Transactor: by, Commit: r.Commit, Bump: true, Deadline: s.d.by(ctx)}
-	a, err := broker.Await(ctx, func(done func(broker.EndedTransaction)) { s.d.port.EndTransaction(e, done) })
+	a, err := answerOf(ctx, func(done func(broker.EndedTransaction)) { s.d.port.EndTransaction(e, done) })
 	if err = cmp.Or(err, a.Err); err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (s *transactions) FetchStableOffsets(ctx context.Context, r *apiv1.FetchOff
 
 // ListTransactions implements apiv1.TransactionsServer.
 func (s *transactions) ListTransactions(ctx context.Context, _ *apiv1.ListTransactionsRequest) (*apiv1.ListTransactionsResponse, error) {
-	a, err := broker.Await(ctx, func(done func(answered[[]broker.DescribedTransaction])) {
+	a, err := answerOf(ctx, func(done func(answered[[]broker.DescribedTransaction])) {
 		s.d.port.ListTransactions(whoOf(ctx), s.d.by(ctx), func(all []broker.DescribedTransaction, err error) {
 			done(answered[[]broker.DescribedTransaction]{all, err})
 		})
@@ -93,7 +93,7 @@ func (s *transactions) DescribeTransaction(ctx context.Context, r *apiv1.Describ
 	if err := checkTransactionalID(r.TransactionalId); err != nil {
 		return nil, err
 	}
-	a, err := broker.Await(ctx, func(done func([]broker.DescribedTransaction)) {
+	a, err := answerOf(ctx, func(done func([]broker.DescribedTransaction)) {
 		s.d.port.DescribeTransactions(whoOf(ctx), []string{r.TransactionalId}, s.d.by(ctx), done)
 	})
 	if err != nil {
@@ -110,7 +110,7 @@ func (s *transactions) AbortTransaction(ctx context.Context, r *apiv1.AbortTrans
 	if err := checkTransactionalID(r.TransactionalId); err != nil {
 		return nil, err
 	}
-	refused, err := broker.Await(ctx, func(done func(error)) {
+	refused, err := answerOf(ctx, func(done func(error)) {
 		s.d.port.AbortTransaction(whoOf(ctx), r.TransactionalId, s.d.by(ctx), done)
 	})
 	return &apiv1.AbortTransactionResponse{}, cmp.Or(err, refused)
@@ -127,7 +127,7 @@ func (s *transactions) ListOpenTransactions(ctx context.Context, r *apiv1.ListOp
 	for i, p := range named(r.Partitions) {
 		wanted[i] = broker.PartitionName(p)
 	}
-	a, err := broker.Await(ctx, func(done func([]broker.DescribedProducers)) {
+	a, err := answerOf(ctx, func(done func([]broker.DescribedProducers)) {
 		s.d.port.DescribeProducers(whoOf(ctx), wanted, s.d.by(ctx), done)
 	})
 	if err != nil {
@@ -164,7 +164,7 @@ func (s *transactions) AbortInPartition(ctx context.Context, r *apiv1.AbortInPar
 		},
 		Deadline: s.d.by(ctx),
 	}
-	refused, err := broker.Await(ctx, func(done func(error)) { s.d.port.AbortInPartition(m, done) })
+	refused, err := answerOf(ctx, func(done func(error)) { s.d.port.AbortInPartition(m, done) })
 	return &apiv1.AbortTransactionResponse{}, cmp.Or(err, refused)
 }
 

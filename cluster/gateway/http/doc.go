@@ -1,4 +1,4 @@
-// Package http is the door for operators: metrics, health, readiness and profiles over plain HTTP. It reads,
+// Package http is the door for operators: metrics, health, readiness and profiles over HTTP. It reads,
 // it changes nothing.
 //
 //	listener (at most so many connections) → net/http server (timeouts, header limit) → host check → own mux:
@@ -14,11 +14,14 @@
 // Damage, groups and applications are asked for at broker.Port, with who asks. A member that starts has none yet: these
 // paths say so with 503, all others answer.
 //
+// Where the door asks for a login, the two checks answer everybody, with reasons only for who may describe the cluster. Metrics
+// and damage need that right, and profiles the one to alter it. While the member starts, only super users have any.
+//
 // Invariants:
 //   - Nothing is registered on http.DefaultServeMux: the program that embeds a member may serve that to anybody.
 //     net/http/pprof does so when it is imported, therefore the profiles are written by runtime/pprof here.
 //   - A client that is slow, silent or one too many costs its own connection only.
-//   - On a loopback listener a request must name the host by address or as localhost, so that a page in a browser
+//   - On a loopback listener without TLS a request must name the host by address or as localhost, so that a page in a browser
 //     cannot reach it under a name of its own.
 //   - Serve returns after every goroutine that it started.
 //

@@ -12,53 +12,64 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 // handler is everything that the door serves, on a mux of its own.
 func handler(port func() broker.Port, o Options, loopback bool) nethttp.Handler {
-	mux := nethttp.NewServeMux()
+	mux, in := nethttp.NewServeMux(), porter{port: port, asks: o.Entrance.Logins != nil}
 	if o.Metrics != nil {
-		mux.Handle("GET /metrics", o.Metrics)
+		mux.Handle("GET /metrics", in.needs(access.Describe, o.Metrics.ServeHTTP))
 	}
-	mux.HandleFunc("GET /healthz", func(w nethttp.ResponseWriter, r *nethttp.Request) {
-		report(w, r, o.Health(), o.Notes())
-	})
+	check := func(w nethttp.ResponseWriter, r *nethttp.Request, reasons []string) {
+		if in.confides(w, r) {
+			report(w, r, len(reasons) == 0, reasons, o.Notes())
+		} else {
+			report(w, r, len(reasons) == 0, nil, nil)
+		}
+	}
+	mux.HandleFunc("GET /healthz", func(w nethttp.ResponseWriter, r *nethttp.Request) { check(w, r, o.Health()) })
 	mux.HandleFunc("GET /readyz", func(w nethttp.ResponseWriter, r *nethttp.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), o.CheckTimeout)
 		defer cancel()
-		report(w, r, o.Ready(ctx), o.Notes())
+		check(w, r, o.Ready(ctx))
 	})
-	reports(mux, port, o.CheckTimeout)
+	reports(mux, in, o.CheckTimeout)
+	// Profiles take time from everybody, and tell of all that the process does.
 	p := profiles{allowance: o.WriteTimeout}
-	mux.HandleFunc("GET /debug/pprof/{$}", p.index)
-	mux.HandleFunc("GET /debug/pprof/{name}", p.named)
-	mux.HandleFunc("GET /debug/pprof/profile", p.cpu)
-	mux.HandleFunc("GET /debug/pprof/trace", p.trace)
+	mux.HandleFunc("GET /debug/pprof/{$}", in.needs(access.Alter, p.index))
+	mux.HandleFunc("GET /debug/pprof/{name}", in.needs(access.Alter, p.named))
+	mux.HandleFunc("GET /debug/pprof/profile", in.needs(access.Alter, p.cpu))
+	mux.HandleFunc("GET /debug/pprof/trace", in.needs(access.Alter, p.trace))
 	return watched(guarded(mux, loopback), o.Observer)
 }
 
-// reports tells what the port knows, as JSON; a refusal has the HTTP status of its code.
-func reports(mux *nethttp.ServeMux, port func() broker.Port, timeout time.Duration) {
+// reports tells what the port knows, as JSON.
+func reports(mux *nethttp.ServeMux, in porter, timeout time.Duration) {
 	serve := func(path string, tell func(context.Context, broker.Port, broker.Who, string) (any, error)) {
 		mux.HandleFunc("GET "+path, func(w nethttp.ResponseWriter, r *nethttp.Request) {
-			p := port()
-			if p == nil {
-				nethttp.Error(w, "the member is starting; try again in a moment, /readyz says how far it is",
-					nethttp.StatusServiceUnavailable)
-				return
+			who, err := in.who(w, r)
+			p := in.port()
+			if err == nil && p == nil {
+				err = starting()
 			}
-			ctx, cancel := context.WithTimeout(r.Context(), timeout)
-			defer cancel()
-			report, err := tell(ctx, p, broker.Who{ClientID: r.UserAgent(), Remote: r.RemoteAddr}, r.PathValue("name"))
+			var report any
+			if err == nil {
+				ctx, cancel := context.WithTimeout(r.Context(), timeout)
+				defer cancel()
+				report, err = tell(ctx, p, who, r.PathValue("name"))
+			}
 			if err != nil {
-				nethttp.Error(w, err.Error(), fault.CodeOf(err).HTTP())
+				refuse(w, err)
 				return
 			}
 			document(w, report)
 		})
 	}
 	serve("/damage", func(_ context.Context, p broker.Port, who broker.Who, _ string) (any, error) {
+		if err := in.allowed(who, access.Describe); err != nil {
+			return nil, err // the port would tell of no damage, which looks like good news
+		}
 		return p.Damage(who), nil
 	})
 	serve("/groups/{name}", func(ctx context.Context, p broker.Port, who broker.Who, name string) (any, error) {
@@ -105,11 +116,11 @@ func plainHost(hostport string) bool {
 	return host == "" || strings.EqualFold(host, "localhost") || net.ParseIP(host) != nil
 }
 
-// report answers a check: 200 where there is no reason against, else 503 with the reasons, one a line, or as
+// report answers a check: 200 where all is fine, else 503 with the reasons, one a line, or as
 // JSON to those who ask for it. Notes follow in either case.
-func report(w nethttp.ResponseWriter, r *nethttp.Request, reasons, notes []string) {
+func report(w nethttp.ResponseWriter, r *nethttp.Request, fine bool, reasons, notes []string) {
 	status, word := nethttp.StatusOK, "ok"
-	if len(reasons) > 0 {
+	if !fine {
 		status, word = nethttp.StatusServiceUnavailable, "unavailable"
 	}
 	if strings.Contains(r.Header.Get("Accept"), "application/json") {

@@ -10,6 +10,14 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/gateway/visit"
+)
+
+// What one connection of HTTP/2 may cost, also before its login. No request has a body, so the sizes are the least there are.
+const (
+	connRequests = 16
+	frameBytes   = 16 << 10
+	bodyBytes    = 64 << 10
 )
 
 // Serve answers requests from l. port returns what stands behind the reports, and nil while the member starts: whatever
@@ -19,7 +27,7 @@ import (
 func Serve(ctx context.Context, l net.Listener, port func() broker.Port, o Options) error {
 	o = o.withDefaults()
 	s := &nethttp.Server{
-		Handler:           handler(port, o, isLoopback(l.Addr())),
+		Handler:           handler(port, o, isLoopback(l.Addr()) && o.Entrance.TLS == nil), // a certificate names its hosts
 		ReadHeaderTimeout: o.HeaderTimeout,
 		ReadTimeout:       o.ReadTimeout,
 		WriteTimeout:      o.WriteTimeout,
@@ -28,19 +36,35 @@ func Serve(ctx context.Context, l net.Listener, port func() broker.Port, o Optio
 		ErrorLog:          slog.NewLogLogger(o.Logger.With("lib", "net/http").Handler(), slog.LevelWarn),
 		// The end of the door ends what a request waits for.
 		BaseContext: func(net.Listener) context.Context { return ctx },
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, visitKey{}, visit.Of(c))
+		},
+		HTTP2: &nethttp.HTTP2Config{
+			MaxConcurrentStreams: connRequests, MaxReadFrameSize: frameBytes, MaxReceiveBufferPerConnection: bodyBytes,
+			MaxReceiveBufferPerStream: bodyBytes, WriteByteTimeout: o.WriteTimeout,
+		},
 	}
 	drained := make(chan struct{})
 	unhook := context.AfterFunc(ctx, func() {
 		defer close(drained)
 		drain(s, o.DrainTimeout)
 	})
-	err := s.Serve(listener.Limit(l, o.MaxConnections, func(net.Conn) { o.Observer.Refused() }))
+	err := s.Serve(listen(l, o))
 	if unhook() { // the listener failed by itself
 		drain(s, o.DrainTimeout)
 		return fmt.Errorf("serve http on %s: %w", l.Addr(), err)
 	}
 	<-drained
 	return nil
+}
+
+// listen bounds the connections of l.
+func listen(l net.Listener, o Options) net.Listener {
+	if !o.Entrance.Asks() {
+		return listener.Limit(l, o.MaxConnections, func(net.Conn) { o.Observer.Refused() })
+	}
+	door := visit.Door{Name: "http", Entrance: o.Entrance, Connections: o.MaxConnections, Full: o.Observer.Refused}
+	return shakeHands(door.Listen(l), o.Entrance)
 }
 
 // drain lets answers in flight finish, and cuts those that take too long.

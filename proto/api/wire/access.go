@@ -13,8 +13,7 @@ const (
 	LoginOver     = "login-over"    // a trailer: the login was good when the call began
 )
 
-// Word is the word of package access that a number on the wire stands for. One that is too large stays an unknown one: cut to
-// a byte it could mean "all".
+// Word narrows the number of an enum. One that does not fit stays an unknown one: cut to a byte it could mean "all".
 func Word[W ~uint8, N ~int32](n N) W {
 	if n < 0 || n > math.MaxUint8 {
 		return math.MaxUint8

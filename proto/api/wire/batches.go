@@ -32,6 +32,16 @@ type ReadAnswer struct {
 	Sent     func()
 }
 
+// Unsent runs Sent of a message of a stream that gRPC will never get. Messages without one are left alone.
+func Unsent(m any) {
+	switch m := m.(type) {
+	case *Fetched:
+		ended(m.Sent)
+	case *Consumed:
+		ended(m.Sent)
+	}
+}
+
 // inMessage is the number of the batches in apiv1.Batches.
 const inMessage = 8
 

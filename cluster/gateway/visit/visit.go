@@ -1,0 +1,179 @@
+package visit
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// LookEvery is how often open connections and streams are looked at, for whether their login still holds.
+const LookEvery = time.Second
+
+// graceLooks is how many looks a connection may be without a login: its client has to hear why, and may bring a new token.
+const graceLooks = 3
+
+// Door says where visits come in.
+type Door struct {
+	Name        string // "grpc" or "http"
+	Entrance    entrance.Entrance
+	Connections int    // that are admitted at one time
+	Full        func() // is told of one too many; it must not block
+}
+
+// Listen gives each connection of l a place in the lobby and a Visit, which Of finds. Closing the result closes l.
+func (d Door) Listen(l net.Listener) net.Listener {
+	return lobby{d.Entrance.Listen(sockets{l, &d}, d.Connections)}
+}
+
+// sockets lies below the lobby, so that a visit knows when it is turned away.
+type sockets struct {
+	net.Listener
+	door *Door
+}
+
+func (s sockets) Accept() (net.Conn, error) {
+	c, err := s.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	v := &Visit{door: s.door, turn: make(chan struct{}, 1), in: make(chan struct{})}
+	v.origin = entrance.Origin{Door: s.door.Name, Remote: c.RemoteAddr().String()}
+	v.life, v.end = context.WithCancel(context.Background())
+	return socket{c, v}, nil
+}
+
+type socket struct {
+	net.Conn
+	visit *Visit
+}
+
+func (s socket) Close() error {
+	s.visit.end()
+	return s.Conn.Close()
+}
+
+// lobby tells each visit its connection as the lobby knows it.
+type lobby struct{ net.Listener }
+
+func (l lobby) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err == nil {
+		Of(c).guest = c
+	}
+	return c, err
+}
+
+// Of finds the visit of a connection that came from Listen, also below TLS or whatever else has a method NetConn. It is nil for
+// any other.
+func Of(c net.Conn) *Visit {
+	for {
+		switch at := c.(type) {
+		case socket:
+			return at.visit
+		case interface{ NetConn() net.Conn }:
+			c = at.NetConn()
+		default:
+			return nil
+		}
+	}
+}
+
+// Visit is one connection and its logins. After Begin it is safe for concurrent use.
+type Visit struct {
+	door   *Door
+	guest  net.Conn
+	origin entrance.Origin
+	life   context.Context
+	end    context.CancelFunc
+
+	turn  chan struct{} // holds a value while a login is checked
+	in    chan struct{} // closed when it is admitted
+	admit sync.Once
+	told  atomic.Bool // that it has asked without a login
+
+	mu     sync.Mutex
+	logins map[digest]login
+}
+
+// Begin takes what TLS has found out, nil for plain text. A certificate logs in at once, and where nobody is asked all are let
+// in. After an error the connection is the caller's to close.
+func (v *Visit) Begin(state *tls.ConnectionState) error {
+	v.origin.TLS = state
+	if v.door.Entrance.Logins == nil {
+		return v.letIn()
+	}
+	if v.certified() {
+		_, _ = v.Login(v.life, nil) // a request is told what is wrong, unless it brings a password
+	}
+	return nil
+}
+
+func (v *Visit) certified() bool {
+	return v.origin.TLS != nil && len(v.origin.TLS.PeerCertificates) > 0
+}
+
+// Context ends when the connection is closed, by whomever.
+func (v *Visit) Context() context.Context { return v.life }
+
+// In is closed when the connection has left the lobby.
+func (v *Visit) In() <-chan struct{} { return v.in }
+
+// Admitted reports whether In is closed.
+func (v *Visit) Admitted() bool {
+	select {
+	case <-v.in:
+		return true
+	default:
+		return false
+	}
+}
+
+// Cut closes the connection at once.
+func (v *Visit) Cut() { _ = v.guest.Close() }
+
+// letIn takes the connection out of the lobby.
+func (v *Visit) letIn() error {
+	switch err := entrance.Admit(v.guest); {
+	case errors.Is(err, entrance.ErrFull):
+		v.door.Full()
+		return fault.New(fault.LoginUnavailable, "this door has %d connections, as many as it takes", v.door.Connections).
+			WithHint("try again in a moment, or at another member")
+	case err != nil:
+		return fault.New(fault.LoginUnavailable, "the login has taken too long").WithHint("connect again")
+	}
+	v.admit.Do(func() {
+		close(v.in)
+		if v.door.Entrance.Logins != nil {
+			v.watch()
+		}
+	})
+	return nil
+}
+
+// watch closes the connection when it has been without a login for a while.
+func (v *Visit) watch() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	var look *time.Timer
+	without := 0
+	look = time.AfterFunc(LookEvery, func() {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		if without++; v.holds() {
+			without = 0
+		}
+		if without >= graceLooks {
+			v.Cut()
+		} else if v.life.Err() == nil {
+			look.Reset(LookEvery)
+		}
+	})
+	context.AfterFunc(v.life, func() { look.Stop() })
+}
