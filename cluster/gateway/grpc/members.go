@@ -6,6 +6,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -18,6 +19,9 @@ type members struct {
 // DescribeState implements apiv1.MembersServer.
 func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateRequest) (*apiv1.DescribeStateResponse, error) {
 	o, err := answerOf(ctx, func(done func(broker.Overview)) { s.d.port.Overview(whoOf(ctx), s.d.by(ctx), done) })
+	if code := fault.CodeOf(o.Err); code.Denied() || code == fault.AuthenticationFailed { // others are the controller's
+		err = o.Err
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package grpc
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/queues"
+	"github.com/millstream-io/millstream/proto/access"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -146,8 +148,9 @@ func (s *queue) Take(ctx context.Context, r *apiv1.TakeRequest) (*apiv1.TakeResp
 		QueueName: queueName(r), MaxRecords: int(min(r.MaxRecords, math.MaxInt32)), MaxBytes: answerBytes(r.MaxBytes),
 		MaxWait: s.d.waitWithin(of.Who, wire.Duration(int64(r.MaxWaitMs))),
 	})
-	if len(got) > 0 {
-		err = s.d.stillReads(of.Who, broker.TopicRef{Name: r.Topic}) // else they come again after their ack wait
+	if len(got) > 0 && of.Who.Principal != nil { // what is refused here comes again after its ack wait
+		err = cmp.Or(s.d.stillReads(of.Who, broker.TopicRef{Name: r.Topic}),
+			s.d.port.Authorize(of.Who, access.Read, access.Resource{Kind: access.Group, Name: r.Name}))
 	}
 	if err != nil || len(got) == 0 {
 		return &apiv1.TakeResponse{}, err

@@ -53,7 +53,7 @@ type AccessClient interface {
 	CreateRules(ctx context.Context, in *CreateRulesRequest, opts ...grpc.CallOption) (*CreateRulesResponse, error)
 	// DeleteRules removes the rules that filters select.
 	DeleteRules(ctx context.Context, in *DeleteRulesRequest, opts ...grpc.CallOption) (*DeleteRulesResponse, error)
-	// Explain says whether the rules allow a user something, and why.
+	// Explain says whether the rules allow a user something, and why. Everybody may ask about themselves.
 	Explain(ctx context.Context, in *ExplainRequest, opts ...grpc.CallOption) (*ExplainResponse, error)
 	// DescribeQuotas lists all quotas.
 	DescribeQuotas(ctx context.Context, in *DescribeQuotasRequest, opts ...grpc.CallOption) (*DescribeQuotasResponse, error)
@@ -182,7 +182,7 @@ type AccessServer interface {
 	CreateRules(context.Context, *CreateRulesRequest) (*CreateRulesResponse, error)
 	// DeleteRules removes the rules that filters select.
 	DeleteRules(context.Context, *DeleteRulesRequest) (*DeleteRulesResponse, error)
-	// Explain says whether the rules allow a user something, and why.
+	// Explain says whether the rules allow a user something, and why. Everybody may ask about themselves.
 	Explain(context.Context, *ExplainRequest) (*ExplainResponse, error)
 	// DescribeQuotas lists all quotas.
 	DescribeQuotas(context.Context, *DescribeQuotasRequest) (*DescribeQuotasResponse, error)
