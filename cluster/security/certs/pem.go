@@ -66,7 +66,8 @@ func (f file) bad(format string, args ...any) *fault.Error {
 func (f file) blocks() ([]*pem.Block, error) {
 	var tidy []byte
 	begun := 0
-	loose := strings.NewReplacer("\ufeff", "", "\r", "\n", "-----"+begin, "-----\n"+begin).Replace(text(f.data))
+	loose := strings.ReplaceAll(text(f.data), "\ufeff", "") // anywhere: files are joined, also those without a last line break
+	loose = strings.NewReplacer("\r", "\n", "-----"+begin, "-----\n"+begin).Replace(loose)
 	for line := range strings.Lines(loose) {
 		if line = strings.TrimSpace(line); line != "" {
 			tidy = append(append(tidy, line...), '\n')
