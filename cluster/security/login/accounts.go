@@ -46,6 +46,7 @@ type account struct {
 // find looks a name up, and tells the audit what a failure would mean. Its only error is that the member is starting.
 func (a *attempt) find(name string) (account, error) {
 	found := account{name: name, table: a.options.Table()}
+	a.user, a.why = "", ""
 	switch {
 	case name == permit.Admin && a.admin != nil:
 		found.user = a.admin
@@ -54,8 +55,7 @@ func (a *attempt) find(name string) (account, error) {
 	case name != permit.Admin && usable(name):
 		found.user = found.table.Access.User(name)
 	}
-	a.user, a.why = "", "no such user"
-	if found.user != nil {
+	if a.why = "no such user"; found.user != nil {
 		a.user, a.why = name, "wrong password"
 	}
 	return found, nil

@@ -31,11 +31,13 @@ type keys struct {
 	every  time.Duration
 	log    *slog.Logger
 	wanted chan struct{} // has one when a token could not be verified
+	begun  atomic.Uint64 // fetches
 	now    atomic.Pointer[keySet]
 }
 
 // keySet is the result of one fetch. It never changes.
 type keySet struct {
+	number   uint64 // 0 before the first
 	keys     []jose.JSONWebKey
 	problem  error
 	replaced chan struct{} // closed by the next fetch
@@ -88,7 +90,11 @@ func (k *keys) follow(ctx context.Context) {
 }
 
 func (k *keys) next(ctx context.Context, old *keySet) *keySet {
-	set := &keySet{replaced: make(chan struct{})}
+	select {
+	case <-k.wanted: // who has asked so far is answered by this
+	default:
+	}
+	set := &keySet{number: k.begun.Add(1), replaced: make(chan struct{})}
 	document, err := k.fetch(ctx)
 	if err == nil {
 		set.keys, err = parseKeys(document)
@@ -109,43 +115,49 @@ func (k *keys) publish(old, set *keySet) {
 	case set.problem == nil && old.problem != nil:
 		k.log.Info("keys of tokens can be had again", "keys", len(set.keys))
 	}
-	select {
-	case <-k.wanted: // who has asked so far is answered by this
-	default:
-	}
 	k.now.Store(set)
 	close(old.replaced)
 }
 
-// verify returns what is signed. For a key that it does not know it waits for the next fetch, since the issuer may have a new one.
+// verify returns what is signed. The issuer may have a new key, so one that is not known is refused only after a fetch that has
+// begun later than the login.
 func (k *keys) verify(ctx context.Context, closed <-chan struct{}, signed *jose.JSONWebSignature) ([]byte, error) {
-	set := k.now.Load()
-	payload, known, ok := set.verify(signed)
-	if ok {
-		return payload, nil
-	}
-	select {
-	case k.wanted <- struct{}{}: // also for a key that is known: some issuers give the new one the id of the old
-	default:
-	}
-	if !known && set.problem == nil {
+	before := k.begun.Load()
+	late := time.NewTimer(fetchPause + fetchTimeout)
+	defer late.Stop()
+	for {
+		set := k.now.Load()
+		payload, known, ok := set.verify(signed)
+		switch {
+		case ok:
+			return payload, nil
+		case known:
+			k.want() // some issuers give a new key the id of the old one
+			return nil, errForged
+		case set.problem != nil:
+			return nil, errIssuer
+		case set.number > before:
+			return nil, errForged
+		case set.number > 0: // the first comes by itself
+			k.want()
+		}
 		select {
-		case <-set.replaced: // within fetchPause and fetchTimeout
+		case <-set.replaced:
+		case <-late.C:
+			return nil, errIssuer
 		case <-ctx.Done():
 			return nil, givenUp(ctx)
 		case <-closed:
 			return nil, errClosing
 		}
-		set = k.now.Load()
-		payload, known, ok = set.verify(signed)
 	}
-	switch {
-	case ok:
-		return payload, nil
-	case !known && set.problem != nil:
-		return nil, errIssuer
+}
+
+func (k *keys) want() {
+	select {
+	case k.wanted <- struct{}{}:
+	default:
 	}
-	return nil, errForged
 }
 
 // verify also reports whether the set has a key that the token may mean. Keys that a token brings or points to are not looked at.

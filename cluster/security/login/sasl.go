@@ -63,7 +63,7 @@ func (a *attempt) notOffered(offered []string) error {
 	}
 	err := fault.New(fault.UnsupportedSASLMechanism, "the mechanism of SASL (%s) is not offered here", a.method)
 	if len(offered) == 0 {
-		return err.WithHint("none is: log in with a certificate")
+		return err.WithHint("no user has a password: connect with TLS, and log in with a certificate or a token")
 	}
 	return err.WithHint("take one of %s", strings.Join(offered, ", "))
 }

@@ -22,10 +22,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-const (
-	failureDelay = 100 * time.Millisecond // as Kafka's connection.failed.authentication.delay.ms
-	maxNameBytes = 1024
-)
+// failureDelay is that of Kafka's connection.failed.authentication.delay.ms.
+const failureDelay = 100 * time.Millisecond
 
 // Options says who may log in. Only Table is needed.
 type Options struct {
@@ -158,11 +156,11 @@ func (s *Service) Check(p *caller.Principal) error {
 	return nil
 }
 
-const usableNames = `a name is not empty, "*" or ANONYMOUS, and has no control characters`
+const usableNames = `a name is not empty, "*" or ANONYMOUS, and has at most 1024 bytes and no control characters`
 
 // usable keeps out the names that mean something else in rules and quotas, and those that could forge a line of a log.
 func usable(name string) bool {
-	return name != "" && name != "*" && name != access.Anonymous && len(name) <= maxNameBytes && utf8.ValidString(name) &&
+	return name != "" && name != "*" && name != access.Anonymous && len(name) <= permit.MaxUserBytes && utf8.ValidString(name) &&
 		!strings.ContainsFunc(name, unicode.IsControl)
 }
 

@@ -24,7 +24,7 @@ const Audience = "millstream"
 
 // Issuer signs with ES256. It is safe for concurrent use.
 type Issuer struct {
-	URL  string // as its tokens name it
+	URL  string // as its tokens name it; nothing to dial where there is a file
 	Keys string // the file of its keys; empty for one that serves them
 
 	t    testing.TB
@@ -49,7 +49,7 @@ func NewIssuer(t testing.TB) *Issuer {
 
 // NewFileIssuer has its keys in a file and needs no network, so it also serves in a bubble of testing/synctest.
 func NewFileIssuer(t testing.TB) *Issuer {
-	i := &Issuer{URL: "https://issuer.invalid", Keys: filepath.Join(t.TempDir(), "keys.json"), t: t}
+	i := &Issuer{URL: "urn:millstream:test", Keys: filepath.Join(t.TempDir(), "keys.json"), t: t}
 	i.Rotate()
 	return i
 }
