@@ -33,7 +33,8 @@ func TestAuthority(t *testing.T) {
 	second := func(_ any, err error) error { return err }
 	for i, err := range []error{
 		second(ca.Server()), second(ca.Server("")), second(ca.Server("a:9092")), second(ca.Server("bücher")), second(ca.Client("")),
-		second(ca.Client(long)), second(NewAuthority("")), second(LoadAuthority(member.Cert, member.Key)), second(LoadAuthority(own.Cert, member.Key)),
+		second(ca.Client(long)), second(NewAuthority("")),
+		second(LoadAuthority(member.Cert, member.Key)), second(LoadAuthority(own.Cert, member.Key)),
 	} {
 		if !errors.Is(err, fault.InvalidConfig) {
 			t.Errorf("row %d: %v", i, err)

@@ -38,7 +38,8 @@ func (s *Service) Certificate(o entrance.Origin) (*caller.Principal, error) {
 	}
 	if s.options.Now().After(expires) { // since the handshake: HTTP asks again on a connection that stays open
 		a.user = name
-		return nil, a.refuse(fault.New(fault.AuthenticationFailed, "authentication failed: the certificate has expired").WithHint("get a new one"))
+		return nil, a.refuse(fault.New(fault.AuthenticationFailed, "authentication failed: the certificate has expired").
+			WithHint("get a new one"))
 	}
 	return a.admit(caller.Principal{Name: name, Expires: expires}), nil
 }

@@ -41,9 +41,11 @@ func showing(commonName string, issuerEnds time.Time) entrance.Origin {
 	subject := pkix.Name{CommonName: commonName, OrganizationalUnit: []string{"Services"}}
 	leaf := &x509.Certificate{
 		RawSubject: sure(asn1.Marshal(subject.ToRDNSequence())), NotAfter: issuerEnds.Add(time.Hour),
-		DNSNames: []string{"a.other", "orders.shop"}, EmailAddresses: []string{"Ann@shop"}, URIs: []*url.URL{sure(url.Parse("spiffe://shop/pay"))},
+		DNSNames: []string{"a.other", "orders.shop"}, EmailAddresses: []string{"Ann@shop"},
+		URIs: []*url.URL{sure(url.Parse("spiffe://shop/pay"))},
 	}
-	return entrance.Origin{Remote: far.Remote, TLS: &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{leaf, {NotAfter: issuerEnds}}}}}
+	chains := [][]*x509.Certificate{{leaf, {NotAfter: issuerEnds}}}
+	return entrance.Origin{Remote: far.Remote, TLS: &tls.ConnectionState{VerifiedChains: chains}}
 }
 
 // Goal: rules name the user as in Kafka. Method: settings, and the name that each makes of one certificate; empty is a refusal.
