@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 )
 
@@ -39,7 +40,9 @@ func (g *Guard) Explain(who broker.Who, q access.Question) (access.Explanation, 
 		}
 		super = g.o.Super(q.User)
 	}
-	switch {
+	switch err := permit.CheckQuestion(q); {
+	case err != nil:
+		return access.Explanation{}, err
 	case protected(q.Operation, q.Resource):
 		return access.Explanation{Reason: auditIsOurs}, nil
 	case super:
@@ -101,8 +104,8 @@ func (g *Guard) CreateRules(who broker.Who, r []access.Rule, deadline time.Time,
 }
 
 func ruleChange(operation string, r access.Rule) change {
-	return change{operation, "rule", r.Principal, fmt.Sprintf("%s %s on %s %q (%s) from %s", r.Permission, r.Operation, r.Kind, r.Name, r.Pattern,
-		r.Host)}
+	words := fmt.Sprintf("%s %s on %s %q (%s) from %s", r.Permission, r.Operation, r.Kind, r.Name, r.Pattern, r.Host)
+	return change{operation, "rule", r.Principal, words}
 }
 
 // DeleteRules takes Alter on the cluster. The audit is told of each rule that has gone.

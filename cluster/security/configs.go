@@ -65,7 +65,7 @@ func (a asker) needAlter(c broker.AlterConfig) error {
 		switch {
 		case c.Name == audit.Topic && op.Key != config.KeyRetentionMs && op.Key != config.KeyRetentionBytes:
 			// Other keys could have it take messages, refuse events or compact them away.
-			return a.forbid(access.AlterConfigs, r, "of the audit only the retention can be altered",
+			return a.forbid(access.AlterConfigs, r, "of topic "+audit.Topic+" only the retention can be altered",
 				"set "+config.KeyRetentionMs+" or "+config.KeyRetentionBytes)
 		case op.Key == config.KeyStream && op.Verb != config.Delete:
 			if err := a.needSubjects(op.Value, bound); err != nil {

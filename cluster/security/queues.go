@@ -213,7 +213,8 @@ func (g *Guard) PauseQueue(at broker.At, p stream.PauseQueue, done func(queue.De
 	if !p.Until.IsZero() {
 		operation, more = "pause queue", ", until "+p.Until.UTC().Format(time.RFC3339)
 	}
-	g.asker(at.Who).steerQueue(operation, more, at, p.Name, func(done func(queue.Description, error)) { g.port.PauseQueue(at, p, done) }, done)
+	ask := func(done func(queue.Description, error)) { g.port.PauseQueue(at, p, done) }
+	g.asker(at.Who).steerQueue(operation, more, at, p.Name, ask, done)
 }
 
 // ResetQueue takes Read on the topic and on the group of the queue's name.

@@ -30,10 +30,13 @@ func (a asker) needProduce(p *broker.Produce) error {
 		return err
 	}
 	t := a.topic(p.Topic, p.TopicID)
-	if t == nil || t.Config.Stream == nil || !t.Config.Stream.AllowRollup || a.may(access.Delete, topicNamed(t.Name)) || !mayRollUp(p.Frame) {
+	if t == nil || t.Config.Stream == nil || !t.Config.Stream.AllowRollup {
 		return nil
 	}
-	return a.refuse(access.Delete, topicNamed(t.Name))
+	if r := topicNamed(t.Name); !a.may(access.Delete, r) && mayRollUp(p.Frame) {
+		return a.refuse(access.Delete, r)
+	}
+	return nil
 }
 
 // mostOpened is what a batch may decompress to, in bytes, to be searched for rollups.

@@ -22,7 +22,7 @@ var deniedCodes = map[access.Kind]fault.Code{
 	access.Subject: fault.SubjectDenied,
 }
 
-const auditIsOurs = "only the members make, write and delete the audit"
+const auditIsOurs = "only the members make, write and delete topic " + audit.Topic
 
 // refuse makes the refusal of something that may has said no to, and tells the audit and the log.
 func (a asker) refuse(op access.Operation, r access.Resource) error {
@@ -31,8 +31,7 @@ func (a asker) refuse(op access.Operation, r access.Resource) error {
 		return a.out
 	}
 	why, hint := a.explain(op, r)
-	a.denied(op, r, why, hint)
-	return a.refusal(op, r, why, hint)
+	return a.forbid(op, r, why, hint)
 }
 
 // explain says why something is not allowed, and what to try. It depends on the rules alone, never on what exists.
@@ -48,15 +47,10 @@ func (a asker) explain(op access.Operation, r access.Resource) (why, hint string
 	return e.Reason, "an administrator can allow it: " + e.Command
 }
 
-func (a asker) refusal(op access.Operation, r access.Resource, why, hint string) *fault.Error {
-	code := cmp.Or(deniedCodes[r.Kind], fault.ClusterDenied)
-	return fault.New(code, "%s is not allowed: %s", op, why).WithHint("%s", hint)
-}
-
-// forbid is refuse for a reason that is not in the rules.
+// forbid is refuse with a reason of its own.
 func (a asker) forbid(op access.Operation, r access.Resource, why, hint string) error {
 	a.denied(op, r, why, hint)
-	return a.refusal(op, r, why, hint)
+	return fault.New(cmp.Or(deniedCodes[r.Kind], fault.ClusterDenied), "%s", why).WithHint("%s", hint)
 }
 
 // denied tells the audit and the log of a refusal.
