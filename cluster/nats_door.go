@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/nats"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/jetstream"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/cluster/security/login"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -76,6 +77,9 @@ func (m *Member) openNATS() error {
 	}
 	if m.config.linked() {
 		o.Cluster, o.Advertised = m.id.cluster, reachable(m.nats.listens, m.linkAddress)
+		if m.config.asksLogins() { // the greeting comes before the login
+			o.Cluster = login.PublicName(m.id.cluster)
+		}
 	}
 	m.serve(m.nats, "nats", func(ctx context.Context) error {
 		nats.Serve(ctx, l, o)

@@ -78,7 +78,7 @@ const maxRecent = 8192
 
 type digest [sha256.Size]byte
 
-// recent remembers passwords that were right, so that clients who connect often cost a microsecond and need no turn.
+// recent remembers passwords that were right, so that clients who connect often cost microseconds and need no turn.
 //
 // It must not become a fast way to guess. So an entry is for the address that has earned it, and a wrong password ends it.
 type recent struct {
