@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -36,6 +37,10 @@ func DescribeLogs(p Port, who Who, wanted []PartitionName, deadline time.Time, d
 	p.ListOffsets(who, ask, deadline, func(a []OffsetAnswer) {
 		for i := range logs {
 			logs[i] = logBetween(a[i*len(endsOfLogs) : (i+1)*len(endsOfLogs)])
+		}
+		if !p.Operations(who, access.Resource{Kind: access.Cluster, Name: access.ClusterName}).Has(access.Describe) {
+			done(logs) // to ask for the sizes would put a refusal into the audit that no client has heard
+			return
 		}
 		p.DescribeLogDir(who, wanted, deadline, func(d LogDir) {
 			size := make(map[PartitionName]int64, len(d.Partitions))

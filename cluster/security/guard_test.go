@@ -332,3 +332,15 @@ func BenchmarkYes(b *testing.B) {
 		})
 	}
 }
+
+// Goal: to describe one's own topic is no refusal, although its sizes are the cluster's. Method: with and without that rule.
+func TestDescribeLogsIsNoRefusal(t *testing.T) {
+	t.Parallel()
+	for sizes, w := range []*world{newWorld(onOrders(read)), newWorld(onOrders(read), onCluster(describe))} {
+		var logs []broker.PartitionLog
+		broker.DescribeLogs(w.port, ann, one(orders0), when{}, func(l []broker.PartitionLog) { logs = l })
+		if len(logs) != 1 || logs[0].Err != nil || len(w.events) > 0 || len(w.reached("DescribeLogDir")) != sizes {
+			t.Errorf("got %+v, the port got %v, the audit has %v", logs, w.calls, w.events)
+		}
+	}
+}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/producer"
+	"github.com/millstream-io/millstream/proto/access"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -38,6 +39,10 @@ func (bytesCodec) Unmarshal(data mem.BufferSlice, v any) error {
 
 func (p *heldPort) ListOffsets(_ broker.Who, q []broker.OffsetQuery, _ time.Time, done func([]broker.OffsetAnswer)) {
 	done(make([]broker.OffsetAnswer, len(q)))
+}
+
+func (p *heldPort) Operations(_ broker.Who, r access.Resource) access.Operations {
+	return r.Kind.Operations()
 }
 
 func (p *heldPort) DescribeLogDir(_ broker.Who, _ []broker.PartitionName, _ time.Time, done func(broker.LogDir)) {
