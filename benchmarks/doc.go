@@ -5,6 +5,7 @@
 //	coldread/      logs that are not in memory: one of many, and all, beside raw reads
 //	kafkapath/     the Kafka door beside kfake with SyncWrites: the same client binary, interleaved, read back
 //	transactions/  the Kafka door with transactions beside none: rate, and the time of one with positions
+//	security/      the Kafka door with TLS and with rules beside neither; logins a second
 //	interference/  produce latency while salvage, log compaction or a cold scan goes on
 //	restart/       start with gigabytes, after a kill and after a clean stop; idle partitions, sealed buckets
 //	footprint/     time to ready, anonymous memory when idle, size of the binary

@@ -29,6 +29,7 @@ var runs = []run{
 	{"coldread-readahead-128", "coldread", []string{"-read-ahead-kb", "128"}},
 	{"kafkapath", "kafkapath", nil},
 	{"transactions", "transactions", nil},
+	{"security", "security", nil},
 	{"interference", "interference", nil},
 	{"restart", "restart", nil},
 	{"footprint", "footprint", nil},

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/benchmarks/measure"
+	"github.com/millstream-io/millstream/cmd/millstream/cli"
+)
+
+// TestMain lets the test's own binary be the member: nothing needs to be built.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "server" {
+		os.Exit(cli.Main(cli.Process{Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}))
+	}
+	os.Exit(m.Run())
+}
+
+// Goal: the program runs through, and prints its last lines. Method: tiny sizes.
+func TestQuick(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it starts four members")
+	}
+	c, out := settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}}, &strings.Builder{}
+	var err error
+	if c.binary, err = os.Executable(); err == nil {
+		err = run(c, out)
+	}
+	if got := out.String(); err != nil || strings.Contains(got, "INVALID") || !strings.Contains(got, "logins_per_s of login/OAUTHBEARER") {
+		t.Errorf("%v:\n%s", err, got)
+	}
+}
