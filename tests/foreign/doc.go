@@ -17,6 +17,9 @@
 // A script that plays without an end goes on until its standard input closes, and then ends in good order. Those that
 // write and those that follow end at once with an error that the client leaves to its program.
 //
+// At a door with TLS and logins the clients play a piece that secured_test.go describes. Kafka's own tools for users, rules and
+// quotas run in tools_test.go.
+//
 // The NATS clients of Python and Node play one piece of their own, and say ok to each step.
 //
 // What these clients do with Kafka and not with a member, so that no script does it:
@@ -30,6 +33,10 @@
 //     decodes the same bytes and encodes them again bit by bit. With that mended, their ListOffsets still repeats the
 //     old leader epoch in every retry: metadata is dropped only behind the last one. So its groups share a topic, and a
 //     new consumer reads all of it.
+//
+// What they say at a door with TLS and logins:
+//   - aiokafka 0.14.0 raises "Unable to bootstrap" for a wrong password, and has the reason in its log.
+//   - Without TLS and SASL, Java says that the node does not support METADATA, and librdkafka that it was disconnected.
 //
 // What they wait for by themselves when a member of a cluster dies:
 //   - kafkajs 2.2.4 asks a coordinator that died until its retries are over, and then starts its consumer anew. By default
