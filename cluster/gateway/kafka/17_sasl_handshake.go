@@ -48,7 +48,6 @@ func (c *conn) saslHandshake(k *call, body []byte) error {
 	switch fault.CodeOf(err) {
 	case fault.None:
 		l.exchange, l.bare = exchange, k.version < saslHandshakeFramed
-		entrance.Progress(c.nc)
 	case fault.UnsupportedSASLMechanism:
 		r.ErrorCode = kafkaCode(err)
 	default:

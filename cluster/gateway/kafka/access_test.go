@@ -34,7 +34,8 @@ func wantHeard(t *testing.T, port *memPort, want any) {
 func TestRuleKeys(t *testing.T) {
 	port := newMemPort()
 	read := access.Rule{
-		Principal: "User:ann", Host: "*", Permission: access.Allow, Operation: access.Read, Kind: access.Topic, Name: "t", Pattern: access.Literal,
+		Principal: "User:ann", Host: "*", Permission: access.Allow, Operation: access.Read,
+		Kind: access.Topic, Name: "t", Pattern: access.Literal,
 	}
 	write, other := read, read
 	write.Operation, other.Kind = access.Write, access.Group
@@ -98,12 +99,16 @@ func TestUserKeys(t *testing.T) {
 		}
 	}
 	r.answered(&kmsg.AlterUserSCRAMCredentialsRequest{
-		Deletions:  []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "bob", Mechanism: 2}, {Name: "ann", Mechanism: 2}},
-		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{set("bob", 1, 1), set("bob", 1, 4096), set("ann", 1, 4096), set("eve", 9, 0)},
+		Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "bob", Mechanism: 2}, {Name: "ann", Mechanism: 2}},
+		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			set("bob", 1, 1), set("bob", 1, 4096), set("ann", 1, 4096), set("eve", 9, 0),
+		},
 	}, 93, 0, 33)
 	r.ask(metadataRequest(9, slices.Repeat([]string{"overwrites the input"}, 30), false))
 	credential, _ := access.Salted(access.ScramSHA256, salted, salt, 4096)
-	wantHeard(t, port, []access.UserChange{{Name: "ann", Set: []access.Credential{credential}, Remove: []access.Mechanism{access.ScramSHA512}}})
+	wantHeard(t, port, []access.UserChange{
+		{Name: "ann", Set: []access.Credential{credential}, Remove: []access.Mechanism{access.ScramSHA512}},
+	})
 }
 
 // Goal: a filter selects the quotas that it does in Kafka. Method: a quota for each kind of entity, whose rate is its number.

@@ -109,6 +109,9 @@ func (c *conn) mayAsk(key int16) error {
 	}
 	switch {
 	case sasl || key == keyApiVersions:
+		if !l.plainText {
+			entrance.Progress(c.nc)
+		}
 		return nil
 	case l.unnamed != nil:
 		return turnedAway{entrance.NoLogin, fmt.Errorf("api key %d before a login; its certificate: %w", key, l.unnamed)}
