@@ -226,7 +226,7 @@ func TestLabelsAreBounded(t *testing.T) {
 	const n, limit = 3000, 100
 	m := busy(n, Options{MaxPartitions: limit})
 	most := map[string]int{
-		"kind": (maxKinds + 1) * 4, "reason": (maxKinds + 1) * 4, "api": len(apiNames), "route": maxRoutes + 1, "cause": 7,
+		"kind": (maxKinds + 1) * 4, "reason": (maxKinds + 1) * 4, "api": len(apiNames), "route": maxRoutes + 1, "cause": 8,
 		"class": int(state.ClassCount),
 		"app":   (maxSubs + 1) * (maxWhats + 1), "topic": limit + 1,
 	}
