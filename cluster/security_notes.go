@@ -92,6 +92,9 @@ func (m *Member) securityNotes() (notes []string) {
 			}
 		}
 	}
+	if logins := m.protection.logins; logins != nil && logins.Problem() != nil {
+		notes = append(notes, fmt.Sprintf("tokens: %v", logins.Problem()))
+	}
 	slices.Sort(notes)
 	return slices.Compact(notes)
 }
