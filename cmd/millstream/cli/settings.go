@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -309,22 +310,34 @@ func (s *shell) fileLayer(name string) (layer, error) {
 	if err != nil {
 		return l, fail(exitNotFound, "the configuration file cannot be read").because("%v", err)
 	}
-	if err := yaml.Unmarshal(text, &l.values); err != nil {
+	var read map[string]any
+	if err := yaml.Unmarshal(text, &read); err != nil {
 		return l, usage("%s is no YAML", name).because("%s", yamlFault(text, err))
 	}
-	if l.values == nil {
-		l.values = map[string]any{}
-	}
-	read := koanf.New(".")
-	if err := read.Load(l, nil); err != nil {
-		return l, usage("%s cannot be read", name).because("%v", err)
-	}
-	for _, key := range read.Keys() {
-		if err := checkKey(name, key, read.Get(key)); err != nil {
-			return l, err
+	return l, l.take(name, "", read, map[string]bool{})
+}
+
+// take sets the keys of a file, which may have them nested, with dots, or both. Layers are merged by their nesting, so a key with
+// dots would stand beside its default.
+func (l layer) take(file, above string, read map[string]any, seen map[string]bool) error {
+	for _, name := range slices.Sorted(maps.Keys(read)) {
+		key := above + name
+		if below, ok := read[name].(map[string]any); ok && len(below) > 0 {
+			if err := l.take(file, key+".", below, seen); err != nil {
+				return err
+			}
+			continue
 		}
+		if err := checkKey(file, key, read[name]); err != nil {
+			return err
+		}
+		if seen[key] {
+			return usage("key %q stands twice in %s", key, file).hint("once, nested or with dots")
+		}
+		seen[key] = true
+		l.set(key, read[name])
 	}
-	return l, nil
+	return nil
 }
 
 // checkKey refuses unknown keys, and known ones that hold a list or a map.

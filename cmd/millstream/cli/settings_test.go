@@ -72,6 +72,7 @@ func TestSettingsRefused(t *testing.T) {
 		{"kafka: [1, 2]\n", "", []string{`unknown key "kafka"`}},
 		{"data: [1, 2]\n", "", []string{"has no plain value"}},
 		{"data: {a: b}\n", "", []string{`unknown key "data.a"`}},
+		{"log.level: info\nlog: {level: warn}\n", "", []string{"stands twice"}},
 		{"data: d\n  x: [\n", "", []string{"is no YAML"}},
 		{"data: d\n", "MILLSTREAM_KAFKA_LISTN=x", []string{"MILLSTREAM_KAFKA_LISTN", "try: MILLSTREAM_KAFKA_LISTEN"}},
 		{"insecure: maybe\n", "", []string{"neither true nor false", "data is empty"}},
@@ -109,6 +110,19 @@ func TestNATSDoorIsOptionalByDefault(t *testing.T) {
 		}
 		if c, err := typed(all); err != nil || c.member.NATSOptional != want || c.member.NATS != defaultNATS {
 			t.Errorf("%s: %+v, %v", from, c, err)
+		}
+	}
+}
+
+// Goal: a key that a file writes with dots counts like a nested one. Method: read one many times, since maps have no order.
+func TestSettingsWithDots(t *testing.T) {
+	for range 20 {
+		c, err := configOf(t, "data: d\nsecurity.admin: secret\nhttp.tls.off: true\ngrpc: {tls.off: true}\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s := c.member.Security; s.AdminPassword != "secret" || !s.HTTPTLS.Off || !s.GRPCTLS.Off {
+			t.Fatalf("%+v", s)
 		}
 	}
 }
