@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
@@ -198,6 +200,7 @@ type way struct {
 	addr                  string
 	tls                   *tls.Config // nil: plain text
 	user, password, token string
+	tokenFile             string // where the next token will be
 }
 
 // wayTo finds a door and the way in. It may block, to ask for a password.
@@ -215,7 +218,7 @@ func (s *shell) wayTo(option string, d door) (way, error) {
 
 // open reads the files of a login, and asks for a password that is missing.
 func (s *shell) open(addr string, d door, l loginSource) (w way, err error) {
-	w = way{addr: addr, user: l.User}
+	w = way{addr: addr, user: l.User, tokenFile: l.TokenFile}
 	if w.tls, err = l.tlsConfig(); err != nil {
 		return w, err
 	}
@@ -350,13 +353,36 @@ func onLoopback(addresses string) bool {
 	})
 }
 
+// tokenAge is how long a token is taken without a look at its file.
+const tokenAge = 5 * time.Second
+
+// tokens follows the file of the token, so that a command may outlast the one that it began with.
+func (w way) tokens(now func() time.Time) func(context.Context) (string, error) {
+	var mu sync.Mutex
+	token, read := w.token, now()
+	return func(context.Context) (string, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if now().Sub(read) < tokenAge {
+			return token, nil
+		}
+		read = now()
+		if is, err := os.Stat(w.tokenFile); err == nil && is.Mode().IsRegular() {
+			if next, err := readSecret(w.tokenFile); err == nil { // else it is being written
+				token = next
+			}
+		}
+		return token, nil
+	}
+}
+
 // remote is the way in at a gRPC door.
 func (w way) remote() (opts []remote.Option) {
 	if w.tls != nil {
 		opts = append(opts, remote.WithTLS(w.tls))
 	}
 	if w.token != "" {
-		opts = append(opts, remote.WithToken(func(context.Context) (string, error) { return w.token, nil }))
+		opts = append(opts, remote.WithToken(w.tokens(time.Now)))
 	}
 	if w.user != "" {
 		opts = append(opts, remote.WithPassword(w.user, w.password))

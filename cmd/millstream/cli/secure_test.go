@@ -154,3 +154,19 @@ func TestLoginSources(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a long command takes the next token from its file, and keeps the last while there is none. Method: a clock of the test's own.
+func TestTokensFollowTheirFile(t *testing.T) {
+	t.Parallel()
+	file, now := fileWith(t, "first"), time.Now()
+	next := way{token: "first", tokenFile: file}.tokens(func() time.Time { return now })
+	for _, step := range [][2]string{{"", "first"}, {"second\n", "second"}} {
+		if err := os.WriteFile(file, []byte(step[0]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		now = now.Add(tokenAge)
+		if got, err := next(t.Context()); got != step[1] || err != nil {
+			t.Errorf("%q, %v; want %q", got, err, step[1])
+		}
+	}
+}
