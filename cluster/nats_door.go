@@ -71,10 +71,13 @@ func (m *Member) openNATS() error {
 		MemberBytes: m.inFlight, MemberPendingBytes: max(m.config.RequestBytes/2, 2*nats.DefaultPendingBytes),
 		DrainTimeout: closeTimeout, Observer: m.metrics.NATS(), Entrance: m.entrance("nats"),
 		MaxConnections: min(nats.DefaultMaxConnections, openFiles()/4*3), // the log needs files too
-		Service: func(s router.Sender) router.Service {
-			return jetstream.New(m.port(), s, jetstream.Options{Logger: m.config.Logger, Now: m.config.Now, Unstored: m.metrics.Unstored})
-		},
 	}
+	port := m.guarded(m.port())
+	streams := jetstream.Options{Logger: m.config.Logger, Now: m.config.Now, Unstored: m.metrics.Unstored, Quotas: o.Entrance.Quotas}
+	if o.Entrance.Logins != nil {
+		o.Rules, streams.Unguarded = port, m.port()
+	}
+	o.Service = func(s router.Sender) router.Service { return jetstream.New(port, s, streams) }
 	if m.config.linked() {
 		o.Cluster, o.Advertised = m.id.cluster, reachable(m.nats.listens, m.linkAddress)
 		if m.config.asksLogins() { // the greeting comes before the login

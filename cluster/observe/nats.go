@@ -45,6 +45,7 @@ func newNATSMeter(r *prometheus.Registry) *natsMeter {
 	n.unstored.WithLabelValues(string(jetstream.LossUnavailable))
 	for _, c := range []nats.Cause{
 		nats.CauseClient, nats.CauseDrain, nats.CauseMalformed, nats.CauseTimeout, nats.CauseSlow, nats.CausePanic, nats.CauseLimit,
+		nats.CauseLogin,
 	} {
 		n.closed.WithLabelValues(string(c))
 	}

@@ -19,6 +19,10 @@ type Info struct {
 	ClientIP    string   `json:"client_ip,omitempty"`
 	Cluster     string   `json:"cluster,omitempty"`
 	ConnectURLs []string `json:"connect_urls,omitempty"`
+
+	AuthRequired bool `json:"auth_required,omitempty"`
+	TLSRequired  bool `json:"tls_required,omitempty"` // the handshake follows this line
+	TLSVerify    bool `json:"tls_verify,omitempty"`   // it needs a certificate of the client
 }
 
 // AppendInfo appends the line INFO.
@@ -27,7 +31,7 @@ func AppendInfo(dst []byte, info *Info) []byte {
 	return append(append(append(dst, "INFO "...), text...), LineEnd...)
 }
 
-// Connect is what a client asks for. Its credentials are not read, so they cannot get anywhere.
+// Connect is what a client asks for. Its credentials are apart, so that they get no further than the login.
 type Connect struct {
 	Name         string `json:"name"`
 	Protocol     int    `json:"protocol"`      // 1: it takes INFO at any time

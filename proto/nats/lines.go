@@ -24,6 +24,9 @@ const (
 	ErrManyConnections         Refusal = "maximum connections exceeded"
 	ErrNoConnect               Refusal = "Authentication Timeout"
 	ErrStale                   Refusal = "Stale Connection"
+	ErrPlainText               Refusal = "Secure Connection - TLS Required"
+	ErrAuthorization           Refusal = "Authorization Violation"
+	ErrLoginOver               Refusal = "User Authentication Expired"
 )
 
 // The refusals after which a connection goes on.
@@ -36,6 +39,20 @@ const (
 // ReservedReply refuses a publish whose reply subject only the server may use. The connection goes on.
 func ReservedReply(reply []byte) Refusal {
 	return Refusal("Permissions Violation for Publish with Reply of " + strconv.Quote(string(reply)))
+}
+
+// DeniedPublish refuses a publish that no rule allows. The connection goes on.
+func DeniedPublish(subject []byte) Refusal {
+	return Refusal("Permissions Violation for Publish to " + strconv.Quote(string(subject)))
+}
+
+// DeniedSubscription refuses or ends a subscription that no rule allows. The connection goes on.
+func DeniedSubscription(filter, queue string) Refusal {
+	text := "Permissions Violation for Subscription to " + strconv.Quote(filter)
+	if queue != "" {
+		text += " using queue " + strconv.Quote(queue)
+	}
+	return Refusal(text)
 }
 
 // Error implements error.

@@ -22,12 +22,12 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/nats": {
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/nats/router",
-		"proto/nats", "proto/record",
+		"proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
 	"cluster/gateway/nats/jetstream": {
-		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/nats/router",
-		"partition/config", "partition/queue", "partition/stream", "proto/fault", "proto/nats", "proto/record",
+		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/nats/router",
+		"partition/config", "partition/queue", "partition/stream", "proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
 	"cluster/gateway/grpc": {
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/nats"
 )
@@ -30,12 +31,14 @@ var (
 // conn is one connection.
 type conn struct {
 	s      *server
-	nc     net.Conn
+	socket net.Conn // for deadlines, and to close it
+	nc     net.Conn // for its reader and its writer: TLS, where the door has that
 	id     uint64
 	remote string
 	out    output
 
-	takesInfo atomic.Bool // at any time
+	takesInfo atomic.Bool          // at any time
+	user      atomic.Pointer[user] // nil without a login
 
 	once  sync.Once
 	gone  chan struct{} // closed when nothing more is to be read; cause and why are set then
@@ -44,21 +47,30 @@ type conn struct {
 }
 
 func newConn(s *server, nc net.Conn, id uint64) *conn {
-	c := &conn{s: s, nc: nc, id: id, remote: nc.RemoteAddr().String(), gone: make(chan struct{})}
+	c := &conn{s: s, socket: nc, nc: nc, id: id, remote: nc.RemoteAddr().String(), gone: make(chan struct{})}
+	if s.o.Entrance.Asks() {
+		c.nc = bare(nc)
+	}
 	c.out.c, c.out.woken = c, make(chan struct{}, 1)
 	return c
 }
 
 // run is the life of the connection, on the goroutine of its reader.
 func (c *conn) run(tooMany bool) Cause {
+	var in *entry
+	if c.s.o.Entrance.Asks() {
+		in = c.enter()
+	} else {
+		c.sayInfo(c.s.addresses(false))
+	}
+	entered := !c.ended() // the entrance tells of the others, and not of each
 	var writer sync.WaitGroup
 	writer.Go(c.out.write)
-	c.sayInfo(c.s.addresses(false))
 	if tooMany {
 		c.end(CauseLimit, nats.ErrManyConnections)
 	}
 	route := c.s.o.Router.Attach(&c.out)
-	newReader(c, route).run()
+	newReader(c, route).run(in)
 	c.s.reading.Done()
 	if c.cause == CauseDrain {
 		<-c.s.served
@@ -76,8 +88,8 @@ func (c *conn) run(tooMany bool) Cause {
 	if c.cause != CauseClient {
 		c.linger()
 	}
-	_ = c.nc.Close()
-	if c.why != nil {
+	entrance.Cut(c.socket)
+	if c.why != nil && entered {
 		c.s.o.Logger.Warn("nats connection ended", "remote", c.remote, "cause", string(c.cause), "err", c.why)
 	}
 	return c.cause
@@ -102,7 +114,7 @@ func (c *conn) end(cause Cause, why error) {
 	c.once.Do(func() {
 		c.cause, c.why = cause, why
 		close(c.gone)
-		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
+		_ = c.socket.SetReadDeadline(time.Unix(1, 0))
 	})
 }
 
@@ -110,7 +122,7 @@ func (c *conn) end(cause Cause, why error) {
 func (c *conn) kill(cause Cause, why error) {
 	c.end(cause, why)
 	c.out.abandon()
-	_ = c.nc.Close()
+	entrance.Cut(c.socket)
 }
 
 func (c *conn) ended() bool {
@@ -132,9 +144,20 @@ func (c *conn) sayInfo(addresses []string) {
 
 // client is a connection as the service sees it.
 type client struct {
-	router.Sender
-	who  caller.Who
-	gone <-chan struct{}
+	sender router.Sender
+	who    caller.Who
+	own    *router.Circle // nil without a login
+	gone   <-chan struct{}
+}
+
+// Send implements router.Client.
+func (c *client) Send(out []router.Outgoing) (unheard []int) {
+	if c.own != nil {
+		for i := range out {
+			out[i].Among = c.own
+		}
+	}
+	return c.sender.Send(out)
 }
 
 // Who implements router.Client.

@@ -12,6 +12,7 @@ const (
 	CauseSlow      Cause = "slow"      // it did not take its messages
 	CausePanic     Cause = "panic"     // the service panicked
 	CauseLimit     Cause = "limit"     // it was one too many
+	CauseLogin     Cause = "login"     // TLS or its login has failed, or the login is over
 )
 
 // Observer is told what a door does. Its calls come from many goroutines and must not block.

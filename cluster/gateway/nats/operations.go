@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -26,6 +26,9 @@ func (r *reader) do() error {
 	op := &r.op
 	switch op.Verb {
 	case nats.VerbConnect:
+		if r.user != nil { // it would believe that it is somebody else now
+			return nats.ErrAuthorization
+		}
 		options, err := nats.ParseConnect(op.Options)
 		if err != nil {
 			return err
@@ -62,9 +65,15 @@ func (r *reader) connect(options nats.Connect) {
 	}
 	r.connected = true
 	r.setAlarm(time.Now())
+	r.who.ClientID, r.who.Remote = strings.ToValidUTF8(options.Name[:min(len(options.Name), maxNameBytes)], ""), r.c.remote
+	r.route.Identify(r.who)
+	own := router.Own(r.who)
+	if r.who.Principal != nil {
+		r.user = &user{c: r.c, route: r.route, who: r.who, own: own, known: map[string]bool{}}
+		r.c.user.Store(r.user)
+	}
 	if s := r.c.s; s.service != nil {
-		name := strings.ToValidUTF8(options.Name[:min(len(options.Name), maxNameBytes)], "")
-		r.session = s.service.Open(&client{s.o.Router, caller.Who{ClientID: name, Remote: r.c.remote}, r.c.gone})
+		r.session = s.service.Open(&client{s.o.Router, r.who, own, r.c.gone})
 	}
 }
 
@@ -73,18 +82,24 @@ func (r *reader) pong() {
 	r.flush()
 	r.say(nats.Pong)
 	if r.connected && !r.greeted {
-		// Clients take nothing but the PONG while they connect, so they may have missed a member that came meanwhile.
+		// Clients take nothing but the PONG while they connect, so they may have missed a member that came meanwhile. And
+		// the INFO before a login tells little.
 		r.greeted = true
 		r.c.takesInfo.Store(r.options.Protocol > 0)
-		if addresses := r.c.s.addresses(false); r.options.Protocol > 0 && len(addresses) > 0 {
+		if addresses := r.c.s.addresses(false); r.options.Protocol > 0 && (len(addresses) > 0 || r.c.s.o.Entrance.Asks()) {
 			r.c.sayInfo(addresses)
 		}
 	}
 }
 
 func (r *reader) subscribe(op *nats.Operation) {
-	var refusal nats.Refusal
-	if errors.As(r.route.Subscribe(op.Subject, op.Queue, op.ID), &refusal) {
+	var err error
+	if r.user != nil {
+		err = r.user.subscribe(op)
+	} else {
+		err = r.route.Subscribe(op.Subject, op.Queue, op.ID)
+	}
+	if refusal, ok := errors.AsType[nats.Refusal](err); ok {
 		r.refuse(refusal)
 		return
 	}
@@ -96,19 +111,30 @@ func (r *reader) publish(m *nats.Message) error {
 		return nats.ErrNoHeaders
 	}
 	r.published++
+	r.produced += len(m.Header) + len(m.Payload)
 	valid := nats.ValidSubject(m.Subject) || bytes.HasPrefix(m.Subject, []byte(requestPrefix))
 	if !valid && r.options.Pedantic {
 		r.refuse(nats.ErrPublishSubject)
 	}
-	if bytes.HasPrefix(m.Reply, []byte(reservedReply)) {
+	if bytes.HasPrefix(m.Reply, []byte(reservedReply)) || r.user != nil && len(m.Reply) > maxReplyBytes {
 		r.refuse(nats.ReservedReply(m.Reply))
 		return nil
 	}
 	r.agree()
 	subject, reply := m.Subject, m.Reply
-	heard := r.route.Publish(m, r.options.Echo)
-	if r.session != nil && r.session.Publish(m) {
+	var heard, taken bool
+	if r.user == nil {
+		heard = r.route.Publish(m, r.options.Echo)
+		taken = r.session != nil && r.session.Publish(m)
+	} else { // the service first, which keeps subscribers from answering in its name
+		taken = r.session != nil && r.session.Publish(m)
+		heard = r.user.publish(m, r.options.Echo)
+	}
+	if taken {
 		return nil
+	}
+	if !heard && r.user != nil && r.user.denied(subject) {
+		r.refuse(nats.DeniedPublish(subject))
 	}
 	if !heard && reply != nil && r.options.NoResponders {
 		header := nats.AppendStatus(nil, statusNoResponders, "", record.Header{Key: "Nats-Subject", Value: subject})

@@ -36,6 +36,8 @@ type Options struct {
 	Advertised string
 	// Entrance is what clients are asked; the zero value asks nothing.
 	Entrance entrance.Entrance
+	// Rules decides who may publish and subscribe. A door with logins must have them, and no other asks them.
+	Rules Rules
 	// Router knows who listens, and stays the caller's to close; nil means one of the door's own.
 	Router *router.Router
 	// Service makes what sees all that clients publish; nil means plain subjects only.

@@ -55,6 +55,7 @@ type output struct {
 	abandoned  bool // nor written
 
 	pieces, unwritten net.Buffers // of the writer
+	joined            bool        // TLS: a write is a chunk, which has the small messages joined, and one that has timed out cannot go on
 }
 
 // Deliver implements router.Outlet.
@@ -205,7 +206,11 @@ func (o *output) write() {
 
 // writeSome writes the first chunks of a list, gives them back, and returns the others.
 func (o *output) writeSome(head *chunk) (rest *chunk, err error) {
-	for rest = head; rest != nil && len(o.pieces) < chunksAtOnce; rest = rest.next {
+	most := chunksAtOnce
+	if o.joined {
+		most = 1
+	}
+	for rest = head; rest != nil && len(o.pieces) < most; rest = rest.next {
 		o.pieces = append(o.pieces, rest.bytes)
 	}
 	for o.unwritten = o.pieces; len(o.unwritten) > 0 && err == nil; {

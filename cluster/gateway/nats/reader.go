@@ -1,12 +1,16 @@
 package nats
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"runtime/debug"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/nats"
 )
@@ -14,6 +18,8 @@ import (
 const (
 	// trimInterval is how often a buffer that has grown is looked at.
 	trimInterval = time.Second
+	// mostBusy bounds the time that one read counts for a quota. What takes longer has waited.
+	mostBusy = 20 * time.Millisecond
 	// maxPings is how many pings a client may leave unanswered.
 	maxPings = 2
 )
@@ -24,6 +30,9 @@ type reader struct {
 	route *router.Conn
 	in    input
 	op    nats.Operation
+	from  io.Reader
+	who   caller.Who // after CONNECT
+	user  *user      // nil without a login
 
 	options   nats.Connect
 	connected bool
@@ -31,6 +40,7 @@ type reader struct {
 	greeted   bool           // its first PING has been answered
 	said      bool           // something waits for the writer to be woken
 	published int            // since the last read
+	produced  int            // their bytes
 
 	connectBy time.Time
 	pingAt    time.Time
@@ -42,18 +52,25 @@ type reader struct {
 func newReader(c *conn, route *router.Conn) *reader {
 	now := time.Now()
 	return &reader{
-		c: c, route: route, in: input{budget: c.s.o.MemberBytes, buffer: make([]byte, smallBytes)}, options: nats.DefaultConnect(),
-		connectBy: now.Add(c.s.o.ConnectTimeout), pingAt: now.Add(c.s.o.PingInterval),
+		c: c, route: route, from: c.nc, in: input{budget: c.s.o.MemberBytes, buffer: make([]byte, smallBytes)},
+		options: nats.DefaultConnect(), connectBy: now.Add(c.s.o.ConnectTimeout), pingAt: now.Add(c.s.o.PingInterval),
 	}
 }
 
-// run reads until the connection has ended.
-func (r *reader) run() {
+// run reads until the connection has ended. in is nil without a login.
+func (r *reader) run(in *entry) {
 	defer r.in.close()
 	r.guarded(func() {
+		if in != nil {
+			r.from = io.MultiReader(bytes.NewReader(in.early), r.from)
+			r.who.Principal = in.principal
+			r.connect(in.options)
+			r.agree()
+			r.flush()
+		}
 		// Invariant: ended is asked after a deadline is set, which may have replaced the one that end has set.
 		for r.setAlarm(time.Now()); !r.c.ended(); {
-			n, err := r.c.nc.Read(r.in.free())
+			n, err := r.from.Read(r.in.free())
 			if n > 0 {
 				r.take(n)
 			}
@@ -66,6 +83,9 @@ func (r *reader) run() {
 	})
 	if r.session != nil {
 		r.guarded(r.session.Close)
+	}
+	if r.user != nil {
+		r.user.close()
 	}
 }
 
@@ -82,8 +102,17 @@ func (r *reader) guarded(work func()) {
 
 // take does all that a read has made whole.
 func (r *reader) take(n int) {
+	if r.user != nil && !r.c.checkLogin(r.who.Principal) {
+		return
+	}
+	var begun time.Time
+	quotas := r.c.s.o.Entrance.Quotas
+	if quotas != nil && quotas.Any() {
+		begun = time.Now()
+	}
 	r.heard = true
 	rest := r.in.add(n)
+	all := len(rest)
 	size, whole, err := nats.Parse(rest, &r.op)
 	for ; whole; size, whole, err = nats.Parse(rest, &r.op) {
 		if err = r.do(); err != nil {
@@ -92,9 +121,13 @@ func (r *reader) take(n int) {
 		rest, r.stuck = rest[size:], time.Time{}
 	}
 	r.op = nats.Operation{} // it would keep a buffer that has been replaced
+	var pause time.Duration
+	if !begun.IsZero() && len(rest) < all {
+		pause = quotas.Charge(r.who, entrance.Use{Produced: r.produced, Busy: min(time.Since(begun), mostBusy)})
+	}
 	r.flush()
 	r.c.s.o.Observer.Received(r.published, n)
-	r.published = 0
+	r.published, r.produced = 0, 0
 	if err != nil {
 		r.c.end(CauseMalformed, err)
 		return
@@ -103,6 +136,12 @@ func (r *reader) take(n int) {
 	if r.in.keep(rest, size, r.c.gone) && len(r.in.buffer) > before {
 		r.stuck = time.Time{} // it may have waited for the memory
 		r.setAlarm(time.Now())
+	}
+	if pause > 0 {
+		select {
+		case <-time.After(pause):
+		case <-r.c.gone:
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package nats
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"maps"
 	"net"
 	"runtime"
@@ -23,8 +24,9 @@ const maxRefusals = 128
 // server is one door.
 type server struct {
 	o       Options
-	service router.Service // nil: there is none
-	info    nats.Info      // what all clients are told
+	service router.Service  // nil: there is none
+	info    nats.Info       // what all clients are told
+	life    context.Context // of logins; it ends when the door closes
 
 	pending  atomic.Int64 // bytes that wait for all connections
 	shedding sync.Mutex
@@ -47,6 +49,15 @@ func Serve(ctx context.Context, l net.Listener, o Options) {
 		s.o.Router = router.New(router.Options{})
 		defer s.o.Router.Close()
 	}
+	life, end := context.WithCancel(context.Background())
+	defer end()
+	if s.life = life; o.Entrance.Asks() {
+		l = o.Entrance.Listen(l, s.o.MaxConnections)
+	}
+	if o.Entrance.Logins != nil {
+		version := o.Rules.MetadataVersion()
+		s.running.Go(func() { s.watchRights(life, version) })
+	}
 	if o.Service != nil {
 		s.service = o.Service(s.o.Router)
 	}
@@ -57,13 +68,17 @@ func Serve(ctx context.Context, l net.Listener, o Options) {
 		s.o.Logger.Warn("nats listener refuses", "err", err, "pause", pause)
 	})
 	s.o.Router.Advertise("")
-	s.drain()
+	s.drain(end)
 }
 
 func (s *server) describe(at net.Addr) nats.Info {
 	info := nats.Info{
 		ServerID: rand.Text(), ServerName: s.o.Name, Cluster: s.o.Cluster, Version: Version, Protocol: 1, Go: runtime.Version(),
 		Headers: true, MaxPayload: nats.MaxPayloadBytes,
+	}
+	info.AuthRequired = s.o.Entrance.Logins != nil
+	if config := s.o.Entrance.TLS; config != nil {
+		info.TLSRequired, info.TLSVerify = true, config.ClientAuth == tls.RequireAndVerifyClientCert
 	}
 	if s.service != nil {
 		info.JetStream, info.APILevel = true, s.o.APILevel
@@ -99,6 +114,9 @@ func (s *server) open(nc net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	over := len(s.conns) - s.o.MaxConnections
+	if s.o.Entrance.Asks() {
+		over = -1 // the lobby counts
+	}
 	if over >= maxRefusals {
 		_ = nc.Close()
 		s.o.Observer.Closed(CauseLimit)
@@ -137,11 +155,12 @@ func (s *server) shed() {
 }
 
 // drain ends all connections: those that have not taken what waits for them after DrainTimeout at once.
-func (s *server) drain() {
+func (s *server) drain(endLife func()) {
 	conns := s.all()
 	for _, c := range conns {
 		c.end(CauseDrain, nil)
 	}
+	endLife()
 	s.reading.Wait()
 	if s.service != nil {
 		s.service.Close()

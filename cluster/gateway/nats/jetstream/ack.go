@@ -3,12 +3,14 @@ package jetstream
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -36,14 +38,18 @@ type gatheredAcks struct {
 	replies     []router.Outgoing
 }
 
-// ack gathers what a client says of a message. It runs on the reader, and reports whether the subject names a stream.
+// ack gathers what a client says of a message. It runs on the reader, and reports whether the subject names a stream and
+// the client may read it: clients take any other answer than "no responders" for a yes.
 func (cs *consumers) ack(c *session, m *nats.Message) bool {
 	a := &c.acks
 	if !nats.ParseAck(m.Subject, &a.subject) || a.subject.StreamSequence == 0 {
 		return false
 	}
-	g := cs.gatheredFor(c, consumerKey{a.subject.Stream, a.subject.Consumer})
-	if g == nil {
+	g, err := cs.gatheredFor(c, consumerKey{a.subject.Stream, a.subject.Consumer})
+	if cs.s.guarded && errors.Is(err, errStreamNotFound) { // the door would call it a violation
+		c.refusePull(m.Reply, nobodyThere)
+		return true
+	} else if err != nil {
 		return false
 	}
 	body, more := bytes.CutPrefix(m.Payload, []byte("+NXT"))
@@ -63,23 +69,26 @@ func (cs *consumers) ack(c *session, m *nats.Message) bool {
 	return true
 }
 
-// gatheredFor finds where the acknowledgements of a consumer are gathered; nil if its stream is not there.
-func (cs *consumers) gatheredFor(c *session, key consumerKey) *gatheredAcks {
+// gatheredFor finds where the acknowledgements of a consumer are gathered. Errors: errStreamNotFound, and those of the guard.
+func (cs *consumers) gatheredFor(c *session, key consumerKey) (*gatheredAcks, error) {
 	for _, g := range c.acks.gathered {
 		if g.key == key {
-			return g
+			return g, nil
 		}
+	}
+	if err := cs.s.permit(c.who, access.Read, key.stream); err != nil {
+		return nil, err
 	}
 	st, err := cs.s.lookup(key.stream)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	if len(c.acks.gathered) >= mostGatheredConsumers {
 		cs.flush(c)
 	}
 	g := &gatheredAcks{key: key, st: st}
 	c.acks.gathered = append(c.acks.gathered, g)
-	return g
+	return g, nil
 }
 
 // settlementOf reads the payload of an acknowledgement. As in JetStream, one that it does not know says nothing, and a delay

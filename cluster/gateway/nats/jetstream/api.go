@@ -1,25 +1,30 @@
 package jetstream
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/access"
+)
 
 // operation is a request of the API that is not about consumers.
 type operation struct {
-	subject string // behind apiPrefix; a dot at its end stands before the name of a stream
-	kind    string // request.kind
+	subject string           // behind apiPrefix; a dot at its end stands before the name of a stream
+	kind    string           // request.kind
+	needs   access.Operation // on the stream's topic; 0 where the stream need not be there, or none is named
 	serve   func(s *Service, r *request, name string) (answer any, err error)
 }
 
 var operations = []operation{
-	{"INFO", "account_info", (*Service).account},
-	{"STREAM.NAMES", "stream_names", (*Service).nameStreams},
-	{"STREAM.LIST", "stream_list", (*Service).listStreams},
-	{"STREAM.CREATE.", "stream_create", (*Service).createStream},
-	{"STREAM.UPDATE.", "stream_update", (*Service).updateStream},
-	{"STREAM.DELETE.", "stream_delete", (*Service).deleteStream},
-	{"STREAM.INFO.", "stream_info", (*Service).inspectStream},
-	{"STREAM.PURGE.", "stream_purge", (*Service).purgeStream},
-	{"STREAM.MSG.GET.", "stream_msg_get", (*Service).getMessage},
-	{"STREAM.MSG.DELETE.", "stream_msg_delete", (*Service).deleteMessage},
+	{"INFO", "account_info", 0, (*Service).account},
+	{"STREAM.NAMES", "stream_names", 0, (*Service).nameStreams},
+	{"STREAM.LIST", "stream_list", 0, (*Service).listStreams},
+	{"STREAM.CREATE.", "stream_create", 0, (*Service).createStream},
+	{"STREAM.UPDATE.", "stream_update", access.AlterConfigs, (*Service).updateStream},
+	{"STREAM.DELETE.", "stream_delete", access.Delete, (*Service).deleteStream},
+	{"STREAM.INFO.", "stream_info", access.Describe, (*Service).inspectStream},
+	{"STREAM.PURGE.", "stream_purge", access.Delete, (*Service).purgeStream},
+	{"STREAM.MSG.GET.", "stream_msg_get", access.Read, (*Service).getMessage},
+	{"STREAM.MSG.DELETE.", "stream_msg_delete", access.Delete, (*Service).deleteMessage},
 }
 
 // serve answers a request; subject is what follows apiPrefix.
@@ -41,6 +46,12 @@ func (s *Service) serve(subject string, r *request) {
 		name, ok := strings.CutPrefix(subject, op.subject)
 		if ok && (name != "") == strings.HasSuffix(op.subject, ".") && !strings.Contains(name, ".") {
 			r.kind = op.kind
+			if op.needs != 0 {
+				if err := s.permit(r.who, op.needs, name); err != nil {
+					r.fail(err)
+					return
+				}
+			}
 			r.answer(op.serve(s, r, name))
 			return
 		}

@@ -109,7 +109,7 @@ func elected(l broker.Leadership) bool { return l.Known && l.Epoch != record.NoE
 func memberName(id record.MemberID) string { return "millstream-" + strconv.Itoa(int(id)) }
 
 // catalog is the topics that are not internal, at one version of the metadata. It is immutable, and the same for all
-// clients: who may do what is decided behind the port.
+// clients: nothing of it is told to one before permit or visible has agreed.
 type catalog struct {
 	version uint64
 	byName  map[string]*streamView // of a topic with several partitions: the name without a partition
@@ -133,7 +133,7 @@ func (s *Service) current() *catalog {
 		return old
 	}
 	c := &catalog{version: version, byName: make(map[string]*streamView, len(old.byName))}
-	for _, t := range s.port.Topics(caller.Local("nats")) {
+	for _, t := range s.unguarded.Topics(caller.Local("nats")) {
 		if t.Internal {
 			continue
 		}

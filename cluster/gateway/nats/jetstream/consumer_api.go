@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -45,6 +46,9 @@ func (cs *consumers) api(op string, r *request) {
 // withConsumer serves a request whose subject ends in a stream and a consumer.
 func (cs *consumers) withConsumer(r *request, path string, serve func(*request, *streamView, string) (any, error)) (any, error) {
 	streamName, name, _ := strings.Cut(path, ".")
+	if err := cs.s.permit(r.who, access.Describe, streamName); err != nil {
+		return nil, err
+	}
 	st, err := cs.s.lookup(streamName)
 	if err != nil {
 		return nil, err
@@ -52,7 +56,11 @@ func (cs *consumers) withConsumer(r *request, path string, serve func(*request, 
 	if !validConsumerName(name) {
 		return nil, errConsumerNotFound
 	}
-	return serve(r, st, name)
+	answer, err := serve(r, st, name)
+	if errors.Is(err, fault.UnknownQueue) && !cs.s.may(r.who, access.Delete, groupResource(name)) {
+		return nil, errConsumerNotFound.saying("%s: %v", errConsumerNotFound.Description, err) // the guard may say which rule is missing
+	}
+	return answer, err
 }
 
 func (cs *consumers) describe(r *request, st *streamView, name string) (any, error) {
@@ -168,6 +176,9 @@ func (cs *consumers) page(r *request, streamName string, whole bool) (any, error
 		Offset int `json:"offset"`
 	}
 	if err := r.decode(&q); err != nil {
+		return nil, err
+	}
+	if err := cs.s.permit(r.who, access.Describe, streamName); err != nil {
 		return nil, err
 	}
 	st, err := cs.s.lookup(streamName)

@@ -43,6 +43,7 @@ type consumerSettings struct {
 	Heartbeat      time.Duration `json:"idle_heartbeat,omitempty"`
 	FlowControl    bool          `json:"flow_control,omitempty"`
 	RateLimit      uint64        `json:"rate_limit_bps,omitempty"`
+	InboxOf        string        `json:"inbox_of,omitempty"` // the user whose connections alone get what it pushes, where members ask for logins
 }
 
 // settingsOf reads queue.Config.Client. Other doors may put anything there: what cannot be read counts as not set.
@@ -101,14 +102,17 @@ var (
 var earliest = time.Time{}.Add(time.Nanosecond)
 
 // queueConfig translates settings that have their defaults and were checked.
-func queueConfig(c *js.ConsumerConfig) queue.Config {
+func queueConfig(c *js.ConsumerConfig) queue.Config { return queueConfigFor(c, "") }
+
+// queueConfigFor is queueConfig with consumerSettings.InboxOf.
+func queueConfigFor(c *js.ConsumerConfig, inboxOf string) queue.Config {
 	s := consumerSettings{
 		Ephemeral: c.Durable == "", Description: c.Description, Metadata: maps.Clone(c.Metadata), Replicas: c.Replicas,
 		Memory: c.MemoryStorage, Sample: c.SampleFrequency, HeadersOnly: c.HeadersOnly,
 		ReplayOriginal: c.ReplayPolicy == js.ReplayOriginalPolicy, FilterList: len(c.FilterSubjects) == 1,
 		MaxBatch: c.MaxRequestBatch, MaxExpires: c.MaxRequestExpires, MaxBytes: c.MaxRequestMaxBytes,
 		DeliverSubject: c.DeliverSubject, DeliverGroup: c.DeliverGroup, Heartbeat: c.IdleHeartbeat, FlowControl: c.FlowControl,
-		RateLimit: c.RateLimit,
+		RateLimit: c.RateLimit, InboxOf: inboxOf,
 	}
 	q := queue.Config{
 		Filters: filtersOf(c), Start: queue.Start(slices.Index(deliverPolicies, c.DeliverPolicy)),

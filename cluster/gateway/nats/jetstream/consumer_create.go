@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -50,6 +51,9 @@ func (cs *consumers) create(r *request, path string, durable bool) (*js.Consumer
 		return nil, errInvalidJSON.saying("invalid JSON: unknown consumer action: %.100q", q.Action)
 	}
 	if err := q.name(path, durable); err != nil {
+		return nil, err
+	}
+	if err := cs.s.permit(r.who, access.Read, q.Stream); err != nil {
 		return nil, err
 	}
 	st, err := cs.s.lookup(q.Stream)
@@ -116,6 +120,7 @@ func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode 
 		return nil, err
 	}
 	d, err := describeQueue(r, st, c.Name)
+	var old *consumer
 	switch missing := errors.Is(err, fault.UnknownQueue); {
 	case missing && mode == stream.Update:
 		return nil, errConsumerMissing
@@ -123,6 +128,14 @@ func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode 
 	case err != nil:
 		return nil, err
 	default:
+		old = consumerOf(st, d)
+	}
+	if inboxOf, err := cs.permitDelivery(r, c.DeliverSubject, old); err != nil {
+		return nil, err
+	} else if inboxOf != "" {
+		put.Config = queueConfigFor(c, inboxOf)
+	}
+	if old != nil {
 		// A durable name may come or go. Whether the consumer has rows stays.
 		put.Mode, put.Config.Transient = stream.Update, d.Config.Transient
 		if put.Config.Equal(d.Config) {
@@ -131,7 +144,7 @@ func (cs *consumers) put(r *request, st *streamView, c *js.ConsumerConfig, mode 
 		if mode == stream.Create {
 			return nil, errConsumerExists
 		}
-		if err := cs.checkUpdate(consumerOf(st, d), c); err != nil {
+		if err := cs.checkUpdate(old, c); err != nil {
 			return nil, err
 		}
 	}

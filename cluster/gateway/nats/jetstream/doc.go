@@ -13,5 +13,8 @@
 // in their order. A request sees the earlier publishes of its connection. What JetStream has and the engine has not is
 // refused by name. What is under way is bounded for each connection and for the member, and the reader waits for room.
 //
+// With logins, the guard decides by topic and group. The service asks it before the catalog, which knows all streams, so that a
+// stream which a user may not know of is like one that is not there. Pumps go past the guard, and ask for each who waits.
+//
 // It must only translate: what a stream keeps and what a consumer delivers is decided behind the port.
 package jetstream

@@ -26,6 +26,7 @@ func (e *apiError) saying(format string, args ...any) *apiError {
 var (
 	errBadRequest       = &apiError{400, 10003, "bad request"}
 	errUnavailable      = &apiError{503, 10008, "JetStream system temporarily unavailable"}
+	errDenied           = &apiError{403, 10003, ""}
 	errConsumerNotFound = &apiError{404, 10014, "consumer not found"}
 	errNoResources      = &apiError{503, 10023, "insufficient resources"}
 	errInvalidJSON      = &apiError{400, 10025, "invalid JSON"}
@@ -69,6 +70,9 @@ func errorOf(err error, otherwise *apiError) *apiError {
 	case fault.ThrottlingQuotaExceeded:
 		return errTooManyRequests.saying("%s: %v", errTooManyRequests.Description, err)
 	default:
+		if isDenial(code) {
+			return errDenied.saying("permissions violation: %v", err)
+		}
 		if family := code.Family(); family == fault.FamilyPlace || family == fault.FamilyWait {
 			return errUnavailable.saying("%s: %v", errUnavailable.Description, err)
 		}

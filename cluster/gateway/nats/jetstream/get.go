@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -70,6 +71,13 @@ func (s *Service) find(r *request, st *streamView, q *getRequest) (broker.FoundR
 	case len(found.Records) == 0:
 		return found, errNoMessage
 	}
+	if s.metered() {
+		bytes := 0
+		for i := range found.Records {
+			bytes += record.RecordSize(&found.Records[i])
+		}
+		r.session.fetched(bytes)
+	}
 	return found, nil
 }
 
@@ -106,6 +114,10 @@ func (s *Service) getMessage(r *request, name string) (any, error) {
 // the messages themselves, or a status.
 func (s *Service) directGet(r *request, target string) {
 	name, subject, _ := strings.Cut(target, ".")
+	if err := s.permit(r.who, access.Read, name); err != nil {
+		r.send(nats.Message{Header: statusOf(err).header()})
+		return
+	}
 	st, err := s.lookup(name)
 	if err != nil || !st.client.AllowDirect {
 		r.send(nats.Message{Header: noResponders})

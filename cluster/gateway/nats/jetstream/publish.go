@@ -42,6 +42,7 @@ type publisher struct {
 	client router.Client
 	bytes  *budget.Bytes
 
+	writes    writes
 	next      proposal
 	open      map[record.TopicID]*batch
 	openBytes int
@@ -71,17 +72,30 @@ func (f flight) over() bool {
 
 // publish takes a message if a stream has its subject.
 func (p *publisher) publish(m *nats.Message) bool {
-	st := p.s.current().subjects().find(m.Subject)
-	if st == nil {
+	c := p.s.current()
+	st := c.subjects().find(m.Subject)
+	if st == nil || p.s.guarded && (router.IsInbox(m.Subject) || router.IsSealed(m.Subject)) {
 		return false
+	}
+	var refusal *apiError
+	if p.s.guarded {
+		right := p.rightTo(st, c.version)
+		if refusal = right.denied; refusal != nil && !right.visible {
+			return false // for this user there is no such stream
+		}
 	}
 	inbox := m.Reply
 	if st.client.NoAck {
 		inbox = nil
+	} else if p.s.guarded {
+		m.Reply = nil
 	}
-	if err := p.next.read(st, m); err != nil {
+	if refusal == nil {
+		refusal = p.next.read(st, m)
+	}
+	if refusal != nil {
 		if len(inbox) > 0 {
-			p.client.Send([]router.Outgoing{{To: inbox, Message: nats.Message{Payload: appendRefusal(nil, st, err)}}})
+			p.client.Send([]router.Outgoing{{To: inbox, Message: nats.Message{Payload: appendRefusal(nil, st, refusal)}}})
 		} else {
 			p.s.unstored(LossRefused)
 		}
@@ -179,7 +193,7 @@ func (p *publisher) await(wanted func(flight) bool) bool {
 // until that stream has one: it has other streams too.
 func (p *publisher) awaitLeader(st *streamView) bool {
 	who, ref := p.client.Who(), broker.TopicRef{ID: st.topic.ID}
-	if elected(p.s.port.Leader(who, ref, 0)) {
+	if elected(p.s.unguarded.Leader(who, ref, 0)) {
 		if p.awaited == st.topic.ID {
 			p.leaderless = time.Time{}
 		}
@@ -196,7 +210,7 @@ func (p *publisher) awaitLeader(st *streamView) bool {
 		case <-p.client.Gone():
 			return false
 		}
-		if _, err := p.s.port.Topic(who, ref); err != nil || elected(p.s.port.Leader(who, ref, 0)) {
+		if _, err := p.s.unguarded.Topic(who, ref); err != nil || elected(p.s.unguarded.Leader(who, ref, 0)) {
 			p.leaderless = time.Time{}
 			return err == nil
 		}

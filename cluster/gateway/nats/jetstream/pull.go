@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -61,8 +62,9 @@ func numberHeader[N int | uint64](name string, n N) record.Header {
 // without an end. It belongs to its pump, but for the two flags.
 type pull struct {
 	inbox   string
-	to      []byte   // inbox
-	session *session // nil for a push consumer
+	to      []byte         // inbox
+	session *session       // nil for a push consumer
+	among   *router.Circle // who of those at the inbox; nil without logins
 
 	left      int // messages
 	bytesLeft int // 0: any number
@@ -76,10 +78,16 @@ type pull struct {
 	beat      time.Time // when the next heartbeat is due
 	served    bool      // it has got a message
 	ended     bool
+	unbilled  int // bytes
 	stopWatch func()
 
 	doubted atomic.Bool // perhaps nobody listens to the inbox any more
 	crowded atomic.Bool // much waits to be written to the inbox
+}
+
+// outgoing addresses a message to the pull.
+func (w *pull) outgoing(m nats.Message) router.Outgoing {
+	return router.Outgoing{To: w.to, Among: w.among, Message: m}
 }
 
 // weight is 1 for a usual inbox. Memory goes with its bytes, and with its tokens, by which the router watches it.
@@ -131,6 +139,10 @@ func (cs *consumers) next(c *session, m *nats.Message) bool {
 	if !ok || !validConsumerName(name) {
 		return false
 	}
+	if err := cs.s.permit(c.who, access.Read, streamName); err != nil { // the pump asks for the group
+		c.refusePull(m.Reply, statusOf(err))
+		return true
+	}
 	if _, err := cs.s.lookup(streamName); err != nil {
 		return false
 	}
@@ -152,7 +164,7 @@ func (cs *consumers) pull(c *session, key consumerKey, inbox, body []byte) {
 		c.refusePull(inbox, pullStatus{code: 400, text: fmt.Sprintf("Bad Request - %.200v", err)})
 		return
 	}
-	w.inbox, w.to, w.session = string(inbox), bytes.Clone(inbox), c
+	w.inbox, w.to, w.session, w.among = string(inbox), bytes.Clone(inbox), c, c.own
 	if c.pulls.Load() >= mostPullsOfSession || cs.pulls.Load() >= mostPulls {
 		c.refusePull(inbox, w.tooMany())
 		return

@@ -46,6 +46,8 @@ type pump struct {
 	position queue.Position
 	pending  int64
 
+	readers readers
+
 	fresh    []*pull // they wait for the settings
 	pulls    []*pull // in their turn; push is among them
 	push     *pull
@@ -75,7 +77,11 @@ type pumpMail struct {
 }
 
 func newPump(cs *consumers, key consumerKey) *pump {
-	return &pump{cs: cs, key: key, wake: make(chan struct{}, 1), answers: make(chan func(), 1)}
+	p := &pump{cs: cs, key: key, wake: make(chan struct{}, 1), answers: make(chan func(), 1)}
+	if cs.s.guarded {
+		p.readers.pushTo = &router.Circle{Has: p.mayBePushed, Named: true}
+	}
+	return p
 }
 
 // rouse has the pump make a round. It does not block.
@@ -158,7 +164,11 @@ func (p *pump) readMail() {
 		p.current, p.retry = false, time.Time{}
 		p.flight.outdate()
 	}
-	if mail.look || mail.outdated || p.pushed == nil {
+	if p.cs.s.guarded {
+		p.review()
+		p.inquire = p.inquire || mail.outdated && p.pushed != nil // the new settings may be for other subscribers
+		_, p.listened = p.subscriber()
+	} else if mail.look || mail.outdated || p.pushed == nil {
 		p.listened = p.pushed != nil && p.cs.subscribed(p.pushed)
 	}
 	p.tendPush()
@@ -167,6 +177,9 @@ func (p *pump) readMail() {
 // admit lets the new pulls wait, or refuses them.
 func (p *pump) admit() {
 	for _, w := range p.fresh {
+		if p.turnDown(w) {
+			continue
+		}
 		if s, refused := w.objection(p.consumer, len(p.pulls)); refused {
 			p.end(w, s)
 			continue
@@ -207,7 +220,13 @@ func (p *pump) tend() {
 func (p *pump) deserted(w *pull) bool {
 	if !w.ended && w.doubted.Load() {
 		w.doubted.Store(false)
-		if anywhere, _ := p.cs.s.sender.Listening(w.inbox); !anywhere {
+		var listens bool
+		if w.among != nil {
+			_, listens = p.cs.s.sender.Listener(w.inbox, "", w.among)
+		} else {
+			listens, _ = p.cs.s.sender.Listening(w.inbox)
+		}
+		if !listens {
 			p.end(w, silence)
 		}
 	}
@@ -269,7 +288,7 @@ func (p *pump) sweep() {
 }
 
 func (p *pump) say(w *pull, header []byte) {
-	p.out = append(p.out, router.Outgoing{To: w.to, Message: nats.Message{Header: header}})
+	p.out = append(p.out, w.outgoing(nats.Message{Header: header}))
 }
 
 func (p *pump) send() {
@@ -286,7 +305,13 @@ func (p *pump) mindCrowd(w *pull) {
 		w.crowded.Store(false)
 		p.rouse()
 	}
-	if !p.cs.s.sender.Crowded(w.inbox, room) {
+	var crowded bool
+	if w.among != nil {
+		crowded = p.cs.s.sender.CrowdedAmong(w.inbox, w.among, room)
+	} else {
+		crowded = p.cs.s.sender.Crowded(w.inbox, room)
+	}
+	if !crowded {
 		w.crowded.Store(false)
 	}
 }
@@ -390,7 +415,7 @@ func (p *pump) shutDown(timer *time.Timer) {
 	}
 }
 
-// who is in whose name the pump asks: the client that has waited longest.
+// who is in whose name the pump asks: the client that has waited longest. No guard looks at it.
 func (p *pump) who() caller.Who {
 	for _, pulls := range [...][]*pull{p.pulls, p.fresh} {
 		if len(pulls) > 0 && pulls[0].session != nil {

@@ -88,7 +88,7 @@ func (p *pump) describe(then func()) {
 		done(stream.Queues{}, missing)
 		return
 	}
-	p.cs.s.port.DescribeQueues(st.at(p.who(), p.now.Add(leaderPatience)), stream.DescribeQueues{Name: p.key.name}, done)
+	p.cs.s.unguarded.DescribeQueues(st.at(p.who(), p.now.Add(leaderPatience)), stream.DescribeQueues{Name: p.key.name}, done)
 }
 
 // adopt takes the settings that were read.
@@ -103,6 +103,7 @@ func (p *pump) adopt(st *streamView, d *queue.Description) {
 	}
 	p.consumer, p.current, p.seen, p.inquire, p.trouble = c, true, true, false, time.Time{}
 	p.position, p.pending = d.Delivered, d.Pending
+	p.readers.known = nil // those who wait are judged by the new settings
 	p.cs.learn(c.note(), false)
 }
 
@@ -151,7 +152,7 @@ func (p *pump) demand() (t stream.Take, tightest *pull) {
 
 // ready reports whether a pull can get a record now.
 func (p *pump) ready(w *pull) bool {
-	return !w.ended && !w.crowded.Load() && (w != p.push || !p.flow.stalled())
+	return !w.ended && !w.crowded.Load() && !p.held(w) && (w != p.push || !p.flow.stalled())
 }
 
 // nextAckBytes is how long the ack subject of the next record is, as far as that can be told.
@@ -193,7 +194,7 @@ func (p *pump) take(t stream.Take, tightest *pull) {
 	})
 	f = p.flight
 	p.taking.Store(true)
-	cancel := p.cs.s.port.Take(c.st.at(p.who(), p.now.Add(t.Wait+leaderPatience)), t, done)
+	cancel := p.cs.s.unguarded.Take(c.st.at(p.who(), p.now.Add(t.Wait+leaderPatience)), t, done)
 	if t.Wait > 0 {
 		f.cancel = cancel
 	}
@@ -257,7 +258,7 @@ func (pc *pace) delivered(p *pump, taken *broker.Taken) {
 		return
 	}
 	sent, q := p.now, stream.Find{By: stream.FindNext, Offset: d.Offset + 1, Filters: c.queue.Filters}
-	p.cs.s.port.FindRecords(c.st.at(p.who(), sent.Add(leaderPatience)), q, begin(p, func(found broker.FoundRecords, err error) {
+	p.cs.s.unguarded.FindRecords(c.st.at(p.who(), sent.Add(leaderPatience)), q, begin(p, func(found broker.FoundRecords, err error) {
 		if err != nil || len(found.Records) == 0 {
 			return // the next one comes early
 		}

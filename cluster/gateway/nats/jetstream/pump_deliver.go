@@ -58,9 +58,12 @@ func (p *pump) deliver(c *consumer, taken *broker.Taken) {
 	}
 	if len(unsent) > 0 { // where this fails, they come again when the wait for their acknowledgement is over
 		at := c.st.at(p.who(), p.now.Add(patience))
-		p.cs.s.port.Settle(at, stream.Settle{Name: p.key.name, Settlements: unsent}, func(stream.Done, error) {})
+		p.cs.s.unguarded.Settle(at, stream.Settle{Name: p.key.name, Settlements: unsent}, func(stream.Done, error) {})
 	}
 	for _, pc := range sh.parcel {
+		if pc.to != nil {
+			p.bill(pc.to)
+		}
 		if w := pc.to; w != nil && !w.ended && w.round != p.begun {
 			w.round, w.beat = p.begun, p.now.Add(w.heartbeat)
 			p.mindCrowd(w)
@@ -83,7 +86,7 @@ func (p *pump) share(sh *shipment, taken *broker.Taken) (shared int) {
 		var w *pull
 		for tried := 0; w == nil && tried < len(p.pulls); tried++ {
 			w, turn = p.pulls[turn], (turn+1)%len(p.pulls)
-			if p.deserted(w) || w.crowded.Load() {
+			if p.deserted(w) || w.crowded.Load() || p.held(w) {
 				w = nil
 			} else if w.bytesLeft > 0 && size > w.bytesLeft {
 				p.end(w, exceedsMaxBytes)
@@ -94,8 +97,9 @@ func (p *pump) share(sh *shipment, taken *broker.Taken) (shared int) {
 			break
 		}
 		p.stow(sh)
-		sh.out, sh.parcel = append(sh.out, router.Outgoing{To: w.to, Message: m}), append(sh.parcel, parcel{w, shared})
+		sh.out, sh.parcel = append(sh.out, w.outgoing(m)), append(sh.parcel, parcel{w, shared})
 		sh.bytes += size
+		w.unbilled += size
 		p.charge(w, size)
 	}
 	p.stow(sh)

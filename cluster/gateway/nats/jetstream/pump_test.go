@@ -21,6 +21,7 @@ import (
 // pumpWorld is all around the pump of the consumer "c" of "orders": a queue whose records the test hands out, and one client.
 type pumpWorld struct {
 	Port
+	router.Sender
 	*testing.T
 	service *Service
 	session router.Session

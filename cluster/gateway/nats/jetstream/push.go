@@ -1,13 +1,14 @@
 package jetstream
 
 import (
+	"errors"
 	"math"
 	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync/atomic"
 
-	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -30,13 +31,16 @@ func (f *flowControl) stalled() bool { return f.window > 0 && f.ahead > f.window
 
 // flow takes the answer to a request of flow control, on the reader. Of a deliver group only one subscriber gets the request,
 // perhaps that of another member, which is told then.
-func (cs *consumers) flow(_ *session, m *nats.Message) bool {
+func (cs *consumers) flow(c *session, m *nats.Message) bool {
 	subject := string(m.Subject)
 	tokens := strings.SplitN(subject[len(flowPrefix):], ".", 3)
 	if len(tokens) != 3 {
 		return false
 	}
 	key := consumerKey{tokens[0], tokens[1]}
+	if err := cs.s.permit(c.who, access.Read, key.stream); err != nil { // the subject is known to the subscribers alone
+		return errors.Is(err, errStreamNotFound)
+	}
 	if !cs.flowAnswered(key, subject) && cs.grouped(key) {
 		cs.announce(consumerNote{Stream: key.stream, Consumer: key.name, FlowAnswer: subject})
 	}
@@ -67,7 +71,7 @@ func (p *pump) tendPush() {
 	if p.push == nil && wanted {
 		c := p.consumer
 		p.push = &pull{
-			inbox: c.DeliverSubject, to: []byte(c.DeliverSubject), left: math.MaxInt,
+			inbox: c.DeliverSubject, to: []byte(c.DeliverSubject), among: p.readers.pushTo, left: math.MaxInt,
 			heartbeat: c.Heartbeat, beat: p.now.Add(c.Heartbeat),
 		}
 		p.pulls = append(p.pulls, p.push)
@@ -95,7 +99,7 @@ func (p *pump) chargePush(size int) {
 	reply := flowPrefix + p.key.stream + "." + p.key.name + "." + strconv.FormatUint(rand.Uint64(), 36)
 	f.asked = f.ahead
 	f.unanswered.Store(&reply)
-	p.out = append(p.out, router.Outgoing{To: p.push.to, Message: nats.Message{Reply: []byte(reply), Header: flowRequest.header()}})
+	p.out = append(p.out, p.push.outgoing(nats.Message{Reply: []byte(reply), Header: flowRequest.header()}))
 }
 
 // sendHeartbeat tells one who has got nothing for a while how far the consumer has come.

@@ -215,7 +215,7 @@ func (cs *consumers) list() {
 			return
 		}
 		queues, err := await(cs.s, func(done func([]stream.Listed, error)) {
-			cs.s.port.ListQueues(caller.Local("nats"), cs.s.deadline(), done)
+			cs.s.unguarded.ListQueues(caller.Local("nats"), cs.s.deadline(), done)
 		})
 		if err == nil {
 			cs.learnListed(queues)

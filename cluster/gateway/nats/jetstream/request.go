@@ -14,12 +14,12 @@ const headerRequiredLevel = "Nats-Required-Api-Level"
 
 // request is one call of the API. It owns its bytes, and is served on a goroutine of its own, which may block.
 type request struct {
-	s      *Service
-	client router.Client
-	who    caller.Who
-	inbox  []byte // empty: nobody wants the answer
-	body   []byte
-	tooNew bool // it asks for a level of the API that is not served
+	s       *Service
+	session *session
+	who     caller.Who
+	inbox   []byte // empty: nobody wants the answer
+	body    []byte
+	tooNew  bool // it asks for a level of the API that is not served
 
 	kind string // names the type of the answer, such as "stream_create"; who serves the request sets it first
 }
@@ -105,7 +105,7 @@ func (r *request) send(messages ...nats.Message) {
 	for i, m := range messages {
 		out[i] = router.Outgoing{To: r.inbox, Message: m}
 	}
-	r.client.Send(out)
+	r.session.client.Send(out)
 }
 
 // status answers with a status instead of JSON.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -23,6 +24,12 @@ type Port interface {
 type Options struct {
 	Logger *slog.Logger     // nil: nothing is logged
 	Now    func() time.Time // nil: time.Now
+
+	// Unguarded is the port behind the guard, where there is one: then every client has a login. It is for the index of subjects,
+	// for pumps, and for figures of which a client is told its own part. Nil: nobody is asked.
+	Unguarded Port
+	// Quotas is charged for what clients get of streams. May be nil.
+	Quotas entrance.Quotas
 
 	// Unstored is told of each publish that its stream has not taken and that gets no answer: nobody else hears of it. Any goroutine
 	// calls it, and it must not block. May be nil.
@@ -61,7 +68,10 @@ type Service struct {
 	log    *slog.Logger
 	now    func() time.Time
 
-	unstored func(Loss)
+	guarded   bool // port is a guard
+	unguarded Port // port, where that is none
+	quotas    entrance.Quotas
+	unstored  func(Loss)
 
 	consumers *consumers
 
@@ -84,7 +94,11 @@ var _ router.Service = (*Service)(nil)
 func New(port Port, sender router.Sender, o Options) *Service {
 	s := &Service{
 		port: port, sender: sender, log: o.Logger, now: o.Now, unstored: o.Unstored,
+		guarded: o.Unguarded != nil, unguarded: o.Unguarded, quotas: o.Quotas,
 		bytes: budget.New(mostBytes), requests: budget.New(mostRequests), closing: make(chan struct{}),
+	}
+	if !s.guarded {
+		s.unguarded = port
 	}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
@@ -102,7 +116,7 @@ func New(port Port, sender router.Sender, o Options) *Service {
 // Open implements router.Service.
 func (s *Service) Open(c router.Client) router.Session {
 	return &session{
-		s: s, client: c, who: c.Who(), requests: budget.New(mostRequestsOfSession),
+		s: s, client: c, who: c.Who(), own: router.Own(c.Who()), requests: budget.New(mostRequestsOfSession),
 		publisher: publisher{s: s, client: c, bytes: budget.New(mostBytesOfSession)},
 	}
 }

@@ -3,6 +3,7 @@ package jetstream
 import (
 	"bytes"
 	"sync/atomic"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
@@ -12,11 +13,13 @@ import (
 
 // The subjects that the service listens to, beside those of streams.
 const (
-	ownPrefix  = "$JS."
-	apiPrefix  = "$JS.API."
-	nextPrefix = "$JS.API.CONSUMER.MSG.NEXT."
-	ackPrefix  = "$JS.ACK."
-	flowPrefix = "$JS.FC."
+	ownPrefix    = "$JS."
+	apiPrefix    = "$JS.API."
+	nextPrefix   = "$JS.API.CONSUMER.MSG.NEXT."
+	ackPrefix    = "$JS.ACK."
+	flowPrefix   = "$JS.FC."
+	getPrefix    = "$JS.API.STREAM.MSG.GET."
+	directPrefix = "$JS.API.DIRECT.GET."
 )
 
 // session is the service's side of one connection. Its methods are the reader's.
@@ -24,11 +27,13 @@ type session struct {
 	s        *Service
 	client   router.Client
 	who      caller.Who
-	requests *budget.Bytes // counts requests, not bytes
+	own      *router.Circle // nil without a login
+	requests *budget.Bytes  // counts requests, not bytes
 
 	publisher publisher
 	acks      acks
-	pulls     atomic.Int64 // that wait; pumps count too
+	pulls     atomic.Int64              // that wait; pumps count too
+	heldUntil atomic.Pointer[time.Time] // by its quota, it gets no records before
 }
 
 // Publish implements router.Session.
@@ -36,12 +41,12 @@ func (c *session) Publish(m *nats.Message) bool {
 	if !hasPrefix(m.Subject, ownPrefix) {
 		return c.publisher.publish(m)
 	}
-	stored := c.s.current().storesOwn && c.publisher.publish(m)
-	return c.own(m) || stored
+	stored := !c.s.guarded && c.s.current().storesOwn && c.publisher.publish(m)
+	return c.serveOwn(m) || stored
 }
 
-// own serves the subjects that begin with ownPrefix.
-func (c *session) own(m *nats.Message) bool {
+// serveOwn serves the subjects that begin with ownPrefix.
+func (c *session) serveOwn(m *nats.Message) bool {
 	switch {
 	case hasPrefix(m.Subject, ackPrefix):
 		return c.s.consumers.ack(c, m)
@@ -72,6 +77,9 @@ func (c *session) Close() { c.Flush() }
 func (c *session) request(m *nats.Message) {
 	earlier := c.publisher.underWay()
 	c.s.consumers.flush(c)
+	if hasPrefix(m.Subject, getPrefix) || hasPrefix(m.Subject, directPrefix) {
+		c.awaitShare()
+	}
 	if _, ok := c.requests.Take(c.client.Gone(), 1); !ok {
 		return
 	}
@@ -84,7 +92,7 @@ func (c *session) request(m *nats.Message) {
 		c.requests.Give(1)
 	}
 	op := string(m.Subject[len(apiPrefix):])
-	r := &request{s: c.s, client: c.client, who: c.who, inbox: bytes.Clone(m.Reply), body: bytes.Clone(m.Payload)}
+	r := &request{s: c.s, session: c, who: c.who, inbox: bytes.Clone(m.Reply), body: bytes.Clone(m.Payload)}
 	level, asked := headerValue(m.Header, headerRequiredLevel)
 	r.tooNew = asked && !levelServed(string(level))
 	serve := func() {

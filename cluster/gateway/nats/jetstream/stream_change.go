@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
 )
@@ -38,7 +39,7 @@ func (s *Service) createStream(r *request, name string) (any, error) {
 	if w.Sealed {
 		return nil, errInvalidConfig.saying("stream configuration for create can not be sealed")
 	}
-	st := s.current().byName[name]
+	st := s.visible(r.who, name)
 	if st == nil {
 		err := s.createTopic(r, w)
 		if err != nil && fault.CodeOf(err) != fault.TopicAlreadyExists {
@@ -46,6 +47,9 @@ func (s *Service) createStream(r *request, name string) (any, error) {
 		}
 		if st = s.current().byName[name]; st == nil {
 			return nil, errUnavailable // deleted at once, or made by another member and not heard of yet
+		}
+		if err != nil && !s.may(r.who, access.Describe, topicResource(st.topic.Name)) {
+			return nil, errNameInUse
 		}
 		if err == nil { // an empty stream need not be woken to say so
 			return created{s.streamInfo(r, st, &stream.Description{}), true}, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
@@ -176,6 +177,7 @@ func (s *Service) listStreams(r *request, _ string) (any, error) {
 
 // estimate asks for what can be told of streams without waking them, which would have their whole logs read. Every offset
 // counts as a record, bytes are those on the disk, and only durable queues are seen. It returns a wait for each stream.
+// The caller has found that the client may know of them.
 func (s *Service) estimate(r *request, streams []*streamView, deadline time.Time) map[*streamView]func() (stream.Description, error) {
 	if len(streams) == 0 {
 		return nil
@@ -185,7 +187,7 @@ func (s *Service) estimate(r *request, streams []*streamView, deadline time.Time
 		names[i] = broker.PartitionName{Topic: st.topic.Name, Partition: st.partition}
 	}
 	logs := sync.OnceValues(launch(s, func(done func([]broker.PartitionLog, error)) {
-		broker.DescribeLogs(s.port, r.who, names, deadline, func(l []broker.PartitionLog) { done(l, nil) })
+		broker.DescribeLogs(s.unguarded, r.who, names, deadline, func(l []broker.PartitionLog) { done(l, nil) })
 	}))
 	listed, _ := await(s, func(done func([]stream.Listed, error)) { s.port.ListQueues(r.who, s.now().Add(countsPatience), done) })
 	queues := map[broker.PartitionName]int{}
@@ -219,38 +221,42 @@ func (s *Service) estimate(r *request, streams []*streamView, deadline time.Time
 // account serves INFO. A count that cannot be had in time is 0.
 func (s *Service) account(r *request, _ string) (any, error) {
 	streams := s.streams(r, "")
-	info := js.AccountInfo{API: js.APIStats{Level: APILevel, Total: s.asked.Load(), Errors: s.refused.Load()}}
+	info := js.AccountInfo{API: js.APIStats{Level: APILevel}}
+	if s.may(r.who, access.Describe, access.Resource{Kind: access.Cluster, Name: access.ClusterName}) {
+		info.API.Total, info.API.Errors = s.asked.Load(), s.refused.Load()
+	}
 	info.Streams = len(streams)
 	info.Limits = js.AccountLimits{
 		MaxMemory: -1, MaxStore: -1, MaxStreams: -1, MaxConsumers: -1, MaxAckPending: -1, MemoryMaxStreamBytes: -1, StoreMaxStreamBytes: -1,
 	}
 	deadline := s.now().Add(countsPatience)
-	info.Store = s.storage(r, deadline)
+	stored := s.storage(r, deadline)
+	for _, st := range streams {
+		info.Store += stored[broker.PartitionName{Topic: st.topic.Name, Partition: st.partition}]
+	}
 	queues, _ := await(s, func(done func([]stream.Listed, error)) { s.port.ListQueues(r.who, deadline, done) })
 	info.Consumers = len(queues)
 	return info, nil
 }
 
-// measured is how many bytes the logs of streams took at a time.
+// measured is how many bytes the logs took at a time.
 type measured struct {
-	bytes uint64
+	bytes map[broker.PartitionName]uint64
 	at    time.Time
 }
 
-// storage is what the logs of streams take on this member. To measure that means to look at each, so it holds for a while.
-func (s *Service) storage(r *request, deadline time.Time) uint64 {
+// storage is what all logs take on this member. To measure that means to look at each, so it holds for a while, and for all
+// clients. It is read-only.
+func (s *Service) storage(r *request, deadline time.Time) map[broker.PartitionName]uint64 {
 	if m := s.stored.Load(); m != nil && s.now().Sub(m.at) < measureLasts {
 		return m.bytes
 	}
-	m := &measured{at: s.now()}
+	m := &measured{at: s.now(), bytes: map[broker.PartitionName]uint64{}}
 	logs, _ := await(s, func(done func(broker.LogDir, error)) {
-		s.port.DescribeLogDir(r.who, nil, deadline, func(d broker.LogDir) { done(d, nil) })
+		s.unguarded.DescribeLogDir(r.who, nil, deadline, func(d broker.LogDir) { done(d, nil) })
 	})
-	known := s.current().byName
 	for _, p := range logs.Partitions {
-		if known[streamName(p.Topic)] != nil {
-			m.bytes += uint64(max(p.Bytes, 0))
-		}
+		m.bytes[broker.PartitionName{Topic: p.Topic, Partition: p.Partition}] = uint64(max(p.Bytes, 0))
 	}
 	s.stored.Store(m)
 	return m.bytes

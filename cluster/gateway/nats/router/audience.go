@@ -85,7 +85,7 @@ func (r *Router) insert(s *subscription, in interest) {
 	list, count := g.side(s)
 	s.group, s.index = g, len(*list)
 	*list = append(*list, s)
-	if *count++; len(*list) == 1 {
+	if *count++; len(*list) == 1 || s.loggedIn() {
 		r.tellWatches(a.filter)
 	}
 	r.tellPeers(g, before)
@@ -100,7 +100,7 @@ func (r *Router) remove(s *subscription) {
 	(*list)[s.index] = (*list)[last]
 	(*list)[s.index].index = s.index
 	(*list)[last], *list, s.group = nil, (*list)[:last], nil
-	if *count--; len(*list) == 0 {
+	if *count--; len(*list) == 0 || s.loggedIn() {
 		r.tellWatches(a.filter)
 	}
 	r.tellPeers(g, before)

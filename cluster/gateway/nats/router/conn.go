@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"sync/atomic"
 
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/nats"
 )
 
@@ -34,6 +35,7 @@ type Outlet interface {
 type Conn struct {
 	r      *Router
 	outlet Outlet
+	who    caller.Who
 	round  round
 	stamp  atomic.Uint64 // of the last round that has something for it
 
@@ -99,11 +101,14 @@ func (c *Conn) Unsubscribe(id []byte, after int64) {
 
 // Publish copies a message to those who listen, and reports whether anybody does. Without echo the connection's own
 // subscriptions do not count. Flush has it written.
-func (c *Conn) Publish(m *nats.Message, echo bool) (heard bool) {
+func (c *Conn) Publish(m *nats.Message, echo bool) (heard bool) { return c.PublishAmong(m, echo, nil) }
+
+// PublishAmong is Publish to a circle.
+func (c *Conn) PublishAmong(m *nats.Message, echo bool, among *Circle) (heard bool) {
 	if echo {
-		return c.round.route(m.Subject, m, origin{})
+		return c.round.route(m.Subject, m, origin{among: among})
 	}
-	return c.round.route(m.Subject, m, origin{except: c})
+	return c.round.route(m.Subject, m, origin{except: c, among: among})
 }
 
 // Answer is Publish to one subscription of this connection, and to nobody else.

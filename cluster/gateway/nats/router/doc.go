@@ -12,7 +12,8 @@
 //   - A member hears of a subscription before any message that its connection published later: a reply finds its inbox.
 //   - What comes from another member goes to subscriptions here, and no further.
 //   - What a member has told is forgotten when it goes. What waits for it is bounded: the rest is dropped, and counted.
-//   - No function of a Service runs inside a call of Sender, so a service may hold its locks while it calls.
+//   - A connection with a login gets nothing on an inbox but as one of a Circle, and that is of its own member.
+//   - No function of a Service but Circle.Has runs inside a call of Sender, so a service may hold its locks while it calls.
 //
 // It must not store a message, know JetStream, or know how connections and members are reached.
 package router

@@ -35,6 +35,8 @@ type hop struct {
 
 // origin narrows who may get a message.
 type origin struct {
+	to     []byte // route sets it
+	among  *Circle
 	except *Conn
 	only   *Conn    // and only one of its subscriptions
 	far    bool     // it came from another member,
@@ -48,6 +50,7 @@ func (d *round) route(to []byte, m *nats.Message, from origin) (heard bool) {
 		d.r.mu.RUnlock()
 		return false
 	}
+	from.to = to
 	d.choose(&from)
 	d.r.mu.RUnlock()
 	seen := *m
@@ -123,7 +126,7 @@ func (d *round) choose(from *origin) {
 
 // chooseOne draws one subscription of a queue group. If that one may not have the message, the first gets it that may.
 func (d *round) chooseOne(groups []*group, from *origin) {
-	if s := draw(groups, !from.far); s == nil || d.claim(s, from) {
+	if s := draw(groups, !from.far && from.among == nil); s == nil || d.claim(s, from) {
 		return
 	}
 	for _, g := range groups {
@@ -163,6 +166,10 @@ func draw(groups []*group, far bool) *subscription {
 func (d *round) claim(s *subscription, from *origin) bool {
 	switch {
 	case from.only != nil && (s.conn != from.only || len(d.chosen) > 0):
+		return false
+	case from.among != nil && !from.among.has(s, from.to):
+		return false
+	case s.loggedIn() && from.among == nil && from.only == nil && IsInbox(from.to):
 		return false
 	case s.peer != nil:
 		if !from.far {

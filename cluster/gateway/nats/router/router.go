@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -105,13 +106,22 @@ func (r *Router) Close() {
 func (r *Router) Send(out []Outgoing) (unheard []int) {
 	d := r.rounds.Get().(*round)
 	for i := range out {
-		if !d.route(out[i].To, &out[i].Message, origin{}) {
+		if !d.route(out[i].To, &out[i].Message, origin{among: out[i].Among}) {
 			unheard = append(unheard, i)
 		}
 	}
 	d.wake()
 	r.rounds.Put(d)
 	return unheard
+}
+
+// SendAmong is Send for one message to its own subject. It reports whether one of the circle listens.
+func (r *Router) SendAmong(m *nats.Message, among *Circle) (heard bool) {
+	d := r.rounds.Get().(*round)
+	heard = d.route(m.Subject, m, origin{among: among})
+	d.wake()
+	r.rounds.Put(d)
+	return heard
 }
 
 // Listening implements Sender.

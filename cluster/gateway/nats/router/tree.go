@@ -52,9 +52,15 @@ func (n *node[T]) vacate() {
 }
 
 // match appends the values of the filters that a subject passes. Wildcards in the subject are tokens like any other; one with an
-// empty token passes nothing.
+// empty token passes nothing, and a sealed one no filter that begins with a wildcard.
 func (n *node[T]) match(dst []*T, subject []byte) []*T {
-	found := n.descend(dst, subject)
+	rest := subject
+	if IsSealed(subject) {
+		if n, rest = n.next[SealedPrefix[:len(SealedPrefix)-1]], subject[len(SealedPrefix):]; n == nil {
+			return dst
+		}
+	}
+	found := n.descend(dst, rest)
 	if len(found) > len(dst) && (len(subject) == 0 || subject[0] == '.' || subject[len(subject)-1] == '.' ||
 		bytes.Contains(subject, []byte(".."))) {
 		return dst

@@ -3,6 +3,8 @@ package router
 import (
 	"sync"
 	"sync/atomic"
+
+	"github.com/millstream-io/millstream/proto/nats"
 )
 
 // watch is a function that waits for a change.
@@ -52,13 +54,23 @@ func (r *Router) Watch(subject string, changed func()) (stop func()) {
 	}
 }
 
-// tellWatches is called, with the lock, when a group has its first listener or has lost its last, here or elsewhere.
+// tellWatches is called, with the lock, when a group has its first listener or has lost its last, here or elsewhere. Listeners with
+// a login differ in their rights, so it is called for each of them.
 func (r *Router) tellWatches(filter string) {
 	r.watched.passing(watchedPart(filter), func(all *watches) {
 		for w := range *all {
 			r.callers.tell(w)
 		}
 	})
+}
+
+// tellNamed calls the watches of a filter that has no wildcard.
+func (r *Router) tellNamed(filter string) {
+	if nats.Literal(filter) {
+		r.mu.RLock()
+		defer r.mu.RUnlock()
+		r.tellWatches(filter)
+	}
 }
 
 // callers calls functions of others on a goroutine that holds no lock, and is there only while some are due.
