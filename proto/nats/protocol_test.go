@@ -196,6 +196,9 @@ func FuzzDecoders(f *testing.F) {
 			t.Errorf("in pieces %q, at once %q", got, want)
 		}
 		_, _ = ParseConnect(b)
+		if _, size, err := ParseLogin(b); size > min(len(b), MaxLoginBytes) || size > 0 && (err != nil || b[size-1] != '\n') {
+			t.Errorf("a login of %d bytes, %v", size, err)
+		}
 		headers, _ := ParseHeader(b, nil)
 		headers = append(headers, record.Header{Key: string(b), Value: b})
 		if block := AppendHeader(nil, headers); !sameBlock(block, len(headers)) {

@@ -65,7 +65,8 @@ func (c natsCall) send(u *natsUser, stream string) string {
 // stateOf is all that the admin sees of a stream and its consumers.
 func stateOf(admin *natsUser, stream string) string {
 	admin.t.Helper()
-	all := admin.ask("$JS.API.STREAM.NAMES", "") + admin.ask("$JS.API.STREAM.INFO."+stream, "") + admin.ask("$JS.API.CONSUMER.LIST."+stream, "")
+	all := admin.ask("$JS.API.STREAM.NAMES", "") + admin.ask("$JS.API.STREAM.INFO."+stream, "") +
+		admin.ask("$JS.API.CONSUMER.LIST."+stream, "")
 	return regexp.MustCompile(`"(ts|pause_remaining)":[^,}]*`).ReplaceAllString(all, "")
 }
 
@@ -83,7 +84,8 @@ func TestNATSEveryRequest(t *testing.T) {
 	before := stateOf(admin, "orders")
 	for _, c := range natsCalls {
 		there, missing := c.send(stranger, "orders"), c.send(stranger, "absent")
-		if there != missing || !strings.Contains(there, c.denied) || strings.Contains(there, "403") && !strings.Contains(there, "millstream acl") {
+		hinted := !strings.Contains(there, "permissions violation") || strings.Contains(there, "millstream acl")
+		if there != missing || !strings.Contains(there, c.denied) || !hinted {
 			t.Errorf("%s, a stranger:\n%s\n%s", c.subject, there, missing)
 		}
 		if c.topic != 0 && c.topic != access.Describe && c.topic != access.Create {

@@ -8,10 +8,13 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	js "github.com/nats-io/nats.go/jetstream"
 
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/security/login/logintest"
 	"github.com/millstream-io/millstream/proto/access"
 )
 
@@ -131,11 +134,14 @@ func (w *world) forget(t *testing.T, user string, kind access.Kind) {
 	check(t, err)
 }
 
-// Goal: a password and a certificate log in, a client that does it wrong is told how, a login ends with its user, and no secret is
+// Goal: a password, a token and a certificate log in, a client that does it wrong is told how, a login ends with its user, and no secret is
 // logged. Method: nats.go, and a client that types, at a real member.
 func TestNATSLogins(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	issuer := logintest.NewFileIssuer(t)
+	w := newWorld(t, func(c *cluster.Config) {
+		c.Security.OAuth = cluster.OAuth{Issuer: issuer.URL, Audience: logintest.Audience, Keys: issuer.Keys}
+	})
 	password := w.addUser(t, "ann")
 	w.allow(t, "ann", access.Subject, "ann", access.Read)
 	// The password replaces the certificate.
@@ -147,6 +153,11 @@ func TestNATSLogins(t *testing.T) {
 	if m := ann.next(news); string(m.Data) != "hello" || ann.ConnectedServerName() == "" {
 		t.Errorf("got %q from %q", m.Data, ann.ConnectedServerName())
 	}
+	bearer, err := w.dialNATS(t, nats.Secure(w.trust()), nats.Token(issuer.Token("ann", time.Hour)))
+	check(t, err)
+	own := bearer.listen("ann")
+	check(t, admin.Publish("ann", nil))
+	bearer.next(own)
 	bob := w.natsAs(t, "bob")
 	bob.listen("ann")
 	bob.isTold(`Permissions Violation for Subscription to "ann"`)

@@ -78,17 +78,20 @@ func serveOn(t testing.TB, l net.Listener, o Options) *door {
 
 // inBubble runs a test on a door in fake time.
 func inBubble(t *testing.T, o Options, test func(*testing.T, *door)) {
-	synctest.Test(t, func(t *testing.T) {
-		p := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
-		p.close = sync.OnceFunc(func() { close(p.closed) })
-		d := serveOn(t, p, o)
-		d.dial = func() net.Conn {
-			ours, theirs := net.Pipe()
-			p.conns <- theirs
-			return ours
-		}
-		test(t, d)
-	})
+	synctest.Test(t, func(t *testing.T) { test(t, onPipes(t, o)) })
+}
+
+// onPipes serves a door that needs no network.
+func onPipes(t *testing.T, o Options) *door {
+	p := &pipes{conns: make(chan net.Conn), closed: make(chan struct{})}
+	p.close = sync.OnceFunc(func() { close(p.closed) })
+	d := serveOn(t, p, o)
+	d.dial = func() net.Conn {
+		ours, theirs := net.Pipe()
+		p.conns <- theirs
+		return ours
+	}
+	return d
 }
 
 // onSockets serves a door on loopback.

@@ -45,6 +45,7 @@ func newReplies(r *router.Router, own *router.Circle) *replies {
 	p.mac = hmac.New(sha256.New, []byte(rand.Text()))
 	p.route = r.Attach(p)
 	_ = p.route.Subscribe([]byte(p.prefix+">"), nil, []byte("1")) // the first of a connection is never refused
+	p.route.Flush(nil)
 	return p
 }
 

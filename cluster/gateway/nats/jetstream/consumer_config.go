@@ -43,7 +43,7 @@ type consumerSettings struct {
 	Heartbeat      time.Duration `json:"idle_heartbeat,omitempty"`
 	FlowControl    bool          `json:"flow_control,omitempty"`
 	RateLimit      uint64        `json:"rate_limit_bps,omitempty"`
-	InboxOf        string        `json:"inbox_of,omitempty"` // the user whose connections alone get what it pushes, where members ask for logins
+	InboxOf        string        `json:"inbox_of,omitempty"` // the user whose connections alone get what it pushes, with logins
 }
 
 // settingsOf reads queue.Config.Client. Other doors may put anything there: what cannot be read counts as not set.
