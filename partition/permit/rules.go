@@ -151,7 +151,10 @@ func (d *draft) changeList(rules []*rule, add bool) {
 		return
 	}
 	d.rules += len(next) - len(*list)
-	if *list = next; g.empty() {
+	if *list = next; len(next) == 0 {
+		*list = nil
+	}
+	if g.empty() {
 		g = nil
 	}
 	d.grants.put(d.shared.grants, shardOf(user), user, g)

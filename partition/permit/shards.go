@@ -8,7 +8,7 @@ import (
 // shardCount keeps both parts of a copy small: the list of shards, and the one shard that changes.
 const shardCount = 256
 
-// shards is a map whose copies share all that they have not changed. The zero value is empty.
+// shards is a map whose copies share all that they have not changed. The zero value is empty, and nothing empty is kept.
 type shards[K comparable, V any] struct {
 	all   *[shardCount]*shard[K, V]
 	count int
@@ -34,11 +34,11 @@ func (s shards[K, V]) get(at uint8, k K) *V {
 
 // put sets a value, or removes it for nil. s began as a copy of shared, which stays as it is.
 func (s *shards[K, V]) put(shared shards[K, V], at uint8, k K, v *V) {
-	if s.all == shared.all {
+	switch s.all {
+	case nil:
 		s.all = new([shardCount]*shard[K, V])
-		if shared.all != nil {
-			*s.all = *shared.all
-		}
+	case shared.all:
+		s.all = new(*shared.all)
 	}
 	switch was := s.all[at]; {
 	case was == nil:
@@ -53,7 +53,11 @@ func (s *shards[K, V]) put(shared shards[K, V], at uint8, k K, v *V) {
 	} else {
 		values[k] = v
 	}
-	s.count += len(values)
+	if s.count += len(values); s.count == 0 {
+		s.all = nil
+	} else if len(values) == 0 {
+		s.all[at] = nil
+	}
 }
 
 // values goes over all of them, in no order.

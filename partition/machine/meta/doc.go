@@ -19,6 +19,8 @@
 // A partition moves in two commands: MoveReplicas says who is to have it, and ReplicasMoved that they do. Between the two nobody
 // here knows who decides about its log, so all who may do stay in the table, and nobody who was to leave is called back.
 //
+// Users, rules and quotas change by one command that is never refused: partition/permit has checked each item before.
+//
 // Invariants:
 //   - State is a function of the committed commands alone: no clock, no chance, no map order.
 //   - A refused command changes nothing.

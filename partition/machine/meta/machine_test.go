@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/access"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -90,6 +91,10 @@ func TestTablesAreImmutable(t *testing.T) {
 // deepPrint follows the pointers of a table; fmt sorts maps by key.
 func deepPrint(t *placement.Table) string {
 	s := fmt.Sprintf("%d %s %d", t.Version, t.ClusterID, t.NextProducer)
+	for _, u := range t.Access.Users() {
+		s += fmt.Sprintf(" %+v", *u)
+	}
+	s += fmt.Sprint(t.Access.Rules(access.Filter{}), t.Access.Quotas())
 	for _, m := range t.MembersByID() {
 		s += fmt.Sprintf(" %+v", *m)
 	}

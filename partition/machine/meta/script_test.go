@@ -19,7 +19,7 @@ func entry(index uint64, c Command) state.Entry {
 // script makes n commands that mean something together: most are taken, some are refused. Decisions are
 // made against a table that may be several commands old, as those of two controllers would be.
 func script(seed uint64, n int) []state.Entry {
-	rng := rand.New(rand.NewPCG(seed, 1))
+	rng, ofAccess := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
 	m, stale := New(), (*placement.Table)(nil)
 	var log []state.Entry
 	add := func(c Command) {
@@ -36,7 +36,9 @@ func script(seed uint64, n int) []state.Entry {
 		if stale == nil || rng.IntN(3) == 0 {
 			stale = m.Table()
 		}
-		add(anyCommand(rng, stale))
+		if add(anyCommand(rng, stale)); seed%3 != 0 && len(log)%5 == 0 && len(log) < n {
+			add(anyOfAccess(ofAccess, stale))
+		}
 	}
 	return log
 }
