@@ -25,6 +25,13 @@ type Written struct {
 	Streamed   *Streamed   // nil: there was no stream
 	Marked     *Marked     // nil: no stream wrote subject delete markers
 	Thinned    []Thinned
+	Permitted  *Permitted // nil: there was no user, rule or quota
+}
+
+// Permitted is users, rules and quotas: the lists of package proto/access in JSON, and the passwords by user.
+type Permitted struct {
+	Users, Rules, Quotas []byte
+	Passwords            map[string]string
 }
 
 // Streamed is a stream and its queue, as a NATS client sees them. Each record has its value as its message id.

@@ -81,6 +81,7 @@ func holds(t *testing.T, ctx context.Context, m *cluster.Member, w Written) {
 	if d := m.Damage(); len(d.Lost)+len(d.ReadOnly)+len(d.Ranges) > 0 {
 		t.Errorf("damage: %+v", d)
 	}
+	w.Permitted.holds(t, ctx, m)
 	for _, topic := range w.Thinned {
 		if err := topic.Await(ctx, m.Client()); err != nil {
 			t.Error(err)

@@ -25,8 +25,10 @@ func main() {
 		name, c.GRPC = os.Args[1]+"-transactions", "127.0.0.1:0"
 	case len(os.Args) == 3 && slices.Contains([]string{"streams", "markers", "erasure"}, os.Args[2]):
 		name, c.NATS = os.Args[1]+"-"+os.Args[2], "127.0.0.1:0"
+	case len(os.Args) == 3 && os.Args[2] == "access":
+		name = os.Args[1] + "-access"
 	default:
-		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure]")
+		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure|access]")
 		os.Exit(2)
 	}
 	if err := write(name, c); err != nil {
@@ -62,6 +64,9 @@ func write(name string, c cluster.Config) error {
 	}
 	if err == nil && strings.HasSuffix(name, "-erasure") {
 		err = thin(ctx, m, &w)
+	}
+	if err == nil && strings.HasSuffix(name, "-access") {
+		err = permit(ctx, m, &w)
 	}
 	switch {
 	case err != nil:
