@@ -106,7 +106,8 @@ func changesAt(t *testing.T, a accessOf) {
 		t.Errorf("the last rule: %v, %v", e.Allowed, err)
 	}
 	mine := access.Filter{Principal: rules[0].Principal}
-	gone := a.delete(mine, access.Filter{Name: "\xff"}, access.Filter{Principal: mine.Principal, Name: rules[0].Name}, access.Filter{Name: "x"})
+	first := access.Filter{Principal: mine.Principal, Name: rules[0].Name}
+	gone := a.delete(mine, access.Filter{Name: "\xff"}, first, access.Filter{Name: "x"})
 	codesAre(t, "filters", []error{gone[0].Err, gone[1].Err, gone[2].Err, gone[3].Err}, ok, fault.InvalidRequest, ok, ok)
 	if left, err := a.m.cluster.DescribeRules(broker.Who{}, mine); err != nil || len(left) > 0 ||
 		!slices.Equal(gone[0].Rules, slices.Delete(rules, 200, 201)) || len(gone[2].Rules) != 1 || len(gone[3].Rules) > 0 {

@@ -190,7 +190,8 @@ func TestParseSecrets(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	some := func(of ...string) string { return of[rng.IntN(len(of))] }
 	for range 200 {
-		text := some("", "\ufeff") + some("", " ", "\r\n") + oldSecret + some("\n", "\r\n", " \t\n\n", "\n\ufeff") + newSecret + some("", "\n", "\r\n \r\n")
+		text := some("", "\ufeff") + some("", " ", "\r\n") + oldSecret + some("\n", "\r\n", " \t\n\n", "\n\ufeff") +
+			newSecret + some("", "\n", "\r\n \r\n")
 		if got, err := parseSecrets([]byte(text)); err != nil || fmt.Sprintf("%s", got) != "["+oldSecret+" "+newSecret+"]" {
 			t.Fatalf("%q: %q, %v", text, got, err)
 		}
@@ -213,7 +214,7 @@ func FuzzSecretFile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, err := link.NewSecrets(secrets...); err != nil || slices.ContainsFunc(secrets, func(s []byte) bool { return bytes.ContainsAny(s, "\r\n") }) {
+		if _, err := link.NewSecrets(secrets...); err != nil || bytes.ContainsAny(slices.Concat(secrets...), "\r\n") {
 			t.Errorf("%q: %v", secrets, err)
 		}
 	})

@@ -184,7 +184,8 @@ func TestAllocations(t *testing.T) {
 // Goal: a change that changes nothing gives the same table, and the last removal none. Method: compare pointers.
 func TestNothingChanges(t *testing.T) {
 	all := examples.Rules(access.Filter{})
-	if examples.With(Change{Add: slices.Concat(all, said("deny bob all group * 10.0.0.1")), Remove: said("allow x read topic y")}) != examples {
+	same := Change{Add: slices.Concat(all, said("deny bob all group * 10.0.0.1")), Remove: said("allow x read topic y")}
+	if examples.With(same) != examples {
 		t.Error("another table without a change")
 	}
 	if left := examples.With(Change{Remove: all}); left != nil || left.Allows("cid", "", access.Read, access.Resource{Kind: access.Topic}) {

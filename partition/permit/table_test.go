@@ -30,7 +30,8 @@ func TestUsers(t *testing.T) {
 	if u := second.User("ann"); u.Life != 1 || !sameCredential(u.Credentials[0], short) || string(u.Credentials[1].Salt) != "other" {
 		t.Errorf("%+v", u)
 	}
-	if !reflect.DeepEqual(first.Users(), []*User{{"ann", 1, []access.Credential{long}}}) || change(first, 3, []access.Credential{long}) != first {
+	if !reflect.DeepEqual(first.Users(), []*User{{"ann", 1, []access.Credential{long}}}) ||
+		change(first, 3, []access.Credential{long}) != first {
 		t.Errorf("the first table has %+v", first.Users())
 	}
 	gone := change(second, 4, nil, access.ScramSHA256, access.ScramSHA512)
@@ -142,7 +143,8 @@ func TestRoom(t *testing.T) {
 		quota := func(name string) access.QuotaChange {
 			return access.QuotaChange{Entity: access.Entity{User: access.Party{Name: name}}, Set: map[string]float64{access.FetchBytes: 1}}
 		}
-		room := Of([]*User{{"a", 1, user("a").Set}}, said("allow a read topic t"), []access.Quota{{Entity: quota("a").Entity, Limits: quota("a").Set}}).Room()
+		quotas := []access.Quota{{Entity: quota("a").Entity, Limits: quota("a").Set}}
+		room := Of([]*User{{"a", 1, user("a").Set}}, said("allow a read topic t"), quotas).Room()
 		if bytes {
 			room.bytes = MaxBytes - room.bytes
 		} else {

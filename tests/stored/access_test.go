@@ -50,7 +50,8 @@ func TestStoredUsersLogIn(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, GRPC: "127.0.0.1:0", Security: cluster.Security{AdminPassword: "of this test alone"}})
+	logins := cluster.Security{AdminPassword: "of this test alone"}
+	m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, GRPC: "127.0.0.1:0", Security: logins})
 	if err != nil {
 		t.Fatal(err)
 	}

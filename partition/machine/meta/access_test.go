@@ -102,7 +102,8 @@ func TestStoredAccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	a, want := restored.Table().Access, grant("a")
-	if u := a.User("a"); u.Life != 3 || !reflect.DeepEqual(u.Credentials, want.Users[0].Set) || !slices.Equal(a.Rules(access.Filter{}), want.Add) ||
+	if u := a.User("a"); u.Life != 3 || !reflect.DeepEqual(u.Credentials, want.Users[0].Set) ||
+		!slices.Equal(a.Rules(access.Filter{}), want.Add) ||
 		!reflect.DeepEqual(a.Quotas(), []access.Quota{{Entity: want.Quotas[0].Entity, Limits: want.Quotas[0].Set}}) {
 		t.Errorf("restored as %+v, %+v, %+v", u, a.Rules(access.Filter{}), a.Quotas())
 	}
@@ -171,7 +172,8 @@ func TestAccessDamage(t *testing.T) {
 		c.breaks(s.Access)
 		b, err := proto.Marshal(s)
 		must(err == nil, "encode: %v", err)
-		command := Command{&diskv1.MetadataCommand{Version: versionOfAccess, Change: &diskv1.MetadataCommand_ChangeAccess{ChangeAccess: s.Access}}}
+		change := &diskv1.MetadataCommand_ChangeAccess{ChangeAccess: s.Access}
+		command := Command{&diskv1.MetadataCommand{Version: versionOfAccess, Change: change}}
 		restored, admitted := New().Restore(b), New().Admit(state.EntryControl, command.Frame()[state.FrameRoom:])
 		if fault.CodeOf(restored) == fault.CorruptRecord != c.snapshot || fault.CodeOf(admitted) == fault.CorruptRecord != c.command {
 			t.Errorf("%s: snapshot %v, command %v", name, restored, admitted)
