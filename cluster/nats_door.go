@@ -14,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/nats"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/jetstream"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
-	"github.com/millstream-io/millstream/cluster/security/login"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -80,9 +79,6 @@ func (m *Member) openNATS() error {
 	o.Service = func(s router.Sender) router.Service { return jetstream.New(port, s, streams) }
 	if m.config.linked() {
 		o.Cluster, o.Advertised = m.id.cluster, reachable(m.nats.listens, m.linkAddress)
-		if m.config.asksLogins() { // the greeting comes before the login
-			o.Cluster = login.PublicName(m.id.cluster)
-		}
 	}
 	m.serve(m.nats, "nats", func(ctx context.Context) error {
 		nats.Serve(ctx, l, o)

@@ -21,7 +21,7 @@ func TestGreetingKeepsTheClusterID(t *testing.T) {
 	check(t, c.SetDeadline(time.Now().Add(patience)))
 	greeting, err := bufio.NewReader(c).ReadString('\n')
 	check(t, err)
-	if !strings.Contains(greeting, `"cluster":`) || strings.Contains(greeting, w.ClusterID()) {
+	if !strings.Contains(greeting, `"auth_required":true`) || strings.Contains(greeting, w.ClusterID()) {
 		t.Errorf("cluster %s greets with %s", w.ClusterID(), greeting)
 	}
 }

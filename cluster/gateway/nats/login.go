@@ -65,7 +65,8 @@ func (c *conn) enter() *entry {
 	return in
 }
 
-// greeting is the INFO for those who are not let in yet: what clients need to choose their CONNECT, and no name or address.
+// greeting is the INFO for those who are not let in yet: what clients need to choose their CONNECT, and no name or address. Above
+// all not the id of the cluster, with which a stranger could tell the salts that SCRAM makes up from those of users.
 func (s *server) greeting() nats.Info {
 	i := &s.info
 	return nats.Info{

@@ -3,7 +3,6 @@ package login
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"maps"
 	"math/big"
@@ -99,11 +98,6 @@ func (s *Service) makeUp(of account, m access.Mechanism) access.Credential {
 	}
 	none := make([]byte, m.Hash()().Size())
 	return access.Credential{Mechanism: m, Iterations: like.iterations, Salt: salt, StoredKey: none, ServerKey: none}
-}
-
-// PublicName is what a door may call a cluster before a login. With its id, a stranger could tell made-up salts from stored ones.
-func PublicName(clusterID string) string {
-	return hex.EncodeToString(access.ScramSHA256.Sign([]byte(clusterID), []byte("millstream public name"))[:11])
 }
 
 // shape is what SCRAM tells everybody about a credential. It differs with the tool that has made it, so made-up ones take the
