@@ -34,7 +34,7 @@ func readSecret(name string) (string, error) {
 	return secret, nil
 }
 
-// secretFrom reads one line as editors and shells save it: the mark of its encoding and line ends are no part of it, spaces are.
+// secretFrom reads one line as editors and shells save it: the mark of its encoding and the space around it are no part of it.
 func secretFrom(in io.Reader) (string, error) {
 	raw, err := io.ReadAll(io.LimitReader(in, mostSecretBytes+1))
 	if err != nil {
@@ -47,9 +47,9 @@ func secretFrom(in io.Reader) (string, error) {
 	if err == nil {
 		raw, err = io.ReadAll(decoded)
 	}
-	secret := strings.Trim(string(raw), "\r\n")
+	secret := strings.Trim(string(raw), " \t\r\n")
 	switch {
-	case err == nil && strings.TrimSpace(secret) == "":
+	case err == nil && secret == "":
 		return "", errors.New("it is empty")
 	case err != nil, strings.ContainsAny(secret, "\x00"+string(utf8.RuneError)):
 		return "", errors.New("it is neither UTF-8 nor UTF-16 with a byte-order mark; save it as UTF-8")

@@ -40,9 +40,10 @@ func TestSecretsAsPeopleSaveThem(t *testing.T) {
 		for range random.IntN(12) {
 			password += string(letters[random.IntN(len(letters))])
 		}
+		password += "y"
 		windows := "\ufeff" + password + "\r\n"
 		for _, saved := range []string{
-			password, password + "\n", password + "\r\n\r\n", windows, inUTF16(binary.LittleEndian, windows), inUTF16(binary.BigEndian, windows),
+			password, password + "\n", password + " \r\n \r\n", windows, inUTF16(binary.LittleEndian, windows), inUTF16(binary.BigEndian, windows),
 		} {
 			if got, err := secretFrom(strings.NewReader(saved)); got != password || err != nil {
 				t.Fatalf("%q is read as %q, %v", saved, got, err)
@@ -50,7 +51,7 @@ func TestSecretsAsPeopleSaveThem(t *testing.T) {
 		}
 	}
 	for saved, want := range map[string]string{
-		"": "empty", " \n": "empty", marker + "\nmore\n": "more than one line", marker + "\xfc": "UTF-8", marker + "\t": "tab",
+		"": "empty", " \n": "empty", marker + "\nmore\n": "more than one line", marker + "\xfc": "UTF-8", marker + "\tx": "tab",
 		inUTF16(binary.LittleEndian, marker): "UTF-8", strings.Repeat(marker, 3000): "more than",
 	} {
 		if _, err := secretFrom(strings.NewReader(saved)); err == nil || !strings.Contains(err.Error(), want) ||
