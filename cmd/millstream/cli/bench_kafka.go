@@ -3,7 +3,9 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -63,6 +65,8 @@ var mechanisms = []string{"scram-sha-512", "scram-sha-256", plainMechanism}
 func (w way) kafka(mechanism string) (opts []kgo.Opt) {
 	if w.tls != nil {
 		opts = append(opts, kgo.DialTLSConfig(w.tls))
+	} else if w.token != "" || w.user != "" && mechanism == plainMechanism {
+		opts = append(opts, kgo.Dialer(dialLoopback))
 	}
 	switch password := (scram.Auth{User: w.user, Pass: w.password}); {
 	case w.token != "":
@@ -76,6 +80,14 @@ func (w way) kafka(mechanism string) (opts []kgo.Opt) {
 		opts = append(opts, kgo.SASL(password.AsSha256Mechanism()))
 	}
 	return opts
+}
+
+// dialLoopback keeps a secret in plain text on this machine, whichever addresses a server names for its brokers.
+func dialLoopback(ctx context.Context, network, addr string) (net.Conn, error) {
+	if !onLoopback(addr) {
+		return nil, fmt.Errorf("no password or token is sent to %s without TLS", addr)
+	}
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, addr)
 }
 
 // kafkaUnanswered says why the first request to a Kafka door has failed.

@@ -32,6 +32,7 @@ func (e *examination) enterUnnamed(known, noted bool) (err error) {
 			return err
 		}
 	}
+	addr = fromHere(addr) // the variable may be a server's, which listens everywhere
 	d := &secured{dir: filepath.Join(e.dir, secureFolder)}
 	if e.dir != "" && l == (loginSource{}) && !d.lacks(memberFile) {
 		own := loginSource{CA: d.path(caFile)}

@@ -80,7 +80,7 @@ func yamlFault(text []byte, err error) string {
 // question. Standard input may be the records of produce meanwhile.
 func (s *shell) askSecret(question string) (answer string, asked bool, err error) {
 	in := s.Stdin
-	if _, real := s.Stderr.(*os.File); real && !isTerminal(in) && isTerminal(s.Stderr) {
+	if _, isFile := s.Stderr.(*os.File); isFile && !isTerminal(in) && isTerminal(s.Stderr) {
 		if tty, err := os.Open("/dev/tty"); err == nil {
 			defer func() { _ = tty.Close() }() // it was only read
 			in = tty
