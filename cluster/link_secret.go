@@ -153,6 +153,7 @@ func readSecrets(name string) ([][]byte, error) {
 
 // parseSecrets has no comments: a line that was meant as one would be a secret that others can guess.
 func parseSecrets(text []byte) (secrets [][]byte, err error) {
+	text = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		// Each line may have a byte order mark, where files were joined.
 		switch line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))); {

@@ -190,14 +190,14 @@ func TestParseSecrets(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	some := func(of ...string) string { return of[rng.IntN(len(of))] }
 	for range 200 {
-		text := some("", "\ufeff") + some("", " ", "\r\n") + oldSecret + some("\n", "\r\n", " \t\n\n", "\n\ufeff") +
+		text := some("", "\ufeff") + some("", " ", "\r\n") + oldSecret + some("\n", "\r", "\r\n", " \t\n\n", "\n\ufeff") +
 			newSecret + some("", "\n", "\r\n \r\n")
 		if got, err := parseSecrets([]byte(text)); err != nil || fmt.Sprintf("%s", got) != "["+oldSecret+" "+newSecret+"]" {
 			t.Fatalf("%q: %q, %v", text, got, err)
 		}
 	}
 	for _, text := range []string{
-		"", "\n \n", "a-marker-", "#" + oldSecret, oldSecret + "\r" + newSecret, "\xff\xfe" + oldSecret, oldSecret + "\x00",
+		"", "\n \n", "a-marker-", "#" + oldSecret, oldSecret + "\t" + newSecret, "\xff\xfe" + oldSecret, oldSecret + "\x00",
 		strings.Repeat(oldSecret+"\n", link.MaxSecrets+1),
 	} {
 		if _, err := parseSecrets([]byte(text)); err == nil || strings.Contains(err.Error(), "marker") {
