@@ -16,6 +16,8 @@
 //   - Refusals are those of the member: code, message and hint, so errors.Is tells the same as in-process.
 //   - What a consumer has read ahead is bounded by the credit that its stream was given; a position that it left is
 //     never handed out.
+//   - A password or a token is sent over TLS or to loopback, and nowhere else. A login that is refused is told as that; one that
+//     ends under a stream is told as a broken connection, so that the next stream brings a new token.
 //   - A membership outlives its connection: what was held is told as lost, and the group is joined again.
 //
 // It must not batch, retry or choose partitions: that is package client's.

@@ -67,7 +67,13 @@ func (d *door) topicOf(ctx context.Context, who broker.Who, name string, id []by
 		if ref.ID.IsZero() {
 			return broker.Topic{}, broker.UnknownID(ref.ID)
 		}
-		return d.port.Topic(who, ref)
+		t, err := d.port.Topic(who, ref)
+		if err != nil && name != "" { // the id of a topic that who may not see is unknown, which a client would wait out
+			if _, byName := d.port.Topic(who, broker.TopicRef{Name: name}); fault.CodeOf(byName).Denied() {
+				err = byName
+			}
+		}
+		return t, err
 	}
 	t, err := d.port.Topic(who, broker.TopicRef{Name: name})
 	if fault.CodeOf(err) != fault.UnknownTopicOrPartition || !create || !d.port.AutoCreate() {

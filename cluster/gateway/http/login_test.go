@@ -1,0 +1,96 @@
+package http
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	nethttp "net/http"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// tokens takes each token for the name of its user.
+type tokens struct{ entrance.Logins }
+
+func (tokens) Token(_ context.Context, _ entrance.Origin, token string) (*caller.Principal, error) {
+	return &caller.Principal{Name: token, Super: token == "admin"}, nil
+}
+
+func (tokens) Check(*caller.Principal) error { return nil }
+
+// ruled is a port that lets "watcher" describe the cluster.
+type ruled struct{ broker.Port }
+
+func (ruled) Operations(who broker.Who, _ access.Resource) access.Operations {
+	if who.Principal.Name == "watcher" {
+		return 1 << access.Describe
+	}
+	return 0
+}
+
+func (p ruled) Authorize(who broker.Who, op access.Operation, r access.Resource) error {
+	if !who.Principal.Super && !p.Operations(who, r).Has(op) {
+		return fault.ClusterDenied
+	}
+	return nil
+}
+
+// Goal: checks answer everybody, and say why only to who may describe the cluster; while the member starts, only super users get
+// more. Method: a member that is not well, before and after it has a port.
+func TestWhoIsToldWhat(t *testing.T) {
+	o := Options{
+		Entrance: entrance.Entrance{Logins: tokens{}}, Metrics: nethttp.NotFoundHandler(),
+		Health: func() []string { return []string{"a secret reason"} }, Notes: func() []string { return []string{"a secret note"} },
+		Ready: func(context.Context) []string { return []string{"a secret reason"} },
+	}
+	starting, started := open(t, o), openBefore(t, ruled{}, o)
+	const served = nethttp.StatusNotFound // what these metrics say
+	for _, c := range []struct {
+		at      *door
+		user    string
+		metrics int
+	}{
+		{starting, "", 401}, {starting, "watcher", 503}, {starting, "admin", served},
+		{started, "", 401}, {started, "other", 403}, {started, "watcher", served},
+	} {
+		var header []string
+		if c.user != "" {
+			header = []string{"Authorization: Bearer " + c.user}
+		}
+		if status, body := c.at.get("/metrics", header...); status != c.metrics {
+			t.Errorf("metrics for %q: %d %q, want %d", c.user, status, body, c.metrics)
+		}
+		for _, path := range []string{"/healthz", "/readyz"} {
+			for _, accept := range []string{"Accept: text/plain", "Accept: application/json"} {
+				status, body := c.at.get(path, append(header, accept)...)
+				if told := strings.Count(body, "secret"); status != 503 || (told == 2) != (c.metrics == served) || told == 1 {
+					t.Errorf("%s for %q: %d %q", path, c.user, status, body)
+				}
+			}
+		}
+	}
+}
+
+// Goal: a client without TLS is told so, and so is the member; one that stays silent does not hold up the end of the door. Method:
+// both at a door with TLS, which needs no certificate for that.
+func TestPlainClientIsTold(t *testing.T) {
+	turned := make(chan entrance.Reason, 2)
+	d := open(t, Options{Entrance: entrance.Entrance{TLS: &tls.Config{}, Turned: func(_ string, why entrance.Reason, _ error) { turned <- why }}})
+	silent, err := net.Dial("tcp", d.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = silent.Close() }()
+	if status, body := d.get("/healthz"); status != nethttp.StatusBadRequest || !strings.HasSuffix(toPlainClients, "\r\n"+body) {
+		t.Errorf("%d %q", status, body)
+	}
+	if d.stop(); len(turned) != 1 || <-turned != entrance.PlainText {
+		t.Error("the member is not told of that one alone")
+	}
+}
