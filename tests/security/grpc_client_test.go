@@ -82,8 +82,9 @@ func (w *world) newGoWorker(t *testing.T, name string, login ...remote.Option) *
 	w.allow(t, name, access.TransactionalID, name, access.Write)
 	k := &goWorker{Client: w.goClient(t, login...), name: name}
 	var err error
+	// With such timeouts, a member that has not left holds up the next one for longer than a test waits.
 	k.group, err = k.Group(within(t), name, []string{name}, client.WithStart(client.FromEarliest()), client.WithManualCommit(),
-		client.ReadCommitted, client.WithSessionTimeout(2*patience), client.WithRebalanceTimeout(2*patience)) // one that has not left holds up the next
+		client.ReadCommitted, client.WithSessionTimeout(2*patience), client.WithRebalanceTimeout(2*patience))
 	check(t, err)
 	k.consumer = k.Consumer()
 	t.Cleanup(k.consumer.Close)
@@ -172,14 +173,25 @@ func TestGoClientLogsIn(t *testing.T) {
 	}
 }
 
-// Goal: what is open when a token expires goes on with the next one, and the group does not wait for its old member. Method: the
-// clock of the member passes the expiry between two rounds. The control is a client that keeps its first token.
-func TestGoClientRenewsTokens(t *testing.T) {
+// Goal: what is open when a token or a certificate expires goes on with the next one, and the group does not wait for its old
+// member. Method: the clock of the member passes the expiry between two rounds. The control is a client that keeps its token.
+func TestGoClientRenews(t *testing.T) {
 	t.Parallel()
 	m := newMint(t)
 	w := newWorld(t, m.believed)
 	renewing := w.newGoWorker(t, "renewing", m.tokensOf("renewing"))
 	renewing.round(t, "one")
+	short := &world{ca: w.ca.Between(time.Now().Add(-time.Hour), time.Now().Add(tokenLife))}
+	old, next, shown := short.certificateOf(t, "certified").Certificates, w.certificateOf(t, "certified").Certificates, atomic.Bool{}
+	renewed := w.trust()
+	renewed.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		if shown.Swap(true) {
+			return &next[0], nil
+		}
+		return &old[0], nil
+	}
+	certified := w.newGoWorker(t, "certified", remote.WithTLS(renewed))
+	certified.round(t, "one")
 	var frozen atomic.Pointer[string]
 	keeping := w.newGoWorker(t, "keeping", remote.WithToken(func(context.Context) (string, error) {
 		if token := frozen.Load(); token != nil {
@@ -192,6 +204,10 @@ func TestGoClientRenewsTokens(t *testing.T) {
 	frozen.Store(new(m.token("keeping")))
 	m.ahead.Store(int64(tokenLife + time.Second))
 	renewing.round(t, "two")
+	certified.round(t, "two")
+	if me, err := certified.WhoAmI(within(t)); err != nil || me.Expires.Before(m.now()) {
+		t.Errorf("the connection has outlived its certificate: %+v, %v", me, err)
+	}
 	if second, _ := renewing.group.Member(); second == first {
 		t.Error("the membership has outlived its token")
 	}

@@ -144,7 +144,10 @@ var rpcTable = []rpcRow{
 		fails: fault.InvalidRequest,
 	},
 	{method: "Apps/PauseApp", request: `{"name":"a@","paused":true}`, needs: "alter topic a@-"},
-	{method: "Apps/ResetApp", request: `{"name":"a@"}`, needs: "alter topic a@-, delete topic a@-…, read group a@", fails: fault.NonEmptyGroup},
+	{
+		method: "Apps/ResetApp", request: `{"name":"a@"}`, needs: "alter topic a@-, delete topic a@-…, read group a@",
+		fails: fault.NonEmptyGroup,
+	},
 
 	{method: "Queue/DeleteQueue", request: rpcQueue + `}`, needs: "read topic t@, delete group q@"},
 	{method: "Groups/DeleteOffsets", request: `{"group":"g@","partitions":[` + rpcPart + `]}`, needs: "delete group g@, read topic t@"},
@@ -238,7 +241,8 @@ func (r rpcRow) rules(t *testing.T, user string, lacks int) (all []access.Rule) 
 		for _, at := range []string{"there", "ghost"} {
 			name, prefix := strings.CutSuffix(strings.ReplaceAll(words[2], "@", at), "…")
 			rule := access.Rule{
-				Principal: access.UserPrefix + user, Host: "*", Permission: access.Allow, Operation: op, Kind: kind, Name: name, Pattern: access.Literal,
+				Principal: access.UserPrefix + user, Host: "*", Permission: access.Allow, Operation: op, Kind: kind, Name: name,
+				Pattern: access.Literal,
 			}
 			if prefix {
 				rule.Pattern = access.Prefixed

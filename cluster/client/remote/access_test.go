@@ -51,7 +51,8 @@ func TestAccess(t *testing.T) {
 		is("deleted rules", rules, err, []access.Rule{rule})
 
 		of := access.Entity{User: access.Party{Name: "alice"}, ClientID: access.Party{Default: true}}
-		err = errors.Join(c.AlterQuotas(ctx, access.QuotaChange{Entity: of, Set: map[string]float64{access.ProduceBytes: 5, access.FetchBytes: 7}}),
+		both := map[string]float64{access.ProduceBytes: 5, access.FetchBytes: 7}
+		err = errors.Join(c.AlterQuotas(ctx, access.QuotaChange{Entity: of, Set: both}),
 			c.AlterQuotas(ctx, access.QuotaChange{Entity: of, Remove: []string{access.FetchBytes}}))
 		quotas, listed := c.Quotas(ctx)
 		is("quotas", quotas, errors.Join(err, listed), []access.Quota{{Entity: of, Limits: map[string]float64{access.ProduceBytes: 5}}})

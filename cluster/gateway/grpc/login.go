@@ -104,8 +104,9 @@ func (d *door) over(p *caller.Principal) error {
 }
 
 // tellOver says in the trailer that a call fails for a login that was good when it began: another call may bring a new token.
+// For a new certificate the connection ends.
 func (d *door) tellOver(ctx context.Context, err error) {
-	if fault.CodeOf(err) == fault.AuthenticationFailed && d.over(principalOf(ctx)) != nil {
+	if fault.CodeOf(err) == fault.AuthenticationFailed && d.over(principalOf(ctx)) != nil && !connOf(ctx).visit.Outlived() {
 		_ = rpc.SetTrailer(ctx, metadata.Pairs(wire.LoginOver, "true")) // a call that is over has nobody to tell
 	}
 }

@@ -32,7 +32,7 @@ func (d *door) used(who broker.Who, use entrance.Use) {
 
 // owed is how long who has to pause before a use of the kind of least.
 func (d *door) owed(who broker.Who, least entrance.Use) time.Duration {
-	if !d.metered() {
+	if !d.metered() || d.life.Err() != nil {
 		return 0
 	}
 	return d.o.Entrance.Quotas.Charge(who, least)

@@ -81,7 +81,8 @@ func TestWhoIsToldWhat(t *testing.T) {
 // both at a door with TLS, which needs no certificate for that.
 func TestPlainClientIsTold(t *testing.T) {
 	turned := make(chan entrance.Reason, 2)
-	d := open(t, Options{Entrance: entrance.Entrance{TLS: &tls.Config{}, Turned: func(_ string, why entrance.Reason, _ error) { turned <- why }}})
+	tell := func(_ string, why entrance.Reason, _ error) { turned <- why }
+	d := open(t, Options{Entrance: entrance.Entrance{TLS: &tls.Config{}, Turned: tell}})
 	silent, err := net.Dial("tcp", d.addr)
 	if err != nil {
 		t.Fatal(err)

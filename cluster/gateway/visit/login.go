@@ -43,6 +43,8 @@ func (v *Visit) Login(ctx context.Context, authorization []string) (*caller.Prin
 		return nil, noLogin()
 	case len(authorization) > 1:
 		return nil, unreadable()
+	case len(authorization) == 0 && v.Outlived():
+		return nil, fault.New(fault.LoginUnavailable, "the certificate of the connection has expired").WithHint("connect again")
 	}
 	header := strings.Join(authorization, "")
 	key := sha256.Sum256([]byte(header))

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -98,6 +99,8 @@ type Visit struct {
 	admit sync.Once
 	told  atomic.Bool // that it has asked without a login
 
+	certificate *caller.Principal // who it has named in Begin
+
 	mu     sync.Mutex
 	logins map[digest]login
 }
@@ -110,7 +113,7 @@ func (v *Visit) Begin(state *tls.ConnectionState) error {
 		return v.letIn()
 	}
 	if v.certified() {
-		_, _ = v.Login(v.life, nil) // a request is told what is wrong, unless it brings a password
+		v.certificate, _ = v.Login(v.life, nil) // a request is told what is wrong, unless it brings a password
 	}
 	return nil
 }
@@ -137,6 +140,16 @@ func (v *Visit) Admitted() bool {
 
 // Cut closes the connection at once.
 func (v *Visit) Cut() { _ = v.guest.Close() }
+
+// Outlived closes the connection if its certificate has expired since Begin, and reports that. A refusal would be for good, but
+// the client may well have a new one, which it can show only to a new connection.
+func (v *Visit) Outlived() bool {
+	if v.certificate == nil || v.door.Entrance.Logins.Check(v.certificate) == nil {
+		return false
+	}
+	v.Cut()
+	return true
+}
 
 // letIn takes the connection out of the lobby.
 func (v *Visit) letIn() error {
