@@ -50,7 +50,7 @@ func (h handshake) ClientHandshake(ctx context.Context, authority string, c net.
 		addr = one.addr
 	}
 	if h.t.o.tls == nil {
-		if at, ok := c.RemoteAddr().(*net.TCPAddr); h.t.o.login != nil && !(ok && at.IP.IsLoopback()) {
+		if at, ok := c.RemoteAddr().(*net.TCPAddr); h.t.o.login != nil && (!ok || !at.IP.IsLoopback()) {
 			return nil, nil, h.t.failed(fault.New(fault.AuthenticationFailed,
 				"member %s is not on this machine, and a password or a token is not sent there in plain text", addr).WithHint("connect with TLS"))
 		}
