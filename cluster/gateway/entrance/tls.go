@@ -36,18 +36,29 @@ func (e Entrance) Secure(ctx context.Context, c net.Conn, protocols ...string) (
 // headBytes bounds what Secure keeps of the beginning.
 const headBytes = 512
 
-// firstBytes keeps what is read first.
+// HandshakeBytes bounds what a client sends for its handshake, which is mostly its certificates: several times the longest chains in
+// use. crypto/tls alone would keep a quarter of a megabyte for each who waits in the lobby.
+const HandshakeBytes = 32 << 10
+
+var errLongHandshake = errors.New("the client's handshake has more than 32 KiB: it should show fewer or smaller certificates")
+
+// firstBytes keeps what is read first, and counts until the handshake is over.
 type firstBytes struct {
 	net.Conn
 	head []byte
+	read int
 	over bool
 }
 
 func (f *firstBytes) Read(p []byte) (int, error) {
-	n, err := f.Conn.Read(p)
-	if !f.over {
-		f.head = append(f.head, p[:min(n, headBytes-len(f.head))]...)
+	if f.over {
+		return f.Conn.Read(p)
 	}
+	if f.read == HandshakeBytes {
+		return 0, errLongHandshake
+	}
+	n, err := f.Conn.Read(p[:min(len(p), HandshakeBytes-f.read)])
+	f.head, f.read = append(f.head, p[:min(n, headBytes-len(f.head))]...), f.read+n
 	return n, err
 }
 
