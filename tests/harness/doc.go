@@ -2,6 +2,7 @@
 // can only be seen from outside.
 //
 //	Binary → StartServer → Kafka() … Kill() → StartServer on the same directory → compare
+//
 // Keys has the certificates, passwords and tokens for members that ask who is there.
 //
 // Invariants: every process listens on loopback, ends with its test, and is ended by its id.

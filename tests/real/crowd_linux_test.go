@@ -38,7 +38,7 @@ var unfinished = map[string][]byte{
 }
 
 // halfHello is records of TLS with most of a first message: nearly all that a handshake may have.
-var halfHello = bytes.Repeat(slices.Concat([]byte{22, 3, 1, 0x3f, 0, 1, 0, 0xff, 0xf0}, make([]byte, 0x3f00-4)), entrance.HandshakeBytes>>14)
+var halfHello = bytes.Repeat(append([]byte{22, 3, 1, 0x3f, 0, 1, 0, 0xff, 0xf0}, make([]byte, 0x3f00-4)...), entrance.HandshakeBytes>>14)
 
 // loiter has a connection stay silent, send noise, or begin and not go on; before TLS and after.
 // The member may end it at any time: errors are no news.
