@@ -83,6 +83,7 @@ func (m *Member) entrance(door string) entrance.Entrance {
 		m.metrics.Security().Turned(door, string(why))
 		tell(remote, why, err)
 	}}
+	e.LobbyBytes = m.config.RequestBytes / int64(len(m.config.doors()))
 	if source := p.certificates[m.config.doorNamed(door).files]; source != nil {
 		e.TLS = source.Config()
 	}

@@ -15,6 +15,9 @@ type Entrance struct {
 	Logins Logins      // nil: nobody is asked
 	Quotas Quotas      // nil: nobody is slowed down
 
+	// LobbyBytes is the memory for those who wait for their login. Zero means enough for LobbySize of them.
+	LobbyBytes int64
+
 	// Turned is told of each connection that is turned away before a login was tried. It must not block. May be nil.
 	Turned func(remote string, why Reason, err error)
 }

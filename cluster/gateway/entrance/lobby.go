@@ -27,8 +27,21 @@ const (
 // LoginTimeout is how long TLS and the login may take together.
 const LoginTimeout = 10 * time.Second
 
-// LobbySize is how many connections of a door may wait for their login.
+// LobbySize is how many connections of a door may wait for their login, where there is memory for them.
 const LobbySize = 1024
+
+const (
+	leastLobby = 64
+	guestBytes = 256 << 10 // what one who waits is reckoned to hold
+)
+
+// lobbySize is how many may wait at this door.
+func (e Entrance) lobbySize() int {
+	if e.LobbyBytes == 0 {
+		return LobbySize
+	}
+	return int(min(max(e.LobbyBytes/guestBytes, leastLobby), LobbySize))
+}
 
 // Turn tells that a connection is turned away. err may be nil.
 func (e Entrance) Turn(remote string, why Reason, err error) {
@@ -105,7 +118,7 @@ func networkOf(a net.Addr) string {
 func (l *lobby) seat(g *guest) (out *guest) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.waiting >= LobbySize {
+	if l.waiting >= l.entrance.lobbySize() {
 		out = l.spare()
 		l.unseat(out)
 	}

@@ -103,3 +103,19 @@ func TestPlacesAndDeadline(t *testing.T) {
 		}
 	})
 }
+
+// Goal: strangers cannot take the memory of a small machine. Method: a full crowd at doors with little, some and much of it.
+func TestLobbyFitsItsMemory(t *testing.T) {
+	for bytes, want := range map[int64]int{1: leastLobby, 32 << 20: 128, 1 << 40: LobbySize} {
+		synctest.Test(t, func(t *testing.T) {
+			h, turned := &hall{}, 0
+			h.lobby = Entrance{LobbyBytes: bytes, Turned: func(_ string, why Reason, _ error) { turned++ }}.Listen(h, 1)
+			for range 2 * LobbySize {
+				h.come("10.0.0.1")
+			}
+			if waiting := 2*LobbySize - turned; waiting != want {
+				t.Errorf("%d wait in %d bytes, want %d", waiting, bytes, want)
+			}
+		})
+	}
+}
