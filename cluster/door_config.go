@@ -90,11 +90,13 @@ func (c Config) kafkaProtocol() string {
 
 // validateDoors reports what is wrong with their addresses and their protection.
 func (c Config) validateDoors(bad func(field, format string, args ...any)) {
+	way := ": set tls.cert, tls.key and security.admin (Config.Security), or let `millstream server --secure` make them; " +
+		"or set Insecure (--insecure) if the network is trusted"
 	for _, d := range c.doors() {
 		if d.address != "" {
 			if _, err := listener.Resolve(d.address, c.door(d.name).Anywhere); errors.Is(err, listener.ErrExposed) {
-				bad(d.field, "%v, and the door has %s: set tls.cert, tls.key and security.admin (Config.Security), or let "+
-					"`millstream server --secure` make them; or set Insecure (--insecure) if the network is trusted", err, c.lacks(d))
+				bad(d.field, "%v, and the door has %s%s", err, c.lacks(d), way)
+				way = "" // once is enough
 			} else if err != nil {
 				bad(d.field, "%v", err)
 			}
