@@ -30,7 +30,7 @@ const marker, public = "Zq7secretMARKER", "Xw3publicNAME"
 
 // has reports whether a text has some bytes: as they are, in hex, as Go prints a slice, or anywhere within base64.
 func has(text, secret []byte) bool {
-	forms := []string{string(secret), hex.EncodeToString(secret), strings.Trim(fmt.Sprint(secret), "[]")}
+	forms := []string{string(secret), hex.EncodeToString(secret), strings.Trim(fmt.Sprintf("%d", secret), "[]")}
 	for skip := range 3 {
 		whole := secret[skip:]
 		whole = whole[:len(whole)/3*3]
@@ -43,7 +43,7 @@ func has(text, secret []byte) bool {
 func TestHasFindsSecrets(t *testing.T) {
 	for _, before := range []string{"", "a", "a:"} {
 		b := []byte(before + marker + "!")
-		for _, text := range []string{string(b), fmt.Sprintf("%x", b), fmt.Sprint(b), base64.StdEncoding.EncodeToString(b)} {
+		for _, text := range []string{string(b), fmt.Sprintf("%x", b), fmt.Sprintf("%d", b), base64.StdEncoding.EncodeToString(b)} {
 			if !has([]byte(text), []byte(marker)) || has([]byte(text), []byte(public)) {
 				t.Errorf("wrong about %q", text)
 			}

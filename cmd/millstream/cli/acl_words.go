@@ -44,7 +44,7 @@ func parseSentence(command string, words []string) (s sentence, err error) {
 	if len(words) < 3 || len(words) > 4 {
 		f := usage("%s takes USER OPERATION KIND NAME, %d given", command, len(words)).hint("%s alice read topic orders", command)
 		if len(words) > 4 {
-			f.because("a * needs quotes, and operations have commas between them")
+			f = f.because("a * needs quotes, and operations have commas between them")
 		}
 		return s, f
 	}

@@ -154,7 +154,7 @@ func kafkaRefused(what string, err error) *failure {
 		f.code = exitConflict
 	case kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code:
 		f.code = exitDenied
-		f.hint("`millstream acl why` names the rule that is missing")
+		f = f.hint("`millstream acl why` names the rule that is missing")
 	case kerr.SaslAuthenticationFailed.Code:
 		f.code = exitDenied
 	case kerr.RequestTimedOut.Code, kerr.LeaderNotAvailable.Code, kerr.NotLeaderForPartition.Code,
