@@ -39,6 +39,7 @@ var borrowed = map[Code]Code{
 	DiskFull: StorageError, Closing: NotLeader, UnknownApp: GroupIDNotFound, UnknownStore: InvalidRequest,
 	TaskNotRunning: CoordinatorLoadInProgress, ConditionFailed: InvalidRecord, RecordNotFound: OffsetOutOfRange,
 	UnknownQueue: GroupIDNotFound, QueueAlreadyExists: InvalidRequest, SubjectsOverlap: InvalidConfig,
+	SubjectDenied: TopicDenied, LoginUnavailable: RequestTimedOut, TransactionalIDRefused: TransactionalIDDenied,
 }
 
 // Goal: a Kafka number names one code, and is retryable here only where clients retry it. Method: walk the
