@@ -95,6 +95,9 @@ func (m *Member) securityNotes() (notes []string) {
 	if logins := m.protection.logins; logins != nil && logins.Problem() != nil {
 		notes = append(notes, fmt.Sprintf("tokens: %v", logins.Problem()))
 	}
+	if m.config.asksLogins() && m.linkDoor != nil && !m.config.hasClusterSecret() {
+		notes = append(notes, "link: it has no secret, so every user of this machine can get past the logins; set link.secret on all members")
+	}
 	slices.Sort(notes)
 	return slices.Compact(notes)
 }

@@ -119,6 +119,17 @@ func TestHealthTellsOfCertificates(t *testing.T) {
 	expect("")
 }
 
+// Goal: health tells of a link that is a way around the logins. Method: a member that others can join, with a secret and without.
+func TestHealthTellsOfAnOpenLink(t *testing.T) {
+	t.Parallel()
+	for _, secret := range []string{"", "sixteen or more bytes"} {
+		w := newWorld(t, func(c *cluster.Config) { c.Link, c.ClusterSecret = "127.0.0.1:0", secret })
+		if got := healthOf(t, w.HTTPAddr(), w.trust()); strings.Contains(got, "link: it has no secret") != (secret == "") {
+			t.Errorf("with the secret %q health says %q", secret, got)
+		}
+	}
+}
+
 func healthOf(t *testing.T, address string, trust *tls.Config) string {
 	t.Helper()
 	request, err := http.NewRequestWithContext(within(t), http.MethodGet, "https://"+address+"/healthz", nil)
