@@ -131,10 +131,16 @@ func twoDoors(t *testing.T) (a, b *door) {
 	t.Cleanup(letters.Wait)
 	connected := make(chan struct{})
 	for i := range record.MemberID(2) {
+		var last atomic.Pointer[chan struct{}] // letters keep their order, as on a link
+		last.Store(&connected)
 		routers[i] = router.New(router.Options{Post: func(to record.MemberID, parts [][]byte, done func(error)) {
+			arrived := make(chan struct{})
+			before := last.Swap(&arrived)
 			letters.Go(func() {
-				<-connected
-				done(routers[to].Receive(i, slices.Concat(parts...)))
+				<-*before
+				err := routers[to].Receive(i, slices.Concat(parts...))
+				close(arrived)
+				done(err)
 			})
 		}})
 		t.Cleanup(routers[i].Close)
