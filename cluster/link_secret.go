@@ -2,11 +2,8 @@ package cluster
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,13 +11,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/actors/link"
+	"github.com/millstream-io/millstream/cluster/security/keyfile"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-const (
-	secretFileEvery    = 10 * time.Second // between two looks at Config.ClusterSecretFile
-	maxSecretFileBytes = 64 << 10
-)
+// secretFileEvery is the time between two looks at Config.ClusterSecretFile.
+const secretFileEvery = 10 * time.Second
 
 // hasClusterSecret reports whether links speak TLS.
 func (c Config) hasClusterSecret() bool { return c.ClusterSecret != "" || c.ClusterSecretFile != "" }
@@ -132,35 +128,21 @@ func (f *secretFile) look() {
 
 // readSecrets reads a file of secrets. Its errors name lines, and never what stands there.
 func readSecrets(name string) ([][]byte, error) {
-	if info, err := os.Stat(name); err != nil {
-		return nil, err
-	} else if !info.Mode().IsRegular() { // a pipe would block, and can be read only once
-		return nil, errors.New("it is no regular file")
-	}
-	file, err := os.Open(name)
+	text, err := keyfile.Read(name)
 	if err != nil {
 		return nil, err
-	}
-	text, err := io.ReadAll(io.LimitReader(file, maxSecretFileBytes+1))
-	if err := errors.Join(err, file.Close()); err != nil {
-		return nil, err
-	}
-	if len(text) > maxSecretFileBytes {
-		return nil, fmt.Errorf("it has more than %d bytes", maxSecretFileBytes)
 	}
 	return parseSecrets(text)
 }
 
 // parseSecrets has no comments: a line that was meant as one would be a secret that others can guess.
 func parseSecrets(text []byte) (secrets [][]byte, err error) {
-	text = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
-	for i, line := range bytes.Split(text, []byte("\n")) {
-		// Each line may have a byte order mark, where files were joined.
-		switch line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))); {
+	for i, line := range bytes.Split(keyfile.Text(text), []byte("\n")) {
+		switch line = bytes.TrimSpace(line); {
 		case len(line) == 0:
 			continue
 		case !utf8.Valid(line) || bytes.ContainsFunc(line, unicode.IsControl):
-			return nil, fmt.Errorf("line %d has a control character or is no UTF-8", i+1)
+			return nil, fmt.Errorf("line %d has a control character, or is neither UTF-8 nor UTF-16 with a byte-order mark", i+1)
 		case line[0] == '#':
 			return nil, fmt.Errorf("line %d begins with #, and the file has no comments", i+1)
 		case len(line) < link.MinSecretBytes:

@@ -196,8 +196,12 @@ func TestParseSecrets(t *testing.T) {
 			t.Fatalf("%q: %q, %v", text, got, err)
 		}
 	}
+	byPowerShell := "\xff\xfe" + strings.Join(strings.Split(oldSecret+"\r\n", ""), "\x00") + "\x00"
+	if got, err := parseSecrets([]byte(byPowerShell)); err != nil || string(got[0]) != oldSecret {
+		t.Errorf("UTF-16: %q, %v", got, err)
+	}
 	for _, text := range []string{
-		"", "\n \n", "a-marker-", "#" + oldSecret, oldSecret + "\t" + newSecret, "\xff\xfe" + oldSecret, oldSecret + "\x00",
+		"", "\n \n", "a-marker-", "#" + oldSecret, oldSecret + "\t" + newSecret, "\xff" + oldSecret, oldSecret + "\x00",
 		strings.Repeat(oldSecret+"\n", link.MaxSecrets+1),
 	} {
 		if _, err := parseSecrets([]byte(text)); err == nil || strings.Contains(err.Error(), "marker") {

@@ -6,19 +6,14 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/asn1"
-	"encoding/binary"
 	"encoding/pem"
-	"io"
-	"os"
+	"errors"
 	"slices"
 	"strings"
-	"unicode/utf16"
 
+	"github.com/millstream-io/millstream/cluster/security/keyfile"
 	"github.com/millstream-io/millstream/proto/fault"
 )
-
-// maxFileBytes is several times the bundle of all public authorities.
-const maxFileBytes = 2 << 20
 
 const begin = "-----BEGIN "
 
@@ -28,33 +23,21 @@ type file struct {
 	data []byte
 }
 
-// read follows links, which is how Kubernetes exchanges files.
 func read(name string) (file, error) {
 	if strings.Contains(name, begin) || strings.Contains(name, "\n") || strings.HasPrefix(name, beginInBase64) {
 		return file{}, fault.New(fault.InvalidConfig, "a setting of TLS has the text of a certificate or a key, not the name of a file").
 			WithHint("write the text to a file, and name that")
 	}
-	f := file{name: name}
-	unreadable := func(err error) (file, error) { return f, fault.New(fault.InvalidConfig, "read a file of TLS: %w", err) }
-	info, err := os.Stat(name)
-	if err != nil {
-		return unreadable(err)
+	data, err := keyfile.Read(name)
+	switch {
+	case errors.Is(err, keyfile.ErrNotOrdinary):
+		err = fault.New(fault.InvalidConfig, "%w", err).WithHint("name the file itself, not its folder or a pipe")
+	case errors.Is(err, keyfile.ErrTooLarge):
+		err = fault.New(fault.InvalidConfig, "%w, which is too much for certificates", err).WithHint("name a file in PEM")
+	case err != nil:
+		err = fault.New(fault.InvalidConfig, "read a file of TLS: %w", err)
 	}
-	if !info.Mode().IsRegular() { // to open a pipe may wait for ever
-		return f, f.bad("is no ordinary file").WithHint("name the file itself, not its folder or a pipe")
-	}
-	in, err := os.Open(name)
-	if err != nil {
-		return unreadable(err)
-	}
-	defer func() { _ = in.Close() }()
-	if f.data, err = io.ReadAll(io.LimitReader(in, maxFileBytes+1)); err != nil {
-		return unreadable(err)
-	}
-	if len(f.data) > maxFileBytes {
-		return f, f.bad("has more than %d MiB, which is too much for certificates", maxFileBytes>>20).WithHint("name a file in PEM")
-	}
-	return f, nil
+	return file{name, data}, err
 }
 
 func (f file) bad(format string, args ...any) *fault.Error {
@@ -66,8 +49,8 @@ func (f file) bad(format string, args ...any) *fault.Error {
 func (f file) blocks() ([]*pem.Block, error) {
 	var tidy []byte
 	begun := 0
-	loose := strings.ReplaceAll(text(f.data), "\ufeff", "") // anywhere: files are joined, also those without a last line break
-	loose = strings.NewReplacer("\r", "\n", "-----"+begin, "-----\n"+begin).Replace(loose)
+	// Files are joined, also those without a last line break.
+	loose := strings.ReplaceAll(string(keyfile.Text(f.data)), "-----"+begin, "-----\n"+begin)
 	for line := range strings.Lines(loose) {
 		if line = strings.TrimSpace(line); line != "" {
 			tidy = append(append(tidy, line...), '\n')
@@ -88,24 +71,6 @@ func (f file) blocks() ([]*pem.Block, error) {
 			WithHint("copy it again, with its line breaks and its lines BEGIN and END")
 	}
 	return all, nil
-}
-
-// text also reads UTF-16, which PowerShell writes.
-func text(data []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return string(data)
-	}
-	units := make([]uint16, len(data)/2)
-	for i := range units {
-		units[i] = order.Uint16(data[2*i:])
-	}
-	return string(utf16.Decode(units))
 }
 
 // beginInBase64 is how a file of PEM begins in a secret of Kubernetes.

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/cluster/security/keyfile"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -121,7 +122,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		{p.Cert, block("ENCRYPTED PRIVATE KEY", []byte{1}), "is encrypted"},
 		{p.Cert, locked, "is encrypted"},
 		{p.Cert, block("PRIVATE KEY", derOf(p.Key)[:50]), "is damaged"},
-		{make([]byte, maxFileBytes+1), p.Key, "more than 2 MiB"},
+		{make([]byte, keyfile.MostBytes+1), p.Key, "more than 2 MiB"},
 	} {
 		refused(Files{Cert: write(t, dir+"/cert", c.cert), Key: write(t, dir+"/key", c.key)}, c.want)
 	}

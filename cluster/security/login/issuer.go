@@ -11,12 +11,12 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/millstream-io/millstream/cluster/security/keyfile"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -134,15 +134,8 @@ func readKeyFile(name string) ([]byte, error) {
 	if strings.Contains(name, `"`) {
 		return nil, errors.New("the setting has their text; write it to a file, and name that")
 	}
-	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // to open a pipe may wait for ever
-		return nil, fmt.Errorf("%s is no ordinary file", name)
-	}
-	in, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = in.Close() }()
-	return readBounded(name, in)
+	data, err := keyfile.Read(name)
+	return keyfile.Text(data), err
 }
 
 func readBounded(name string, from io.Reader) ([]byte, error) {

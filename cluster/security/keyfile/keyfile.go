@@ -1,0 +1,70 @@
+package keyfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"unicode/utf16"
+)
+
+// MostBytes is several times the bundle of all public authorities.
+const MostBytes = 2 << 20
+
+// Why a file that is there is not read. Each follows its name.
+var (
+	ErrNotOrdinary = errors.New("is no ordinary file")
+	ErrTooLarge    = fmt.Errorf("has more than %d MiB", MostBytes>>20)
+)
+
+// Read follows links, which is how Kubernetes exchanges files. Errors: ErrNotOrdinary, ErrTooLarge, those of package os.
+func Read(name string) ([]byte, error) {
+	info, err := os.Stat(name)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() { // to open a pipe may wait for ever, and it can be read only once
+		return nil, fmt.Errorf("%s %w", name, ErrNotOrdinary)
+	}
+	in, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = in.Close() }() // it was only read
+	data, err := io.ReadAll(io.LimitReader(in, MostBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > MostBytes {
+		return nil, fmt.Errorf("%s %w", name, ErrTooLarge)
+	}
+	return data, nil
+}
+
+// Text returns data as UTF-8 with "\n" at the ends of lines. It also reads UTF-16 behind its mark, which PowerShell writes. Marks
+// are dropped wherever they stand, since files are joined. What is no text in its encoding stays invalid, for the caller to refuse.
+func Text(data []byte) []byte {
+	switch {
+	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
+		data = fromUTF16(data, binary.LittleEndian)
+	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
+		data = fromUTF16(data, binary.BigEndian)
+	}
+	data = bytes.ReplaceAll(data, []byte("\ufeff"), nil)
+	return bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
+}
+
+// fromUTF16 ends the text with a byte that UTF-8 does not have, where the last character is cut in half.
+func fromUTF16(data []byte, order binary.ByteOrder) []byte {
+	units := make([]uint16, len(data)/2)
+	for i := range units {
+		units[i] = order.Uint16(data[2*i:])
+	}
+	text := []byte(string(utf16.Decode(units)))
+	if len(data)%2 != 0 {
+		text = append(text, 0xff)
+	}
+	return text
+}
