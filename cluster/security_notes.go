@@ -13,9 +13,6 @@ import (
 // certificateLook is how often the files of certificates are looked at.
 const certificateLook = 10 * time.Second
 
-// expiryWarning is how long before its end a certificate is a note of health.
-const expiryWarning = 14 * 24 * time.Hour
-
 // openCertificates reads the files of the doors that open, and follows them from then on.
 func (m *Member) openCertificates() error {
 	p := &m.protection
@@ -111,7 +108,7 @@ func certificateNotes(source *certs.Source, now time.Time) (notes []string) {
 		if e.NotAfter.Before(now) {
 			verb = "has expired"
 		}
-		if e.NotAfter.Sub(now) < expiryWarning && len(notes) < maxUnready {
+		if e.NotAfter.Sub(now) < certs.ExpiryWarning && len(notes) < maxUnready {
 			notes = append(notes, fmt.Sprintf("certificate: %q in %s %s on %s", e.Subject, e.File, verb, e.NotAfter.UTC().Format(time.DateOnly)))
 		}
 	}

@@ -65,22 +65,9 @@ func (c *Client) access() (AccessTransport, error) {
 	return t, nil
 }
 
-// askAccess asks, and again where that may help.
-func askAccess[A any](ctx context.Context, c *Client, ask func(AccessTransport) (A, error)) (a A, err error) {
-	t, err := c.access()
-	if err != nil {
-		return a, err
-	}
-	err = c.retry(ctx, func() (err error) {
-		a, err = ask(t)
-		return err
-	})
-	return a, err
-}
-
 // changeAccess makes changes of which twice is the same as once.
 func (c *Client) changeAccess(ctx context.Context, change func(AccessTransport) ([]error, error)) error {
-	_, err := askAccess(ctx, c, func(t AccessTransport) (struct{}, error) {
+	_, err := administer(ctx, c, c.access, func(t AccessTransport) (struct{}, error) {
 		each, err := change(t)
 		return struct{}{}, distinct(append(each, err))
 	})
@@ -105,12 +92,12 @@ func distinct(errs []error) error {
 
 // WhoAmI tells who the member takes this client for. It needs no rule.
 func (c *Client) WhoAmI(ctx context.Context) (Login, error) {
-	return askAccess(ctx, c, func(t AccessTransport) (Login, error) { return t.WhoAmI(ctx) })
+	return administer(ctx, c, c.access, func(t AccessTransport) (Login, error) { return t.WhoAmI(ctx) })
 }
 
 // Users lists those who have a password, ascending by name. Error: fault.ClusterDenied, as for all that follows.
 func (c *Client) Users(ctx context.Context) ([]access.User, error) {
-	return askAccess(ctx, c, func(t AccessTransport) ([]access.User, error) { return t.DescribeUsers(ctx) })
+	return administer(ctx, c, c.access, func(t AccessTransport) ([]access.User, error) { return t.DescribeUsers(ctx) })
 }
 
 // SetPassword makes a user, or gives one another password, for the mechanisms that are named, or for all. What the user had for
@@ -172,7 +159,7 @@ func mechanismsOf(ctx context.Context, t AccessTransport, name string) (has []ac
 
 // Rules lists the rules that a filter selects, by resource and principal. The zero filter selects all.
 func (c *Client) Rules(ctx context.Context, f access.Filter) ([]access.Rule, error) {
-	return askAccess(ctx, c, func(t AccessTransport) ([]access.Rule, error) { return t.DescribeRules(ctx, f) })
+	return administer(ctx, c, c.access, func(t AccessTransport) ([]access.Rule, error) { return t.DescribeRules(ctx, f) })
 }
 
 // CreateRules adds rules, each by itself: the error tells of those that were refused. One that is there already is no error.
@@ -204,12 +191,12 @@ func (c *Client) DeleteRules(ctx context.Context, filters ...access.Filter) (rem
 
 // Explain says whether the rules allow a user something, which rule decides, and what would allow it.
 func (c *Client) Explain(ctx context.Context, q access.Question) (access.Explanation, error) {
-	return askAccess(ctx, c, func(t AccessTransport) (access.Explanation, error) { return t.Explain(ctx, q) })
+	return administer(ctx, c, c.access, func(t AccessTransport) (access.Explanation, error) { return t.Explain(ctx, q) })
 }
 
 // Quotas lists all quotas, by user and client id.
 func (c *Client) Quotas(ctx context.Context) ([]access.Quota, error) {
-	return askAccess(ctx, c, func(t AccessTransport) ([]access.Quota, error) { return t.DescribeQuotas(ctx) })
+	return administer(ctx, c, c.access, func(t AccessTransport) ([]access.Quota, error) { return t.DescribeQuotas(ctx) })
 }
 
 // AlterQuotas sets and removes limits, each change by itself: the error tells of those that were refused. Error:

@@ -12,9 +12,9 @@ import (
 // partitionsAtOnce is how many partitions one question for open transactions names.
 const partitionsAtOnce = 256
 
-// administer asks a transport that serves transactions, and again where that may help.
-func administer[A any](ctx context.Context, c *Client, ask func(TransactionTransport) (A, error)) (a A, err error) {
-	t, err := c.transactions()
+// administer asks the part of the transport that serves something, and again where that may help.
+func administer[T, A any](ctx context.Context, c *Client, part func() (T, error), ask func(T) (A, error)) (a A, err error) {
+	t, err := part()
 	if err != nil {
 		return a, err
 	}
@@ -28,7 +28,9 @@ func administer[A any](ctx context.Context, c *Client, ask func(TransactionTrans
 // StableGroupOffsets is GroupOffsets that waits while a transaction is about to move one of the positions. Error:
 // fault.UnstableOffsetCommit where ctx ends meanwhile.
 func (c *Client) StableGroupOffsets(ctx context.Context, group string, parts ...TopicPartition) ([]GroupOffset, error) {
-	o, err := administer(ctx, c, func(t TransactionTransport) ([]GroupOffset, error) { return t.StableOffsets(ctx, group, parts) })
+	o, err := administer(ctx, c, c.transactions, func(t TransactionTransport) ([]GroupOffset, error) {
+		return t.StableOffsets(ctx, group, parts)
+	})
 	if len(parts) == 0 {
 		sortOffsets(o)
 	}
@@ -37,12 +39,16 @@ func (c *Client) StableGroupOffsets(ctx context.Context, group string, parts ...
 
 // Transactions tells of all transactional ids, ascending. It blocks, like all calls here.
 func (c *Client) Transactions(ctx context.Context) ([]TransactionDescription, error) {
-	return administer(ctx, c, func(t TransactionTransport) ([]TransactionDescription, error) { return t.ListTransactions(ctx) })
+	return administer(ctx, c, c.transactions, func(t TransactionTransport) ([]TransactionDescription, error) {
+		return t.ListTransactions(ctx)
+	})
 }
 
 // DescribeTransaction tells of one transactional id. Error: fault.TransactionalIDNotFound.
 func (c *Client) DescribeTransaction(ctx context.Context, id string) (TransactionDescription, error) {
-	return administer(ctx, c, func(t TransactionTransport) (TransactionDescription, error) { return t.DescribeTransaction(ctx, id) })
+	return administer(ctx, c, c.transactions, func(t TransactionTransport) (TransactionDescription, error) {
+		return t.DescribeTransaction(ctx, id)
+	})
 }
 
 // AbortTransaction aborts the open transaction of an id and fences its producer, as its timeout would. It returns when readers
@@ -73,7 +79,9 @@ func (c *Client) OpenTransactions(ctx context.Context, topics ...string) ([]Open
 			parts[n] = TopicPartition{d.Name, record.Partition(n)}
 		}
 		for some := range slices.Chunk(parts, partitionsAtOnce) {
-			o, err := administer(ctx, c, func(t TransactionTransport) ([]OpenTransaction, error) { return t.OpenTransactions(ctx, some) })
+			o, err := administer(ctx, c, c.transactions, func(t TransactionTransport) ([]OpenTransaction, error) {
+				return t.OpenTransactions(ctx, some)
+			})
 			if err != nil && (len(topics) > 0 || !errors.Is(err, fault.UnknownTopicOrPartition)) { // else deleted meanwhile
 				return nil, err
 			}

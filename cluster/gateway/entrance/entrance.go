@@ -38,6 +38,15 @@ func (o Origin) Host() string {
 	return at.Addr().Unmap().WithZone("").String()
 }
 
+// Network names whoever has the address: one machine has a whole /64 of IPv6. It is empty where Host is.
+func (o Origin) Network() string {
+	host := o.Host()
+	if ip, err := netip.ParseAddr(host); err == nil && ip.Is6() {
+		return netip.PrefixFrom(ip, 64).Masked().String()
+	}
+	return host
+}
+
 // Private reports whether nobody on the network can read along, so that a password or a token may be sent as it is.
 func (o Origin) Private() bool {
 	host, err := netip.ParseAddr(o.Host())

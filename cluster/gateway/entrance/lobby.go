@@ -95,23 +95,11 @@ func (l *lobby) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &guest{Conn: c, host: networkOf(c.RemoteAddr()), lobby: l}
+	g := &guest{Conn: c, host: Origin{Remote: c.RemoteAddr().String()}.Network(), lobby: l}
 	if out := l.seat(g); out != nil {
 		out.turn(Crowded)
 	}
 	return g, nil
-}
-
-// networkOf names whoever has an address. One machine has a whole /64 of IPv6.
-func networkOf(a net.Addr) string {
-	at, ok := a.(*net.TCPAddr)
-	switch {
-	case !ok:
-		return ""
-	case at.IP.To4() == nil:
-		return at.IP.Mask(net.CIDRMask(64, 128)).String()
-	}
-	return at.IP.String()
 }
 
 // seat lets g wait, and returns who has to go for it, if anybody.

@@ -14,6 +14,9 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
+// ExpiryWarning is how long before its end somebody is told of a certificate.
+const ExpiryWarning = 14 * 24 * time.Hour
+
 // Files names what a door needs for TLS, in PEM.
 type Files struct {
 	Cert     string // the certificate, and after it those of its issuers

@@ -28,7 +28,7 @@ func (a *attempt) password(ctx context.Context, name, password string) (*caller.
 	if err != nil {
 		return nil, a.refuse(err)
 	}
-	from := networkOf(a.origin)
+	from := a.origin.Network()
 	if a.recent.has(from, found, password) {
 		return a.admitUser(found.user), nil
 	}

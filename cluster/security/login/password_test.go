@@ -123,7 +123,7 @@ func TestTurnsAreFair(t *testing.T) {
 	if slices.ContainsFunc(flood, func(w *waiter) bool { return len(w.answer) > 0 }) || q.waiting != maxWaiting-2 || len(q.lines) != 1 {
 		t.Errorf("%d wait in %d lines", q.waiting, len(q.lines))
 	}
-	if a, b := (entrance.Origin{Remote: "[2001:db8::1]:1"}), (entrance.Origin{Remote: "[2001:db8::2]:2"}); networkOf(a) != networkOf(b) {
+	if a, b := (entrance.Origin{Remote: "[2001:db8::1]:1"}), (entrance.Origin{Remote: "[2001:db8::2]:2"}); a.Network() != b.Network() {
 		t.Error("a machine with IPv6 has many lines")
 	}
 }

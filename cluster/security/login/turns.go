@@ -3,7 +3,6 @@ package login
 import (
 	"container/list"
 	"context"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -42,15 +41,6 @@ type waiter struct {
 }
 
 func newTurns(atOnce int) *turns { return &turns{free: atOnce, lines: map[string]*line{}} }
-
-// networkOf names whoever has the address of an origin. One machine has a whole /64 of IPv6.
-func networkOf(o entrance.Origin) string {
-	host := o.Host()
-	if ip, err := netip.ParseAddr(host); err == nil && ip.Is6() {
-		return netip.PrefixFrom(ip, 64).Masked().String()
-	}
-	return host
-}
 
 // take waits for a turn, which its caller gives back. Error: fault.LoginUnavailable.
 func (t *turns) take(ctx context.Context, closed <-chan struct{}, from string) (err error) {

@@ -70,7 +70,7 @@ func errorOf(err error, otherwise *apiError) *apiError {
 	case fault.ThrottlingQuotaExceeded:
 		return errTooManyRequests.saying("%s: %v", errTooManyRequests.Description, err)
 	default:
-		if isDenial(code) {
+		if code.Denied() || code == fault.AuthenticationFailed {
 			return errDenied.saying("permissions violation: %v", err)
 		}
 		if family := code.Family(); family == fault.FamilyPlace || family == fault.FamilyWait {

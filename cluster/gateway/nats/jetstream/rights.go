@@ -6,7 +6,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -71,15 +70,6 @@ func statusOf(err error) pullStatus {
 		return pullStatus{code: e.Code, text: e.Description}
 	}
 	return nobodyThere
-}
-
-// isDenial reports whether the guard has said no.
-func isDenial(code fault.Code) bool {
-	switch code {
-	case fault.TopicDenied, fault.GroupDenied, fault.ClusterDenied, fault.SubjectDenied, fault.AuthenticationFailed:
-		return true
-	}
-	return false
 }
 
 // writes is what the rules have said about the publishes of one connection, at one version of the metadata.
