@@ -2,7 +2,6 @@ package permit
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/access"
@@ -24,7 +23,7 @@ func (t *Table) Explain(q access.Question) access.Explanation {
 		if v.allow == nil {
 			reason += ", and no rule allows it"
 		}
-		return access.Explanation{Rule: &r, Reason: reason, Command: commandOf("rm", r)}
+		return access.Explanation{Rule: &r, Reason: reason, Command: Removal(r)}
 	case v.allow != nil:
 		r := v.allow.Rule
 		return access.Explanation{Allowed: true, Rule: &r, Reason: fmt.Sprintf("%s is allowed by the rule %s", asked, ruleInWords(r))}
@@ -41,7 +40,7 @@ func (t *Table) Explain(q access.Question) access.Explanation {
 	if q.User == wildcard || q.Resource.Name == wildcard && q.Resource.Kind != access.Subject {
 		e.Reason += `; mind that "*" in a rule stands for all`
 	}
-	e.Command = commandOf("allow", wanted)
+	e.Command = "millstream acl allow " + Words(wanted)
 	return e
 }
 
@@ -67,15 +66,17 @@ func (t *Table) nearMiss(q access.Question) string {
 	return "; " + Warning(v.allow.Rule)
 }
 
-// Warning says why a rule probably does not do what was meant. It is empty for most.
+// Warning says why a rule probably does not do what was meant: its asterisk looks like a wildcard, and is none or another. It is
+// empty for most.
 func Warning(r access.Rule) string {
 	switch {
-	case r.Name != wildcard:
-		return ""
-	case r.Pattern == access.Prefixed:
+	case r.Name == wildcard && r.Pattern == access.Prefixed:
 		return fmt.Sprintf(`the prefixed rule "*" is for names that begin with an asterisk: the literal "*" is every %s`, r.Kind)
-	case r.Kind == access.Subject:
+	case r.Name == wildcard && r.Kind == access.Subject:
 		return `the rule "*" is for subjects of one token: ">" is every subject`
+	case r.Name != wildcard && r.Kind != access.Subject && strings.HasSuffix(r.Name, wildcard):
+		return fmt.Sprintf("the * in %q is a letter like any other; names that begin so are %q with --prefix",
+			r.Name, strings.TrimRight(r.Name, wildcard))
 	}
 	return ""
 }
@@ -104,39 +105,4 @@ func ruleInWords(r access.Rule) string {
 		from = " from " + r.Host
 	}
 	return fmt.Sprintf("[%s %s for %s%s on %s]", r.Permission, r.Operation, who, from, what)
-}
-
-// commandOf is the command line that makes or removes a rule.
-func commandOf(verb string, r access.Rule) string {
-	words := []string{userOf(r.Principal), r.Operation.String(), r.Kind.String()}
-	if r.Kind != access.Cluster {
-		words = append(words, r.Name)
-	}
-	var options []string
-	if r.Permission == access.Deny {
-		options = append(options, "--deny")
-	}
-	if r.Pattern == access.Prefixed {
-		options = append(options, "--prefix")
-	}
-	if r.Host != wildcard {
-		options = append(options, "--host", r.Host)
-	}
-	line := slices.Concat(words, options)
-	if slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "-") }) {
-		line = slices.Concat(options, []string{"--"}, words) // or the name would be read as an option
-	}
-	for i, word := range line {
-		line[i] = quoted(word)
-	}
-	return "millstream acl " + verb + " " + strings.Join(line, " ")
-}
-
-// quoted makes one word of a shell. A backslash stands outside the quotes too, because not every shell leaves it alone inside.
-func quoted(word string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/@+"
-	if word != "" && strings.Trim(word, plain) == "" {
-		return word
-	}
-	return "'" + strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`).Replace(word) + "'"
 }

@@ -9,6 +9,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 )
 
@@ -84,26 +85,14 @@ func (s *shell) aclAdd(c *urfave.Context, permission access.Permission) error {
 		}
 		var warned []string
 		for _, r := range rules {
-			fmt.Fprintf(s.Stdout, "%s %s\n", r.Permission, printable(ruleWords(r)))
-			if warning := starWarning(r); warning != "" && !slices.Contains(warned, warning) {
+			fmt.Fprintf(s.Stdout, "%s %s\n", r.Permission, printable(permit.Words(r)))
+			if warning := permit.Warning(r); warning != "" && !slices.Contains(warned, warning) {
 				warned = append(warned, warning)
 				s.sayf("warning: %s", warning)
 			}
 		}
 		return nil
 	})
-}
-
-// starWarning is for a rule whose asterisk is most likely meant as a wildcard, and is none.
-func starWarning(r access.Rule) string {
-	switch {
-	case r.Pattern == access.Prefixed && r.Name == "*":
-		return "the prefix * means names that begin with an asterisk; every name is the literal '*', without --prefix"
-	case r.Kind != access.Subject && r.Name != "*" && strings.HasSuffix(r.Name, "*"):
-		return fmt.Sprintf("the * in %q is a letter like any other; names that begin so are %q with --prefix",
-			r.Name, strings.TrimRight(r.Name, "*"))
-	}
-	return ""
 }
 
 func (s *shell) aclRemove(c *urfave.Context) error {
@@ -124,7 +113,7 @@ func (s *shell) aclRemove(c *urfave.Context) error {
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
 		gone, err := cl.DeleteRules(ctx, filters...)
 		for _, r := range gone {
-			fmt.Fprintf(s.Stdout, "removed: %s %s\n", r.Permission, printable(ruleWords(r)))
+			fmt.Fprintf(s.Stdout, "removed: %s %s\n", r.Permission, printable(permit.Words(r)))
 		}
 		if err != nil {
 			return refused("not all rules were removed", err)
@@ -134,7 +123,7 @@ func (s *shell) aclRemove(c *urfave.Context) error {
 			return noSuchRule(ctx, cl, missing[0])
 		}
 		for _, r := range missing {
-			s.notef("there was no rule: %s %s", r.Permission, printable(ruleWords(r)))
+			s.notef("there was no rule: %s %s", r.Permission, printable(permit.Words(r)))
 		}
 		return nil
 	})
@@ -142,10 +131,10 @@ func (s *shell) aclRemove(c *urfave.Context) error {
 
 // noSuchRule names a rule that differs in little, where there is one.
 func noSuchRule(ctx context.Context, cl *client.Client, r access.Rule) error {
-	f := fail(exitNotFound, fmt.Sprintf("there is no rule: %s %s", r.Permission, ruleWords(r))).hint("`millstream acl ls`")
+	f := fail(exitNotFound, fmt.Sprintf("there is no rule: %s %s", r.Permission, permit.Words(r))).hint("`millstream acl ls`")
 	like := access.Filter{Principal: r.Principal, Operation: r.Operation, Kind: r.Kind, Name: r.Name}
 	if near, err := cl.Rules(ctx, like); err == nil && len(near) > 0 {
-		f.try = removal(near[0])
+		f.try = permit.Removal(near[0])
 	}
 	return f
 }
@@ -207,7 +196,7 @@ func (s *shell) aclList(c *urfave.Context) error {
 		}
 		for _, rule := range rules {
 			r := rowOf(rule)
-			rows, l.names = append(rows, r), append(l.names, r.Permission+" "+ruleWords(rule))
+			rows, l.names = append(rows, r), append(l.names, r.Permission+" "+permit.Words(rule))
 			l.rows = append(l.rows, []string{r.User, r.Permission, r.Operation, r.Kind, r.Name, r.Pattern, r.Host})
 		}
 		l.value = rows

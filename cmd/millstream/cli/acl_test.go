@@ -26,6 +26,10 @@ acl allow User:alice consumer orders --group billing
 acl allow * describe cluster
 acl allow bob read,write topic * --prefix --host ::ffff:192.0.2.7
 acl allow bob read topic logs-*
+acl allow bob read subject *
+acl allow --prefix -- -x read topic -y
+acl rm -- -x read topic -y
+acl rm --prefix -- -x read topic -y
 acl deny alice all topic ord --prefix
 acl ls
 acl ls --name orders --deny --output json
@@ -67,7 +71,7 @@ func TestUsageOfAccess(t *testing.T) {
 		{"topic ls --user a --token-file t", 2, []string{"exclude each other"}},
 		{"topic ls --tls-key k", 2, []string{"--tls-cert"}},
 		{"topic ls --password-file p", 2, []string{"without a user"}},
-		{"topic ls --tls-ca acl_test.go", 2, []string{"no certificate in PEM"}},
+		{"topic ls --tls-ca acl_test.go", 2, []string{"is not PEM"}},
 		{"context add c --grpc a:1 --tls-ca missing.pem", 3, []string{"missing.pem"}},
 		{"bench produce --mechanism md5", 2, []string{"scram-sha-512"}},
 		{"user add", 2, []string{"takes one NAME"}},

@@ -4,13 +4,13 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 )
 
@@ -59,7 +59,7 @@ func parseSentence(command string, words []string) (s sentence, err error) {
 	case err != nil:
 		return s, misspelt(err)
 	case kind == access.Cluster && len(words) == 4 && words[3] != access.ClusterName:
-		return s, usage("the cluster has no name").hint("%s %s %s cluster", command, shellWord(words[0]), words[1])
+		return s, usage("the cluster has no name").hint("%s %s", command, permit.Arguments([]string{words[0], words[1], "cluster"}))
 	case kind == access.Cluster:
 		s.resource = access.Resource{Kind: kind, Name: access.ClusterName}
 	case len(words) == 4:
@@ -165,28 +165,4 @@ func checkShortcuts(c *urfave.Context, said sentence) error {
 		return usage("--prefix does not go with the cluster").hint("leave it out")
 	}
 	return nil
-}
-
-// ruleWords is a rule as `acl allow` takes it.
-func ruleWords(r access.Rule) string {
-	words := fmt.Sprintf("%s %s %s", shellWord(strings.TrimPrefix(r.Principal, access.UserPrefix)), r.Operation, r.Kind)
-	if r.Kind != access.Cluster {
-		words += " " + shellWord(r.Name)
-	}
-	if r.Pattern == access.Prefixed {
-		words += " --prefix"
-	}
-	if r.Host != "*" {
-		words += " --host " + shellWord(r.Host)
-	}
-	return words
-}
-
-// removal is the command line that removes a rule.
-func removal(r access.Rule) string {
-	line := "millstream acl rm " + ruleWords(r)
-	if r.Permission == access.Deny {
-		line += " --deny"
-	}
-	return line
 }

@@ -10,6 +10,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -63,7 +64,7 @@ func (s *shell) clusterTransfer(c *urfave.Context) error {
 
 // leaderOf is the member that leads a partition, 0 where none is known.
 func leaderOf(ctx context.Context, cl *client.Client, topic string, n int) (record.MemberID, error) {
-	t, err := topicOf(ctx, cl, topic)
+	t, err := topicOf(ctx, cl, access.Describe, topic)
 	if err != nil {
 		return 0, err
 	}

@@ -11,6 +11,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -116,7 +117,7 @@ func (s *shell) consume(c *urfave.Context) error {
 func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer, where position) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
-	topics, err := topicsOf(ctx, cl, c.Args().Slice())
+	topics, err := topicsOf(ctx, cl, access.Read, c.Args().Slice())
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -41,7 +42,7 @@ func (s *shell) consumeGroup(c *urfave.Context, where position, r *reading) erro
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
-	topics, err := topicsOf(ctx, cl, c.Args().Slice())
+	topics, err := topicsOf(ctx, cl, access.Read, c.Args().Slice())
 	if err != nil {
 		return err
 	}

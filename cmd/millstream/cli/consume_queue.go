@@ -7,6 +7,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -27,7 +28,7 @@ func (s *shell) consumeQueue(c *urfave.Context, where position, r *reading) erro
 	defer func() { _ = cl.Close() }() // nothing was produced
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
-	t, err := topicOf(ctx, cl, c.Args().First())
+	t, err := topicOf(ctx, cl, access.Read, c.Args().First())
 	if err != nil {
 		return err
 	}

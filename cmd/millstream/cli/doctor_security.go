@@ -7,10 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-)
 
-// expiryWarning is how long before its end a certificate is worth a line.
-const expiryWarning = 14 * 24 * time.Hour
+	"github.com/millstream-io/millstream/cluster/security/certs"
+)
 
 func scheme(secure bool) string {
 	if secure {
@@ -94,7 +93,7 @@ func (e *examination) keptCertificates() {
 		if block == nil {
 			continue
 		}
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil && time.Until(c.NotAfter) < expiryWarning {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && time.Until(c.NotAfter) < certs.ExpiryWarning {
 			e.warn("certificates", kept.mend, "%s holds until %s", name, c.NotAfter.UTC().Format(time.RFC3339))
 		}
 	}

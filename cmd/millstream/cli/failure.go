@@ -58,13 +58,6 @@ func (f *failure) hint(format string, args ...any) *failure {
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// topicNeeds has the commands that look a topic up before they work on it. Who is refused that should hear of the rule for the work,
-// which allows both, and not be sent to an administrator twice.
-var topicNeeds = map[string]string{
-	"millstream consume": "read", "millstream topic delete": "delete", "millstream topic trim": "delete",
-	"millstream topic add-partitions": "alter",
-}
-
 // report prints an error as what, why and what to try, and returns the exit code.
 func (s *shell) report(ctx context.Context, err error) int {
 	if err == nil {
@@ -79,9 +72,6 @@ func (s *shell) report(ctx context.Context, err error) int {
 	}
 	if f.what == "" { // all has been said
 		return f.code
-	}
-	if f.code == exitDenied && s.needs != "" {
-		f.try = strings.Replace(f.try, " describe topic ", " "+s.needs+" topic ", 1)
 	}
 	s.sayf("error: %s", printable(f.what))
 	if f.why != "" {

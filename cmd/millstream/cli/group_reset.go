@@ -13,6 +13,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -201,7 +202,7 @@ func resetRows(ctx context.Context, cl *client.Client, name string, to target, o
 	if len(names) == 0 {
 		return nil, fail(exitNotFound, fmt.Sprintf("group %q has no offsets", name)).hint("name the topics: --topic orders")
 	}
-	topics, err := topicsOf(ctx, cl, names)
+	topics, err := topicsOf(ctx, cl, access.Read, names)
 	if err != nil {
 		return nil, err
 	}

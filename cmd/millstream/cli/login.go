@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,6 +19,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cluster/security/certs"
 )
 
 // The variables of a login. MILLSTREAM_TLS_CERT and MILLSTREAM_TLS_KEY are a server's own.
@@ -288,30 +288,15 @@ func (l loginSource) tlsConfig() (*tls.Config, error) {
 	if !l.speaksTLS() {
 		return nil, nil
 	}
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	if l.CA != "" {
-		text, err := readText(l.CA)
-		if err != nil {
-			return nil, unreadable("authority", err)
-		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(text) {
-			return nil, usage("%s has no certificate in PEM", l.CA).hint("a file with a line -----BEGIN CERTIFICATE-----, such as %s", caFile)
-		}
+	c, err := certs.Client(certs.ClientFiles{CA: l.CA, Cert: l.Cert, Key: l.Key})
+	if err == nil {
+		return c, nil
 	}
-	if l.Cert != "" {
-		cert, err1 := readText(l.Cert)
-		key, err2 := readText(cmp.Or(l.Key, l.Cert))
-		if err := cmp.Or(err1, err2); err != nil {
-			return nil, unreadable("certificate or its key", err)
-		}
-		pair, err := tls.X509KeyPair(cert, key)
-		if err != nil {
-			return nil, usage("%s is no certificate with its key", l.Cert).because("%v", err).
-				hint("--tls-cert FILE --tls-key FILE, in PEM and without a passphrase")
-		}
-		c.Certificates = []tls.Certificate{pair}
+	f := misspelt(err)
+	if errors.Is(err, fs.ErrNotExist) {
+		f.code = exitNotFound
 	}
-	return c, nil
+	return nil, f
 }
 
 // forKeeping is the login with paths that hold from any directory. It refuses files that cannot be used.

@@ -58,7 +58,6 @@ type shell struct {
 	login      loginSource       // what the options say
 	mechanism  string            // of SASL, for a bench of the Kafka door
 	secrets    map[string]string // what was read or typed, by file or by user
-	needs      string            // the operation on topics that the command is about, where it looks them up first
 	completing bool              // somebody has pressed a key, and expects no question
 }
 
@@ -143,7 +142,6 @@ func (s *shell) tidy(commands []*urfave.Command, quiet bool) {
 			c.Flags = append(c.Flags, quietFlag())
 			c.Before = func(c *urfave.Context) error {
 				s.quiet, s.context, s.login = c.Bool("quiet"), c.String("context"), loginOptions(optionsOf(c))
-				s.needs = topicNeeds[c.Command.HelpName]
 				return nil
 			}
 		}

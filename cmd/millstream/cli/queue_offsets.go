@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -25,7 +26,7 @@ func queueAndTopic(ctx context.Context, cl *client.Client, q *client.Queue) (cli
 			return d, client.TopicMetadata{}, queueRefused(q.Name(), fmt.Sprintf("could not be looked up in partition %d", p.Partition), p.Err)
 		}
 	}
-	t, err := topicOf(ctx, cl, d.Topic)
+	t, err := topicOf(ctx, cl, access.Describe, d.Topic)
 	return d, t, err
 }
 

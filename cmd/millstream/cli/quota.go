@@ -12,6 +12,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 )
 
@@ -93,10 +94,10 @@ func entityWords(e access.Entity) string {
 		if p.Default {
 			words = append(words, "default-"+partyWords[i])
 		} else if p.Name != "" {
-			words = append(words, partyWords[i], shellWord(p.Name))
+			words = append(words, partyWords[i], p.Name)
 		}
 	}
-	return strings.Join(words, " ")
+	return permit.Arguments(words)
 }
 
 // byteUnits descend.

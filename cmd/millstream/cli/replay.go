@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -142,7 +143,7 @@ func (s *shell) replay(c *urfave.Context) error {
 func (s *shell) cue(c *urfave.Context, cl *client.Client, r *replaying) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
-	topics, err := topicsOf(ctx, cl, []string{r.topic})
+	topics, err := topicsOf(ctx, cl, access.Read, []string{r.topic})
 	if err != nil {
 		return err
 	}

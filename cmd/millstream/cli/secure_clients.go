@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
+	"path/filepath"
 	"strings"
 	"unicode/utf16"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/partition/permit"
 )
 
 const clientHead = "# Logs in as admin. Each start with --secure writes this file anew: copy it to change it.\n"
@@ -127,14 +128,10 @@ func fromHere(addr string) string {
 	return addr
 }
 
-// shellWord quotes a word where a shell would make something else of it.
+// shellWord is permit.Quoted for a path or an address: the separators of this system need no quotes.
 func shellWord(word string) string {
-	plain := func(r rune) bool {
-		return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("_-.,/:=@+", r) ||
-			r == os.PathSeparator
-	}
-	if word != "" && !strings.ContainsFunc(word, func(r rune) bool { return !plain(r) }) {
+	if slashed := filepath.ToSlash(word); permit.Quoted(slashed) == slashed {
 		return word
 	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return permit.Quoted(word)
 }

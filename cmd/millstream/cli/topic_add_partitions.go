@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -41,7 +42,7 @@ func (s *shell) topicAddPartitions(c *urfave.Context) error {
 	}
 	var total int
 	err = s.member(c, func(ctx context.Context, cl *client.Client) error {
-		t, err := topicOf(ctx, cl, name)
+		t, err := topicOf(ctx, cl, access.Alter, name)
 		if err != nil {
 			return err
 		}

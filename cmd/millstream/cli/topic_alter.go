@@ -7,6 +7,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 func (s *shell) topicAlterCommand() *urfave.Command {
@@ -37,7 +38,7 @@ func (s *shell) topicAlter(c *urfave.Context) error {
 		return err
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
-		if _, err := topicOf(ctx, cl, name); err != nil {
+		if _, err := topicOf(ctx, cl, access.Describe, name); err != nil {
 			return err
 		}
 		alter, resize, done := cl.AlterConfigs, cl.SetReplicas, "altered"

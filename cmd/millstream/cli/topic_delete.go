@@ -9,6 +9,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 func (s *shell) topicDeleteCommand() *urfave.Command {
@@ -34,7 +35,7 @@ func (s *shell) topicDelete(c *urfave.Context) error {
 			hint("--yes to do it, --dry-run to see what would go")
 	}
 	return s.member(c, func(ctx context.Context, cl *client.Client) error {
-		topics, err := topicsOf(ctx, cl, names) // nothing is deleted unless every name is known
+		topics, err := topicsOf(ctx, cl, access.Delete, names) // nothing is deleted unless every name is known
 		if err != nil {
 			return err
 		}

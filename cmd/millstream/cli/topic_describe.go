@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +12,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -152,38 +151,11 @@ func known(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// topicOf returns one topic, or the failure that there is none.
-func topicOf(ctx context.Context, cl *client.Client, name string) (client.TopicMetadata, error) {
-	topics, err := topicsOf(ctx, cl, []string{name})
-	if err != nil {
-		return client.TopicMetadata{}, err
-	}
-	return topics[0], nil
-}
-
-// topicsOf returns topics, each once and sorted by name, or the failure that one is not there.
-func topicsOf(ctx context.Context, cl *client.Client, names []string) ([]client.TopicMetadata, error) {
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	topics, err := cl.Topics(ctx, names...)
-	if err != nil {
-		return nil, refused(fmt.Sprintf("topic %q could not be looked up", strings.Join(names, ", ")), err)
-	}
-	for _, t := range topics {
-		if errors.Is(t.Err, fault.UnknownTopicOrPartition) {
-			return nil, noSuchTopic(t.Name)
-		}
-		if t.Err != nil {
-			return nil, refused(fmt.Sprintf("topic %q could not be looked up", t.Name), t.Err)
-		}
-	}
-	return topics, nil
-}
-
 // sources are the words for where the value of a key comes from.
 var sources = map[string]string{"topic": "dynamic topic config", "default": "default config"}
 
 func describeTopic(ctx context.Context, cl *client.Client, name string) (topicDetail, error) {
-	t, err := topicOf(ctx, cl, name)
+	t, err := topicOf(ctx, cl, access.Describe, name)
 	if err != nil {
 		return topicDetail{}, err
 	}

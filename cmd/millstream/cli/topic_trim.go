@@ -8,6 +8,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -89,7 +90,7 @@ func trimTarget(text string) (record.Offset, error) {
 func trimOf(ctx context.Context, cl *client.Client, name string, partition record.Partition, to record.Offset) (
 	trimming, error,
 ) {
-	topic, err := topicOf(ctx, cl, name)
+	topic, err := topicOf(ctx, cl, access.Delete, name)
 	if err != nil {
 		return trimming{}, err
 	}

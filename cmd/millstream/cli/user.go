@@ -13,6 +13,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -112,7 +113,7 @@ func (s *shell) setPassword(c *urfave.Context, isNew bool) error {
 		}
 		_, err := fmt.Fprintln(s.Stdout, said)
 		if isNew {
-			s.notef("rules say what a user may do: millstream acl allow %s producer topic NAME", printable(shellWord(name)))
+			s.notef("rules say what a user may do: millstream acl allow %s", printable(permit.Arguments([]string{name, asProducer, "topic", "NAME"})))
 		}
 		return err
 	})
@@ -159,7 +160,8 @@ func checkUser(ctx context.Context, cl *client.Client, name string, isNew bool) 
 	case err != nil:
 		return refused("the users could not be listed", err)
 	case isNew && there:
-		return fail(exitConflict, fmt.Sprintf("there is a user %q already", name)).hint("millstream user passwd %s", shellWord(name))
+		return fail(exitConflict, fmt.Sprintf("there is a user %q already", name)).
+			hint("millstream user passwd %s", permit.Arguments([]string{name}))
 	case !isNew && !there:
 		return fail(exitNotFound, fmt.Sprintf("there is no user %q", name)).hint("`millstream user ls`")
 	}
@@ -259,7 +261,7 @@ func (s *shell) userRemove(c *urfave.Context) error {
 			s.notef("rules remain for whoever logs in under that name; these lines remove them:")
 		}
 		for _, r := range rules {
-			s.notef("  %s", printable(removal(r)))
+			s.notef("  %s", printable(permit.Removal(r)))
 		}
 		return nil
 	})
