@@ -12,8 +12,8 @@ import (
 )
 
 // envelope is what travels. Left and Errors are those of the message in the order of its fields, which has none itself.
-type envelope[T any] struct {
-	Message T
+type envelope struct {
+	Message any             // a pointer
 	Left    []time.Duration `json:",omitempty"`
 	Errors  []*apiv1.Error  `json:",omitempty"`
 }
@@ -23,17 +23,23 @@ const never = time.Duration(-1 << 63)
 
 // Message is the codec of a struct; only its exported fields travel. now is the member's clock.
 func Message[T any](number uint32, now func() time.Time) actors.Codec {
-	var zero T
+	return codecOf(number, reflect.TypeFor[T](), now)
+}
+
+// codecOf takes the type as a value, so that nothing more is compiled for each of the many messages.
+func codecOf(number uint32, of reflect.Type, now func() time.Time) actors.Codec {
 	return actors.Codec{
-		Number: number, Type: zero,
-		Encode: func(m any) ([]byte, error) { return encode(m.(T), now()) },
-		Decode: func(b []byte) (any, error) { return decode[T](b, now()) },
+		Number: number, Type: reflect.Zero(of).Interface(),
+		Encode: func(m any) ([]byte, error) { return encode(m, now()) },
+		Decode: func(b []byte) (any, error) { return decode(b, of, now()) },
 	}
 }
 
-func encode[T any](m T, now time.Time) ([]byte, error) {
-	e := envelope[T]{Message: m}
-	visit(reflect.ValueOf(&e.Message).Elem(), visitor{
+func encode(m any, now time.Time) ([]byte, error) {
+	own := reflect.New(reflect.TypeOf(m))
+	own.Elem().Set(reflect.ValueOf(m))
+	e := envelope{Message: own.Interface()}
+	visit(own.Elem(), visitor{
 		deadline: func(t *time.Time) {
 			left := never
 			if !t.IsZero() {
@@ -46,12 +52,13 @@ func encode[T any](m T, now time.Time) ([]byte, error) {
 	return json.Marshal(&e)
 }
 
-func decode[T any](b []byte, now time.Time) (any, error) {
-	var e envelope[T]
+func decode(b []byte, of reflect.Type, now time.Time) (any, error) {
+	m := reflect.New(of)
+	e := envelope{Message: m.Interface()}
 	if err := json.Unmarshal(b, &e); err != nil {
-		return nil, fmt.Errorf("decode %T: %w", e.Message, err)
+		return nil, fmt.Errorf("decode %s: %w", of, err)
 	}
-	visit(reflect.ValueOf(&e.Message).Elem(), visitor{
+	visit(m.Elem(), visitor{
 		deadline: func(t *time.Time) {
 			if len(e.Left) > 0 {
 				if *t = (time.Time{}); e.Left[0] != never {
@@ -66,7 +73,7 @@ func decode[T any](b []byte, now time.Time) (any, error) {
 			}
 		},
 	})
-	return e.Message, nil
+	return m.Elem().Interface(), nil
 }
 
 // visitor sees the deadlines and errors of a message.

@@ -43,7 +43,7 @@ const lookMoved = 500 * time.Millisecond
 
 // unlessMoved ends a question when somebody else leads than who was asked: that member may be frozen, and its connection
 // stays for seconds. It ends as if that had broken: nobody knows whether it was done, and what must not be done twice is not.
-func unlessMoved[A any](r *Relay, to route, done func(A, error)) func(A, error) {
+func (r *Relay) unlessMoved(to route, done func(any, error)) func(any, error) {
 	return unless(done, func() error {
 		is := r.Leader(broker.Who{}, to.at.topic, to.at.partition)
 		if !is.Known || is.Epoch == record.NoEpoch || is.Member == to.member {

@@ -91,31 +91,44 @@ const patience = time.Second
 // ask puts a question to the member that is to answer, and takes an answer of type A. size is how many bytes of records go
 // there. done runs exactly once.
 func ask[A any](r *Relay, to route, size int, deadline time.Time, q any, done func(A, error)) {
-	read := func(m any, err error) {
+	r.ask(to, size, deadline, q, func(m any, err error) {
 		a, ok := m.(A)
-		if refused, is := m.(error); is {
-			err = refused
-		} else if !ok && m != nil {
-			err = fault.New(fault.UnsupportedVersion, "member %d answers %T with %T", to.member, q, m).
-				WithHint("retry when all members run the same build")
+		if !ok {
+			err = notAnswered(to.member, q, m, err)
 		}
 		done(a, err)
+	})
+}
+
+// notAnswered says why m is not the answer that q has asked for. It is err where m is nil.
+func notAnswered(by record.MemberID, q, m any, err error) error {
+	switch m := m.(type) {
+	case nil:
+		return err
+	case error:
+		return m
 	}
+	return fault.New(fault.UnsupportedVersion, "member %d answers %T with %T", by, q, m).
+		WithHint("retry when all members run the same build")
+}
+
+// ask is the part of the function that need not be compiled for each type of answer.
+func (r *Relay) ask(to route, size int, deadline time.Time, q any, done func(any, error)) {
 	if here, ok := q.(question); ok && to.member == r.o.Self { // a job does not come here for that
-		here.put(r.Inner, func(m any) { read(m, nil) })
+		here.put(r.Inner, func(m any) { done(m, nil) })
 		return
 	}
 	if err := r.admit(to.member, size); err != nil {
-		read(nil, err)
+		done(nil, err)
 		return
 	}
 	if to.at != (place{}) {
-		done = unlessMoved(r, to, done)
+		done = r.unlessMoved(to, done)
 	}
 	r.desk(to).Ask(deadline, q, func(m any, err error) {
 		r.open.Add(-1)
 		r.bytes.Add(int64(-size))
-		read(m, err)
+		done(m, err)
 	})
 }
 

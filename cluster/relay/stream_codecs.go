@@ -52,6 +52,11 @@ const (
 // compact makes a codec of how a message is written and read.
 func compact[M any](number uint32, inBulk bool, write func(*writer, M), read func(*reader) M) actors.Codec {
 	var zero M
+	return untyped(number, inBulk, zero, func(w *writer, m any) { write(w, m.(M)) }, func(r *reader) any { return read(r) })
+}
+
+// untyped is the part of compact that need not be compiled for each message.
+func untyped(number uint32, inBulk bool, zero any, write func(*writer, any), read func(*reader) any) actors.Codec {
 	return actors.Codec{
 		Number: number, Type: zero, Bulk: inBulk,
 		Encode: func(m any) ([]byte, error) {
@@ -59,7 +64,7 @@ func compact[M any](number uint32, inBulk bool, write func(*writer, M), read fun
 			if inBulk {
 				w = newWriter(headBytes)
 			}
-			write(w, m.(M))
+			write(w, m)
 			return w.b, w.bad
 		},
 		Decode: func(b []byte) (any, error) {

@@ -19,43 +19,48 @@ type ofStream[Q any] struct {
 }
 
 func (q ofStream[Q]) put(p broker.Inner, answer func(any)) func() {
-	switch r := any(q.request).(type) {
+	putToStream(p, q.at, q.request, answer)
+	return nil
+}
+
+// putToStream stands apart from ofStream, whose methods are compiled once for each kind of request.
+func putToStream(p broker.Inner, at broker.At, request any, answer func(any)) {
+	switch r := request.(type) {
 	case stream.Publish:
-		p.Publish(q.at, r, either[stream.Published](answer))
+		p.Publish(at, r, either[stream.Published](answer))
 	case stream.Describe:
-		p.DescribeStream(q.at, r, either[stream.Description](answer))
+		p.DescribeStream(at, r, either[stream.Description](answer))
 	case stream.Find:
-		p.FindRecords(q.at, r, either[broker.FoundRecords](answer))
+		p.FindRecords(at, r, either[broker.FoundRecords](answer))
 	case stream.Purge:
-		p.PurgeStream(q.at, r, either[stream.Removed](answer))
+		p.PurgeStream(at, r, either[stream.Removed](answer))
 	case stream.Remove:
-		p.RemoveRecord(q.at, r, either[stream.Removed](answer))
+		p.RemoveRecord(at, r, either[stream.Removed](answer))
 	case stream.PutQueue:
-		p.PutQueue(q.at, r, either[stream.Put](answer))
+		p.PutQueue(at, r, either[stream.Put](answer))
 	case stream.DeleteQueue:
-		p.DeleteQueue(q.at, r, either[stream.Done](answer))
+		p.DeleteQueue(at, r, either[stream.Done](answer))
 	case stream.PauseQueue:
-		p.PauseQueue(q.at, r, either[queue.Description](answer))
+		p.PauseQueue(at, r, either[queue.Description](answer))
 	case stream.ResetQueue:
-		p.ResetQueue(q.at, r, either[queue.Description](answer))
+		p.ResetQueue(at, r, either[queue.Description](answer))
 	case stream.DescribeQueues:
-		p.DescribeQueues(q.at, r, either[stream.Queues](answer))
+		p.DescribeQueues(at, r, either[stream.Queues](answer))
 	case stream.Settle:
-		p.Settle(q.at, r, either[stream.Done](answer))
+		p.Settle(at, r, either[stream.Done](answer))
 	case broker.OpenRows:
-		p.OpenRows(q.at, r, either[queuestate.Life](answer))
+		p.OpenRows(at, r, either[queuestate.Life](answer))
 	case queuestate.Load:
-		p.LoadRows(q.at, r, either[queuestate.Loaded](answer))
+		p.LoadRows(at, r, either[queuestate.Loaded](answer))
 	case broker.SaveRows:
-		p.SaveRows(q.at, r, either[stream.Done](answer))
+		p.SaveRows(at, r, either[stream.Done](answer))
 	case queuestate.HasQueues:
-		p.HasQueues(q.at, r, either[queuestate.Has](answer))
+		p.HasQueues(at, r, either[queuestate.Has](answer))
 	case queuestate.Queues:
-		p.PageOfQueues(q.at, r, either[queuestate.Listed](answer))
+		p.PageOfQueues(at, r, either[queuestate.Listed](answer))
 	default:
 		answer(fault.New(fault.InvalidRequest, "%T is no request to a stream", r))
 	}
-	return nil
 }
 
 // either answers with the error, where there is one.
