@@ -113,7 +113,8 @@ func (s *shell) setPassword(c *urfave.Context, isNew bool) error {
 		}
 		_, err := fmt.Fprintln(s.Stdout, said)
 		if isNew {
-			s.notef("rules say what a user may do: millstream acl allow %s", printable(permit.Arguments([]string{name, asProducer, "topic", "NAME"})))
+			rule := permit.Arguments([]string{name, asProducer, "topic", "NAME"})
+			s.notef("rules say what a user may do: millstream acl allow %s", printable(rule))
 		}
 		return err
 	})
