@@ -106,7 +106,7 @@ func TestQuoting(t *testing.T) {
 		out, err := exec.Command("sh", "-c", line).Output()
 		return err == nil && string(out) == strings.Join(names, "\n")+"\n"
 	}
-	if !heard(quoted, names...) || heard(strings.Clone, "a b") {
+	if !heard(Quoted, names...) || heard(strings.Clone, "a b") {
 		t.Error("the shell has other words, or the control has the same")
 	}
 }
