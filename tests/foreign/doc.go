@@ -20,7 +20,7 @@
 // At a door with TLS and logins the clients play a piece that secured_test.go describes. Kafka's own tools for users, rules and
 // quotas run in tools_test.go.
 //
-// The NATS clients of Python and Node play one piece of their own, and say ok to each step.
+// The NATS clients of Python and Node play two pieces of their own, one of them with TLS and logins: see nats_test.go.
 //
 // What these clients do with Kafka and not with a member, so that no script does it:
 //   - group.protocol=consumer (KIP-848) is not served: Java says so at once, librdkafka waits in silence.

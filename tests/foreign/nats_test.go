@@ -1,9 +1,14 @@
 package foreign
 
 import (
+	"cmp"
 	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -19,6 +24,40 @@ func TestNATSClients(t *testing.T) {
 			harness.StartServer(t, t.TempDir(), "--nats-listen", address)
 			if out, err := script(address).CombinedOutput(); err != nil || string(out) != want {
 				t.Errorf("%v:\n%s", err, out)
+			}
+		})
+	}
+}
+
+// Goal: both get in over TLS by a password and by a certificate, and work with the least rules; a wrong password is told as that.
+// Method: a script gets the arguments of those for Kafka's secured door. For each way it makes the stream USER-WAY, publishes the word
+// WAY to USER.WAY, and says ok with what the consumer USER-WAY reads. Then it says what it is told with another password.
+func TestSecuredNATSClients(t *testing.T) {
+	library(t)
+	t.Parallel()
+	const password = "a \"secret\" <4> yöu" // JSON has more than one way to write it
+	k := harness.NewKeys(t)
+	s := harness.StartServer(t, t.TempDir(), k.Options()...)
+	admin, err := remote.Dial(withLimit(t), s.GRPC(), remote.WithTLS(k.TLS()), remote.WithPassword("admin", k.Admin))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = admin.Close() })
+	for _, c := range []securedClient{
+		{name: "nats-py", wrong: "nats: 'Authorization Violation'", play: scripted(python("python", "nats_secured.py"))},
+		{name: "nats-js", wrong: "AuthorizationError: Authorization Violation", play: scripted(node("nats_secured.js"))},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			play, own := c.play(t), c.name+"-*"
+			rules := slices.Concat(harness.Rules(c.name, access.Topic, own, access.Create, access.Write, access.Read),
+				harness.Rules(c.name, access.Subject, c.name+".>", access.Read), harness.Rules(c.name, access.Group, own, access.Read))
+			if err := cmp.Or(admin.SetPassword(withLimit(t), c.name, password), admin.CreateRules(withLimit(t), rules...)); err != nil {
+				t.Fatal(err)
+			}
+			cert, key := k.Client(c.name)
+			lines := play(s.NATS(), k.CA, cert, key, c.name, password)
+			if want := []string{"ok password", "ok certificate", "wrong " + c.wrong}; !slices.Equal(lines, want) {
+				t.Errorf("want %q:\n%s", want, strings.Join(lines, "\n"))
 			}
 		})
 	}
