@@ -92,14 +92,20 @@ func invite(t *testing.T, k *harness.Keys, s *harness.Server, user, password str
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
+	admin := dialAdmin(ctx, t, k, s)
+	_, err := admin.CreateTopic(ctx, client.NewTopic{Name: visited, Partitions: 1})
+	if err = cmp.Or(err, admin.SetPassword(ctx, user, password), admin.CreateRules(ctx, visitorRules(user)...), admin.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func dialAdmin(ctx context.Context, t *testing.T, k *harness.Keys, s *harness.Server) *client.Client {
+	t.Helper()
 	admin, err := remote.Dial(ctx, s.GRPC(), remote.WithTLS(k.TLS()), remote.WithPassword("admin", k.Admin))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = admin.CreateTopic(ctx, client.NewTopic{Name: visited, Partitions: 1})
-	if err = cmp.Or(err, admin.SetPassword(ctx, user, password), admin.CreateRules(ctx, visitorRules(user)...), admin.Close()); err != nil {
-		t.Fatal(err)
-	}
+	return admin
 }
 
 func asAdmin(t *testing.T, k *harness.Keys, s *harness.Server) *kgo.Client {
@@ -161,13 +167,17 @@ func enterGRPC(ctx context.Context, v visitor, address string) (visit, error) {
 	}, func() { _ = c.Close() }}, nil
 }
 
-func enterNATS(_ context.Context, v visitor, address string) (visit, error) {
+func (v visitor) connectNATS(address string) (*nats.Conn, error) {
 	login := nats.UserInfo(v.user, v.password)
 	if v.token != "" {
 		login = nats.Token(v.token)
 	}
-	c, err := nats.Connect(address, login, nats.Secure(v.tls), nats.SetCustomDialer(v), nats.NoReconnect(), nats.Timeout(limit),
+	return nats.Connect(address, login, nats.Secure(v.tls), nats.SetCustomDialer(v), nats.NoReconnect(), nats.Timeout(limit),
 		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
+}
+
+func enterNATS(_ context.Context, v visitor, address string) (visit, error) {
+	c, err := v.connectNATS(address)
 	if err != nil {
 		return visit{}, err
 	}
@@ -218,7 +228,8 @@ func (v visitor) get(ctx context.Context, web *http.Transport, address, path str
 }
 
 // Goal: a user and rules that are made at one member of three work at every door of all, and after all were killed; what is not given
-// does not. Method: each door of each member as that user, with a wrong password, and as a user without rules.
+// does not. Method: each door of each member as that user, with a wrong password, and as a user without rules. Then requests
+// of NATS go from member to member.
 func TestSecuredCluster(t *testing.T) {
 	onlyLong(t)
 	t.Parallel()
@@ -248,4 +259,5 @@ func TestSecuredCluster(t *testing.T) {
 	}
 	w.Start(0, 1, 2)
 	everywhere()
+	requestAcross(t, k, w)
 }
