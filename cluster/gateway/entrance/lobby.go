@@ -14,7 +14,7 @@ type Reason string
 
 // The reasons.
 const (
-	Crowded    Reason = "crowded"    // it made room in the lobby for a newer one
+	Crowded    Reason = "crowded"    // the lobby was full
 	Late       Reason = "late"       // it has not logged in within LoginTimeout
 	Full       Reason = "full"       // the door has all the connections that it takes
 	PlainText  Reason = "plain_text" // a client without TLS at a door with it
@@ -57,7 +57,8 @@ func (e Entrance) Asks() bool { return e.TLS != nil || e.Logins != nil }
 // are admitted at one time. Closing the result closes l.
 //
 // A full lobby makes room, so that those who only sit there keep nobody out. It closes a connection of the address that has the
-// most: the oldest that has not got as far as Progress, else the oldest.
+// most: an old one that has not got as far as Progress, else an old one. But where the logins of that address do finish, and take
+// longer than that one has had, it closes the newcomer from there: Accept then returns a closed connection.
 func (e Entrance) Listen(l net.Listener, connections int) net.Listener {
 	return &lobby{Listener: l, entrance: e, free: connections, hosts: map[string]*party{}}
 }
@@ -73,9 +74,25 @@ type lobby struct {
 }
 
 // party is those of one address who wait, the oldest first.
-type party struct{ idle, busy list.List }
+type party struct {
+	idle, busy list.List
+
+	usual  time.Duration // what its logins take: a moving mean, from zero, so that one slow login counts little
+	latest time.Time     // when one of them has finished
+}
 
 func (p *party) size() int { return p.idle.Len() + p.busy.Len() }
+
+// learn notes that g has logged in.
+func (p *party) learn(g *guest) {
+	p.latest = time.Now()
+	p.usual += (p.latest.Sub(g.came) - p.usual) / 8
+}
+
+// expects reports whether g is likely to log in yet: others do so, and take about as long.
+func (p *party) expects(g *guest) bool {
+	return max(time.Since(g.came), time.Since(p.latest)) < 2*p.usual
+}
 
 // guest is a connection that has come through a lobby. All below lobby belongs to its lock.
 type guest struct {
@@ -85,6 +102,7 @@ type guest struct {
 
 	queue    *list.List // nil once it waits no more
 	place    *list.Element
+	came     time.Time
 	late     *time.Timer
 	admitted bool
 }
@@ -102,19 +120,23 @@ func (l *lobby) Accept() (net.Conn, error) {
 	return g, nil
 }
 
-// seat lets g wait, and returns who has to go for it, if anybody.
+// seat lets g wait, and returns who has to go for it, if anybody. That may be g itself.
 func (l *lobby) seat(g *guest) (out *guest) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.waiting >= l.entrance.lobbySize() {
 		out = l.spare()
+		// In a storm of honest clients each newcomer would undo a login that is half done, and come back to be undone itself.
+		if out.host == g.host && l.hosts[g.host].expects(out) {
+			return g
+		}
 		l.unseat(out)
 	}
 	if l.hosts[g.host] == nil {
 		l.hosts[g.host] = &party{}
 	}
 	g.queue = &l.hosts[g.host].idle
-	g.place = g.queue.PushBack(g)
+	g.place, g.came = g.queue.PushBack(g), time.Now()
 	l.waiting++
 	g.late = time.AfterFunc(LoginTimeout, func() {
 		l.mu.Lock()
@@ -128,7 +150,8 @@ func (l *lobby) seat(g *guest) (out *guest) {
 }
 
 // spare chooses who makes room. Those without progress go first only while they are many: else stalled logins could fill the
-// lobby, and each newcomer would push out the one before.
+// lobby, and each newcomer would push out the one before. The oldest eighth stays, so that some logins finish however fast
+// newcomers come.
 func (l *lobby) spare() *guest {
 	var most *party
 	for _, p := range l.hosts {
@@ -136,10 +159,15 @@ func (l *lobby) spare() *guest {
 			most = p
 		}
 	}
+	queue := &most.busy
 	if most.idle.Len() >= most.busy.Len() {
-		return most.idle.Front().Value.(*guest)
+		queue = &most.idle
 	}
-	return most.busy.Front().Value.(*guest)
+	place := queue.Front()
+	for range queue.Len() / 8 {
+		place = place.Next()
+	}
+	return place.Value.(*guest)
 }
 
 // unseat ends the wait of g, and reports whether it was waiting.
@@ -234,6 +262,7 @@ func (l *lobby) admit(g *guest) error {
 	case l.free == 0:
 		return ErrFull
 	}
+	l.hosts[g.host].learn(g)
 	l.unseat(g)
 	l.free--
 	g.admitted = true

@@ -119,3 +119,49 @@ func TestLobbyFitsItsMemory(t *testing.T) {
 		})
 	}
 }
+
+// Goal: logins finish although newcomers fill the lobby in half the time that one takes, and few that have begun are undone. Method:
+// in fake time one comes each millisecond, and logs in two lobbies later. Then logins stall, and newcomers must have places again.
+func TestStormUndoesFewLogins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const takes, all = 2 * LobbySize, 12 * LobbySize
+		h := newHall(all)
+		var seated [all]net.Conn
+		in, undone := 0, 0
+		for i := range all {
+			<-time.After(time.Millisecond)
+			if c, s := h.come("10.0.0.1"); !s.closed {
+				seated[i] = c
+			}
+			if i == all/2 { // it has settled
+				in, undone = 0, 0
+			}
+			if i%100 == 0 {
+				other, s := h.come("10.0.0.2")
+				if s.closed || other.Close() != nil {
+					t.Fatal("another address is refused")
+				}
+			}
+			if i < takes || seated[i-takes] == nil {
+				continue
+			}
+			if Admit(seated[i-takes]) == nil {
+				in++
+			} else {
+				undone++
+			}
+		}
+		if in < 2*LobbySize || undone > in/10 {
+			t.Errorf("%d logins have finished, and %d were undone", in, undone)
+		}
+		for range 5 * LobbySize {
+			<-time.After(time.Millisecond)
+			h.come("10.0.0.1")
+		}
+		for range LobbySize {
+			if _, s := h.come("10.0.0.1"); s.closed {
+				t.Fatal("a newcomer is refused for logins that stall")
+			}
+		}
+	})
+}
