@@ -2,7 +2,6 @@ package fault
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -134,11 +133,7 @@ const lastLoad = math.MaxUint64
 func (r *rounds) settle(s *harness.Server) {
 	r.t.Helper()
 	l := startMixed(r.t, s, rand.New(rand.NewPCG(*seed, lastLoad)), r.ledger)
-	harness.Await(r.t, limit, func() bool {
-		all := maps.Clone(r.work)
-		all.add(l.done())
-		return !slices.ContainsFunc(works, func(what string) bool { return all[what] == 0 })
-	}, "buckets removed and rewritten, and logs compacted")
+	r.awaitWorks(l)
 	if err := l.failure(); err != nil {
 		r.t.Errorf("a write ended with %v", err)
 	}
@@ -158,9 +153,27 @@ func (r *rounds) settle(s *harness.Server) {
 	}
 }
 
+const rewrittenCompact = "rewritten_buckets compact"
+
 // works are what a member must have done in a run.
-var works = []string{"removed_buckets short", "rewritten_buckets short", "rewritten_buckets compact",
-	"compactions keyed"}
+var works = []string{"removed_buckets short", "rewritten_buckets short", rewrittenCompact, "compactions keyed"}
+
+// awaitWorks waits until each of works was done. A fault ends a pass of compaction, so the first whole one may have all rounds to go
+// through. It has time while it gets on, which shows in rewritten buckets, but not for more than twice as many as there are.
+func (r *rounds) awaitWorks(l *mixedLoad) {
+	r.t.Helper()
+	missing := func() []string {
+		done := l.done()
+		return slices.DeleteFunc(slices.Clone(works), func(what string) bool { return r.work[what]+done[what] > 0 })
+	}
+	most := 2 * len(bucketsOf(r.data, "compact"))
+	for len(missing()) > 0 {
+		seen := l.done()[rewrittenCompact]
+		harness.Await(r.t, limit, func() bool {
+			return len(missing()) == 0 || seen < most && l.done()[rewrittenCompact] > seen
+		}, "%q, after %d rewritten buckets", missing(), seen)
+	}
+}
 
 // Goal: the checks of TestPowerCut find a member that acknowledges what is not on the disk. Method: the same,
 // but strace answers every sync itself, and nothing reaches the disk; the checks must find it in one of some tries.
