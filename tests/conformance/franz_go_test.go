@@ -162,14 +162,18 @@ func runWhile(t *testing.T, cmd *exec.Cmd, every time.Duration, kill func()) ([]
 	}
 }
 
+// notJoined is a join that meets a dead member, or whose time is over when it hears that the coordinator has moved. What a member
+// answers begins with its code, in capitals.
+const notJoined = `poll got unexpected errs: .* unable to join group session: ([a-z]|EOF|NOT_COORDINATOR)`
+
 var (
 	// faults are the lines that say which tests failed, and why; some of them say more.
 	faults = regexp.MustCompile(`(?m)^ *(--- FAIL|\w+_test\.go:\d+: [^d]).*$`) // not "deleting group"
 	// failed is the test of groups with a way to share partitions.
 	failed = regexp.MustCompile(`(?m)^ +--- FAIL: TestGroupETL/`)
 	// gaveUp is how such a test fails when franz-go asks who coordinates the group, and meets the member that just died twice
-	// in a row. It joins again by itself, but the test does not wait for that. What a member answers begins with its code.
-	gaveUp = regexp.MustCompile(`(?m)^ +helpers_test\.go:\d+: poll got unexpected errs: .* unable to join group session: ([a-z]|EOF)`)
+	// in a row, to join or to commit. It joins again by itself, but the test does not wait for that.
+	gaveUp = regexp.MustCompile(`(?m)^ +helpers_test\.go:\d+: (` + notJoined + `|unable to commit in revoked: unable to dial)`)
 )
 
 // onlyGaveUp reports whether tests failed, and all of them because franz-go gave up a session.
@@ -180,10 +184,9 @@ func onlyGaveUp(out []byte) bool {
 
 var (
 	// complaint is whatever the test of transactions or one of its clients finds wrong, and tidying what it says besides.
-	complaint = regexp.MustCompile(`(?m)^( +testConsumer sendErr|panic:| +\w+_test\.go:\d+:) .*$`)
-	tidying   = regexp.MustCompile(`: (deleting|unable to delete|FAILED TESTING --|broker does not support|\S+ completed in) `)
-	// lostSession is gaveUp, or a join whose time is over when it hears that the coordinator has moved.
-	lostSession = regexp.MustCompile(`poll got unexpected errs: .* unable to join group session: ([a-z]|EOF|NOT_COORDINATOR)`)
+	complaint   = regexp.MustCompile(`(?m)^( +testConsumer sendErr|panic:| +\w+_test\.go:\d+:) .*$`)
+	tidying     = regexp.MustCompile(`: (deleting|unable to delete|FAILED TESTING --|broker does not support|\S+ completed in) `)
+	lostSession = regexp.MustCompile(notJoined)
 )
 
 // onlyLostSessions reports whether the test of transactions has complaints, and all are about sessions that franz-go gave up.
@@ -214,6 +217,7 @@ func TestOnlyLostSessions(t *testing.T) {
 func TestOnlyGaveUp(t *testing.T) {
 	const one = "\n--- FAIL: TestGroupETL (29.49s)\n    --- FAIL: TestGroupETL/range (29.45s)\n"
 	const why = "    helpers_test.go:978: poll got unexpected errs: [{ 0 unable to join group session: unable to dial: dial tcp]\n"
+	const commit = "    helpers_test.go:978: unable to commit in revoked: "
 	for out, want := range map[string]bool{
 		why + one:                             true,
 		one:                                   false,
@@ -222,6 +226,9 @@ func TestOnlyGaveUp(t *testing.T) {
 		why + one + "    --- FAIL: TestGroupETL/sticky (29.45s)\n":           false,
 		"    helpers_test.go:978: saw double offset t a p0o1\n" + one:        false,
 		strings.Replace(why, "unable to dial", "UNKNOWN_MEMBER_ID", 1) + one: false,
+		strings.Replace(why, "unable to dial", "NOT_COORDINATOR", 1) + one:   true,
+		commit + "unable to dial: dial tcp\n" + one:                          true,
+		commit + "ILLEGAL_GENERATION\n" + one:                                false,
 	} {
 		if onlyGaveUp([]byte(out)) != want {
 			t.Errorf("%v for %q", !want, out)
