@@ -267,6 +267,7 @@ func TestLoginEnds(t *testing.T) {
 		poll := fetchRequest(12, "t", [16]byte{}, 2*maxLoginRequests)
 		poll.MaxWaitMillis = 3_600_000
 		r.send(poll)
+		_, _ = io.Copy(io.Discard, r.r) // the poll is given up, and its empty answer may get out before the end
 		if r.closed(); time.Since(began) < 10*time.Second || time.Since(began) > 10*time.Second+checkLoginsEvery {
 			t.Errorf("a long poll was ended after %v", time.Since(began))
 		}
