@@ -137,12 +137,15 @@ func readSecrets(name string) ([][]byte, error) {
 
 // parseSecrets has no comments: a line that was meant as one would be a secret that others can guess.
 func parseSecrets(text []byte) (secrets [][]byte, err error) {
+	isUTF8 := utf8.Valid(text)
 	for i, line := range bytes.Split(keyfile.Text(text), []byte("\n")) {
 		switch line = bytes.TrimSpace(line); {
 		case len(line) == 0:
 			continue
 		case !utf8.Valid(line) || bytes.ContainsFunc(line, unicode.IsControl):
 			return nil, fmt.Errorf("line %d has a control character, or is neither UTF-8 nor UTF-16 with a byte-order mark", i+1)
+		case !isUTF8 && utf8.RuneCount(line) < len(line): // UTF-8 that is appended to UTF-16 reads as other letters
+			return nil, fmt.Errorf("line %d is not ASCII, and the file is not UTF-8 throughout: save it as UTF-8", i+1)
 		case line[0] == '#':
 			return nil, fmt.Errorf("line %d begins with #, and the file has no comments", i+1)
 		case len(line) < link.MinSecretBytes:

@@ -201,7 +201,8 @@ func TestParseSecrets(t *testing.T) {
 		t.Errorf("UTF-16: %q, %v", got, err)
 	}
 	for _, text := range []string{
-		"", "\n \n", "a-marker-", "#" + oldSecret, oldSecret + "\t" + newSecret, "\xff" + oldSecret, oldSecret + "\x00",
+		"", "\n \n", "a-marker-", "#" + oldSecret, oldSecret + "\t" + newSecret, "\xff\xfe" + oldSecret, oldSecret + "\x00",
+		"\xff" + oldSecret, byPowerShell + newSecret, byPowerShell + newSecret + "\n", // one of these two has an even length
 		strings.Repeat(oldSecret+"\n", link.MaxSecrets+1),
 	} {
 		if _, err := parseSecrets([]byte(text)); err == nil || strings.Contains(err.Error(), "marker") {

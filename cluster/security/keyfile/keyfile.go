@@ -44,7 +44,7 @@ func Read(name string) ([]byte, error) {
 }
 
 // Text returns data as UTF-8 with "\n" at the ends of lines. It also reads UTF-16 behind its mark, which PowerShell writes. Marks
-// are dropped wherever they stand, since files are joined. What is no text in its encoding stays invalid, for the caller to refuse.
+// are dropped wherever they stand, since files are joined. It refuses nothing: the caller judges what comes out.
 func Text(data []byte) []byte {
 	switch {
 	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
