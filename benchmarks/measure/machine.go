@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strings"
 )
 
@@ -23,6 +24,8 @@ func Touch(n int) {
 		b[i] = 1
 	}
 	runtime.KeepAlive(b)
+	// Else the collector would let the heap grow to twice that, and the next trial pay for each fresh page.
+	debug.FreeOSMemory()
 }
 
 func cpu() string { return field("/proc/cpuinfo", "model name") }
