@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"unsafe"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/interrupt"
@@ -36,9 +35,6 @@ const (
 	aheadPart  = 8 // … and no more than this part of what may still be written
 )
 
-// keptBuffer is the largest write buffer that is kept for the next group.
-const keptBuffer = 4 << 20
-
 // errNoRoom says that the volume had no room for a group, and that nothing of it was written.
 var errNoRoom = fault.New(fault.DiskFull, "the data volume has no room for what is written").
 	WithHint("make room on the data volume, or shorten the retention of topics; reads go on")
@@ -59,9 +55,9 @@ type frameFile struct {
 	number uint64 // of the last group
 	room   int64  // up to here the volume's blocks are taken
 	block  []byte // what stands between the last block's beginning and end
-	buf    []byte // room for the next write, aligned
 	failed error  // of the first write that failed; nothing may come behind it
 
+	buffer   groupBuffer
 	past     *pastCache
 	allocate func(f *os.File, from, to int64) error // of the volume; tests take its place
 	spare    func() int64                           // what may be written before writes are refused; nil: much
@@ -162,7 +158,7 @@ func (f *frameFile) resume(end int64, number uint64) error {
 // before.
 func (f *frameFile) erase() error {
 	before := int64(len(f.block))
-	b := f.buffer(2 * frameBlock)
+	b := f.buffer.take(2 * frameBlock)
 	n, err := f.r.ReadAt(b[before:], f.end)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read frame file: %w", err)
@@ -216,7 +212,7 @@ func (f *frameFile) write(rows []row) (groupHead, []byte, error) {
 	if err := f.reserve(f.end - before + size); err != nil {
 		return h, nil, err
 	}
-	b := f.buffer(size)
+	b := f.buffer.take(size)
 	copy(b, f.block)
 	group := b[before : before+h.length]
 	putGroup(group, h, rows)
@@ -310,24 +306,6 @@ func (f *frameFile) settle(h groupHead, group []byte) {
 		f.block = append(f.block, group...)
 	}
 	f.end, f.number = end, h.number
-}
-
-// buffer returns n bytes that begin at a multiple of frameBlock.
-func (f *frameFile) buffer(n int64) []byte {
-	if int64(len(f.buf)) >= n {
-		return f.buf[:n]
-	}
-	size := max(n, 64<<10)
-	if size < keptBuffer {
-		size = min(2*size, keptBuffer)
-	}
-	b := make([]byte, size+frameBlock)
-	skip := -uintptr(unsafe.Pointer(unsafe.SliceData(b))) % frameBlock
-	b = b[skip : int64(skip)+size]
-	if size <= keptBuffer {
-		f.buf = b
-	}
-	return b[:n]
 }
 
 // read fills b from place at. Error: fault.CorruptRecord where the file ends before.
