@@ -362,7 +362,7 @@ func TestRefusedDirectRead(t *testing.T) {
 	}
 	for range 2 {
 		for _, f := range []*frameFile{a, b} {
-			to := f.buffer(4 * frameBlock)[1:]
+			to := f.buffer.take(4 * frameBlock)[1:]
 			n, err := f.readBlock(to[:3*frameBlock], 0)
 			if err != nil || n != 3*frameBlock || !bytes.Equal(to[:n], content(t, f)[:n]) {
 				t.Fatalf("a refused read gave %d bytes: %v", n, err)
