@@ -32,6 +32,7 @@ var runs = []run{
 	{"security", "security", nil},
 	{"interference", "interference", nil},
 	{"restart", "restart", nil},
+	{"scale", "scale", []string{"-n", "3"}},
 	{"footprint", "footprint", nil},
 	{"failover", "failover", nil},
 	{"taskmoves", "taskmoves", nil},
