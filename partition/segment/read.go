@@ -48,8 +48,8 @@ func (v *View) Read(store state.LogStore, from record.Offset, maxBytes int) ([][
 }
 
 // Borrow is Read for a caller that gives the batches back soon: they may be the store's own memory, and are valid
-// until loan is given back. It may return less than would fit: it does not look into an entry of which only a part
-// may fit.
+// until loan is given back. It may return less than would fit: behind the first batch it does not look into an entry
+// of which only a part may fit.
 func (v *View) Borrow(store state.LogStore, from record.Offset, maxBytes int, loan *state.Loan) ([][]byte, error) {
 	return v.read(store, from, maxBytes, loan)
 }
@@ -87,7 +87,7 @@ func (v *View) read(store state.LogStore, from record.Offset, maxBytes int, loan
 		if more, err = c.addAll(entries); err != nil {
 			return nil, err
 		}
-		more = more && !full
+		more = more && (!full || len(c.out) == 0) // the first batch comes whatever its size
 		lo = entries[len(entries)-1].Through() + 1
 	}
 	if more {

@@ -132,3 +132,32 @@ func TestReadOverRuns(t *testing.T) {
 		}
 	}
 }
+
+// lending is a store with runs that lends: one entry, and further ones while they fit.
+type lending struct{ *sparse }
+
+func (s lending) Lend(r record.ReplicaID, lo, hi uint64, maxBytes int, dst []state.Entry, _ *state.Loan) (
+	[]state.Entry, error,
+) {
+	got, err := s.Entries(r, lo, hi, maxBytes, nil)
+	for i, e := range got {
+		if maxBytes -= len(e.Frame); i > 0 && maxBytes < 0 {
+			break
+		}
+		dst = append(dst, e)
+	}
+	return dst, err
+}
+
+// Goal: who borrows gets the first batch whatever its size, also behind an entry without records: no batch would mean
+// that none is left. Method: read at a short run, with room for less than the entry behind it.
+func TestBorrowBehindRun(t *testing.T) {
+	short := run(state.Entry{Index: 1, Last: -1}, 3, 5)
+	s := &sparse{entries: []state.Entry{short, holding(t, short, 10, false)}}
+	for _, most := range []int{1, 100, 1 << 20} {
+		got, err := s.view(nil).Borrow(lending{s}, 0, most, new(state.Loan))
+		if err != nil || len(got) == 0 || record.Batch(got[0]).BaseOffset() != s.entries[1].Base {
+			t.Errorf("up to %d bytes: %q, %v", most, ranges(got), err)
+		}
+	}
+}
