@@ -112,7 +112,13 @@ func (e Entry) Seal() {
 
 // OpenFrame reads the header of a stored frame and verifies version, length and checksum. The entry aliases
 // f. Error: fault.CorruptRecord; an empty frame is damage too.
-func OpenFrame(f []byte) (Entry, error) {
+func OpenFrame(f []byte) (Entry, error) { return openFrame(f, true) }
+
+// ReopenFrame is OpenFrame without the checksum. It is only for memory that OpenFrame has accepted and that has not
+// changed since.
+func ReopenFrame(f []byte) (Entry, error) { return openFrame(f, false) }
+
+func openFrame(f []byte, sum bool) (Entry, error) {
 	if len(f) < FrameRoom {
 		return Entry{}, fault.New(fault.CorruptRecord, "entry frame of %d bytes is shorter than its header", len(f))
 	}
@@ -124,8 +130,10 @@ func OpenFrame(f []byte) (Entry, error) {
 		return Entry{}, fault.New(fault.CorruptRecord, "entry frame says %d payload bytes, %d are there",
 			n, len(f)-FrameRoom)
 	}
-	if want, got := binary.BigEndian.Uint32(f[frameAtCRC:]), frameCRC(f); want != got {
-		return Entry{}, fault.New(fault.CorruptRecord, "entry frame checksum is %08x, header says %08x", got, want)
+	if sum {
+		if want, got := binary.BigEndian.Uint32(f[frameAtCRC:]), frameCRC(f); want != got {
+			return Entry{}, fault.New(fault.CorruptRecord, "entry frame checksum is %08x, header says %08x", got, want)
+		}
 	}
 	e := Entry{
 		Index:          binary.BigEndian.Uint64(f[frameAtIndex:]),

@@ -10,6 +10,7 @@ const (
 	blockBytes       = 1 << 20 // of a frame file, at multiples of it
 	defaultReadCache = 64 << 20
 	blocksFlying     = 8                // that are read at a time
+	runBlocks        = 4                // of one read, at most
 	pieceBytes       = 256 << 10        // of one read where somebody writes
 	blocksIdle       = 10 * time.Second // after which without a reader the memory is given back
 )
@@ -48,12 +49,12 @@ type blockID struct {
 	n    int64
 }
 
-// block is one block of a file. Everything but buf and valid is under blockCache.mu.
+// block is one block of a file. Everything but buf, valid and proofs is under blockCache.mu.
 type block struct {
 	cache  *blockCache
 	id     blockID
 	place  int           // where in blockPlaces buf is
-	ready  chan struct{} // closed when buf and valid are set
+	ready  chan struct{} // closed when buf is filled and valid is set
 	buf    []byte
 	valid  int64 // bytes of buf that are those of the file; 0 where it could not be read
 	pins   int   // readers that copy from it, and loans
@@ -62,6 +63,7 @@ type block struct {
 	unread int64 // bytes that nobody has read
 	seen   int   // blockCache.made when it was used last
 	order  *list.Element
+	proofs proofs
 }
 
 // newBlockCache returns a cache of so many bytes. start runs a function on a goroutine of its owner.
@@ -79,50 +81,104 @@ func (c *blockCache) ahead() int64 {
 	return blocksAhead
 }
 
-// ask has a block read that is not there yet, if pay agrees, and reports whether it will be there. It does not
+// ask has the blocks of [from, to) of a file read that are not there yet, as long as pay agrees to each, and reports
+// whether all will be there. Those that follow each other in the file and in memory come with one read. It does not
 // wait.
-func (c *blockCache) ask(id blockID, pay func() bool) bool {
+func (c *blockCache) ask(f *frameFile, from, to int64, pay func() bool) bool {
 	if c == nil {
 		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.blocks[id] != nil {
-		return true
+	var run []*block
+	defer func() { c.startLocked(run) }()
+	for n := from; n < to; n++ {
+		if c.blocks[blockID{f, n}] != nil {
+			continue
+		}
+		b := c.addLocked(blockID{f, n}, pay)
+		if b == nil {
+			return false
+		}
+		if len(run) > 0 && (len(run) == runBlocks || !c.follows(run[len(run)-1], b)) {
+			c.startLocked(run)
+			run = nil
+		}
+		run = append(run, b)
 	}
+	return true
+}
+
+// askAhead is ask for the blocks from one on that a reader will come to. Where he has a whole run of them in front of
+// him, it waits until there is room for another: a large read costs little more than a small one.
+func (c *blockCache) askAhead(f *frameFile, from int64, pay func() bool) {
+	ahead := c.ahead()
+	if ahead < 2*runBlocks || !c.has(f, from, from+ahead-runBlocks+1) {
+		c.ask(f, from, from+ahead, pay)
+	}
+}
+
+// has reports whether all blocks of [from, to) of a file are there or on their way.
+func (c *blockCache) has(f *frameFile, from, to int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for from < to && c.blocks[blockID{f, from}] != nil {
+		from++
+	}
+	return from == to
+}
+
+// addLocked makes a block that is yet to be read; nil where there is no room for it or pay does not agree.
+func (c *blockCache) addLocked(id blockID, pay func() bool) *block {
 	if c.closed || c.flying == blocksFlying || id.n*blockBytes >= id.file.written.Load() {
-		return false
+		return nil
 	}
 	place, ok := c.placeLocked(id)
 	if !ok || !pay() {
-		return false
+		return nil
 	}
 	c.made++
 	b := &block{cache: c, id: id, place: place, ready: make(chan struct{}), unread: blockBytes, seen: c.made}
 	b.order = c.order.PushFront(b)
 	c.blocks[id] = b
 	c.flying++
-	buf := c.places.take(b)
-	c.start(func() { c.load(b, buf) })
-	return true
+	b.buf = c.places.take(b)
+	return b
 }
 
-// load reads a block. One that cannot be read is left empty: whoever wants something of it reads it by itself
+// follows reports whether b stands right behind a, in their file and in memory.
+func (c *blockCache) follows(a, b *block) bool {
+	place, ok := c.places.behind(a.place)
+	return ok && b.place == place && b.id.n == a.id.n+1
+}
+
+// startLocked has blocks read of which each follows the one before it.
+func (c *blockCache) startLocked(run []*block) {
+	if len(run) > 0 {
+		buf := c.places.memory(run[0].place, 0, int64(len(run))*blockBytes)
+		c.start(func() { c.load(run, buf) })
+	}
+}
+
+// load reads a run of blocks. What cannot be read is left empty: whoever wants something of it reads it by itself
 // and meets the error.
-func (c *blockCache) load(b *block, buf []byte) {
-	n, err := c.fetch(b.id, buf)
+func (c *blockCache) load(run []*block, buf []byte) {
+	n, err := c.fetch(run[0].id, buf)
 	if err != nil {
 		n = 0
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	b.buf, b.valid = buf, n
-	c.flying--
-	close(b.ready)
+	for _, b := range run {
+		b.valid = min(n, blockBytes)
+		n -= b.valid
+		c.flying--
+		close(b.ready)
+	}
 	c.touchLocked()
 }
 
-// fetch reads a block from the disk and returns how much of it there is. Where somebody writes it reads in pieces, and
+// fetch reads blocks from the disk and returns how much of them there is. Where somebody writes it reads in pieces, and
 // one piece of all blocks at a time: a group waits for one of them and not for several blocks.
 func (c *blockCache) fetch(id blockID, buf []byte) (n int64, err error) {
 	for n < int64(len(buf)) {

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -237,29 +236,8 @@ func TestLoanOfGrowingBlock(t *testing.T) {
 
 // What it costs to borrow a log of large entries that is not in memory.
 func BenchmarkLend(b *testing.B) {
-	dir := b.TempDir()
-	s, err := Open(Options{Dir: dir, BallastBytes: -1})
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer s.Close()
 	const entries, size = 256, 256 << 10
-	w := state.Write{Replica: 1, By: 1, Sync: true}
-	for i := range uint64(entries) {
-		e := state.Entry{Index: i + 1, Term: 1, Type: state.EntryRecords, Base: record.Offset(i), Last: record.Offset(i),
-			Frame: make([]byte, size)}
-		e.Seal()
-		w.Entries = append(w.Entries, e)
-		if len(w.Entries) == 16 {
-			w.Tail = state.Tail{First: 1, Last: i + 1, LastTerm: 1, Term: 1, Commit: i + 1}
-			done := make(chan error, 1)
-			s.Append(state.ClassLong, w, func(err error) { done <- err })
-			if err := <-done; err != nil {
-				b.Fatal(err)
-			}
-			w.Entries = nil
-		}
-	}
+	s := storeOfLargeEntries(b, entries, size)
 	b.SetBytes(entries * size)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -1,7 +1,5 @@
 package engine
 
-import "unsafe"
-
 // stripeBlocks is how many blocks stand side by side in one piece of memory.
 const stripeBlocks = 16
 
@@ -9,7 +7,8 @@ const stripeBlocks = 16
 // also does so in memory, where that can be had, so that a value that goes over the border is in one piece. A reader
 // that goes through a file goes through the places in turn.
 //
-// The memory is the collector's: what is still looked at after it has been given up stays readable.
+// The memory is in huge pages where the kernel has them, which the disk fills with much less work of the processor.
+// It is the collector's: what is still looked at after it has been given up stays readable.
 type blockPlaces struct {
 	at      []*block // by place; nil: free
 	stripes [][]byte // each of stripeBlocks places; nil: not needed yet
@@ -54,7 +53,7 @@ func (p *blockPlaces) take(b *block) []byte {
 	p.at[b.place] = b
 	n := b.place / stripeBlocks
 	if p.stripes[n] == nil {
-		p.stripes[n] = aligned(min(stripeBlocks, len(p.at)-n*stripeBlocks) * blockBytes)
+		p.stripes[n] = hugeMemory(min(stripeBlocks, len(p.at)-n*stripeBlocks) * blockBytes)
 	}
 	return p.memory(b.place, 0, blockBytes)
 }
@@ -81,11 +80,4 @@ func (p *blockPlaces) trim() {
 			p.stripes[n] = nil
 		}
 	}
-}
-
-// aligned returns n bytes, which hold whatever stood there before, from a multiple of frameBlock on.
-func aligned(n int) []byte {
-	b := uncleared(n + frameBlock)
-	skip := int(-uintptr(unsafe.Pointer(unsafe.SliceData(b))) % frameBlock)
-	return b[skip : skip+n : skip+n]
 }

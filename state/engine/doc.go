@@ -30,7 +30,7 @@
 // memory asks the disk for the next ones of its log, or, where many logs are read at once, for all around it. Such
 // blocks are lent to who gives them back soon:
 //
-//	Lend → blocks, pinned by the Loan (what goes over a border: a copy in a scratch) → verified there → … → Release
+//	Lend → blocks, pinned by the Loan (what goes over a border: a copy in a scratch) → verified there, once → … → Release
 //
 // Space comes back bucket by bucket, beside the committer:
 //

@@ -7,7 +7,8 @@ import (
 
 var _ state.Lender = (*Store)(nil)
 
-// Lend implements state.Lender. Every frame is verified where it stands, while the loan holds it.
+// Lend implements state.Lender. Every frame is verified where it stands, while the loan holds it; a large one only by
+// its first reader since it came from the disk.
 func (s *Store) Lend(
 	id record.ReplicaID, lo, hi uint64, maxBytes int, dst []state.Entry, loan *state.Loan,
 ) ([]state.Entry, error) {
@@ -60,7 +61,7 @@ func (s *Store) lendSeveral(
 		var values [][]byte
 		values, full, _ = b.lendMany(makeKey(v.id, kindEntry, lo), min(hi, end)-1, maxBytes, loan)
 		n := len(dst)
-		if dst = appendEntries(dst, values, lo); len(dst)-n < len(values) {
+		if dst = appendEntries(dst, values, lo, loan.Holds()); len(dst)-n < len(values) {
 			full = false
 		}
 		return nil
@@ -69,16 +70,15 @@ func (s *Store) lendSeveral(
 }
 
 // appendEntries appends what is whole of stored frames with the indexes from next on, as long as each stands for one
-// index.
-func appendEntries(dst []state.Entry, frames [][]byte, next uint64) []state.Entry {
+// index. held is what they may stand in.
+func appendEntries(dst []state.Entry, frames [][]byte, next uint64, held []state.Hold) []state.Entry {
 	for _, frame := range frames {
-		e, through, err := openEntry(frame, next, false)
-		if err != nil {
+		e, err := openHeld(frame, held)
+		if err != nil || e.Index != next {
 			return dst
 		}
-		e.Frame = frame
 		dst = append(dst, e)
-		if through != next {
+		if e.Through() != next {
 			return dst
 		}
 		next++

@@ -125,11 +125,7 @@ func (b *frameBucket) wentOn(wants []wantedValue, n int64, first bool, fresh int
 		return
 	}
 	next := (wants[0].at+n-1)/blockBytes + 1
-	for k := range b.blocks.ahead() {
-		if !b.blocks.ask(blockID{b.frames, next + k}, func() bool { return b.ahead.pay(dense(wants)) }) {
-			return
-		}
-	}
+	b.blocks.askAhead(b.frames, next, func() bool { return b.ahead.pay(dense(wants)) })
 }
 
 // lookAhead asks for values of which the first one is not in memory, and for more. It is a hint: what goes
@@ -150,12 +146,8 @@ func (b *frameBucket) lookAhead(key []byte, wants []wantedValue) {
 
 // askBlocks asks for the blocks that a value stands in, and reports whether all of them will be there.
 func (b *frameBucket) askBlocks(w wantedValue, dense bool) bool {
-	for n := w.at / blockBytes; n*blockBytes < w.at+int64(w.size); n++ {
-		if !b.blocks.ask(blockID{b.frames, n}, func() bool { return b.ahead.pay(dense) }) {
-			return false
-		}
-	}
-	return true
+	end := alignUp(w.at+int64(w.size), blockBytes)
+	return b.blocks.ask(b.frames, w.at/blockBytes, end/blockBytes, func() bool { return b.ahead.pay(dense) })
 }
 
 // askLog asks for a value and for those behind it in its log.

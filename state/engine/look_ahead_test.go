@@ -30,7 +30,7 @@ func TestCrowd(t *testing.T) {
 		{"a small bucket", 40, 40, 1.1, 0.2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b, asked := sparseBucket(t, int64(frameBlock)+int64(entries*c.logs)*size)
+			b, _ := sparseBucket(t, int64(frameBlock)+int64(entries*c.logs)*size)
 			served, read := 0, 0
 			to := make([]byte, size)
 			for i := range uint64(entries) {
@@ -48,7 +48,7 @@ func TestCrowd(t *testing.T) {
 					read += size
 				}
 			}
-			if got := float64(asked.Load()) / float64(read); got > c.most {
+			if got := float64(b.blocks.made*blockBytes) / float64(read); got > c.most {
 				t.Errorf("%.2f bytes of blocks are read a byte that is wanted", got)
 			}
 			if got := float64(served) / float64(c.readers*entries); got < c.blocks {
@@ -59,13 +59,14 @@ func TestCrowd(t *testing.T) {
 }
 
 // Goal: the reader of a log that has the file to itself is served from blocks soon, and the next one is asked for
-// before it gets there. Method: entries that touch; count how often it finds nothing.
+// before it gets there, several with one read. Method: entries that touch; count how often it finds nothing, and the
+// reads.
 func TestDenseReader(t *testing.T) {
 	t.Parallel()
 	const size = 200 << 10
-	b, _ := sparseBucket(t, 20<<20)
+	b, reads := sparseBucket(t, 60<<20)
 	missed, to := 0, make([]byte, size)
-	for at := int64(frameBlock); at < 19<<20; at += size {
+	for at := int64(frameBlock); at < 59<<20; at += size {
 		wants := []wantedValue{{index: 1, at: at, size: size}}
 		if !b.fromBlocks(wants, to) {
 			missed++
@@ -76,9 +77,12 @@ func TestDenseReader(t *testing.T) {
 	if missed > 3 {
 		t.Errorf("%d reads found nothing", missed)
 	}
+	if n := reads.Load(); n > 30 {
+		t.Errorf("%d reads for %d blocks", n, b.blocks.made)
+	}
 }
 
-// sparseBucket is a bucket with an empty file of so many bytes, and counts what is read of it in blocks.
+// sparseBucket is a bucket with an empty file of so many bytes, and counts the reads of its blocks.
 func sparseBucket(t *testing.T, bytes int64) (*frameBucket, *atomic.Int64) {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), framesName)
@@ -92,9 +96,9 @@ func sparseBucket(t *testing.T, bytes int64) (*frameBucket, *atomic.Int64) {
 	if err := f.resume(bytes, 1); err != nil {
 		t.Fatal(err)
 	}
-	asked, running := new(atomic.Int64), new(sync.WaitGroup)
+	reads, running := new(atomic.Int64), new(sync.WaitGroup)
 	b := newFrameBucket("", f, true, bucketOptions{blocks: newBlockCache(defaultReadCache, func(load func()) {
-		asked.Add(blockBytes)
+		reads.Add(1)
 		running.Go(load)
 	})})
 	t.Cleanup(func() {
@@ -105,5 +109,5 @@ func sparseBucket(t *testing.T, bytes int64) (*frameBucket, *atomic.Int64) {
 			t.Error(err)
 		}
 	})
-	return b, asked
+	return b, reads
 }
