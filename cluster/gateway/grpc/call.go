@@ -232,15 +232,23 @@ type connections struct{ d *door }
 // connKey finds the connection's state in a context.
 type connKey struct{}
 
-// connState is what calls of one connection leave with it: accounts to settle when it ends.
+// connState is what calls of one connection leave with it: accounts to settle when it ends, after which gRPC
+// looks at none of its messages.
 type connState struct {
 	mu       sync.Mutex
-	accounts map[*account]struct{}
+	accounts map[settler]struct{}
 	ended    bool
 }
 
-// keep has the account settled when the connection ends, or forgotten where drop is called first.
-func (c *connState) keep(a *account) (drop func()) {
+// settler gives back what it holds. That does not block, and does nothing the second time.
+type settler interface{ settle() }
+
+// keep has a settled when the connection of ctx ends, or forgotten where drop is called first.
+func keep(ctx context.Context, a settler) (drop func()) {
+	c, ok := ctx.Value(connKey{}).(*connState)
+	if !ok {
+		return func() {}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ended {
@@ -257,7 +265,7 @@ func (c *connState) keep(a *account) (drop func()) {
 
 // TagConn implements stats.Handler.
 func (c connections) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
-	return context.WithValue(ctx, connKey{}, &connState{accounts: map[*account]struct{}{}})
+	return context.WithValue(ctx, connKey{}, &connState{accounts: map[settler]struct{}{}})
 }
 
 // HandleConn implements stats.Handler.

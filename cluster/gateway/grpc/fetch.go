@@ -122,7 +122,7 @@ func (d *door) newFetch(ctx context.Context, s rpc.ServerStream, start *apiv1.Fe
 
 // end gives up what is under way. A question that is still to be answered releases its buffers itself.
 func (f *fetchStream) end() {
-	for _, n := range f.news.close() {
+	for _, n := range append(f.incoming, f.news.close()...) {
 		if n.fetched != nil {
 			n.fetched.Release()
 		}
@@ -166,7 +166,8 @@ func (f *fetchStream) run(read <-chan error) error {
 			}
 		case <-f.news.bell:
 			f.incoming = f.news.take(f.incoming)
-			for _, n := range f.incoming {
+			for i, n := range f.incoming {
+				f.incoming[i] = news{} // what is left here is released at the end
 				if err := f.hear(n); err != nil {
 					return err
 				}
@@ -243,6 +244,7 @@ func (f *fetchStream) ask() error {
 	q := broker.Fetch{
 		Who: f.who, MinBytes: min(f.minBytes, most), MaxBytes: most, Deadline: now.Add(f.wait), ReadCommitted: f.isolated,
 		Partitions: make([]broker.FetchPartition, len(parts)),
+		Borrow:     f.form == apiv1.Form_FORM_BATCHES, // structured records wait for credit as long as the client likes
 	}
 	f.asked, f.askedAt, f.hurried, f.due = parts, f.askedAt[:0], false, q.Deadline
 	for i, p := range parts {

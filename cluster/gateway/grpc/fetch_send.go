@@ -138,7 +138,25 @@ func (f *fetchStream) send(p *fetchPart, got *broker.FetchedPartition, sent *sen
 	p.next = max(p.next, endOf(got.Batches))
 	head.NextOffset = int64(p.next)
 	f.credit -= n
-	return f.s.SendMsg(&wire.Fetched{Data: head, Size: uint64(n), Batches: got.Batches, Sent: sent.done})
+	m := &message{of: sent}
+	drop := keep(f.ctx, m)
+	return f.s.SendMsg(&wire.Fetched{Data: head, Size: uint64(n), Batches: got.Batches, Sent: func() {
+		m.settle()
+		drop()
+	}})
+}
+
+// message is one with raw batches, which may be borrowed. gRPC does not tell of those that a broken connection still
+// had, so the connection's end settles them.
+type message struct {
+	of      *sending
+	settled atomic.Bool
+}
+
+func (m *message) settle() {
+	if m.settled.CompareAndSwap(false, true) {
+		m.of.done()
+	}
 }
 
 // opening is what one partition gave for a reader of structured records, on its way.

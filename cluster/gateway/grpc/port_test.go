@@ -168,7 +168,7 @@ func serve(t testing.TB, port broker.Port, o Options) *served {
 	go func() { done <- Serve(ctx, s.l, port, o) }()
 	conn, err := rpc.NewClient("passthrough:door", rpc.WithTransportCredentials(insecure.NewCredentials()),
 		rpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return s.l.DialContext(ctx) }),
-		rpc.WithDefaultCallOptions(rpc.ForceCodecV2(wire.Codec())))
+		rpc.WithDefaultCallOptions(rpc.ForceCodecV2(wire.Codec())), rpc.WithStaticStreamWindowSize(64<<10))
 	if err != nil {
 		t.Fatal(err)
 	}

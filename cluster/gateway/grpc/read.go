@@ -122,10 +122,7 @@ func (s *records) answerRead(ctx context.Context, r *apiv1.ReadRequest, f broker
 			res.Error = wire.ErrorOf(err)
 		}
 	}
-	drop := func() {}
-	if c, ok := ctx.Value(connKey{}).(*connState); ok {
-		drop = c.keep(a)
-	}
+	drop := keep(ctx, a)
 	out.Sent = func() {
 		got.Release()
 		a.settle()
