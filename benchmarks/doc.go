@@ -3,6 +3,7 @@
 //	groupcommit/   the engine's group commit beside raw append + fdatasync, in one run
 //	writeamp/      bytes written to the disk for a byte of payload
 //	coldread/      logs that are not in memory: one of many, and all, beside raw reads
+//	sendfile/      from a file to a socket: sendfile beside blocks that are read past the page cache
 //	kafkapath/     the Kafka door beside kfake with SyncWrites: the same client binary, interleaved, read back
 //	transactions/  the Kafka door with transactions beside none: rate, and the time of one with positions
 //	security/      the Kafka door with TLS and with rules beside neither; logins a second

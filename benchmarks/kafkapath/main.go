@@ -48,12 +48,14 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	defer restore()
-	all := ways
+	all, many := ways, crowds
 	if c.Quick {
 		c.warmUp, c.seconds, c.splits, all = 30*time.Millisecond, 100*time.Millisecond, 1, ways[3:]
+		many = []crowd{{readers: 2, stored: 100, grpc: true}, {readers: 2}}
 	}
 	all = slices.DeleteFunc(slices.Clone(all), func(l way) bool { return !strings.Contains(l.name, c.only) })
-	if len(all) == 0 {
+	many = slices.DeleteFunc(slices.Clone(many), func(k crowd) bool { return !strings.Contains(k.name(), c.only) })
+	if len(all)+len(many) == 0 {
 		return fmt.Errorf("no load has %q in its name", c.only)
 	}
 	remove, err := c.binaries()
@@ -69,6 +71,11 @@ func run(c settings, w io.Writer) error {
 				if err := c.measure(out, s, l, n); err != nil {
 					return fmt.Errorf("%s %s: %w", s.name, l.name, err)
 				}
+			}
+		}
+		for _, k := range many {
+			if err := c.gather(out, k, n); err != nil {
+				return fmt.Errorf("%s: %w", k.name(), err)
 			}
 		}
 	}

@@ -51,6 +51,7 @@ func TestQuick(t *testing.T) {
 	for _, want := range []string{
 		"# ratio rate_per_s millstream/produce/8x8/100B / kfake-sync/produce/8x8/100B = ",
 		"# server_cpu_s_per_m of millstream/produce/8x8/100B = ",
+		"# millstream/readers/stored-grpc/x2/1KB ", "# millstream/readers/tail/x2/1KB ",
 		"# engine_cpu_s_per_m of millstream/split/produce/8x8/100B = ",
 	} {
 		if !strings.Contains(out.String(), want) {

@@ -28,6 +28,7 @@ var runs = []run{
 	{"coldread-1k", "coldread", []string{"-entry", "1024", "-mb", "256"}},
 	{"coldread-readahead-128", "coldread", []string{"-read-ahead-kb", "128"}},
 	{"kafkapath", "kafkapath", nil},
+	{"sendfile", "sendfile", nil},
 	{"transactions", "transactions", nil},
 	{"security", "security", nil},
 	{"interference", "interference", nil},
