@@ -34,7 +34,8 @@ type bucket interface {
 	// to make them durable. Until then the newest of what was put may be lost with the machine.
 	put(rows []row) error
 
-	// sync makes durable what was put. An error is final.
+	// sync makes durable what was put before it began. It may run beside put, and beside nothing else that writes. An
+	// error is final.
 	sync() error
 
 	// most returns what one append can carry at the very most.

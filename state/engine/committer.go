@@ -64,9 +64,10 @@ func (c *class) commit(g *group) error {
 		return err
 	}
 	if c.loose.groups == 0 {
-		c.committed()
+		c.committed(c.group.sequence)
 	}
 	c.install(t)
+	c.flushIfMuch()
 	return nil
 }
 
@@ -155,10 +156,13 @@ func (c *class) write(t *txn) error {
 		key := t.key(st.id, kindTail, 0)
 		t.add(key, tailRow{tail: st.tail, version: st.version, classes: st.classes, span: st.span}.encode(key))
 	}
+	lazy, err := c.mayWait(t)
+	if err != nil {
+		return err
+	}
 	next := groupRow{
 		sequence: c.group.sequence + 1, bucketBytes: c.group.bucketBytes + uint64(t.bytes), unsynced: c.loose.groups,
 	}
-	lazy := c.mayWait(t)
 	t.add(groupKey, next.encode())
 	t.mark(next.sequence)
 	if f := c.s.o.Faults.Commit; f != nil {

@@ -46,10 +46,11 @@
 // closed for them. Small neighbours in class compact, whose buckets never die, become one bucket. All this goes in small
 // slices, and rests after each where somebody writes; see pace.
 //
-// In class relaxed, and there only, a group whose writes say so is acknowledged when it is written, and made durable
-// later, with the next group that must be or by a clock; see loose. Each group says how many before it were not
-// durable then. After a power cut these count as far as they are whole one behind the other, and what does not
-// count is cut off; all before them was durable, and is damage where it is missing, as everywhere.
+// In class relaxed, and there only, a group whose writes say so is acknowledged when it is in the page cache. It is made
+// durable with the next group that must be, or by a flush beside the committer, which a clock or 4 MB begin; see loose
+// and flush. Each group says how many before it were not durable then. After a power cut these count as far as they are
+// whole one behind the other, and what does not count is cut off; all before them was durable, and is damage where it is
+// missing, as everywhere.
 //
 // Beside the buckets a sidecar says how far the groups of the class have been durable. A class that opens
 // with less is damaged: what verifies is read, and writes are refused until Accept.
@@ -66,8 +67,8 @@
 //   - done gets nil after the group is durable, and never when a sync failed: the first storage error fences
 //     the store.
 //   - What is read is verified. A reader is never inside a bucket that closes.
-//   - One group has one fdatasync, in class relaxed several together. None is tried again, and nothing is written
-//     behind one that failed.
+//   - One group has one fdatasync, in class relaxed several together. A class has one at a time. None is tried again,
+//     and nothing is acknowledged once one is known to have failed.
 //   - What was acknowledged before it was durable only adds entries. It is made durable before a bucket is left for
 //     the next, or a replica for another class.
 //   - The index has nothing that the frames do not have. It is used as it stands only with a sum that fits.

@@ -60,7 +60,7 @@ func createBucket(dir string, o bucketOptions) (*frameBucket, error) {
 		return nil, err
 	}
 	b := newFrameBucket(dir, f, true, o)
-	if err := f.resume(frameBlock, 0); err != nil {
+	if err := b.resume(frameBlock, 0); err != nil {
 		return nil, errors.Join(err, b.close())
 	}
 	if b.rows, err = openRows(b.rowsDir(), true, o); err != nil {
@@ -97,7 +97,7 @@ func openBucket(dir string, writable bool, o bucketOptions) (*frameBucket, error
 		})
 	}
 	if err == nil {
-		err = f.resume(sum.end, sum.number)
+		err = b.resume(sum.end, sum.number)
 	}
 	switch {
 	case err != nil:
@@ -117,6 +117,16 @@ func openBucket(dir string, writable bool, o bucketOptions) (*frameBucket, error
 	return b, b.countFiles()
 }
 
+// resume makes ready to go on behind end, which is behind group number.
+func (b *frameBucket) resume(end int64, number uint64) error {
+	if b.relaxed && b.writable {
+		if err := b.frames.keepCached(); err != nil {
+			return err
+		}
+	}
+	return b.frames.resume(end, number)
+}
+
 // countFiles counts what a bucket that is only read has open: its frame file twice, and nearly all files of its index.
 func (b *frameBucket) countFiles() error {
 	entries, err := os.ReadDir(b.rowsDir())
@@ -134,6 +144,11 @@ func (b *frameBucket) files() int { return b.opened }
 func (b *frameBucket) rebuild(o bucketOptions) (bucketSum, error) {
 	if err := errors.Join(removeSum(b.dir), os.RemoveAll(b.rowsDir())); err != nil {
 		return bucketSum{}, fmt.Errorf("remove rows: %w", err)
+	}
+	if b.relaxed {
+		if err := b.frames.uncache(); err != nil {
+			return bucketSum{}, err
+		}
 	}
 	rows, err := openRows(b.rowsDir(), true, o)
 	if err != nil {
@@ -193,18 +208,19 @@ func (b *frameBucket) append(rows []row) error { return b.write(rows, !b.noSync)
 func (b *frameBucket) put(rows []row) error { return b.write(rows, false) }
 
 func (b *frameBucket) sync() error {
-	if b.frames.failed != nil || b.noSync {
-		return b.frames.failed
+	if err := b.frames.failed(); err != nil || b.noSync {
+		return err
 	}
 	if err := b.frames.sync(); err != nil {
 		return b.frames.fail(err)
 	}
+	b.frames.shedCache()
 	return nil
 }
 
 func (b *frameBucket) write(rows []row, durable bool) error {
-	if b.frames.failed != nil {
-		return b.frames.failed
+	if err := b.frames.failed(); err != nil {
+		return err
 	}
 	if err := b.rows.reserve(rows); errors.Is(err, errNoRoom) {
 		return err
@@ -349,7 +365,7 @@ func (b *frameBucket) close() error {
 	var err error
 	whole := true
 	if b.rows != nil {
-		if b.frames.failed == nil {
+		if b.frames.failed() == nil {
 			err = b.settleRows()
 		}
 		closed := b.rows.close()
@@ -358,7 +374,7 @@ func (b *frameBucket) close() error {
 		}
 		err = errors.Join(err, closed)
 	}
-	if err == nil && b.writable && b.frames.failed == nil {
+	if err == nil && b.writable && b.frames.failed() == nil {
 		if err = b.frames.trim(); err == nil && whole {
 			_, err = b.sum()
 		}

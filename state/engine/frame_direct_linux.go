@@ -56,6 +56,11 @@ func willNeed(f *os.File, at, n int64) {
 	_ = unix.Fadvise(int(f.Fd()), at, n, unix.FADV_WILLNEED) // advice
 }
 
+// forgetCached drops from the page cache what the disk has of a file before a place; 0 stands for its end.
+func forgetCached(f *os.File, before int64) {
+	_ = unix.Fadvise(int(f.Fd()), 0, before, unix.FADV_DONTNEED) // advice
+}
+
 // readCached fills b from the page cache and reports false where some of it is not there.
 func readCached(f *os.File, b []byte, at int64) bool {
 	n := 0

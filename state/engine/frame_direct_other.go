@@ -28,6 +28,8 @@ func readsAtRandom(*os.File) {}
 
 func willNeed(*os.File, int64, int64) {}
 
+func forgetCached(*os.File, int64) {}
+
 // readCached does not know what is cached.
 func readCached(*os.File, []byte, int64) bool { return false }
 

@@ -46,6 +46,7 @@ type frameFile struct {
 	r      *os.File
 	w      *os.File // nil: it is only read
 	direct bool     // w goes past the page cache
+	cached bool     // see keepCached
 
 	blocks     *os.File // r past the page cache, or r itself
 	openBlocks sync.Once
@@ -55,8 +56,8 @@ type frameFile struct {
 	number uint64 // of the last group
 	room   int64  // up to here the volume's blocks are taken
 	block  []byte // what stands between the last block's beginning and end
-	failed error  // of the first write that failed; nothing may come behind it
 
+	failure  atomic.Pointer[error] // of the first write or sync that failed; nothing may come behind it
 	buffer   groupBuffer
 	past     *pastCache
 	allocate func(f *os.File, from, to int64) error // of the volume; tests take its place
@@ -201,8 +202,8 @@ func (f *frameFile) data(at int64) (int64, error) {
 // write. It is not durable before sync, and not the last group before settle. Error: errNoRoom where nothing
 // was written; any other one is final.
 func (f *frameFile) write(rows []row) (groupHead, []byte, error) {
-	if f.failed != nil {
-		return groupHead{}, nil, f.failed
+	if err := f.failed(); err != nil {
+		return groupHead{}, nil, err
 	}
 	h := groupHead{nonce: f.nonce, at: f.end, number: f.number + 1}
 	h.front, h.length = sizeGroup(rows)
@@ -233,8 +234,16 @@ func (f *frameFile) write(rows []row) (groupHead, []byte, error) {
 
 // fail remembers the first error.
 func (f *frameFile) fail(err error) error {
-	f.failed = err
+	f.failure.CompareAndSwap(nil, &err)
 	return err
+}
+
+// failed returns the first error; nil while there was none.
+func (f *frameFile) failed() error {
+	if err := f.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // reserve takes blocks up to the file's place to, and some more.
@@ -275,16 +284,10 @@ func (f *frameFile) writeAt(b []byte, at int64) error {
 		}
 		f.past.end(f.name, err)
 	}
-	w, err := os.OpenFile(f.name, os.O_RDWR, 0)
-	if err != nil {
+	if err := f.writeThroughCache(); err != nil {
 		return err
 	}
-	err = interrupt.Close(f.w)
-	f.w, f.direct = w, false
-	if err != nil {
-		return err
-	}
-	_, err = f.w.WriteAt(b, at)
+	_, err := f.w.WriteAt(b, at)
 	return err
 }
 
@@ -332,7 +335,7 @@ func (f *frameFile) readBlock(b []byte, at int64) (int64, error) {
 	want := min(f.written.Load()-at, int64(len(b)))
 	b = b[:min(alignUp(want, frameBlock), int64(len(b)))]
 	from := f.blocks
-	if f.past.ended() {
+	if f.past.ended() || f.inCache(at+want) {
 		from = f.r
 	}
 	n, err := from.ReadAt(b, at)

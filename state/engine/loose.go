@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -20,16 +19,23 @@ const (
 type loose struct {
 	groups uint64
 	bytes  int64
-	due    time.Time // when it must be durable
+	due    time.Time // when a sync must begin for what no flush covers
 	alarm  *time.Timer
+	flush  *flush // makes the oldest of these durable; nil: none runs
 }
 
 // end says that everything is durable.
 func (l *loose) end() {
+	l.disarm()
+	*l = loose{}
+}
+
+// disarm says that nothing waits for a time.
+func (l *loose) disarm() {
 	if l.alarm != nil {
 		l.alarm.Stop()
 	}
-	*l = loose{}
+	l.alarm, l.due = nil, time.Time{}
 }
 
 // hurry notes how soon a write wants to be durable. A write may wait only where it does nothing but add entries to
@@ -47,9 +53,17 @@ func (t *txn) hurry(st *staging, w state.Write, firm bool) {
 	}
 }
 
-// mayWait reports whether a group need not be durable when it is acknowledged.
-func (c *class) mayWait(t *txn) bool {
-	return !t.firm && t.within > 0 && c.loose.bytes+t.bytes <= mostLooseBytes && c.loose.groups < mostLooseGroups
+// mayWait reports whether a group need not be durable when it is acknowledged. Where it says no, no flush runs any more: of
+// two syncs at a time only one would hear of an error. Error: fault.StorageError.
+func (c *class) mayWait(t *txn) (bool, error) {
+	may := func() bool {
+		return !t.firm && t.within > 0 && c.loose.bytes+t.bytes <= mostLooseBytes && c.loose.groups < mostLooseGroups
+	}
+	if may() {
+		return true, nil
+	}
+	err := c.awaitFlush()
+	return may(), err
 }
 
 // loosen notes a group that was written and is not durable, and sees to it that it will be.
@@ -68,29 +82,20 @@ func (c *class) loosen(t *txn) {
 	if l.alarm != nil {
 		l.alarm.Stop()
 	}
-	l.alarm = time.AfterFunc(t.within, func() { c.onCommitter(c.firmInTurn) })
+	l.alarm = time.AfterFunc(t.within, func() { c.onCommitter(c.flushInTurn) })
 }
 
-// firmInTurn makes everything durable. What an alarm of earlier groups finds is durable sooner than it need be.
-func (c *class) firmInTurn() { _ = c.firm() } // an error has fenced the store
-
-// firm makes durable what was acknowledged before it was. It runs on the committer. Error: fault.StorageError.
+// firm makes durable what was acknowledged before it was, and waits for it. It runs on the committer. Error:
+// fault.StorageError.
 func (c *class) firm() error {
-	if c.loose.groups == 0 {
-		return nil
+	if err := c.awaitFlush(); err != nil || c.loose.groups == 0 {
+		return err
 	}
 	if err := c.s.fencedErr(); err != nil {
 		return err
 	}
-	began := c.s.o.Now()
-	if err := c.active.b.sync(); err != nil {
-		return c.s.fence(fmt.Errorf("sync class %s: %w", c.id, err))
-	}
-	took := c.s.o.Now().Sub(began)
-	c.loose.end()
-	c.committed()
-	c.s.o.Observer.committed(c.id, 0, 0, took) // when it is true
-	return nil
+	c.newFlush().run()
+	return c.awaitFlush()
 }
 
 // firmBefore makes durable what a replica leaves behind in another class: what it writes here builds on that. Only

@@ -77,7 +77,7 @@ func (c *class) roll() error {
 	if err := c.s.fencedErr(); err != nil {
 		return err
 	}
-	c.committed()
+	c.committed(c.group.sequence)
 	if err := c.record(); err != nil {
 		return err
 	}

@@ -140,9 +140,9 @@ func (s *Store) recorder() {
 	}
 }
 
-// committed says that all groups so far are durable.
-func (c *class) committed() {
-	c.durable.Store(c.group.sequence)
+// committed says that all groups up to a sequence are durable.
+func (c *class) committed(sequence uint64) {
+	c.durable.Store(sequence)
 	select {
 	case c.s.unrecorded <- struct{}{}:
 	default:

@@ -1,0 +1,100 @@
+package engine
+
+import (
+	"fmt"
+	"time"
+)
+
+// A flush begins when this much is loose, long before a limit holds writers up. Small flushes also keep the disk free for
+// the durable classes: their groups wait behind whatever it has been given.
+const (
+	flushBytes  = 4 << 20
+	flushGroups = mostLooseGroups / 2
+)
+
+// flush is one sync of loose groups. It may run beside the committer, which goes on writing behind them.
+type flush struct {
+	c        *class
+	b        bucket
+	groups   uint64
+	bytes    int64
+	sequence uint64 // of the last of the groups
+
+	done chan struct{} // closed when err and took are there
+	err  error
+	took time.Duration
+}
+
+// newFlush makes the flush of all that is loose. No other one runs.
+func (c *class) newFlush() *flush {
+	l := &c.loose
+	l.disarm()
+	l.flush = &flush{c: c, b: c.active.b, groups: l.groups, bytes: l.bytes, sequence: c.group.sequence, done: make(chan struct{})}
+	return l.flush
+}
+
+// run waits for the disk, on any goroutine. An error fences the store at once, so that nothing more is acknowledged.
+func (f *flush) run() {
+	defer close(f.done)
+	s := f.c.s
+	began := s.o.Now()
+	var err error
+	if fail := s.o.Faults.Sync; fail != nil {
+		err = fail(f.c.id)
+	}
+	if err == nil {
+		err = f.b.sync()
+	}
+	if err != nil {
+		f.err = s.fence(fmt.Errorf("sync class %s: %w", f.c.id, err))
+	}
+	f.took = s.o.Now().Sub(began)
+}
+
+// flushBeside begins a flush and does not wait for it. No other one runs.
+func (c *class) flushBeside() {
+	if c.loose.groups == 0 || c.s.fencedErr() != nil {
+		return
+	}
+	f := c.newFlush()
+	c.s.background(func() {
+		f.run()
+		c.onCommitter(func() {
+			if c.loose.flush == f && c.awaitFlush() == nil { // else the committer has waited for it
+				c.flushIfMuch()
+			}
+		})
+	})
+}
+
+// flushIfMuch begins a flush where much is loose and none runs.
+func (c *class) flushIfMuch() {
+	if l := &c.loose; l.flush == nil && (l.bytes >= flushBytes || l.groups >= flushGroups) {
+		c.flushBeside()
+	}
+}
+
+// flushInTurn begins a flush because its time has come. What an alarm of earlier groups finds is durable sooner than it need be.
+func (c *class) flushInTurn() {
+	if c.awaitFlush() == nil { // an error has fenced the store
+		c.flushBeside()
+	}
+}
+
+// awaitFlush waits for the flush that runs, if any, and notes what it has made durable. Error: fault.StorageError.
+func (c *class) awaitFlush() error {
+	l := &c.loose
+	f := l.flush
+	if f == nil {
+		return nil
+	}
+	<-f.done
+	l.flush = nil
+	if f.err != nil {
+		return f.err
+	}
+	l.groups, l.bytes = l.groups-f.groups, l.bytes-f.bytes
+	c.committed(f.sequence)
+	c.s.o.Observer.committed(c.id, 0, 0, f.took) // when it is true
+	return nil
+}
