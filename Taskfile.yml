@@ -55,9 +55,13 @@ tasks:
     cmds: ["go run ./benchmarks/record {{.CLI_ARGS}}"]
 
   bench:peers:
-    desc: "beside JetStream, Redis and kfake: most of an hour on a quiet machine; task bench:peers -- -quick"
+    desc: "beside Kafka, JetStream, Redis and kfake: an hour on a quiet machine; task bench:peers -- -set kafka, or -quick"
     dir: benchmarks/peers
-    cmds: ["go run . {{.CLI_ARGS}}"]
+    cmds:
+      - |
+        export FOREIGN_CLIENTS="${FOREIGN_CLIENTS:-${XDG_CACHE_HOME:-$HOME/.cache}/millstream/clients}"
+        ../../tests/foreign/fetch kafka/4.4.0 java/4.4.0 >/dev/null
+        go run . {{.CLI_ARGS}}
 
   demo:
     desc: a member that shows a topology at work

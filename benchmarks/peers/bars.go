@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
@@ -12,8 +11,6 @@ import (
 // itself. It holds when it is at least, or at most, so much; with neither it is only told.
 type bar struct {
 	figure, of, to string
-	durability     string // of both; fsync where it is empty
-	other          string // the durability of `to`, where it is another one
 	least, most    float64
 }
 
@@ -25,7 +22,7 @@ func rates(kfake, redis, jetstream string) []bar {
 		all = append(all, bar{figure: "rate_per_s", of: millKafka, to: b.to, least: v})
 	}
 	for _, to := range []string{redisSecond, jsDefault} {
-		all = append(all, bar{figure: "rate_per_s", of: millLoose, to: to, durability: pageCache})
+		all = append(all, bar{figure: "rate_per_s", of: millLoose, to: to})
 	}
 	return all
 }
@@ -33,10 +30,26 @@ func rates(kfake, redis, jetstream string) []bar {
 // natsRates are the bars of the NATS door in a produce trial. It is durable, and is held against JetStream that is not.
 func natsRates(least float64) []bar {
 	return []bar{
-		{figure: "rate_per_s", of: millNATS, to: jsDefault, other: pageCache, least: least},
-		{figure: "server_cpu_s_per_m", of: millNATS, to: jsDefault, other: pageCache, most: 0.5},
+		{figure: "rate_per_s", of: millNATS, to: jsDefault, least: least},
+		{figure: "server_cpu_s_per_m", of: millNATS, to: jsDefault, most: 0.5},
 	}
 }
+
+// kafkaRates are the bars of a produce trial beside Apache Kafka. Millstream is durable, and is held against Kafka that is not.
+func kafkaRates(least float64) []bar {
+	return []bar{
+		{figure: "rate_per_s", of: millKafka, to: kafkaDefault, least: least},
+		{figure: "rate_per_s", of: millKafka, to: kafkaFlush},
+		{figure: "rate_per_s", of: millLoose, to: kafkaDefault, least: 1.3},
+		{figure: "server_cpu_s_per_m", of: millKafka, to: kafkaDefault, most: 0.7},
+		{figure: "server_cpu_s_per_m", of: millLoose, to: kafkaDefault, most: 0.7},
+		{figure: "server_rss_mb", of: millKafka, to: kafkaDefault},
+		{figure: "rate_per_s", of: millGRPC, to: millKafka, least: 0.9},
+	}
+}
+
+// nearDisk is how near durable writing comes to what the disk takes from a program that does nothing else.
+var nearDisk = bar{figure: "mb_per_s", of: millKafka, to: rawAppends}
 
 // threes are the bars of a produce trial with three servers each.
 func threes() []bar {
@@ -65,40 +78,55 @@ func (b bar) holds(v float64) bool {
 	return v > 0 && v >= b.least && (b.most == 0 || v <= b.most)
 }
 
+// tell prints the bar, and whether it holds, for subjects by their names. judged is false where it is only told, or one of its
+// subjects was left out.
+func (b bar) tell(out *measure.Results, subjects map[string]string) (judged, holds bool) {
+	of, to := subjects[b.of], subjects[b.to]
+	v := out.MedianOf(of, b.figure)
+	if v == 0 || b.to != "" && to == "" {
+		return false, false
+	}
+	if b.to != "" {
+		other := out.MedianOf(to, b.figure)
+		if other == 0 {
+			out.Ratio(b.figure, of, to, "") // says that there is none
+			return false, false
+		}
+		v /= other
+	}
+	want := b.want()
+	judged, holds = want != "", want != "" && b.holds(v)
+	switch {
+	case holds:
+		want += ": holds"
+	case judged:
+		want += ": missed"
+	}
+	if b.to == "" {
+		out.Bar(b.figure, of, want)
+	} else {
+		out.Ratio(b.figure, of, to, want)
+	}
+	return judged, holds
+}
+
 // conclude prints the ratios beside their bars. Error: a run was not valid, or failed.
 func (c settings) conclude(out *measure.Results) error {
 	bars, held, bad := 0, 0, 0
 	for _, t := range trials {
-		for _, s := range slices.Concat(c.servers(), c.threes(), t.own) {
+		subjects := map[string]string{}
+		for _, s := range t.subjects(c) {
+			subjects[s.name] = t.subject(s)
 			if out.MedianOf(t.subject(s), invalidFigure)+out.MedianOf(t.subject(s), failedFigure) > 0 {
 				bad++
 			}
 		}
-		for _, b := range t.bars {
-			durability := fsync
-			if b.durability != "" {
-				durability = b.durability
+		for _, b := range t.barsOf(c.set) {
+			judged, holds := b.tell(out, subjects)
+			if judged {
+				bars++
 			}
-			of := t.subject(peer{name: b.of, durability: durability})
-			if out.MedianOf(of, b.figure) == 0 {
-				continue // left out
-			}
-			v := 0.0
-			if b.to == "" {
-				out.Bar(b.figure, of, b.want())
-				v = out.MedianOf(of, b.figure)
-			} else {
-				other := durability
-				if b.other != "" {
-					other = b.other
-				}
-				v = out.Ratio(b.figure, of, t.subject(peer{name: b.to, durability: other}), b.want())
-			}
-			if b.want() == "" || v == 0 {
-				continue
-			}
-			bars++
-			if b.holds(v) {
+			if holds {
 				held++
 			}
 		}

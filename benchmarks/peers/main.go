@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
 	"regexp"
+	"runtime"
 	"slices"
 	"time"
 
@@ -19,12 +21,16 @@ type settings struct {
 	measure.Settings
 	warmUp  time.Duration
 	seconds time.Duration // measured
+	paced   time.Duration // measured end to end
 	records int64         // of the trials that have a number of records
 	rate    float64       // of the trials end to end, records a second
+	set     string
 	only    *regexp.Regexp
 	out     string
 
-	self string // this program, which is also the servers
+	self     string // this program, which is also the servers
+	children *children
+	apache   *apache
 }
 
 func main() {
@@ -35,11 +41,12 @@ func main() {
 		}
 		return
 	}
-	c := settings{warmUp: time.Second, rate: 5000}
+	var c settings
 	only := ""
 	c.Register(flag.CommandLine)
-	flag.DurationVar(&c.seconds, "for", 5*time.Second, "how long each trial is measured")
-	flag.Int64Var(&c.records, "records", 1_000_000, "records of the trials that have a number of them")
+	flag.StringVar(&c.set, "set", allSet, "all, or kafka: the table beside Apache Kafka, in shorter trials")
+	flag.DurationVar(&c.seconds, "for", 0, "how long each trial is measured (default 5s; 2s in the set kafka)")
+	flag.Int64Var(&c.records, "records", 0, "records of the trials that have a number of them (default 1000000; 500000 in the set kafka)")
 	flag.StringVar(&only, "only", "", "only the trials and servers, TRIAL/DURABILITY/SERVER, that match `REGEXP`")
 	flag.StringVar(&c.out, "out", "", "write the output to `FILE` too")
 	measure.Main(func(out io.Writer) (err error) {
@@ -61,39 +68,89 @@ func main() {
 	})
 }
 
+// The sets of trials and subjects.
+const (
+	allSet   = "all"
+	kafkaSet = "kafka"
+)
+
+// sized fills in how long the trials are, as far as the command line does not say.
+func (c settings) sized() (settings, error) {
+	switch c.set {
+	case allSet:
+		c.warmUp, c.seconds, c.records = time.Second, cmp.Or(c.seconds, 5*time.Second), cmp.Or(c.records, 1_000_000)
+		c.paced = c.seconds
+	case kafkaSet:
+		c.warmUp, c.seconds, c.records = time.Second/2, cmp.Or(c.seconds, 2*time.Second), cmp.Or(c.records, 500_000)
+		c.paced = 2 * c.seconds // the slowest hundredth needs more records than a rate
+	default:
+		return c, fmt.Errorf("-set: %q is neither %s nor %s", c.set, allSet, kafkaSet)
+	}
+	c.rate = 5000
+	if c.Quick {
+		c.warmUp, c.seconds, c.paced, c.records, c.rate = 50*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond, 2000, 500
+	}
+	return c, nil
+}
+
 func run(c settings, w io.Writer) error {
+	c, err := c.sized()
+	if err != nil {
+		return err
+	}
 	restore, err := c.Prepare()
 	if err != nil {
 		return err
 	}
 	defer restore()
-	if c.Quick {
-		c.warmUp, c.seconds, c.records, c.rate = 50*time.Millisecond, 200*time.Millisecond, 2000, 500
+	c.children = &children{}
+	defer c.children.endOnSignal()()
+	defer c.children.endAll()
+	if c.Dir, _, err = c.children.directory(c.Dir); err != nil {
+		return err
 	}
+	c.apache = &apache{settings: c}
 	out := measure.NewResults(w, "Millstream beside its peers", c.Dir)
-	servers, threes := c.servers(), c.threes()
-	for _, s := range slices.Concat(servers, threes) {
+	out.Note("set %s, n = %d: %s of warm-up and %s measured, end to end %s; %d stored records", c.set, c.Repetitions,
+		c.warmUp, c.seconds, c.paced, c.records)
+	for _, s := range slices.Concat(c.servers(), c.threes()) {
 		out.Note("%s: %s, %s", s.name, s.what, s.skipped())
 	}
 	out.Note("jetstream fast-batch: left out, nats.go %s has no client for it", natsVersion)
-	for n := range c.Repetitions {
-		for _, t := range trials {
-			of := servers
-			if t.three {
-				of = threes
-			}
-			t.rotate(n, of, func(s peer) { c.repeat(out, t, s, n) })
-		}
+	for _, t := range trials {
+		c.inTurns(out, t)
 	}
 	out.Table()
 	return c.conclude(out)
 }
 
+// inTurns does all repetitions of a trial, in each of them every subject, and another one first.
+func (c settings) inTurns(out *measure.Results, t trial) {
+	subjects, begin := t.subjects(c), time.Now()
+	if len(subjects) == 0 {
+		return
+	}
+	if i := slices.IndexFunc(subjects, peer.isApache); i >= 0 && t.other == nil && !c.Quick {
+		if _, err := t.do(c, subjects[i]); err != nil { // the JVM compiles what this load needs
+			out.Note("%s, to warm up: %v", t.subject(subjects[i]), err)
+		}
+	}
+	for n := range c.Repetitions {
+		for i := range subjects {
+			c.repeat(out, t, subjects[(i+n)%len(subjects)], n)
+		}
+	}
+	out.Note("%s took %s", t.name, time.Since(begin).Round(time.Second))
+}
+
 // repeat does one trial with one server once. What goes wrong is noted, and does not end the others.
 func (c settings) repeat(out *measure.Results, t trial, s peer, n int) {
 	name := t.subject(s)
-	if s.missing != "" || !c.only.MatchString(name) {
-		return
+	if !c.Quick { // nobody pays for what the one before has left, in this process or in the file system
+		runtime.GC()
+		if err := measure.SyncAll(c.Dir); err != nil {
+			out.Note("before %s: %v", name, err)
+		}
 	}
 	figures, err := t.do(c, s)
 	var invalid *drive.Invalid

@@ -16,6 +16,7 @@ import (
 	natsserver "github.com/nats-io/nats-server/v2/server"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
+	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cmd/millstream/cli"
@@ -34,8 +35,8 @@ type peer struct {
 	what       string
 	durability string
 	ordered    bool
-	missing    string // why it cannot be started
-	start      func(data string) (*server.Process, error)
+	missing    string                                     // why it cannot be started
+	start      func(data string) (*server.Process, error) // nil for Apache Kafka, which is kept
 	door       func(*server.Process) load.Door
 }
 
@@ -78,7 +79,7 @@ func (c settings) servers() []peer {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		noRedis = "redis-server is not in the path"
 	}
-	return []peer{
+	return append([]peer{
 		{millKafka, "a member by its Kafka door, driven by franz-go", fsync, true, "", member, kafka},
 		{millGRPC, "a member by its gRPC door, driven by Millstream's client", fsync, true, "", member, grpc},
 		{millNATS, "a member by its NATS door, driven by nats.go as JetStream is", fsync, true, "", member, nats},
@@ -92,7 +93,7 @@ func (c settings) servers() []peer {
 			startRedis("everysec"), redis},
 		{jsDefault, "JetStream R1 on files, as it comes (sync every 2 minutes)", pageCache, true, "",
 			c.role("jetstream", "default"), jetstream},
-	}
+	}, apachePeers()...)
 }
 
 // role starts this program as one of its servers.
@@ -102,24 +103,56 @@ func (c settings) role(words ...string) func(string) (*server.Process, error) {
 	}
 }
 
+// launch starts a server on a fresh directory. end ends both.
+func (c settings) launch(start func(string) (*server.Process, error)) (p *server.Process, end func(), err error) {
+	data, remove, err := c.children.directory(c.Dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	kill, err := c.children.begin(func() (_ func(), err error) {
+		p, err = start(data)
+		return p.Kill, err
+	})
+	if err != nil {
+		remove()
+		return nil, nil, err
+	}
+	return p, func() { kill(); remove() }, nil
+}
+
 // with runs one server on a fresh directory for use.
 func (c settings) with(start func(string) (*server.Process, error), use func(*server.Process) error) error {
-	data, err := os.MkdirTemp(c.Dir, "peers-")
+	p, end, err := c.launch(start)
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(data)
-	p, err := start(data)
-	if err != nil {
-		return err
-	}
-	defer p.Kill() // its directory goes with it
+	defer end()
 	return use(p)
 }
 
-// driven is a peer for the shared driver.
-func (p peer) driven(at *server.Process) drive.Server {
-	return drive.Server{Door: p.door(at), Pid: at.Pid(), Ordered: p.ordered}
+// serve has a peer without topics at hand for use.
+func (c settings) serve(s peer, use func(drive.Server) error) error {
+	if s.isApache() {
+		return c.apache.serve(s, use)
+	}
+	return c.with(s.start, func(p *server.Process) error {
+		return use(drive.Server{Door: s.door(p), Pid: p.Pid(), Ordered: s.ordered})
+	})
+}
+
+// startUp starts a server on an empty directory, and tells how long it takes until it serves and how large it is then.
+func (c settings) startUp(s peer) (figures map[string]float64, err error) {
+	started := func(pid int, ready time.Duration) error {
+		resident, err := measure.ResidentMemory(pid)
+		figures = map[string]float64{"ready_ms": ready.Seconds() * 1000, "server_rss_mb": float64(resident) / (1 << 20)}
+		return err
+	}
+	if s.isApache() {
+		err = c.startApache(started)
+	} else {
+		err = c.with(s.start, func(p *server.Process) error { return started(p.Pid(), p.Ready) })
+	}
+	return figures, err
 }
 
 // roles are the servers that this program can be; the last word is the data directory.

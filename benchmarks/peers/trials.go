@@ -4,11 +4,11 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/raw"
-	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
@@ -22,40 +22,53 @@ type trial struct {
 	acks  bool     // readers acknowledge each record; only for those that speak NATS
 	load  drive.Load
 	how   func(context.Context, drive.Server, drive.Load) (map[string]float64, error)
+	other func(settings, peer) (map[string]float64, error) // in the place of load and how
 	bars  []bar
+	kafka []bar // the bars of the set kafka, whose subjects are those that they name
 }
 
 func (t trial) subject(s peer) string { return t.name + "/" + s.durability + "/" + s.name }
 
-// rotate calls each for every subject of the trial, another one first with every repetition.
-func (t trial) rotate(n int, servers []peer, each func(peer)) {
-	subjects := append([]peer(nil), t.own...)
-	if !t.alone {
-		subjects = append(subjects, servers...)
+// barsOf are the trial's bars in a set.
+func (t trial) barsOf(set string) []bar {
+	if set == kafkaSet {
+		return t.kafka
 	}
-	for i := range subjects {
-		if s := subjects[(i+n)%len(subjects)]; t.only == nil || slices.Contains(t.only, s.name) {
-			each(s)
-		}
+	return slices.Concat(t.bars, t.kafka)
+}
+
+// subjects are those of the trial that are asked for and can be had.
+func (t trial) subjects(c settings) []peer {
+	all := slices.Clone(t.own)
+	switch {
+	case t.three:
+		all = append(all, c.threes()...)
+	case !t.alone:
+		all = append(all, c.servers()...)
 	}
+	return slices.DeleteFunc(all, func(s peer) bool {
+		inSet := c.set != kafkaSet || slices.ContainsFunc(t.kafka, func(b bar) bool { return b.of == s.name || b.to == s.name })
+		return !inSet || s.missing != "" || t.only != nil && !slices.Contains(t.only, s.name) || !c.only.MatchString(t.subject(s))
+	})
 }
 
 // do drives one subject.
 func (t trial) do(c settings, s peer) (figures map[string]float64, err error) {
-	if s.name == rawDisk {
-		return c.rawSync()
-	}
-	if t.alone {
-		return c.transform(s)
+	switch {
+	case s.name == rawDisk:
+		return c.rawSync(4096, 2000)
+	case s.name == rawAppends:
+		return c.rawSync(1<<20, 500)
+	case t.other != nil:
+		return t.other(c, s)
 	}
 	l := t.load
 	l.WarmUp, l.For = c.warmUp, c.seconds
 	if l.Rate > 0 {
-		l.Rate = c.rate
+		l.Rate, l.For = c.rate, c.paced
 	}
 	l.Records = c.records / int64(l.Producers)
-	err = c.with(s.start, func(p *server.Process) (err error) {
-		driven := s.driven(p)
+	err = c.serve(s, func(driven drive.Server) (err error) {
 		if door, ok := driven.Door.(load.NATS); ok {
 			door.Acks = t.acks
 			driven.Door = door
@@ -63,41 +76,59 @@ func (t trial) do(c settings, s peer) (figures map[string]float64, err error) {
 		figures, err = t.how(context.Background(), driven, l)
 		return err
 	})
+	if rate := figures["rate_per_s"]; rate > 0 && l.Rate == 0 && !l.OneByOne {
+		figures["mb_per_s"] = rate * float64(l.ValueBytes) / 1e6
+	}
 	return figures, err
 }
 
-// rawDisk is what the disk itself does in the same run.
-const rawDisk = "raw-fdatasync"
+// What the disk itself does in the same run.
+const (
+	rawDisk    = "raw-fdatasync"     // with blocks of 4 KB
+	rawAppends = "raw-fdatasync-1MB" // with blocks of 1 MB
+)
 
-// rawSync appends blocks of 4 KB to a plain file and makes each durable.
-func (c settings) rawSync() (map[string]float64, error) {
-	const block, blocks = 4096, 2000
-	n := blocks
+// rawSync appends blocks of size bytes to a plain file and makes each durable.
+func (c settings) rawSync(size, blocks int) (map[string]float64, error) {
 	if c.Quick {
-		n = 20
+		blocks /= 100
 	}
-	took, err := raw.Append(filepath.Join(c.Dir, "peers-raw"), block, n, 1)
-	figures := map[string]float64{}
+	took, err := raw.Append(filepath.Join(c.Dir, "raw"), size, blocks, 1)
+	if err != nil {
+		return nil, err
+	}
+	var all time.Duration
+	for _, d := range took {
+		all += d
+	}
+	figures := map[string]float64{"mb_per_s": float64(size*blocks) / 1e6 / all.Seconds()}
 	measure.Latencies(figures, took)
-	return figures, err
+	return figures, nil
 }
 
 var trials = []trial{
 	{
+		name: "start", other: settings.startUp, only: []string{millKafka, kafkaDefault, redisAlways, jsDefault},
+		bars:  []bar{{figure: "ready_ms", of: millKafka, to: redisAlways}, {figure: "ready_ms", of: millKafka, to: jsDefault}},
+		kafka: []bar{{figure: "ready_ms", of: millKafka, to: kafkaDefault}, {figure: "server_rss_mb", of: millKafka, to: kafkaDefault}},
+	},
+	{
 		name: "produce/1KB/1x1", load: drive.Load{Producers: 1, ValueBytes: 1000}, how: drive.Produce,
 		bars: slices.Concat(rates("1.0", "2.5", "30"), []bar{atMost("server_cpu_s_per_m", millKafka, 3.0), doors}, natsRates(1.2)),
+		own:  []peer{{name: rawAppends, durability: fsync}}, kafka: append(kafkaRates(1), nearDisk),
 	},
 	{
 		name: "produce/1KB/8x8", load: drive.Load{Producers: 8, ValueBytes: 1000}, how: drive.Produce,
 		bars: slices.Concat(rates("1.2", "1.5", "15"), []bar{atMost("server_cpu_s_per_m", millKafka, 3.0), doors}, natsRates(1)),
+		own:  []peer{{name: rawAppends, durability: fsync}}, kafka: append(kafkaRates(1), nearDisk),
 	},
 	{
 		name: "produce/100B/1x1", load: drive.Load{Producers: 1, ValueBytes: 100}, how: drive.Produce,
-		bars: append(rates("1.5", "1.7", ""), doors),
+		bars: append(rates("1.5", "1.7", ""), doors), kafka: kafkaRates(1.2),
 	},
 	{
 		name: "produce/100B/8x8", load: drive.Load{Producers: 8, ValueBytes: 100}, how: drive.Produce,
-		bars: append(rates("3", "2.2", ""), doors),
+		bars: append(rates("3", "2.2", ""), doors), kafka: kafkaRates(1.2),
 	},
 	{
 		name: "publish-one/100B", load: drive.Load{Producers: 1, ValueBytes: 100, OneByOne: true}, how: drive.Produce,
@@ -105,28 +136,42 @@ var trials = []trial{
 		bars: []bar{
 			{figure: "p50_ms", of: millKafka, to: kfakeSync, most: 1.1},
 			{figure: "p50_ms", of: millKafka, to: rawDisk, most: 3.5},
-			{figure: "p50_ms", of: millKafka, to: redisAlways}, {figure: "p50_ms", of: millKafka, to: jsAlways},
+			{figure: "p50_ms", of: millKafka, to: jsAlways},
 			{figure: "p50_ms", of: millGRPC, to: millKafka},
 			{figure: "p50_ms", of: millNATS, to: jsAlways, most: 1},
+		},
+		kafka: []bar{
+			{figure: "p50_ms", of: millKafka, to: rawDisk, most: 1.7},
+			{figure: "p50_ms", of: millKafka, to: redisAlways, most: 1.3},
+			{figure: "p50_ms", of: millLoose, to: kafkaDefault, most: 1},
+			{figure: "p50_ms", of: millKafka, to: kafkaDefault}, {figure: "p50_ms", of: millKafka, to: kafkaFlush},
+			{figure: "server_cpu_s_per_m", of: millKafka, to: kafkaDefault},
 		},
 	},
 	{
 		name: "consume/1KB/1x1", load: drive.Load{Producers: 1, ValueBytes: 1000}, how: drive.Consume,
 		bars: []bar{
 			{figure: "consume_per_s", of: millKafka, to: kfakeSync, least: 1.7},
-			{figure: "consume_per_s", of: millKafka, to: redisSecond, other: pageCache, least: 1.5},
-			{figure: "consume_per_s", of: millKafka, to: jsDefault, other: pageCache, least: 2.7},
+			{figure: "consume_per_s", of: millKafka, to: redisSecond, least: 1.5},
+			{figure: "consume_per_s", of: millKafka, to: jsDefault, least: 2.7},
 			atMost("consume_cpu_s_per_m", millKafka, 0.9),
-			{figure: "consume_per_s", of: millGRPC, to: millKafka},
-			{figure: "consume_per_s", of: millNATS, to: jsDefault, other: pageCache},
+			{figure: "consume_per_s", of: millNATS, to: jsDefault},
 		},
-		only: []string{millKafka, millGRPC, millNATS, kfakeSync, redisSecond, jsDefault},
+		kafka: []bar{
+			{figure: "consume_per_s", of: millKafka, to: kafkaDefault, least: 1.2},
+			{figure: "consume_cpu_s_per_m", of: millKafka, to: kafkaDefault, most: 1},
+			{figure: "consume_per_s", of: millKafka, to: redisSecond, least: 1.7},
+			{figure: "consume_per_s", of: millKafka, to: jsDefault, least: 1.8},
+			{figure: "consume_per_s", of: millGRPC, to: millKafka, least: 0.9},
+			{figure: "consume_per_s", of: millKafka, to: kafkaFlush},
+		},
+		only: []string{millKafka, millGRPC, millNATS, kfakeSync, redisSecond, jsDefault, kafkaDefault, kafkaFlush},
 	},
 	{
 		name: "pull-acks/1KB/1x1", acks: true, load: drive.Load{Producers: 1, ValueBytes: 1000}, how: drive.Consume,
 		bars: []bar{
-			{figure: "consume_per_s", of: millNATS, to: jsDefault, other: pageCache, least: 1.2},
-			{figure: "consume_cpu_s_per_m", of: millNATS, to: jsDefault, other: pageCache},
+			{figure: "consume_per_s", of: millNATS, to: jsDefault, least: 1.2},
+			{figure: "consume_cpu_s_per_m", of: millNATS, to: jsDefault},
 		},
 		only: []string{millNATS, jsDefault},
 	},
@@ -136,11 +181,19 @@ var trials = []trial{
 			{figure: "p50_ms", of: millKafka, to: redisAlways, most: 0.75},
 			{figure: "p99_ms", of: millKafka, to: kfakeSync, most: 0.7},
 			{figure: "p50_ms", of: millGRPC, to: millKafka},
-			{figure: "p50_ms", of: millLoose, to: redisSecond, durability: pageCache},
-			{figure: "p50_ms", of: millLoose, to: jsDefault, durability: pageCache},
+			{figure: "p50_ms", of: millLoose, to: redisSecond},
+			{figure: "p50_ms", of: millLoose, to: jsDefault},
 			{figure: "server_cpu_s_per_m", of: millKafka, to: redisAlways},
 			{figure: "server_cpu_s_per_m", of: millKafka, to: kfakeSync},
-			{figure: "p50_ms", of: millNATS, to: jsAlways}, {figure: "p50_ms", of: millNATS, to: jsDefault, other: pageCache},
+			{figure: "p50_ms", of: millNATS, to: jsAlways}, {figure: "p50_ms", of: millNATS, to: jsDefault},
+		},
+		kafka: []bar{
+			{figure: "p50_ms", of: millKafka, to: kafkaDefault, most: 1},
+			{figure: "p99_ms", of: millKafka, to: kafkaDefault, most: 1.2},
+			{figure: "p50_ms", of: millKafka, to: redisAlways, most: 0.9},
+			{figure: "p50_ms", of: millKafka, to: kafkaFlush}, {figure: "p99_ms", of: millKafka, to: kafkaFlush},
+			{figure: "p50_ms", of: millLoose, to: kafkaDefault}, {figure: "p99_ms", of: millLoose, to: kafkaDefault},
+			{figure: "server_cpu_s_per_m", of: millKafka, to: kafkaDefault},
 		},
 	},
 	{
@@ -154,7 +207,7 @@ var trials = []trial{
 		bars: []bar{{figure: "p50_ms", of: millThree, to: jsThree, most: 1.3}},
 	},
 	{
-		name: "text-transformer", alone: true,
+		name: "text-transformer", alone: true, other: settings.transform,
 		own: []peer{{name: topologyOnMember, durability: fsync}, {name: loopOnMember, durability: fsync}},
 		bars: []bar{{figure: "rate_per_s", of: topologyOnMember, to: loopOnMember, least: 1.5},
 			{figure: "all_cpu_s_per_m", of: topologyOnMember, to: loopOnMember}},

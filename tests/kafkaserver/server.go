@@ -11,6 +11,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -61,13 +63,19 @@ type Options struct {
 	Fast bool
 	// Dir is where its folder is made. The default is the place for temporary files.
 	Dir string
+	// JVM are options of the JVM, and Properties lines KEY=VALUE of the broker. They win over this package's own.
+	JVM, Properties []string
 }
 
 // Server is a running Kafka.
 type Server struct {
 	// Address is where clients reach it.
 	Address string
+	// Ready is how long it took from the start of the process, on an empty folder, to its first answer. Without Fast that
+	// includes compiling its launcher.
+	Ready time.Duration
 
+	begin time.Time
 	dir   string
 	cmd   *exec.Cmd // nil where it is somebody else's
 	alive io.Closer // the JVM halts when this closes, as it does when this process dies
@@ -102,7 +110,7 @@ func Launch(o Options) (*Server, error) {
 	if s.dir, err = os.MkdirTemp(o.Dir, "millstream-kafka-"); err != nil {
 		return nil, err
 	}
-	if err = s.launch(jars, o.Fast); err == nil {
+	if err = s.launch(jars, o); err == nil {
 		err = s.await()
 	}
 	if err != nil {
@@ -144,6 +152,17 @@ func (s *Server) Stop() {
 	}
 }
 
+// Pid is the id of its process; 0 where it is somebody else's.
+func (s *Server) Pid() int {
+	if s.cmd == nil {
+		return 0
+	}
+	return s.cmd.Process.Pid
+}
+
+// Data is the folder of its partitions. It must be one that Launch has started.
+func (s *Server) Data() string { return filepath.Join(s.dir, "data") }
+
 // Log is the warnings and errors that Kafka has logged.
 func (s *Server) Log() string {
 	if s.dir == "" {
@@ -153,13 +172,14 @@ func (s *Server) Log() string {
 	return string(text)
 }
 
-func (s *Server) launch(jars string, fast bool) error {
+func (s *Server) launch(jars string, o Options) error {
 	addresses, err := freeAddresses(2)
 	if err != nil {
 		return err
 	}
 	s.Address = addresses[0]
 	settings := fmt.Appendf(nil, properties, addresses[0], addresses[1])
+	settings = append(settings, strings.Join(o.Properties, "\n")...)
 	err = errors.Join(os.WriteFile(filepath.Join(s.dir, "server.properties"), settings, 0o600),
 		os.WriteFile(filepath.Join(s.dir, "Server.java"), launcher, 0o600))
 	if err != nil {
@@ -171,15 +191,20 @@ func (s *Server) launch(jars string, fast bool) error {
 	}
 	defer func() { _ = log.Close() }() // the child has its own
 	flags := []string{"-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
-	if fast {
-		flags = []string{"-Xmx1g"}
+	program := []string{"-cp", jars, "Server.java"}
+	if o.Fast { // the compiler is no part of the time and the memory that are measured
+		if said, err := exec.Command("javac", "-proc:none", "-cp", jars, filepath.Join(s.dir, "Server.java")).CombinedOutput(); err != nil {
+			return fmt.Errorf("javac: %w\n%s", err, said)
+		}
+		flags, program = []string{"-Xmx1g"}, []string{"-cp", jars + string(os.PathListSeparator) + ".", "Server"}
 	}
-	cmd := exec.Command("java", append(flags, "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-		"-cp", jars, "Server.java", "server.properties")...)
+	flags = append(flags, "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
+	cmd := exec.Command("java", slices.Concat(flags, o.JVM, program, []string{"server.properties"})...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
 	if s.alive, err = cmd.StdinPipe(); err != nil {
 		return err
 	}
+	s.begin = time.Now()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -204,7 +229,11 @@ func (s *Server) await() error {
 	for kind := int8(0); kind <= 1; {
 		q := kmsg.NewPtrFindCoordinatorRequest()
 		q.CoordinatorType, q.CoordinatorKey = kind, "ready"
-		if answer, err := q.RequestWith(ctx, client); err == nil && answer.ErrorCode == 0 {
+		answer, err := q.RequestWith(ctx, client)
+		if err == nil && s.Ready == 0 {
+			s.Ready = time.Since(s.begin)
+		}
+		if err == nil && answer.ErrorCode == 0 {
 			kind++
 			continue
 		}

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"os"
+	"os/signal"
+	"slices"
+	"sync"
+	"syscall"
+)
+
+// children are the processes and directories of a run, which must not outlive it.
+type children struct {
+	mu   sync.Mutex
+	ends []func()
+}
+
+// begin makes a child and notes what ends it, with no interrupt between. end may be called early; it is done once.
+func (c *children) begin(start func() (end func(), err error)) (end func(), err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if end, err = start(); err != nil {
+		return nil, err
+	}
+	end = sync.OnceFunc(end)
+	c.ends = append(c.ends, end)
+	return end, nil
+}
+
+// directory makes a new directory below parent.
+func (c *children) directory(parent string) (dir string, end func(), err error) {
+	end, err = c.begin(func() (_ func(), err error) {
+		dir, err = os.MkdirTemp(parent, "peers-")
+		return func() { _ = os.RemoveAll(dir) }, err
+	})
+	return dir, end, err
+}
+
+// endAll ends those that are left, the youngest first.
+func (c *children) endAll() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.end()
+}
+
+func (c *children) end() {
+	for _, end := range slices.Backward(c.ends) {
+		end()
+	}
+}
+
+// endOnSignal has an interrupt end the children and then the program, until stop is called. Trials are not asked to
+// give up: a client may wait for ever for a server that got the same interrupt.
+func (c *children) endOnSignal() (stop func()) {
+	interrupted := make(chan os.Signal, 1)
+	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		if _, ok := <-interrupted; ok {
+			c.mu.Lock() // for good: no trial gets further than its next child
+			c.end()
+			os.Exit(1)
+		}
+	})
+	return func() {
+		signal.Stop(interrupted)
+		close(interrupted)
+		watching.Wait()
+	}
+}
