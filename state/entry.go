@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -131,7 +132,7 @@ func openFrame(f []byte, sum bool) (Entry, error) {
 			n, len(f)-FrameRoom)
 	}
 	if sum {
-		if want, got := binary.BigEndian.Uint32(f[frameAtCRC:]), frameCRC(f); want != got {
+		if want, got := binary.BigEndian.Uint32(f[frameAtCRC:]), coldFrameCRC(f); want != got {
 			return Entry{}, fault.New(fault.CorruptRecord, "entry frame checksum is %08x, header says %08x", got, want)
 		}
 	}
@@ -166,4 +167,17 @@ func (e Entry) checkType() error {
 func frameCRC(f []byte) uint32 {
 	c := crc32.Update(0, castagnoli, f[:frameAtCRC])
 	return crc32.Update(c, castagnoli, f[frameAtCRC+4:])
+}
+
+// coldPiece is what coldFrameCRC takes at a time. On amd64 package crc32 reads 4,032 bytes or more at three places far
+// apart, which the processor does not fetch ahead.
+const coldPiece = 3528
+
+// coldFrameCRC is frameCRC for bytes that are in no cache of the processor, such as those that a disk has brought.
+func coldFrameCRC(f []byte) uint32 {
+	c := frameCRC(f[:FrameRoom])
+	for piece := range slices.Chunk(f[FrameRoom:], coldPiece) {
+		c = crc32.Update(c, castagnoli, piece)
+	}
+	return c
 }

@@ -61,6 +61,24 @@ func TestOpenFrameFindsDamage(t *testing.T) {
 	}
 }
 
+// Goal: the checksum of a large frame, which is taken in pieces, leaves no byte out. Method: flip a bit of each byte of
+// frames that end before, at and behind the end of a piece.
+func TestOpenLargeFrame(t *testing.T) {
+	for _, size := range []int{coldPiece - 1, coldPiece, 2*coldPiece + 1} {
+		f := sealed(string(make([]byte, size))).Frame
+		if _, err := OpenFrame(f); err != nil {
+			t.Fatalf("%d bytes: %v", size, err)
+		}
+		for at := range f {
+			f[at] ^= 1
+			if _, err := OpenFrame(f); err == nil {
+				t.Errorf("%d bytes: damage at %d is not found", size, at)
+			}
+			f[at] ^= 1
+		}
+	}
+}
+
 // Goal: no bytes make OpenFrame panic, and what it takes seals to the same bytes. Method: fuzz; the seed
 // corpus has whole and broken frames.
 func FuzzOpenFrame(f *testing.F) {
