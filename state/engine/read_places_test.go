@@ -29,3 +29,27 @@ func TestReadPlaces(t *testing.T) {
 		}
 	}
 }
+
+// Goal: many readers of one log all find their places, one alone takes little memory, and no number of them takes much.
+// Method: readers far apart that go on in turn; count those who have to search in the last round.
+func TestPlacesOfManyReaders(t *testing.T) {
+	t.Parallel()
+	v := view{tail: state.Tail{First: 1, Last: 1 << 30, Commit: 1 << 30}}
+	for _, c := range []struct{ readers, searches, kept int }{{1, 0, leastPlaces}, {100, 0, 128}, {1000, 1000, mostPlaces}} {
+		var p readPlaces
+		searches := 0
+		for round := range 40 {
+			searches = 0
+			for r := range c.readers {
+				at := 1 + r*1000 + round
+				if _, ok := p.find(v, record.Offset(at)); !ok {
+					searches++
+				}
+				p.note(v, state.Entry{Index: uint64(at), Base: record.Offset(at), Last: record.Offset(at)})
+			}
+		}
+		if searches > c.searches || len(p.at) > c.kept {
+			t.Errorf("%d readers: %d search, %d places are kept", c.readers, searches, len(p.at))
+		}
+	}
+}
