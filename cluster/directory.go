@@ -60,6 +60,7 @@ type placed struct {
 	tp       record.TopicPartition
 	topic    *placement.Topic // nil for the metadata log
 	view     atomic.Pointer[segment.View]
+	bell     broker.Bell
 	ref      atomic.Pointer[actors.Ref]
 	settings atomic.Pointer[partition.Settings]
 	failed   atomic.Pointer[error] // why it ended by itself
@@ -78,7 +79,7 @@ var _ broker.Directory = (*directory)(nil)
 func (d *directory) Replica(tp record.TopicPartition) (broker.Replica, bool) {
 	if p := d.here.Load().at[tp]; p != nil {
 		if ref := p.ref.Load(); ref != nil {
-			r := broker.Replica{Ref: *ref, View: &p.view}
+			r := broker.Replica{Ref: *ref, View: &p.view, Bell: &p.bell}
 			if err := p.unreadable.Load(); err != nil {
 				r.Err = *err
 			}
@@ -241,7 +242,7 @@ func (d *directory) stopped(id actors.Identity, err error) {
 	if p.topic != nil {
 		topic = p.topic.Name
 	}
-	p.view.Store(nil)
+	p.hide()
 	p.failed.Store(&err)
 	d.log.Error("replica stopped", "topic", topic, "partition", p.tp.Partition, "identity", id.Name,
 		"code", fault.CodeOf(err).String(), "err", err)
@@ -264,6 +265,12 @@ func (d *directory) serveReadOnly(p *placed) {
 	if d.here.Load().byID[p.id] != p { // it was taken away in this moment, perhaps before there was anything to stop
 		d.system.Stop(readOnlyKind, replica.Name(p.id))
 	}
+}
+
+// hide takes the view away, and tells those who wait for more of it.
+func (p *placed) hide() {
+	p.view.Store(nil)
+	p.bell.Ring(nil)
 }
 
 // name is how messages call the partition: "topic/3".

@@ -324,7 +324,7 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 		return replica.Ports{}
 	}
 	ports := replica.Ports{
-		Store: m.reader, View: &p.view,
+		Store: m.reader, View: &p.view, Shown: p.bell.Ring,
 		Config: partition.Config{
 			Group: p.tp, Name: p.name(), ID: p.id, Voters: p.voters, Join: p.joins, Written: m.hasWritten(p), Settings: *p.settings.Load(),
 			Logger: slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),

@@ -66,7 +66,7 @@ func (r *readOnly) Receive(c actors.Context, m any) {
 	case partition.Configure, partition.Damaged: // there is nothing that they would change
 	case actors.Stopping:
 		if r.p != nil {
-			r.p.view.Store(nil)
+			r.p.hide()
 		}
 	default:
 		c.Unknown(m)

@@ -56,6 +56,9 @@ type Ports struct {
 	// replica has none. It runs in Receive and must not block.
 	Stands func(*segment.View)
 
+	// Shown is told each view once View has it, and nil when it is taken away. It runs in Receive and must not block. May be nil.
+	Shown func(*segment.View)
+
 	// Ahead is how far the clock of this member is ahead of what most members say, when it says now. nil: not at all.
 	Ahead func(now time.Time) time.Duration
 
@@ -350,6 +353,9 @@ func (s *shell) step(c actors.Context, in partition.Input) {
 	}
 	for _, r := range e.Replies {
 		s.reply(c, r)
+	}
+	if e.View != nil {
+		s.shown(e.View) // behind the replies: a writer does not wait for readers
 	}
 	s.wake(c, in, e.Wake)
 	if e.Stop != nil {

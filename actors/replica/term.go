@@ -20,6 +20,13 @@ func termOf(v *segment.View) record.Epoch {
 func (s *shell) hide() {
 	if s.p.View != nil {
 		s.turn(s.p.View.Swap(nil), nil)
+		s.shown(nil)
+	}
+}
+
+func (s *shell) shown(v *segment.View) {
+	if s.p.Shown != nil {
+		s.p.Shown(v)
 	}
 }
 

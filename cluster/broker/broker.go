@@ -20,6 +20,7 @@ import (
 type Replica struct {
 	Ref  actors.Ref
 	View *atomic.Pointer[segment.View]
+	Bell *Bell // is rung whenever View has changed; nil: readers wait at the actor
 	Err  error // why there is no view and will be none; nil while there is hope
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // Fetch implements Port. It reads from memory on the caller's goroutine, from the disk on the pool, and waits
-// at the partitions' actors. The answer is given once, by whoever gets there first.
+// at the partitions' bells or actors. The answer is given once, by whoever gets there first.
 func (b *Broker) Fetch(f Fetch, done func(Fetched)) (cancel func()) {
 	r := &read{b: b, f: f, done: done}
 	r.attempt()
@@ -26,6 +26,7 @@ type read struct {
 	done  func(Fetched)
 	gone  atomic.Bool // no further wait: the client has gone, or waiting is of no use
 	round atomic.Pointer[round]
+	vigil atomic.Pointer[vigil]
 
 	// Of the goroutine that works on it: the partition at which the wait broke off, and why; what this
 	// attempt has borrowed of the store, which the caller gives back with the answer; and how many bytes it
@@ -208,6 +209,10 @@ func (r *read) finish(out []FetchedPartition, views []*segment.View, replicas []
 		return
 	}
 	r.loan.Release() // what is there now is read again
+	if canListen(views, replicas) {
+		r.listen(views, replicas, r.f.Deadline.Sub(now))
+		return
+	}
 	r.wait(views, replicas, r.got)
 }
 
@@ -308,6 +313,9 @@ func (w *round) takeBack(by int) {
 // abandon ends the wait early.
 func (r *read) abandon() {
 	r.gone.Store(true)
+	if w := r.vigil.Load(); w != nil {
+		w.end()
+	}
 	if w := r.round.Load(); w != nil {
 		r.wake(w, -1, nil)
 	}

@@ -186,7 +186,7 @@ func TestFetchGivesBack(t *testing.T) {
 func TestFetchLeavesNoWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const partitions = 8
-		m := start(t, partitions, nil)
+		m := start(t, partitions, func(m *member) { m.noBells = true })
 		from := make([]record.Offset, partitions)
 		for i := range 200 {
 			at, cancel := m.fetch(fetching(1, 12*time.Hour, from...))

@@ -111,6 +111,9 @@ type member struct {
 	enlist func(partition.Enlist, func(error))
 	seen   struct{ received, timedOut atomic.Int64 }
 
+	atClock atomic.Pointer[func()] // runs at the next look at the clock
+	noBells bool                   // readers wait at the actors
+
 	mu       sync.Mutex
 	meta     *meta.Machine
 	index    uint64
@@ -145,6 +148,9 @@ func start(t *testing.T, partitions int32, set func(*member)) *member {
 		Self:   1, Table: &m.table, Directory: m, Store: m.drive, Submit: func(job func()) error { return m.submit(job) },
 		Now: func() time.Time {
 			m.rounds.Add(1)
+			if do := m.atClock.Swap(nil); do != nil {
+				(*do)()
+			}
 			if m.fill.Load() {
 				m.full.Store(true)
 			}
@@ -243,7 +249,10 @@ func (m *member) apply(frame []byte) error {
 		if err != nil {
 			return err
 		}
-		m.replicas[h.Partition] = broker.Replica{Ref: ref, View: m.views[name]}
+		m.replicas[h.Partition] = broker.Replica{Ref: ref, View: m.views[name], Bell: new(broker.Bell)}
+		if m.noBells {
+			m.replicas[h.Partition] = broker.Replica{Ref: ref, View: m.views[name]}
+		}
 	}
 	return nil
 }
@@ -259,6 +268,9 @@ func (m *member) ports(id actors.Identity) replica.Ports {
 			Settings: partition.Settings{Class: h.Topic.Config.Class(), LogAppendTime: h.Topic.Config.LogAppendTime},
 		},
 		Machine: func() partition.Machine { return fragile{m} },
+	}
+	if bell := m.replicas[h.Partition].Bell; bell != nil {
+		p.Shown = bell.Ring
 	}
 	if h.Topic.Name == config.OffsetsTopic {
 		p.Machine = func() partition.Machine { return group.New() }

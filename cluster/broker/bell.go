@@ -1,0 +1,140 @@
+package broker
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/segment"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// maxListeners is how many readers wait at one Bell. Further ones are answered at once.
+const maxListeners = 10_000
+
+// Bell wakes readers that wait at one replica among others. A watch costs two messages and a timer at each partition, for each
+// answer; a place at a bell is an element of a list, and nobody has to take it back. The zero value is ready, and it is safe for
+// concurrent use.
+type Bell struct {
+	mu        sync.Mutex
+	listeners []listener
+}
+
+// listener is a reader at one partition.
+type listener struct {
+	vigil *vigil
+	from  record.Offset // it has what lies before
+	epoch record.Epoch  // of the leader that it waits at
+}
+
+// vigil is one wait at several bells.
+type vigil struct {
+	read      atomic.Pointer[read] // nil once it is over: the places that it leaves at quiet partitions keep nothing else alive
+	committed bool
+	timer     *time.Timer
+}
+
+// Ring tells of a view that has been published, nil where it has been taken away. Readers for whom that is news read again,
+// on this goroutine, and without blocking.
+func (b *Bell) Ring(v *segment.View) {
+	var woken []*vigil
+	b.mu.Lock()
+	b.listeners = slices.DeleteFunc(b.listeners, func(l listener) bool {
+		if l.over() {
+			return true
+		}
+		news := l.isNews(v)
+		if news {
+			woken = append(woken, l.vigil)
+		}
+		return news
+	})
+	b.mu.Unlock()
+	for _, w := range woken {
+		w.end()
+	}
+}
+
+// add reports whether there is room. Those who wait no more go before the list grows.
+func (b *Bell) add(l listener) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if n := len(b.listeners); n == cap(b.listeners) || n >= maxListeners {
+		b.listeners = slices.DeleteFunc(b.listeners, listener.over)
+		if n = len(b.listeners); n >= maxListeners {
+			return false
+		}
+		b.listeners = slices.Grow(b.listeners, n) // so that a list that is nearly full is not searched for each reader
+	}
+	b.listeners = append(b.listeners, l)
+	return true
+}
+
+func (l listener) over() bool { return l.vigil.read.Load() == nil }
+
+// isNews reports whether a view has more for the reader, or is not that of the leader that it waits at.
+func (l listener) isNews(v *segment.View) bool {
+	if v == nil || !v.Leader || v.Epoch != l.epoch {
+		return true
+	}
+	if l.vigil.committed {
+		return v.LastStable > l.from
+	}
+	return v.HighWatermark > l.from
+}
+
+// end has the reader read again, where nobody did so before.
+func (w *vigil) end() {
+	if r := w.read.Swap(nil); r != nil {
+		w.timer.Stop()
+		r.attempt()
+	}
+}
+
+// expire ends the whole wait: the member's clock need not be that of timers.
+func (w *vigil) expire() {
+	if r := w.read.Load(); r != nil {
+		r.abandon()
+	}
+}
+
+// canListen reports whether bells do for a wait. A single partition counts the bytes that are missing, and a follower has its own
+// reasons to answer: that takes a watch.
+func canListen(views []*segment.View, replicas []Replica) bool {
+	for i, at := range replicas {
+		if at.Bell == nil || !views[i].Leader {
+			return false
+		}
+	}
+	return len(replicas) > 1
+}
+
+// listen waits at the bells of all partitions for what lies behind these views, for at most left.
+func (r *read) listen(views []*segment.View, replicas []Replica, left time.Duration) {
+	w := &vigil{committed: r.f.ReadCommitted}
+	w.timer = time.AfterFunc(math.MaxInt64, w.expire)
+	w.read.Store(r)
+	r.vigil.Store(w)
+	for i, at := range replicas {
+		l := listener{vigil: w, from: max(r.f.Partitions[i].From, views[i].HighWatermark), epoch: views[i].Epoch}
+		if !at.Bell.add(l) {
+			r.gone.Store(true)
+			break
+		}
+		if l.isNews(at.View.Load()) { // it rang before the reader was there
+			// Not on this goroutine: it may be a replica's, which others could keep here for as long as they write.
+			time.AfterFunc(0, w.end)
+			break
+		}
+	}
+	if r.gone.Load() {
+		w.end()
+		return
+	}
+	w.timer.Reset(left)
+	if w.read.Load() == nil { // it ended before the timer was set
+		w.timer.Stop()
+	}
+}
