@@ -2,8 +2,7 @@ package kafka
 
 // Fetch, versions 4 to 18.
 //
-// v5 log start · v7 sessions: none is ever made, every answer says session 0, and an incremental request
-// is answered FETCH_SESSION_ID_NOT_FOUND · v9 leader epochs · v11 rack: reads go to the leader · v12
+// v5 log start · v7 sessions (fetch_session.go) · v9 leader epochs · v11 rack: reads go to the leader · v12
 // flexible, divergence · v13 topics by id · v16 current leader and its address beside NOT_LEADER and
 // FENCED_LEADER_EPOCH · v15, v17 and v18 change what followers send only.
 //
@@ -47,7 +46,8 @@ type fetchCall struct {
 	req       *kmsg.FetchRequest
 	fetched   broker.Fetched
 	errorCode int16
-	empty     bool // the answer names no topic
+	sessionID int32 // 0: it is of no session
+	empty     bool  // the answer names no topic
 	nodes     leaderNodes
 }
 
@@ -58,17 +58,14 @@ func (c *conn) fetch(k *call, body []byte) error {
 	}
 	fc := &fetchCall{c: c, k: k, req: req, nodes: leaderNodes{c: c, who: k.who}}
 	k.answer = fc.encode
-	if k.version >= fetchSessions && req.SessionEpoch != 0 && req.SessionEpoch != -1 {
-		fc.errorCode, fc.empty = wireFetchSessionIDNotFound, true
-		return nil
-	}
-	if fc.empty = k.overdrawn(); fc.empty {
+	partitions, session := fc.wanted()
+	if fc.empty {
 		return nil
 	}
 	committed := req.IsolationLevel == readCommitted
 	f := broker.Fetch{
 		Who: k.who, MinBytes: int(req.MinBytes), Deadline: c.after(req.MaxWaitMillis),
-		ReadCommitted: committed, ListAborted: committed, Partitions: fc.partitions(), Borrow: true,
+		ReadCommitted: committed, ListAborted: committed, Partitions: partitions, Borrow: true,
 	}
 	if len(f.Partitions) == 0 {
 		return nil
@@ -79,6 +76,12 @@ func (c *conn) fetch(k *call, body []byte) error {
 	k.owe()
 	c.watch(k, c.s.port.Fetch(f, func(r broker.Fetched) {
 		fc.fetched = r
+		if session != nil {
+			topics, news := session.answered(r.Partitions, committed)
+			if req.SessionEpoch != epochBegin {
+				req.Topics, fc.fetched.Partitions = topics, news
+			}
+		}
 		k.release = r.Release
 		n := fc.bytes()
 		k.force(int(n))
@@ -89,6 +92,42 @@ func (c *conn) fetch(k *call, body []byte) error {
 		k.done()
 	}))
 	return nil
+}
+
+// wanted begins, continues or ends a session as the request says, and returns what the port is to be asked for, with the session
+// that waits for its answer, if any. It sets empty where the port is not asked.
+func (fc *fetchCall) wanted() ([]broker.FetchPartition, *fetchSession) {
+	c, req, named := fc.c, fc.req, fc.partitions()
+	if fc.k.version < fetchSessions {
+		req.SessionID, req.SessionEpoch = 0, epochFinal
+	}
+	var s *fetchSession
+	switch req.SessionEpoch {
+	case epochFinal:
+		if c.session != nil && c.session.id == req.SessionID {
+			c.endSession()
+		}
+		fc.empty = fc.k.overdrawn()
+	case epochBegin:
+		c.endSession()
+		if fc.empty = fc.k.overdrawn(); !fc.empty {
+			s = c.beginSession(fc.k.version, named)
+		}
+	default:
+		if fc.errorCode = c.continueSession(req, named); fc.errorCode != 0 {
+			fc.empty = true
+			return nil, nil
+		}
+		s = c.session
+		fc.empty = len(s.partitions) == 0 || fc.k.overdrawn()
+	}
+	if s == nil {
+		return named, nil
+	}
+	if fc.sessionID = s.id; fc.empty || len(s.partitions) == 0 {
+		return nil, nil
+	}
+	return s.ask(), s
 }
 
 // partitions lists what is asked for, in the order of the request.
@@ -130,7 +169,7 @@ func (fc *fetchCall) encode(o *output) {
 	o.int32(o.throttleMs)
 	if v >= fetchSessions {
 		o.int16(fc.errorCode)
-		o.int32(0) // session
+		o.int32(fc.sessionID)
 	}
 	topics := fc.req.Topics
 	if fc.empty {

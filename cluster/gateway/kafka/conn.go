@@ -44,10 +44,11 @@ type conn struct {
 	waits map[*call]func() // long polls that can be given up
 
 	unanswered atomic.Int64
-	active     atomic.Int64 // when it was last in use, in nanoseconds since 1970
-	clientID   string       // the newest, so that equal ones share their bytes
-	serving    *call        // the request that the reader is at
-	last       error        // why that one is the last that is answered
+	active     atomic.Int64  // when it was last in use, in nanoseconds since 1970
+	clientID   string        // the newest, so that equal ones share their bytes
+	serving    *call         // the request that the reader is at
+	session    *fetchSession // nil: it has none
+	last       error         // why that one is the last that is answered
 }
 
 func newConn(s *server, nc net.Conn) *conn {
@@ -75,6 +76,7 @@ func (c *conn) run() {
 		c.write()
 	}()
 	err := c.read()
+	c.endSession()
 	c.report(err)
 	c.endReading(causeOf(err))
 	close(c.queue)

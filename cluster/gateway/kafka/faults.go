@@ -10,12 +10,14 @@ import (
 // Error codes that exist only in this protocol: the port knows neither fetch sessions nor kinds of endpoints,
 // elects no leaders, moves no replicas on request and matches no patterns.
 const (
-	wireFetchSessionIDNotFound int16 = 70
-	wireElectionNotNeeded      int16 = 84
-	wireNoReassignment         int16 = 85
-	wireMismatchedEndpointType int16 = 114
-	wireUnsupportedEndpoint    int16 = 115
-	wireInvalidPattern         int16 = 128
+	wireFetchSessionIDNotFound   int16 = 70
+	wireInvalidFetchSessionEpoch int16 = 71
+	wireElectionNotNeeded        int16 = 84
+	wireNoReassignment           int16 = 85
+	wireFetchSessionTopicIDError int16 = 106
+	wireMismatchedEndpointType   int16 = 114
+	wireUnsupportedEndpoint      int16 = 115
+	wireInvalidPattern           int16 = 128
 )
 
 // kafkaCode is the error code of a refusal, 0 for nil.

@@ -97,28 +97,6 @@ func fetched(p int32, code int16) kmsg.FetchResponseTopicPartition {
 	return f
 }
 
-// Goal: no session is ever made, and one that is asked for is refused by Kafka's code. Method: each kind
-// of epoch.
-func TestFetchSessions(t *testing.T) {
-	port := newMemPort()
-	id := port.topic("t", 1).ID
-	d := openDoor(t, port)
-	r := d.dial()
-	for v := int16(7); v <= 18; v++ {
-		for _, tt := range []struct {
-			session, epoch int32
-			code           int16
-		}{{0, 0, 0}, {0, -1, 0}, {5, -1, 0}, {5, 1, 70}, {0, 1, 70}} {
-			req := fetchRequest(v, "t", id, 0)
-			req.SessionID, req.SessionEpoch = tt.session, tt.epoch
-			resp := r.ask(req).(*kmsg.FetchResponse)
-			if resp.ErrorCode != tt.code || resp.SessionID != 0 || (len(resp.Topics) == 0) != (tt.code != 0) {
-				t.Fatalf("v%d %+v: %+v", v, tt, resp)
-			}
-		}
-	}
-}
-
 // Goal: Fetch requests that are in flight together share the connection's credit. Method: three long
 // polls, each asking for all of it; the port sees one at a time.
 func TestFetchSharesCredit(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 const (
 	DefaultMaxFrameBytes   = 100 << 20 // Kafka's socket.request.max.bytes
 	DefaultConnectionBytes = 64 << 20
+	DefaultSessionBytes    = 128 << 20
 	DefaultMaxConnections  = 10_000
 	DefaultIdleTimeout     = 10 * time.Minute // Kafka's connections.max.idle.ms
 	DefaultFrameTimeout    = 30 * time.Second
@@ -38,6 +39,9 @@ type Options struct {
 	// MemberBytes is the same for the whole member, shared by its doors; nil means no limit but the
 	// connections' own.
 	MemberBytes *budget.Bytes
+	// SessionBytes is what the fetch sessions of all connections may take, at about 512 bytes a partition; one may have a quarter.
+	// Beyond that readers go without.
+	SessionBytes int64
 	// MaxConnections is the number of connections at one time; further ones are closed at once, or after their login.
 	MaxConnections int
 	// IdleTimeout closes a connection that asks for nothing and waits for nothing.
@@ -61,6 +65,7 @@ func (o Options) withDefaults() Options {
 	}
 	o.MaxFrameBytes = orDefault(o.MaxFrameBytes, DefaultMaxFrameBytes)
 	o.ConnectionBytes = orDefault(o.ConnectionBytes, int64(DefaultConnectionBytes))
+	o.SessionBytes = orDefault(o.SessionBytes, int64(DefaultSessionBytes))
 	o.MaxConnections = orDefault(o.MaxConnections, DefaultMaxConnections)
 	o.IdleTimeout = orDefault(o.IdleTimeout, DefaultIdleTimeout)
 	o.FrameTimeout = orDefault(o.FrameTimeout, DefaultFrameTimeout)

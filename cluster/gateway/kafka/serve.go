@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -16,6 +17,9 @@ type server struct {
 	port broker.Port
 	o    Options
 	self endpoint
+
+	lastSession  atomic.Uint32 // the id that was given last
+	sessionBytes atomic.Int64  // of the fetch sessions of all connections
 
 	mu    sync.Mutex
 	conns map[*conn]struct{}
