@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -63,7 +64,7 @@ func (t *trial) spread(ctx context.Context, wires []wire, partitions, rounds int
 // end at end.
 func (t *trial) toWaitingReader(ctx context.Context, w wire, end int64) (sent int64, err error) {
 	reader, err := kgo.NewClient(kgo.SeedBrokers(t.member.Kafka), kgo.ConsumeTopics(topic),
-		kgo.ConsumeResetOffset(kgo.NewOffset().At(end)))
+		kgo.ConsumeResetOffset(kgo.NewOffset().At(end)), kgo.FetchMaxWait(200*time.Millisecond))
 	if err != nil {
 		return 0, err
 	}
