@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -144,11 +145,11 @@ func (d *directory) changed(old, now *placement.Table) {
 
 // replace publishes a new set of residents, stops those that left and starts those that came.
 func (d *directory) replace(start, stop []placement.Hosted) {
-	before, after := d.here.Load(), newResidents()
-	for _, p := range before.byID {
-		after.add(p)
-	}
+	before := d.here.Load()
+	after := &residents{at: maps.Clone(before.at), byID: maps.Clone(before.byID)}
+	came, left := []record.ReplicaID{d.metadata}, []record.ReplicaID(nil) // no table names the first
 	for _, h := range stop {
+		left = append(left, h.Replica)
 		delete(after.byID, h.Replica)
 		delete(after.at, h.Partition)
 	}
@@ -156,16 +157,11 @@ func (d *directory) replace(start, stop []placement.Hosted) {
 	for i, h := range start {
 		fresh[i] = newPlaced(h)
 		after.add(fresh[i])
+		came = append(came, h.Replica)
 	}
 	d.here.Store(after)
-	d.store.SetLive(maps.Keys(after.byID))
-	d.store.Ended(func(yield func(record.ReplicaID) bool) {
-		for _, h := range stop {
-			if !yield(h.Replica) {
-				return
-			}
-		}
-	})
+	d.store.ChangeLive(came, left)
+	d.store.Ended(slices.Values(left))
 	for _, h := range stop {
 		d.system.Stop(replica.KindName, replica.Name(h.Replica))
 		if p := before.byID[h.Replica]; p != nil && p.readOnly.Load() {

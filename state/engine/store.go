@@ -241,6 +241,32 @@ func (s *Store) SetLive(live iter.Seq[record.ReplicaID]) {
 	s.look()
 }
 
+// ChangeLive is SetLive for a list that differs from the last one by the replicas that came and those that left. It costs a
+// fraction where most stay.
+func (s *Store) ChangeLive(came, left []record.ReplicaID) {
+	now := s.o.Now().UnixMilli()
+	s.mu.Lock()
+	if s.live == nil {
+		s.live = map[record.ReplicaID]bool{}
+	}
+	for _, id := range left {
+		delete(s.live, id)
+	}
+	for _, id := range came {
+		s.live[id] = true
+		if r := s.replicas[id]; r != nil {
+			r.absent, r.ended = false, false
+		}
+	}
+	for id, r := range s.replicas { // also one that left before its first write had arrived
+		if !s.live[id] && r.known && !r.absent {
+			r.absent, r.absentMs = true, now
+		}
+	}
+	s.mu.Unlock()
+	s.look()
+}
+
 // Ended names replicas that SetLive leaves out because their end was decided, and not because its list may lag behind:
 // their data is given back as soon as those who are still at it have had time to leave.
 func (s *Store) Ended(replicas iter.Seq[record.ReplicaID]) {
