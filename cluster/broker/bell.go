@@ -20,6 +20,7 @@ const maxListeners = 10_000
 type Bell struct {
 	mu        sync.Mutex
 	listeners []listener
+	resting   []*Resting
 }
 
 // listener is a reader at one partition.
@@ -51,25 +52,25 @@ func (b *Bell) Ring(v *segment.View) {
 		}
 		return news
 	})
+	resting := b.resting
+	b.resting = nil
 	b.mu.Unlock()
+	for _, p := range resting {
+		if rest := p.rest.Swap(nil); rest != nil {
+			rest.stir(p)
+		}
+	}
 	for _, w := range woken {
 		w.end()
 	}
 }
 
-// add reports whether there is room. Those who wait no more go before the list grows.
-func (b *Bell) add(l listener) bool {
+// add reports whether there is room.
+func (b *Bell) add(l listener) (ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if n := len(b.listeners); n == cap(b.listeners) || n >= maxListeners {
-		b.listeners = slices.DeleteFunc(b.listeners, listener.over)
-		if n = len(b.listeners); n >= maxListeners {
-			return false
-		}
-		b.listeners = slices.Grow(b.listeners, n) // so that a list that is nearly full is not searched for each reader
-	}
-	b.listeners = append(b.listeners, l)
-	return true
+	b.listeners, ok = appendBounded(b.listeners, l, listener.over)
+	return ok
 }
 
 func (l listener) over() bool { return l.vigil.read.Load() == nil }
@@ -100,15 +101,14 @@ func (w *vigil) expire() {
 	}
 }
 
-// canListen reports whether bells do for a wait. A single partition counts the bytes that are missing, and a follower has its own
-// reasons to answer: that takes a watch.
+// canListen reports whether bells do for a wait. A follower has its own reasons to answer: that takes a watch.
 func canListen(views []*segment.View, replicas []Replica) bool {
 	for i, at := range replicas {
 		if at.Bell == nil || !views[i].Leader {
 			return false
 		}
 	}
-	return len(replicas) > 1
+	return true
 }
 
 // listen waits at the bells of all partitions for what lies behind these views, for at most left.
@@ -117,17 +117,18 @@ func (r *read) listen(views []*segment.View, replicas []Replica, left time.Durat
 	w.timer = time.AfterFunc(math.MaxInt64, w.expire)
 	w.read.Store(r)
 	r.vigil.Store(w)
-	for i, at := range replicas {
+	calm := r.f.Rest == nil || r.f.Rest.isCalm(w)
+	for i := 0; calm && i < len(replicas); i++ {
 		l := listener{vigil: w, from: max(r.f.Partitions[i].From, views[i].HighWatermark), epoch: views[i].Epoch}
-		if !at.Bell.add(l) {
+		if !replicas[i].Bell.add(l) {
 			r.gone.Store(true)
 			break
 		}
-		if l.isNews(at.View.Load()) { // it rang before the reader was there
-			// Not on this goroutine: it may be a replica's, which others could keep here for as long as they write.
-			time.AfterFunc(0, w.end)
-			break
-		}
+		calm = !l.isNews(replicas[i].View.Load())
+	}
+	if !calm {
+		// It rang before the reader was there. This goroutine may be a replica's, which others could keep here for as long as they write.
+		time.AfterFunc(0, w.end)
 	}
 	if r.gone.Load() {
 		w.end()

@@ -202,14 +202,22 @@ func (r *read) finish(out []FetchedPartition, views []*segment.View, replicas []
 	for i := range out {
 		refused = refused || out[i].Err != nil
 	}
-	now := r.b.c.Now()
+	now, rest := r.b.c.Now(), r.f.Rest
 	if refused || r.got >= r.f.MinBytes || !now.Before(r.f.Deadline) || r.gone.Load() || len(out) == 0 ||
-		r.got > 0 && r.cutShort(out, views) {
+		r.got > 0 && r.cutShort(out, views) || rest != nil && (rest.closed.Load() || !canListen(views, replicas)) {
+		if rest != nil {
+			r.layToRest(out, views, replicas)
+		}
 		r.done(Fetched{Partitions: out, Release: r.loan.Release})
 		return
 	}
+	if rest != nil && r.vigil.Load() != nil && !rest.isCalm(nil) {
+		r.done(Fetched{Partitions: out, Release: r.loan.Release, Stirred: true})
+		return
+	}
 	r.loan.Release() // what is there now is read again
-	if canListen(views, replicas) {
+	// A watch at a single partition counts the bytes that are missing.
+	if (rest != nil || len(views) > 1) && canListen(views, replicas) {
 		r.listen(views, replicas, r.f.Deadline.Sub(now))
 		return
 	}

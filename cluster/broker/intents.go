@@ -89,6 +89,9 @@ type Fetch struct {
 	// Near has a reader of one partition wait at a follower here: the records come to this member anyway. One that lags holds it up
 	// until the deadline, once.
 	Near bool
+
+	// Rest, where it is not nil, may take partitions of the answer, and has others of this reader, for which the fetch waits too.
+	Rest *Rest
 }
 
 // FetchedPartition is the answer for one partition: whole batches, ascending, the first of which holds the
@@ -102,6 +105,8 @@ type FetchedPartition struct {
 	Diverging     *EpochEnd // the reader's log has diverged: it must truncate to there
 
 	Aborted []record.Aborted // that have records in Batches, ascending by First; only for Fetch.ListAborted
+
+	Resting *Resting // not nil: it lies in Fetch.Rest, and has nothing new to say until this is stirred
 }
 
 // EpochEnd is the end offset of a leader epoch.
@@ -131,6 +136,8 @@ type EpochAnswer struct {
 type Fetched struct {
 	Partitions []FetchedPartition
 	Release    func()
+
+	Stirred bool // it would have waited on, but something in Fetch.Rest is stirred: ask again, for that too
 }
 
 // The special timestamps of ListOffsets. Nothing is kept anywhere but here: the local start is the log's, no

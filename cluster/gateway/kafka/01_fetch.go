@@ -67,6 +67,10 @@ func (c *conn) fetch(k *call, body []byte) error {
 		Who: k.who, MinBytes: int(req.MinBytes), Deadline: c.after(req.MaxWaitMillis),
 		ReadCommitted: committed, ListAborted: committed, Partitions: partitions, Borrow: true,
 	}
+	if session != nil {
+		f.Rest = session.take()
+		f.Partitions = session.ask()
+	}
 	if len(f.Partitions) == 0 {
 		return nil
 	}
@@ -74,7 +78,7 @@ func (c *conn) fetch(k *call, body []byte) error {
 	reserved := c.credit.Reserve(fetchLeastBytes, most)
 	f.MaxBytes = int(min(most, reserved))
 	k.owe()
-	c.watch(k, c.s.port.Fetch(f, func(r broker.Fetched) {
+	c.watch(k, fc.ask(f, session, func(r broker.Fetched) {
 		fc.fetched = r
 		if session != nil {
 			topics, news := session.answered(r.Partitions, committed)
@@ -94,8 +98,29 @@ func (c *conn) fetch(k *call, body []byte) error {
 	return nil
 }
 
-// wanted begins, continues or ends a session as the request says, and returns what the port is to be asked for, with the session
-// that waits for its answer, if any. It sets empty where the port is not asked.
+// ask asks the port, and again whenever partitions of the session have been stirred.
+func (fc *fetchCall) ask(f broker.Fetch, s *fetchSession, done func(broker.Fetched)) (cancel func()) {
+	if f.Rest == nil {
+		return fc.c.s.port.Fetch(f, done)
+	}
+	first := fc.c.s.port.Fetch(f, func(r broker.Fetched) {
+		if !r.Stirred {
+			done(r)
+			return
+		}
+		r.Release()
+		again := f
+		again.Partitions = s.ask()
+		fc.ask(again, s, done)
+	})
+	return func() {
+		f.Rest.Close() // for those that were asked later
+		first()
+	}
+}
+
+// wanted begins, continues or ends a session as the request says, and returns what the port is to be asked for: partitions, or
+// the session that knows them. It sets empty where the port is not asked.
 func (fc *fetchCall) wanted() ([]broker.FetchPartition, *fetchSession) {
 	c, req, named := fc.c, fc.req, fc.partitions()
 	if fc.k.version < fetchSessions {
@@ -127,7 +152,7 @@ func (fc *fetchCall) wanted() ([]broker.FetchPartition, *fetchSession) {
 	if fc.sessionID = s.id; fc.empty || len(s.partitions) == 0 {
 		return nil, nil
 	}
-	return s.ask(), s
+	return nil, s
 }
 
 // partitions lists what is asked for, in the order of the request.

@@ -24,7 +24,7 @@
 //     body against its shape, without allocating, before kmsg decodes it.
 //   - What a connection holds in flight is paid for by byte credits, of its own and of the member; a
 //     reader without credit stops reading.
-//   - A fetch session is its connection's alone, and the port is asked for all of it with every request.
+//   - A fetch session is its connection's alone, and the port is asked for each of its topics with every request.
 //   - Whatever a client sends costs at most its own connection. A panic in a handler does too.
 //   - Serve returns after every goroutine that it started.
 //

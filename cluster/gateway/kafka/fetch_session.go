@@ -4,11 +4,14 @@ package kafka
 // answers name only what has changed.
 //
 // A session belongs to its connection, which has at most one. So nobody else can use or end it, and nothing has to be evicted.
-// A client that comes back on another connection is told FETCH_SESSION_ID_NOT_FOUND and begins anew, as after an eviction. The
-// port is asked for all partitions of the session every time: it checks who may read them, and knows nothing of sessions.
+// A client that comes back on another connection is told FETCH_SESSION_ID_NOT_FOUND and begins anew, as after an eviction.
+//
+// The port is asked for the partitions that are awake. A large session leaves the others in a broker.Rest, so that a request costs
+// what has changed and not what is read. One of each topic is always awake: who may read it is checked with every request.
 
 import (
 	"math"
+	"slices"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,7 +29,10 @@ const (
 // sessionShare says that one session may have a quarter of Options.SessionBytes.
 const sessionShare = 4
 
-// fetchSession is the session of a connection. All of it is the reader's, but for partitions and first while it is busy.
+// leastResting is from how many partitions on a session has a Rest. Fewer are looked at in less time than waking one takes.
+const leastResting = 32
+
+// fetchSession is the session of a connection. All of it is the reader's, but for partitions and awake while it is busy.
 type fetchSession struct {
 	id, epoch int32 // epoch is that of the next request
 	byID      bool  // its topics are named by their ids
@@ -35,7 +41,8 @@ type fetchSession struct {
 
 	busy       atomic.Bool // the port has a request of it
 	partitions []sessionPartition
-	first      int // of partitions: the one that is asked for first
+	awake      []int        // of partitions, in the order in which they are asked for
+	rest       *broker.Rest // nil: all are awake
 }
 
 type partitionKey struct {
@@ -54,6 +61,7 @@ func (k partitionKey) cost() int64 { return elementBytes + int64(len(k.topic)) }
 type sessionPartition struct {
 	asked broker.FetchPartition
 	told  watermarks
+	place *broker.Resting // nil while it is awake
 }
 
 // watermarks are what an answer says of a partition beside its records.
@@ -107,6 +115,9 @@ func (c *conn) keep(n int64) bool {
 func (c *conn) endSession() {
 	if c.session != nil {
 		c.s.sessionBytes.Add(-c.session.bytes)
+		if c.session.rest != nil {
+			c.session.rest.Close()
+		}
 		c.session = nil
 	}
 }
@@ -117,10 +128,12 @@ func (s *fetchSession) update(asked []broker.FetchPartition) (cost int64) {
 		key := keyOf(&asked[i])
 		if at, known := s.index[key]; known {
 			s.partitions[at].asked = asked[i]
+			s.wake(at)
 			continue
 		}
 		s.index[key] = len(s.partitions)
-		s.partitions = append(s.partitions, sessionPartition{asked[i], untold})
+		s.awake = append(s.awake, len(s.partitions))
+		s.partitions = append(s.partitions, sessionPartition{asked: asked[i], told: untold})
 		cost += key.cost()
 	}
 	return cost
@@ -140,32 +153,52 @@ func (s *fetchSession) forget(topics []kmsg.FetchRequestForgottenTopic) (cost in
 	if cost == 0 {
 		return 0
 	}
-	index, kept := make(map[partitionKey]int, len(s.index)), make([]sessionPartition, 0, len(s.index))
-	for n := range s.partitions {
-		p := s.at(n)
-		if _, stays := s.index[keyOf(&p.asked)]; stays {
-			index[keyOf(&p.asked)] = len(kept)
-			kept = append(kept, *p)
+	if s.rest != nil { // its places are known by numbers that change now
+		for i := range s.partitions {
+			s.wake(i)
 		}
 	}
-	s.index, s.partitions, s.first = index, kept, 0
+	index, kept := make(map[partitionKey]int, len(s.index)), make([]sessionPartition, 0, len(s.index))
+	awake := make([]int, 0, len(s.index))
+	for _, i := range s.awake {
+		p := &s.partitions[i]
+		if _, stays := s.index[keyOf(&p.asked)]; stays {
+			index[keyOf(&p.asked)] = len(kept)
+			awake, kept = append(awake, len(kept)), append(kept, *p)
+		}
+	}
+	s.index, s.partitions, s.awake = index, kept, awake
 	return cost
 }
 
-// at is the partition that is asked for in place n.
-func (s *fetchSession) at(n int) *sessionPartition {
-	if n += s.first; n >= len(s.partitions) {
-		n -= len(s.partitions)
+func (s *fetchSession) wake(i int) {
+	if p := &s.partitions[i]; p.place != nil {
+		p.place.Leave()
+		p.place, s.awake = nil, append(s.awake, i)
 	}
-	return &s.partitions[n]
 }
 
-// ask lists all partitions for the port. The session is busy until answered.
-func (s *fetchSession) ask() []broker.FetchPartition {
+// take makes the session busy until answered, and returns its Rest.
+func (s *fetchSession) take() *broker.Rest {
 	s.busy.Store(true)
-	list := make([]broker.FetchPartition, len(s.partitions))
-	for n := range list {
-		list[n] = s.at(n).asked
+	if s.rest == nil && len(s.partitions) >= leastResting {
+		s.rest = &broker.Rest{}
+	}
+	return s.rest
+}
+
+// ask lists the partitions that the port is asked for.
+func (s *fetchSession) ask() []broker.FetchPartition {
+	if s.rest != nil {
+		for _, place := range s.rest.Stirred() {
+			if i := place.Tag; i < len(s.partitions) && s.partitions[i].place == place {
+				s.wake(i)
+			}
+		}
+	}
+	list := make([]broker.FetchPartition, len(s.awake))
+	for n, i := range s.awake {
+		list[n] = s.partitions[i].asked
 	}
 	return list
 }
@@ -178,10 +211,10 @@ func (s *fetchSession) answered(all []broker.FetchedPartition, committed bool) (
 	topics []kmsg.FetchRequestTopic, news []broker.FetchedPartition,
 ) {
 	defer s.busy.Store(false)
-	must(len(all) == len(s.partitions), "port answered %d partitions of %d", len(all), len(s.partitions))
-	starved := -1
-	for n := range all {
-		a, p := &all[n], s.at(n)
+	must(len(all) == len(s.awake), "port answered %d partitions of %d", len(all), len(s.awake))
+	starved, awake := -1, s.awake[:0]
+	for n, i := range s.awake {
+		a, p := &all[n], &s.partitions[i]
 		now := watermarks{a.HighWatermark, a.LastStable, a.LogStart}
 		if a.Err != nil || a.Diverging != nil {
 			now = untold // so that the end of it is told too
@@ -191,15 +224,19 @@ func (s *fetchSession) answered(all []broker.FetchedPartition, committed bool) (
 			end = now.stable
 		}
 		if starved < 0 && len(a.Batches) == 0 && now != untold && p.asked.From < end {
-			starved = n
+			starved = len(awake)
 		}
 		if now == untold || now != p.told || len(a.Batches) > 0 {
 			topics, news = withPartition(topics, &p.asked), append(news, *a)
 		}
-		p.told = now
+		if p.told, p.place = now, a.Resting; p.place != nil {
+			p.place.Tag = i
+		} else {
+			awake = append(awake, i)
+		}
 	}
-	if starved > 0 {
-		s.first = (s.first + starved) % len(s.partitions)
+	if s.awake = awake; starved > 0 {
+		s.awake = slices.Concat(awake[starved:], awake[:starved])
 	}
 	return topics, news
 }
