@@ -55,7 +55,7 @@ tasks:
     cmds: ["go run ./benchmarks/record {{.CLI_ARGS}}"]
 
   bench:peers:
-    desc: "beside Kafka, JetStream, Redis and kfake: an hour on a quiet machine; task bench:peers -- -set kafka, or -quick"
+    desc: "beside Kafka, JetStream, Redis and kfake: over an hour, on a quiet machine; task bench:peers -- -set kafka, or -quick"
     dir: benchmarks/peers
     cmds:
       - |

@@ -2,16 +2,12 @@ package main
 
 import (
 	"context"
-	_ "embed" // the job in Java
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
-	"strings"
-	"time"
 
+	"github.com/millstream-io/millstream/benchmarks/jobs/rounds"
 	"github.com/millstream-io/millstream/benchmarks/jobs/words"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
@@ -19,16 +15,29 @@ import (
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
-//go:embed Words.java
-var javaSource []byte
-
 // subject is one way to count words.
 type subject struct {
 	name    string
 	address string
+	start   rounds.Start
+}
 
-	// start runs the application until ctx ends. It returns its process, and what waits for its end.
-	start func(ctx context.Context, app string) (pid int, wait func() error, err error)
+// measure runs all rounds of a subject.
+func (c settings) measure(s subject, out *measure.Results) error {
+	job, err := rounds.Begin(rounds.Subject{Address: s.address, Start: s.start}, c.lines, c.words)
+	for n := -c.warm; n < c.Repetitions && err == nil; n++ {
+		var figures map[string]float64
+		if figures, err = job.Round(); err == nil && n >= 0 {
+			out.Add(s.name, n, figures)
+		}
+	}
+	if err == nil { // a round that fails stops its job
+		err = job.Stop()
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.name, err)
+	}
+	return nil
 }
 
 func (c settings) onKafka(out *measure.Results) error {
@@ -45,12 +54,9 @@ func (c settings) besideStreams(out *measure.Results) error {
 	if err != nil {
 		return err
 	}
-	source := filepath.Join(c.dir, "Words.java")
-	if err := os.WriteFile(source, javaSource, 0o600); err != nil {
+	java, err := rounds.CompileStreams(jars, c.dir)
+	if err != nil {
 		return err
-	}
-	if said, err := exec.Command("javac", "-cp", jars, source).CombinedOutput(); err != nil {
-		return fmt.Errorf("javac: %w\n%s", err, said)
 	}
 	k, err := kafkaserver.Launch(kafkaserver.Options{Fast: !c.Quick, Dir: c.dir})
 	if err != nil {
@@ -59,11 +65,11 @@ func (c settings) besideStreams(out *measure.Results) error {
 	defer k.Stop()
 	out.Note("Kafka Streams and Apache Kafka %s", filepath.Base(filepath.Dir(jars)))
 	for _, s := range []subject{
-		c.streams(streams, k.Address, jars), // the first also warms the broker up
+		{streams, k.Address, java.On(k.Address)}, // the first also warms the broker up
 		c.program(onKafka, k.Address),
-		c.streams(streamsNoCache, k.Address, jars, "statestore.cache.max.bytes=0"),
+		{streamsNoCache, k.Address, java.On(k.Address, "statestore.cache.max.bytes=0")},
 		c.program(onKafkaExact, k.Address, "-exact"),
-		c.streams(streamsExact, k.Address, jars, "processing.guarantee=exactly_once_v2"),
+		{streamsExact, k.Address, java.On(k.Address, "processing.guarantee=exactly_once_v2")},
 	} {
 		if err := c.measure(s, out); err != nil {
 			return err
@@ -99,36 +105,6 @@ func (c settings) inMember(out *measure.Results) error {
 
 func (c settings) program(name, address string, options ...string) subject {
 	return subject{name, address, func(ctx context.Context, app string) (int, func() error, error) {
-		return child(ctx, c.job, append(options, "-address", address, "-app", app, "-dir", filepath.Join(c.dir, app))...)
+		return rounds.Child(ctx, c.job, append(options, "-address", address, "-app", app, "-dir", filepath.Join(c.dir, app))...)
 	}}
-}
-
-func (c settings) streams(name, address, jars string, properties ...string) subject {
-	return subject{name, address, func(ctx context.Context, app string) (int, func() error, error) {
-		return child(ctx, "java", append([]string{
-			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", jars + string(os.PathListSeparator) + c.dir, "Words",
-			"application.id=" + app, "bootstrap.servers=" + address, "state.dir=" + filepath.Join(c.dir, app), "commit.interval.ms=100",
-			"consumer.isolation.level=read_committed", fmt.Sprint("num.stream.threads=", runtime.NumCPU()),
-		}, properties...)...)
-	}}
-}
-
-// child starts a program that ends when its standard input closes.
-func child(ctx context.Context, program string, args ...string) (pid int, wait func() error, err error) {
-	cmd := exec.CommandContext(ctx, program, args...)
-	var log strings.Builder
-	input, err := cmd.StdinPipe()
-	if err != nil {
-		return 0, nil, err
-	}
-	cmd.Stderr, cmd.Cancel, cmd.WaitDelay = &log, input.Close, time.Minute
-	if err := cmd.Start(); err != nil {
-		return 0, nil, err
-	}
-	return cmd.Process.Pid, func() error {
-		if err := cmd.Wait(); cmd.ProcessState == nil || !cmd.ProcessState.Success() {
-			return fmt.Errorf("%s: %w\n%s", program, err, &log)
-		}
-		return nil
-	}, nil
 }

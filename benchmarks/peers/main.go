@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
+	"github.com/millstream-io/millstream/benchmarks/jobs/rounds"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 )
 
@@ -31,6 +32,7 @@ type settings struct {
 	self     string // this program, which is also the servers
 	children *children
 	apache   *apache
+	counting map[string]*rounds.Job // the subjects of the word count that are at work
 }
 
 func main() {
@@ -109,12 +111,16 @@ func run(c settings, w io.Writer) error {
 	if c.Dir, _, err = c.children.directory(c.Dir); err != nil {
 		return err
 	}
+	c.counting = map[string]*rounds.Job{}
 	c.apache = &apache{settings: c}
 	out := measure.NewResults(w, "Millstream beside its peers", c.Dir)
 	out.Note("set %s, n = %d: %s of warm-up and %s measured, end to end %s; %d stored records", c.set, c.Repetitions,
 		c.warmUp, c.seconds, c.paced, c.records)
 	for _, s := range slices.Concat(c.servers(), c.threes()) {
 		out.Note("%s: %s, %s", s.name, s.what, s.skipped())
+	}
+	if why := noStreams(); why != "" {
+		out.Note("%s: left out: %s", kafkaStreams, why)
 	}
 	out.Note("jetstream fast-batch: left out, nats.go %s has no client for it", natsVersion)
 	for _, t := range trials {

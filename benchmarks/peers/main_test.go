@@ -58,6 +58,7 @@ func TestQuick(t *testing.T) {
 		"# ratio consume_per_s pull-acks/1KB/1x1/fsync/millstream-nats / pull-acks/1KB/1x1/page-cache/jetstream-default = ",
 		"# ratio mb_per_s produce/1KB/8x8/fsync/millstream-kafka / produce/1KB/8x8/fsync/raw-fdatasync-1MB = ",
 		"# ratio ready_ms start/fsync/millstream-kafka / start/page-cache/jetstream-default = ",
+		"# ratio lines_per_s word-count/fsync/topology-on-member / word-count/fsync/franz-go-loop = ",
 		" bars hold",
 	} {
 		if !strings.Contains(out, want) {
@@ -85,7 +86,7 @@ func TestQuickRedis(t *testing.T) {
 // Goal: the same with Apache Kafka, whose one broker serves trial after trial. Method: as above, with one trial of each kind; skipped
 // without Java or the jars.
 func TestQuickKafka(t *testing.T) {
-	if why := noApache(); why != "" {
+	if why := noStreams(); why != "" {
 		t.Skip(why)
 	}
 	out := quick(t, kafkaSet, "^(start|produce/1KB/8x8|publish|consume|end).*(apache|millstream-kafka$)|word-count.*(streams|topology)")
@@ -95,6 +96,7 @@ func TestQuickKafka(t *testing.T) {
 		"# ratio p50_ms publish-one/100B/fsync/millstream-kafka / publish-one/100B/page-cache/apache-kafka-default = ",
 		"# ratio consume_per_s consume/1KB/1x1/fsync/millstream-kafka / consume/1KB/1x1/page-cache/apache-kafka-default = ",
 		"# ratio p99_ms end-to-end/1KB/fsync/millstream-kafka / end-to-end/1KB/page-cache/apache-kafka-default = ",
+		"# ratio lines_per_s word-count/fsync/topology-on-member / word-count/page-cache/kafka-streams = ",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in\n%s", want, out)

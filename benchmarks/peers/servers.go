@@ -21,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cmd/millstream/cli"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/topology"
 )
 
 // What an acknowledgement stands for. Only servers with the same are compared.
@@ -155,7 +156,7 @@ func (c settings) startUp(s peer) (figures map[string]float64, err error) {
 	return figures, err
 }
 
-// roles are the servers that this program can be; the last word is the data directory.
+// roles are the servers that this program can be; the last word is the data directory, or for a client the address.
 var roles = map[string]func(words []string) error{
 	"server": func([]string) error {
 		code := cli.Main(cli.Process{
@@ -170,7 +171,9 @@ var roles = map[string]func(words []string) error{
 	"jetstream":   func(words []string) error { return serveJetStream(words[0] == "always", words[1]) },
 	"three":       func(words []string) error { return serveThree(words[0]) },
 	"jetstream3":  func(words []string) error { return serveJetStreamThree(words[0]) },
-	"transformer": func(words []string) error { return serveTransformer(words[0]) },
+	"transformer": func(words []string) error { return serveTopology(words[0], transformer) },
+	"word-count":  func(words []string) error { return serveTopology(words[0], wordCount) },
+	"word-loop":   func(words []string) error { return loopOverWords(words[0]) },
 }
 
 // serveJetStream runs a NATS server with JetStream until it is killed.
@@ -191,9 +194,9 @@ func serveJetStream(syncAlways bool, dir string) error {
 	return nil
 }
 
-// serveTransformer runs a member with its Kafka door until it is killed, and on it, from the signal SIGUSR1
-// on, the text-transformer.
-func serveTransformer(dir string) error {
+// serveTopology runs a member with its Kafka door until it is killed, and on it, from the signal SIGUSR1
+// on, a topology.
+func serveTopology(dir string, build func() (*topology.Topology, error)) error {
 	begin := make(chan os.Signal, 1)
 	signal.Notify(begin, syscall.SIGUSR1)
 	m, err := cluster.Start(context.Background(), cluster.Config{
@@ -204,7 +207,7 @@ func serveTransformer(dir string) error {
 	}
 	defer m.Close()
 	<-begin
-	t, err := transformer()
+	t, err := build()
 	if err != nil {
 		return err
 	}

@@ -212,4 +212,18 @@ var trials = []trial{
 		bars: []bar{{figure: "rate_per_s", of: topologyOnMember, to: loopOnMember, least: 1.5},
 			{figure: "all_cpu_s_per_m", of: topologyOnMember, to: loopOnMember}},
 	},
+	{ // the last, because its subjects stay
+		name: "word-count", alone: true, other: settings.countWords,
+		own: []peer{
+			{name: topologyOnMember, durability: fsync}, {name: loopOnMember, durability: fsync},
+			{name: kafkaStreams, durability: pageCache, missing: noStreams()},
+		},
+		kafka: []bar{
+			{figure: "lines_per_s", of: topologyOnMember, to: loopOnMember, least: 1.5},
+			{figure: "lines_per_cpu_s", of: topologyOnMember, to: loopOnMember},
+			{figure: "lines_per_s", of: topologyOnMember, to: kafkaStreams},
+			{figure: "lines_per_cpu_s", of: topologyOnMember, to: kafkaStreams},
+			{figure: "resident_mb", of: topologyOnMember, to: kafkaStreams},
+		},
+	},
 }

@@ -2,14 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
+	"github.com/millstream-io/millstream/benchmarks/jobs/rounds"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/record"
@@ -141,50 +139,8 @@ func (p *counter) Process(ctx *topology.ProcessorContext[string, int64], r topol
 
 func (p *counter) Close() error { return nil }
 
-// countByHand is the loop that people write: poll, count in a map, produce every update, wait for the
-// acknowledgements, commit.
 func countByHand(m member, c settings, topic string) error {
-	k, err := kgo.NewClient(
-		kgo.SeedBrokers(m.KafkaAddr()), kgo.ConsumerGroup("by-hand"), kgo.ConsumeTopics("lines"), kgo.DisableAutoCommit(),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DefaultProduceTopic(topic),
-		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0),
-	)
-	if err != nil {
-		return err
-	}
-	defer k.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	counts := map[string]int64{}
-	refused := make(chan error, 1)
-	for left := c.lines; left > 0; {
-		f := k.PollFetches(ctx)
-		if err := f.Err(); err != nil {
-			return err
-		}
-		f.EachRecord(func(r *kgo.Record) {
-			left--
-			for w := range strings.FieldsSeq(string(r.Value)) {
-				counts[w]++
-				update := &kgo.Record{Key: []byte(w), Value: binary.BigEndian.AppendUint64(nil, uint64(counts[w]))}
-				k.Produce(ctx, update, func(_ *kgo.Record, err error) {
-					if err != nil {
-						select {
-						case refused <- err:
-						default:
-						}
-					}
-				})
-			}
-		})
-		if err := errors.Join(k.Flush(ctx), k.CommitUncommittedOffsets(ctx)); err != nil {
-			return err
-		}
-		select {
-		case err := <-refused:
-			return err
-		default:
-		}
-	}
-	return nil
+	return rounds.ByHand(ctx, m.KafkaAddr(), "by-hand", "lines", topic, c.lines)
 }
