@@ -87,7 +87,7 @@ func (a *apache) warm() (*kafkaserver.Server, error) {
 	if a.server, _, a.failed = a.settings.launchApache(); a.failed != nil || a.settings.Quick {
 		return a.server, a.failed
 	}
-	// The JVM compiles what was called often, so the requests are many and small.
+	// The JVM compiles what was called often, so most requests are small.
 	for _, step := range []struct {
 		name string
 		how  func(context.Context, drive.Server, drive.Load) (map[string]float64, error)
@@ -95,7 +95,9 @@ func (a *apache) warm() (*kafkaserver.Server, error) {
 	}{
 		{kafkaFlush, drive.Produce, drive.Load{Producers: 8, ValueBytes: 100, OneByOne: true, For: 3 * time.Second}},
 		{kafkaDefault, drive.Produce, drive.Load{Producers: 2, ValueBytes: 100, OneByOne: true, For: 12 * time.Second}},
-		{kafkaDefault, drive.EndToEnd, drive.Load{Producers: 1, ValueBytes: 1000, Rate: 5000, For: 15 * time.Second}},
+		{kafkaDefault, drive.EndToEnd, drive.Load{Producers: 1, ValueBytes: 1000, Rate: 5000, For: 12 * time.Second}},
+		{kafkaDefault, drive.Produce, drive.Load{Producers: 8, ValueBytes: 100, For: 5 * time.Second}},
+		{kafkaDefault, drive.Produce, drive.Load{Producers: 8, ValueBytes: 1000, For: 8 * time.Second}},
 	} {
 		if err := a.serve(peer{name: step.name}, func(s drive.Server) error {
 			_, err := step.how(context.Background(), s, step.load)

@@ -16,10 +16,7 @@ import (
 // kafkaStreams counts words on Apache Kafka, beside the topology and the loop on a member.
 const kafkaStreams = "kafka-streams"
 
-const (
-	wordsApp   = "words"
-	warmRounds = 3 // are not told: the JVM compiles meanwhile
-)
+const wordsApp = "words"
 
 func wordCount() (*topology.Topology, error) { return words.Count(wordsApp, false) }
 
@@ -36,7 +33,10 @@ func (c settings) countWords(s peer) (map[string]float64, error) {
 	if job := c.counting[s.name]; job != nil {
 		return job.Round()
 	}
-	lines, different, warm := 200_000, 10_000, warmRounds
+	lines, different, warm := 200_000, 10_000, 1
+	if s.name == kafkaStreams {
+		warm = 2 // half a minute in which the JVM compiles
+	}
 	if c.Quick {
 		lines, different, warm = 2000, 50, 0
 	}
