@@ -23,13 +23,14 @@ const (
 	rowLogBytes = 2 * memTableBytes
 )
 
-// rowLog follows the log that Badger writes to. But for sent, it belongs to who writes groups or has locked rowStore.mu.
+// rowLog follows the log that Badger writes to. But for the atomics, it belongs to who writes groups or has locked rowStore.mu.
 type rowLog struct {
 	number int          // of its file
 	next   string       // the file that follows when the memtable is full
 	taken  int64        // from the beginning of the file
 	last   int64        // bytes of the last group, which may have begun the next file
 	sent   atomic.Int64 // bytes in the file, at the most
+	grown  atomic.Bool  // Badger has taken rows since the last look for next
 }
 
 func rowLogName(dir string, number int) string {
@@ -53,9 +54,21 @@ func (l *rowLog) find(dir string) error {
 	return nil
 }
 
+// left reports whether Badger may have gone on to another file. Most small groups send it no rows, and need not ask.
+func (l *rowLog) left() bool {
+	if l.next == "" {
+		return true
+	}
+	if !l.grown.Swap(false) {
+		return false
+	}
+	_, err := os.Lstat(l.next)
+	return err == nil
+}
+
 // take takes the blocks for n more bytes.
 func (l *rowLog) take(dir string, n int64) error {
-	if _, err := os.Lstat(l.next); l.next == "" || err == nil {
+	if l.left() {
 		if err := l.find(dir); err != nil {
 			return err
 		}

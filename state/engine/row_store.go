@@ -192,7 +192,9 @@ func (b *rowBatch) send() error {
 func (b *rowBatch) waitOne() error {
 	defer b.s.leave()
 	b.sent--
-	if err := <-b.done; err != nil {
+	err := <-b.done
+	b.s.log.grown.Store(true)
+	if err != nil {
 		return fmt.Errorf("put rows: %w", err)
 	}
 	return nil
