@@ -41,6 +41,7 @@ type class struct {
 	waiting groupSize
 	urgent  int // items that do not wait for another: synced writes, refusals, barriers
 	stopped bool
+	flight  *flight // only the committer sets it, and reads it without the lock
 }
 
 func newClass(s *Store, id state.Class, vol volume) *class {
@@ -49,6 +50,9 @@ func newClass(s *Store, id state.Class, vol volume) *class {
 	c.buckets.Store(&[]*handle{})
 	return c
 }
+
+// relaxed reports whether this is the class that may acknowledge what is not durable.
+func (c *class) relaxed() bool { return c.id == state.ClassRelaxed }
 
 // handles returns the class's buckets, oldest first. The slice is never changed.
 func (c *class) handles() []*handle { return *c.buckets.Load() }

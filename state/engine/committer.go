@@ -12,11 +12,24 @@ import (
 // step settles one group: take, commit, done. It is all that a committer does, and has no goroutine of its
 // own, so that a simulation can drive it by hand. It reports whether there was anything to settle.
 func (c *class) step(all bool) bool {
+	if c.landsFirst() {
+		_ = c.land() // its writers have been told
+		return true
+	}
 	g := c.take(all)
 	if g == nil {
 		return false
 	}
 	err := c.commit(g)
+	if c.flight == nil || c.flight.g != g {
+		_ = c.land() // writers hear in their order
+		c.answer(g, err)
+	}
+	return true
+}
+
+// answer tells the writers of a group how it went, and passes the barrier or the turn behind it.
+func (c *class) answer(g *group, err error) {
 	c.settled(g)
 	for _, it := range g.items {
 		if it.err == nil {
@@ -30,10 +43,9 @@ func (c *class) step(all bool) bool {
 	if g.turn != nil {
 		g.turn()
 	}
-	return true
 }
 
-// commit makes the group's writes durable at once. A write that is refused alone gets its error in
+// commit makes the group's writes durable at once, or lets it fly. A write that is refused alone gets its error in
 // item.err; an error returned is that of all others.
 func (c *class) commit(g *group) error {
 	if !slices.ContainsFunc(g.items, func(it *item) bool { return it.err == nil }) {
@@ -56,14 +68,14 @@ func (c *class) commit(g *group) error {
 	if len(t.order) == 0 {
 		return nil
 	}
-	if err := c.write(t); err != nil {
+	if err := c.write(g, t); err != nil {
 		return c.failed(g, err)
 	}
 	// What went wrong beside the group was only logged.
 	if err := c.s.fencedErr(); err != nil {
 		return err
 	}
-	if c.loose.groups == 0 {
+	if c.loose.groups == 0 && c.flight == nil {
 		c.committed(c.group.sequence)
 	}
 	c.install(t)
@@ -151,48 +163,75 @@ func (c *class) returns(g *group) bool {
 }
 
 // write appends the staged rows, with the tail rows and the group row, to the active bucket.
-func (c *class) write(t *txn) error {
-	for _, st := range t.order {
-		key := t.key(st.id, kindTail, 0)
-		t.add(key, tailRow{tail: st.tail, version: st.version, classes: st.classes, span: st.span}.encode(key))
+func (c *class) write(g *group, t *txn) error {
+	flies := c.mayFly(g, t)
+	if !flies {
+		if err := c.land(); err != nil {
+			return err
+		}
 	}
 	lazy, err := c.mayWait(t)
 	if err != nil {
 		return err
 	}
-	next := groupRow{
-		sequence: c.group.sequence + 1, bucketBytes: c.group.bucketBytes + uint64(t.bytes), unsynced: c.loose.groups,
-	}
-	t.add(groupKey, next.encode())
-	t.mark(next.sequence)
+	next := c.seal(t)
 	if f := c.s.o.Faults.Commit; f != nil {
 		if err := f(c.id); err != nil {
 			return err
 		}
 	}
 	c.s.space.took(t.bytes)
-	beside, began := c.s.pacer.groupBegins(), c.s.o.Now()
+	w := written{rows: len(t.rows), bytes: t.bytes, beside: c.s.pacer.groupBegins(), began: c.s.o.Now()}
 	put := c.active.b.append
-	if lazy {
+	if lazy || flies {
 		put = c.active.b.put
 	}
 	if err := put(t.rows); err != nil {
 		return err
 	}
-	now := c.s.o.Now()
-	c.s.pacer.groupEnds(now, beside, now.Sub(began))
-	c.s.o.Observer.committed(c.id, len(t.rows), t.bytes, now.Sub(began))
 	c.group = next
 	c.filled.Store(int64(next.bucketBytes))
-	if lazy {
+	switch {
+	case flies:
+		if err := c.land(); err != nil {
+			return err
+		}
+		c.fly(g, w)
+		return nil
+	case lazy:
 		c.loosen(t)
-	} else {
+	default:
 		c.loose.end()
 	}
+	c.tell(w)
 	return nil
 }
 
-// install makes what is durable visible to readers.
+// seal adds the rows that end a group, and returns its group row.
+func (c *class) seal(t *txn) groupRow {
+	for _, st := range t.order {
+		key := t.key(st.id, kindTail, 0)
+		t.add(key, tailRow{tail: st.tail, version: st.version, classes: st.classes, span: st.span}.encode(key))
+	}
+	next := groupRow{
+		sequence: c.group.sequence + 1, bucketBytes: c.group.bucketBytes + uint64(t.bytes), unsynced: c.loose.groups,
+	}
+	if c.flight != nil {
+		next.unsynced++
+	}
+	t.add(groupKey, next.encode())
+	t.mark(next.sequence)
+	return next
+}
+
+// tell lets the pace and the observer know that the disk is through with a group.
+func (c *class) tell(w written) {
+	now := c.s.o.Now()
+	c.s.pacer.groupEnds(now, w.beside, now.Sub(w.began))
+	c.s.o.Observer.committed(c.id, w.rows, w.bytes, now.Sub(w.began))
+}
+
+// install shows a group to readers.
 func (c *class) install(t *txn) {
 	c.s.mu.Lock()
 	defer c.s.mu.Unlock()

@@ -18,8 +18,9 @@
 //	SUM     checksum of the index, end of the frames  only while the bucket is closed
 //
 // A group is one contiguous piece, written past the page cache from one aligned buffer; the last block, where
-// it is not full, is written again with the group after. It is written when the one before it is durable, so
-// only the last one can be torn, and one that is damaged with others behind it is known as damage. A bucket
+// it is not full, is written again with the group after. It is written when the one before it is durable or,
+// under a heavy load, while that is being synced (see flight), and says which. So only the last two can be torn,
+// and one that is damaged before them is known as damage. A bucket
 // that was not closed, or whose index is not what its sum says, gets a new index from its frames when it is
 // opened. Values are read into the reader's buffer by ordinary reads, so a broken disk is an error and no signal.
 // Tail rows and the group row, which nearly every group replaces, go to the index when the bucket is closed.
@@ -69,8 +70,8 @@
 //   - What is read is verified. A reader is never inside a bucket that closes.
 //   - One group has one fdatasync, in class relaxed several together. A class has one at a time. None is tried again,
 //     and nothing is acknowledged once one is known to have failed.
-//   - What was acknowledged before it was durable only adds entries. It is made durable before a bucket is left for
-//     the next, or a replica for another class.
+//   - What was acknowledged or shown before it was durable only adds entries. It is made durable before a bucket is
+//     left for the next, or a replica for another class.
 //   - The index has nothing that the frames do not have. It is used as it stands only with a sum that fits.
 //   - Every group carries the class's group sequence, and leaves a mark with it. The sidecar is never ahead of
 //     what is durable, so a killed process is never taken for damage.

@@ -12,25 +12,28 @@ const (
 	flushGroups = mostLooseGroups / 2
 )
 
-// flush is one sync of loose groups. It may run beside the committer, which goes on writing behind them.
+// flush is one sync of groups that were put. It may run beside the committer, which goes on writing behind them.
 type flush struct {
 	c        *class
 	b        bucket
-	groups   uint64
+	groups   uint64 // of those that are loose
 	bytes    int64
 	sequence uint64 // of the last of the groups
 
-	done chan struct{} // closed when err and took are there
-	err  error
+	done chan struct{} // closed when it is over
 	took time.Duration
 }
 
-// newFlush makes the flush of all that is loose. No other one runs.
+// newFlush makes the flush of all that has been written.
 func (c *class) newFlush() *flush {
-	l := &c.loose
-	l.disarm()
-	l.flush = &flush{c: c, b: c.active.b, groups: l.groups, bytes: l.bytes, sequence: c.group.sequence, done: make(chan struct{})}
-	return l.flush
+	return &flush{c: c, b: c.active.b, groups: c.loose.groups, bytes: c.loose.bytes, sequence: c.group.sequence, done: make(chan struct{})}
+}
+
+// flushLoose makes the flush of all that is loose. No other one runs.
+func (c *class) flushLoose() *flush {
+	c.loose.disarm()
+	c.loose.flush = c.newFlush()
+	return c.loose.flush
 }
 
 // run waits for the disk, on any goroutine. An error fences the store at once, so that nothing more is acknowledged.
@@ -46,9 +49,25 @@ func (f *flush) run() {
 		err = f.b.sync()
 	}
 	if err != nil {
-		f.err = s.fence(fmt.Errorf("sync class %s: %w", f.c.id, err))
+		s.fence(fmt.Errorf("sync class %s: %w", f.c.id, err))
 	}
 	f.took = s.o.Now().Sub(began)
+}
+
+// over reports whether run has returned.
+func (f *flush) over() bool {
+	select {
+	case <-f.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// wait returns when run has. Error: fault.StorageError, also for what went wrong beside it.
+func (f *flush) wait() error {
+	<-f.done
+	return f.c.s.fencedErr()
 }
 
 // flushBeside begins a flush and does not wait for it. No other one runs.
@@ -56,7 +75,7 @@ func (c *class) flushBeside() {
 	if c.loose.groups == 0 || c.s.fencedErr() != nil {
 		return
 	}
-	f := c.newFlush()
+	f := c.flushLoose()
 	c.s.background(func() {
 		f.run()
 		c.onCommitter(func() {
@@ -88,10 +107,9 @@ func (c *class) awaitFlush() error {
 	if f == nil {
 		return nil
 	}
-	<-f.done
 	l.flush = nil
-	if f.err != nil {
-		return f.err
+	if err := f.wait(); err != nil {
+		return err
 	}
 	l.groups, l.bytes = l.groups-f.groups, l.bytes-f.bytes
 	c.committed(f.sequence)

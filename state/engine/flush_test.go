@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -11,6 +10,17 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state"
 )
+
+// holdFirstSync makes the first sync beside a committer wait for release, which says how it ends.
+func holdFirstSync() (_ *Faults, began <-chan struct{}, release func(error)) {
+	waits, verdict := make(chan struct{}), make(chan error, 1)
+	var first, released sync.Once
+	hold := func(state.Class) (err error) {
+		first.Do(func() { close(waits); err = <-verdict })
+		return err
+	}
+	return &Faults{Sync: hold}, waits, func(err error) { released.Do(func() { verdict <- err }) }
+}
 
 // heldFlush is a store with a durable log 1 and a relaxed log 2, whose first flush has begun and waits for the test.
 type heldFlush struct {
@@ -29,13 +39,8 @@ const flushedEntry = 256 << 10
 func holdFlush(t *testing.T) *heldFlush {
 	t.Helper()
 	h := &heldFlush{flushed: make(chan uint64, 64)}
-	began, verdict := make(chan struct{}), make(chan error, 1)
-	var first, released sync.Once
-	h.release = func(err error) { released.Do(func() { verdict <- err }) }
-	faults := &Faults{Sync: func(state.Class) (err error) {
-		first.Do(func() { close(began); err = <-verdict })
-		return err
-	}}
+	faults, began, release := holdFirstSync()
+	h.release = release
 	o := Observer{Committed: func(_ state.Class, rows int, _ int64, _ time.Duration) {
 		if rows == 0 {
 			h.flushed <- h.c.durable.Load()
@@ -76,14 +81,7 @@ func TestFlushRunsBesideWrites(t *testing.T) {
 		t.Fatalf("group %d is durable while the flush runs, want %d", got, h.durable)
 	}
 	cut := copyDir(t, h.o.Dir)
-	f, err := os.OpenFile(filepath.Join(cut, "relaxed", h.c.active.id.String(), framesName), os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = f.WriteAt(make([]byte, 512), h.end+frameBlock)
-	if err := errors.Join(err, f.Close()); err != nil {
-		t.Fatal(err)
-	}
+	tear(t, filepath.Join(cut, state.ClassRelaxed.String(), h.c.active.id.String(), framesName), h.end+frameBlock)
 	reopened(t, cut, 1, 1, 1)
 	h.release(nil)
 	if got := <-h.flushed; got != h.covered {

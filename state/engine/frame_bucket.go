@@ -145,10 +145,8 @@ func (b *frameBucket) rebuild(o bucketOptions) (bucketSum, error) {
 	if err := errors.Join(removeSum(b.dir), os.RemoveAll(b.rowsDir())); err != nil {
 		return bucketSum{}, fmt.Errorf("remove rows: %w", err)
 	}
-	if b.relaxed {
-		if err := b.frames.uncache(); err != nil {
-			return bucketSum{}, err
-		}
+	if err := b.frames.uncache(); err != nil {
+		return bucketSum{}, err
 	}
 	rows, err := openRows(b.rowsDir(), true, o)
 	if err != nil {
@@ -163,7 +161,7 @@ func (b *frameBucket) rebuild(o bucketOptions) (bucketSum, error) {
 		return bucketSum{}, err
 	}
 	clean := b.frames.erase
-	if b.relaxed {
+	if b.relaxed || b.frames.strays {
 		clean = b.frames.cutOff
 	}
 	if err := clean(); err != nil {
@@ -212,7 +210,7 @@ func (b *frameBucket) sync() error {
 		return err
 	}
 	if err := b.frames.sync(); err != nil {
-		return b.frames.fail(err)
+		return err
 	}
 	b.frames.shedCache()
 	return nil

@@ -17,6 +17,8 @@ func (f *frameFile) writeThroughCache() error {
 	if err != nil {
 		return fmt.Errorf("open frame file: %w", err)
 	}
+	f.syncing.Lock()
+	defer f.syncing.Unlock()
 	err = interrupt.Close(f.w)
 	f.w, f.direct = w, false
 	return err
@@ -38,7 +40,8 @@ func (f *frameFile) shedCache() {
 	}
 }
 
-// uncache makes reads tell what the disk has. After a sync that failed, the page cache goes on showing what never got there.
+// uncache makes durable what a killed process has written, and makes reads tell what the disk has: after a sync that failed, the
+// page cache goes on showing what never got there.
 func (f *frameFile) uncache() error {
 	if err := f.sync(); err != nil {
 		return err

@@ -54,10 +54,12 @@ type frameFile struct {
 
 	end    int64  // behind the last group
 	number uint64 // of the last group
+	strays bool   // walk has found a group behind one that does not count
 	room   int64  // up to here the volume's blocks are taken
 	block  []byte // what stands between the last block's beginning and end
 
 	failure  atomic.Pointer[error] // of the first write or sync that failed; nothing may come behind it
+	syncing  sync.Mutex            // of two syncs at a time only one would hear of an error; w does not change meanwhile
 	buffer   groupBuffer
 	past     *pastCache
 	allocate func(f *os.File, from, to int64) error // of the volume; tests take its place
@@ -291,10 +293,15 @@ func (f *frameFile) writeAt(b []byte, at int64) error {
 	return err
 }
 
-// sync makes what was written durable. After an error the file takes nothing more.
+// sync makes what was written durable; it may run beside a write. After an error the file takes nothing more.
 func (f *frameFile) sync() error {
+	f.syncing.Lock()
+	defer f.syncing.Unlock()
+	if err := f.failed(); err != nil {
+		return err
+	}
 	if err := syncData(f.w); err != nil {
-		return fmt.Errorf("sync frame file: %w", err)
+		return f.fail(fmt.Errorf("sync frame file: %w", err))
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ type walkedGroup struct {
 // walk reads the fronts of all groups and calls fn with each row of those that count, in order. It leaves end
 // and number at the last one that does.
 //
-// A group says how many before it were not durable, in most classes none. So all others before it were durable:
+// A group says how many before it were not durable, in most classes one at most. So all others before it were durable:
 // where one does not prove itself it is damaged, the rest of the file is searched, and its rows are missing. What
 // comes behind the last that was durable for sure may be torn, and in any order: it counts as far as each
 // group stands behind the one before it with all its values whole, or is noted as durable.
@@ -66,7 +66,9 @@ func (f *frameFile) walk(of func(fronts []frameRow) standing, fn func(frameRow) 
 	if !errors.Is(err, io.EOF) {
 		return err
 	}
-	return w.tail(open, sure, fn)
+	err = w.tail(open, sure, fn)
+	f.strays = len(open) > 0 && open[len(open)-1].h.number > max(f.number, sure)+1
+	return err
 }
 
 // tail takes in the groups behind those that were durable for sure, as far as they count.

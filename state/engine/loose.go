@@ -41,23 +41,26 @@ func (l *loose) disarm() {
 // hurry notes how soon a write wants to be durable. A write may wait only where it does nothing but add entries to
 // a log that is known here: what else a log becomes is durable before anybody builds on it, and before space is
 // given back for it.
-func (t *txn) hurry(st *staging, w state.Write, firm bool) {
+func (t *txn) hurry(st *staging, w state.Write, changes bool) {
 	before := st.tail
 	switch {
-	case w.Sync, firm, st.version == 0, w.Tail.First != before.First, w.Tail.LogStart != before.LogStart,
+	case changes, st.version == 0, w.Tail.First != before.First, w.Tail.LogStart != before.LogStart,
 		w.Tail.Term != before.Term, w.Tail.Vote != before.Vote, w.Tail.Last < before.Last,
 		len(w.Entries) > 0 && w.Entries[0].Index <= before.Last:
-		t.firm = true
+		t.changes = true
+	case w.Sync:
+		t.synced = true
 	case w.Within > 0 && (t.within == 0 || w.Within < t.within):
 		t.within = w.Within
 	}
 }
 
-// mayWait reports whether a group need not be durable when it is acknowledged. Where it says no, no flush runs any more: of
-// two syncs at a time only one would hear of an error. Error: fault.StorageError.
+// mayWait reports whether a group need not be durable when it is acknowledged. Where it says no, no flush runs any more.
+// Error: fault.StorageError.
 func (c *class) mayWait(t *txn) (bool, error) {
 	may := func() bool {
-		return !t.firm && t.within > 0 && c.loose.bytes+t.bytes <= mostLooseBytes && c.loose.groups < mostLooseGroups
+		return !t.synced && !t.changes && t.within > 0 &&
+			c.loose.bytes+t.bytes <= mostLooseBytes && c.loose.groups < mostLooseGroups
 	}
 	if may() {
 		return true, nil
@@ -85,16 +88,18 @@ func (c *class) loosen(t *txn) {
 	l.alarm = time.AfterFunc(t.within, func() { c.onCommitter(c.flushInTurn) })
 }
 
-// firm makes durable what was acknowledged before it was, and waits for it. It runs on the committer. Error:
-// fault.StorageError.
+// firm makes all that was written durable, and waits for it. It runs on the committer. Error: fault.StorageError.
 func (c *class) firm() error {
+	if err := c.land(); err != nil {
+		return err
+	}
 	if err := c.awaitFlush(); err != nil || c.loose.groups == 0 {
 		return err
 	}
 	if err := c.s.fencedErr(); err != nil {
 		return err
 	}
-	c.newFlush().run()
+	c.flushLoose().run()
 	return c.awaitFlush()
 }
 
@@ -104,7 +109,7 @@ func (c *class) firmBefore(id record.ReplicaID) error {
 	c.s.mu.RLock()
 	from := c.s.classes[c.s.replicas[id].home]
 	c.s.mu.RUnlock()
-	if from.id != state.ClassRelaxed {
+	if !from.relaxed() {
 		return nil
 	}
 	var err error

@@ -65,7 +65,7 @@ type Options struct {
 type Faults struct {
 	NoSync bool                                // acknowledge before anything is durable
 	Commit func(c state.Class) error           // called before each group; an error counts as one of the disk
-	Sync   func(c state.Class) error           // called before a sync of what was acknowledged early; an error likewise
+	Sync   func(c state.Class) error           // called before a sync that may run beside the committer; an error likewise
 	Space  func() (free, total int64, _ error) // stands for the volume's free and total bytes
 	Files  func() uint64                       // stands for how many files the process may open
 }

@@ -121,7 +121,7 @@ func (c *class) push(it *item) {
 	if it.hurries() {
 		c.urgent++
 	}
-	if c.readyLocked() {
+	if c.dueLocked() {
 		c.cond.Signal()
 	}
 }
@@ -132,7 +132,15 @@ func (it *item) hurries() bool {
 	return it.barrier != nil || it.turn != nil || it.err != nil || it.w.Sync || it.w.Within > 0
 }
 
-// readyLocked reports whether the committer has something to do.
+// dueLocked reports whether the committer has something to do.
+func (c *class) dueLocked() bool {
+	if c.flight != nil {
+		return c.overlapsLocked() || c.flight.flush.over()
+	}
+	return c.readyLocked()
+}
+
+// readyLocked reports whether a group is to be taken from the queue.
 func (c *class) readyLocked() bool {
 	return len(c.queue) > 0 && (c.urgent > 0 || c.s.fenced.Load() != nil || !c.waiting.within(groupLimits))
 }
@@ -205,7 +213,7 @@ func (c *class) run() {
 // wait for their last entry, such as a task's input and its output, take turns, each at half the rate.
 func (c *class) yield() {
 	c.mu.Lock()
-	more := len(c.queue) > 0
+	more := len(c.queue) > 0 && c.flight == nil
 	c.mu.Unlock()
 	if more {
 		runtime.Gosched()
@@ -215,7 +223,7 @@ func (c *class) yield() {
 func (c *class) waitForWork() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for !c.stopped && !c.readyLocked() {
+	for !c.stopped && !c.dueLocked() {
 		c.cond.Wait()
 	}
 	return !c.stopped

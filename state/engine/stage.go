@@ -17,7 +17,8 @@ type txn struct {
 	bytes    int64
 	order    []*staging // in the order in which the replicas came
 	replicas map[record.ReplicaID]*staging
-	firm     bool          // it must be durable before it is acknowledged
+	synced   bool          // a write asks to be durable before it is acknowledged
+	changes  bool          // a write does more than add entries to a log that is known here
 	within   time.Duration // the shortest time that a write gives
 }
 

@@ -55,8 +55,8 @@ var _ state.LogStore = (*Store)(nil)
 
 // replica is what the store knows of one replica without asking the disk. Everything is under Store.mu.
 type replica struct {
-	tail      state.Tail // newest durable
-	version   uint64     // number of the newest durable write
+	tail      state.Tail // newest installed
+	version   uint64     // number of the newest installed write
 	home      state.Class
 	known     bool  // home, tail and version mean something
 	classes   uint8 // bit per class the replica ever wrote to
