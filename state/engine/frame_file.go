@@ -35,6 +35,13 @@ const (
 	aheadPart  = 8 // … and no more than this part of what may still be written
 )
 
+// The first write to a block changes the file's extents, which a sync has to write too: one more turn at the disk, and a
+// third of the time of a small group. So a small write that reaches a fresh block brings zeros for the next ones along.
+const (
+	smallWriteBytes = 16 << 10
+	zerosAhead      = 64 << 10
+)
+
 // errNoRoom says that the volume had no room for a group, and that nothing of it was written.
 var errNoRoom = fault.New(fault.DiskFull, "the data volume has no room for what is written").
 	WithHint("make room on the data volume, or shorten the retention of topics; reads go on")
@@ -56,6 +63,7 @@ type frameFile struct {
 	number uint64 // of the last group
 	strays bool   // walk has found a group behind one that does not count
 	room   int64  // up to here the volume's blocks are taken
+	filled int64  // up to here blocks have been written
 	block  []byte // what stands between the last block's beginning and end
 
 	failure  atomic.Pointer[error] // of the first write or sync that failed; nothing may come behind it
@@ -147,7 +155,7 @@ func (f *frameFile) resume(end int64, number uint64) error {
 	if err != nil {
 		return fmt.Errorf("look at frame file: %w", err)
 	}
-	f.end, f.number, f.room = end, number, fi.Size()
+	f.end, f.number, f.room, f.filled = end, number, fi.Size(), alignUp(end, frameBlock)
 	f.written.Store(end)
 	f.block = make([]byte, end%frameBlock, frameBlock)
 	if _, err := f.r.ReadAt(f.block, end-end%frameBlock); err != nil && !errors.Is(err, io.EOF) {
@@ -184,7 +192,7 @@ func (f *frameFile) cutOff() error {
 	if err := f.w.Truncate(end); err != nil {
 		return fmt.Errorf("cut off what was not durable: %w", err)
 	}
-	f.room = end
+	f.room, f.filled = end, end
 	if err := f.erase(); err != nil {
 		return err
 	}
@@ -215,6 +223,7 @@ func (f *frameFile) write(rows []row) (groupHead, []byte, error) {
 	if err := f.reserve(f.end - before + size); err != nil {
 		return h, nil, err
 	}
+	size = f.fill(f.end-before, size)
 	b := f.buffer.take(size)
 	copy(b, f.block)
 	group := b[before : before+h.length]
@@ -232,6 +241,18 @@ func (f *frameFile) write(rows []row) (groupHead, []byte, error) {
 	}
 	f.written.Store(f.end + h.length)
 	return h, group, nil
+}
+
+// fill returns how much is written at a place for size bytes, with zeros behind them. It takes no room for these.
+func (f *frameFile) fill(at, size int64) int64 {
+	if at+size <= f.filled {
+		return size
+	}
+	if f.direct && size <= smallWriteBytes {
+		size = max(size, min(size+zerosAhead, f.room-at)&^(frameBlock-1))
+	}
+	f.filled = at + size
+	return size
 }
 
 // fail remembers the first error.
