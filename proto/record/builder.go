@@ -73,6 +73,9 @@ func (b *Builder) Append(r *Record) error {
 	if b.Size()+RecordSize(r) > math.MaxInt32 {
 		return fault.New(fault.RecordTooLarge, "batch would have %d bytes", b.Size()+RecordSize(r))
 	}
+	if b.count > 0 && len(r.Headers) == 0 && b.appendPlain(r) {
+		return nil
+	}
 	if b.count == 0 {
 		b.firstMs, b.maxMs = r.TimestampMs, r.TimestampMs
 		b.frame = append(b.frame[:0], make([]byte, b.room+HeaderSize)...)

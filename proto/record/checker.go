@@ -52,7 +52,15 @@ const beyond = math.MaxInt
 func walk(p []byte, count int32, baseMs int64) (Contents, error) {
 	c := Contents{OldestMs: math.MaxInt64, NewestMs: math.MinInt64}
 	at, headerRoom := 0, int64(mostHeaders)
+	small, headed := plain{}, false // behind a record with headers the next has some too, mostly
 	for n := int64(0); n < int64(count); n++ {
+		if !headed {
+			if end := small.find(p, at); end > 0 && int64(small.number) == n {
+				c.saw(baseMs+int64(small.timeDelta), small.keyLen < 0)
+				at = end
+				continue
+			}
+		}
 		size, body := varintAt(p, at)
 		if body > len(p) || size < minRecordBytes-1 || size > int64(len(p)-body) {
 			return c, damaged(n, "is longer or shorter than what is left")
@@ -69,7 +77,7 @@ func walk(p []byte, count int32, baseMs int64) (Contents, error) {
 		value, i := varintAt(r, i)
 		i = skip(r, i, value)
 		headers, i := varintAt(r, i)
-		if headers != 0 {
+		if headed = headers != 0; headed {
 			i = skipHeaders(r, i, headers)
 			if headerRoom -= headers; headerRoom < 0 && i == end {
 				return c, fault.New(fault.RecordTooLarge, "the batch has more than %d headers", mostHeaders)
@@ -78,18 +86,21 @@ func walk(p []byte, count int32, baseMs int64) (Contents, error) {
 		if i != end {
 			return c, damaged(n, "does not end where its key, value and headers do")
 		}
-		ms := baseMs + delta
-		c.NewestMs = max(c.NewestMs, ms)
-		if ms < c.OldestMs && ms != NoTimestamp {
-			c.OldestMs = ms
-		}
-		c.Keyless = c.Keyless || key < 0
+		c.saw(baseMs+delta, key < 0)
 		at = end
 	}
 	if at != len(p) {
 		return c, fault.New(fault.CorruptRecord, "batch has %d bytes behind its %d records", len(p)-at, count)
 	}
 	return c, nil
+}
+
+func (c *Contents) saw(ms int64, keyless bool) {
+	c.NewestMs = max(c.NewestMs, ms)
+	if ms < c.OldestMs && ms != NoTimestamp {
+		c.OldestMs = ms
+	}
+	c.Keyless = c.Keyless || keyless
 }
 
 func damaged(n int64, how string) error {

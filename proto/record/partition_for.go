@@ -9,7 +9,7 @@ func PartitionFor(key []byte, n int) Partition {
 	if n <= 0 { // must alone would make its arguments for every record
 		must(false, "partition for a key among %d partitions", n)
 	}
-	return Partition(int(murmur2(key)&0x7fffffff) % n)
+	return Partition(murmur2(key) & 0x7fffffff % uint32(n))
 }
 
 // murmur2 is the 32-bit MurmurHash2 with the seed that Kafka's producers use.

@@ -33,6 +33,7 @@ type Reader struct {
 	headers    []Header
 	names      [rememberedNames]string
 	bare       bool // headers are stepped over
+	headed     bool // the last record had headers, so the next is hardly plain
 	err        error
 }
 
@@ -88,6 +89,18 @@ func (r *Reader) Next(rec *Record) bool {
 		}
 		return false
 	}
+	var at plain
+	end := 0
+	if !r.headed {
+		end = at.find(r.rest, 0)
+	}
+	if end > 0 && at.number >= int(r.nextDelta) && at.number <= int(r.lastDelta) {
+		rec.Key, rec.Value, rec.Headers = cutPlain(r.rest, at.key, at.keyLen), cutPlain(r.rest, at.value, at.valueLen), nil
+		r.place(rec, int64(at.timeDelta), int64(at.number))
+		r.rest = r.rest[end:]
+		r.left--
+		return true
+	}
 	size, rest, ok := varint(r.rest)
 	if !ok || size < minRecordBytes-1 || size > int64(len(rest)) {
 		_ = r.fail("record says %d bytes, %d are left in the batch", size, len(rest))
@@ -123,7 +136,7 @@ func (r *Reader) body(b []byte, rec *Record) bool {
 		_ = r.fail("record at delta %d ends within key, value or header count", delta)
 		return false
 	}
-	rec.Headers = nil
+	rec.Headers, r.headed = nil, count > 0
 	if r.bare {
 		b = nil
 	} else if count > 0 {
@@ -136,13 +149,18 @@ func (r *Reader) body(b []byte, rec *Record) bool {
 		return false
 	}
 	rec.Key, rec.Value = key, value
+	r.place(rec, timeDelta, delta)
+	return true
+}
+
+// place gives a record its offset and its time.
+func (r *Reader) place(rec *Record, timeDelta, delta int64) {
 	rec.Offset = r.base + Offset(delta)
 	rec.TimestampMs = r.timeMs
 	if !r.appended {
 		rec.TimestampMs += timeDelta
 	}
 	r.nextDelta = int32(delta) + 1
-	return true
 }
 
 // readHeaders decodes n headers. Their memory counts against the limit that Open was given: a header of two
