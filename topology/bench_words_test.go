@@ -54,6 +54,9 @@ func (w *wordBench) step(in task.Input) {
 		if err != nil {
 			w.b.Fatal(err)
 		}
+		if e.TakeOver != nil {
+			answers = append(answers, task.TakenOver{})
+		}
 		for _, f := range e.Fence {
 			answers = append(answers, task.Fenced{Topic: f.Topic})
 		}
@@ -73,6 +76,9 @@ func (w *wordBench) step(in task.Input) {
 		}
 		if len(e.Fetch) > 0 {
 			w.next = e.Fetch[0]
+		}
+		if len(answers) == 0 && e.Wake.Equal(w.now) { // a batch that can leave has ended the Step
+			answers = append(answers, task.Tick{})
 		}
 	}
 }
