@@ -43,11 +43,16 @@ func connect(t *testing.T, address string, opts ...kgo.Opt) *kgo.Client {
 
 func create(t *testing.T, address string, names ...string) {
 	t.Helper()
+	createWith(t, address, nil, names...)
+}
+
+func createWith(t *testing.T, address string, configs map[string]*string, names ...string) {
+	t.Helper()
 	c := connect(t, address)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	answers, err := kadm.NewClient(c).CreateTopics(ctx, partitions, -1, nil, names...)
+	answers, err := kadm.NewClient(c).CreateTopics(ctx, partitions, -1, configs, names...)
 	if err == nil {
 		err = answers.Error()
 	}
