@@ -55,7 +55,11 @@ func newRestingSession(t *testing.T) *restingSession {
 	s := &restingSession{m: m, port: &askedPort{Port: m.broker}}
 	served := make(chan error, 1)
 	go func() { served <- kafka.Serve(t.Context(), l, s.port, kafka.Options{}) }()
-	t.Cleanup(func() { <-served })
+	t.Cleanup(func() {
+		if err := <-served; err != nil {
+			t.Error(err)
+		}
+	})
 	if s.c, err1 = kgo.NewClient(kgo.SeedBrokers(l.Addr().String())); err1 != nil {
 		t.Fatal(err1)
 	}

@@ -49,7 +49,7 @@ func (f *flush) run() {
 		err = f.b.sync()
 	}
 	if err != nil {
-		s.fence(fmt.Errorf("sync class %s: %w", f.c.id, err))
+		_ = s.fence(fmt.Errorf("sync class %s: %w", f.c.id, err)) // wait tells
 	}
 	f.took = s.o.Now().Sub(began)
 }
