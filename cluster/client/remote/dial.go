@@ -107,6 +107,7 @@ func open(addr string, o options) (*transport, error) {
 		grpc.WithReadBufferSize(socketBufferBytes), grpc.WithWriteBufferSize(socketBufferBytes),
 		experimental.WithBufferPool(wire.Buffers()),
 		grpc.WithDisableServiceConfig(), grpc.WithUserAgent("millstream-go"), grpc.WithNoProxy(),
+		grpc.WithChainStreamInterceptor(beginOnce),
 	}
 	if o.login != nil {
 		opts = append(opts, grpc.WithUnaryInterceptor(t.call), grpc.WithStreamInterceptor(t.stream))
@@ -128,6 +129,17 @@ func open(addr string, o options) (*transport, error) {
 	t.life, t.end = context.WithCancel(context.Background())
 	t.out, t.rows = newProducing(t), newRowCalls(t)
 	return t, nil
+}
+
+// beginOnce keeps gRPC from beginning a stream anew on another connection, where the client sends on it. A Send may else say
+// that the stream has ended while it lives on, and who waits to hear why would wait for ever.
+func beginOnce(ctx context.Context, d *grpc.StreamDesc, c *grpc.ClientConn, method string, next grpc.Streamer,
+	opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	s, err := next(ctx, d, c, method, opts...)
+	if err == nil && d.ClientStreams {
+		s.Context() // is documented to end gRPC's own retries
+	}
+	return s, err
 }
 
 // greet asks the member who it is.
