@@ -11,17 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/cmd/millstream/cli"
+	"github.com/millstream-io/millstream/benchmarks/server/servertest"
 )
 
 // TestMain lets the test's own binary be the member and the peer: nothing needs to be built.
 func TestMain(m *testing.M) {
-	switch {
-	case len(os.Args) > 1 && os.Args[1] == "server":
-		os.Exit(cli.Main(cli.Process{
-			Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-		}))
-	case len(os.Args) == 3 && os.Args[1] == "kfake":
+	servertest.Member()
+	if len(os.Args) == 3 && os.Args[1] == "kfake" {
 		os.Exit(peer(os.Args[2]))
 	}
 	os.Exit(m.Run())

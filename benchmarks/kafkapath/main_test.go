@@ -10,24 +10,20 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
-	"github.com/millstream-io/millstream/cmd/millstream/cli"
+	"github.com/millstream-io/millstream/benchmarks/server/servertest"
 )
 
 // TestMain lets the test's own binary be the member and the peer: nothing needs to be built.
 func TestMain(m *testing.M) {
-	switch {
-	case len(os.Args) > 1 && os.Args[1] == "server":
-		os.Exit(cli.Main(cli.Process{
-			Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-		}))
-	case len(os.Args) > 2 && os.Args[1] == "kfake":
+	servertest.Member()
+	if len(os.Args) > 2 && os.Args[1] == "kfake" {
 		if err := server.Kfake(os.Args[2], os.Stdout); err != nil {
 			fmt.Println(err)
 			os.Exit(1)
 		}
-	default:
-		os.Exit(m.Run())
+		return
 	}
+	os.Exit(m.Run())
 }
 
 // The program runs through with tiny sizes, finds every record again and prints every figure that it is there

@@ -6,22 +6,18 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/cmd/millstream/cli"
+	"github.com/millstream-io/millstream/benchmarks/server/servertest"
 )
 
 // TestMain lets the test's own binary be the member and the program that opens a store: nothing needs to be
 // built.
 func TestMain(m *testing.M) {
-	switch {
-	case len(os.Args) > 1 && os.Args[1] == "server":
-		os.Exit(cli.Main(cli.Process{
-			Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-		}))
-	case len(os.Args) > 1 && os.Args[1] == "-"+openFlag:
+	servertest.Member()
+	if len(os.Args) > 1 && os.Args[1] == "-"+openFlag {
 		main()
-	default:
-		os.Exit(m.Run())
+		return
 	}
+	os.Exit(m.Run())
 }
 
 // The program runs through with tiny sizes, loses nothing and prints every figure that it is there for.

@@ -1,0 +1,15 @@
+// Package servertest lets the binary of a benchmark's test be the member that it measures: nothing needs to be built.
+package servertest
+
+import (
+	"os"
+
+	"github.com/millstream-io/millstream/cmd/millstream/cli"
+)
+
+// Member runs a member and ends the process, if the command line is that of one. TestMain calls it first.
+func Member() {
+	if len(os.Args) > 1 && os.Args[1] == "server" {
+		os.Exit(cli.Main(cli.Process{Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}))
+	}
+}
