@@ -96,7 +96,7 @@ func (l *openLoad) report(out *measure.Results, n int, w window) {
 	}
 	figures := map[string]float64{
 		"window_s": w.to.Sub(w.from).Seconds(), "records": float64(len(took)),
-		"late_p99_ms": measure.Quantile(late, 0.99),
+		"p90_ms": measure.Quantile(took, 0.9), "late_p99_ms": measure.Quantile(late, 0.99),
 	}
 	for k, v := range w.figures {
 		figures[k] = v

@@ -37,7 +37,14 @@ func main() {
 	flag.IntVar(&c.compact, "compact-mb", 1024, "megabytes of which log compaction keeps less than half")
 	flag.IntVar(&c.scan, "scan-mb", 3072, "megabytes that are read from the disk")
 	flag.IntVar(&c.bucketBytes, "bucket-bytes", 64<<20, "size of the member's buckets")
-	measure.Main(func(out io.Writer) error { return run(c, out) })
+	flag.StringVar(&c.binary, "binary", "", "the member to measure; empty builds it")
+	address := flag.String(scanFlag, "", "be the reader of a cold scan at this `ADDRESS`; the program does so by itself")
+	measure.Main(func(out io.Writer) error {
+		if *address != "" {
+			return scan(*address, out)
+		}
+		return run(c, out)
+	})
 }
 
 func run(c settings, w io.Writer) error {
@@ -68,7 +75,7 @@ func run(c settings, w io.Writer) error {
 		if work == quietAfterName {
 			bar = ""
 		}
-		for _, figure := range []string{"p50_ms", "p99_ms", "p999_ms"} {
+		for _, figure := range []string{"p50_ms", "p90_ms", "p99_ms", "p999_ms"} {
 			out.Ratio(figure, work, quietName, map[string]string{"p99_ms": bar}[figure])
 		}
 	}

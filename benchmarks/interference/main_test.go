@@ -7,15 +7,15 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
-	"github.com/millstream-io/millstream/cmd/millstream/cli"
+	"github.com/millstream-io/millstream/benchmarks/server/servertest"
 )
 
-// TestMain lets the test's own binary be the member: nothing needs to be built.
+// TestMain lets the test's own binary be the member and the reader of the scan: nothing needs to be built.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == "server" {
-		os.Exit(cli.Main(cli.Process{
-			Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-		}))
+	servertest.Member()
+	if len(os.Args) > 1 && os.Args[1] == "-"+scanFlag {
+		main()
+		return
 	}
 	os.Exit(m.Run())
 }

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// pollEvery is how often the member's metrics are looked at while it works.
-const pollEvery = 50 * time.Millisecond
+// looksInCalm is how often the member's metrics are looked at in the time that tells that its work is over. Each look takes a
+// processor for milliseconds, which many of them would add to the work.
+const looksInCalm = 10
 
 // work is what the member has done in the background since it started.
 type work struct{ rewritten, read, copied float64 }
@@ -70,7 +71,7 @@ func parse(r io.Reader) (w work, err error) {
 func watch(
 	address string, before work, calm, patience time.Duration,
 ) (done work, first, last time.Time, err error) {
-	tick := time.NewTicker(pollEvery)
+	tick := time.NewTicker(calm / looksInCalm)
 	defer tick.Stop()
 	begin := time.Now()
 	for seen := before; ; <-tick.C {

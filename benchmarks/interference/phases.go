@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millstream-io/millstream/benchmarks/kafkaload"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/raw"
 	"github.com/millstream-io/millstream/benchmarks/server"
@@ -180,39 +179,4 @@ func (m *member) working(name string, ask func(context.Context) error) error {
 	w.figures = done.figures(last.Sub(w.from))
 	m.windows = append(m.windows, w)
 	return err
-}
-
-// scanCold reads a topic from the disk, again for as long as a window lasts. Where the member has its files
-// mapped they stay in memory; a round that did not come from the disk is none, and the last.
-func (m *member) scanCold() error {
-	w := window{name: scanName, from: time.Now()}
-	var read, fromDisk int64
-	for w.to.Sub(w.from) < m.window {
-		n, disk, err := m.scanOnce()
-		if err != nil {
-			return err
-		}
-		if read > 0 && disk < n/2 {
-			break
-		}
-		read, fromDisk, w.to = read+n, fromDisk+disk, time.Now()
-	}
-	w.figures = map[string]float64{
-		"scan_mb_s":           float64(read) / (1 << 20) / w.to.Sub(w.from).Seconds(),
-		"disk_bytes_per_byte": float64(fromDisk) / float64(max(1, read)),
-	}
-	m.windows = append(m.windows, w)
-	return nil
-}
-
-// scanOnce reads the topic once. It returns the bytes read, and those that the member got from the disk for
-// it.
-func (m *member) scanOnce() (n, disk int64, err error) {
-	if err := measure.Forget(m.data); err != nil {
-		return 0, 0, err
-	}
-	before, err1 := measure.ProcessIO(m.Pid())
-	n, err = kafkaload.ReadAll(context.Background(), m.Kafka, scanTopic, scanPartitions)
-	after, err2 := measure.ProcessIO(m.Pid())
-	return n, after.Since(before).Read, errors.Join(err, err1, err2)
 }
