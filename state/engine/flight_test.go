@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
@@ -132,6 +133,64 @@ func TestPowerCutBetweenTwoGroups(t *testing.T) {
 			t.Errorf("torn at %d: something stands behind the last group that counts", torn)
 		}
 	}
+}
+
+// Goal: a flipped bit in a group that overlapped with another is damage and no torn end: it costs that entry, is found, and what
+// was acknowledged behind it stays. Method: kill the store after one more group; flip bits in fronts and values of a copy.
+func TestFlippedBitsInOverlappedGroups(t *testing.T) {
+	t.Parallel()
+	h := holdFlight(t)
+	h.release(nil)
+	h.send(100)
+	for range 3 {
+		if got := <-h.heard; got.err != nil {
+			t.Fatal(got.err)
+		}
+	}
+	frames := filepath.Join(state.ClassLong.String(), h.c.active.id.String(), framesName)
+	b, err := os.ReadFile(filepath.Join(h.o.Dir, frames))
+	if err != nil {
+		t.Fatal(err)
+	}
+	at := h.end
+	for index := uint64(2); index <= 3; index++ {
+		g, ok := readGroupHead(b[at:], binary.BigEndian.Uint64(b[at+groupAtNonce:]), at)
+		if !ok {
+			t.Fatalf("no group stands at %d", at)
+		}
+		for _, flip := range []int64{groupAtLength + 5, g.front - 1, g.length / 2} {
+			dir, flipped := copyDir(t, h.o.Dir), slices.Clone(b)
+			flipped[at+flip] ^= 0x10
+			if err := os.WriteFile(filepath.Join(dir, frames), flipped, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if lost := unreadable(t, dir, h.last); !slices.Equal(lost, []uint64{index}) {
+				t.Errorf("byte %d of the group of entry %d: entries %v cannot be read", flip, index, lost)
+			}
+		}
+		at += g.length
+	}
+}
+
+// unreadable opens a store whose log has to end with last, and returns the entries that it says are damaged.
+func unreadable(t *testing.T, dir string, last uint64) (lost []uint64) {
+	t.Helper()
+	s, err := Open(Options{Dir: dir, BallastBytes: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if tail, _, err := s.Load(1); err != nil || tail.Last != last {
+		t.Fatalf("the log ends at %d, want %d; %v", tail.Last, last, err)
+	}
+	for i := uint64(1); i <= last; i++ {
+		if _, err := s.Entries(1, i, i+1, 1, nil); fault.CodeOf(err) == fault.CorruptRecord {
+			lost = append(lost, i)
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return lost
 }
 
 // tear makes a sector of a file look as if it had never been written.

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -223,20 +224,10 @@ func (s *Store) Barrier(r record.ReplicaID, by state.Incarnation, done func(erro
 // data is given back, and the next roll forgets it. One that was never written is not: it may belong to a
 // newer list than this.
 func (s *Store) SetLive(live iter.Seq[record.ReplicaID]) {
-	set := map[record.ReplicaID]bool{}
-	for r := range live {
-		set[r] = true
-	}
-	now := s.o.Now().UnixMilli()
+	came := slices.Collect(live)
 	s.mu.Lock()
-	s.live = set
-	for id, r := range s.replicas {
-		absent := r.known && !set[id]
-		if absent && !r.absent {
-			r.absentMs = now
-		}
-		r.absent, r.ended = absent, r.ended && absent
-	}
+	clear(s.live)
+	s.changeLiveLocked(came, nil)
 	s.mu.Unlock()
 	s.look()
 }
@@ -244,8 +235,13 @@ func (s *Store) SetLive(live iter.Seq[record.ReplicaID]) {
 // ChangeLive is SetLive for a list that differs from the last one by the replicas that came and those that left. It costs a
 // fraction where most stay.
 func (s *Store) ChangeLive(came, left []record.ReplicaID) {
-	now := s.o.Now().UnixMilli()
 	s.mu.Lock()
+	s.changeLiveLocked(came, left)
+	s.mu.Unlock()
+	s.look()
+}
+
+func (s *Store) changeLiveLocked(came, left []record.ReplicaID) {
 	if s.live == nil {
 		s.live = map[record.ReplicaID]bool{}
 	}
@@ -258,13 +254,12 @@ func (s *Store) ChangeLive(came, left []record.ReplicaID) {
 			r.absent, r.ended = false, false
 		}
 	}
+	now := s.o.Now().UnixMilli()
 	for id, r := range s.replicas { // also one that left before its first write had arrived
 		if !s.live[id] && r.known && !r.absent {
 			r.absent, r.absentMs = true, now
 		}
 	}
-	s.mu.Unlock()
-	s.look()
 }
 
 // Ended names replicas that SetLive leaves out because their end was decided, and not because its list may lag behind:
