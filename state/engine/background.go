@@ -7,8 +7,9 @@ import (
 
 // pacer is the pace that committers and the background share.
 type pacer struct {
-	mu sync.Mutex
-	p  pace
+	mu    sync.Mutex
+	p     pace
+	bytes int64
 }
 
 func (p *pacer) groupBegins() groupStart {
@@ -17,10 +18,18 @@ func (p *pacer) groupBegins() groupStart {
 	return p.p.groupBegins()
 }
 
-func (p *pacer) groupEnds(now time.Time, at groupStart, took time.Duration) {
+func (p *pacer) groupEnds(now time.Time, at groupStart, took time.Duration, bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.p.groupEnds(now, at, took)
+	p.bytes += bytes
+}
+
+// written is how many bytes all groups had.
+func (p *pacer) written() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.bytes
 }
 
 func (p *pacer) sliceBegins() {

@@ -86,8 +86,8 @@ type volume interface {
 	// list names what stands there, buckets of the manifest and leftovers alike.
 	list() ([]string, error)
 	remove(name string) error
-	// shrink gives back some of what a bucket takes that is about to be removed, and reports whether more is left.
-	shrink(name string) (more bool, err error)
+	// shrink gives back so many bytes of a bucket that is about to be removed, and reports whether more is left.
+	shrink(name string, bytes int64) (more bool, err error)
 	// size is what the rows of a sealed bucket take, in bytes.
 	size(id bucketID) (int64, error)
 	// manifest returns the manifest, or the staged one; nil bytes where there is none.

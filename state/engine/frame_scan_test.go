@@ -7,9 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
 )
 
 // scanRows are rows of two logs, small and large, that touch or stand near each other or far apart.
@@ -99,7 +101,8 @@ func checkScan(t *testing.T, b *frameBucket, rows []row) {
 func TestShrink(t *testing.T) {
 	t.Parallel()
 	v := &diskVolume{dir: t.TempDir()}
-	for size, want := range map[int64]int{0: 1, 1: 1, shrinkBytes: 1, shrinkBytes + 1: 2, 3 * shrinkBytes: 3} {
+	const piece = leastShrink
+	for size, want := range map[int64]int{0: 1, 1: 1, piece: 1, piece + 1: 2, 3 * piece: 3} {
 		name := fmt.Sprint(size)
 		file := filepath.Join(v.dir, name, framesName)
 		if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
@@ -114,7 +117,7 @@ func TestShrink(t *testing.T) {
 		pieces, more := 0, true
 		for ; more && pieces < 10; pieces++ {
 			var err error
-			if more, err = v.shrink(name); err != nil {
+			if more, err = v.shrink(name, piece); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -123,7 +126,7 @@ func TestShrink(t *testing.T) {
 			t.Errorf("%d bytes: %d pieces, not %d; %v", size, pieces, want, err)
 		}
 	}
-	if more, err := v.shrink("none"); more || err != nil {
+	if more, err := v.shrink("none", piece); more || err != nil {
 		t.Errorf("one that is not there: %t, %v", more, err)
 	}
 }
@@ -142,5 +145,42 @@ func TestFewBlocksBesideWriters(t *testing.T) {
 	}
 	if got := (*blockCache)(nil).ahead(); got != blocksAhead {
 		t.Errorf("no cache: %d blocks", got)
+	}
+}
+
+// toldShrinks is a volume that tells how much it is to free, and whether more is left.
+type toldShrinks struct {
+	volume
+	tell func(bytes int64) (more bool)
+}
+
+func (v toldShrinks) shrink(_ string, bytes int64) (bool, error) { return v.tell(bytes), nil }
+
+// Goal: a file is freed in small pieces beside few writes, and faster than the disk is filled beside many. Method: write
+// between two pieces, by a clock that stands still.
+func TestFreeingKeepsUpWithWriting(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	s, err := Open(Options{Dir: t.TempDir(), BallastBytes: -1, Now: func() time.Time { return now }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	last, writes, pieces := uint64(0), []int{100, 3 << 20, 100}, []int64(nil)
+	appended(t, s, state.ClassLong, looseWrite(1, &last, 100, 0))
+	c := newClass(s, state.ClassLong, toldShrinks{s.classes[state.ClassLong].vol, func(bytes int64) bool {
+		if pieces = append(pieces, bytes); len(pieces) > len(writes) {
+			return false
+		}
+		appended(t, s, state.ClassLong, looseWrite(1, &last, writes[len(pieces)-1], 0))
+		return true
+	}})
+	if err := c.discard("none"); err != nil || len(pieces) != len(writes)+1 {
+		t.Fatalf("pieces %v, %v", pieces, err)
+	}
+	for i, n := range writes {
+		if got := pieces[i+1]; got <= int64(n) || n < leastShrink/100 && got > leastShrink*11/10 {
+			t.Errorf("%d bytes are freed after a write of %d", got, n)
+		}
 	}
 }

@@ -153,7 +153,7 @@ func (v *memoryVolume) remove(name string) error {
 }
 
 // shrink gives nothing back: remove takes no time here.
-func (v *memoryVolume) shrink(string) (bool, error) { return false, nil }
+func (v *memoryVolume) shrink(string, int64) (bool, error) { return false, nil }
 
 func (v *memoryVolume) size(id bucketID) (int64, error) {
 	v.disk.mu.RLock()

@@ -19,6 +19,13 @@ const (
 	slowedAtMost = 100 * time.Microsecond // … or so much longer
 )
 
+// leastShrink is what a slice frees of a file beside few writes. The file system holds writers up for as long as it frees.
+const leastShrink = 1 << 20
+
+// shrinkBytes is what a slice frees of a file when so much was written since the one before. Space thus comes back faster than
+// it is taken.
+func shrinkBytes(written int64) int64 { return leastShrink + 2*written }
+
 // pace decides how long the background rests. It reads no clock and is not safe for concurrent use.
 type pace struct {
 	share         float64
