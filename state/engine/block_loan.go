@@ -1,12 +1,16 @@
 package engine
 
-import "github.com/millstream-io/millstream/state"
+import (
+	"github.com/millstream-io/millstream/proto/uncleared"
+	"github.com/millstream-io/millstream/state"
+)
 
 // Parts of a blockCache: what may be lent at a time, above which readers get copies of their own, and what may be
 // used for copies that are lent.
 const (
 	lentPart    = 2
 	scratchPart = 8
+
 )
 
 // lend returns the bytes of a file from place at on, where blocks have all of them, in as few pieces as they stand
@@ -140,7 +144,7 @@ func (c *blockCache) freeScratch() *scratch {
 		s = c.scratches[n-1] // the one whose memory was used last
 		c.scratches = c.scratches[:n-1]
 	} else if c.scratched < c.most/scratchPart {
-		s = &scratch{cache: c, buf: uncleared(blockBytes)}
+		s = &scratch{cache: c, buf: uncleared.Bytes(blockBytes)}
 		c.scratched++
 	}
 	if s != nil {

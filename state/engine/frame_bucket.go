@@ -10,6 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/uncleared"
 	"github.com/millstream-io/millstream/state/interrupt"
 )
 
@@ -314,7 +315,7 @@ func (b *frameBucket) take(key []byte) (v []byte, err error) {
 		return nil, err
 	}
 	err = b.rows.get(key, func(r stored) error {
-		v = uncleared(r.size)
+		v = uncleared.Bytes(r.size)
 		if !r.large {
 			copy(v, r.small)
 			return nil

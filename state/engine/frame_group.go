@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state"
 )
 
 // A group in a frame file is one contiguous piece that begins at a multiple of groupAlign:
@@ -87,7 +88,7 @@ func putGroup(b []byte, h groupHead, rows []row) {
 		must(len(r.key) == keySize, "a key of %d bytes", len(r.key))
 		copy(entry, r.key)
 		binary.BigEndian.PutUint32(entry[keySize:], uint32(len(r.value)))
-		binary.BigEndian.PutUint32(entry[keySize+4:], crc32.Checksum(r.value, castagnoli))
+		binary.BigEndian.PutUint32(entry[keySize+4:], r.sum())
 		entry = entry[directoryRow:]
 		if isLarge(len(r.value)) {
 			large = large[copy(large, r.value):]
@@ -97,6 +98,14 @@ func putGroup(b []byte, h groupHead, rows []row) {
 	}
 	clear(large)
 	binary.BigEndian.PutUint32(b[groupAtCRC:], groupCRC(b[:h.front]))
+}
+
+// sum is the CRC-32C of a row's value. Entries are sealed, so most of their bytes need not be read for it once more.
+func (r row) sum() uint32 {
+	if keyKind(r.key) == kindEntry {
+		return state.FrameSum(r.value)
+	}
+	return crc32.Checksum(r.value, castagnoli)
 }
 
 // groupCRC covers a group's front behind the checksum itself.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/uncleared"
 )
 
 // Who goes through the rows of a bucket, to copy or to verify them, reads much and once. It reads small pieces, one
@@ -57,7 +58,7 @@ func (b *frameBucket) eachValue(rows []stored, p *[]byte, fn func(k, v []byte) (
 		size := int(end - at)
 		buf := *p
 		if cap(buf) < size {
-			if buf = uncleared(size); size <= keptBuffer {
+			if buf = uncleared.Bytes(size); size <= keptBuffer {
 				*p = buf
 			}
 		}
@@ -72,7 +73,7 @@ func (b *frameBucket) eachValue(rows []stored, p *[]byte, fn func(k, v []byte) (
 				if r.at < frameBlock || r.size < 0 {
 					return false, fault.New(fault.CorruptRecord, "row %x points to %d", r.key, r.at)
 				}
-				v = uncleared(r.size)
+				v = uncleared.Bytes(r.size)
 				if err := b.readPieces(v, r.at); err != nil {
 					return false, err
 				}

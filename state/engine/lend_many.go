@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/millstream-io/millstream/state"
+import (
+	"github.com/millstream-io/millstream/proto/uncleared"
+	"github.com/millstream-io/millstream/state"
+)
 
 // lendMany implements bucket. What blocks have in one piece stands there; the rest is copied, into scratches as long
 // as there are.
@@ -57,7 +60,7 @@ func (b *frameBucket) roomFor(n int, loan *state.Loan) []byte {
 	if to := b.blocks.room(n, loan); to != nil {
 		return to
 	}
-	return uncleared(n)
+	return uncleared.Bytes(n)
 }
 
 // cutUp appends values that stand one behind the other in from.

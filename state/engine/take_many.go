@@ -1,8 +1,7 @@
 package engine
 
 import (
-	"strings"
-	"unsafe"
+	"github.com/millstream-io/millstream/proto/uncleared"
 )
 
 // manyBytes is the most that takeMany returns: a caller that keeps one value keeps all of them in memory.
@@ -16,18 +15,6 @@ type wantedValue struct {
 	size  int
 }
 
-// uncleared returns n bytes that hold whatever stood there before. Each of them has to be overwritten before
-// anybody looks at them. To clear what is filled from the disk at once costs a tenth of a warm read.
-func uncleared(n int) []byte {
-	if n == 0 {
-		return []byte{}
-	}
-	var b strings.Builder // the one allocation of the standard library that does not clear
-	b.Grow(n)
-	_ = b.WriteByte(0) // never fails; an empty string would have no address
-	return unsafe.Slice(unsafe.StringData(b.String()), n)
-}
-
 // takeMany implements bucket. All values stand in one buffer. Those that touch in the frame file are read at
 // once.
 func (b *frameBucket) takeMany(key []byte, last uint64, most int) ([][]byte, error) {
@@ -36,7 +23,7 @@ func (b *frameBucket) takeMany(key []byte, last uint64, most int) ([][]byte, err
 	if err != nil || len(wants) == 0 {
 		return nil, err
 	}
-	buf := uncleared(total)
+	buf := uncleared.Bytes(total)
 	values := make([][]byte, 0, len(wants))
 	for rest := buf; len(wants) > 0; {
 		n, bytes := touching(wants)

@@ -1,0 +1,19 @@
+// Package uncleared makes buffers that are about to be filled from a disk or a socket. To clear them first costs a tenth of a
+// warm read.
+package uncleared
+
+import (
+	"strings"
+	"unsafe"
+)
+
+// Bytes returns n bytes that hold whatever stood there before. Each of them has to be overwritten before anybody looks at them.
+func Bytes(n int) []byte {
+	if n == 0 {
+		return []byte{}
+	}
+	var b strings.Builder // the one allocation of the standard library that does not clear
+	b.Grow(n)
+	_ = b.WriteByte(0) // never fails; an empty string would have no address
+	return unsafe.Slice(unsafe.StringData(b.String()), n)
+}
