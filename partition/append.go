@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"time"
@@ -436,10 +437,9 @@ func (g *gather) join() []byte {
 	if len(g.parts) == 1 {
 		return g.parts[0]
 	}
-	frame := make([]byte, state.FrameRoom, state.FrameRoom+g.size)
-	for i, p := range g.parts {
-		frame = append(frame, p[state.FrameRoom:]...)
-		g.parts[i] = nil
+	for i, p := range g.parts[1:] {
+		g.parts[1+i] = p[state.FrameRoom:]
 	}
-	return frame
+	defer clear(g.parts)
+	return bytes.Join(g.parts, nil) // unlike make, it does not clear what is then written
 }

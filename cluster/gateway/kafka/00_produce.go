@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/uncleared"
 )
 
 const (
@@ -196,8 +197,12 @@ func (c *conn) readRecords(f *frame, k *call, size int) []byte {
 		f.fail(errStopping)
 		return nil
 	}
-	entry := make([]byte, broker.FrameRoom+size)
+	entry := uncleared.Bytes(broker.FrameRoom + size)
+	clear(entry[:broker.FrameRoom])
 	copied := f.payload(entry[broker.FrameRoom:])
+	if f.err != nil {
+		clear(entry)
+	}
 	c.in.big = size >= bigPayload
 	c.s.o.Observer.Payload(size, copied)
 	return entry
