@@ -56,9 +56,9 @@ func (t trial) subjects(c settings) []peer {
 func (t trial) do(c settings, s peer) (figures map[string]float64, err error) {
 	switch {
 	case s.name == rawDisk:
-		return c.rawSync(4096, 2000)
+		return c.rawSync(raw.Append, 4096, 2000)
 	case s.name == rawAppends:
-		return c.rawSync(1<<20, 500)
+		return c.rawSync(raw.Direct, 1<<20, 500)
 	case t.other != nil:
 		return t.other(c, s)
 	}
@@ -85,15 +85,15 @@ func (t trial) do(c settings, s peer) (figures map[string]float64, err error) {
 // What the disk itself does in the same run.
 const (
 	rawDisk    = "raw-fdatasync"     // with blocks of 4 KB
-	rawAppends = "raw-fdatasync-1MB" // with blocks of 1 MB
+	rawAppends = "raw-fdatasync-1MB" // with blocks of 1 MB, past the page cache
 )
 
 // rawSync appends blocks of size bytes to a plain file and makes each durable.
-func (c settings) rawSync(size, blocks int) (map[string]float64, error) {
+func (c settings) rawSync(write func(string, int, int, uint64) ([]time.Duration, error), size, blocks int) (map[string]float64, error) {
 	if c.Quick {
 		blocks /= 100
 	}
-	took, err := raw.Append(filepath.Join(c.Dir, "raw"), size, blocks, 1)
+	took, err := write(filepath.Join(c.Dir, "raw"), size, blocks, 1)
 	if err != nil {
 		return nil, err
 	}

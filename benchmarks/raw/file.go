@@ -21,7 +21,10 @@ func Append(path string, size, groups int, seed uint64) (took []time.Duration, e
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.Remove(path)) }()
-	group := make([]byte, size)
+	return appendTo(f, make([]byte, size), groups, seed)
+}
+
+func appendTo(f *os.File, group []byte, groups int, seed uint64) (took []time.Duration, err error) {
 	measure.Fill(group, seed)
 	for range groups {
 		begin := time.Now()

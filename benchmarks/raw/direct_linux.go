@@ -1,0 +1,36 @@
+package raw
+
+import (
+	"errors"
+	"os"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/millstream-io/millstream/state/interrupt"
+)
+
+const hugePage = 2 << 20
+
+// Direct is Append at its fastest: past the page cache, from huge pages, into blocks that were taken before. size is a multiple
+// of 4,096. Where the file system writes nothing past the page cache, it is Append.
+func Direct(path string, size, groups int, seed uint64) (took []time.Duration, err error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|unix.O_DIRECT, 0o600)
+	if errors.Is(err, unix.EINVAL) {
+		return Append(path, size, groups, seed)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close(), os.Remove(path)) }()
+	memory, err := unix.Mmap(-1, 0, size+2*hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, unix.Munmap(memory)) }()
+	_ = unix.Madvise(memory, unix.MADV_HUGEPAGE) // advice
+	// A file system that cannot take blocks ahead finds them with each write.
+	_ = interrupt.Repeat(func() error { return unix.Fallocate(int(f.Fd()), 0, 0, int64(size)*int64(groups)) })
+	return appendTo(f, memory[-uintptr(unsafe.Pointer(&memory[0]))%hugePage:][:size], groups, seed)
+}
