@@ -60,6 +60,9 @@ func scanApart(address string) (bytes int64, err error) {
 	}
 	reader := exec.Command(self, "-"+scanFlag, address)
 	reader.Stderr = os.Stderr
+	if _, err := reader.StdinPipe(); err != nil {
+		return 0, err
+	}
 	out, err := reader.Output()
 	if err != nil {
 		return 0, fmt.Errorf("the reader of the scan: %w", err)
@@ -67,9 +70,14 @@ func scanApart(address string) (bytes int64, err error) {
 	return strconv.ParseInt(string(out), 10, 64)
 }
 
-// scan is that process. It prints the bytes that it has read.
+// scan is that process. It prints the bytes that it has read, and gives up when its input ends: then nobody waits for it.
 func scan(address string, out io.Writer) error {
-	n, err := kafkaload.ReadAll(context.Background(), address, scanTopic, scanPartitions)
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		defer cancel()
+		_, _ = io.Copy(io.Discard, os.Stdin) // an error is an end too
+	}()
+	n, err := kafkaload.ReadAll(ctx, address, scanTopic, scanPartitions)
 	if err == nil {
 		_, err = fmt.Fprint(out, n)
 	}

@@ -1,4 +1,3 @@
-// Package servertest lets the binary of a benchmark's test be the member that it measures: nothing needs to be built.
 package servertest
 
 import (
