@@ -10,7 +10,6 @@ import (
 const (
 	lentPart    = 2
 	scratchPart = 8
-
 )
 
 // lend returns the bytes of a file from place at on, where blocks have all of them, in as few pieces as they stand
