@@ -26,6 +26,8 @@
 //   - group.protocol=consumer (KIP-848) is not served: Java says so at once, librdkafka waits in silence.
 //   - librdkafka 2.0.2 pauses and resumes what it keeps in a cooperative rebalance. It then drops what it has fetched and
 //     not handed out, and goes on behind it: records are skipped. Its groups are eager here; newer releases do both.
+//   - kafka-python 3.0.12 does not wait for a topic's metadata before it assigns, which shows in groups without an initial delay.
+//     It then assigns nothing, and may never join again. Its script asks for the partitions first.
 //   - Consumers of platformatic 1.35.0 do not get over a new leader epoch, so not over the kill of their only server.
 //     Their reader of tagged fields (dist/protocol/reader.js, readTaggedFields) takes the number of fields for a zigzag
 //     length in bytes: any field that is there puts it out of step, which ends as "Out of bounds". The first one it

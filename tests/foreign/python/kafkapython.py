@@ -79,6 +79,7 @@ def member(address, group, topic, _strategy):
     watch_stdin()
     c = KafkaConsumer(bootstrap_servers=address, group_id=group, enable_auto_commit=False, session_timeout_ms=6000,
                       auto_offset_reset="earliest", heartbeat_interval_ms=500, retry_backoff_ms=50)
+    c.partitions_for_topic(topic)  # or it may share out nothing, for good: see doc.go
     c.subscribe([topic], listener=Owned())
     while not closed.is_set():
         batches = poll(c)
