@@ -7,9 +7,8 @@ import (
 
 // pacer is the pace that committers and the background share.
 type pacer struct {
-	mu    sync.Mutex
-	p     pace
-	bytes int64
+	mu sync.Mutex
+	p  pace
 }
 
 func (p *pacer) groupBegins() groupStart {
@@ -21,15 +20,13 @@ func (p *pacer) groupBegins() groupStart {
 func (p *pacer) groupEnds(now time.Time, at groupStart, took time.Duration, bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.p.groupEnds(now, at, took)
-	p.bytes += bytes
+	p.p.groupEnds(now, at, took, bytes)
 }
 
-// written is how many bytes all groups had.
-func (p *pacer) written() int64 {
+func (p *pacer) shrinks(r *removal) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.bytes
+	return p.p.shrinks(r)
 }
 
 func (p *pacer) sliceBegins() {

@@ -313,12 +313,10 @@ func (c *class) replace(old []*handle, by *handle, dead deaths) (bool, error) {
 
 // discard removes a bucket that the manifest names no more: little by little where somebody writes.
 func (c *class) discard(name string) error {
-	seen := c.s.pacer.written()
+	var r removal
 	for more := true; more && !c.s.byHand && c.s.writersBusy() && !c.s.stopping(); {
-		meanwhile := c.s.pacer.written() - seen
-		seen += meanwhile
 		err := c.s.slice(0, func() (err error) {
-			more, err = c.vol.shrink(name, shrinkBytes(meanwhile))
+			more, err = c.vol.shrink(name, c.s.pacer.shrinks(&r))
 			return err
 		})
 		if err != nil {

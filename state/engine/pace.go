@@ -22,9 +22,11 @@ const (
 // leastShrink is what a slice frees of a file beside few writes. The file system holds writers up for as long as it frees.
 const leastShrink = 1 << 20
 
-// shrinkBytes is what a slice frees of a file when so much was written since the one before. Space thus comes back faster than
-// it is taken.
-func shrinkBytes(written int64) int64 { return leastShrink + 2*written }
+// removal is a file that is freed in slices.
+type removal struct {
+	begun   bool
+	written int64 // by all groups, up to its last slice
+}
 
 // pace decides how long the background rests. It reads no clock and is not safe for concurrent use.
 type pace struct {
@@ -32,6 +34,7 @@ type pace struct {
 	newest        time.Time // when the newest group was done
 	working       int       // slices that go on
 	begun         uint64    // slices that ever began
+	written       int64     // bytes of all groups
 	beside, alone groupTimes
 }
 
@@ -56,8 +59,9 @@ func newPace() pace { return pace{share: mostShare} }
 func (p *pace) groupBegins() groupStart { return groupStart{working: p.working > 0, begun: p.begun} }
 
 // groupEnds is told that a group is done, and decides on the share when enough are known of.
-func (p *pace) groupEnds(now time.Time, at groupStart, took time.Duration) {
+func (p *pace) groupEnds(now time.Time, at groupStart, took time.Duration, bytes int64) {
 	p.newest = now
+	p.written += bytes
 	if at.working || at.begun != p.begun {
 		p.beside.add(took)
 	} else {
@@ -79,6 +83,17 @@ func (p *pace) groupEnds(now time.Time, at groupStart, took time.Duration) {
 func (p *pace) busy(now time.Time) bool {
 	age := now.Sub(p.newest)
 	return age >= 0 && age < busyFor
+}
+
+// shrinks returns what the next slice frees of a file: more by twice what was written since the one before. Space thus comes
+// back faster than it is taken.
+func (p *pace) shrinks(r *removal) int64 {
+	var meanwhile int64
+	if r.begun {
+		meanwhile = p.written - r.written
+	}
+	*r = removal{begun: true, written: p.written}
+	return leastShrink + 2*meanwhile
 }
 
 // sliceBegins is told that a slice of background work begins.

@@ -31,9 +31,9 @@ func TestPace(t *testing.T) {
 	} {
 		p, now := newPace(), time.Unix(1000, 0)
 		for range c.times {
-			p.groupEnds(now, p.groupBegins(), c.group.alone)
+			p.groupEnds(now, p.groupBegins(), c.group.alone, 0)
 			p.sliceBegins()
-			p.groupEnds(now, p.groupBegins(), c.group.beside)
+			p.groupEnds(now, p.groupBegins(), c.group.beside, 0)
 			p.sliceEnds(now, c.slice)
 		}
 		p.sliceBegins()
@@ -58,7 +58,7 @@ func TestPaceBeside(t *testing.T) {
 			case 'g':
 				at = p.groupBegins()
 			case 'G':
-				p.groupEnds(now, at, time.Millisecond)
+				p.groupEnds(now, at, time.Millisecond, 0)
 			case 's':
 				p.sliceBegins()
 			case 'S':
@@ -67,6 +67,23 @@ func TestPaceBeside(t *testing.T) {
 		}
 		if (p.beside.n == 1) != beside || (p.alone.n == 1) == beside {
 			t.Errorf("%s: %d beside, %d alone", order, p.beside.n, p.alone.n)
+		}
+	}
+}
+
+// Goal: each file is freed faster than groups take room, and what was written before its turn does not make its first slice
+// large. Method: two removals, between which groups end.
+func TestPaceShrinks(t *testing.T) {
+	p := newPace()
+	var first, second removal
+	for i, c := range []struct {
+		written int64
+		of      *removal
+		more    int64
+	}{{1 << 30, &first, 0}, {100, &first, 200}, {7, &second, 0}, {0, &first, 14}, {0, &first, 0}, {5, &second, 10}} {
+		p.groupEnds(time.Unix(1000, 0), p.groupBegins(), time.Millisecond, c.written)
+		if got := p.shrinks(c.of); got != leastShrink+c.more {
+			t.Errorf("slice %d frees %d bytes, not %d", i, got, leastShrink+c.more)
 		}
 	}
 }
