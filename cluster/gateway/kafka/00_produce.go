@@ -191,7 +191,7 @@ func (c *conn) producePartition(f *frame, k *call, h produceHead, t *produceTopi
 }
 
 // readRecords reads size bytes of records into an entry's buffer, once there is credit for it. The call
-// is charged with the entry's bytes.
+// is charged with the entry's bytes. Where f has failed, the buffer holds old memory and must be dropped.
 func (c *conn) readRecords(f *frame, k *call, size int) []byte {
 	if !k.charge(broker.FrameRoom + size) {
 		f.fail(errStopping)
@@ -200,9 +200,6 @@ func (c *conn) readRecords(f *frame, k *call, size int) []byte {
 	entry := uncleared.Bytes(broker.FrameRoom + size)
 	clear(entry[:broker.FrameRoom])
 	copied := f.payload(entry[broker.FrameRoom:])
-	if f.err != nil {
-		clear(entry)
-	}
 	c.in.big = size >= bigPayload
 	c.s.o.Observer.Payload(size, copied)
 	return entry
