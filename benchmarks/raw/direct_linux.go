@@ -15,11 +15,16 @@ const hugePage = 2 << 20
 
 // Direct is Append at its fastest: past the page cache, from huge pages, into blocks that were taken before. size is a multiple
 // of 4,096. Where the file system writes nothing past the page cache, it is Append.
-func Direct(path string, size, groups int, seed uint64) (took []time.Duration, err error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|unix.O_DIRECT, 0o600)
-	if errors.Is(err, unix.EINVAL) {
+func Direct(path string, size, groups int, seed uint64) ([]time.Duration, error) {
+	took, err := direct(path, size, groups, seed)
+	if errors.Is(err, unix.EINVAL) { // of the open or, with some file systems, of the first write
 		return Append(path, size, groups, seed)
 	}
+	return took, err
+}
+
+func direct(path string, size, groups int, seed uint64) (took []time.Duration, err error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|unix.O_DIRECT, 0o600)
 	if err != nil {
 		return nil, err
 	}
