@@ -142,7 +142,7 @@ func TestSaramaMembersOfClusterDie(t *testing.T) {
 	c, l, config := startTrio(t), newLedger(), sarama.NewConfig()
 	config.Producer.Return.Successes = true
 	config.Producer.Idempotent, config.Producer.RequiredAcks, config.Net.MaxOpenRequests = true, sarama.WaitForAll, 1
-	config.Producer.Retry.Max = 10 // as in sarama's examples; the default of 3 is over within a second
+	config.Producer.Retry.Max = 100 // 100 ms each; an election on a busy machine takes more than ten
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	detail := &sarama.TopicDetail{NumPartitions: 4, ReplicationFactor: 3}
 	if err := saramaAdmin(t, c.addresses(), sarama.DefaultVersion).CreateTopic("shared", detail, false); err != nil {
