@@ -243,7 +243,9 @@ func TestWaits(t *testing.T) {
 			one.start(ctx)
 			two.start(ctx)
 			one.hears("belongs to no cluster yet", test.says)
-			if name != "alone" {
+			if name == "alone" {
+				two.hears("waiting for") // before its first round has ended it is still asking
+			} else {
 				two.hears("belongs to no cluster yet", one.o.Address, "which")
 			}
 			cancel()
