@@ -1,0 +1,120 @@
+package avro
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/avro"
+
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/state/schema/jsontext"
+)
+
+// Language reads Avro schemas as *Schema.
+type Language struct{}
+
+// Schema is a valid one.
+type Schema struct {
+	Compiled *avro.Schema
+	text     string
+}
+
+// Parse is that of schema.Language.
+func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
+	compact, _, err := jsontext.Read(text)
+	if err != nil {
+		return nil, err
+	}
+	var named avro.SchemaCache
+	for _, s := range referenced {
+		if _, err := named.Parse(s.Text); err != nil {
+			return nil, fmt.Errorf("in the reference %q: %w", s.Name, err)
+		}
+	}
+	compiled, err := named.Parse(compact)
+	if err != nil {
+		return nil, err
+	}
+	return &Schema{compiled, compact}, nil
+}
+
+// Text is that of schema.Parsed.
+func (s *Schema) Text() string { return s.text }
+
+// Misreads is that of schema.Parsed. It tells the first difference.
+func (s *Schema) Misreads(writer schema.Parsed) []string {
+	err := avro.CheckCompatibility(writer.(*Schema).Compiled, s.Compiled)
+	if err == nil {
+		return nil
+	}
+	if e, ok := errors.AsType[*avro.CompatibilityError](err); ok {
+		if e.WriterType == "" { // the field is new
+			return []string{fmt.Sprintf("%s: %s", e.Path, e.Detail)}
+		}
+		return []string{fmt.Sprintf("%s: %s (written as %s, read as %s)", e.Path, e.Detail, e.WriterType, e.ReaderType)}
+	}
+	return []string{err.Error()}
+}
+
+// Identity is that of schema.Language. Unlike Avro's canonical form it keeps defaults, documentation and logical types.
+func (Language) Identity(text string) string {
+	_, tree, err := jsontext.Read(text)
+	if err != nil {
+		return text
+	}
+	return jsontext.Sorted(normal(tree, ""))
+}
+
+// normal writes a type that stands in a namespace with full names, and {"type":"int"} as "int". It changes t.
+func normal(t any, namespace string) any {
+	switch t := t.(type) {
+	case string:
+		return fullName(t, namespace)
+	case []any:
+		for i := range t {
+			t[i] = normal(t[i], namespace)
+		}
+	case map[string]any:
+		return normalObject(t, namespace)
+	}
+	return t
+}
+
+func normalObject(t map[string]any, namespace string) any {
+	if len(t) == 1 && t["type"] != nil {
+		return normal(t["type"], namespace)
+	}
+	switch t["type"] {
+	case "array":
+		t["items"] = normal(t["items"], namespace)
+	case "map":
+		t["values"] = normal(t["values"], namespace)
+	case "record", "error", "enum", "fixed":
+		if own, ok := t["namespace"].(string); ok {
+			namespace = own
+		}
+		name, _ := t["name"].(string)
+		name = fullName(name, namespace)
+		t["name"] = name
+		delete(t, "namespace")
+		fields, _ := t["fields"].([]any)
+		for _, f := range fields {
+			if f, ok := f.(map[string]any); ok {
+				f["type"] = normal(f["type"], name[:max(0, strings.LastIndex(name, "."))])
+			}
+		}
+	}
+	return t
+}
+
+func fullName(name, namespace string) string {
+	switch name {
+	case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
+		return name
+	}
+	if namespace == "" || strings.Contains(name, ".") {
+		return name
+	}
+	return namespace + "." + name
+}

@@ -1,0 +1,60 @@
+package avro
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/state/schema"
+)
+
+func record(fields string) string {
+	return strings.ReplaceAll(`{'type':'record','name':'User','namespace':'shop','fields':[`+fields+`]}`, "'", `"`)
+}
+
+// Goal: a difference names its field, also through a reference. Method: an enum that loses a symbol.
+func TestMisreads(t *testing.T) {
+	with := func(symbols string) schema.Parsed {
+		s, err := Language{}.Parse(record(`{'name':'state','type':'State'}`),
+			[]schema.Source{{Name: "shop.State", Text: `{"type":"enum","name":"shop.State","symbols":[` + symbols + `]}`}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	few, many := with(`"A"`), with(`"A","B"`)
+	if got := few.Misreads(many); many.Misreads(few) != nil || len(got) != 1 || !strings.Contains(got[0], "state") {
+		t.Error(got, many.Misreads(few))
+	}
+}
+
+// Goal: spellings have one identity, and what a reader would notice makes another. Method: a table.
+func TestIdentity(t *testing.T) {
+	first := Language{}.Identity(record(`{'name':'a','type':['null','User','int']}`))
+	for text, same := range map[string]bool{
+		"\ufeff{\r\n" + `"fields":[{"type":["null","shop.User",{"type":"int"}],"name":"a"}], "name":"shop.User","type":"record"}`: true,
+		record(`{'name':'a','type':['null','User','int'],'default':null}`):                                                        false,
+		record(`{'name':'a','type':['null','User',{'type':'int','logicalType':'date'}]}`):                                         false,
+	} {
+		if (Language{}.Identity(text) == first) != same {
+			t.Errorf("%s: the same is not %t", text, same)
+		}
+	}
+}
+
+// Goal: a slip in the JSON is named by line and column. Method: a comma too many.
+func TestSyntax(t *testing.T) {
+	if _, err := (Language{}).Parse("{\r\n \"type\": \"int\",}", nil); err == nil || !strings.HasPrefix(err.Error(), "2:16: ") {
+		t.Error(err)
+	}
+}
+
+// FuzzParse. Goal: any text is refused, or stored as the same schema. Method: its identity.
+func FuzzParse(f *testing.F) {
+	f.Add(record(`{'name':'a','type':{'type':'map','values':{'type':'array','items':['null','User']}},'default':{}}`))
+	f.Fuzz(func(t *testing.T, text string) {
+		identity := Language{}.Identity(text)
+		if s, err := (Language{}).Parse(text, nil); err == nil && (Language{}).Identity(s.Text()) != identity {
+			t.Errorf("it is stored as another: %s", s.Text())
+		}
+	})
+}

@@ -1,0 +1,99 @@
+package jsonschema
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"regexp/syntax"
+	"strings"
+
+	js "github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/state/schema/jsontext"
+)
+
+// Language reads JSON Schemas as *Schema.
+type Language struct{}
+
+// Schema is a valid one.
+type Schema struct {
+	Compiled *js.Schema
+	text     string
+}
+
+// base is where a schema without an $id lies, for the names in its references.
+const base = "registry:///"
+
+// Parse is that of schema.Language.
+func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
+	compact, tree, err := jsontext.Read(text)
+	if err != nil {
+		return nil, err
+	}
+	c := js.NewCompiler()
+	c.DefaultDraft(js.Draft7)
+	c.UseLoader(references(referenced))
+	c.UseRegexpEngine(compilePattern)
+	if err := c.AddResource(base, tree); err != nil {
+		return nil, err
+	}
+	compiled, err := c.Compile(base)
+	if err != nil {
+		return nil, errors.New(strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), base, "")), " "))
+	}
+	return &Schema{compiled, compact}, nil
+}
+
+// references stands in for files and addresses.
+type references []schema.Source
+
+// Load finds the reference with the longest name in which an address ends.
+func (all references) Load(address string) (any, error) {
+	var best *schema.Source
+	if plain, err := url.PathUnescape(address); err == nil {
+		address = plain
+	}
+	for i, s := range all {
+		name := strings.TrimSuffix(strings.TrimLeft(s.Name, "./"), "#")
+		if (address == name || strings.HasSuffix(address, "/"+name)) && (best == nil || len(s.Name) > len(best.Name)) {
+			best = &all[i]
+		}
+	}
+	if best == nil {
+		return nil, errors.New("no reference has this name, and nothing is fetched; register that schema, and refer to it")
+	}
+	_, tree, err := jsontext.Read(best.Text)
+	return tree, err
+}
+
+// foreignPattern looks around or back, which Go's expressions do not. It is taken to match all.
+type foreignPattern string
+
+func (p foreignPattern) String() string          { return string(p) }
+func (p foreignPattern) MatchString(string) bool { return true }
+
+func compilePattern(pattern string) (js.Regexp, error) {
+	compiled, err := regexp.Compile(pattern)
+	if e, ok := errors.AsType[*syntax.Error](err); ok {
+		switch e.Code {
+		case syntax.ErrInvalidPerlOp, syntax.ErrInvalidEscape, syntax.ErrInvalidNamedCapture, syntax.ErrInvalidRepeatSize:
+			return foreignPattern(pattern), nil
+		}
+		return nil, fmt.Errorf("%s", e.Code)
+	}
+	return compiled, err
+}
+
+// Identity is that of schema.Language.
+func (Language) Identity(text string) string {
+	_, tree, err := jsontext.Read(text)
+	if err != nil {
+		return text
+	}
+	return jsontext.Sorted(tree)
+}
+
+// Text is that of schema.Parsed.
+func (s *Schema) Text() string { return s.text }

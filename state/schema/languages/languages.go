@@ -1,0 +1,15 @@
+package languages
+
+import (
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/state/schema/avro"
+	"github.com/millstream-io/millstream/state/schema/jsonschema"
+	"github.com/millstream-io/millstream/state/schema/protobuf"
+)
+
+// All returns Avro, Protobuf and JSON Schema, in a map that is the caller's.
+func All() map[schema.Type]schema.Language {
+	return map[schema.Type]schema.Language{
+		schema.Avro: avro.Language{}, schema.Protobuf: protobuf.Language{}, schema.JSON: jsonschema.Language{},
+	}
+}
