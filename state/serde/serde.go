@@ -1,6 +1,18 @@
 package serde
 
-import "reflect"
+import (
+	"errors"
+	"reflect"
+)
+
+// Two errors of a serde that asks a registry say nothing about the record, so the policy of a topology is not asked.
+var (
+	// ErrUnavailable is in the chain of an error that may pass. A task tries the record again.
+	ErrUnavailable = errors.New("the registry does not answer")
+
+	// ErrUnusable is in the chain of an error that every record would get, such as a schema that is not compatible. A task stops.
+	ErrUnusable = errors.New("the serde cannot be used")
+)
 
 // Info says what a serde is working on. A codec that keeps schemas by subject needs both.
 type Info struct {

@@ -2,11 +2,13 @@ package task
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -65,6 +67,9 @@ func (r runtimeOf) CountSkipped(n *plan.Node, why string) {
 	r.c.cfg.Observer.Skipped(r.c.cfg.ID, n, why)
 }
 
+// registryPause is how long a record waits whose serde could not reach its registry.
+const registryPause = time.Second
+
 // refuse applies the policy of the node where a record failed. raw is nil where there is no record to keep.
 func (c *Core) refuse(s plan.Stage, from origin, raw *record.Record, err error) error {
 	e := &plan.RecordError{Stage: s, Node: from.node, Task: c.cfg.ID.String(), Err: err, Record: raw}
@@ -72,9 +77,12 @@ func (c *Core) refuse(s plan.Stage, from origin, raw *record.Record, err error) 
 		e.Topic, e.Partition, e.Offset = from.input.source.Topic, c.cfg.ID.Partition, from.offset
 	}
 	decision := plan.Fail
-	// What fails because the task was told to stop at once is not the record's fault: its next life does it
-	// again.
-	if from.node.OnError != nil && !from.dead && c.cfg.Context.Err() == nil {
+	switch {
+	case from.dead || c.cfg.Context.Err() != nil:
+		// What fails because the task was told to stop at once is not the record's fault: its next life does it again.
+	case errors.Is(err, serde.ErrUnavailable):
+		decision = plan.RetryAfter(registryPause)
+	case from.node.OnError != nil && !errors.Is(err, serde.ErrUnusable):
 		decision = from.node.OnError(c.cfg.Context, e)
 	}
 	if raw == nil && (decision == plan.DeadLetter || decision.Kind() == plan.Retry) {
