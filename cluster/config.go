@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -64,6 +65,10 @@ type Config struct {
 
 	// HTTPListener, when not nil, is served instead of listening on HTTP. The member closes it.
 	HTTPListener net.Listener
+
+	// Schemas are the languages of the schema registry, such as languages.All() of state/schema/languages. It is served by the HTTP
+	// door and by Member.Schemas. Empty means no registry, so that a program without schemas links none of their parsers.
+	Schemas map[schema.Type]schema.Language
 
 	// Link is the address on which other members reach this one, "host:port", under the rules of Kafka. Empty keeps the
 	// member alone, unless Join is set: then it is DefaultLink. Beyond loopback ClusterSecret is needed.

@@ -18,7 +18,7 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// HTTPAddr is the address that metrics, health and profiles are served on, "host:port", or empty where the
+// HTTPAddr is the address that metrics, health, profiles and the schema registry are served on, "host:port", or empty where the
 // door is closed.
 func (m *Member) HTTPAddr() string { return m.http.address() }
 
@@ -51,6 +51,7 @@ func (m *Member) openHTTP() error {
 	o := http.Options{
 		Logger: m.config.Logger, Metrics: m.metrics.Handler(), Health: m.unhealthy, Ready: m.unready,
 		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Entrance: m.entrance("http"),
+		Routes: m.restRoutes,
 	}
 	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
 	port := func() broker.Port {

@@ -22,6 +22,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
+	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/subscription"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -64,6 +65,7 @@ type Member struct {
 	cluster       broker.Inner // leads to all members; the broker where there is one
 	client        *client.Client
 	clients       clients
+	registry      *registry.Registry // of schemas; nil: there is none
 	memberships   *subscription.Host // of groups, for clients
 	inFlight      *budget.Bytes      // bytes of requests and answers, over all doors
 	kafka, grpc   *door              // closed doors are nil
@@ -181,6 +183,7 @@ func (m *Member) start(ctx context.Context) error {
 	}
 	m.caughtUp.Store(true)
 	m.startAudit()
+	m.openRegistry()
 	m.openKafka(kafka)
 	m.openGRPC(grpc)
 	if err := m.openNATS(); err != nil {

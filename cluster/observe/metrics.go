@@ -20,7 +20,7 @@ const (
 	maxApps    = 256 // with state, or asked for it
 	maxSubs    = 256 // sub-topologies, over all applications
 	maxWhats   = 16  // what a task tries again
-	maxRoutes  = 32  // of the HTTP door
+	maxRoutes  = 64  // of the HTTP door
 	maxMethods = 64  // of the gRPC door
 
 	maxScrapes = 4 // answered at the same time

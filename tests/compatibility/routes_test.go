@@ -10,18 +10,19 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/proto/promise"
+	"github.com/millstream-io/millstream/state/schema/languages"
 )
 
 // Goal: what scrapes, probes or reads an earlier build over HTTP can do so with this one. Method: every path that the sources
 // of the door name is asked for by a method that none takes. A member answers that with 405 and the methods of the
 // route where it has one, and with 404 where it has none. Those are compared with the list of what was released.
 func TestRoutesStay(t *testing.T) {
-	m, err := cluster.Start(t.Context(), cluster.Config{HTTP: "127.0.0.1:0"})
+	m, err := cluster.Start(t.Context(), cluster.Config{HTTP: "127.0.0.1:0", Schemas: languages.All()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	sources, err := filepath.Glob(root + "/cluster/gateway/http/*.go")
+	sources, err := filepath.Glob(root + "/cluster/gateway/[hr]*/*.go") // http and rest
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +37,9 @@ func TestRoutesStay(t *testing.T) {
 		}
 		for _, path := range regexp.MustCompile(`"(?:[A-Z]+ )?(/[^" ]*)"`).FindAllStringSubmatch(string(text), -1) {
 			if allowed := methods(t, m.HTTPAddr(), path[1]); allowed != "" {
-				have = append(have, allowed+" "+path[1])
+				for method := range strings.SplitSeq(allowed, ", ") {
+					have = append(have, method+" "+path[1])
+				}
 			}
 		}
 	}
@@ -59,5 +62,5 @@ func methods(t *testing.T, addr, pattern string) string {
 	if a.StatusCode != http.StatusMethodNotAllowed {
 		return ""
 	}
-	return strings.TrimSuffix(a.Header.Get("Allow"), ", HEAD")
+	return strings.Replace(a.Header.Get("Allow"), ", HEAD", "", 1)
 }

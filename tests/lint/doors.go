@@ -24,6 +24,10 @@ var doors = map[string][]string{
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
+	"cluster/gateway/rest": {
+		"cluster/broker", "cluster/security/audit", "proto/access", "proto/fault", "state/schema",
+		"cluster/registry", // the schemas, which it reads and writes as a client
+	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
 	"cluster/gateway/nats/jetstream": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/nats/router",

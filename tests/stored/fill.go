@@ -26,6 +26,7 @@ type Written struct {
 	Marked     *Marked     // nil: no stream wrote subject delete markers
 	Thinned    []Thinned
 	Permitted  *Permitted // nil: there was no user, rule or quota
+	Registered []byte     // what the schema registry has listed, in JSON; nil: there was none
 }
 
 // Permitted is users, rules and quotas: the lists of package proto/access in JSON, and the passwords by user.

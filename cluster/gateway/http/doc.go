@@ -1,5 +1,5 @@
-// Package http is the door for operators: metrics, health, readiness and profiles over HTTP. It reads,
-// it changes nothing.
+// Package http is the door for operators: metrics, health, readiness and profiles over HTTP. Its own routes change nothing;
+// those of package rest are added by Options.Routes.
 //
 //	listener (at most so many connections) → net/http server (timeouts, header limit) → host check → own mux:
 //	  GET /metrics        what the member counts, as Prometheus reads it

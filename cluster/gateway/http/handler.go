@@ -35,6 +35,9 @@ func handler(port func() broker.Port, o Options, loopback bool) nethttp.Handler 
 		check(w, r, o.Ready(ctx))
 	})
 	reports(mux, in, o.CheckTimeout)
+	if o.Routes != nil {
+		o.Routes(mux, in.who)
+	}
 	// Profiles take time from everybody, and tell of all that the process does.
 	p := profiles{allowance: o.WriteTimeout}
 	mux.HandleFunc("GET /debug/pprof/{$}", in.needs(access.Alter, p.index))

@@ -6,6 +6,7 @@ import (
 	nethttp "net/http"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 )
 
@@ -38,6 +39,8 @@ type Options struct {
 	// Notes says what an operator should know of a member that can do its work; it is told with both checks
 	// and changes neither. It must not block. Nil says nothing.
 	Notes func() []string
+	// Routes adds the paths of others, and is given what finds out who asks. Nil adds none.
+	Routes func(*nethttp.ServeMux, Who)
 	// Observer is told what happens; nil means nobody.
 	Observer Observer
 
@@ -58,6 +61,9 @@ type Options struct {
 	// CheckTimeout bounds one question of Ready, and one to the port.
 	CheckTimeout time.Duration
 }
+
+// Who tells who a request is from, or why they are not let in. It may block, to check a password.
+type Who func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error)
 
 // Observer is told what a door does. Its calls come from many goroutines and must not block.
 type Observer interface {

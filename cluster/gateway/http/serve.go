@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/visit"
 )
 
-// What one connection of HTTP/2 may cost, also before its login. No request has a body, so the sizes are the least there are.
+// What one connection of HTTP/2 may cost, also before its login. Bodies are rare and small, so the sizes are the least there are.
 const (
 	connRequests = 16
 	frameBytes   = 16 << 10

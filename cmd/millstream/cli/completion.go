@@ -76,6 +76,7 @@ var fixedValues = map[string][]string{
 	"compression": {"none", "gzip", "snappy", "lz4", "zstd"}, "offset": {"start", "end"}, "o": {"start", "end"},
 	"input": {"lines", "json", "binary"}, "encoding": {"utf-8", "utf-16le", "utf-16be", "latin1", "none"},
 	"to": {"end"}, "door": {"kafka", "grpc"}, "speed": {"0.5x", "1x", "10x", "max"},
+	"type": {"avro", "protobuf", "json"},
 	"kind": kindWords, "operation": operationWords(^access.Operations(0)), "mechanism": mechanisms,
 }
 
@@ -131,7 +132,9 @@ func (s *shell) complete(ctx context.Context, app *urfave.App, words []string) [
 				found = append(found, c.Name)
 			}
 		}
-	case command != nil:
+	case len(said) == 0 && slices.Contains(app.Command("schema").Subcommands, command) && strings.Contains(command.ArgsUsage, "SUBJECT"):
+		found = s.subjectNames(ctx, options[httpDoor.flag])
+	case command != nil && !slices.Contains(app.Command("schema").Subcommands, command):
 		found = s.argumentsOf(ctx, app, command, said, addr)
 	}
 	return matching(found, last)

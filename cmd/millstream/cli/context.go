@@ -12,7 +12,7 @@ import (
 func (s *shell) contextCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "context", Usage: "name the clusters that commands talk to",
-		Description: "A context is a name for the addresses of a cluster's doors: commands use the gRPC door, doctor the HTTP door,\n" +
+		Description: "A context is a name for the addresses of a cluster's doors: commands use gRPC, doctor and schema HTTP,\n" +
 			"bench the one that it measures. Commands without an address of their own use the context that --context names,\n" +
 			"or else MILLSTREAM_CONTEXT, or else the current one. They are kept in millstream/contexts.yaml below\n" +
 			"XDG_CONFIG_HOME, or else below ~/.config. A context also keeps how to log in, for its own addresses alone:\n" +

@@ -13,6 +13,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/state/schema/languages"
 )
 
 func (s *shell) devCommand() *urfave.Command {
@@ -92,7 +93,7 @@ func (s *shell) devConfig(c *urfave.Context) cluster.Config {
 	return cluster.Config{
 		DataDir: c.String("data"), Kafka: c.String("kafka"), GRPC: c.String("grpc"), HTTP: c.String("http"),
 		NATS: c.String("nats"), NATSOptional: !c.IsSet("nats"),
-		Insecure: c.Bool("insecure"), AutoCreateTopics: true,
+		Insecure: c.Bool("insecure"), AutoCreateTopics: true, Schemas: languages.All(),
 		Logger: slog.New(slog.NewTextHandler(s.Stderr, &slog.HandlerOptions{Level: level})),
 	}
 }
@@ -175,7 +176,7 @@ func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Durati
 		s.notef("  NATS   %s", addr)
 	}
 	if addr := m.HTTPAddr(); addr != "" {
-		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/", scheme(config.Security.TLS.Cert != ""), addr)
+		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/  /subjects (schemas)", scheme(config.Security.TLS.Cert != ""), addr)
 	}
 	s.notef("  data   %s (%s)\n", m.DataDir(), kept)
 }

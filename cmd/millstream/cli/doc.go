@@ -6,7 +6,7 @@
 //	      → the command's action → failure{what, why, try} → three lines on stderr and an exit code
 //
 // The commands dev and server run a member in this process; all others talk to a member through its gRPC
-// door, with the project's own client (remote.go). bench measures its Kafka door too, doctor asks its HTTP door.
+// door, with the project's own client (remote.go). bench measures its Kafka door too, doctor and schema ask its HTTP door.
 // Where a door is says the option, or else the context or the environment (contexts.go); so it is with
 // TLS and the login (login.go).
 //

@@ -42,10 +42,7 @@ func (s *shell) doctorCommand() *urfave.Command {
 			"Exit code: 0 all is well, 1 warnings, 2 damage, or something that keeps a member from its work.",
 		Flags: []urfave.Flag{
 			&urfave.StringFlag{Name: "data", Usage: "data directory `DIR`; MILLSTREAM_DATA names one too"},
-			&urfave.StringFlag{
-				Name: httpDoor.flag, Usage: "`ADDRESS` of a running member's HTTP door (" + httpDoor.variable + ", or else the " +
-					"current context, or " + defaultHTTP + ")",
-			},
+			httpFlag(),
 			contextFlag(),
 			outputFlag(),
 		},

@@ -99,8 +99,8 @@ func (s *shell) app() *urfave.App {
 		ExitErrHandler:            func(*urfave.Context, error) {}, // report does it
 		Commands: []*urfave.Command{
 			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(), s.replayCommand(),
-			s.groupCommand(), s.txnCommand(), s.appCommand(), s.clusterCommand(), s.userCommand(), s.aclCommand(), s.quotaCommand(),
-			s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
+			s.groupCommand(), s.txnCommand(), s.appCommand(), s.schemaCommand(), s.clusterCommand(), s.userCommand(), s.aclCommand(),
+			s.quotaCommand(), s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
 			s.debugCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
 		},
 	}

@@ -14,6 +14,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/state/schema/languages"
 )
 
 // setting is one key of a server's configuration. A key `kafka.listen` is `--kafka-listen` on the command
@@ -50,7 +51,7 @@ const defaultNATS = "127.0.0.1:4222"
 // beside another member, or a NATS server.
 const natsKey = "nats.listen"
 
-// defaultHTTP is where metrics, health and profiles are served.
+// defaultHTTP is where the schema registry, metrics, health and profiles are served.
 const defaultHTTP = "127.0.0.1:8080"
 
 // secretKey is the setting that nobody but the members may know.
@@ -89,7 +90,7 @@ var placeSettings = []setting{
 			c.member.NATS = v
 			return nil
 		}},
-	{"http.listen", defaultHTTP, "address of metrics, health and profiles; empty closes it",
+	{"http.listen", defaultHTTP, "address of the schema registry, metrics, health and profiles; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.HTTP = v
 			return nil
@@ -402,6 +403,7 @@ func (s *shell) envLayer() (layer, error) {
 // typed turns settings into the configuration of a member, and reports every fault at once.
 func typed(all []origin) (*serverConfig, error) {
 	c := &serverConfig{member: cluster.Defaults()}
+	c.member.Schemas = languages.All()
 	var faults []string
 	for _, o := range all {
 		if o.key == "tasks.workers" && o.given == "0" {

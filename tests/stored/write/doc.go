@@ -9,5 +9,5 @@
 // word transactions some are committed, one is aborted, and one is open; that waits half a minute for a pass of compaction.
 // With the word streams there is one with removed records, and a queue that has some out. The word markers adds a stream
 // with a subject delete marker to that. The word erasure adds erased records, and a topic that keeps two records of a key.
-// With the word access there are users, rules and quotas.
+// With the word access there are users, rules and quotas. With the word schemas the registry has some of each language.
 package main

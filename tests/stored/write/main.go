@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/tests/stored"
 )
 
@@ -27,8 +28,10 @@ func main() {
 		name, c.NATS = os.Args[1]+"-"+os.Args[2], "127.0.0.1:0"
 	case len(os.Args) == 3 && os.Args[2] == "access":
 		name = os.Args[1] + "-access"
+	case len(os.Args) == 3 && os.Args[2] == "schemas":
+		name, c.Schemas = os.Args[1]+"-schemas", languages.All()
 	default:
-		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure|access]")
+		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure|access|schemas]")
 		os.Exit(2)
 	}
 	if err := write(name, c); err != nil {
@@ -67,6 +70,9 @@ func write(name string, c cluster.Config) error {
 	}
 	if err == nil && strings.HasSuffix(name, "-access") {
 		err = permit(ctx, m, &w)
+	}
+	if err == nil && c.Schemas != nil {
+		err = register(ctx, m, &w)
 	}
 	switch {
 	case err != nil:

@@ -1,0 +1,116 @@
+package rest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/cluster/security/audit"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/schema"
+)
+
+// patience bounds a request. It is shorter than the time that the HTTP door gives an answer.
+const patience = 10 * time.Second
+
+const contentType = "application/vnd.schemaregistry.v1+json"
+
+// Options is what the routes work with. All are needed.
+type Options struct {
+	// Who tells who a request is from, or why they are not let in.
+	Who func(http.ResponseWriter, *http.Request) (broker.Who, error)
+	// Behind returns what is asked; nil while the member starts.
+	Behind func() (broker.Access, *registry.Registry)
+	// Note is told of changes by those who have logged in. It must not block.
+	Note func(audit.Event)
+}
+
+type door struct {
+	o       Options
+	origins http.CrossOriginProtection
+	held    atomic.Int64 // bytes of the bodies in hand
+}
+
+// call is one request that was let in.
+type call struct {
+	*http.Request
+	d        *door
+	who      broker.Who
+	rules    broker.Access
+	registry *registry.Registry
+	held     int64
+}
+
+// Mount adds the routes to a mux.
+func Mount(mux *http.ServeMux, o Options) {
+	d := &door{o: o}
+	for pattern, answer := range registryRoutes {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			v, err := d.serve(w, r, answer)
+			respond(w, v, err)
+		})
+	}
+}
+
+func (d *door) serve(w http.ResponseWriter, r *http.Request, answer func(*call) (any, error)) (_ any, err error) {
+	if d.origins.Check(r) != nil {
+		return nil, schema.Refuse(schema.Denied, "a page of another origin may change nothing here; let its server ask, or use curl")
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	defer cancel()
+	c := &call{Request: r.WithContext(ctx), d: d}
+	if c.who, err = d.o.Who(w, r); err != nil {
+		return nil, err
+	}
+	if c.rules, c.registry = d.o.Behind(); c.registry == nil {
+		return nil, schema.Refuse(schema.Starting, "the member is starting; try again in a moment, /readyz says how far it is")
+	}
+	defer func() { d.held.Add(-c.held) }()
+	return answer(c)
+}
+
+// text is an answer that is sent as it is.
+type text string
+
+func respond(w http.ResponseWriter, v any, err error) {
+	w.Header().Set("Content-Type", contentType)
+	if err != nil {
+		refusal := refusalOf(err)
+		if refusal.Code == schema.NoLogin {
+			w.Header().Add("WWW-Authenticate", `Basic realm="millstream", charset="UTF-8"`)
+			w.Header().Add("WWW-Authenticate", `Bearer realm="millstream"`)
+		}
+		w.WriteHeader(refusal.Code.Status())
+		v = refusal
+	}
+	if t, ok := v.(text); ok {
+		_, _ = w.Write([]byte(t)) // the client has gone
+		return
+	}
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // likewise
+}
+
+func refusalOf(err error) *schema.Error {
+	if refusal, ok := errors.AsType[*schema.Error](err); ok {
+		return refusal
+	}
+	switch code := fault.CodeOf(err); {
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), code == fault.RequestTimedOut:
+		return &schema.Error{Code: schema.TimedOut, Message: "the topic " + registry.Topic + " has not answered in time, and a change " +
+			"may have been made; ask again, and see `millstream cluster health`: " + err.Error()}
+	case code == fault.AuthenticationFailed:
+		return &schema.Error{Code: schema.NoLogin, Message: err.Error()}
+	case code == fault.LoginUnavailable:
+		return &schema.Error{Code: schema.Starting, Message: err.Error()}
+	case code.Denied():
+		return &schema.Error{Code: schema.Denied, Message: err.Error()}
+	}
+	return &schema.Error{Code: schema.LogFailed, Message: err.Error()}
+}

@@ -1,0 +1,78 @@
+package rest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/security/audit"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/state/schema"
+)
+
+// resourceOf is what the rules for a subject name: its topic, or a topic of its own name. schema.Global is the cluster's.
+func resourceOf(subject string) access.Resource {
+	if subject == schema.Global {
+		return access.Resource{Kind: access.Cluster, Name: access.ClusterName}
+	}
+	topic, ok := strings.CutSuffix(subject, "-value")
+	if !ok {
+		topic = strings.TrimSuffix(subject, "-key")
+	}
+	return access.Resource{Kind: access.Topic, Name: topic}
+}
+
+func (c *call) need(op access.Operation, subject string) error {
+	return c.rules.Authorize(c.who, op, resourceOf(subject))
+}
+
+// needToKnow lets everybody know the global settings.
+func (c *call) needToKnow(subject string) error {
+	if subject == schema.Global {
+		return nil
+	}
+	return c.need(access.Describe, subject)
+}
+
+func (c *call) hidden(subject string) bool {
+	return !c.rules.Operations(c.who, resourceOf(subject)).Has(access.Describe)
+}
+
+func (c *call) known(all []schema.Version) []schema.Version {
+	return slices.DeleteFunc(all, func(v schema.Version) bool { return c.hidden(v.Subject) })
+}
+
+// change writes what decide says, and tells the audit unless there was nothing to write. decide returns the answer.
+func (c *call) change(operation string, decide func(*schema.Registry) (any, []schema.Row, error)) (answer any, err error) {
+	var rows []schema.Row
+	err = c.registry.Write(c.Context(), func(s *schema.Registry) (_ []schema.Row, err error) {
+		answer, rows, err = decide(s)
+		return rows, err
+	})
+	if len(rows) > 0 {
+		c.note(operation, answer, err)
+	}
+	return answer, err
+}
+
+func (c *call) note(operation string, answer any, err error) {
+	p := c.who.Principal
+	if p == nil {
+		return
+	}
+	e := audit.Event{
+		Kind: audit.Changed, User: p.Name, Door: p.Door, Remote: c.who.Remote, ClientID: c.who.ClientID,
+		Operation: operation, Resource: "schema", Name: c.subject(),
+	}
+	switch a := answer.(type) {
+	case nil:
+	case version:
+		e.Detail = fmt.Sprintf("version %d, id %d", a.Number, a.ID)
+	default:
+		e.Detail = fmt.Sprint(a)
+	}
+	if err != nil {
+		e.Error = err.Error()
+	}
+	c.d.o.Note(e)
+}

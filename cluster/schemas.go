@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"context"
+	nethttp "net/http"
+	"sync"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client/schemas"
+	"github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/gateway/rest"
+	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/schema"
+)
+
+// Schemas is a client of the schema registry inside the process. It needs no door and no login. Without Config.Schemas it is
+// refused, with schema.NotPermitted.
+func (m *Member) Schemas() *schemas.Client {
+	return schemas.New("localhost", schemas.Options{Transport: rest.InProcess(rest.Options{
+		Who: func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error) {
+			switch {
+			case m.registry == nil:
+				return localWho, schema.Refuse(schema.NotPermitted, "this member has no registry; set Config.Schemas to languages.All()")
+			case m.closing():
+				return localWho, schema.Refuse(schema.LogFailed, "the member is closed")
+			}
+			return localWho, nil
+		},
+		Behind: func() (broker.Access, *registry.Registry) { return m.port(), m.registry }, Note: m.note,
+	})})
+}
+
+// openRegistry needs the member's client. It reads nothing yet.
+func (m *Member) openRegistry() {
+	if len(m.config.Schemas) == 0 {
+		return
+	}
+	m.registry = registry.New(registry.Options{
+		Client: m.client, Languages: m.config.Schemas, Shared: m.config.linked(), Logger: m.config.Logger, Now: m.config.Now,
+		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
+		Confirm: func(ctx context.Context) error {
+			return m.patiently(ctx, func() error { return m.confirmLeader(ctx, registry.Topic) })
+		},
+	})
+}
+
+// awaitTable waits until the table here has all that was decided before.
+func (m *Member) awaitTable(ctx context.Context) error {
+	caughtUp, err := broker.Await(ctx, func(done func(bool)) { m.catchUp(m.by(ctx), done) })
+	if err == nil && !caughtUp {
+		err = fault.New(fault.LeaderNotAvailable, "the metadata has no leader").WithHint("retry in a moment")
+	}
+	return err
+}
+
+// confirmLeader asks partition 0 of a topic for its producers: a leader answers that only when its peers have confirmed it.
+func (m *Member) confirmLeader(ctx context.Context, topic string) error {
+	a, err := broker.Await(ctx, func(done func([]broker.DescribedProducers)) {
+		m.cluster.DescribeProducers(localWho, []broker.PartitionName{{Topic: topic}}, m.by(ctx), done)
+	})
+	if err != nil || fault.CodeOf(a[0].Err) == fault.UnknownTopicOrPartition && m.table.Load().Topics[topic] == nil {
+		return err // who goes on to read hears that it is gone
+	}
+	return a[0].Err
+}
+
+// restRoutes are what the HTTP door serves beside its own.
+func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
+	if len(m.config.Schemas) == 0 {
+		return
+	}
+	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
+	rest.Mount(mux, rest.Options{Who: who, Note: m.note, Behind: func() (broker.Access, *registry.Registry) {
+		if !m.ready.Load() {
+			return nil, nil
+		}
+		return guarded(), m.registry
+	}})
+}

@@ -1,0 +1,142 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/state/schema"
+)
+
+func schemaFileFlags() []urfave.Flag {
+	return []urfave.Flag{
+		&urfave.StringFlag{Name: "type", Usage: "`TYPE` of the schema: avro, protobuf or json"},
+		&urfave.StringSliceFlag{
+			Name: "ref", Usage: "`NAME=SUBJECT[:VERSION]` of a schema that this one names, as a type, an import or a $ref; may be repeated",
+		},
+	}
+}
+
+// schemaTypes are by the words of --type, and by the endings of files.
+var schemaTypes = map[string]schema.Type{
+	"avro": schema.Avro, "protobuf": schema.Protobuf, "proto": schema.Protobuf, "json": schema.JSON, "json-schema": schema.JSON,
+	".avsc": schema.Avro, ".proto": schema.Protobuf,
+}
+
+// readSchema reads the FILE of a command, and its options.
+func (s *shell) readSchema(c *urfave.Context) (offered schema.Schema, err error) {
+	if err := schemaWords(c, 2, 2); err != nil {
+		return offered, err
+	}
+	if offered.Type = schemaTypes[strings.ToLower(c.String("type"))]; offered.Type == "" && c.IsSet("type") {
+		return offered, usage("unknown type %q for --type", c.String("type")).hint("avro, protobuf or json")
+	}
+	for _, word := range c.StringSlice("ref") {
+		name, subject, _ := strings.Cut(word, "=")
+		ref := schema.Reference{Name: name, Subject: subject, Number: schema.Latest}
+		if at := strings.LastIndex(subject, ":"); at >= 0 {
+			if n, err := schema.ParseNumber(subject[at+1:]); err == nil {
+				ref.Subject, ref.Number = subject[:at], n
+			}
+		}
+		if ref.Name == "" || ref.Subject == "" {
+			return offered, usage("--ref %q is no reference", word).hint("--ref NAME=SUBJECT, or --ref NAME=SUBJECT:VERSION")
+		}
+		offered.References = append(offered.References, ref)
+	}
+	name := c.Args().Get(1)
+	if offered.Text, err = s.schemaText(name); err != nil {
+		return offered, err
+	}
+	offered.Type = cmp.Or(offered.Type, schemaTypes[strings.ToLower(filepath.Ext(name))], typeOfText(offered.Text))
+	if offered.Type == "" {
+		return offered, usage("the type of the schema is not known").because("Avro and JSON Schema could both have such a text").
+			hint("--type avro, or --type json")
+	}
+	return offered, nil
+}
+
+func (s *shell) schemaText(name string) (string, error) {
+	in, bad := s.Stdin, fail(exitFailure, "standard input cannot be read as a schema")
+	if name != "-" {
+		bad.what = name + " cannot be read as a schema"
+		f, err := os.Open(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			bad.code = exitNotFound
+		}
+		if err != nil {
+			return "", bad.because("%v", errors.Unwrap(err))
+		}
+		defer func() { _ = f.Close() }() // it was only read
+		in = f
+	}
+	in, _, err := textEncoding{}.open(in)
+	if err != nil {
+		return "", bad.because("it looks like UTF-16 without a byte-order mark").hint("save it as UTF-8")
+	}
+	text, err := io.ReadAll(io.LimitReader(in, schema.MaxSchemaBytes+1))
+	switch {
+	case err != nil:
+		return "", bad.because("%v", err)
+	case len(text) > schema.MaxSchemaBytes:
+		return "", bad.because("it has more than %d MiB", schema.MaxSchemaBytes>>20).hint("register its parts, and name them with --ref")
+	case len(bytes.TrimSpace(text)) == 0:
+		return "", bad.because("it is empty")
+	case !utf8.Valid(text):
+		return "", bad.because("it is not text in UTF-8").hint("save it as UTF-8")
+	}
+	return string(text), nil
+}
+
+// typeOfText is empty where the text does not tell.
+func typeOfText(text string) schema.Type {
+	switch strings.TrimSpace(text)[0] {
+	case '[', '"':
+		return schema.Avro
+	case '{':
+	default:
+		return schema.Protobuf
+	}
+	var top map[string]any
+	if json.Unmarshal([]byte(text), &top) != nil {
+		return schema.Avro // whichever it was meant to be, the registry says where it is no JSON
+	}
+	kind, _ := top["type"].(string)
+	switch {
+	case top["$schema"] != nil, top["properties"] != nil, slices.Contains([]string{"object", "integer", "number"}, kind):
+		return schema.JSON
+	case slices.Contains([]string{"record", "enum", "fixed", "map", "int", "long", "float", "double", "bytes"}, kind):
+		return schema.Avro
+	}
+	return ""
+}
+
+// schemaLines is a schema as people read it.
+func schemaLines(s schema.Schema) []string {
+	var indented bytes.Buffer
+	if s.Type != schema.Protobuf && json.Indent(&indented, []byte(s.Text), "", "  ") == nil {
+		s.Text = indented.String()
+	}
+	return strings.Split(strings.TrimSpace(strings.ReplaceAll(s.Text, "\r\n", "\n")), "\n")
+}
+
+// printSchema prints lines behind a mark. What goes to a file stays a schema: only a terminal is kept from characters that steer it.
+func (s *shell) printSchema(mark string, lines ...string) {
+	for _, line := range lines {
+		if isTerminal(s.Stdout) || mark != "" {
+			line = printable(strings.ReplaceAll(line, "\t", "    "))
+		}
+		fmt.Fprintln(s.Stdout, mark+line)
+	}
+}
