@@ -21,6 +21,7 @@
 // quotas run in tools_test.go.
 //
 // The NATS clients of Python and Node play two pieces of their own, one of them with TLS and logins: see nats_test.go.
+// Confluent's serializers for Python meet the schema registry in schemas_test.go.
 //
 // What these clients do with Kafka and not with a member, so that no script does it:
 //   - group.protocol=consumer (KIP-848) is not served: Java says so at once, librdkafka waits in silence.
