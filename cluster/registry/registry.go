@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -49,12 +50,41 @@ type Registry struct {
 	finished uint64        // the last of them that has reached the end; with following
 	filling  *fold         // with following, and changed with looking too
 	shown    *fold         // filling, once that was whole; with looking
+	gone     func() error  // of who looks
 }
 
 // New makes a registry that has read nothing yet.
 func New(o Options) *Registry {
-	empty := &fold{Registry: schema.New(o.Languages)}
-	return &Registry{o: o, writing: make(turn, 1), following: make(turn, 1), looking: make(turn, 1), filling: empty, shown: empty}
+	r := &Registry{o: o, writing: make(turn, 1), following: make(turn, 1), looking: make(turn, 1)}
+	r.o.Languages = map[schema.Type]schema.Language{}
+	for name, l := range o.Languages {
+		r.o.Languages[name] = impatient{l, r}
+	}
+	r.shown = &fold{Registry: schema.New(r.o.Languages)}
+	r.filling = r.shown
+	return r
+}
+
+// impatient parses no more for who has gone. A check against all versions of a large subject would hold up the others for long.
+type impatient struct {
+	schema.Language
+	r *Registry
+}
+
+func (l impatient) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
+	if err := l.r.gone(); err != nil {
+		return nil, err
+	}
+	return l.Language.Parse(text, referenced)
+}
+
+// look lets ask see what was read. An answer counts only if ctx has lasted, since a schema may have gone unread otherwise.
+func (r *Registry) look(ctx context.Context, ask func(*schema.Registry) error) error {
+	return r.looking.do(ctx, func() error {
+		r.gone = ctx.Err
+		err := ask(r.shown.Registry)
+		return cmp.Or(ctx.Err(), err)
+	})
 }
 
 // turn lets one at a time do something. Unlike with a mutex, who waits can give up.
@@ -75,7 +105,7 @@ func (r *Registry) Read(ctx context.Context, ask func(*schema.Registry) error) e
 	if err := r.follow(ctx); err != nil {
 		return err
 	}
-	return r.looking.do(ctx, func() error { return ask(r.shown.Registry) })
+	return r.look(ctx, ask)
 }
 
 // lastingPatience is how long ReadLasting waits for the log.
@@ -87,7 +117,7 @@ func (r *Registry) ReadLasting(ctx context.Context, ask func(*schema.Registry) e
 	soon, cancel := context.WithTimeout(ctx, lastingPatience)
 	behind := r.follow(soon)
 	cancel()
-	if err := r.looking.do(ctx, func() error { return ask(r.shown.Registry) }); err == nil || behind == nil {
+	if err := r.look(ctx, ask); err == nil || behind == nil {
 		return err
 	}
 	return r.Read(ctx, ask)

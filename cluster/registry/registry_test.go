@@ -2,6 +2,7 @@ package registry_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -195,6 +196,22 @@ func TestTombstoneThatIsGone(t *testing.T) {
 	writer.check(err)
 	late.now = late.now.Add(24 * time.Hour)
 	late.is(late.subjects()+control.subjects(), "[stays][gone stays]")
+}
+
+// Goal: nothing more is parsed for who has gone, and what comes of that is no verdict. Method: the context ends in the middle of a question.
+func TestAskerHasGone(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	err := newUser(t, member(t)).r.Read(ctx, func(s *schema.Registry) error {
+		cancel()
+		_, err := s.Parse(schema.Schema{Text: `"int"`})
+		if err == nil {
+			t.Error("it is parsed")
+		}
+		return err
+	})
+	if schema.CodeOf(err) != 0 || !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
 }
 
 // Goal: the largest schemas can be stored and deleted, although no batch holds them all. Method: twelve versions of nearly 1 MiB.

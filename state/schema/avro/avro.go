@@ -26,6 +26,13 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	if err != nil {
 		return nil, err
 	}
+	texts := []string{compact}
+	for _, s := range referenced {
+		texts = append(texts, s.Text)
+	}
+	if err := bounded(texts); err != nil {
+		return nil, err
+	}
 	var named avro.SchemaCache
 	for _, s := range referenced {
 		if _, err := named.Parse(s.Text); err != nil {

@@ -1,6 +1,8 @@
 package avro
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -37,6 +39,23 @@ func TestIdentity(t *testing.T) {
 	} {
 		if (Language{}.Identity(text) == first) != same {
 			t.Errorf("%s: the same is not %t", text, same)
+		}
+	}
+}
+
+// Goal: records that double with each line are refused at once, by their fields or by their defaults. Method: sixty of them; five are
+// the control, and so is a record that may hold itself.
+func TestExpansion(t *testing.T) {
+	for _, twice := range []string{`'t%[1]d'`, `{'type':'array','items':'t%[1]d'},'default':[{}]`, `['t%[1]d','null'],'default':{}`} {
+		for levels, refused := range map[int]bool{5: false, 60: true} {
+			fields := `{'name':'self','type':['null','User'],'default':null},{'name':'z','type':{'type':'record','name':'t0','fields':[]}}`
+			for i := range levels {
+				fields += fmt.Sprintf(`,{'name':'f%[1]d','type':{'type':'record','name':'t%[2]d','fields':[`+
+					`{'name':'a','type':`+twice+`},{'name':'b','type':`+twice+`}]}}`, i, i+1)
+			}
+			if _, err := (Language{}).Parse(record(fields), nil); errors.Is(err, errExpands) != refused || !refused && err != nil {
+				t.Errorf("%d times %s: %v", levels, twice, err)
+			}
 		}
 	}
 }

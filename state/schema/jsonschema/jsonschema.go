@@ -32,6 +32,14 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	if err != nil {
 		return nil, err
 	}
+	parts := countParts(tree)
+	for _, s := range referenced {
+		_, tree, _ := jsontext.Read(s.Text) // the loader tells what is wrong with it
+		parts += countParts(tree)
+	}
+	if parts > maxParts {
+		return nil, fmt.Errorf("with its references it has %d objects and booleans, and may have %d", parts, maxParts)
+	}
 	c := js.NewCompiler()
 	c.DefaultDraft(js.Draft7)
 	c.UseLoader(references(referenced))

@@ -83,6 +83,29 @@ func TestBounded(t *testing.T) {
 	}
 }
 
+// Goal: neither validation nor compiling goes on without an end, and a long list of texts is still compared. Method: a reader that holds
+// its last part 2^60 times; 20,000 choices; 3,000 texts.
+func TestEffort(t *testing.T) {
+	parts, texts := `'0':{}`, `'x'`
+	for i := range 60 {
+		parts += fmt.Sprintf(`,'%d':{'allOf':[{'$ref':'#/definitions/%[2]d'},{'$ref':'#/definitions/%[2]d'}]}`, i+1, i)
+	}
+	got := parse(t, `{'definitions':{`+parts+`},'items':{'$ref':'#/definitions/60'}}`).Misreads(parse(t, `{'const':[1]}`))
+	if len(got) != 1 || !strings.Contains(got[0], "too many") {
+		t.Error(got)
+	}
+	_, err := Language{}.Parse(`{"anyOf":[{}`+strings.Repeat(",{}", 20_000)+`]}`, nil)
+	if err == nil || !strings.Contains(err.Error(), "10000") {
+		t.Error(err)
+	}
+	for i := range 3000 {
+		texts += fmt.Sprintf(`,'%d'`, i)
+	}
+	if got := parse(t, `{'enum':[`+texts+`,'y']}`).Misreads(parse(t, `{'enum':[`+texts+`]}`)); got != nil {
+		t.Error(got)
+	}
+}
+
 type grower struct{ *rand.Rand }
 
 func (g grower) pick(of ...any) any { return of[g.IntN(len(of))] }

@@ -19,11 +19,11 @@ const (
 
 // Misreads is that of schema.Parsed. It tells the first difference, with its path in the reader.
 func (s *Schema) Misreads(writer schema.Parsed) []string {
-	c := comparison{known: map[question]*difference{}}
+	c := comparison{known: map[question]*difference{}, efforts: map[validation]int{}}
 	d := c.reads(s.Compiled, written{writer.(*Schema).Compiled})
 	switch {
 	case c.steps > maxSteps:
-		return []string{"the schemas have too many choices in each other to be compared"}
+		return []string{"the schemas have too many values, or choices in each other, to be compared"}
 	case d != nil:
 		return []string{"#" + strings.TrimPrefix(strings.TrimPrefix(d.at, base), "#") + ": " + d.why}
 	}
@@ -48,6 +48,7 @@ type question struct {
 // concluded from a yes is forgotten when that proves wrong.
 type comparison struct {
 	known        map[question]*difference
+	efforts      map[validation]int
 	assumed      []question
 	steps, depth int
 }
@@ -169,7 +170,7 @@ func (c *comparison) takesValues(r *js.Schema, w written, values []any) *differe
 		if !c.spend() {
 			return spent
 		}
-		if r.Validate(v) != nil && !slices.ContainsFunc(w, func(s *js.Schema) bool { return s.Validate(v) != nil }) {
+		if !c.allows(r, v) && !slices.ContainsFunc(w, func(s *js.Schema) bool { return !c.allows(s, v) }) {
 			return differs(r, "", "%.100s may have been written, and is not read", jsontext.Sorted(v))
 		}
 	}

@@ -25,6 +25,15 @@ func each[T any](list interface {
 	}
 }
 
+// indexed has one of those lists by a key: their own ByName and ByNumber go through all of it.
+func indexed[K comparable, T any](list iter.Seq[T], key func(T) K) map[K]T {
+	index := map[K]T{}
+	for d := range list {
+		index[key(d)] = d
+	}
+	return index
+}
+
 // Misreads is that of schema.Parsed.
 func (s *Schema) Misreads(writer schema.Parsed) []string {
 	w := writer.(*Schema).File
@@ -56,8 +65,9 @@ func (c *comparison) later(r, w message) {
 }
 
 func (c *comparison) declared(readers, writers protoreflect.MessageDescriptors) {
+	named := indexed(each(readers), message.Name)
 	for w := range each(writers) {
-		switch r := readers.ByName(w.Name()); {
+		switch r := named[w.Name()]; {
 		case w.IsMapEntry(): // is called after its field
 		case r == nil:
 			c.tell(w, "the reader has no such message")
@@ -69,25 +79,27 @@ func (c *comparison) declared(readers, writers protoreflect.MessageDescriptors) 
 }
 
 func (c *comparison) fields(reader, writer message) {
+	read, written := indexed(each(reader.Fields()), field.Number), indexed(each(writer.Fields()), field.Number)
+	oneofs := indexed(each(reader.Oneofs()), protoreflect.OneofDescriptor.Name)
 	for w := range each(writer.Fields()) {
-		r := reader.Fields().ByNumber(w.Number())
+		r := read[w.Number()]
 		switch {
 		case r == nil && w.Cardinality() == protoreflect.Required:
 			c.tell(w, "the reader has no field %d, which is required", w.Number())
-		case r == nil && oneofOf(w) != nil && reader.Oneofs().ByName(oneofOf(w).Name()) != nil:
+		case r == nil && oneofOf(w) != nil && oneofs[oneofOf(w).Name()] != nil:
 			c.tell(w, "the reader's oneof %s has no field %d", oneofOf(w).Name(), w.Number())
 		case r != nil:
 			c.field(r, w)
 		}
 	}
 	for r := range each(reader.Fields()) {
-		w := writer.Fields().ByNumber(r.Number())
+		w := written[r.Number()]
 		if r.Cardinality() == protoreflect.Required && (w == nil || w.Cardinality() != r.Cardinality()) {
 			c.tell(r, "field %d is required, and need not have been written", r.Number())
 		}
 	}
 	for oneof := range each(reader.Oneofs()) {
-		c.oneof(oneof, writer)
+		c.oneof(oneof, written)
 	}
 }
 
@@ -99,10 +111,10 @@ func oneofOf(f field) protoreflect.OneofDescriptor {
 }
 
 // oneof finds fields of it that may have been written together.
-func (c *comparison) oneof(reader protoreflect.OneofDescriptor, writer message) {
+func (c *comparison) oneof(reader protoreflect.OneofDescriptor, written map[protoreflect.FieldNumber]field) {
 	var first field
 	for r := range each(reader.Fields()) {
-		switch w := writer.Fields().ByNumber(r.Number()); {
+		switch w := written[r.Number()]; {
 		case w == nil:
 		case first == nil:
 			first = w

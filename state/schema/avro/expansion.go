@@ -1,0 +1,101 @@
+package avro
+
+import (
+	"errors"
+
+	"github.com/millstream-io/millstream/state/schema/jsontext"
+)
+
+// The bounds of an expansion. Records that each hold the one before twice double with every line of a schema.
+const (
+	maxSteps = 2_000_000
+	maxDepth = 2000
+)
+
+var errExpands = errors.New("its records or their defaults hold each other millions of times, or without an end")
+
+// expansion walks what a parser and a reader would: each record with the records in it, and each default with those that it leaves out.
+type expansion struct {
+	records      map[string][]map[string]any // the fields, by full name
+	steps, depth int
+}
+
+// bounded refuses texts that expand beyond all use. What else is wrong with them is left to the parser.
+func bounded(texts []string) error {
+	e := expansion{records: map[string][]map[string]any{}}
+	for _, text := range texts {
+		if _, tree, err := jsontext.Read(text); err == nil {
+			e.collect(normal(tree, ""))
+		}
+	}
+	for name, fields := range e.records {
+		e.walk(name, nil, false)
+		for _, f := range fields {
+			e.walk(f["type"], f["default"], true)
+		}
+	}
+	if e.steps > maxSteps {
+		return errExpands
+	}
+	return nil
+}
+
+func (e *expansion) collect(t any) {
+	switch t := t.(type) {
+	case []any:
+		for _, branch := range t {
+			e.collect(branch)
+		}
+	case map[string]any:
+		fields, _ := t["fields"].([]any)
+		name, _ := t["name"].(string)
+		for _, f := range fields {
+			if f, ok := f.(map[string]any); ok {
+				e.records[name] = append(e.records[name], f)
+				e.collect(f["type"])
+			}
+		}
+		e.collect([]any{t["type"], t["items"], t["values"]})
+	}
+}
+
+// walk follows a default through its type; without one it follows the records that a type always holds.
+func (e *expansion) walk(t, value any, isDefault bool) {
+	if e.steps++; e.depth > maxDepth {
+		e.steps += maxSteps
+	}
+	object, isObject := value.(map[string]any)
+	list, isList := value.([]any)
+	if e.steps > maxSteps || isDefault && !isObject && !isList {
+		return
+	}
+	e.depth++
+	defer func() { e.depth-- }()
+	switch t := t.(type) {
+	case string:
+		for _, f := range e.records[t] {
+			name, _ := f["name"].(string)
+			inner, given := object[name]
+			if !given {
+				inner = f["default"]
+			}
+			e.walk(f["type"], inner, isDefault)
+		}
+	case []any:
+		for i := 0; isDefault && i < len(t); i++ {
+			e.walk(t[i], value, true)
+		}
+	case map[string]any:
+		if t["fields"] != nil {
+			e.walk(t["name"], value, isDefault)
+			return
+		}
+		e.walk(t["type"], value, isDefault)
+		for i := 0; isDefault && i < len(list); i++ {
+			e.walk(t["items"], list[i], true)
+		}
+		for _, inner := range object {
+			e.walk(t["values"], inner, isDefault)
+		}
+	}
+}
