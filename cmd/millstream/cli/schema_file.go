@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -61,8 +62,8 @@ func (s *shell) readSchema(c *urfave.Context) (offered schema.Schema, err error)
 	}
 	offered.Type = cmp.Or(offered.Type, schemaTypes[strings.ToLower(filepath.Ext(name))], typeOfText(offered.Text))
 	if offered.Type == "" {
-		return offered, usage("the type of the schema is not known").because("Avro and JSON Schema could both have such a text").
-			hint("--type avro, or --type json")
+		return offered, usage("the type of the schema is not known").because("neither the name of the file nor its text tells it").
+			hint("--type avro, protobuf or json")
 	}
 	return offered, nil
 }
@@ -99,6 +100,8 @@ func (s *shell) schemaText(name string) (string, error) {
 	return string(text), nil
 }
 
+var protobufLine = regexp.MustCompile(`(?m)^\s*(syntax|edition|package|import|message|enum)\b`)
+
 // typeOfText is empty where the text does not tell.
 func typeOfText(text string) schema.Type {
 	switch strings.TrimSpace(text)[0] {
@@ -106,7 +109,10 @@ func typeOfText(text string) schema.Type {
 		return schema.Avro
 	case '{':
 	default:
-		return schema.Protobuf
+		if protobufLine.MatchString(text) {
+			return schema.Protobuf
+		}
+		return ""
 	}
 	var top map[string]any
 	if json.Unmarshal([]byte(text), &top) != nil {

@@ -99,6 +99,7 @@ func TestSchemaFiles(t *testing.T) {
 		do(exitFailure, "", "register", kind, file("wide", wide(text))).says(t, "save it as UTF-8")
 	}
 	do(exitUsage, `{"type":"string"}`, "register", "s", "-").says(t, "--type")
+	do(exitUsage, "// JSON has no comments\n"+orderSchema(""), "register", "s", "-").says(t, "--type")
 	do(0, "", "register", "s", file("s.AVSC", `{"type":"string"}`))
 	do(exitFailure, " \n", "register", "s", "-").says(t, "empty")
 	do(exitFailure, "{\n,", "register", "s", "-").says(t, "2:1")
