@@ -111,7 +111,8 @@ func (c *Client) Check(ctx context.Context, subject string, n schema.Number, s s
 // DeleteSubject soft-deletes all its versions, or removes them for good once they are, and returns their numbers. Errors:
 // schema.UnknownSubject, schema.SubjectSoftDeleted, schema.SubjectNotSoftDeleted, schema.StillReferenced.
 func (c *Client) DeleteSubject(ctx context.Context, subject string, forGood bool) ([]schema.Number, error) {
-	return about[[]schema.Number](ctx, c, http.MethodDelete, fmt.Sprint("/subjects/%s?permanent=", forGood), subject, nil)
+	path := "/subjects/%s" + fmt.Sprint("?permanent=", forGood)
+	return about[[]schema.Number](ctx, c, http.MethodDelete, path, subject, nil)
 }
 
 // DeleteVersion is DeleteSubject for one version.
