@@ -3,6 +3,7 @@ package protobuf
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -35,11 +36,8 @@ const ownName = "(schema)"
 func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
 	text = strings.TrimPrefix(text, "\ufeff")
 	if sent := serialized(text); sent != nil {
-		file, err := compile(protocompile.SearchResult{Proto: sent}, referenced)
-		if err != nil {
-			return nil, err
-		}
-		if text, err = write(file); err != nil {
+		var err error
+		if text, err = textOf(sent, referenced); err != nil {
 			return nil, err
 		}
 	}
@@ -51,6 +49,21 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 		return nil, err
 	}
 	return &Schema{file, text}, nil
+}
+
+// textOf returns the text of a descriptor. The compiler checks texts only: it trusts a descriptor to be whole, and what it makes
+// of one that is not panics when asked for the part that is missing.
+func textOf(sent *descriptorpb.FileDescriptorProto, referenced []schema.Source) (text string, err error) {
+	defer func() {
+		if recover() != nil {
+			err = errors.New("the descriptor lacks a part that protoc would have written; send the text of the file")
+		}
+	}()
+	file, err := compile(protocompile.SearchResult{Proto: sent}, referenced)
+	if err != nil {
+		return "", err
+	}
+	return write(file)
 }
 
 // serialized returns nil where text is no descriptor in base64. No text of a file is: it has a space or a semicolon.

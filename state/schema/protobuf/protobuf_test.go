@@ -113,6 +113,17 @@ func TestNoJSONNames(t *testing.T) {
 	}
 }
 
+// Goal: a descriptor that is not whole is refused. Method: an extension that extends nothing.
+func TestDescriptorNotWhole(t *testing.T) {
+	sent, _ := parse(t, files[1]).Serialized()
+	file := serialized(sent)
+	file.Extension[0].Extendee = nil
+	b, _ := proto.Marshal(file)
+	if _, err := (Language{}).Parse(base64.StdEncoding.EncodeToString(b), nil); err == nil || !strings.Contains(err.Error(), "send the text") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // Goal: comments and blanks make no other schema; a name does. Method: three texts.
 func TestIdentity(t *testing.T) {
 	identity := Language{}.Identity
