@@ -37,9 +37,15 @@ var routeTable = []routeRow{
 // httpGet asks over a connection of its own, with HTTP/2.
 func (w *world) httpGet(t *testing.T, c *tls.Config, authorization, path string) (*http.Response, string) {
 	t.Helper()
+	return w.httpAsk(t, c, authorization, "GET", path, "")
+}
+
+// httpAsk is httpGet with any method, and a body.
+func (w *world) httpAsk(t *testing.T, c *tls.Config, authorization, method, path, sent string) (*http.Response, string) {
+	t.Helper()
 	way := &http.Transport{TLSClientConfig: c, ForceAttemptHTTP2: true}
 	defer way.CloseIdleConnections()
-	r, err := http.NewRequestWithContext(within(t), "GET", "https://"+w.HTTPAddr()+path, nil)
+	r, err := http.NewRequestWithContext(within(t), method, "https://"+w.HTTPAddr()+path, strings.NewReader(sent))
 	check(t, err)
 	if authorization != "" {
 		r.Header.Set("Authorization", authorization)
@@ -56,15 +62,16 @@ func (w *world) httpGet(t *testing.T, c *tls.Config, authorization, path string)
 }
 
 // Goal: every route takes a login and the rule of its row, and who lacks it does not learn what exists. Method: the routes are
-// the promised ones. Each is asked for without a login, without a rule, and with its rule, which is the control. No route changes
-// anything.
+// the promised ones. Each is asked for without a login, without a rule, and with its rule, which is the control. Those of the
+// registry have a table and a test of their own.
 func TestHTTPEveryRoute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	promised, err := os.ReadFile("../compatibility/testdata/promised_routes.txt")
 	check(t, err)
 	for line := range strings.Lines(string(promised)) {
-		if line[0] != '#' && !slices.ContainsFunc(routeTable, func(r routeRow) bool { return "GET "+r.route+"\n" == line }) {
+		if line[0] != '#' && !slices.ContainsFunc(routeTable, func(r routeRow) bool { return "GET "+r.route+"\n" == line }) &&
+			!slices.ContainsFunc(registryTable, func(r registryRow) bool { return r.route+"\n" == line }) {
 			t.Errorf("%q has no row: say who may ask for it", line)
 		}
 	}
