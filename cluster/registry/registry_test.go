@@ -198,7 +198,7 @@ func TestTombstoneThatIsGone(t *testing.T) {
 	late.is(late.subjects()+control.subjects(), "[stays][gone stays]")
 }
 
-// Goal: nothing more is parsed for who has gone, and what comes of that is no verdict. Method: the context ends in the middle of a question.
+// Goal: nothing more is parsed for who has gone, and what comes of that is no verdict. Method: the context ends during a question.
 func TestAskerHasGone(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	err := newUser(t, member(t)).r.Read(ctx, func(s *schema.Registry) error {

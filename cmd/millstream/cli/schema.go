@@ -76,7 +76,7 @@ func (s *shell) registry(c *urfave.Context, what string, do func(context.Context
 	r := w.schemas()
 	defer r.Close()
 	err = do(ctx, r)
-	if _, told := errors.AsType[*failure](err); told || err == nil || c.Context.Err() != nil {
+	if _, told := errors.AsType[*failure](err); told || err == nil || c.Err() != nil {
 		return err
 	}
 	if refusal, ok := errors.AsType[*schema.Error](err); ok {

@@ -7,7 +7,8 @@ import (
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// The library cannot be stopped while it validates, so that is paid for before. A step is 100 of these units: two texts are compared in one.
+// The library cannot be stopped while it validates, so that is paid for before. A step is 100 of these units:
+// two texts are compared in one.
 const (
 	unitsOfStep = 100
 	endless     = (maxSteps + 1) * unitsOfStep
