@@ -1,0 +1,202 @@
+package syntax
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+type tokenKind uint8
+
+const (
+	endToken    tokenKind = iota
+	wordToken             // a keyword or a bare name
+	quotedToken           // `name` or "name"
+	stringToken
+	numberToken
+	signToken
+	badToken // it is an error only once the parser comes to it: a bare topic may begin with what is no token
+)
+
+type token struct {
+	kind tokenKind
+	text string // without quotes; of a badToken, what is wrong
+	key  string // a word in capitals, or a sign; else ""
+	pos  Pos
+	end  int // the offset behind it
+}
+
+const byteOrderMark = "\ufeff"
+
+// lexer cuts text into tokens. A copy of it looks ahead.
+type lexer struct {
+	text string
+	at   Pos
+}
+
+func newLexer(text string) lexer { return lexer{text, Pos{Line: 1, Column: 1}} }
+
+// skip moves on by n bytes. A line ends with LF, CRLF or CR.
+func (l *lexer) skip(n int) {
+	from := l.at.Offset
+	for i, r := range l.text[from : from+n] {
+		switch {
+		case r == '\n', r == '\r' && !strings.HasPrefix(l.text[from+i+1:], "\n"):
+			l.at.Line, l.at.Column = l.at.Line+1, 1
+		case r != '\ufeff':
+			l.at.Column++
+		}
+	}
+	l.at.Offset += n
+}
+
+func (l *lexer) next() token {
+	for n := blank(l.text[l.at.Offset:]); n > 0; n = blank(l.text[l.at.Offset:]) {
+		l.skip(n)
+	}
+	t := token{pos: l.at}
+	var n int
+	t.kind, t.text, n = scan(l.text[l.at.Offset:])
+	if t.kind == wordToken || t.kind == signToken {
+		t.key = capitals(t.text)
+	}
+	l.skip(n)
+	t.end = l.at.Offset
+	return t
+}
+
+// blank is the length of the space or the comment that s begins with.
+func blank(s string) int {
+	switch {
+	case strings.HasPrefix(s, "--"):
+		return span(s, func(r rune) bool { return r != '\n' && r != '\r' })
+	case strings.HasPrefix(s, "/*"):
+		if end := strings.Index(s[2:], "*/"); end >= 0 {
+			return end + 4
+		}
+		return 0
+	}
+	return span(s, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' })
+}
+
+// span is the length of the beginning of s whose characters are all in.
+func span(s string, in func(rune) bool) int { return len(s) - len(strings.TrimLeftFunc(s, in)) }
+
+func isDigit(r rune) bool    { return '0' <= r && r <= '9' }
+func beginsWord(r rune) bool { return r == '_' || unicode.IsLetter(r) }
+func inWord(r rune) bool     { return beginsWord(r) || unicode.IsDigit(r) || unicode.IsMark(r) }
+
+// capitals leaves all but ASCII alone, so that no other letter becomes one of a keyword.
+func capitals(s string) string { return shift(s, 'a', 'A') }
+
+// shift replaces the 26 letters that begin at from by those that begin at to.
+func shift(s string, from, to rune) string {
+	return strings.Map(func(r rune) rune {
+		if from <= r && r < from+26 {
+			return r - from + to
+		}
+		return r
+	}, s)
+}
+
+// scan reads the token that s begins with, and tells its length.
+func scan(s string) (kind tokenKind, text string, n int) {
+	r, size := utf8.DecodeRuneInString(s)
+	switch {
+	case s == "":
+		return endToken, "", 0
+	case beginsWord(r):
+		n = span(s, inWord)
+		return wordToken, s[:n], n
+	case isDigit(r), r == '.' && len(s) > 1 && isDigit(rune(s[1])):
+		return scanNumber(s)
+	case r == '\'', r == '"', r == '`':
+		return scanQuoted(s)
+	}
+	switch two := s[:min(2, len(s))]; two {
+	case "<=", ">=", "<>", "!=", "||", "::", ":=", "->", "=>":
+		return signToken, two, 2
+	case "/*":
+		return badToken, "this comment has no end; close it with */", len(s)
+	case "==":
+		return badToken, "there is no operator ==; write =", 2
+	case "&&":
+		return badToken, "there is no operator &&; write AND", 2
+	case "//":
+		return badToken, "a comment does not begin with //; write --", 2
+	case "${":
+		return badToken, "a variable" + notThereYet, 2
+	}
+	if strings.ContainsRune("()[],;.+-*/%=<>", r) {
+		return signToken, s[:1], 1
+	}
+	return badToken, strange(r), size
+}
+
+// strange tells of a character that begins no token.
+func strange(r rune) string {
+	switch r {
+	case '‘', '’', '‚', '´':
+		return fmt.Sprintf("%c is a curly quote, as word processors make them; write ' around a string", r)
+	case '“', '”', '„':
+		return fmt.Sprintf(`%c is a curly quote, as word processors make them; write ' around a string, or " around a name`, r)
+	case '–', '—', '−':
+		return fmt.Sprintf("%c is a dash, as word processors make them; write - for a minus, or -- before a comment", r)
+	case '!':
+		return "there is no operator !; write NOT"
+	}
+	return fmt.Sprintf("the character %q (%U) has no meaning here; a name that has it stands in backquotes", r, r)
+}
+
+func scanNumber(s string) (kind tokenKind, text string, n int) {
+	n = span(s, isDigit)
+	if strings.HasPrefix(s[n:], ".") {
+		n += 1 + span(s[n+1:], isDigit)
+	}
+	if rest := s[n:]; len(rest) > 1 && (rest[0] == 'e' || rest[0] == 'E') {
+		lead := 1
+		if rest[1] == '+' || rest[1] == '-' {
+			lead++
+		}
+		if digits := span(rest[lead:], isDigit); digits > 0 {
+			n += lead + digits
+		}
+	}
+	if more := span(s[n:], inWord); more > 0 {
+		return badToken, fmt.Sprintf("%s is neither a number nor a name; put a space behind the number, or backquotes around the name",
+			shown(s[:n+more])), n + more
+	}
+	return numberToken, s[:n], n
+}
+
+// scanQuoted reads a string or a name. Its quote stands for itself where it is doubled; a backslash is a character like any other.
+func scanQuoted(s string) (kind tokenKind, text string, n int) {
+	quote := s[:1]
+	kind, what := quotedToken, "name"
+	if quote == "'" {
+		kind, what = stringToken, "string"
+	}
+	for n = 1; ; n++ {
+		i := strings.Index(s[n:], quote)
+		if i < 0 {
+			return badToken, fmt.Sprintf("this %s has no end; close it with %s, and write %[2]s%[2]s for one inside it", what, quote), len(s)
+		}
+		if n += i + 1; !strings.HasPrefix(s[n:], quote) {
+			break
+		}
+	}
+	if n == 2 && kind == quotedToken {
+		return badToken, "a name cannot be empty; the empty string is ''", n
+	}
+	return kind, strings.ReplaceAll(s[1:n-1], quote+quote, quote), n
+}
+
+// Complete reports whether text ends with a semicolon that is outside of strings, quoted names and comments. A prompt reads on until then.
+func Complete(text string) bool {
+	l, last := newLexer(text), ""
+	for t := l.next(); t.kind != endToken; t = l.next() {
+		last = t.key
+	}
+	return last == ";"
+}

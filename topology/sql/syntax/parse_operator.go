@@ -1,0 +1,166 @@
+package syntax
+
+import (
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// level is how tightly an operator binds. The order is PostgreSQL's.
+type level int
+
+const (
+	orLevel level = iota + 1
+	andLevel
+	notLevel
+	isLevel
+	compareLevel
+	matchLevel // IN, BETWEEN, LIKE
+	concatLevel
+	addLevel
+	multiplyLevel
+	signLevel
+	postfixLevel // [], ->, ::, and what has no operator
+)
+
+const distinctFrom = "IS DISTINCT FROM"
+
+// levels has the operators that stand behind an operand. NOT is there for NOT IN and its like.
+var levels = map[string]level{
+	"OR": orLevel, "AND": andLevel, "IS": isLevel, distinctFrom: isLevel,
+	"=": compareLevel, "<>": compareLevel, "!=": compareLevel, "<": compareLevel, "<=": compareLevel, ">": compareLevel, ">=": compareLevel,
+	"NOT": matchLevel, "IN": matchLevel, "BETWEEN": matchLevel, "LIKE": matchLevel, "ILIKE": matchLevel,
+	"||": concatLevel, "+": addLevel, "-": addLevel, "*": multiplyLevel, "/": multiplyLevel, "%": multiplyLevel,
+	"[": postfixLevel, "->": postfixLevel, "::": postfixLevel,
+}
+
+// maxNesting bounds the parser's own recursion. A level of a tree may cost it two: an operand, and the parentheses around that.
+const maxNesting = 2 * MaxDepth
+
+// expression takes an expression that is no part of another.
+func (p *parser) expression() Expr {
+	e := p.inner()
+	if p.err != nil {
+		return e
+	}
+	// A chain is read by a loop, so only the finished tree tells how deep it is.
+	if deeperThan(MaxDepth, e) {
+		p.tooDeep(e.Position())
+	}
+	return e
+}
+
+func (p *parser) inner() Expr { return p.operation(orLevel) }
+
+func (p *parser) tooDeep(at Pos) {
+	p.fail(at, "this expression has more than %d operators in a row or inside each other; for many values write IN (…)", MaxDepth)
+}
+
+// operation takes an operand and the operators behind it that bind at least as tightly as least.
+func (p *parser) operation(least level) Expr {
+	if p.nesting++; p.nesting > maxNesting {
+		p.tooDeep(p.tok.pos)
+	}
+	x := p.prefixed()
+	for compared := false; levels[p.tok.key] >= least; {
+		op := p.advance()
+		l := levels[op.key]
+		if l == compareLevel && compared {
+			p.fail(op.pos, "comparisons cannot be chained; write a < b AND b < c")
+		}
+		x, compared = p.operator(x, op), l == compareLevel
+	}
+	if least == orLevel {
+		p.tried = append(p.tried, "AND", "LIKE", "BETWEEN")
+	}
+	p.nesting--
+	return x
+}
+
+func (p *parser) prefixed() Expr {
+	switch t := p.tok; t.key {
+	case "NOT":
+		p.advance()
+		return &Unary{t.pos, "NOT", p.operation(notLevel)}
+	case "+":
+		if p.peek().kind == numberToken {
+			p.advance()
+		}
+	case "-":
+		p.advance()
+		// The sign belongs to a number, or the least BIGINT could not be written.
+		if next := p.peek().key; p.tok.kind == numberToken && levels[next] != postfixLevel && !isUnit(next) {
+			return p.number(t.pos, "-")
+		}
+		return &Unary{t.pos, "-", p.operation(signLevel)}
+	}
+	return p.operand()
+}
+
+// operator takes what follows op, which stands behind x.
+func (p *parser) operator(x Expr, op token) Expr {
+	switch op.key {
+	case "[":
+		e := &Index{op.pos, x, p.inner()}
+		p.close(op)
+		return e
+	case "->":
+		if p.tok.key == "*" {
+			p.refuse("->*", "name the fields")
+		}
+		return &Field{op.pos, x, p.anyName("the name of a field")}
+	case "::":
+		return &Cast{op.pos, x, p.dataType()}
+	case "IS":
+		return p.is(x, op.pos)
+	case "NOT":
+		if p.tok.key == "NULL" {
+			p.fail(op.pos, "IS is missing; write IS NOT NULL")
+		}
+		p.expect("IN", "BETWEEN", "LIKE", "ILIKE")
+		return &Unary{op.pos, "NOT", p.match(x, p.last)}
+	case "IN", "BETWEEN", "LIKE", "ILIKE":
+		return p.match(x, op)
+	case "!=":
+		op.key = "<>"
+	}
+	return &Binary{op.pos, op.key, x, p.operation(levels[op.key] + 1)}
+}
+
+func (p *parser) is(x Expr, at Pos) (e Expr) {
+	not := p.accept("NOT")
+	switch t := p.tok; p.expect("NULL", "DISTINCT", "TRUE", "FALSE") {
+	case "DISTINCT":
+		p.expect("FROM")
+		e = &Binary{at, distinctFrom, x, p.operation(isLevel + 1)}
+	case "TRUE", "FALSE":
+		e, not = &Binary{at, distinctFrom, x, &Literal{t.pos, row.Of(row.Boolean), row.FromBool(t.key == "TRUE")}}, !not
+	default:
+		e = &IsNull{at, x}
+	}
+	if not {
+		return &Unary{at, "NOT", e}
+	}
+	return e
+}
+
+func (p *parser) match(x Expr, op token) Expr {
+	switch op.key {
+	case "IN":
+		e := &In{Pos: op.pos, X: x}
+		p.bracketed(func() { e.List = append(e.List, p.inner()) })
+		return e
+	case "BETWEEN":
+		low := p.operation(matchLevel + 1)
+		p.expect("AND")
+		return &Between{op.pos, x, low, p.operation(matchLevel + 1)}
+	}
+	e := &Like{Pos: op.pos, X: x, Pattern: p.operation(matchLevel + 1), AnyCase: op.key == "ILIKE"}
+	if p.accept("ESCAPE") {
+		at := p.tok.pos
+		if e.Escape = p.stringLiteral("a character"); utf8.RuneCountInString(e.Escape) > 1 {
+			p.fail(at, "ESCAPE takes one character")
+		}
+	}
+	return e
+}

@@ -1,0 +1,233 @@
+package syntax
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	// MaxText is how many bytes Parse and ParseExpr take.
+	MaxText = 4 << 20
+
+	// MaxDepth is how deep the tree of an expression is at most. Each operator of a chain such as a OR b OR c is one level.
+	MaxDepth = 2000
+)
+
+const notThereYet = " is not there yet"
+
+// Parse reads statements that end with semicolons; the last one may be missing. The error is an *Error, the first of the text.
+func Parse(text string) ([]Statement, error) {
+	p := newParser(text)
+	var all []Statement
+	for p.tok.kind != endToken {
+		if p.accept(";") {
+			continue
+		}
+		all = append(all, p.statement())
+		switch {
+		case p.atEnd():
+		case slices.Contains(verbs, p.tok.key):
+			p.fail(p.tok.pos, "a semicolon is missing before %s", p.tok.text)
+		default:
+			p.unexpected("the end of the statement")
+		}
+	}
+	if p.err != nil {
+		return nil, p.err
+	}
+	return all, nil
+}
+
+// ParseExpr reads one expression. The error is an *Error.
+func ParseExpr(text string) (Expr, error) {
+	p := newParser(text)
+	e := p.expression()
+	if p.tok.kind != endToken {
+		p.unexpected("the end of the expression")
+	}
+	if p.err != nil {
+		return nil, p.err
+	}
+	return e, nil
+}
+
+// parser keeps its first error and from then on sees only the end of the text, so its steps need not ask whether the last one failed.
+type parser struct {
+	lexer     lexer
+	tok, last token
+	err       error
+	nesting   int
+
+	tried    []string // the keywords that tok was compared with: what it may be a misspelling of
+	misspelt *Error   // what to say instead if last, which was taken for an alias, has something behind it that does not fit
+	unitEnd  int      // the offset behind the newest duration in an expression that was written without INTERVAL
+}
+
+func newParser(text string) *parser {
+	p := &parser{lexer: newLexer(text)}
+	switch {
+	case len(text) > MaxText:
+		p.fail(p.lexer.at, "the text has %d bytes, and at most %d are read at once; send its statements in parts", len(text), MaxText)
+	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"), strings.Index(text, "\x00") == 1 && len(text)%2 == 0 &&
+		strings.HasSuffix(text, "\x00"):
+		p.fail(p.lexer.at, "the text is UTF-16; save it as UTF-8")
+	case !utf8.ValidString(text):
+		at := 0
+		for r, n := utf8.DecodeRuneInString(text); r != utf8.RuneError || n > 1; r, n = utf8.DecodeRuneInString(text[at:]) {
+			at += n
+		}
+		p.lexer.skip(at)
+		p.fail(p.lexer.at, "the byte 0x%02X is not UTF-8: the text may be in Latin-1 or another code page; save it as UTF-8", text[at])
+	}
+	p.advance()
+	return p
+}
+
+// advance takes the current token.
+func (p *parser) advance() token {
+	p.last, p.tried, p.misspelt = p.tok, p.tried[:0], nil
+	if p.err == nil {
+		p.tok = p.lexer.next()
+	}
+	return p.last
+}
+
+// peek is the token behind the current one.
+func (p *parser) peek() token {
+	if p.err != nil {
+		return token{}
+	}
+	ahead := p.lexer
+	return ahead.next()
+}
+
+func (p *parser) atEnd() bool { return p.tok.ends() }
+
+// ends reports whether a statement ends before t.
+func (t token) ends() bool { return t.kind == endToken || t.key == ";" }
+
+// accept takes a keyword or a sign if it comes next.
+func (p *parser) accept(key string) bool {
+	if p.tok.key == key {
+		p.advance()
+		return true
+	}
+	if beginsWord(rune(key[0])) {
+		p.tried = append(p.tried, key)
+	}
+	return false
+}
+
+// acceptBoth takes two tokens or none, so that the first alone can be a name.
+func (p *parser) acceptBoth(first, second string) bool {
+	return p.tok.key == first && p.peek().key == second && p.accept(first) && p.accept(second)
+}
+
+// expect takes one of the keys, and tells which.
+func (p *parser) expect(keys ...string) string {
+	for _, key := range keys {
+		if p.accept(key) {
+			return key
+		}
+	}
+	if len(keys) == 1 && !beginsWord(rune(keys[0][0])) {
+		p.unexpected("'" + keys[0] + "'")
+	} else {
+		p.unexpected(oneOf(keys))
+	}
+	return ""
+}
+
+// open takes an opening bracket, and returns it for close.
+func (p *parser) open(bracket string) token {
+	p.expect(bracket)
+	return p.last
+}
+
+// close takes the bracket that belongs to open.
+func (p *parser) close(open token) {
+	bracket := ")"
+	switch open.key {
+	case "[":
+		bracket = "]"
+	case "<":
+		bracket = ">"
+		if p.tok.key == ">=" { // x::ARRAY<INT>=y
+			p.resume(p.tok.pos, 1)
+			return
+		}
+	}
+	if !p.accept(bracket) {
+		p.unexpected(fmt.Sprintf("'%s' to close the '%s' at %d:%d", bracket, open.key, open.pos.Line, open.pos.Column))
+	}
+}
+
+// resume takes the n bytes at from in place of the current token.
+func (p *parser) resume(from Pos, n int) {
+	p.lexer.at, p.tok.end = from, from.Offset+n
+	p.lexer.skip(n)
+	p.advance()
+}
+
+// list calls each for every entry of a list with commas.
+func (p *parser) list(each func()) {
+	for each(); p.accept(","); {
+		each()
+	}
+}
+
+// bracketed is list, in parentheses.
+func (p *parser) bracketed(each func()) {
+	open := p.open("(")
+	p.list(each)
+	p.close(open)
+}
+
+func (p *parser) fail(at Pos, format string, args ...any) {
+	if p.err == nil {
+		p.err = Errorf(at, format, args...)
+	}
+	p.tok = token{}
+}
+
+// refuse says that what begins at the current token is known, but not built. instead may be empty.
+func (p *parser) refuse(what, instead string) {
+	if instead != "" {
+		instead = "; " + instead
+	}
+	p.fail(p.tok.pos, "%s%s%s", what, notThereYet, instead)
+}
+
+// unexpected fails at the current token, with the best reason that is known.
+func (p *parser) unexpected(wanted string) {
+	t := p.tok
+	switch {
+	case p.err != nil:
+	case p.misspelt != nil:
+		p.fail(p.misspelt.Pos, "%s", p.misspelt.Message)
+	case t.kind == badToken:
+		p.fail(t.pos, "%s", t.text)
+	case t.key == "=>":
+		p.refuse("a lambda", "")
+	case t.kind == endToken:
+		at := newLexer(p.lexer.text)
+		at.skip(p.last.end) // the mark belongs behind the last word, not on an empty line below it
+		p.fail(at.at, "expected %s, but the text ends", wanted)
+	case t.kind == signToken:
+		p.fail(t.pos, "expected %s, found '%s'", wanted, t.text)
+	case t.kind == wordToken:
+		p.fail(t.pos, "expected %s, found %s%s", wanted, shown(t.text), DidYouMean(t.text, p.tried))
+	default:
+		p.fail(t.pos, "expected %s, found %s", wanted, shown(p.lexer.text[t.pos.Offset:t.end]))
+	}
+}
+
+// written is the text from a place to the last token that was taken.
+func (p *parser) written(from Pos) Written {
+	if p.err != nil {
+		return Written{}
+	}
+	return Written{from, p.lexer.text[from.Offset:p.last.end]}
+}

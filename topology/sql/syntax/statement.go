@@ -1,0 +1,186 @@
+package syntax
+
+import (
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// Pos is a place in the text that was parsed. Line and Column count from 1, the latter in characters.
+type Pos struct{ Offset, Line, Column int }
+
+// Name is the name of something, as it was written but without quotes. The zero Name is none.
+type Name struct {
+	Text   string
+	Quoted bool
+	Pos    Pos
+}
+
+// Matches reports whether n means what is called name: exactly if it was quoted, else whatever the case.
+func (n Name) Matches(name string) bool {
+	return n.Text == name || !n.Quoted && strings.EqualFold(n.Text, name)
+}
+
+// Statement is one statement: a pointer to a type of this file.
+type Statement interface {
+	// Span tells where it stands.
+	Span() Written
+}
+
+// Written is where a statement stands, and its text, from its first word to its last, without the semicolon.
+type Written struct {
+	Pos  Pos
+	Text string
+}
+
+// Span implements Statement.
+func (w Written) Span() Written { return w }
+
+// Create is CREATE STREAM or CREATE TABLE.
+type Create struct {
+	Written
+	Table, OrReplace, IfNotExists bool
+	Name                          Name
+	Columns                       []ColumnDefinition
+	With                          []Property
+	As                            *Select // nil: a declaration
+}
+
+// ColumnDefinition is a column of a declaration. Key stands for KEY and PRIMARY KEY.
+type ColumnDefinition struct {
+	Name Name
+	Type row.Type
+	Key  bool
+}
+
+// Property is a setting of WITH. Value is the text of a string, a number, a bare word, "true" or "false".
+type Property struct {
+	Name     Name
+	Value    string
+	ValuePos Pos
+}
+
+// Insert is INSERT INTO, with Rows or with a Select.
+type Insert struct {
+	Written
+	Into    Name
+	Columns []Name
+	Rows    [][]Expr
+	Select  *Select
+}
+
+// Emit is what the clause EMIT says.
+type Emit uint8
+
+// The forms of EMIT.
+const (
+	EmitNone Emit = iota
+	EmitChanges
+	EmitFinal
+)
+
+// Select is a query: a statement, or a part of one.
+type Select struct {
+	Written
+	Items       []Item
+	From        Relation
+	Joins       []Join
+	Window      *Window
+	Where       Expr // nil: none, as PartitionBy and Having
+	PartitionBy Expr
+	GroupBy     []Expr
+	Having      Expr
+	Emit        Emit
+	EmitPos     Pos
+	Limit       int64 // -1: none
+	LimitPos    Pos
+}
+
+// Item is one entry of SELECT: an expression, or a star where that is nil.
+type Item struct {
+	Pos   Pos
+	Expr  Expr
+	Alias Name
+	Of    Name // the t of t.*
+}
+
+// Relation is a stream or a table that a query reads.
+type Relation struct{ Name, Alias Name }
+
+// JoinKind says which rows without a partner a join keeps.
+type JoinKind uint8
+
+// The kinds of joins.
+const (
+	InnerJoin JoinKind = iota
+	LeftJoin
+	FullJoin
+)
+
+// Join is one JOIN of a query.
+type Join struct {
+	Pos           Pos
+	Kind          JoinKind
+	Right         Relation
+	Within, Grace *time.Duration // nil: not written
+	On            Expr
+}
+
+// Window is the clause WINDOW. Advance is 0 where windows tumble.
+type Window struct {
+	Pos              Pos
+	Size, Advance    time.Duration
+	Grace, Retention *time.Duration // nil: not written
+}
+
+// Drop is DROP STREAM or DROP TABLE.
+type Drop struct {
+	Written
+	Table, IfExists, DeleteTopic bool
+	Name                         Name
+}
+
+// Control is TERMINATE, PAUSE or RESUME, which Verb spells so.
+type Control struct {
+	Written
+	Verb  string
+	All   bool
+	Query Name
+}
+
+// Set is SET, or UNSET.
+type Set struct {
+	Written
+	Unset      bool
+	Key, Value string
+}
+
+// Show is SHOW or LIST. What is STREAMS, TABLES, TOPICS, QUERIES, FUNCTIONS or PROPERTIES.
+type Show struct {
+	Written
+	What     string
+	Extended bool
+}
+
+// Describe is DESCRIBE, of a stream or a table, or of a function.
+type Describe struct {
+	Written
+	Name               Name
+	Extended, Function bool
+}
+
+// Explain is EXPLAIN, of a persistent query by its name, or of a statement: a *Select, or a *Create or an *Insert with one.
+type Explain struct {
+	Written
+	Query     Name
+	Statement Statement
+}
+
+// Print is PRINT.
+type Print struct {
+	Written
+	Topic         Name
+	FromBeginning bool
+	Limit         int64 // -1: none
+}

@@ -1,0 +1,60 @@
+package syntax
+
+// Walk visits e and what is inside it, from the outside in and from left to right. Where visit returns false, it does not go into the
+// children of that node. e may be nil.
+func Walk(e Expr, visit func(Expr) bool) {
+	if e != nil && visit(e) {
+		children(e, func(child Expr) { Walk(child, visit) })
+	}
+}
+
+// deeperThan goes no further down than most, so it is safe on any tree.
+func deeperThan(most int, e Expr) (deeper bool) {
+	if most == 0 {
+		return true
+	}
+	children(e, func(child Expr) { deeper = deeper || deeperThan(most-1, child) })
+	return deeper
+}
+
+func children(e Expr, each func(Expr)) {
+	all := func(list ...Expr) {
+		for _, child := range list {
+			if child != nil {
+				each(child)
+			}
+		}
+	}
+	switch e := e.(type) {
+	case *Unary:
+		all(e.X)
+	case *Binary:
+		all(e.X, e.Y)
+	case *IsNull:
+		all(e.X)
+	case *In:
+		all(e.X)
+		all(e.List...)
+	case *Between:
+		all(e.X, e.Low, e.High)
+	case *Like:
+		all(e.X, e.Pattern)
+	case *Case:
+		all(e.Operand)
+		for _, w := range e.Whens {
+			all(w.If, w.Then)
+		}
+		all(e.Else)
+	case *Cast:
+		all(e.X)
+	case *Call:
+		all(e.Args...)
+		all(e.Filter)
+	case *Index:
+		all(e.X, e.At)
+	case *Field:
+		all(e.X)
+	case *Construct:
+		all(e.Parts...)
+	}
+}
