@@ -353,18 +353,6 @@ func TestCheckName(t *testing.T) {
 	}
 }
 
-// Goal: the edit distance is one. Method: known pairs.
-func TestDistance(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want int
-	}{{"", "abc", 3}, {"abc", "", 3}, {"kitten", "sitting", 3}, {"same", "same", 0}, {"ab", "ba", 2}} {
-		if got := distance(c.a, c.b); got != c.want {
-			t.Errorf("%q → %q: %d, want %d", c.a, c.b, got, c.want)
-		}
-	}
-}
-
 // FuzzSettings. Goal: what the table takes is kept in one spelling, is described as it is kept, and is taken
 // again; what it refuses has a short message. Method: any key and value.
 func FuzzSettings(f *testing.F) {

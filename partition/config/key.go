@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/spelling"
 )
 
 // key is one row of the table. A key takes either exactly one of `only` (and is then read-only: all of them
@@ -40,7 +41,7 @@ func (k *key) accept(value string) (string, error) {
 			return value, nil
 		}
 		return "", fault.New(fault.InvalidConfig, "topic key %s=%q is none of %s",
-			k.name, clip(value), strings.Join(k.oneOf, ", ")).WithHint("nearest is %s", nearest(value, k.oneOf))
+			k.name, clip(value), strings.Join(k.oneOf, ", ")).WithHint("nearest is %s", spelling.Nearest(value, k.oneOf))
 	case k.parts != nil:
 		return k.acceptList(value)
 	case k.replicas:
@@ -80,7 +81,7 @@ func (k *key) acceptList(value string) (string, error) {
 	for _, part := range have {
 		if !slices.Contains(k.parts, part) {
 			return "", fault.New(fault.InvalidConfig, "topic key %s=%q: %q is none of %s", k.name, clip(value),
-				clip(part), strings.Join(k.parts, ", ")).WithHint("nearest is %s", nearest(part, k.parts))
+				clip(part), strings.Join(k.parts, ", ")).WithHint("nearest is %s", spelling.Nearest(part, k.parts))
 		}
 	}
 	if len(have) == 0 {

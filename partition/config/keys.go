@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/spelling"
 )
 
 // The names of the topic keys, spelled as in Kafka where it has them.
@@ -318,7 +319,7 @@ func unknownKey(name string) error {
 			WithHint("leave %s out; the keys are %s", name, strings.Join(obeyed(), ", "))
 	}
 	return fault.New(fault.InvalidConfig, "topic key %q is not in this version", clip(name)).
-		WithHint("nearest is %s; the keys are %s", nearest(name, Keys()), strings.Join(obeyed(), ", "))
+		WithHint("nearest is %s; the keys are %s", spelling.Nearest(name, Keys()), strings.Join(obeyed(), ", "))
 }
 
 // obeyed lists the keys that have an effect.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/proto/spelling"
 )
 
 // arrange puts a command line into the order that the parser wants: commands, options, `--`, the rest. So
@@ -190,7 +192,7 @@ func unknownCommand(path, word string, commands []*urfave.Command) error {
 	}
 	f := usage("unknown command %q", strings.TrimPrefix(path+" "+word, "millstream ")).
 		because("%s knows: %s", path, strings.Join(names, ", ")).hint("%s --help", path)
-	if n := nearest(word, all); n != "" {
+	if n := spelling.Close(word, all); n != "" {
 		f = f.hint("%s %s", path, n)
 	}
 	return f
@@ -207,7 +209,7 @@ func unknownFlag(path, word string, known map[string]bool) error {
 	name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "=")
 	f := usage("unknown option %s", strings.SplitN(word, "=", 2)[0]).
 		because("%s knows: --%s", path, strings.Join(names, ", --")).hint("%s --help", path)
-	if n := nearest(name, names); n != "" {
+	if n := spelling.Close(name, names); n != "" {
 		f.hint("--%s", n)
 	}
 	if of, ok := doorOptions[name]; ok && known[of.flag] {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/goccy/go-yaml"
 	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/proto/spelling"
 )
 
 // place is one cluster that commands can talk to: where its doors are. An empty address is not known.
@@ -183,7 +185,7 @@ func noSuchContext(c contexts, name string) error {
 	if len(names) > 0 {
 		f.because("the contexts are: %s", strings.Join(names, ", "))
 	}
-	if n := nearest(name, names); n != "" {
+	if n := spelling.Close(name, names); n != "" {
 		f.hint("%s", n)
 	}
 	return f

@@ -14,6 +14,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/proto/spelling"
 	"github.com/millstream-io/millstream/state/schema/languages"
 )
 
@@ -358,7 +359,7 @@ func checkKey(where, key string, value any) error {
 		}
 		f := usage("unknown key %q in %s", key, where).because("the keys are: %s", strings.Join(known, ", ")).
 			hint("millstream server print-config shows a whole file")
-		if n := nearest(key, known); n != "" {
+		if n := spelling.Close(key, known); n != "" {
 			f.hint("%s", n)
 		}
 		return f
@@ -390,7 +391,7 @@ func (s *shell) envLayer() (layer, error) {
 		case keys[name] == "":
 			f := usage("unknown variable %s in the environment", name).
 				because("the variables are: %s", strings.Join(known, ", ")).hint("unset %s", name)
-			if n := nearest(name, known); n != "" {
+			if n := spelling.Close(name, known); n != "" {
 				f.hint("%s", n)
 			}
 			return l, f

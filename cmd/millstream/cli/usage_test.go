@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/proto/spelling"
 )
 
 // refusal is a command line, its exit code and what it says.
@@ -202,7 +204,7 @@ func TestNearest(t *testing.T) {
 	for word, want := range map[string]string{
 		"topci": "topic", "prduce": "produce", "cosnume": "consume", "kafka.lsten": "kafka.listen", "zebra": "",
 	} {
-		if got := nearest(word, known); got != want {
+		if got := spelling.Close(word, known); got != want {
 			t.Errorf("nearest(%s) = %q, want %q", word, got, want)
 		}
 	}
