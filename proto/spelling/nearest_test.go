@@ -16,8 +16,8 @@ func TestDistance(t *testing.T) {
 
 // Goal: Nearest always answers, Close only for a slip. Method: a swap, a word that is far from all, and a very long one.
 func TestNearestAndClose(t *testing.T) {
-	known := []string{"from", "where"}
-	for word, want := range map[string][2]string{"form": {"from", "from"}, "were on": {"where", ""}, strings.Repeat("e", 1<<20): {"where", ""}} {
+	known, long := []string{"from", "where"}, strings.Repeat("e", 1<<20)
+	for word, want := range map[string][2]string{"form": {"from", "from"}, "were on": {"where", ""}, long: {"where", ""}} {
 		if got := [2]string{Nearest(word, known), Close(word, known)}; got != want {
 			t.Errorf("%.10s: %q, want %q", word, got, want)
 		}

@@ -16,6 +16,7 @@ func Errorf(at Pos, format string, args ...any) error {
 	return &Error{at, fmt.Sprintf(format, args...)}
 }
 
+// Error is "line:column: message".
 func (e *Error) Error() string { return fmt.Sprintf("%d:%d: %s", e.Pos.Line, e.Pos.Column, e.Message) }
 
 // Errors lists the *Error in err, which may be joined of several.

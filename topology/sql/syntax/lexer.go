@@ -143,6 +143,8 @@ func strange(r rune) string {
 		return fmt.Sprintf(`%c is a curly quote, as word processors make them; write ' around a string, or " around a name`, r)
 	case '–', '—', '−':
 		return fmt.Sprintf("%c is a dash, as word processors make them; write - for a minus, or -- before a comment", r)
+	case 0:
+		return "a zero byte has no meaning here: the text may be UTF-16; save it as UTF-8"
 	case '!':
 		return "there is no operator !; write NOT"
 	}

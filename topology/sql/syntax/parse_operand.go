@@ -16,7 +16,9 @@ func (p *parser) operand() Expr {
 		p.unitEnd = p.last.end
 		return e
 	case t.kind == numberToken:
-		return p.number(t.pos, "")
+		e := p.number(t.pos, "")
+		p.tried = append(p.tried, unitNames...)
+		return e
 	case t.kind == stringToken:
 		return &Literal{t.pos, row.Of(row.Varchar), row.FromText(p.advance().text)}
 	case t.key == "(":

@@ -70,9 +70,11 @@ func newParser(text string) *parser {
 	switch {
 	case len(text) > MaxText:
 		p.fail(p.lexer.at, "the text has %d bytes, and at most %d are read at once; send its statements in parts", len(text), MaxText)
-	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"), strings.Index(text, "\x00") == 1 && len(text)%2 == 0 &&
-		strings.HasSuffix(text, "\x00"):
+	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"):
 		p.fail(p.lexer.at, "the text is UTF-16; save it as UTF-8")
+	case strings.Index(text, "\x00") == 1 && beginsWord(rune(text[0])): // UTF-16 without its mark: the first letter is no keyword
+		p.lexer.skip(1)
+		p.fail(p.lexer.at, "%s", strange(0))
 	case !utf8.ValidString(text):
 		at := 0
 		for r, n := utf8.DecodeRuneInString(text); r != utf8.RuneError || n > 1; r, n = utf8.DecodeRuneInString(text[at:]) {

@@ -133,6 +133,9 @@ var refusals = map[string]string{
 	"SELECT §'it''s FROM t":                                  "has no end",
 	"SELECT 'gr§\xfcn' FROM t":                               "0xFC is not UTF-8",
 	"§\xff\xfeS\x00":                                         "UTF-16",
+	"S§\x00E\x00":                                            "UTF-16",
+	"§\x00S\x00E":                                            "UTF-16",
+	"SELECT * FROM t WHERE a > 5 §MINUTS":                    "did you mean MINUTES?",
 	"SELECT §1e999 FROM t":                                   "too large",
 	"SELECT * FROM t WINDOW (SIZE §106752 DAYS)":             "too long",
 	"SELECT INTERVAL §'106751 days 1 day' FROM t":            "too long",
@@ -183,7 +186,8 @@ func TestLimits(t *testing.T) {
 	}
 	const n = 100_000
 	for _, text := range []string{
-		"a" + r("+1", MaxDepth), "a" + r("->b", n), r("(", n), r("- ", n), r("f(", n), r("CASE ", n), "a::" + r("ARRAY<", n), r(" ", MaxText) + "a",
+		"a" + r("+1", MaxDepth), "a" + r("->b", n), r("(", n), r("- ", n), r("f(", n), r("CASE ", n), "a::" + r("ARRAY<", n),
+		r(" ", MaxText) + "a",
 	} {
 		if _, err := ParseExpr(text); err == nil || !strings.Contains(err.Error(), "more than") && !strings.Contains(err.Error(), "at most") {
 			t.Errorf("%.20s: %v", text, err)
