@@ -1,0 +1,113 @@
+package row
+
+import (
+	"math"
+	"strconv"
+	"unicode/utf8"
+)
+
+// AppendJSON appends a value as doors show it: dates and times as ISO text, BYTES as base64, a DECIMAL as a number. The result is
+// always valid JSON: NaN and the infinities are strings.
+func AppendJSON(dst []byte, t Type, v Value) []byte { return appendJSON(dst, &t, v, false) }
+
+// AppendRecordJSON is AppendJSON for a record of a topic, where a DATE is days and a TIME or TIMESTAMP milliseconds, as in ksqlDB.
+func AppendRecordJSON(dst []byte, t Type, v Value) []byte { return appendJSON(dst, &t, v, true) }
+
+func appendJSON(dst []byte, t *Type, v Value, inRecord bool) []byte {
+	if !v.Set {
+		return append(dst, "null"...)
+	}
+	switch t.Kind {
+	case Varchar:
+		return AppendQuoted(dst, v.Text)
+	case Int, BigInt:
+		return strconv.AppendInt(dst, v.Int(), 10)
+	case Boolean, Decimal:
+		return AppendText(dst, *t, v)
+	case Double:
+		if f := v.Float(); !math.IsNaN(f) && !math.IsInf(f, 0) {
+			return appendDouble(dst, f)
+		}
+	case Date, Time, Timestamp:
+		if inRecord {
+			return strconv.AppendInt(dst, v.Int(), 10)
+		}
+	case Array, Map:
+		return appendElements(dst, t, v.Text, inRecord)
+	case Struct:
+		return appendFields(dst, t.Fields, v.Text, inRecord)
+	case Unknown:
+		return append(dst, "null"...)
+	}
+	return append(AppendText(append(dst, '"'), *t, v), '"')
+}
+
+func appendElements(dst []byte, t *Type, packed string, inRecord bool) []byte {
+	brackets := "[]"
+	if t.Kind == Map {
+		brackets = "{}"
+	}
+	dst = append(dst, brackets[0])
+	for first := true; packed != ""; first = false {
+		if !first {
+			dst = append(dst, ',')
+		}
+		var part Value
+		if t.Kind == Map {
+			part, packed, _ = Next(packed)
+			dst = append(AppendQuoted(dst, part.Text), ':')
+		}
+		part, packed, _ = Next(packed)
+		dst = appendJSON(dst, t.Element, part, inRecord)
+	}
+	return append(dst, brackets[1])
+}
+
+func appendFields(dst []byte, fields []Column, packed string, inRecord bool) []byte {
+	dst = append(dst, '{')
+	for i := range fields {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		var part Value
+		part, packed, _ = Next(packed)
+		dst = appendJSON(append(AppendQuoted(dst, fields[i].Name), ':'), &fields[i].Type, part, inRecord)
+	}
+	return append(dst, '}')
+}
+
+// AppendQuoted appends s as a string of JSON. A byte that is no part of UTF-8 becomes U+FFFD.
+func AppendQuoted(dst []byte, s string) []byte {
+	const hex = "0123456789abcdef"
+	dst = append(dst, '"')
+	from := 0
+	for i := 0; i < len(s); {
+		c := s[i]
+		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
+			i++
+			continue
+		}
+		if _, size := utf8.DecodeRuneInString(s[i:]); size > 1 {
+			i += size
+			continue
+		}
+		dst = append(dst, s[from:i]...)
+		switch {
+		case c == '"' || c == '\\':
+			dst = append(dst, '\\', c)
+		case c == '\n':
+			dst = append(dst, `\n`...)
+		case c == '\r':
+			dst = append(dst, `\r`...)
+		case c == '\t':
+			dst = append(dst, `\t`...)
+		case c < ' ':
+			dst = append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
+		default:
+			dst = utf8.AppendRune(dst, utf8.RuneError)
+		}
+		i++
+		from = i
+	}
+	return append(append(dst, s[from:]...), '"')
+}

@@ -1,0 +1,87 @@
+package row
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Kind is a type without its parameters. Its text is its name in SQL.
+type Kind string
+
+// The kinds, and how a Value holds each.
+const (
+	Unknown   Kind = ""          // of the literal NULL, which fits every type
+	Boolean   Kind = "BOOLEAN"   // Num is 0 or 1
+	Int       Kind = "INT"       // Num, as an int64 that fits 32 bits
+	BigInt    Kind = "BIGINT"    // Num, as an int64
+	Double    Kind = "DOUBLE"    // Num, the bits of a float64
+	Decimal   Kind = "DECIMAL"   // Text, as "-0.50": exactly Scale digits behind the point, no "+", no "-0"
+	Varchar   Kind = "VARCHAR"   // Text
+	Bytes     Kind = "BYTES"     // Text
+	Date      Kind = "DATE"      // Num, days since 1970
+	Time      Kind = "TIME"      // Num, milliseconds since midnight
+	Timestamp Kind = "TIMESTAMP" // Num, milliseconds since 1970, UTC
+	Array     Kind = "ARRAY"     // Text, the packed elements
+	Map       Kind = "MAP"       // Text, packed: a key, its value, and so on, in the order of the keys; keys are VARCHAR
+	Struct    Kind = "STRUCT"    // Text, the packed fields in their order
+)
+
+// MaxPrecision is how many digits a DECIMAL has at most.
+const MaxPrecision = 38
+
+// Type is the type of a column or an expression. It never changes.
+type Type struct {
+	Kind      Kind     `json:"kind"`
+	Precision int      `json:"precision,omitempty"` // of a Decimal
+	Scale     int      `json:"scale,omitempty"`     // of a Decimal
+	Element   *Type    `json:"element,omitempty"`   // of an Array; the values of a Map
+	Fields    []Column `json:"fields,omitempty"`    // of a Struct
+}
+
+// Column is a name with a type: a column of a row, or a field of a struct.
+type Column struct {
+	Name string `json:"name"`
+	Type Type   `json:"type"`
+}
+
+// Of is the type of a kind that has no parameters.
+func Of(k Kind) Type { return Type{Kind: k} }
+
+// ArrayOf is ARRAY<element>.
+func ArrayOf(element Type) Type { return Type{Kind: Array, Element: &element} }
+
+// MapOf is MAP<VARCHAR, value>.
+func MapOf(value Type) Type { return Type{Kind: Map, Element: &value} }
+
+// Equal reports whether two types are the same. Names of fields match whatever their case.
+func (t Type) Equal(u Type) bool {
+	if t.Kind != u.Kind || t.Precision != u.Precision || t.Scale != u.Scale || t.Element != nil && !t.Element.Equal(*u.Element) {
+		return false
+	}
+	return slices.EqualFunc(t.Fields, u.Fields, func(a, b Column) bool { return strings.EqualFold(a.Name, b.Name) && a.Type.Equal(b.Type) })
+}
+
+// Nested reports whether values of the type hold other values.
+func (t Type) Nested() bool { return t.Kind == Array || t.Kind == Map || t.Kind == Struct }
+
+// String writes the type as a statement would.
+func (t Type) String() string {
+	switch t.Kind {
+	case Unknown:
+		return "NULL"
+	case Decimal:
+		return fmt.Sprintf("DECIMAL(%d, %d)", t.Precision, t.Scale)
+	case Array:
+		return "ARRAY<" + t.Element.String() + ">"
+	case Map:
+		return "MAP<VARCHAR, " + t.Element.String() + ">"
+	case Struct:
+		fields := make([]string, len(t.Fields))
+		for i, f := range t.Fields {
+			fields[i] = "`" + strings.ReplaceAll(f.Name, "`", "``") + "` " + f.Type.String()
+		}
+		return "STRUCT<" + strings.Join(fields, ", ") + ">"
+	}
+	return string(t.Kind)
+}
