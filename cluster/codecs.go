@@ -52,6 +52,8 @@ func (m *Member) registerCodecs() {
 		plain.Message[controller.HoldApp](38, now),
 		plain.Message[controller.ChangeAccess](39, now),
 		plain.Message[controller.AccessChanged](40, now),
+		plain.Message[controller.ChangeDefinitions](41, now),
+		plain.Message[controller.DefinitionsChanged](42, now),
 	}...) {
 		m.system.RegisterCodec(c)
 	}

@@ -61,6 +61,7 @@ type Member struct {
 	directory     *directory
 	apps          *host.Host
 	table         atomic.Pointer[placement.Table]
+	news          tableNews
 	broker        *broker.Broker
 	cluster       broker.Inner // leads to all members; the broker where there is one
 	client        *client.Client

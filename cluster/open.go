@@ -424,6 +424,7 @@ func (m *Member) publish(now *placement.Table) {
 	m.table.Store(now)
 	m.peers.follow(old, now)
 	m.directory.changed(old, now)
+	m.news.tell()
 }
 
 // controllerPorts gives a life of the controller what it works with. Its changes name its term, so that the log refuses

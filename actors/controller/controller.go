@@ -70,6 +70,8 @@ type shell struct {
 	plans   bool               // a planAgain is due
 	tending *tending
 	lastAsk uint64 // for other replicas
+
+	defining int // bytes of definitions on their way
 }
 
 // step is one change of a request, or why there is none.
@@ -110,6 +112,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.alterTopics(c, m)
 	case ChangeAccess:
 		s.changeAccess(c, m)
+	case ChangeDefinitions:
+		s.changeDefinitions(c, m)
 	case AllocateProducerID:
 		s.allocateProducer(c, m)
 	case InitCluster:

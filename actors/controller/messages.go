@@ -6,6 +6,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -179,6 +180,20 @@ type ChangeAccess struct {
 type AccessChanged struct {
 	Errs    []error
 	Version uint64 // of a table that has the change
+}
+
+// ChangeDefinitions asks for all of these changes or none; answered by DefinitionsChanged. Errors: those of
+// meta.Policy.ChangeDefinitions, fault.ThrottlingQuotaExceeded, and what kept the entry from being committed.
+type ChangeDefinitions struct {
+	Request  uint64 // random, not 0; who has no answer asks again with the same
+	Changes  []definition.Change
+	Deadline time.Time
+}
+
+// DefinitionsChanged answers ChangeDefinitions.
+type DefinitionsChanged struct {
+	Err     error  // fault.ConditionFailed, or nil
+	Version uint64 // of a table that has the changes, or what stood in their way
 }
 
 // AllocateProducerID asks for a producer id that nobody else ever gets; answered by ProducerIDAllocated.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/permit"
+	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -20,6 +21,8 @@ type Table struct {
 	Apps         map[string]*App
 	NextProducer record.ProducerID // the first producer id that was not given in a block
 	Access       *permit.Table     // users, rules and quotas; nil where there are none
+
+	Definitions map[string][]definition.Definition // by kind, ascending by name
 }
 
 // Member is one process of the cluster. All below Rack is zero for the only member of a cluster that nobody can join.

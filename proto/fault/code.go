@@ -91,7 +91,7 @@ const (
 	UnstableOffsetCommit
 	TransactionalIDNotFound
 	TransactionAbortable
-	ConditionFailed    // the log does not end where the request expects it to; nothing was appended
+	ConditionFailed    // the end of the log, or a definition, is not as the request expects; nothing was changed
 	RecordNotFound     // the stream has no such record, or no more
 	UnknownQueue       // the topic has no queue of that name
 	QueueAlreadyExists // with other settings

@@ -59,6 +59,8 @@ func (m *Machine) apply(c *diskv1.MetadataCommand, index uint64) error {
 	case *diskv1.MetadataCommand_ChangeAccess:
 		m.changeAccess(c.ChangeAccess, index)
 		return nil
+	case *diskv1.MetadataCommand_ChangeDefinitions:
+		return m.changeDefinitions(c.ChangeDefinitions)
 	default:
 		must(false, "command %T was decoded but is not applied", c)
 		return nil

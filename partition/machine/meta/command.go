@@ -137,6 +137,7 @@ const (
 	versionOfMarkers       = 9  // a stream with subject delete markers
 	versionOfErasure       = 10 // no command has it: a member says by it that its replicas carry out orders to erase
 	versionOfAccess        = 11 // users, rules and quotas
+	versionOfDefinitions   = 12 // what users define, such as statements of SQL
 )
 
 func command(c *diskv1.MetadataCommand) Command {
@@ -219,6 +220,8 @@ func wellFormed(c *diskv1.MetadataCommand) bool {
 	case *diskv1.MetadataCommand_ChangeAccess:
 		_, ok := changeOf(c.ChangeAccess)
 		return version >= versionOfAccess && ok
+	case *diskv1.MetadataCommand_ChangeDefinitions:
+		return version >= versionOfDefinitions && wellFormedDefinitions(c.ChangeDefinitions)
 	default:
 		return false
 	}

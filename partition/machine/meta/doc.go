@@ -21,6 +21,9 @@
 //
 // Users, rules and quotas change by one command that is never refused: partition/permit has checked each item before.
 //
+// Definitions change by one command that is taken whole or not at all. It names the version that each has to have, and carries the
+// number of its request: the machine knows the last of these again, so who asks twice is not taken for somebody else.
+//
 // Invariants:
 //   - State is a function of the committed commands alone: no clock, no chance, no map order.
 //   - A refused command changes nothing.

@@ -21,6 +21,9 @@ type Machine struct {
 	epochs      map[string]uint64 // last epoch by application, also of those without tasks
 	// The producer of each task by application and task, also of tasks that have gone.
 	producers map[string]map[string]placement.TaskProducer
+
+	lastDefinition uint64   // the last version that one was given
+	requests       []uint64 // the last that changed definitions, the oldest first
 }
 
 // Read is the question for the newest table: Query answers it with a *placement.Table. Asked through the

@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest version of a command that this build reads: what it says of itself when it registers.
-const Newest = versionOfAccess
+const Newest = versionOfDefinitions
 
 // Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
 // that says nothing of its build is taken to read what a single member writes. Error: fault.UnsupportedVersion.
@@ -51,6 +51,11 @@ func KnowErasure(t *placement.Table) error {
 // KnowAccess refuses users, rules and quotas while a member has a build without them. Error: fault.UnsupportedVersion.
 func KnowAccess(t *placement.Table) error {
 	return know(t, versionOfAccess, "users, rules and quotas begin when every member has a build that knows them")
+}
+
+// KnowDefinitions refuses definitions while a member has a build without them. Error: fault.UnsupportedVersion.
+func KnowDefinitions(t *placement.Table) error {
+	return know(t, versionOfDefinitions, "definitions can be stored when every member has a build that knows them")
 }
 
 func know(t *placement.Table, version uint32, when string) error {

@@ -16,7 +16,8 @@ import (
 // The oldest versions that know a snapshot: what began with the format, one with a topic that compacts, one
 // with the producer of a task or with a topic that is not durable before it is acknowledged, one with what only
 // clusters of several members have, one with the hosts of an application, one with the topic of transactions,
-// one with the topic of queues or a topic key of streams, one with subject delete markers, and one with a user, a rule or a quota.
+// one with the topic of queues or a topic key of streams, one with subject delete markers, one with a user, a rule or a quota,
+// and one of a cluster that has had a definition.
 const (
 	snapshotOfMost          = 1
 	snapshotOfCompaction    = 2
@@ -28,6 +29,7 @@ const (
 	snapshotOfStreams       = 7
 	snapshotOfMarkers       = 8
 	snapshotOfAccess        = 9
+	snapshotOfDefinitions   = 10
 )
 
 // Snapshot returns the whole state, encoded. Equal states give equal bytes within one build.
@@ -79,6 +81,9 @@ func (m *Machine) Snapshot() []byte {
 	if m.table.Access != nil {
 		s.Version, s.Access = snapshotOfAccess, storedTable(m.table.Access)
 	}
+	if len(m.requests) > 0 {
+		s.Version, s.Definitions = snapshotOfDefinitions, m.storedDefinitions()
+	}
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)
 	return b
@@ -119,6 +124,9 @@ func (m *Machine) Restore(snapshot []byte) error {
 		}
 	}
 	if err := r.restoreAccess(s); err != nil {
+		return err
+	}
+	if err := r.restoreDefinitions(s); err != nil {
 		return err
 	}
 	*m = *r

@@ -31,7 +31,7 @@ type MetadataCommand struct {
 	// The oldest format version that knows the command: 2 for AlterTopic, 3 where a topic begins to
 	// compact, 4 where it gets flush.policy interval and for PlaceTasks, 5 for what only clusters of several members have
 	// (JoinMember, MarkMember, MoveReplicas, ReplicasMoved, a RegisterMember with link, a CreateTopic with default_replicas),
-	// 6 for ChangeApp and PauseApp, 11 for change_access, 1 for all others; never 0.
+	// 6 for ChangeApp and PauseApp, 11 for change_access, 12 for ChangeDefinitions, 1 for all others; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// What changes; exactly one is set.
 	//
@@ -53,6 +53,7 @@ type MetadataCommand struct {
 	//	*MetadataCommand_ChangeApp
 	//	*MetadataCommand_PauseApp
 	//	*MetadataCommand_ChangeAccess
+	//	*MetadataCommand_ChangeDefinitions
 	Change        isMetadataCommand_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -246,6 +247,15 @@ func (x *MetadataCommand) GetChangeAccess() *StoredAccess {
 	return nil
 }
 
+func (x *MetadataCommand) GetChangeDefinitions() *ChangeDefinitions {
+	if x != nil {
+		if x, ok := x.Change.(*MetadataCommand_ChangeDefinitions); ok {
+			return x.ChangeDefinitions
+		}
+	}
+	return nil
+}
+
 type isMetadataCommand_Change interface {
 	isMetadataCommand_Change()
 }
@@ -314,6 +324,10 @@ type MetadataCommand_ChangeAccess struct {
 	ChangeAccess *StoredAccess `protobuf:"bytes,17,opt,name=change_access,json=changeAccess,proto3,oneof"`
 }
 
+type MetadataCommand_ChangeDefinitions struct {
+	ChangeDefinitions *ChangeDefinitions `protobuf:"bytes,18,opt,name=change_definitions,json=changeDefinitions,proto3,oneof"`
+}
+
 func (*MetadataCommand_InitCluster) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_RegisterMember) isMetadataCommand_Change() {}
@@ -345,6 +359,8 @@ func (*MetadataCommand_ChangeApp) isMetadataCommand_Change() {}
 func (*MetadataCommand_PauseApp) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_ChangeAccess) isMetadataCommand_Change() {}
+
+func (*MetadataCommand_ChangeDefinitions) isMetadataCommand_Change() {}
 
 // InitCluster is the first command of a cluster; a second one is refused.
 type InitCluster struct {
@@ -1842,7 +1858,7 @@ type MetadataSnapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The oldest format version that knows the snapshot: 2 with a topic that compacts, 3 with the producer of a task or with a
 	// topic of flush.policy interval, 4 with what only clusters of several members have, 5 with the hosts of an
-	// application, 9 with a user, a rule or a quota, else 1; never 0.
+	// application, 9 with a user, a rule or a quota, 10 once there was a definition, else 1; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// Raft index of the last change that is in it.
 	Index     uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
@@ -1858,7 +1874,9 @@ type MetadataSnapshot struct {
 	// Ascending by name; kept when an application has no task any more, so that its epoch never goes back.
 	Apps []*StoredApp `protobuf:"bytes,9,rep,name=apps,proto3" json:"apps,omitempty"`
 	// Absent where there is no user, rule or quota.
-	Access        *StoredAccess `protobuf:"bytes,10,opt,name=access,proto3" json:"access,omitempty"`
+	Access *StoredAccess `protobuf:"bytes,10,opt,name=access,proto3" json:"access,omitempty"`
+	// Absent where there never was one.
+	Definitions   *StoredDefinitions `protobuf:"bytes,11,opt,name=definitions,proto3" json:"definitions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1959,6 +1977,13 @@ func (x *MetadataSnapshot) GetApps() []*StoredApp {
 func (x *MetadataSnapshot) GetAccess() *StoredAccess {
 	if x != nil {
 		return x.Access
+	}
+	return nil
+}
+
+func (x *MetadataSnapshot) GetDefinitions() *StoredDefinitions {
+	if x != nil {
+		return x.Definitions
 	}
 	return nil
 }
@@ -2438,7 +2463,8 @@ var File_proto_disk_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\x1a\x1aproto/disk/v1/access.proto\"\xb7\t\n" +
+	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\x1a\x1aproto/disk/v1/access.proto\x1a\x1fproto/disk/v1/definitions.proto\"\x8f\n" +
+	"\n" +
 	"\x0fMetadataCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12D\n" +
 	"\finit_cluster\x18\x02 \x01(\v2\x1f.millstream.disk.v1.InitClusterH\x00R\vinitCluster\x12M\n" +
@@ -2462,7 +2488,8 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
 	"change_app\x18\x0f \x01(\v2\x1d.millstream.disk.v1.ChangeAppH\x00R\tchangeApp\x12;\n" +
 	"\tpause_app\x18\x10 \x01(\v2\x1c.millstream.disk.v1.PauseAppH\x00R\bpauseApp\x12G\n" +
-	"\rchange_access\x18\x11 \x01(\v2 .millstream.disk.v1.StoredAccessH\x00R\fchangeAccessB\b\n" +
+	"\rchange_access\x18\x11 \x01(\v2 .millstream.disk.v1.StoredAccessH\x00R\fchangeAccess\x12V\n" +
+	"\x12change_definitions\x18\x12 \x01(\v2%.millstream.disk.v1.ChangeDefinitionsH\x00R\x11changeDefinitionsB\b\n" +
 	"\x06change\"\\\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -2568,7 +2595,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04form\x18\x02 \x01(\tR\x04form\x12\x16\n" +
 	"\x06logged\x18\x03 \x01(\bR\x06logged\x12\x14\n" +
-	"\x05feeds\x18\x04 \x03(\tR\x05feeds\"\xb6\x03\n" +
+	"\x05feeds\x18\x04 \x03(\tR\x05feeds\"\xff\x03\n" +
 	"\x10MetadataSnapshot\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1d\n" +
@@ -2582,7 +2609,8 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x06topics\x18\b \x03(\v2\x1f.millstream.disk.v1.StoredTopicR\x06topics\x121\n" +
 	"\x04apps\x18\t \x03(\v2\x1d.millstream.disk.v1.StoredAppR\x04apps\x128\n" +
 	"\x06access\x18\n" +
-	" \x01(\v2 .millstream.disk.v1.StoredAccessR\x06access\"\x81\x02\n" +
+	" \x01(\v2 .millstream.disk.v1.StoredAccessR\x06access\x12G\n" +
+	"\vdefinitions\x18\v \x01(\v2%.millstream.disk.v1.StoredDefinitionsR\vdefinitions\"\x81\x02\n" +
 	"\vStoredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +
@@ -2670,6 +2698,8 @@ var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*StoredProducer)(nil),      // 29: millstream.disk.v1.StoredProducer
 	(*StoredTask)(nil),          // 30: millstream.disk.v1.StoredTask
 	(*StoredAccess)(nil),        // 31: millstream.disk.v1.StoredAccess
+	(*ChangeDefinitions)(nil),   // 32: millstream.disk.v1.ChangeDefinitions
+	(*StoredDefinitions)(nil),   // 33: millstream.disk.v1.StoredDefinitions
 }
 var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	1,  // 0: millstream.disk.v1.MetadataCommand.init_cluster:type_name -> millstream.disk.v1.InitCluster
@@ -2688,33 +2718,35 @@ var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	18, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
 	19, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
 	31, // 15: millstream.disk.v1.MetadataCommand.change_access:type_name -> millstream.disk.v1.StoredAccess
-	5,  // 16: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
-	6,  // 17: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
-	6,  // 18: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
-	11, // 19: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
-	5,  // 20: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
-	15, // 21: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
-	20, // 22: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	30, // 23: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	21, // 24: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
-	22, // 25: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
-	23, // 26: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
-	2,  // 27: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
-	25, // 28: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
-	28, // 29: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
-	31, // 30: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
-	5,  // 31: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
-	26, // 32: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
-	27, // 33: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
-	27, // 34: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
-	30, // 35: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	29, // 36: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
-	20, // 37: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	32, // 16: millstream.disk.v1.MetadataCommand.change_definitions:type_name -> millstream.disk.v1.ChangeDefinitions
+	5,  // 17: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
+	6,  // 18: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
+	6,  // 19: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
+	11, // 20: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
+	5,  // 21: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
+	15, // 22: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
+	20, // 23: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	30, // 24: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	21, // 25: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
+	22, // 26: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
+	23, // 27: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
+	2,  // 28: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
+	25, // 29: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
+	28, // 30: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
+	31, // 31: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
+	33, // 32: millstream.disk.v1.MetadataSnapshot.definitions:type_name -> millstream.disk.v1.StoredDefinitions
+	5,  // 33: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
+	26, // 34: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
+	27, // 35: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
+	27, // 36: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
+	30, // 37: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	29, // 38: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
+	20, // 39: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_proto_disk_v1_metadata_proto_init() }
@@ -2723,6 +2755,7 @@ func file_proto_disk_v1_metadata_proto_init() {
 		return
 	}
 	file_proto_disk_v1_access_proto_init()
+	file_proto_disk_v1_definitions_proto_init()
 	file_proto_disk_v1_metadata_proto_msgTypes[0].OneofWrappers = []any{
 		(*MetadataCommand_InitCluster)(nil),
 		(*MetadataCommand_RegisterMember)(nil),
@@ -2740,6 +2773,7 @@ func file_proto_disk_v1_metadata_proto_init() {
 		(*MetadataCommand_ChangeApp)(nil),
 		(*MetadataCommand_PauseApp)(nil),
 		(*MetadataCommand_ChangeAccess)(nil),
+		(*MetadataCommand_ChangeDefinitions)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1,0 +1,158 @@
+package cluster
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/actors/controller"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/security"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// defineAttempt is how long one controller is waited for. One that is cut off never answers, and the next one knows the request again.
+const defineAttempt = 5 * time.Second
+
+// tableNews tells of new tables. The zero value is ready, and it is safe for concurrent use.
+type tableNews struct {
+	mu      sync.Mutex
+	awaited chan struct{} // nil: nobody waits
+}
+
+// next is closed at the next table. Who takes it before looking at the table misses none.
+func (n *tableNews) next() <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.awaited == nil {
+		n.awaited = make(chan struct{})
+	}
+	return n.awaited
+}
+
+// tell is called when a table has been published.
+func (n *tableNews) tell() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.awaited != nil {
+		close(n.awaited)
+		n.awaited = nil
+	}
+}
+
+// definitions lists those of a kind by name; their bodies must not be changed. The channel closes at the next table, whatever is new
+// in it: users and rules too. It does not close when the member does.
+func (m *Member) definitions(kind string) ([]definition.Definition, <-chan struct{}) {
+	next := m.news.next()
+	if t := m.table.Load(); t != nil {
+		return slices.Clone(t.Definitions[kind]), next
+	}
+	return nil, next
+}
+
+// define makes all changes or none, and returns when the table of this member has them. It follows the controller from member to
+// member until ctx ends, or for localTimeout if that has no deadline. The bodies must not be changed afterwards. Errors:
+//   - fault.ConditionFailed: an Expect is wrong. The table of this member has what somebody else did by then.
+//   - fault.PolicyViolation for a limit, fault.InvalidRequest, fault.UnsupportedVersion beside a member of an earlier build.
+//   - Any other leaves open whether the changes are made.
+func (m *Member) define(ctx context.Context, changes []definition.Change) error {
+	// The controller checks again, but what is no UTF-8 would not reach it as it is.
+	if err := meta.CheckDefinitions(changes); err != nil || len(changes) == 0 {
+		return err
+	}
+	if _, bounded := ctx.Deadline(); !bounded {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, localTimeout)
+		defer cancel()
+	}
+	request := controller.ChangeDefinitions{Request: rand.Uint64() | 1, Changes: slices.Clone(changes)}
+	for {
+		a, err := m.askToDefine(ctx, request)
+		if err == nil {
+			return firstError(m.awaitVersion(ctx, a.Version), a.Err)
+		}
+		code := fault.CodeOf(err)
+		if ctx.Err() != nil || !code.Retryable() || code == fault.DiskFull || m.closing() || m.metadataFailed() {
+			return err
+		}
+		select {
+		case <-time.After(lifePause):
+		case <-ctx.Done():
+			return undecided(err)
+		}
+	}
+}
+
+func (m *Member) askToDefine(ctx context.Context, r controller.ChangeDefinitions) (controller.DefinitionsChanged, error) {
+	type answer struct {
+		changed controller.DefinitionsChanged
+		err     error
+	}
+	// A controller of an earlier build could not even read the request.
+	if err := meta.KnowDefinitions(m.table.Load()); err != nil {
+		return controller.DefinitionsChanged{}, err
+	}
+	r.Deadline = m.config.Now().Add(defineAttempt)
+	a, err := broker.Await(ctx, func(done func(answer)) {
+		broker.AskController(m.directory, r.Deadline, r, func(c controller.DefinitionsChanged, err error) { done(answer{c, err}) })
+	})
+	if err != nil {
+		return a.changed, undecided(err)
+	}
+	return a.changed, a.err
+}
+
+// awaitVersion waits until the table of this member is that of a version, or a later one.
+func (m *Member) awaitVersion(ctx context.Context, version uint64) error {
+	for next := m.news.next(); m.table.Load().Version < version; next = m.news.next() {
+		select {
+		case <-next:
+		case <-m.closed:
+			return undecided(fault.Closing)
+		case <-ctx.Done():
+			return undecided(ctx.Err())
+		}
+	}
+	return nil
+}
+
+func undecided(why error) error {
+	return fault.New(fault.RequestTimedOut, "this member has not heard what the controller has decided: %w", why).
+		WithHint("the change may have been made: look, or ask again")
+}
+
+// ownerOf is what a definition keeps of who asks for it. The end of a token or a certificate is not kept: what is defined outlives
+// the login.
+func (m *Member) ownerOf(who caller.Who) definition.Owner {
+	p := who.Principal
+	if p == nil {
+		return definition.Owner{}
+	}
+	return definition.Owner{Name: p.Name, Host: p.Host, Life: p.Life, Super: p.Super}
+}
+
+// allows decides as the guard would if the owner asked now, and tells neither the audit nor the log. The zero Owner counts as a super
+// user. Errors: the guard's refusals, fault.AuthenticationFailed for a user who was deleted, fault.LoginUnavailable during the start.
+func (m *Member) allows(o definition.Owner, op access.Operation, r access.Resource) error {
+	logins := m.protection.logins
+	if logins == nil {
+		return nil
+	}
+	if !m.caughtUp.Load() { // an old table may have a rule that is gone
+		return fault.New(fault.LoginUnavailable, "the member does not know its rules yet: it is starting").WithHint("try again")
+	}
+	// The name alone makes nobody the member's admin: a token or a certificate may have it too.
+	super := o == definition.Owner{} || slices.Contains(m.config.Security.SuperUsers, o.Name) || o.Super && logins.Super(o.Name)
+	p := &caller.Principal{Name: o.Name, Host: o.Host, Life: o.Life, Super: super}
+	if logins.Check(p) != nil {
+		return fault.New(fault.AuthenticationFailed, "its owner, the user %q, was deleted", o.Name).
+			WithHint("a new user of that name is somebody else: define it again")
+	}
+	return security.NewGuard(nil, security.Options{Table: m.table.Load}).Authorize(caller.Who{Principal: p}, op, r)
+}
