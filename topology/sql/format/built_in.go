@@ -1,0 +1,31 @@
+package format
+
+import (
+	"errors"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// BuiltIn returns JSON, DELIMITED, KAFKA and NONE, in a map that is the caller's.
+func BuiltIn() Formats {
+	return Formats{"JSON": jsonFormat{}, "DELIMITED": delimited{}, "KAFKA": kafka{}, "NONE": none{}}
+}
+
+// none is for keys that nobody reads.
+type none struct{}
+
+var errHasColumns = errors.New("the format NONE carries no columns; leave them out, or use KAFKA or JSON")
+
+func (none) Reader(s Spec, _ []int) (Reader, error) {
+	if len(s.Columns) > 0 {
+		return nil, errHasColumns
+	}
+	return func([]byte, row.Row) error { return nil }, nil
+}
+
+func (none) Writer(s Spec) (Writer, error) {
+	if len(s.Columns) > 0 {
+		return nil, errHasColumns
+	}
+	return func(dst []byte, _ row.Row) ([]byte, error) { return dst, nil }, nil
+}

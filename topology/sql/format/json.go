@@ -1,0 +1,288 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// jsonFormat is an object with a field for each column, or one value alone.
+type jsonFormat struct{}
+
+func (jsonFormat) Reader(s Spec, slots []int) (Reader, error) {
+	if s.Lone() {
+		return loneReader(s.Columns[0], slots[0]), nil
+	}
+	columns := newObject(s.Columns, slots, "")
+	return func(b []byte, dst row.Row) error {
+		text, err := textOf(b)
+		if err != nil {
+			return err
+		}
+		p := scanner{text: text}
+		if p.peek() != '{' {
+			return noObject(&p)
+		}
+		columns.find(&p, dst)
+		if err = p.end(); err == nil {
+			err = columns.convert(dst)
+		}
+		if err != nil {
+			columns.clear(dst)
+		}
+		return err
+	}, nil
+}
+
+func noObject(p *scanner) error {
+	raw := p.value(0)
+	if err := p.end(); err != nil {
+		return err
+	}
+	return fmt.Errorf("it is %s, not a JSON object; one column alone is read with WRAP_SINGLE_VALUE = false", kindOf(raw))
+}
+
+func loneReader(c row.Column, slot int) Reader {
+	alone := newShape(c.Type)
+	return func(b []byte, dst row.Row) error {
+		text, err := textOf(b)
+		if err != nil {
+			return Misfit(c.Name, c.Type, err)
+		}
+		p := scanner{text: text}
+		raw := p.value(0)
+		if err := p.end(); err != nil {
+			return Misfit(c.Name, c.Type, fmt.Errorf("%w; text without quotes is the format KAFKA", err))
+		}
+		if slot >= 0 {
+			if dst[slot], err = alone.convert(raw); err != nil {
+				return Misfit(c.Name, c.Type, err)
+			}
+		}
+		return nil
+	}
+}
+
+func (jsonFormat) Writer(s Spec) (Writer, error) {
+	if s.Lone() {
+		return func(dst []byte, r row.Row) ([]byte, error) {
+			return row.AppendRecordJSON(dst, s.Columns[0].Type, s.Canonical(0, r[0])), nil
+		}, nil
+	}
+	before := make([]string, len(s.Columns))
+	for i, c := range s.Columns {
+		before[i] = "," + string(row.AppendQuoted(nil, c.Name)) + ":"
+	}
+	if len(before) > 0 {
+		before[0] = before[0][1:]
+	}
+	return func(dst []byte, r row.Row) ([]byte, error) {
+		dst = append(dst, '{')
+		for i, name := range before {
+			dst = row.AppendRecordJSON(append(dst, name...), s.Columns[i].Type, s.Canonical(i, r[i]))
+		}
+		return append(dst, '}'), nil
+	}, nil
+}
+
+// object reads the fields of an object in two steps. The first leaves the text of each in its slot, so that a name which is spelled
+// exactly wins over one in another case wherever it stands, and only the winner is converted.
+type object struct {
+	buckets [128][]*field // by bucketOf their names
+	wanted  []*field
+	arrow   string // before a name in an error
+}
+
+type field struct {
+	name string
+	slot int
+	shape
+}
+
+func newObject(columns []row.Column, slots []int, arrow string) *object {
+	o := &object{arrow: arrow}
+	for i, c := range columns {
+		f := &field{name: c.Name, slot: slots[i]}
+		if f.slot >= 0 {
+			f.shape = newShape(c.Type)
+			o.wanted = append(o.wanted, f)
+		}
+		o.buckets[bucketOf(c.Name)] = append(o.buckets[bucketOf(c.Name)], f)
+	}
+	for i, bucket := range o.buckets {
+		if !slices.ContainsFunc(bucket, func(f *field) bool { return f.slot >= 0 }) {
+			o.buckets[i] = nil // a column without a slot only keeps its field from one that differs in case
+		}
+	}
+	return o
+}
+
+// bucketOf is the same for names that differ only in case.
+func bucketOf(name string) uint {
+	n := uint(len(name))
+	if n == 0 {
+		return 0
+	}
+	folded := func(c byte) uint { return uint(min(c|0x20, 0x80)) }
+	return (n*29 + folded(name[0])*7 + folded(name[n/2])*3 + folded(name[n-1])) % 128
+}
+
+func (o *object) find(p *scanner, dst row.Row) {
+	const exactly = 1
+	for more := p.open('}'); more; more = p.more('}') {
+		name := p.name()
+		raw := p.value(1)
+		var alike *field
+		for _, f := range o.buckets[bucketOf(name)] {
+			if f.name == name {
+				if alike = nil; f.slot >= 0 {
+					dst[f.slot] = row.Value{Text: raw, Num: exactly}
+				}
+				break
+			}
+			if alike == nil && len(f.name) == len(name) && strings.EqualFold(f.name, name) {
+				alike = f
+			}
+		}
+		if alike != nil && alike.slot >= 0 && dst[alike.slot].Num != exactly {
+			dst[alike.slot].Text = raw
+		}
+	}
+}
+
+func (o *object) convert(dst row.Row) (err error) {
+	for _, f := range o.wanted {
+		if raw := dst[f.slot].Text; raw != "" {
+			if dst[f.slot], err = f.convert(raw); err != nil {
+				return Misfit(o.arrow+f.name, f.t, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (o *object) clear(dst row.Row) {
+	for _, f := range o.wanted {
+		dst[f.slot] = row.Value{}
+	}
+}
+
+// shape is a type with what reads its parts.
+type shape struct {
+	t       row.Type
+	element *shape
+	fields  *object
+}
+
+func newShape(t row.Type) shape {
+	s := shape{t: t}
+	switch t.Kind {
+	case row.Array, row.Map:
+		s.element = new(newShape(*t.Element))
+	case row.Struct:
+		s.fields = newObject(t.Fields, AllSlots(len(t.Fields)), "->")
+	}
+	return s
+}
+
+// convert makes a value of JSON that was checked.
+func (s *shape) convert(raw string) (row.Value, error) {
+	first, kind := raw[0], s.t.Kind
+	switch {
+	case first == 'n' || kind == row.Unknown:
+		return row.Value{}, nil
+	case first == '"':
+		return fromText(&s.t, unquote(raw))
+	case kind == row.Varchar:
+		return row.FromText(raw), nil
+	case first == '{' && kind == row.Struct:
+		return s.convertStruct(raw)
+	case first == '{' && kind == row.Map:
+		return s.convertMap(raw)
+	case first == '[' && kind == row.Array:
+		return s.convertArray(raw)
+	case (first == 't' || first == 'f') && kind == row.Boolean:
+		return row.FromBool(first == 't'), nil
+	case first > '9' || kind == row.Bytes || s.t.Nested():
+		return row.Value{}, errors.New("it is " + kindOf(raw))
+	case kind == row.Timestamp || kind == row.Date || kind == row.Time:
+		return row.ParseCount(kind, raw)
+	}
+	return row.ParseText(s.t, raw)
+}
+
+var errText = errors.New("it is text")
+
+// fromText reads a value that a record has as text. Where that is empty, only VARCHAR and BYTES have a value.
+func fromText(t *row.Type, text string) (row.Value, error) {
+	switch {
+	case t.Kind == row.Varchar:
+		return row.FromText(text), nil
+	case t.Kind != row.Bytes && strings.TrimSpace(text) == "":
+		return row.Value{}, nil
+	case t.Nested():
+		return row.Value{}, errText
+	}
+	return row.ParseText(*t, text)
+}
+
+func kindOf(raw string) string {
+	switch raw[0] {
+	case '{':
+		return "an object"
+	case '[':
+		return "an array"
+	case '"':
+		return "text"
+	case 't', 'f':
+		return "a boolean"
+	case 'n':
+		return "null"
+	}
+	return "a number"
+}
+
+func (s *shape) convertStruct(raw string) (row.Value, error) {
+	var room [8]row.Value
+	parts := append(room[:0], make(row.Row, len(s.t.Fields))...)
+	s.fields.find(&scanner{text: raw}, parts)
+	if err := s.fields.convert(parts); err != nil {
+		return row.Value{}, err
+	}
+	return row.Pack(parts...), nil
+}
+
+func (s *shape) convertArray(raw string) (row.Value, error) {
+	var room [128]byte
+	packed, p, n := room[:0], scanner{text: raw}, 0
+	for more := p.open(']'); more; more = p.more(']') {
+		v, err := s.element.convert(p.value(0))
+		if n++; err != nil {
+			return row.Value{}, Misfit(fmt.Sprintf("[%d]", n), s.element.t, err)
+		}
+		if packed = row.AppendPacked(packed, v); len(packed) > MaxNestedBytes {
+			return row.Value{}, ErrTooLarge
+		}
+	}
+	return row.FromText(string(packed)), nil
+}
+
+func (s *shape) convertMap(raw string) (row.Value, error) {
+	var entries []row.Entry
+	p, size := scanner{text: raw}, 0
+	for more := p.open('}'); more; more = p.more('}') {
+		key := p.name()
+		v, err := s.element.convert(p.value(0))
+		if err != nil {
+			return row.Value{}, Misfit("[…]", s.element.t, err)
+		}
+		if size += len(v.Text); size > MaxNestedBytes {
+			return row.Value{}, ErrTooLarge
+		}
+		entries = append(entries, row.Entry{Key: key, Value: v})
+	}
+	return row.PackMap(entries), nil
+}
