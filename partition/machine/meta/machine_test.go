@@ -94,7 +94,7 @@ func deepPrint(t *placement.Table) string {
 	for _, u := range t.Access.Users() {
 		s += fmt.Sprintf(" %+v", *u)
 	}
-	s += fmt.Sprint(t.Access.Rules(access.Filter{}), t.Access.Quotas())
+	s += fmt.Sprint(t.Access.Rules(access.Filter{}), t.Access.Quotas(), t.Definitions)
 	for _, m := range t.MembersByID() {
 		s += fmt.Sprintf(" %+v", *m)
 	}

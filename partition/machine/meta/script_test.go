@@ -39,6 +39,9 @@ func script(seed uint64, n int) []state.Entry {
 		if add(anyCommand(rng, stale)); seed%3 != 0 && len(log)%5 == 0 && len(log) < n {
 			add(anyOfAccess(ofAccess, stale))
 		}
+		if seed%3 == 2 && len(log)%4 == 0 && len(log) < n {
+			add(anyOfDefinitions(ofAccess, stale))
+		}
 	}
 	return log
 }
