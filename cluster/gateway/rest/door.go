@@ -20,14 +20,16 @@ const patience = 10 * time.Second
 
 const contentType = "application/vnd.schemaregistry.v1+json"
 
-// Options is what the routes work with. All are needed.
+// Options is what the routes work with.
 type Options struct {
 	// Who tells who a request is from, or why they are not let in.
 	Who func(http.ResponseWriter, *http.Request) (broker.Who, error)
-	// Behind returns what is asked; nil while the member starts.
+	// Behind returns what is asked; nil while the member starts. Without it there are no routes of a registry.
 	Behind func() (broker.Access, *registry.Registry)
 	// Note is told of changes by those who have logged in. It must not block.
 	Note func(audit.Event)
+	// SQL adds its routes; nil adds none.
+	SQL *SQL
 }
 
 type door struct {
@@ -49,6 +51,12 @@ type call struct {
 // Mount adds the routes to a mux.
 func Mount(mux *http.ServeMux, o Options) {
 	d := &door{o: o}
+	if o.SQL != nil {
+		d.mountSQL(mux)
+	}
+	if o.Behind == nil {
+		return
+	}
 	for pattern, answer := range registryRoutes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			v, err := d.serve(w, r, answer)
@@ -57,21 +65,42 @@ func Mount(mux *http.ServeMux, o Options) {
 	}
 }
 
-func (d *door) serve(w http.ResponseWriter, r *http.Request, answer func(*call) (any, error)) (_ any, err error) {
+var errStarting = schema.Refuse(schema.Starting, "the member is starting; try again in a moment, /readyz says how far it is")
+
+// admit looks at where a request comes from, and from whom.
+func (d *door) admit(w http.ResponseWriter, r *http.Request) (_ *call, err error) {
 	if d.origins.Check(r) != nil {
 		return nil, schema.Refuse(schema.Denied, "a page of another origin may change nothing here; let its server ask, or use curl")
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
-	defer cancel()
-	c := &call{Request: r.WithContext(ctx), d: d}
-	if c.who, err = d.o.Who(w, r); err != nil {
+	c := &call{Request: r, d: d}
+	c.who, err = d.o.Who(w, r)
+	return c, err
+}
+
+// release says that what was read of the body is not in hand any more.
+func (c *call) release() {
+	c.d.held.Add(-c.held)
+	c.held = 0
+}
+
+func (d *door) serve(w http.ResponseWriter, r *http.Request, answer func(*call) (any, error)) (any, error) {
+	c, err := d.admit(w, r)
+	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	defer cancel()
+	c.Request = r.WithContext(ctx)
 	if c.rules, c.registry = d.o.Behind(); c.registry == nil {
-		return nil, schema.Refuse(schema.Starting, "the member is starting; try again in a moment, /readyz says how far it is")
+		return nil, errStarting
 	}
-	defer func() { d.held.Add(-c.held) }()
+	defer c.release()
 	return answer(c)
+}
+
+func askForLogin(w http.ResponseWriter) {
+	w.Header().Add("WWW-Authenticate", `Basic realm="millstream", charset="UTF-8"`)
+	w.Header().Add("WWW-Authenticate", `Bearer realm="millstream"`)
 }
 
 // text is an answer that is sent as it is.
@@ -82,8 +111,7 @@ func respond(w http.ResponseWriter, v any, err error) {
 	if err != nil {
 		refusal := refusalOf(err)
 		if refusal.Code == schema.NoLogin {
-			w.Header().Add("WWW-Authenticate", `Basic realm="millstream", charset="UTF-8"`)
-			w.Header().Add("WWW-Authenticate", `Bearer realm="millstream"`)
+			askForLogin(w)
 		}
 		w.WriteHeader(refusal.Code.Status())
 		v = refusal

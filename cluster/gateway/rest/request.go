@@ -31,27 +31,40 @@ func (c *call) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// body reads JSON, whatever type the request names. like is an example of it.
-func (c *call) body(into any, like string) error {
+// text reads a body in UTF-8, without its mark.
+func (c *call) text(like string) ([]byte, error) {
 	b, err := io.ReadAll(c)
 	if schema.CodeOf(err) != 0 {
+		return nil, err
+	}
+	if b = bytes.TrimPrefix(b, []byte("\ufeff")); err == nil && (!utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0) {
+		err = errors.New("it is not text in UTF-8")
+	}
+	return b, unreadable(err, like)
+}
+
+// body reads JSON, whatever type the request names. like is an example of it.
+func (c *call) body(into any, like string) error {
+	b, err := c.text(like)
+	if err != nil {
 		return err
 	}
-	b = bytes.TrimPrefix(b, []byte("\ufeff"))
-	switch {
-	case err != nil:
-	case !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0:
-		err = errors.New("it is not text in UTF-8")
-	default:
-		err = json.Unmarshal(b, into)
-	}
+	return decode(b, into, like)
+}
+
+func decode(b []byte, into any, like string) error {
+	err := json.Unmarshal(b, into)
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		err = errors.New(strings.TrimPrefix(e.Field[strings.LastIndex(e.Field, ".")+1:]+" cannot be this "+e.Value, " "))
 	}
-	if err != nil {
-		return schema.Refuse(schema.BadRequest, "the body cannot be read: %.200v; send one like %s", err, like)
+	return unreadable(err, like)
+}
+
+func unreadable(err error, like string) error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	return schema.Refuse(schema.BadRequest, "the body cannot be read: %.200v; send one like %s", err, like)
 }
 
 func (c *call) flag(name string) bool { return strings.EqualFold(c.URL.Query().Get(name), "true") }

@@ -1,0 +1,161 @@
+package ksql
+
+import "github.com/millstream-io/millstream/proto/fault"
+
+// Entity is the answer to a statement that is no query. Type says which of the other fields it has.
+type Entity struct {
+	// Type is currentStatus, streams, tables, kafka_topics, queries, function_names, properties, sourceDescription,
+	// describe_function or queryDescription.
+	Type      string    `json:"@type"`
+	Statement string    `json:"statementText"`
+	Warnings  []Warning `json:"warnings"`
+
+	Status     *Status    `json:"commandStatus,omitempty"`
+	Streams    []Source   `json:"streams,omitzero"`
+	Tables     []Source   `json:"tables,omitzero"`
+	Topics     []Topic    `json:"topics,omitzero"`
+	Queries    []Query    `json:"queries,omitzero"`
+	Functions  []Function `json:"functions,omitzero"`
+	Properties []Property `json:"properties,omitzero"`
+	Source     *Source    `json:"sourceDescription,omitempty"`
+	Query      *Query     `json:"queryDescription,omitempty"`
+}
+
+// Warning is something else that the user should know.
+type Warning struct {
+	Message string `json:"message"`
+}
+
+// Status says what a statement has done.
+type Status struct {
+	Status  string `json:"status"` // always SUCCESS
+	Message string `json:"message"`
+	QueryID string `json:"queryId,omitempty"`
+}
+
+// Source is a stream or a table.
+type Source struct {
+	Type        string `json:"type"` // STREAM or TABLE
+	Name        string `json:"name"`
+	Topic       string `json:"topic"`
+	KeyFormat   string `json:"keyFormat"`
+	ValueFormat string `json:"valueFormat"`
+	Windowed    bool   `json:"isWindowed"`
+
+	// Of DESCRIBE only.
+	Fields     []Field `json:"fields,omitzero"`
+	Timestamp  string  `json:"timestamp,omitempty"`
+	Partitions int     `json:"partitions,omitempty"`
+	Statement  string  `json:"statement,omitempty"`
+	Readers    []Query `json:"readQueries,omitzero"`
+	Writers    []Query `json:"writeQueries,omitzero"`
+
+	// Of DESCRIBE … EXTENDED only.
+	Records          int64   `json:"records,omitempty"`
+	RecordsPerSecond float64 `json:"recordsPerSecond,omitempty"`
+}
+
+// Field is a column, or a field of a struct.
+type Field struct {
+	Name   string `json:"name"`
+	Schema Schema `json:"schema"`
+	Type   string `json:"type,omitempty"` // KEY, or nothing
+}
+
+// Schema is a type.
+type Schema struct {
+	Type       string         `json:"type"`
+	Fields     []Field        `json:"fields,omitempty"`
+	Member     *Schema        `json:"memberSchema,omitempty"`
+	Parameters map[string]int `json:"parameters,omitempty"` // precision and scale
+	SQL        string         `json:"sql"`                  // as a statement writes it
+}
+
+// Topic is a topic. Replicas has the number of them for each partition.
+type Topic struct {
+	Name     string `json:"name"`
+	Replicas []int  `json:"replicaInfo"`
+}
+
+// Query is a query that runs, or one that is explained.
+type Query struct {
+	ID          string   `json:"id"`
+	Statement   string   `json:"queryString,omitempty"`
+	Type        string   `json:"queryType,omitempty"` // PERSISTENT or PUSH
+	State       string   `json:"state,omitempty"`
+	Why         string   `json:"why,omitempty"` // it does not run
+	Owner       string   `json:"owner,omitempty"`
+	App         string   `json:"application,omitempty"`
+	Sources     []string `json:"sources,omitzero"`
+	Sinks       []string `json:"sinks,omitzero"`
+	SinkTopics  []string `json:"sinkKafkaTopics,omitzero"`
+	DeadLetters string   `json:"deadLetterTopic,omitempty"`
+
+	// Of EXPLAIN and EXTENDED only.
+	Fields     []Field   `json:"fields,omitempty"`
+	Plan       string    `json:"executionPlan,omitempty"`
+	Diagram    string    `json:"topology,omitempty"`
+	LagRecords int64     `json:"lagRecords,omitempty"`
+	Late       int64     `json:"lateRecords,omitempty"`
+	Skipped    int64     `json:"skippedRecords,omitempty"`
+	Failures   []Failure `json:"failures,omitempty"`
+}
+
+// Failure is how often an expression has failed, and was NULL.
+type Failure struct {
+	Line   int    `json:"line"`
+	Column int    `json:"column"`
+	Why    string `json:"why"`
+	Count  int64  `json:"count"`
+}
+
+// Function is a function or an aggregate.
+type Function struct {
+	Name        string   `json:"name"`
+	Type        string   `json:"type"` // SCALAR or AGGREGATE
+	Signatures  []string `json:"signatures"`
+	Description string   `json:"description"`
+}
+
+// Property is what SET has said, or a default.
+type Property struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+}
+
+// Header is what a query tells before its first row.
+type Header struct {
+	QueryID  string    `json:"queryId"`
+	Schema   string    `json:"schema"` // the columns in one text
+	Names    []string  `json:"columnNames"`
+	Types    []string  `json:"columnTypes"`
+	Push     bool      `json:"push"` // it goes on until it is ended
+	Warnings []Warning `json:"warnings,omitempty"`
+}
+
+// Ending is how a query has ended that was not cut off.
+type Ending struct {
+	Message  string    `json:"finalMessage"`
+	Warnings []Warning `json:"warnings,omitempty"`
+}
+
+// Error is a refusal.
+type Error struct {
+	Type     string   `json:"@type"`              // statement_error or generic_error
+	Code     int      `json:"error_code"`         // the status of HTTP and two digits more
+	Message  string   `json:"message"`            // may have several lines, with a mark under a place; it ends with Hint
+	Hint     string   `json:"hint,omitempty"`     // what to try
+	Reason   string   `json:"reason,omitempty"`   // as fault.Code.Reason gives it
+	Entities []Entity `json:"entities,omitempty"` // of the statements that were done before
+}
+
+// Error returns the message.
+func (e *Error) Error() string { return e.Message }
+
+// Unwrap lets fault.CodeOf and errors.Is find the code of Reason.
+func (e *Error) Unwrap() error {
+	if code, ok := fault.CodeOfReason(e.Reason); ok {
+		return code
+	}
+	return nil
+}
