@@ -8,6 +8,8 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 
 	urfave "github.com/urfave/cli/v2"
@@ -20,6 +22,8 @@ type Process struct {
 	Stdin   io.Reader
 	Stdout  io.Writer
 	Stderr  io.Writer
+
+	interrupt *atomic.Pointer[context.CancelFunc] // what Ctrl-C ends in the place of the command, while it holds something
 }
 
 // Main runs one command line and returns the exit code. It blocks until the command ends; an interrupt or a
@@ -29,13 +33,36 @@ func Main(p Process) int {
 	if !signal.Ignored(syscall.SIGHUP) { // else it was started by nohup, and is to outlive its terminal
 		ending = append(ending, syscall.SIGHUP)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), ending...)
+	ctx, stop := context.WithCancel(context.Background())
+	p.interrupt = new(atomic.Pointer[context.CancelFunc])
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, ending...)
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	defer stop()
-	context.AfterFunc(ctx, func() {
-		stop()                        // the next signal has its usual effect,
+	watching.Go(func() {
+		awaitEnding(ctx, signals, p.interrupt)
+		signal.Stop(signals)          // the next signal has its usual effect,
 		signal.Ignore(syscall.SIGHUP) // but a terminal that goes may say so twice
+		stop()
 	})
 	return run(ctx, p)
+}
+
+// awaitEnding returns at the first signal that is not an interrupt which somebody takes.
+func awaitEnding(ctx context.Context, signals <-chan os.Signal, interrupt *atomic.Pointer[context.CancelFunc]) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case got := <-signals:
+			taker := interrupt.Load()
+			if got != os.Interrupt || taker == nil {
+				return
+			}
+			(*taker)()
+		}
+	}
 }
 
 // run is Main without the process's signals.
@@ -99,8 +126,8 @@ func (s *shell) app() *urfave.App {
 		ExitErrHandler:            func(*urfave.Context, error) {}, // report does it
 		Commands: []*urfave.Command{
 			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(), s.replayCommand(),
-			s.groupCommand(), s.txnCommand(), s.appCommand(), s.schemaCommand(), s.clusterCommand(), s.userCommand(), s.aclCommand(),
-			s.quotaCommand(), s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
+			s.groupCommand(), s.txnCommand(), s.appCommand(), s.sqlCommand(), s.schemaCommand(), s.clusterCommand(), s.userCommand(),
+			s.aclCommand(), s.quotaCommand(), s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
 			s.debugCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
 		},
 	}

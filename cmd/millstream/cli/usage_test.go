@@ -233,7 +233,7 @@ func TestEveryJSONIsGolden(t *testing.T) {
 		"app ls":         "app.txt", "app describe": "app.txt", "app tasks": "app.txt", "app reset": "app.txt", "app query": "app.txt",
 		"app diff": "app_diff.txt", "app skip": "app_skip.txt", "cluster ls": "cluster.txt", "cluster health": "cluster.txt",
 		"txn ls": "txn.txt", "txn describe": "txn.txt",
-		"schema ls": "schema_life.txt", "schema get": "schema_life.txt", "schema register": "schema_life.txt",
+		"schema ls": "schema_life.txt", "schema get": "schema_life.txt", "schema register": "schema_life.txt", "sql": "sql.json",
 		"user ls": "access.txt", "user whoami": "access.txt", "acl ls": "access.txt", "acl why": "access.txt", "quota ls": "access.txt",
 	}
 	s := &shell{Process: Process{Stdout: io.Discard, Stderr: io.Discard}}

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// historyLines is how many statements are remembered.
+const historyLines = 1000
+
+// sqlHistory is statements that were typed, the oldest first. They may hold values, so their file is the user's alone.
+type sqlHistory struct {
+	s     *shell
+	file  string // "": they are not kept
+	lines []string
+}
+
+func (s *shell) openHistory() *sqlHistory {
+	h := &sqlHistory{s: s}
+	if beside := s.contextsFile(); beside != "" {
+		h.file = filepath.Join(filepath.Dir(beside), "sql_history")
+	}
+	h.read()
+	return h
+}
+
+// read takes what other prompts have added too.
+func (h *sqlHistory) read() {
+	if text, err := os.ReadFile(h.file); err == nil { // else there is none yet
+		h.lines = slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return line == "" || printable(line) != line })
+	}
+}
+
+// keep remembers a statement as one line, or line by line where it would mean something else so.
+func (h *sqlHistory) keep(text string) {
+	h.read()
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	if !strings.Contains(text, "--") && !breaksInQuotes(lines) {
+		for i := range lines {
+			lines[i] = strings.TrimSpace(lines[i])
+		}
+		lines = []string{strings.Join(lines, " ")}
+	}
+	h.lines = slices.Compact(append(h.lines, lines...))
+	if h.lines = h.lines[max(0, len(h.lines)-historyLines):]; h.file == "" {
+		return
+	}
+	err := os.MkdirAll(filepath.Dir(h.file), 0o700)
+	if err == nil {
+		err = replaceFile(h.file, []byte(strings.Join(h.lines, "\n")+"\n"))
+	}
+	if err != nil {
+		h.s.notef("the history is not kept: %v", err)
+		h.file = ""
+	}
+}
+
+func breaksInQuotes(lines []string) bool {
+	return slices.ContainsFunc(lines, func(line string) bool { return !syntax.Complete(line + ";") })
+}
+
+// Add implements term.History. It takes no single line: keep takes whole statements.
+func (h *sqlHistory) Add(string) {}
+
+// Len implements term.History.
+func (h *sqlHistory) Len() int { return len(h.lines) }
+
+// At implements term.History: 0 is the newest.
+func (h *sqlHistory) At(i int) string { return h.lines[len(h.lines)-1-i] }

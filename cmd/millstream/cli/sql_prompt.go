@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+const promptHelp = `A statement ends with a semicolon, and may have several lines.
+  SHOW TOPICS;   SHOW STREAMS;   SHOW TABLES;   SHOW QUERIES;   SHOW FUNCTIONS;
+  PRINT topic FROM BEGINNING LIMIT 5;
+  SELECT * FROM name LIMIT 5;        what is there now
+  SELECT * FROM name EMIT CHANGES;   what comes, until Ctrl-C
+  CREATE STREAM name AS SELECT …;    goes on after this prompt has ended
+  DESCRIBE name;   EXPLAIN query;   TERMINATE query;   SET 'auto.offset.reset' = 'earliest';
+Up and down go through the history. Ctrl-C ends a query or drops what was typed; exit or Ctrl-D ends the prompt.`
+
+const (
+	ctrlC = 0x03
+	ctrlE = 0x05 // to the end of the line
+)
+
+// typing is what is typed. It ends with its context, and makes Ctrl-C end a line and not the input.
+type typing struct {
+	in          io.Reader
+	done        <-chan struct{}
+	left        []byte
+	interrupted bool
+}
+
+// Read hands on one byte at a time, so that the editor holds nothing of a later line when Ctrl-C comes.
+func (k *typing) Read(b []byte) (int, error) {
+	if len(k.left) == 0 {
+		// A read of a terminal cannot be cut short. It is left behind only when the process ends.
+		typed := make(chan []byte, 1)
+		go func() {
+			buffer := make([]byte, 4096)
+			n, _ := k.in.Read(buffer) // nothing is the end, whatever the reason
+			typed <- buffer[:n]
+		}()
+		select {
+		case k.left = <-typed:
+		case <-k.done:
+		}
+	}
+	if len(k.left) == 0 {
+		return 0, io.EOF
+	}
+	if b[0] = k.left[0]; b[0] == ctrlC {
+		k.interrupted, b[0], k.left[0] = true, ctrlE, '\r'
+		return 1, nil
+	}
+	k.left = k.left[1:]
+	return 1, nil
+}
+
+// prompt runs what is typed, until exit. A statement that fails does not end it.
+func (q *sqlSession) prompt(ctx context.Context) error {
+	first, cancel := context.WithTimeout(ctx, q.timeout)
+	_, err := q.client.Execute(first, "SHOW PROPERTIES;", nil) // a wrong address is told before anybody types
+	if cancel(); err != nil {
+		return q.failed(ctx, err)
+	}
+	keys, history := &typing{in: q.Stdin, done: ctx.Done()}, q.openHistory()
+	editor := term.NewTerminal(struct {
+		io.Reader
+		io.Writer
+	}{keys, q.Stderr}, "")
+	editor.History = history
+	q.notef("SQL at %s. A statement ends with a semicolon; help says more, exit ends.", q.way.addr)
+	for text := ""; ; {
+		line, err := q.readLine(editor, text != "")
+		word := strings.ToLower(strings.Trim(line, "; "))
+		switch {
+		case errors.Is(err, io.EOF):
+			q.sayf("")
+			return ctx.Err()
+		case err != nil:
+			return fail(exitFailure, "the terminal cannot be read").because("%v", err)
+		case keys.interrupted:
+			keys.interrupted, text = false, ""
+		case text == "" && (word == "exit" || word == "quit" || word == `\q`):
+			return nil
+		case text == "" && (word == "help" || word == "?" || word == `\?`):
+			q.sayf("%s", promptHelp)
+		case text == "" && (word == "" || strings.HasPrefix(word, "--")):
+		default:
+			if text += line + "\n"; syntax.Complete(text) {
+				history.keep(text)
+				q.runTyped(ctx, text)
+				text = ""
+			}
+		}
+	}
+}
+
+// readLine has the terminal raw only while it waits for a line: during a query Ctrl-C is a signal.
+func (q *sqlSession) readLine(editor *term.Terminal, goesOn bool) (string, error) {
+	if f, ok := q.Stdin.(*os.File); ok {
+		was, err := term.MakeRaw(int(f.Fd()))
+		if err != nil {
+			return "", fmt.Errorf("take the keys one by one: %w", err)
+		}
+		defer func() { _ = term.Restore(int(f.Fd()), was) }() // the terminal has gone
+		if width, height, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			_ = editor.SetSize(width, height) // likewise
+		}
+	}
+	editor.SetPrompt("sql> ")
+	if goesOn {
+		editor.SetPrompt("  -> ")
+	}
+	return editor.ReadLine()
+}
+
+// runTyped takes Ctrl-C for the statements alone.
+func (q *sqlSession) runTyped(ctx context.Context, text string) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if q.interrupt != nil {
+		q.interrupt.Store(&cancel)
+		defer q.interrupt.Store(nil)
+	}
+	if q.report(ctx, q.run(ctx, text)) == exitInterrupted {
+		q.sayf("")
+	}
+}
