@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -25,6 +26,7 @@ type Builder struct {
 	json       bool          // see StructsAsJSON
 	bounds     *plan.Bounds  // of sources without their own; nil: a run has no end
 	at         callSite
+	place      callSite // of the nodes to come; zero: their calls
 
 	exactlyOnce        bool
 	transactionTimeout time.Duration // 0: the default
@@ -67,6 +69,10 @@ func NewBuilder(app string, opts ...BuilderOption) *Builder {
 	}
 	return b
 }
+
+// Place says where the nodes that are added from now on stand, instead of the lines of Go that add them. It is for a program that makes
+// topologies of a text, so that errors and diagrams point into that.
+func (b *Builder) Place(file string, line int) { b.place = callSite{file, line} }
 
 // Build checks the topology and returns it. Its error holds every fault that was found, each with the
 // file:line of the call that made it (errors.Join of fault.InvalidRequest); the topology is nil then.
@@ -181,7 +187,7 @@ const (
 
 // add makes the next node. knows is the special options that it takes.
 func (b *Builder) add(kind string, o nodeOptions, knows special) *node {
-	at := caller()
+	at := cmp.Or(b.place, caller())
 	n := &node{at: at, Node: &plan.Node{
 		ID: len(b.nodes), Name: o.name, Kind: kind, File: at.file, Line: at.line,
 		OnError: o.onError, Start: o.start, Bounds: o.bounds,

@@ -1,0 +1,149 @@
+package sql
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// maxColumns bounds the columns of a source and of a result.
+const maxColumns = 2000
+
+// Declare makes the source of a CREATE without AS. Where that names no columns, or those of the key only, the caller adds the others and
+// calls Check. Errors are *syntax.Error, joined.
+func Declare(c *syntax.Create, env Env) (Source, error) {
+	if len(c.Columns) > maxColumns {
+		return Source{}, syntax.Errorf(c.Name.Pos, "there are %d columns, and %d are the most", len(c.Columns), maxColumns)
+	}
+	w, err := readWith(c)
+	s, errs, whole := w.Source, []error{err}, false
+	s.KeyFormat = cmp.Or(s.KeyFormat, kafkaFormat)
+	// Other formats than JSON are read by position or by a schema, and other producers do not put keys there.
+	inValue := w.inValue(s.ValueFormat == jsonFormat && !s.Unwrapped)
+	for _, d := range c.Columns {
+		if find(s.columnNames(), d.Name) >= 0 {
+			errs = append(errs, syntax.Errorf(d.Name.Pos, "there is a column %s already", syntax.QuoteName(d.Name.Text)))
+		}
+		s.Columns = append(s.Columns, Column{row.Column{Name: d.Name.Text, Type: d.Type}, d.Key, d.Key && !inValue})
+		whole = whole || !d.Key
+	}
+	if s.Table && len(s.Columns) == 0 && s.KeyFormat == kafkaFormat {
+		s.Columns = []Column{{row.Column{Name: rowKey, Type: row.Of(row.Varchar)}, true, true}}
+	}
+	if w.KeyFormat == "" && !fitsKafka(s.KeySpec().Columns) {
+		s.KeyFormat = jsonFormat
+	}
+	if err := errors.Join(errs...); err != nil {
+		return Source{}, err
+	}
+	if whole || env.Formats[s.KeyFormat] == nil || env.Formats[s.ValueFormat] == nil {
+		if err := s.Check(env.Formats); err != nil {
+			return Source{}, syntax.Errorf(c.Name.Pos, "%v", err)
+		}
+	}
+	return s, nil
+}
+
+// fitsKafka reports whether the format KAFKA can carry the columns of a key.
+func fitsKafka(key []row.Column) bool { return len(key) == 0 || len(key) == 1 && !key[0].Type.Nested() }
+
+// with is what the WITH of a CREATE says. KeyFormat is empty where it says none.
+type with struct {
+	Source
+	keyInValue *bool
+}
+
+func (w with) inValue(otherwise bool) bool {
+	if w.keyInValue != nil {
+		return *w.keyInValue
+	}
+	return otherwise
+}
+
+var propertyNames = []string{
+	"KAFKA_TOPIC", "PARTITIONS", "REPLICAS", "FORMAT", "KEY_FORMAT", "VALUE_FORMAT", "VALUE_DELIMITER", "TIMESTAMP", "TIMESTAMP_FORMAT",
+	"WRAP_SINGLE_VALUE", "KEY_IN_VALUE",
+}
+
+func readWith(c *syntax.Create) (with, error) {
+	w := with{Source: Source{Name: c.Name.Text, Table: c.Table, Topic: c.Name.Text}}
+	var (
+		errs []error
+		seen []string
+		both string
+	)
+	for _, p := range c.With {
+		name := strings.ToUpper(p.Name.Text)
+		switch {
+		case !slices.Contains(propertyNames, name):
+			hint := cmp.Or(syntax.DidYouMean(name, propertyNames), "; there are "+strings.Join(propertyNames, ", "))
+			errs = append(errs, syntax.Errorf(p.Name.Pos, "there is no property %s%s", syntax.QuoteName(p.Name.Text), hint))
+		case slices.Contains(seen, name):
+			errs = append(errs, syntax.Errorf(p.Name.Pos, "%s is given twice", name))
+		case name == "FORMAT":
+			both, seen = strings.ToUpper(p.Value), append(seen, name)
+		default:
+			if seen = append(seen, name); !w.set(name, p.Value) {
+				errs = append(errs, syntax.Errorf(p.ValuePos, "%s takes %s", name, takes(name)))
+			}
+		}
+	}
+	w.KeyFormat, w.ValueFormat = cmp.Or(w.KeyFormat, both), cmp.Or(w.ValueFormat, both, jsonFormat)
+	if w.TimestampFormat != "" && w.Timestamp == "" {
+		errs = append(errs, syntax.Errorf(c.Name.Pos, "TIMESTAMP_FORMAT needs TIMESTAMP = 'column' beside it"))
+	}
+	return w, errors.Join(errs...)
+}
+
+// set takes one property, and reports whether its value is one that it takes.
+func (w *with) set(name, value string) bool {
+	n, notNumber := strconv.ParseInt(value, 10, 32)
+	yes, notBool := strconv.ParseBool(strings.ToLower(value))
+	switch name {
+	case "KAFKA_TOPIC":
+		w.Topic = value
+	case "PARTITIONS":
+		w.Partitions = int(n)
+		return notNumber == nil && n > 0
+	case "REPLICAS":
+		w.Replicas = int(n)
+		return notNumber == nil && n > 0
+	case "KEY_FORMAT":
+		w.KeyFormat = strings.ToUpper(value)
+	case "VALUE_FORMAT":
+		w.ValueFormat = strings.ToUpper(value)
+	case "VALUE_DELIMITER":
+		value = cmp.Or(map[string]string{"TAB": "\t", `\T`: "\t", "SPACE": " "}[strings.ToUpper(value)], value)
+		w.Delimiter, _ = utf8.DecodeRuneInString(value)
+		return utf8.RuneCountInString(value) == 1
+	case "TIMESTAMP":
+		w.Timestamp = value
+	case "TIMESTAMP_FORMAT":
+		w.TimestampFormat = value
+	case "WRAP_SINGLE_VALUE":
+		w.Unwrapped = !yes
+		return notBool == nil
+	case "KEY_IN_VALUE":
+		w.keyInValue = &yes
+		return notBool == nil
+	}
+	return value != ""
+}
+
+func takes(property string) string {
+	switch property {
+	case "PARTITIONS", "REPLICAS":
+		return "a whole number from 1 on"
+	case "VALUE_DELIMITER":
+		return "one character, 'TAB' or 'SPACE'"
+	case "WRAP_SINGLE_VALUE", "KEY_IN_VALUE":
+		return "true or false"
+	}
+	return "a text that is not empty"
+}

@@ -1,0 +1,299 @@
+package sql
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// output is where the results of a query go.
+type output struct {
+	sink    Source
+	encoder *encoder // nil: to Options.Emit
+	table   bool     // results replace each other, and rows that go are told
+
+	keyItems []int    // for each value of the key within the topology, the item that has it; -1: none
+	keyTypes keyTypes // of that key, where results are those of a table
+	windowed bool     // it ends with the start of a window
+	keepsKey bool     // records go out with the keys that they came with
+
+	fit []expr.Compiled // of an INSERT: the sink's columns, of a result
+}
+
+// keyPart is a value of a result's key, and the expressions that equal it.
+type keyPart struct {
+	expr  syntax.Expr
+	texts []string
+}
+
+// keyParts is what the results of a query are keyed by.
+func (q *query) keyParts() (parts []keyPart) {
+	switch first := q.from[0]; {
+	case q.grouping != nil:
+		for i, e := range q.grouping.by {
+			parts = append(parts, keyPart{e, q.grouping.texts[i : i+1]})
+		}
+	case q.PartitionBy != nil:
+		e := q.orItem(q.PartitionBy)
+		parts = []keyPart{{e, []string{q.from.canonical(e)}}}
+	case len(q.joins) > 0:
+		last := q.joins[len(q.joins)-1]
+		if parts = []keyPart{{nil, last.keyedBy}}; last.Kind != syntax.FullJoin {
+			parts[0] = keyPart{last.left.expr, append([]string{last.left.text}, last.keyedBy...)}
+		}
+	default:
+		for _, column := range first.keyColumns() {
+			parts = append(parts, keyPart{first.ref(column, q.Pos), []string{first.canonical(column)}})
+		}
+	}
+	return parts
+}
+
+func newOutput(q *query, st syntax.Statement) (*output, error) {
+	if q.PartitionBy != nil && q.from[0].Table {
+		return nil, syntax.Errorf(q.PartitionBy.Position(), "the rows of a table keep their keys; PARTITION BY is for streams")
+	}
+	o := &output{table: q.upsert(), windowed: q.Window != nil || q.grouping == nil && q.from[0].WindowMs > 0, keyTypes: q.from[0].keyTypes()}
+	if q.grouping != nil {
+		o.keyTypes = q.grouping.keyTypes
+	}
+	for _, part := range q.keyParts() {
+		o.keyItems = append(o.keyItems, slices.IndexFunc(q.items, func(it item) bool { return slices.Contains(part.texts, it.text) }))
+	}
+	if _, transient := st.(*syntax.Select); transient {
+		return o, nil
+	}
+	if q.Limit >= 0 {
+		return nil, syntax.Errorf(q.LimitPos, "a persistent query has no end; leave LIMIT out")
+	}
+	var (
+		name syntax.Name
+		err  error
+	)
+	switch st := st.(type) {
+	case *syntax.Create:
+		name, err = st.Name, o.create(q, st)
+	case *syntax.Insert:
+		name, err = st.Into, o.insert(q, st)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(q.from, func(r *relation) bool { return r.Topic == o.sink.Topic }) {
+		return nil, syntax.Errorf(name.Pos, "the query would write the topic that it reads; records would go round for ever")
+	}
+	if o.encoder, err = newEncoder(o.sink, q.env.Formats); err != nil {
+		return nil, syntax.Errorf(name.Pos, "%v", err)
+	}
+	return o, nil
+}
+
+// plain reports whether records come out of the query with the keys of its source.
+func (q *query) plain() bool { return !q.upsert() && len(q.joins) == 0 && q.PartitionBy == nil }
+
+// create makes the sink of a CREATE … AS.
+func (o *output) create(q *query, c *syntax.Create) error {
+	w, err := readWith(c)
+	first := q.from[0]
+	switch {
+	case err != nil:
+		return err
+	case len(c.Columns) > 0:
+		return syntax.Errorf(c.Columns[0].Name.Pos, "the columns are those of the SELECT; leave this list out, and name them with AS")
+	case c.Table && !q.upsert():
+		return syntax.Errorf(c.Name.Pos, "the result is a stream; write CREATE STREAM, or GROUP BY with LATEST_BY_OFFSET for a table")
+	}
+	o.sink, o.table = w.Source, c.Table
+	o.sink.Partitions = cmp.Or(o.sink.Partitions, first.Partitions)
+	sameFormat := w.KeyFormat == "" || w.KeyFormat == first.KeyFormat || len(o.keyItems) == 0
+	if o.keepsKey = q.plain() && w.KeyFormat != noFormat && sameFormat; o.keepsKey {
+		o.sink.KeyFormat, o.sink.WrappedKey = cmp.Or(w.KeyFormat, first.KeyFormat), first.WrappedKey
+	}
+	if w.KeyFormat == noFormat && !c.Table || o.keepsKey && !o.showsKey(q) {
+		o.keyItems = nil
+	}
+	if err := o.addKeyItems(q); err != nil {
+		return err
+	}
+	inValue := w.inValue(o.sink.ValueFormat != kafkaFormat && !o.sink.Unwrapped)
+	for i, column := range q.columns() {
+		if column.Type.Kind == row.Unknown {
+			return syntax.Errorf(q.items[i].pos, "this column has no type; write CAST(NULL AS VARCHAR), say")
+		}
+		isKey := slices.Contains(o.keyItems, i)
+		o.sink.Columns = append(o.sink.Columns, Column{column, isKey, isKey && (i >= q.shown || !inValue)})
+	}
+	if o.sink.KeyFormat == "" && fitsKafka(o.sink.KeySpec().Columns) {
+		o.sink.KeyFormat = kafkaFormat
+	}
+	if o.sink.KeyFormat = cmp.Or(o.sink.KeyFormat, jsonFormat); c.Table && o.windowed {
+		if o.sink.WindowMs = first.WindowMs; q.Window != nil {
+			o.sink.WindowMs = q.Window.Size.Milliseconds()
+		}
+	}
+	return nil
+}
+
+// showsKey reports whether the items have the key of the source as its bytes do: all columns, in their order and under their names.
+func (o *output) showsKey(q *query) bool {
+	first := q.from[0]
+	if slices.Contains(o.keyItems, -1) || !slices.IsSorted(o.keyItems) {
+		return false
+	}
+	return first.KeySpec().Unwrapped || slices.EqualFunc(o.keyItems, first.keyColumns(), func(item, column int) bool {
+		return strings.EqualFold(q.items[item].name, first.names[column])
+	})
+}
+
+// addKeyItems adds the parts of the key that SELECT leaves out. They are in the key only.
+func (o *output) addKeyItems(q *query) error {
+	for i, part := range q.keyParts()[:len(o.keyItems)] {
+		if o.keyItems[i] < 0 {
+			o.keyItems[i] = len(q.items)
+			q.items = append(q.items, item{name: q.freeName(cmp.Or(q.nameOf(part.expr), rowKey)), expr: part.expr, pos: q.Pos})
+		}
+	}
+	return q.bind()
+}
+
+// insert fits the items into the columns of a stream: by the list of the statement, else by their names, else by their order.
+func (o *output) insert(q *query, i *syntax.Insert) (err error) {
+	if o.sink, err = q.env.Source(i.Into); err != nil {
+		return err
+	}
+	if o.sink.Table {
+		return syntax.Errorf(i.Into.Pos, "INSERT … SELECT writes a stream, and %s is a table", syntax.QuoteName(o.sink.Name))
+	}
+	places, err := o.placesOf(q, i)
+	if err != nil {
+		return err
+	}
+	o.table, o.fit = false, make([]expr.Compiled, len(o.sink.Columns))
+	for at := range o.fit {
+		o.fit[at].Eval = func(row.Row) row.Value { return row.Value{} }
+	}
+	var keyItems []int
+	for n, at := range places {
+		to, ok := o.sink.Columns[at], false
+		if o.fit[at], ok = expr.Widen(expr.Column(n, q.outputs[n].Type), to.Type); !ok {
+			return syntax.Errorf(q.items[n].pos, "the column %s is %s, and this is %s; write CAST(… AS %[2]s)",
+				syntax.QuoteName(to.Name), to.Type, q.outputs[n].Type)
+		}
+		if to.Key {
+			keyItems = append(keyItems, n)
+		}
+	}
+	if q.PartitionBy != nil && !slices.Equal(keyItems, o.keyItems) {
+		return syntax.Errorf(q.PartitionBy.Position(), "the keys of %s are its KEY columns; leave PARTITION BY out", syntax.QuoteName(o.sink.Name))
+	}
+	o.keepsKey = q.plain() && len(o.sink.KeySpec().Columns) == 0 && o.sink.KeyFormat != noFormat
+	return nil
+}
+
+func (o *output) placesOf(q *query, i *syntax.Insert) (places []int, err error) {
+	named := i.Columns
+	if len(named) == 0 {
+		for _, it := range q.items {
+			named = append(named, syntax.Name{Text: it.name, Pos: it.pos})
+		}
+	}
+	if places, err = o.sink.placesOf(named); err != nil && len(i.Columns) == 0 && len(q.items) == len(o.sink.Columns) {
+		return upTo(len(q.items)), nil
+	}
+	if err == nil && len(places) != len(q.items) {
+		err = syntax.Errorf(q.Pos, "there are %d values for %d columns", len(q.items), len(places))
+	}
+	return places, err
+}
+
+// write adds the nodes that give results out.
+func (p *planner) write(results stream, o *output) {
+	p.at(p.Pos)
+	if o.encoder == nil {
+		topology.TryForEach(results, func(_ context.Context, r record) error { return p.emit(r, o) })
+		return
+	}
+	p.note("sink", o.table)
+	if o.table {
+		p.note(o.sink.KeyFormat, o.sink.KeySpec().Columns, o.keyOrder())
+	} else if p.upsert() {
+		results = results.Filter(func(_ key, r row.Row) bool { return r != nil })
+	}
+	if o.fit != nil {
+		results = topology.MapValues(results, func(r row.Row) row.Row { return evaluate(o.fit, r) })
+	}
+	switch {
+	case o.keepsKey:
+	case !o.table:
+		results = topology.TrySelectKey(results, keys, func(_ context.Context, r record) (key, error) {
+			return o.encoder.keyOf(pick(r.Value, o.encoder.keys))
+		})
+	case o.sink.KeyFormat != kafkaFormat || o.keyTypes.plain() == row.Unknown:
+		results = topology.TrySelectKey(results, keys, o.tableKey())
+	}
+	results.To(topology.NewTopic[key, row.Row](cmp.Or(p.options.Topic, o.sink.Topic), keys, o.encoder.value))
+}
+
+// keyOrder is, for each key column of the sink, which value of the key within the topology it is.
+func (o *output) keyOrder() (order []int) {
+	for _, at := range o.encoder.keys {
+		order = append(order, slices.Index(o.keyItems, at))
+	}
+	return order
+}
+
+// split reads a key within the topology.
+func (o *output) split(k key) (values row.Row, startMs int64, err error) {
+	if o.windowed {
+		if k, startMs, err = k.cutWindow(); err != nil {
+			return nil, 0, err
+		}
+	}
+	values, err = o.keyTypes.decode(nil, k)
+	return values, startMs, err
+}
+
+// tableKey returns what writes the key of a row in the sink's format. A row that is gone has nothing but its key.
+func (o *output) tableKey() func(context.Context, record) (key, error) {
+	order := o.keyOrder()
+	return func(_ context.Context, r record) (key, error) {
+		values, startMs, err := o.split(r.Key)
+		if err != nil {
+			return key{}, err
+		}
+		k, err := o.encoder.keyOf(pick(values, order))
+		if o.windowed {
+			k = k.inWindow(startMs)
+		}
+		return k, err
+	}
+}
+
+func (p *planner) emit(r record, o *output) error {
+	deleted := r.Value == nil
+	if deleted {
+		values, startMs, err := o.split(r.Key)
+		if err != nil {
+			return err
+		}
+		r.Value = make(row.Row, len(p.items))
+		for i, at := range o.keyItems {
+			put(r.Value, at, values[i])
+		}
+		for at, it := range p.items {
+			if ref, ok := it.expr.(*syntax.ColumnRef); ok && o.windowed && ref.Name.Matches(windowStart) {
+				r.Value[at] = row.FromInt(startMs)
+			}
+		}
+	}
+	if err := p.options.Emit(r.Key.text, r.Value, deleted); err != nil {
+		return stopped{err}
+	}
+	return nil
+}

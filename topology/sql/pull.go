@@ -1,0 +1,257 @@
+package sql
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	records "github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// maxPulledKeys bounds the keys that are looked up one by one. More are found by a scan.
+const maxPulledKeys = 10_000
+
+// kept is the store from which the rows of a query's table can be made.
+type kept struct {
+	store      topology.Store[key, row.Row]
+	windows    topology.WindowStore[key, row.Row]
+	windowed   bool
+	keyTypes   keyTypes
+	keyItems   []int // the sink's column for each value of a key
+	partitions int
+	spread     bool // keys are in the partitions of their hashes; else where some producer has put them
+	// present makes a row of the sink of a stored one; nil where the query does not keep it.
+	present func(k key, startMs int64, stored row.Row) row.Row
+}
+
+// Pull is a SELECT that the stores of a running query answer.
+type Pull struct {
+	Columns []row.Column
+	ByKey   bool // else it scans the table
+
+	q        *query
+	app      string
+	kept     *kept
+	keys     []key
+	from, to time.Time // windows begin within these; a zero to has no bound
+}
+
+// CompilePull plans a SELECT without EMIT over the table that keeper writes. ok is false where its stores cannot answer that, so that
+// the topic has to be read.
+func CompilePull(s *syntax.Select, env Env, keeper *Plan) (p *Pull, ok bool, err error) {
+	if keeper == nil || keeper.kept == nil || !keeper.Sink.Table || len(s.Joins) > 0 || s.Emit != syntax.EmitNone || s.PartitionBy != nil {
+		return nil, false, nil
+	}
+	q, err := newQuery(s, env)
+	if err == nil {
+		err = q.settle()
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	in := q.from[0]
+	sameColumns := slices.EqualFunc(in.Columns, keeper.Sink.Columns, func(a, b Column) bool { return a.Name == b.Name && a.Type.Equal(b.Type) })
+	if q.grouping != nil || !sameColumns || in.Timestamp != "" || max(in.slot(rowPartition), in.slot(rowOffset), in.slot(rowKey)) >= 0 {
+		return nil, false, nil
+	}
+	p = &Pull{Columns: q.columns(), q: q, app: keeper.Topology.App(), kept: keeper.kept, from: time.UnixMilli(0)}
+	conditions := conjuncts(nil, s.Where)
+	p.findKeys(conditions)
+	p.findWindows(conditions)
+	return p, true, nil
+}
+
+// conjuncts appends the conditions of which e is the AND.
+func conjuncts(dst []syntax.Expr, e syntax.Expr) []syntax.Expr {
+	if b, ok := e.(*syntax.Binary); ok && b.Op == "AND" {
+		return conjuncts(conjuncts(dst, b.X), b.Y)
+	}
+	return append(dst, e)
+}
+
+// constant is the value of e as a t, if e is a constant that is such a one exactly.
+func (p *Pull) constant(e syntax.Expr, t row.Type) (row.Value, bool) {
+	c, err := expr.Bind(e, expr.Scope{})
+	if err != nil || !c.Constant {
+		return row.Value{}, false
+	}
+	c, ok := expr.Widen(c, t)
+	if !ok {
+		return row.Value{}, false
+	}
+	return c.Eval(nil), true
+}
+
+// compared returns the comparison that e is of a column, with the column on its left.
+func (p *Pull) compared(e syntax.Expr, column string) (op string, with []syntax.Expr) {
+	is := func(e syntax.Expr) bool {
+		ref, ok := e.(*syntax.ColumnRef)
+		return ok && p.q.from.canonical(ref) == column
+	}
+	switch e := e.(type) {
+	case *syntax.In:
+		if is(e.X) {
+			return "=", e.List
+		}
+	case *syntax.Between:
+		if is(e.X) {
+			return "BETWEEN", []syntax.Expr{e.Low, e.High}
+		}
+	case *syntax.Binary:
+		if is(e.X) {
+			return e.Op, []syntax.Expr{e.Y}
+		}
+		if is(e.Y) {
+			return map[string]string{"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}[e.Op], []syntax.Expr{e.X}
+		}
+	}
+	return "", nil
+}
+
+// allowed lists the values that a condition allows a column; nil where none of them says.
+func (p *Pull) allowed(conditions []syntax.Expr, column string, t row.Type) (values row.Row) {
+	for _, e := range conditions {
+		op, with := p.compared(e, column)
+		values = nil
+		for _, e := range with {
+			if v, ok := p.constant(e, t); ok && op == "=" {
+				values = append(values, v)
+			}
+		}
+		if len(values) > 0 && len(values) == len(with) {
+			return values
+		}
+	}
+	return nil
+}
+
+// findKeys narrows the search only: all of WHERE is still asked about each row.
+func (p *Pull) findKeys(conditions []syntax.Expr) {
+	all := []row.Row{nil}
+	for i, column := range p.kept.keyItems {
+		values := p.allowed(conditions, p.q.from[0].canonical(column), p.kept.keyTypes[i])
+		if len(values) == 0 || len(all)*len(values) > maxPulledKeys {
+			return
+		}
+		var longer []row.Row
+		for _, begun := range all {
+			for _, v := range values {
+				longer = append(longer, append(slices.Clone(begun), v))
+			}
+		}
+		all = longer
+	}
+	p.ByKey = true
+	seen := map[key]bool{{}: true}
+	for _, values := range all {
+		if k := p.kept.keyTypes.encode(values); !seen[k] {
+			p.keys, seen[k] = append(p.keys, k), true
+		}
+	}
+}
+
+// findWindows narrows the search as findKeys does.
+func (p *Pull) findWindows(conditions []syntax.Expr) {
+	in := p.q.from[0]
+	if !p.kept.windowed {
+		return
+	}
+	const latest = 1 << 50 // far beyond any window, and far from an overflow
+	for _, e := range conditions {
+		op, with := p.compared(e, in.canonical(len(in.names)-2))
+		if op == "" || op == "=" && len(with) > 1 {
+			continue
+		}
+		low, lowOK := p.constant(with[0], row.Of(row.BigInt))
+		if lowOK && slices.Contains([]string{"=", ">", ">=", "BETWEEN"}, op) {
+			p.from = time.UnixMilli(min(max(low.Int(), p.from.UnixMilli()), latest))
+		}
+		high, highOK := p.constant(with[len(with)-1], row.Of(row.BigInt))
+		if highOK && slices.Contains([]string{"=", "<", "<=", "BETWEEN"}, op) {
+			p.to = time.UnixMilli(min(max(high.Int(), 0), latest) + 1)
+		}
+	}
+}
+
+// Run gives the rows to emit, as they are committed. It blocks; its errors are those of topology.Querier, and of emit.
+func (p *Pull) Run(ctx context.Context, q topology.Querier, emit func(row.Row) error) error {
+	if !p.to.IsZero() && !p.from.Before(p.to) {
+		return nil
+	}
+	if !p.ByKey && p.kept.windowed {
+		return p.windows(topology.WindowScan(ctx, q, p.app, p.kept.windows, p.from, p.to), emit)
+	}
+	if !p.ByKey {
+		for r, err := range topology.Scan(ctx, q, p.app, p.kept.store) {
+			if err == nil {
+				err = p.give(r.Key, 0, r.Value, r.Time, emit)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	places := [][]topology.QueryOption{nil}
+	if !p.kept.spread && p.kept.partitions > 1 { // not every producer hashes keys as Java's does
+		places = nil
+		for n := range p.kept.partitions {
+			places = append(places, []topology.QueryOption{topology.OnPartition(records.Partition(n))})
+		}
+	}
+	for _, k := range p.keys {
+		for _, opts := range places {
+			if err := p.get(ctx, q, k, opts, emit); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (p *Pull) get(ctx context.Context, q topology.Querier, k key, opts []topology.QueryOption, emit func(row.Row) error) error {
+	if p.kept.windowed {
+		return p.windows(topology.WindowRange(ctx, q, p.app, p.kept.windows, k, p.from, p.to, opts...), emit)
+	}
+	r, ok, err := topology.GetRow(ctx, q, p.app, p.kept.store, k, opts...)
+	if !ok {
+		return err
+	}
+	return p.give(k, 0, r.Value, r.Time, emit)
+}
+
+func (p *Pull) windows(rows iter.Seq2[topology.Row[topology.Windowed[key], row.Row], error], emit func(row.Row) error) error {
+	for r, err := range rows {
+		if err == nil {
+			err = p.give(r.Key.Key, r.Key.Start.UnixMilli(), r.Value, r.Time, emit)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// give makes of a stored row what reading the table's topic would have made.
+func (p *Pull) give(k key, startMs int64, stored row.Row, at time.Time, emit func(row.Row) error) error {
+	whole, in := p.kept.present(k, startMs, stored), p.q.from[0]
+	if whole == nil {
+		return nil
+	}
+	r := make(row.Row, in.used.width)
+	for column, v := range whole {
+		put(r, in.used.find(in.part(column)), v)
+	}
+	put(r, in.slot(rowTime), row.FromInt(at.UnixMilli()))
+	put(r, in.slot(windowStart), row.FromInt(startMs))
+	put(r, in.slot(windowEnd), row.FromInt(startMs+in.WindowMs))
+	if p.q.where != nil && !p.q.where.Eval(r).True() {
+		return nil
+	}
+	return emit(evaluate(p.q.outputs, r))
+}

@@ -1,0 +1,156 @@
+package sql
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Source is a stream or a table: a topic with columns. Its JSON is stored in the metadata.
+type Source struct {
+	Name       string   `json:"name"`
+	Table      bool     `json:"table,omitempty"`
+	Columns    []Column `json:"columns"`
+	Topic      string   `json:"topic"`
+	Partitions int      `json:"partitions,omitempty"` // of the topic; in a new Source 0 stands for the cluster's default
+	Replicas   int      `json:"replicas,omitempty"`   // for a topic that is to be made; 0: the cluster's default
+
+	KeyFormat   string `json:"key_format"`
+	ValueFormat string `json:"value_format"`
+	Delimiter   rune   `json:"delimiter,omitempty"`
+	Unwrapped   bool   `json:"unwrapped,omitempty"`   // WRAP_SINGLE_VALUE = false
+	WrappedKey  bool   `json:"wrapped_key,omitempty"` // its one key column is the field of an object
+
+	Timestamp       string `json:"timestamp,omitempty"` // the column that has the event time
+	TimestampFormat string `json:"timestamp_format,omitempty"`
+
+	WindowMs int64 `json:"window_ms,omitempty"` // size of the windows whose start ends each key; 0: none
+}
+
+// Column is a column of a Source.
+type Column struct {
+	row.Column
+	Key       bool `json:"key,omitempty"`
+	OnlyInKey bool `json:"only_in_key,omitempty"` // else a key column is written into the value too
+}
+
+// The formats that the planner has to know.
+const (
+	jsonFormat  = "JSON"
+	kafkaFormat = "KAFKA"
+	noFormat    = "NONE"
+)
+
+// KeySpec is what the keys of the topic hold, before the start of a window.
+func (s Source) KeySpec() format.Spec {
+	spec := format.Spec{Topic: s.Topic, IsKey: true, Delimiter: s.Delimiter}
+	for _, c := range s.Columns {
+		if c.Key {
+			spec.Columns = append(spec.Columns, c.Column)
+		}
+	}
+	spec.Unwrapped = len(spec.Columns) == 1 && !s.WrappedKey
+	return spec
+}
+
+// ValueSpec is what the values of the topic hold.
+func (s Source) ValueSpec() format.Spec {
+	spec := format.Spec{Topic: s.Topic, Unwrapped: s.Unwrapped, Delimiter: s.Delimiter}
+	for _, c := range s.Columns {
+		if !c.OnlyInKey {
+			spec.Columns = append(spec.Columns, c.Column)
+		}
+	}
+	return spec
+}
+
+// Check says why the source cannot be read: its formats cannot carry its columns, say.
+func (s Source) Check(formats format.Formats) error {
+	for _, name := range []string{s.KeyFormat, s.ValueFormat} {
+		if formats[name] == nil {
+			known := slices.Sorted(maps.Keys(formats))
+			return fmt.Errorf("there is no format %q here, only %s%s", name, strings.Join(known, ", "), syntax.DidYouMean(name, known))
+		}
+	}
+	keys, values := s.KeySpec(), s.ValueSpec()
+	if s.Table && len(keys.Columns) == 0 {
+		return errors.New("a table needs a key; write PRIMARY KEY behind the type of the column that the records' keys hold")
+	}
+	if s.Unwrapped && len(values.Columns) != 1 {
+		return fmt.Errorf("WRAP_SINGLE_VALUE = false is for one column in the value, not %d", len(values.Columns))
+	}
+	if len(keys.Columns) > 0 {
+		if _, err := formats[s.KeyFormat].Reader(keys, upTo(len(keys.Columns))); err != nil {
+			return fmt.Errorf("KEY_FORMAT %s: %w", s.KeyFormat, err)
+		}
+	}
+	if _, err := formats[s.ValueFormat].Reader(values, upTo(len(values.Columns))); err != nil {
+		return fmt.Errorf("VALUE_FORMAT %s: %w", s.ValueFormat, err)
+	}
+	_, _, err := s.clock()
+	return err
+}
+
+// clock finds the column that has the event time, and what reads that. read is nil where records have their own.
+func (s Source) clock() (c Column, read func(row.Value) (ms int64, ok bool), err error) {
+	if s.Timestamp == "" {
+		return c, nil, nil
+	}
+	at := find(s.columnNames(), syntax.Name{Text: s.Timestamp})
+	if at < 0 {
+		return c, nil, fmt.Errorf("TIMESTAMP: there is no column %s%s", syntax.QuoteName(s.Timestamp),
+			syntax.DidYouMean(s.Timestamp, s.columnNames()))
+	}
+	switch c = s.Columns[at]; {
+	case c.OnlyInKey:
+		return c, nil, errors.New("TIMESTAMP takes a column of the value, not one of the key")
+	case c.Type.Kind == row.Varchar && s.TimestampFormat != "":
+		parse, err := expr.TimeParser(s.TimestampFormat)
+		if err != nil {
+			return c, nil, fmt.Errorf("TIMESTAMP_FORMAT: %w", err)
+		}
+		return c, func(v row.Value) (int64, bool) { return parse(v.Text) }, nil
+	case c.Type.Kind == row.Varchar:
+		return c, func(v row.Value) (int64, bool) {
+			t, err := row.ParseText(row.Of(row.Timestamp), v.Text)
+			return t.Int(), err == nil && t.Set
+		}, nil
+	case s.TimestampFormat != "":
+		return c, nil, fmt.Errorf("TIMESTAMP_FORMAT is for a VARCHAR, and %s is %s; leave it out", syntax.QuoteName(c.Name), c.Type)
+	case c.Type.Kind == row.BigInt, c.Type.Kind == row.Timestamp:
+		return c, func(v row.Value) (int64, bool) { return v.Int(), v.Set }, nil
+	}
+	return c, nil, fmt.Errorf("TIMESTAMP takes a BIGINT, a TIMESTAMP or a VARCHAR, and %s is %s", syntax.QuoteName(c.Name), c.Type)
+}
+
+func (s Source) columnNames() []string {
+	names := make([]string, len(s.Columns))
+	for i, c := range s.Columns {
+		names[i] = c.Name
+	}
+	return names
+}
+
+// find is where the name is that n means, or -1. One that is spelt the same comes first.
+func find(names []string, n syntax.Name) int {
+	if at := slices.Index(names, n.Text); at >= 0 {
+		return at
+	}
+	return slices.IndexFunc(names, n.Matches)
+}
+
+// upTo is 0, 1, … n-1.
+func upTo(n int) []int {
+	all := make([]int, n)
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}

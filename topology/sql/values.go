@@ -1,0 +1,107 @@
+package sql
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Record is a record of INSERT … VALUES. A nil Key or Value is null; Time is zero unless ROWTIME is among the columns.
+type Record struct {
+	Key, Value []byte
+	Time       time.Time
+}
+
+// Values makes the records of INSERT … VALUES. Columns that it does not name are NULL. A format with a registry asks that, and blocks.
+// Errors are *syntax.Error.
+func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error) {
+	if into, err = env.Source(i.Into); err != nil {
+		return into, nil, err
+	}
+	if into.WindowMs > 0 {
+		return into, nil, syntax.Errorf(i.Into.Pos, "the rows of %s belong to windows, and only its query writes them", i.Into.Text)
+	}
+	e, err := newEncoder(into, env.Formats)
+	if err != nil {
+		return into, nil, syntax.Errorf(i.Into.Pos, "%v", err)
+	}
+	columns := append(slices.Clone(into.Columns), Column{Column: row.Column{Name: rowTime, Type: row.Of(row.Timestamp)}})
+	places := upTo(len(into.Columns))
+	if len(i.Columns) > 0 {
+		if places, err = (Source{Name: into.Name, Columns: columns}).placesOf(i.Columns); err != nil {
+			return into, nil, err
+		}
+	}
+	for _, values := range i.Rows {
+		r, err := constants(values, places, columns, expr.Scope{Functions: env.Functions})
+		if err != nil {
+			return into, nil, err
+		}
+		rec, err := e.record(r[:len(into.Columns)])
+		if err != nil {
+			return into, nil, syntax.Errorf(values[0].Position(), "%v", err)
+		}
+		if at := r[len(into.Columns)]; at.Set {
+			rec.Time = time.UnixMilli(at.Int())
+		}
+		records = append(records, rec)
+	}
+	return into, records, nil
+}
+
+// placesOf finds the columns that an INSERT names.
+func (s Source) placesOf(named []syntax.Name) (places []int, err error) {
+	names := s.columnNames()
+	for _, n := range named {
+		at := find(names, n)
+		switch {
+		case at < 0:
+			return nil, noColumn(n, syntax.QuoteName(s.Name), names)
+		case slices.Contains(places, at):
+			return nil, syntax.Errorf(n.Pos, "the column %s is named twice", syntax.QuoteName(n.Text))
+		}
+		places = append(places, at)
+	}
+	return places, nil
+}
+
+func constants(values []syntax.Expr, places []int, columns []Column, scope expr.Scope) (row.Row, error) {
+	if len(values) != len(places) {
+		return nil, syntax.Errorf(values[0].Position(), "there are %d values for %d columns; name the columns, as in INSERT INTO s (a, b)",
+			len(values), len(places))
+	}
+	r := make(row.Row, len(columns))
+	for n, e := range values {
+		c, err := expr.Bind(e, scope)
+		if err != nil {
+			return nil, err
+		}
+		to := columns[places[n]]
+		if r[places[n]], err = expr.Assign(c, to.Type); err != nil {
+			if marked := syntax.Errors(err); len(marked) > 0 {
+				err = errors.New(marked[0].Message)
+			}
+			return nil, syntax.Errorf(e.Position(), "column %s: %v", syntax.QuoteName(to.Name), err)
+		}
+	}
+	return r, nil
+}
+
+func (e *encoder) record(r row.Row) (rec Record, err error) {
+	k, err := e.keyOf(pick(r, e.keys))
+	switch {
+	case err != nil:
+		return rec, err
+	case k.set:
+		rec.Key = append([]byte{}, k.text...)
+	case e.source.Table:
+		return rec, errors.New("a row of a table needs a key that is not NULL")
+	}
+	rec.Value, err = serde.Encode[row.Row](e.value, nil, serde.Info{Topic: e.source.Topic}, r)
+	return rec, err
+}
