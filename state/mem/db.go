@@ -108,6 +108,9 @@ func (d *DB) Apply(rows []state.StateRow, mark []byte) error {
 // Mark returns what the last Apply left, read-only; see state.StateDB.
 func (d *DB) Mark() []byte { return d.shelf.applied.Load().mark }
 
+// Bytes is the size of all keys and values.
+func (d *DB) Bytes() int64 { return d.shelf.applied.Load().bytes }
+
 // Close ends all use; see state.StateDB.
 func (d *DB) Close() error {
 	d.end()

@@ -51,6 +51,7 @@ type Core struct {
 	raw       *record.Record  // that record
 	from      origin          // of what Send was last called with: scratch
 	idle      idleness
+	horizon   Horizon
 	finishing finishing
 	taken     int   // records of this Step
 	cut       bool  // this Step was interrupted
@@ -77,7 +78,7 @@ func New(cfg Config) (*Core, error) {
 	}
 	c := &Core{cfg: cfg.withDefaults(), sub: cfg.Graph.Subs[cfg.ID.Sub], paused: cfg.Paused, transacts: Transacts(cfg.Graph, cfg.ID)}
 	c.out, c.stores = newOutbox(c.cfg), newStores(c.sub, c.cfg.MaxDirtyBytes)
-	c.changelogs = newChangelogs(c.stores)
+	c.changelogs, c.horizon = newChangelogs(c.stores), Horizon{NoHorizon}
 	inst, err := c.sub.Open(runtimeOf{c})
 	if err != nil {
 		return nil, fmt.Errorf("open task %s: %w", cfg.ID, err)
@@ -214,6 +215,8 @@ func (c *Core) take(in Input) error {
 		c.commits.due = c.now
 	case Pause:
 		c.pause(in.Paused)
+	case Horizon:
+		c.horizon = in
 	case Skip:
 		c.takeSkip(in)
 	case Stop:

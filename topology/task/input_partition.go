@@ -280,10 +280,10 @@ func (c *Core) nextInput() (next *inputPartition, until int64) {
 	if next == nil {
 		return nil, 0
 	}
-	if c.now.Before(next.again) || c.inOrder && c.waits() {
+	if c.now.Before(next.again) || c.inOrder && c.waits() || next.headMs > c.horizon.UntilMs {
 		return nil, 0
 	}
-	return next, c.olderThanOthers(next)
+	return next, min(c.olderThanOthers(next), c.horizon.UntilMs)
 }
 
 // offers reports whether in has a record to process, or bytes that turned out not to be any.

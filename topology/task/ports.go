@@ -141,7 +141,7 @@ type Committable struct {
 }
 
 // Input is what a Step takes: Open, TakenOver, Fenced, Located, Described, Fetched, Sent, Committed, Called, Tick, Flush,
-// Pause, Skip or Stop.
+// Pause, Horizon, Skip or Stop.
 type Input interface{ input() }
 
 // Open is the first input of a task.

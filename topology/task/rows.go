@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/state/mem"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -262,6 +263,19 @@ func (w *walk) bound(r *storeRows, lo, hi []byte) {
 		w.room = binary.BigEndian.AppendUint16(w.room[:0], r.plan.Number+1)
 		w.to = w.room
 	}
+}
+
+// MemoryBytes is about how much the task keeps in memory of its stores: the rows that lie in state/mem, and changed rows.
+func (c *Core) MemoryBytes() (n int64) {
+	for _, db := range [...]state.StateDB{c.stores.memory, c.stores.disk} {
+		if db, ok := db.(*mem.DB); ok {
+			n += db.Bytes()
+		}
+	}
+	if c.stores.dirty != nil {
+		n += int64(c.stores.dirty.size())
+	}
+	return n
 }
 
 // Rows is a store as the operators see it, changed rows that are not committed yet among them: for tests that
