@@ -1,0 +1,51 @@
+package transient
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// Limits bound the sessions of one member. 0 stands for the default.
+type Limits struct {
+	Sessions     int           // at the same time: sql-max-sessions
+	SessionBytes int64         // that one keeps in stores, loops and collected rows: sql-session-bytes
+	SessionTime  time.Duration // that one lasts: sql-session-time
+	ScanRows     int           // that a pull query with neither key nor LIMIT gives: sql-scan-rows
+}
+
+// The defaults of Limits. A dashboard stays for a day, and then asks again.
+const (
+	DefaultSessions     = 256
+	DefaultSessionBytes = 256 << 20
+	DefaultSessionTime  = 24 * time.Hour
+	DefaultScanRows     = 100_000
+)
+
+func (l Limits) withDefaults() Limits {
+	return Limits{
+		Sessions: cmp.Or(l.Sessions, DefaultSessions), SessionBytes: cmp.Or(l.SessionBytes, DefaultSessionBytes),
+		SessionTime: cmp.Or(l.SessionTime, DefaultSessionTime), ScanRows: cmp.Or(l.ScanRows, DefaultScanRows),
+	}
+}
+
+func (l Limits) tooMany() error {
+	return fault.New(fault.ThrottlingQuotaExceeded, "this member answers %d queries already, which is sql-max-sessions", l.Sessions).
+		WithHint("try again when one has ended, or raise sql-max-sessions")
+}
+
+func (l Limits) tooLarge() error {
+	return fault.New(fault.PolicyViolation, "the query keeps more than %d bytes in memory, which is sql-session-bytes", l.SessionBytes).
+		WithHint("narrow it with WHERE, keep its result with CREATE TABLE … AS and ask that table, or raise sql-session-bytes")
+}
+
+func (l Limits) tooLong() error {
+	return fault.New(fault.PolicyViolation, "the query has run for %s, which is sql-session-time", l.SessionTime).
+		WithHint("ask again, or raise sql-session-time")
+}
+
+func (l Limits) tooManyRows() error {
+	return fault.New(fault.PolicyViolation, "the query gives more than %d rows of a table, which is sql-scan-rows", l.ScanRows).
+		WithHint("name a key in WHERE, write a LIMIT, or raise sql-scan-rows")
+}

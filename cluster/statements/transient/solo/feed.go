@@ -1,0 +1,226 @@
+package solo
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+const (
+	fetchBytes = 256 << 10
+	mostAhead  = 8       // fetches at a time of records that are known to be there
+	loopRoom   = 4 << 20 // with more bytes in the loops only the task that the others wait for gets records
+
+	fetchWait  = 10 * time.Second // of a fetch at the end of a partition
+	retryPause = 100 * time.Millisecond
+	patience   = 30 * time.Second // with a partition that has no leader
+)
+
+// feed is a partition of a topic. Its End is where committed records are known to end.
+type feed struct {
+	input
+	of       *worker
+	latest   bool          // it begins at the newest record
+	firstEnd record.Offset // End at the start
+	cancel   func()        // of the fetch that is on its way; nil: none
+	ahead    bool          // that is one of mostAhead
+	failing  time.Time     // since when; zero: it is not
+	retryAt  time.Time
+}
+
+// behind reports whether the task waits for records that are there.
+func (f *feed) behind() bool { return f.asked && f.from < f.End }
+
+// locate finds where all partitions begin and end. A topic that was just made may have no leaders yet.
+func (r *run) locate() error {
+	var ask []broker.OffsetQuery
+	for _, f := range r.feeds {
+		for _, at := range []int64{broker.TimestampEarliest, broker.TimestampLatest} {
+			ask = append(ask, broker.OffsetQuery{
+				Topic: f.Topic, Partition: f.of.id.Partition, Epoch: record.NoEpoch, TimestampMs: at, ReadCommitted: true,
+			})
+		}
+	}
+	for by := time.Now().Add(patience); ; {
+		ends, err := broker.Await(r.ctx, func(done func([]broker.OffsetAnswer)) { r.Port.ListOffsets(r.Who, ask, by, done) })
+		if err != nil {
+			return context.Cause(r.ctx)
+		}
+		for i, f := range r.feeds {
+			f.Start, f.End, f.firstEnd = ends[2*i].Offset, ends[2*i+1].Offset, ends[2*i+1].Offset
+			err = cmp.Or(err, ends[2*i].Err, ends[2*i+1].Err)
+		}
+		if !fault.CodeOf(err).Retryable() || !time.Now().Before(by) {
+			return err
+		}
+		select {
+		case <-time.After(retryPause):
+		case <-r.ctx.Done():
+		}
+		if err := r.look(); err != nil {
+			return err
+		}
+	}
+}
+
+// fetch asks for what the tasks wait for. Of records that are there it asks for a few partitions at a time, the slowest tasks first.
+func (r *run) fetch(now time.Time) {
+	r.loading = r.loading && slices.ContainsFunc(r.feeds, func(f *feed) bool {
+		return !f.latest && (!f.asked || f.from < min(f.firstEnd, f.End))
+	})
+	var behind []*feed
+	ahead := 0
+	for _, f := range r.feeds {
+		switch {
+		case f.cancel != nil && f.ahead:
+			ahead++
+		case f.cancel != nil, !f.asked, f.latest && r.loading:
+		case f.behind():
+			behind = append(behind, f)
+		case !now.Before(f.retryAt):
+			r.ask(f, now)
+		}
+	}
+	slices.SortStableFunc(behind, func(a, b *feed) int { return cmp.Compare(a.of.timeMs, b.of.timeMs) })
+	for _, f := range behind {
+		if ahead == mostAhead || ahead > 0 && r.loopBytes > loopRoom {
+			return
+		}
+		if ahead++; !now.Before(f.retryAt) {
+			r.ask(f, now)
+		}
+	}
+}
+
+func (r *run) ask(f *feed, now time.Time) {
+	part := []broker.FetchPartition{{
+		Topic: f.Topic, TopicID: r.Topics[f.Topic].ID, Partition: f.of.id.Partition, From: f.from, MaxBytes: fetchBytes,
+		Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
+	}}
+	q := broker.Fetch{Who: r.Who, Partitions: part, MaxBytes: fetchBytes, Deadline: now.Add(fetchWait), ReadCommitted: true}
+	if f.ahead = f.behind(); !f.ahead { // else it must not wait: compaction may have taken what was there
+		q.MinBytes = 1
+	}
+	f.cancel = r.Port.Fetch(q, func(a broker.Fetched) { r.inbox.put(answer{f, a}) })
+}
+
+// takeAnswers hands the tasks what has come. One with several inputs takes no record before it has all of that: flow lets it go on.
+func (r *run) takeAnswers() error {
+	for range r.inbox.count() {
+		if w := r.inbox.first().of; len(w.feeds)+len(w.lanes) > 1 {
+			if err := w.hold(noTime); err != nil {
+				return err
+			}
+		}
+		if err := r.inbox.take().deliver(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// answer is what a fetch has brought.
+type answer struct {
+	to *feed
+	broker.Fetched
+}
+
+func (a answer) release() {
+	if a.Release != nil {
+		a.Release()
+	}
+}
+
+// deliver gives the answer to the task, which releases it, or has it asked for again.
+func (a answer) deliver() error {
+	f, got := a.to, a.Partitions[0]
+	f.cancel = nil
+	switch {
+	case fault.CodeOf(got.Err) == fault.OffsetOutOfRange: // the task locates again
+		f.Start, f.End = got.LogStart, max(got.LogStart, got.LastStable)
+	case got.Err != nil:
+		a.release()
+		return f.failed(got.Err)
+	case len(got.Batches) == 0:
+		f.End = f.from
+	default:
+		f.End = max(f.End, got.LastStable)
+	}
+	f.asked, f.failing = false, time.Time{}
+	return f.of.drive(task.Fetched{Topic: f.Topic, Batches: got.Batches, End: f.End, Stable: got.LastStable, Release: a.Release, Err: got.Err})
+}
+
+// failed returns an error that will not pass, or has not for too long.
+func (f *feed) failed(err error) error {
+	now := time.Now()
+	if f.failing.IsZero() {
+		f.failing = now
+	}
+	if code := fault.CodeOf(err); code.Denied() || code == fault.AuthenticationFailed {
+		return err
+	} else if !code.Retryable() || code == fault.CorruptRecord || now.Sub(f.failing) > patience {
+		return fmt.Errorf("read %s/%d at offset %d: %w", f.Topic, f.of.id.Partition, f.from, err)
+	}
+	f.retryAt = now.Add(retryPause)
+	return nil
+}
+
+// inbox brings answers from the port's goroutines to that of the run.
+type inbox struct {
+	bell    chan struct{}
+	mu      sync.Mutex
+	answers []answer // at most one of each feed
+	closed  bool
+}
+
+func (b *inbox) put(a answer) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.closed {
+		a.release()
+		return
+	}
+	b.answers = append(b.answers, a)
+	select {
+	case b.bell <- struct{}{}:
+	default:
+	}
+}
+
+func (b *inbox) count() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.answers)
+}
+
+// first is whom the oldest answer is for.
+func (b *inbox) first() *feed {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.answers[0].to
+}
+
+func (b *inbox) take() answer {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a := b.answers[0]
+	b.answers[0], b.answers = answer{}, b.answers[1:]
+	return a
+}
+
+func (b *inbox) close() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, a := range b.answers {
+		a.release()
+	}
+	b.answers, b.closed = nil, true
+}

@@ -1,0 +1,308 @@
+package solo
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/mem"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// Config is what a run is made from. All fields are required.
+type Config struct {
+	// Graph has neither sinks, global tables, calls nor circles. All its stores are kept in memory, and changelogs are not written.
+	Graph    *plan.Graph
+	Port     Port
+	Who      broker.Who
+	Topics   map[string]broker.Topic // that Graph reads
+	Observer task.Observer
+	Owner    Owner
+}
+
+// Port is what a run takes of broker.Port.
+type Port interface {
+	Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
+	ListOffsets(who broker.Who, q []broker.OffsetQuery, deadline time.Time, done func([]broker.OffsetAnswer))
+}
+
+// Owner is for whom a run is. It is called on the goroutine of Run, which its errors end.
+type Owner interface {
+	// Located tells that the positions are known, before the first record.
+	Located() error
+	// Look is called between records, at least every LookInterval, with the bytes that stores and loops hold. It has to be quick.
+	Look(heldBytes int64) error
+	// Idle tells that the run is about to wait.
+	Idle() error
+}
+
+// LookInterval is the longest that a run waits without calling Owner.Look.
+const LookInterval = 200 * time.Millisecond
+
+// run is one call of Run.
+type run struct {
+	Config
+	ctx     context.Context // of that call
+	stages  []*stage        // writers before their readers
+	feeds   []*feed
+	loops   map[string]*loop
+	bounded *task.Run // nil: it has no end
+	inbox   inbox
+
+	loading    bool // feeds that begin at the newest record wait for the others
+	storeBytes int64
+	loopBytes  int64
+	records    int  // how often a task has asked whether to go on
+	cut        bool // the last Step was told not to
+}
+
+// stage is a sub-topology with its tasks, by partition.
+type stage struct {
+	sub     *plan.Sub
+	workers []*worker
+	markMs  int64 // the lowest of its tasks' marks
+}
+
+// Run runs a topology until ctx ends, whose cause it returns then, or until something fails. One that is bounded ends with nil. A
+// panic of the topology's functions passes through, after all has been released.
+func Run(ctx context.Context, c Config) error {
+	r := &run{Config: c, ctx: ctx, loops: map[string]*loop{}, inbox: inbox{bell: make(chan struct{}, 1)}}
+	defer r.close()
+	if err := r.lay(); err != nil {
+		return err
+	}
+	if err := r.locate(); err != nil {
+		return err
+	}
+	if err := r.Owner.Located(); err != nil {
+		return err
+	}
+	if err := r.open(); err != nil {
+		return err
+	}
+	timer := time.NewTimer(LookInterval)
+	defer timer.Stop()
+	for {
+		if done, err := r.turn(); done || err != nil {
+			return err
+		}
+		if err := r.wait(timer); err != nil {
+			return err
+		}
+	}
+}
+
+// lay makes the tasks, and connects them to feeds and loops.
+func (r *run) lay() error {
+	g := r.Graph
+	if len(g.SinkTopics())+len(g.Globals) > 0 {
+		return fault.New(fault.InvalidRequest, "topology %s has a sink or a global table: it needs an application", g.App)
+	}
+	own, err := plan.Partitions(g, func(topic string) int { return len(r.Topics[topic].Partitions) })
+	if err != nil {
+		return err
+	}
+	for _, rp := range g.Repartitions {
+		r.loops[rp.Topic] = &loop{lanes: make([]lane, own[rp.Topic]), bytes: &r.loopBytes}
+	}
+	for left := slices.Clone(g.Subs); len(left) > 0; {
+		i := slices.IndexFunc(left, r.hasItsWriters)
+		if i < 0 {
+			return fault.New(fault.InvalidRequest, "topology %s feeds itself: it needs an application", g.App)
+		}
+		r.addStage(left[i])
+		left = slices.Delete(left, i, i+1)
+	}
+	return nil
+}
+
+func (r *run) hasItsWriters(sub *plan.Sub) bool {
+	return !slices.ContainsFunc(sub.Sources, func(n *plan.Node) bool { return n.Internal && r.loops[n.Topic].writers == nil })
+}
+
+func (r *run) addStage(sub *plan.Sub) {
+	s := &stage{sub: sub}
+	at := func(p int) *worker {
+		if p == len(s.workers) {
+			id := task.ID{App: r.Graph.App, Sub: sub.ID, Partition: record.Partition(p)}
+			s.workers = append(s.workers, &worker{Observer: r.Observer, run: r, id: id, horizonMs: task.NoHorizon, timeMs: noTime})
+		}
+		return s.workers[p]
+	}
+	for _, n := range sub.Sources {
+		if l := r.loops[n.Topic]; l != nil {
+			for p := range l.lanes {
+				l.lanes[p] = lane{input: newInput(n.Topic), of: l, givenMs: noTime, queues: map[*worker]*queue{}}
+				at(p).lanes = append(at(p).lanes, &l.lanes[p])
+			}
+			continue
+		}
+		for p := range r.Topics[n.Topic].Partitions {
+			f := &feed{input: newInput(n.Topic), of: at(p), latest: n.Start == plan.StartLatest}
+			f.of.feeds, r.feeds = append(f.of.feeds, f), append(r.feeds, f)
+			r.loading = r.loading || f.latest
+		}
+	}
+	for _, topic := range sub.SinkTopics() {
+		r.loops[topic].writers = s
+	}
+	r.stages = append(r.stages, s)
+}
+
+// workers yields all tasks, writers before their readers.
+func (r *run) workers(yield func(*worker) bool) {
+	for _, s := range r.stages {
+		for _, w := range s.workers {
+			if !yield(w) {
+				return
+			}
+		}
+	}
+}
+
+func (r *run) open() (err error) {
+	if r.Graph.Bounded {
+		r.bounded = task.BeginRun(r.Graph, r.standings(), func(string, record.Partition, time.Time) record.Offset { return -1 })
+	}
+	states := mem.NewStates()
+	for w := range r.workers {
+		w.core, err = task.New(task.Common{Run: r.bounded}.Into(task.Config{
+			ID: w.id, Graph: r.Graph, States: states, Context: r.ctx, Observer: w, Interrupted: r.interrupted, MaxDirtyBytes: dirtyBytes,
+		}))
+		if err != nil {
+			return fmt.Errorf("begin the run: %w", err)
+		}
+		if err := w.drive(task.Open{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// turn does all that can be done without waiting.
+func (r *run) turn() (done bool, err error) {
+	if err := r.look(); err != nil {
+		return false, err
+	}
+	if err := r.takeAnswers(); err != nil {
+		return false, err
+	}
+	now := time.Now()
+	for w := range r.workers {
+		if !w.wake.IsZero() && !w.wake.After(now) {
+			if err := w.drive(task.Tick{}); err != nil {
+				return false, err
+			}
+		}
+	}
+	if err := r.flow(); err != nil {
+		return false, err
+	}
+	if r.bounded != nil && !slices.ContainsFunc(r.feeds, func(f *feed) bool { return f.asked }) {
+		if done, err := r.finish(); done || err != nil {
+			return done, err
+		}
+	}
+	r.fetch(now)
+	return false, nil
+}
+
+func (r *run) look() error {
+	if r.ctx.Err() != nil {
+		return context.Cause(r.ctx)
+	}
+	return r.Owner.Look(r.storeBytes + r.loopBytes)
+}
+
+// flow lets records go through the loops as far as the marks allow.
+func (r *run) flow() error {
+	for _, s := range r.stages {
+		s.markMs = task.NoHorizon
+		for _, w := range s.workers {
+			if err := w.drain(); err != nil {
+				return err
+			}
+			s.markMs = min(s.markMs, w.mark())
+		}
+	}
+	return nil
+}
+
+// finish has the tasks give out what waits in them, stage after stage, where all input is processed.
+func (r *run) finish() (done bool, err error) {
+	for range len(r.stages) + 1 {
+		for w := range r.workers {
+			if err := w.drive(task.Flush{}); err != nil {
+				return false, err
+			}
+		}
+		p, err := r.bounded.Survey(r.standings())
+		if p.Done || err != nil || len(p.Finish) == 0 {
+			return p.Done, err
+		}
+		for w := range r.workers {
+			if slices.Contains(p.Finish, w.id.Sub) {
+				if err := w.drive(task.Finish{}); err != nil {
+					return false, err
+				}
+			}
+		}
+		if err := r.flow(); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+func (r *run) standings() (all []task.Standing) {
+	for w := range r.workers {
+		for in := range w.inputs {
+			all = append(all, task.Standing{Position: in.Position, Partition: w.id.Partition})
+		}
+	}
+	return all
+}
+
+// wait returns when there may be something to do.
+func (r *run) wait(timer *time.Timer) error {
+	select {
+	case <-r.inbox.bell:
+		return nil
+	default:
+	}
+	if err := r.Owner.Idle(); err != nil {
+		return err
+	}
+	pause := LookInterval
+	for w := range r.workers {
+		if !w.wake.IsZero() {
+			pause = min(pause, time.Until(w.wake))
+		}
+	}
+	timer.Reset(pause)
+	select {
+	case <-r.inbox.bell:
+	case <-timer.C:
+	case <-r.ctx.Done():
+	}
+	return nil
+}
+
+func (r *run) close() {
+	r.inbox.close()
+	for _, f := range r.feeds {
+		if f.cancel != nil {
+			f.cancel()
+		}
+	}
+	for w := range r.workers {
+		if w.core != nil {
+			_ = w.core.Close() // rows in memory, which nobody will read
+		}
+	}
+}
