@@ -1,0 +1,145 @@
+package transient
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+func (s *session) print(st *syntax.Print) error {
+	topic, err := s.topicCalled(st.Topic)
+	if err != nil {
+		return err
+	}
+	s.of.reads(s.entry, []string{topic})
+	s.header.Columns = []row.Column{
+		{Name: "partition", Type: row.Of(row.Int)}, {Name: "offset", Type: row.Of(row.BigInt)}, {Name: "time", Type: row.Of(row.Timestamp)},
+		{Name: "key", Type: row.Of(row.Varchar)}, {Name: "value", Type: row.Of(row.Varchar)},
+	}
+	start := topology.FromLatest()
+	if st.FromBeginning || s.fromEarliest() {
+		start = topology.FromEarliest()
+	}
+	keys, values := shower{formats: s.Env.Formats, topic: topic, isKey: true}, shower{formats: s.Env.Formats, topic: topic}
+	b := topology.NewBuilder("sql-" + s.entry.ID)
+	topology.TryForEach(topology.From(b, topology.Topic[[]byte, []byte]{Name: topic}, start),
+		func(ctx context.Context, r topology.Record[[]byte, []byte]) error {
+			return s.give(row.Row{
+				row.FromInt(int64(r.Partition)), row.FromInt(int64(r.Offset)), row.FromInt(r.Time.UnixMilli()),
+				keys.show(ctx, r.Key, r.NullKey), values.show(ctx, r.Value, r.NullValue),
+			}, false)
+		})
+	t, err := b.Build()
+	if err != nil {
+		return err
+	}
+	return s.follow(t)
+}
+
+// topicCalled finds the topic that a name means, among those that Who may know of.
+func (s *session) topicCalled(n syntax.Name) (string, error) {
+	if _, err := s.Port.Topic(s.Who, broker.TopicRef{Name: n.Text}); err == nil {
+		return n.Text, nil
+	}
+	var known, meant []string
+	for _, t := range s.Port.Topics(s.Who) {
+		if known = append(known, t.Name); n.Matches(t.Name) {
+			meant = append(meant, t.Name)
+		}
+	}
+	switch len(meant) {
+	case 0:
+		if err := s.watch.mayRead(n.Text); err != nil {
+			return "", err
+		}
+		return "", syntax.Errorf(n.Pos, "there is no topic %s%s", syntax.QuoteName(n.Text), syntax.DidYouMean(n.Text, known))
+	case 1:
+		return meant[0], nil
+	}
+	return "", syntax.Errorf(n.Pos, "%s can mean topic %s or %s; write it in the case of one of them", n.Text, meant[0], meant[1])
+}
+
+// A registry is given lookupWait to answer, and asked again after lookupPause where its newest schema did not fit.
+const (
+	lookupWait  = 2 * time.Second
+	lookupPause = 10 * time.Second
+)
+
+// shower makes text of the keys or the values of a topic.
+type shower struct {
+	formats format.Formats
+	topic   string
+	isKey   bool
+
+	looked time.Time
+	spec   format.Spec
+	read   format.Reader // nil: no schema is known
+}
+
+func (w *shower) show(ctx context.Context, b []byte, null bool) row.Value {
+	if null {
+		return row.Value{}
+	}
+	if len(b) >= 5 && b[0] == 0 { // as a registry's formats begin: a zero and the id of a schema
+		text, ok := w.asJSON(b)
+		if !ok && time.Since(w.looked) > lookupPause {
+			w.lookup(ctx)
+			text, ok = w.asJSON(b)
+		}
+		if ok {
+			return row.FromText(text)
+		}
+	}
+	return row.FromText(format.Show(b))
+}
+
+// lookup looks for the topic's newest schema. Without one, for whatever reason, the bytes are shown.
+func (w *shower) lookup(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lookupWait)
+	defer cancel()
+	w.looked = time.Now()
+	for _, name := range slices.Sorted(maps.Keys(w.formats)) {
+		f, ok := w.formats[name].(format.Registered)
+		if !ok {
+			continue
+		}
+		spec, ok, err := f.Lookup(ctx, w.topic, w.isKey)
+		if !ok || err != nil {
+			continue
+		}
+		slots := make([]int, len(spec.Columns))
+		for i := range slots {
+			slots[i] = i
+		}
+		if read, err := f.Reader(spec, slots); err == nil {
+			w.spec, w.read = spec, read
+			return
+		}
+	}
+}
+
+func (w *shower) asJSON(b []byte) (text string, ok bool) {
+	r := make(row.Row, len(w.spec.Columns))
+	if w.read == nil || w.read(b, r) != nil {
+		return "", false
+	}
+	if w.spec.Unwrapped {
+		return string(row.AppendJSON(nil, w.spec.Columns[0].Type, r[0])), true
+	}
+	out := []byte{'{'}
+	for i, c := range w.spec.Columns {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		out = append(row.AppendJSON(out, row.Of(row.Varchar), row.FromText(c.Name)), ':')
+		out = row.AppendJSON(out, c.Type, r[i])
+	}
+	return string(append(out, '}')), true
+}

@@ -1,0 +1,87 @@
+package transient
+
+import (
+	"context"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/query"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// How long a pull query waits for a task that starts or moves, and how often it asks meanwhile.
+const (
+	taskWait  = 10 * time.Second
+	taskPause = 25 * time.Millisecond
+)
+
+// pull answers from the stores of the query that keeps the table; not ok where none does, or they do not have the answer.
+func (s *session) pull(st *syntax.Select) (ok bool, err error) {
+	table, err := s.Env.Source(st.From.Name)
+	if err != nil || !table.Table || s.Keeper == nil {
+		return false, nil // the planner tells of an error, together with all others
+	}
+	keeper := s.Keeper(table)
+	if keeper == nil {
+		return false, nil
+	}
+	p, ok, err := sql.CompilePull(st, s.Env, keeper)
+	if !ok || err != nil {
+		return false, err
+	}
+	s.header.Columns = p.Columns
+	s.of.reads(s.entry, []string{table.Name})
+	if err := s.watch.begin([]string{table.Topic}, false); err != nil {
+		return true, err
+	}
+	if s.left == 0 {
+		return true, errLimit
+	}
+	given := 0
+	return true, p.Run(s.ctx, stores{s}, func(r row.Row) error {
+		if given++; !p.ByKey && st.Limit < 0 && given > s.of.limits.ScanRows {
+			return s.end(s.of.limits.tooManyRows())
+		}
+		// The header waits for the first row: until then a door can refuse the whole query.
+		if err := s.begin(); err != nil {
+			return err
+		}
+		return s.give(r, false)
+	})
+}
+
+// stores is the session's Querier with patience, for as long as the session may go on.
+type stores struct{ s *session }
+
+func (q stores) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
+	g.Wait = false
+	return patiently(q.s, func() (query.Got, error) { return q.s.Querier.QueryRow(ctx, g) })
+}
+
+func (q stores) QueryPage(ctx context.Context, scan query.Scan) (query.Page, error) {
+	scan.Wait = false
+	return patiently(q.s, func() (query.Page, error) { return q.s.Querier.QueryPage(ctx, scan) })
+}
+
+func patiently[A any](s *session, ask func() (A, error)) (a A, err error) {
+	for by := time.Now().Add(taskWait); ; {
+		if err := s.look(); err != nil {
+			return a, err
+		}
+		a, err = ask()
+		code := fault.CodeOf(err)
+		if code != fault.UnknownApp && (!code.Retryable() || code == fault.CorruptRecord) {
+			return a, err
+		}
+		if !time.Now().Before(by) {
+			return a, fault.New(fault.TaskNotRunning, "the query that keeps the table has not answered within %s: %w", taskWait, err).
+				WithHint("ask again in a moment; SHOW QUERIES tells how it is")
+		}
+		select {
+		case <-time.After(taskPause):
+		case <-s.ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,170 @@
+package transient
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// flushInterval is how long a row waits for others while the session has work to do.
+const flushInterval = 50 * time.Millisecond
+
+// errLimit is the cause of a session that has given the rows of its LIMIT.
+var errLimit = errors.New("the limit was reached")
+
+// session is one call of Run. One goroutine only.
+type session struct {
+	Query
+	ctx   context.Context // of that call; its cause is why the session has ended
+	of    *Sessions
+	entry *entry
+	out   Rows
+	watch watch
+	tally tally
+
+	header    Header
+	begun     bool
+	left      int64 // rows until LIMIT; below 0: there is none
+	unflushed bool
+	flushed   time.Time // last
+	last      lastRows
+}
+
+func newSession(ctx context.Context, of *Sessions, e *entry, q Query, out Rows) *session {
+	s := &session{Query: q, ctx: ctx, of: of, entry: e, out: out, header: Header{QueryID: e.ID, Notes: q.Notes}}
+	s.watch = watch{port: q.Port, who: q.Who, allowed: q.Allowed}
+	s.Env.Failed = s.tally.failed
+	return s
+}
+
+func (s *session) run() (Ending, error) {
+	message, err := s.answer()
+	if err != nil && s.ctx.Err() != nil {
+		err = context.Cause(s.ctx) // without what tasks and ports have wrapped around it
+	}
+	switch {
+	case errors.Is(err, errLimit):
+		message, err = "Limit reached", nil
+	case errors.Is(err, errEnded):
+		message, err = "The query was closed", nil
+	}
+	if err == nil {
+		err = s.begin()
+	}
+	if err == nil {
+		err = s.Idle()
+	}
+	return Ending{Message: message, Notes: s.tally.notes()}, err
+}
+
+// answer gives out the rows, and says how they have ended.
+func (s *session) answer() (message string, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fault.New(fault.Unknown, "the query has ended with a panic: %v", p).
+				WithHint("if it calls functions of your own, look at these; else please report the statement")
+		}
+	}()
+	if err := s.watch.login(); err != nil {
+		return "", err
+	}
+	switch st := s.Statement.(type) {
+	case *syntax.Select:
+		s.left = st.Limit
+		return s.selectRows(st)
+	case *syntax.Print:
+		s.left = st.Limit
+		return "", s.print(st)
+	}
+	return "", fault.New(fault.InvalidRequest, "only SELECT and PRINT give rows")
+}
+
+// follow runs a topology whose functions call give or collect.
+func (s *session) follow(t *topology.Topology) error {
+	g := t.Graph()
+	s.header.Push = !g.Bounded
+	if err := s.watch.begin(g.SourceTopics(), s.header.Push); err != nil {
+		return err
+	}
+	return solo.Run(s.ctx, solo.Config{Graph: g, Port: s.Port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s})
+}
+
+// Located implements solo.Owner.
+func (s *session) Located() error {
+	if err := s.begin(); err != nil {
+		return err
+	}
+	if s.left == 0 {
+		return s.end(errLimit)
+	}
+	return nil
+}
+
+// Look implements solo.Owner.
+func (s *session) Look(heldBytes int64) error {
+	if heldBytes+s.last.bytes > s.of.limits.SessionBytes {
+		return s.end(s.of.limits.tooLarge())
+	}
+	return s.look()
+}
+
+// Idle implements solo.Owner.
+func (s *session) Idle() error {
+	if !s.unflushed {
+		return nil
+	}
+	s.unflushed, s.flushed = false, time.Now()
+	return s.end(s.out.Flush())
+}
+
+// look ends the session if there is a cause, and flushes rows that have waited. The first row does not wait.
+func (s *session) look() error {
+	if s.ctx.Err() != nil {
+		return context.Cause(s.ctx)
+	}
+	now := time.Now()
+	if err := s.watch.look(now); err != nil {
+		return s.end(err)
+	}
+	if s.unflushed && now.Sub(s.flushed) >= flushInterval {
+		return s.Idle()
+	}
+	return nil
+}
+
+func (s *session) begin() error {
+	if s.begun {
+		return nil
+	}
+	s.begun = true
+	return s.end(s.out.Begin(s.header))
+}
+
+// give hands the client a row. Its error ends the session.
+func (s *session) give(r row.Row, deleted bool) error {
+	if s.ctx.Err() != nil {
+		return context.Cause(s.ctx)
+	}
+	if err := s.out.Row(r, deleted); err != nil {
+		return s.end(err)
+	}
+	s.unflushed = true
+	if s.left--; s.left == 0 {
+		return s.end(errLimit)
+	}
+	return s.look() // a slow client may take long over one batch
+}
+
+// end makes an error, if there is one, the cause of the session's end, and returns it.
+func (s *session) end(err error) error {
+	if err != nil {
+		s.entry.stop(err)
+	}
+	return err
+}
