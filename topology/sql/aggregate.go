@@ -83,7 +83,9 @@ func (p *planner) windowed(grouped topology.Grouped[key, row.Row], begin func() 
 		p.at(p.Having.Position())
 		t = t.Filter(func(k topology.Windowed[key], state row.Row) bool { return g.passes(k.Key, k.Start.UnixMilli(), state) })
 	}
-	return topology.SelectKey(t.ToStream(), keys, func(k topology.Windowed[key], _ row.Row) key { return k.Key.inWindow(k.Start.UnixMilli()) })
+	return topology.SelectKey(t.ToStream(), keys, func(k topology.Windowed[key], _ row.Row) key {
+		return k.Key.inWindow(k.Start.UnixMilli())
+	})
 }
 
 // narrower returns what makes the arguments of a joined row.

@@ -180,8 +180,8 @@ func (g *grouping) inFrame(e syntax.Expr) (expr.Compiled, bool, error) {
 		if _, _, err := g.q.from.lookup(e); err != nil {
 			return expr.Compiled{}, false, err
 		}
-		return expr.Compiled{}, false, syntax.Errorf(e.Pos, "%[1]s differs within a group; add it to GROUP BY, or write LATEST_BY_OFFSET(%[1]s)",
-			syntax.QuoteName(e.Name.Text))
+		return expr.Compiled{}, false, syntax.Errorf(e.Pos,
+			"%[1]s differs within a group; add it to GROUP BY, or write LATEST_BY_OFFSET(%[1]s)", syntax.QuoteName(e.Name.Text))
 	}
 	return expr.Compiled{}, false, nil
 }
@@ -194,8 +194,8 @@ func (g *grouping) aggregate(call *syntax.Call, text string) (expr.Compiled, err
 			return expr.Compiled{}, err
 		}
 		if g.q.from[0].Table && a.Remove == nil {
-			return expr.Compiled{}, syntax.Errorf(call.Pos, "%s cannot take back a row of a table that changes; COUNT, SUM, AVG and COLLECT_LIST can",
-				call.Name.Text)
+			return expr.Compiled{}, syntax.Errorf(call.Pos,
+				"%s cannot take back a row of a table that changes; COUNT, SUM, AVG and COLLECT_LIST can", call.Name.Text)
 		}
 		g.aggregates[text] = a
 	}

@@ -46,7 +46,8 @@ func (q *query) bindJoin(i int) join {
 	}
 	xOwn, xOthers := visible.uses(x, right)
 	if yOwn, yOthers := visible.uses(y, right); xOwn || !xOthers || !yOwn || yOthers {
-		q.refuse(on.Pos, "one side of ON takes columns of %s, and the other those of what stands before it", syntax.QuoteName(right.name.Text))
+		q.refuse(on.Pos, "one side of ON takes columns of %s, and the other those of what stands before it",
+			syntax.QuoteName(right.name.Text))
 		return j
 	}
 	l, r := q.compile(x, q.scope(visible.resolver(0))), q.compile(y, q.scope(visible.resolver(right.offset)))
@@ -162,7 +163,9 @@ func (p *planner) join(left flow, i int) (flow, error) {
 	case !p.from[0].Table:
 		out.stream = topology.JoinTable(p.keyed(left, j.left, name+"-left", &out), right.table, both)
 	case j.Kind == syntax.FullJoin:
-		out.table = topology.OuterJoinTables(left.table, right.table, func(l, r topology.Opt[row.Row]) row.Row { return both(l.Value, r.Value) })
+		out.table = topology.OuterJoinTables(left.table, right.table, func(l, r topology.Opt[row.Row]) row.Row {
+			return both(l.Value, r.Value)
+		})
 	case j.Kind == syntax.LeftJoin:
 		out.table = topology.LeftJoinTables(left.table, right.table, either)
 	default:

@@ -59,9 +59,9 @@ func newOutput(q *query, st syntax.Statement) (*output, error) {
 	if q.PartitionBy != nil && q.from[0].Table {
 		return nil, syntax.Errorf(q.PartitionBy.Position(), "the rows of a table keep their keys; PARTITION BY is for streams")
 	}
-	o := &output{table: q.upsert(), windowed: q.Window != nil || q.grouping == nil && q.from[0].WindowMs > 0, keyTypes: q.from[0].keyTypes()}
+	o := &output{table: q.upsert(), windowed: q.from[0].WindowMs > 0, keyTypes: q.from[0].keyTypes()}
 	if q.grouping != nil {
-		o.keyTypes = q.grouping.keyTypes
+		o.keyTypes, o.windowed = q.grouping.keyTypes, q.Window != nil
 	}
 	for _, part := range q.keyParts() {
 		o.keyItems = append(o.keyItems, slices.IndexFunc(q.items, func(it item) bool { return slices.Contains(part.texts, it.text) }))
@@ -190,7 +190,8 @@ func (o *output) insert(q *query, i *syntax.Insert) (err error) {
 		}
 	}
 	if q.PartitionBy != nil && !slices.Equal(keyItems, o.keyItems) {
-		return syntax.Errorf(q.PartitionBy.Position(), "the keys of %s are its KEY columns; leave PARTITION BY out", syntax.QuoteName(o.sink.Name))
+		return syntax.Errorf(q.PartitionBy.Position(), "the keys of %s are its KEY columns; leave PARTITION BY out",
+			syntax.QuoteName(o.sink.Name))
 	}
 	o.keepsKey = q.plain() && len(o.sink.KeySpec().Columns) == 0 && o.sink.KeyFormat != noFormat
 	return nil

@@ -147,7 +147,9 @@ func (p *planner) builderOptions() []topology.BuilderOption {
 func (p *planner) at(pos syntax.Pos) { p.b.Place("statement", pos.Line) }
 
 // note adds to Plan.State.
-func (p *planner) note(facts ...any) { p.state = append(p.state, strings.TrimSpace(fmt.Sprintln(facts...))) }
+func (p *planner) note(facts ...any) {
+	p.state = append(p.state, strings.TrimSpace(fmt.Sprintln(facts...)))
+}
 
 func (p *planner) storeOptions() []topology.StoreOption {
 	if p.transient {

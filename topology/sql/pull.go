@@ -55,7 +55,9 @@ func CompilePull(s *syntax.Select, env Env, keeper *Plan) (p *Pull, ok bool, err
 		return nil, false, err
 	}
 	in := q.from[0]
-	sameColumns := slices.EqualFunc(in.Columns, keeper.Sink.Columns, func(a, b Column) bool { return a.Name == b.Name && a.Type.Equal(b.Type) })
+	sameColumns := slices.EqualFunc(in.Columns, keeper.Sink.Columns, func(a, b Column) bool {
+		return a.Name == b.Name && a.Type.Equal(b.Type)
+	})
 	if q.grouping != nil || !sameColumns || in.Timestamp != "" || max(in.slot(rowPartition), in.slot(rowOffset), in.slot(rowKey)) >= 0 {
 		return nil, false, nil
 	}
