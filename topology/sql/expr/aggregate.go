@@ -1,0 +1,245 @@
+package expr
+
+import (
+	"errors"
+	"math"
+	"math/big"
+	"math/bits"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// IsAggregate reports whether name, whatever its case, is that of an aggregate.
+func IsAggregate(name string) bool {
+	f := builtinNamed(name)
+	return f != nil && f.aggregate != nil
+}
+
+// BindAggregate compiles a call of an aggregate. s is the scope of its arguments and its FILTER. Errors are as those of Bind.
+func BindAggregate(e *syntax.Call, s Scope) (Aggregate, error) {
+	b := &binder{scope: s}
+	filter := constant(typeBoolean, row.FromBool(true))
+	a, x := b.accumulator(e)
+	if e.Filter != nil {
+		o := b.bind(e.Filter)
+		b.condition("FILTER", o)
+		filter = o.Compiled
+	}
+	if len(b.errs) > 0 {
+		return Aggregate{}, errors.Join(b.errs...)
+	}
+	taking := func(change func(row.Row, row.Value)) func(state, in row.Row) {
+		if change == nil {
+			return nil
+		}
+		return func(state, in row.Row) {
+			if !filter.Eval(in).True() {
+				return
+			}
+			if v := x.Eval(in); v.Set || a.nulls {
+				change(state, v)
+			}
+		}
+	}
+	return Aggregate{Type: a.typ, Width: a.width, Add: taking(a.add), Remove: taking(a.remove), Result: a.result}, nil
+}
+
+// accumulator is an aggregate of values.
+type accumulator struct {
+	typ         row.Type
+	width       int
+	nulls       bool // it is given NULL too
+	add, remove func(state row.Row, v row.Value)
+	result      func(state row.Row) row.Value
+}
+
+// accumulator gives also what is accumulated.
+func (b *binder) accumulator(e *syntax.Call) (a accumulator, x Compiled) {
+	if !IsAggregate(e.Name.Text) {
+		return a, b.refuse(e, "%s is no aggregate", clipped(e.Name.Text))
+	}
+	f := builtinNamed(e.Name.Text)
+	switch name := f.names; {
+	case e.Distinct && name == "COUNT":
+		f = builtinNamed("COUNT_DISTINCT")
+	case e.Distinct && name == "COLLECT_LIST":
+		f = builtinNamed("COLLECT_SET")
+	case e.Distinct && name != "MIN" && name != "MAX" && name != "COLLECT_SET" && name != "COUNT_DISTINCT":
+		return a, b.refuse(e, "%s(DISTINCT …) is not there yet; COUNT and COLLECT_LIST take DISTINCT", name)
+	}
+	c, ok := b.arguments(e, f)
+	if !ok {
+		return a, x
+	}
+	if len(c.args) == 0 {
+		c.args = []operand{{constant(typeBoolean, row.FromBool(true)), e}}
+	}
+	a = f.aggregate(c)
+	return a, c.args[0].Compiled
+}
+
+func increase(n *row.Value, by int64) { *n = row.FromInt(n.Int() + by) }
+
+// counting has the state: the count.
+func counting(*call) accumulator {
+	return accumulator{
+		typ: typeBigInt, width: 1,
+		add:    func(state row.Row, _ row.Value) { increase(&state[0], 1) },
+		remove: func(state row.Row, _ row.Value) { state[0] = row.FromInt(max(state[0].Int()-1, 0)) },
+		result: func(state row.Row) row.Value { return row.FromInt(state[0].Int()) },
+	}
+}
+
+// keeping is MAX for 1 and MIN for -1. Its state is the result.
+func keeping(side int) func(*call) accumulator {
+	return func(c *call) accumulator {
+		t := c.args[0].Type
+		order := orderOf(t)
+		return accumulator{
+			typ: t, width: 1,
+			add: func(state row.Row, v row.Value) {
+				if !state[0].Set || order(v, state[0]) == side {
+					state[0] = v
+				}
+			},
+			result: func(state row.Row) row.Value { return state[0] },
+		}
+	}
+}
+
+// summing is SUM or AVG. Its state is the count of values, then their sum, which is wider than the result: one that is too large for a
+// while is right again when rows are taken back.
+func summing(average bool) func(*call) accumulator {
+	return func(c *call) accumulator {
+		var a accumulator
+		var change func(sum row.Row, v row.Value, sign int64)
+		switch t := c.args[0].Type; t.Kind {
+		case row.Double:
+			c.finiteOnly()
+			a, change = doubleSum(average, c.fail), changeDoubleSum
+		case row.Decimal:
+			a, change = decimalSum(t, average, c.fail), changeDecimalSum
+		default:
+			a, change = wholeSum(average, c.fail), changeWholeSum
+		}
+		a.add = func(state row.Row, v row.Value) {
+			increase(&state[0], 1)
+			change(state[1:], v, 1)
+		}
+		a.remove = func(state row.Row, v row.Value) {
+			if increase(&state[0], -1); state[0].Int() <= 0 {
+				clear(state[:a.width])
+				return
+			}
+			change(state[1:], v, -1)
+		}
+		ofSome := a.result
+		a.result = func(state row.Row) row.Value {
+			if state[0].Int() == 0 {
+				return null
+			}
+			return ofSome(state)
+		}
+		return a
+	}
+}
+
+// finiteOnly makes the first argument a DOUBLE that fails for NaN and the infinities: one of them would spoil its group for good.
+func (c *call) finiteOnly() {
+	c.args[0] = c.apply(typeDouble, c.widen(c.args[0], typeDouble), func(v row.Value) row.Value { return c.fail.double(v.Float()) })
+}
+
+// wholeSum has 128 bits: the low ones as an int64, and what that lacks in units of 2^64.
+func wholeSum(average bool, fail failure) accumulator {
+	if average {
+		return accumulator{typ: typeDouble, width: 3, result: func(state row.Row) row.Value {
+			return row.FromFloat((math.Ldexp(float64(state[2].Int()), 64) + float64(state[1].Int())) / float64(state[0].Int()))
+		}}
+	}
+	return accumulator{typ: typeBigInt, width: 3, result: func(state row.Row) row.Value {
+		return fail.whole(row.BigInt, state[1].Int(), state[2].Int() == 0)
+	}}
+}
+
+func changeWholeSum(sum row.Row, v row.Value, sign int64) {
+	low, carry := bits.Add64(sum[0].Num, v.Num, 0)
+	if sign < 0 {
+		low, carry = bits.Sub64(sum[0].Num, v.Num, 0)
+	}
+	increase(&sum[1], sum[0].Int()>>63+sign*(v.Int()>>63+int64(carry))-int64(low)>>63)
+	sum[0] = row.FromInt(int64(low))
+}
+
+// doubleSum has the sum and what rounding has taken from it (Neumaier), so that a large value that comes and goes leaves the small ones.
+func doubleSum(average bool, fail failure) accumulator {
+	return accumulator{typ: typeDouble, width: 3, result: func(state row.Row) row.Value {
+		sum := state[1].Float() + state[2].Float()
+		if average {
+			sum /= float64(state[0].Int())
+		}
+		return fail.double(sum)
+	}}
+}
+
+func changeDoubleSum(sum row.Row, v row.Value, sign int64) {
+	large, little := sum[0].Float(), float64(sign)*v.Float()
+	if math.Abs(large) < math.Abs(little) {
+		large, little = little, large
+	}
+	total := large + little
+	sum[0], sum[1] = row.FromFloat(total), row.FromFloat(sum[1].Float()+(large-total+little))
+}
+
+// decimalSum has the digits of the sum without a point: as a number while an int64 holds them, or else as text.
+func decimalSum(of row.Type, average bool, fail failure) accumulator {
+	t := decimalOf(row.MaxPrecision, of.Scale)
+	if average {
+		t = decimalOf(wholeDigits(of), max(of.Scale, min(leastQuotientScale, row.MaxPrecision-wholeDigits(of))))
+	}
+	return accumulator{typ: t, width: 2, result: func(state row.Row) row.Value {
+		switch {
+		case average:
+			return fail.decimal(quotient(shift(unscaled(state[1]), t.Scale-of.Scale), big.NewInt(state[0].Int())), t)
+		case state[1].Text == "":
+			return row.FromText(smallText(state[1].Int(), t.Scale))
+		}
+		return fail.decimal(unscaled(state[1]), t)
+	}}
+}
+
+func changeDecimalSum(sum row.Row, v row.Value, sign int64) {
+	if n, ok := small(v, 0); ok && sum[0].Text == "" {
+		if n, ok = add(sum[0].Int(), sign*n); ok {
+			sum[0] = row.FromInt(n)
+			return
+		}
+	}
+	n := unscaled(v)
+	if n.Add(n.Mul(n, big.NewInt(sign)), unscaled(sum[0])); n.IsInt64() {
+		sum[0] = row.FromInt(n.Int64())
+	} else {
+		sum[0] = row.FromText(n.String())
+	}
+}
+
+// deviation has Welford's state: the count, the mean, and the sum of the squared distances from it.
+func deviation(c *call) accumulator {
+	c.finiteOnly()
+	return accumulator{
+		typ: typeDouble, width: 3,
+		add: func(state row.Row, v row.Value) {
+			increase(&state[0], 1)
+			distance := v.Float() - state[1].Float()
+			mean := state[1].Float() + distance/float64(state[0].Int())
+			// The conversion keeps processors that can multiply and add in one step from rounding otherwise.
+			state[1], state[2] = row.FromFloat(mean), row.FromFloat(state[2].Float()+float64(distance*(v.Float()-mean)))
+		},
+		result: func(state row.Row) row.Value {
+			if state[0].Int() < 2 {
+				return null
+			}
+			return c.fail.double(math.Sqrt(state[2].Float() / float64(state[0].Int()-1)))
+		},
+	}
+}

@@ -1,0 +1,266 @@
+package expr
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// MaxResultBytes is how large a text, ARRAY, MAP or STRUCT may be that an expression builds. A larger one is a failure.
+const MaxResultBytes = 4 << 20
+
+// maxFoldedBytes keeps a short statement from holding much memory: a larger result is computed for each row.
+const maxFoldedBytes = 16 << 10
+
+// maxErrors is more than anybody reads. The rest of an expression is not looked at.
+const maxErrors = 100
+
+// What Scope.Failed is told by more than one kind of expression.
+const (
+	whyOverflow = "the number is too large for its type"
+	whyZero     = "division by zero"
+	whyLarge    = "the result is larger than 4 MiB"
+	whyCalendar = "the time is not within the years 1 to 9999"
+)
+
+var (
+	null = row.Value{}
+
+	typeBoolean   = row.Of(row.Boolean)
+	typeInt       = row.Of(row.Int)
+	typeBigInt    = row.Of(row.BigInt)
+	typeDouble    = row.Of(row.Double)
+	typeVarchar   = row.Of(row.Varchar)
+	typeTimestamp = row.Of(row.Timestamp)
+)
+
+// Bind compiles an expression. Its error joins all that is wrong, each a *syntax.Error. An aggregate that s.Resolve does not answer
+// for is wrong.
+func Bind(e syntax.Expr, s Scope) (Compiled, error) {
+	b := &binder{scope: s}
+	c := b.bind(e).Compiled
+	if len(b.errs) > 0 {
+		return Compiled{}, errors.Join(b.errs...)
+	}
+	c.origin = &origin{e: e, scope: s, rowless: !b.readsRow}
+	return c, nil
+}
+
+// binder binds one expression. Closures keep it, and only read it.
+type binder struct {
+	scope           Scope
+	errs            []error
+	readsRow        bool
+	folding, failed bool // a failure while a constant is folded is noted, not told
+}
+
+// operand is a bound expression with its source, for errors.
+type operand struct {
+	Compiled
+	e syntax.Expr
+}
+
+// bad reports that an error has been told of c, so that what is built on it tells no other.
+func (c Compiled) bad() bool { return c.Eval == nil }
+
+func anyBad(operands ...operand) bool {
+	for _, o := range operands {
+		if o.bad() {
+			return true
+		}
+	}
+	return false
+}
+
+func (b *binder) bind(e syntax.Expr) operand {
+	if len(b.errs) >= maxErrors {
+		return operand{e: e}
+	}
+	if b.scope.Resolve != nil {
+		c, ok, err := b.scope.Resolve(e)
+		if err != nil {
+			if len(syntax.Errors(err)) == 0 {
+				err = syntax.Errorf(e.Position(), "%v", err)
+			}
+			b.errs = append(b.errs, err)
+			return operand{e: e}
+		}
+		if ok {
+			b.readsRow = b.readsRow || !c.Constant
+			return operand{c, e}
+		}
+	}
+	return operand{b.node(e), e}
+}
+
+func (b *binder) bindAll(list ...syntax.Expr) []operand {
+	all := make([]operand, len(list))
+	for i, e := range list {
+		all[i] = b.bind(e)
+	}
+	return all
+}
+
+func (b *binder) node(e syntax.Expr) Compiled {
+	switch e := e.(type) {
+	case *syntax.Literal:
+		return constant(e.Type, e.Value)
+	case *syntax.ColumnRef:
+		return b.refuse(e, "there is no column %s here; a text is written in single quotes", shown(e))
+	case *syntax.Unary:
+		if e.Op == "NOT" {
+			return b.not(e)
+		}
+		return b.negation(e)
+	case *syntax.Binary:
+		return b.binary(e)
+	case *syntax.IsNull:
+		return b.isNull(e)
+	case *syntax.In:
+		return b.in(e)
+	case *syntax.Between:
+		return b.between(e)
+	case *syntax.Like:
+		return b.like(e)
+	case *syntax.Case:
+		return b.choice(e)
+	case *syntax.Cast:
+		return b.cast(e)
+	case *syntax.Call:
+		return b.call(e)
+	case *syntax.Index:
+		return b.index(e)
+	case *syntax.Field:
+		return b.field(e)
+	case *syntax.Construct:
+		return b.construct(e)
+	}
+	return b.refuse(e, "a value has to stand here")
+}
+
+func (b *binder) binary(e *syntax.Binary) Compiled {
+	x, y := b.bind(e.X), b.bind(e.Y)
+	switch {
+	case e.Op == "AND" || e.Op == "OR":
+		return b.junction(e, x, y)
+	case anyBad(x, y):
+		return Compiled{}
+	case e.Op == "||":
+		return b.concat(e, x, y)
+	case strings.Contains("+-*/%", e.Op):
+		return b.arithmetic(e, x, y)
+	}
+	return b.comparison(e, x, y)
+}
+
+func (b *binder) refuse(at syntax.Expr, format string, args ...any) Compiled {
+	b.errs = append(b.errs, syntax.Errorf(at.Position(), format, args...))
+	return Compiled{}
+}
+
+// failure tells that an expression has failed for a row, and gives the NULL that it then is.
+type failure func(why string) row.Value
+
+func (b *binder) failure(at syntax.Expr) failure {
+	pos := at.Position()
+	return func(why string) row.Value {
+		if b.folding {
+			b.failed = true
+		} else if b.scope.Failed != nil {
+			b.scope.Failed(pos, why)
+		}
+		return null
+	}
+}
+
+// bounded is text that an expression has built.
+func (fail failure) bounded(s string) row.Value {
+	if len(s) > MaxResultBytes {
+		return fail(whyLarge)
+	}
+	return row.FromText(s)
+}
+
+func constant(t row.Type, v row.Value) Compiled {
+	return Compiled{Type: t, Constant: true, Eval: func(row.Row) row.Value { return v }}
+}
+
+// fold makes the expression that eval computes of operands. One that fails stays as it is, so that it is counted for each row.
+func (b *binder) fold(t row.Type, eval func(row.Row) row.Value, operands ...operand) Compiled {
+	c := Compiled{Type: t, Eval: eval}
+	for _, o := range operands {
+		if !o.Constant {
+			return c
+		}
+	}
+	b.folding, b.failed = true, false
+	v := eval(nil)
+	b.folding = false
+	if b.failed || len(v.Text) > maxFoldedBytes {
+		return c
+	}
+	v.Text = strings.Clone(v.Text)
+	return constant(t, v)
+}
+
+// step makes one value of another that is not NULL.
+type step func(row.Value) row.Value
+
+// on takes NULL too. The nil step changes nothing.
+func (s step) on(v row.Value) row.Value {
+	if s == nil || !v.Set {
+		return v
+	}
+	return s(v)
+}
+
+// apply is s of x, and NULL of NULL.
+func (b *binder) apply(t row.Type, x operand, s step) operand {
+	if s == nil {
+		x.Type = t
+		return x
+	}
+	eval := x.Eval
+	return operand{b.fold(t, func(r row.Row) row.Value { return s.on(eval(r)) }, x), x.e}
+}
+
+// pair is f of x and y, and NULL if one of them is.
+func (b *binder) pair(t row.Type, x, y operand, f func(u, v row.Value) row.Value) Compiled {
+	left, right := x.Eval, y.Eval
+	if y.Constant && right(nil).Set {
+		v := right(nil)
+		return b.fold(t, func(r row.Row) row.Value {
+			if u := left(r); u.Set {
+				return f(u, v)
+			}
+			return null
+		}, x)
+	}
+	return b.fold(t, func(r row.Row) row.Value {
+		if u, v := left(r), right(r); u.Set && v.Set {
+			return f(u, v)
+		}
+		return null
+	}, x, y)
+}
+
+// shown is an expression as an error quotes it.
+func shown(e syntax.Expr) string { return clipped(syntax.Text(e, nil)) }
+
+// clipped keeps a user's text short, and from steering a terminal.
+func clipped(s string) string {
+	short := fmt.Sprintf("%.60s", s)
+	if len(short) < len(s) {
+		short += "…"
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, short)
+}

@@ -1,0 +1,190 @@
+package expr
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// class is the types that a parameter takes. NULL fits each.
+type class struct {
+	name  string
+	takes func(row.Type) bool
+	cast  row.Type // what a hint casts to
+	word  bool     // a bare word is taken as a text
+}
+
+func (c *class) fits(t row.Type) bool { return t.Kind == row.Unknown || c.takes(t) }
+
+func ofKinds(kinds ...row.Kind) func(row.Type) bool {
+	return func(t row.Type) bool { return slices.Contains(kinds, t.Kind) }
+}
+
+var (
+	anything = &class{takes: func(row.Type) bool { return true }}
+	scalars  = &class{name: "a value without parts", takes: func(t row.Type) bool { return !t.Nested() }, cast: typeVarchar}
+	texts    = &class{name: "VARCHAR", takes: ofKinds(row.Varchar), cast: typeVarchar}
+	sizables = &class{name: "VARCHAR or BYTES", takes: ofKinds(row.Varchar, row.Bytes), cast: typeVarchar}
+	wholes   = &class{name: "a whole number", takes: isWhole, cast: typeBigInt}
+	numbers  = &class{name: "a number", takes: isNumber, cast: typeDouble}
+	instants = &class{name: "a TIMESTAMP, a DATE or milliseconds", takes: isInstant, cast: typeTimestamp}
+	units    = &class{name: "a unit of time, such as DAYS", takes: ofKinds(row.Varchar), word: true}
+)
+
+// builtin is a function or an aggregate that comes with SQL.
+type builtin struct {
+	names    string // with blanks between its spellings
+	forms    string // what stands behind the name in each signature, with "; " between them
+	about    string
+	takes    []*class
+	optional int  // how many of the last parameters may be left out
+	repeats  bool // the last parameter may be given many times
+
+	// One of these is set. They are called with arguments that fit takes.
+	scalar    func(*call) Compiled
+	aggregate func(*call) accumulator
+}
+
+// call is a call while it is bound.
+type call struct {
+	*binder
+	e    *syntax.Call
+	name string // in capitals
+	args []operand
+	day  bool // an argument was a DATE before it became milliseconds
+	fail failure
+}
+
+func (b *binder) call(e *syntax.Call) Compiled {
+	f, own := builtinNamed(e.Name.Text), slices.IndexFunc(b.scope.Functions, func(f Function) bool { return e.Name.Matches(f.name) })
+	switch {
+	case f == nil && own < 0:
+		return b.unknown(e)
+	case f != nil && f.aggregate != nil:
+		return b.refuse(e, "%s is an aggregate: it can stand in the SELECT or HAVING of a query with GROUP BY, and not inside another",
+			strings.ToUpper(e.Name.Text))
+	case e.Distinct || e.Filter != nil:
+		return b.refuse(e, "DISTINCT and FILTER belong to aggregates, and %s is none; leave them out", e.Name.Text)
+	case f == nil:
+		return b.callOwn(e, &b.scope.Functions[own])
+	}
+	c, ok := b.arguments(e, f)
+	if !ok {
+		return Compiled{}
+	}
+	return f.scalar(c)
+}
+
+func (b *binder) unknown(e *syntax.Call) Compiled {
+	if slices.Contains(notYet, strings.ToUpper(e.Name.Text)) {
+		return b.refuse(e, "%s is not there yet; SHOW FUNCTIONS lists what is", strings.ToUpper(e.Name.Text))
+	}
+	var known []string
+	for _, d := range List(b.scope.Functions) {
+		known = append(known, strings.ToLower(d.Name))
+	}
+	hint := syntax.DidYouMean(e.Name.Text, known)
+	if hint == "" {
+		hint = "; SHOW FUNCTIONS lists them"
+	}
+	return b.refuse(e, "there is no function %s%s", clipped(e.Name.Text), hint)
+}
+
+// arguments binds those of a call, and checks them against what f takes.
+func (b *binder) arguments(e *syntax.Call, f *builtin) (c *call, ok bool) {
+	c = &call{binder: b, e: e, name: strings.ToUpper(e.Name.Text), fail: b.failure(e)}
+	if n := len(e.Args); n < len(f.takes)-f.optional || n > len(f.takes) && !f.repeats {
+		b.refuse(e, "%s does not take %s; write %s", c.name, counted(n, "argument"), strings.Join(f.signatures(c.name), " or "))
+		return nil, false
+	}
+	for i, arg := range e.Args {
+		wanted := f.takes[min(i, len(f.takes)-1)]
+		if word, ok := arg.(*syntax.ColumnRef); ok && wanted.word && word.Of.Text == "" {
+			arg = &syntax.Literal{Pos: word.Pos, Type: typeVarchar, Value: row.FromText(word.Name.Text)}
+		}
+		x := b.bind(arg)
+		if !x.bad() && !wanted.fits(x.Type) {
+			hint := castHint(shown(arg), x.Type, wanted.cast)
+			x.Compiled = b.refuse(arg, "argument %d of %s has to be %s, not %s%s", i+1, c.name, wanted.name, x.Type, hint)
+		}
+		if wanted == instants && !x.bad() {
+			c.day = c.day || x.Type.Kind == row.Date
+			x = b.instant(x)
+		}
+		c.args = append(c.args, x)
+	}
+	return c, !anyBad(c.args...)
+}
+
+func counted(n int, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// values is the arguments of a call for one row. It is an array so that it stays on the stack. One that is left out is NULL.
+type values [4]row.Value
+
+// strict is f of the arguments, and NULL if one of them is.
+func (c *call) strict(t row.Type, f func(values) row.Value) Compiled {
+	args := c.args
+	return c.fold(t, func(r row.Row) row.Value {
+		var a values
+		for i := range args {
+			if a[i] = args[i].Eval(r); !a[i].Set {
+				return null
+			}
+		}
+		return f(a)
+	}, args...)
+}
+
+// Bounds of what is kept of patterns and zones that come from rows.
+const (
+	maxPatternBytes = 8 << 10
+	keptPatterns    = 32
+	keptZones       = 1024
+)
+
+// prepared compiles the text of an argument. A constant is compiled now, and refused if it is wrong. Texts of rows are compiled as they
+// come, and at most kept of them are kept. get reports false for one that is wrong, and has told of that failure.
+func prepared[T any](b *binder, x operand, what string, kept int64, compile func(string) (T, error)) (get func(string) (T, bool), ok bool) {
+	bounded := func(text string) (t T, err error) {
+		if len(text) > maxPatternBytes {
+			return t, fmt.Errorf("it is longer than %d bytes", maxPatternBytes)
+		}
+		return compile(text)
+	}
+	if x.Constant && x.Eval(nil).Set {
+		t, err := bounded(x.Eval(nil).Text)
+		if err != nil {
+			b.refuse(x.e, "%s is no %s: %v", shown(x.e), what, err)
+		}
+		return func(string) (T, bool) { return t, true }, err == nil
+	}
+	var known sync.Map
+	var count atomic.Int64
+	fail, why := b.failure(x.e), "the text is no "+what
+	return func(text string) (T, bool) {
+		if t, ok := known.Load(text); ok {
+			return t.(T), true
+		}
+		text = strings.Clone(text) // it is a part of a whole record
+		t, err := bounded(text)
+		if err != nil {
+			fail(why)
+			return t, false
+		}
+		if count.Add(1)%kept == 0 {
+			known.Clear()
+		}
+		known.Store(text, t)
+		return t, true
+	}, true
+}

@@ -1,0 +1,216 @@
+package expr
+
+import (
+	"slices"
+	"strings"
+)
+
+// Description tells of a function, for SHOW FUNCTIONS and DESCRIBE FUNCTION.
+type Description struct {
+	Name        string
+	Aggregate   bool
+	Signatures  []string
+	Description string
+}
+
+// List describes the built-in functions, under each of their names, and those of own that are sound. It is sorted by name.
+func List(own []Function) []Description {
+	all := slices.Concat(functions, aggregates)
+	for i := range own {
+		if own[i].err == nil && own[i].name != "" {
+			all = append(all, own[i].builtin())
+		}
+	}
+	var list []Description
+	for _, f := range all {
+		for name := range strings.FieldsSeq(f.names) {
+			list = append(list, Description{name, f.aggregate != nil, f.signatures(name), f.about})
+		}
+	}
+	slices.SortFunc(list, func(a, b Description) int { return strings.Compare(strings.ToUpper(a.Name), strings.ToUpper(b.Name)) })
+	return list
+}
+
+func (f *builtin) signatures(name string) (all []string) {
+	for form := range strings.SplitSeq(f.forms, "; ") {
+		all = append(all, name+form)
+	}
+	return all
+}
+
+// builtinNamed is nil if there is none.
+func builtinNamed(name string) *builtin { return builtins[strings.ToUpper(name)] }
+
+var builtins = func() map[string]*builtin {
+	named := map[string]*builtin{}
+	for _, f := range slices.Concat(functions, aggregates) {
+		for name := range strings.FieldsSeq(f.names) {
+			named[name] = f
+		}
+	}
+	return named
+}()
+
+var aggregates = []*builtin{
+	{names: "COUNT", forms: "(*) → BIGINT; ([DISTINCT] x) → BIGINT",
+		about: "How many rows there are, or how many values.",
+		takes: []*class{anything}, optional: 1, aggregate: counting},
+	{names: "COUNT_DISTINCT", forms: "(x) → BIGINT",
+		about: "How many different values there are: exact up to 1,024, then estimated.",
+		takes: []*class{anything}, aggregate: countDistinct},
+	{names: "SUM", forms: "(number) → BIGINT, DECIMAL or DOUBLE",
+		about: "The sum.",
+		takes: []*class{numbers}, aggregate: summing(false)},
+	{names: "AVG", forms: "(number) → DOUBLE or DECIMAL",
+		about: "The mean.",
+		takes: []*class{numbers}, aggregate: summing(true)},
+	{names: "MIN", forms: "(x) → as x",
+		about: "The least value.",
+		takes: []*class{scalars}, aggregate: keeping(-1)},
+	{names: "MAX", forms: "(x) → as x",
+		about: "The greatest value.",
+		takes: []*class{scalars}, aggregate: keeping(1)},
+	{names: "STDDEV_SAMP", forms: "(number) → DOUBLE",
+		about: "The standard deviation of a sample; NULL of fewer than two values.",
+		takes: []*class{numbers}, aggregate: deviation},
+	{names: "LATEST_BY_OFFSET", forms: "(x [, ignore_nulls]) → as x; (x, n [, ignore_nulls]) → ARRAY",
+		about: "The value that arrived last, or the last n, oldest first.",
+		takes: []*class{anything, anything, anything}, optional: 2, aggregate: byOffset(true)},
+	{names: "EARLIEST_BY_OFFSET", forms: "(x [, ignore_nulls]) → as x; (x, n [, ignore_nulls]) → ARRAY",
+		about: "The value that arrived first, or the first n.",
+		takes: []*class{anything, anything, anything}, optional: 2, aggregate: byOffset(false)},
+	{names: "COLLECT_LIST", forms: "(x) → ARRAY",
+		about: "The values in the order of their arrival.",
+		takes: []*class{anything}, aggregate: collectList},
+	{names: "COLLECT_SET", forms: "(x) → ARRAY",
+		about: "The different values in the order of their arrival.",
+		takes: []*class{anything}, aggregate: collectSet},
+	{names: "TOPK", forms: "(x, k) → ARRAY",
+		about: "The k greatest values, the greatest first.",
+		takes: []*class{scalars, wholes}, aggregate: topK},
+	{names: "HISTOGRAM", forms: "(x) → MAP<VARCHAR, BIGINT>",
+		about: "How often each value is there, by its text.",
+		takes: []*class{scalars}, aggregate: histogram},
+}
+
+var functions = []*builtin{
+	{names: "COALESCE", forms: "(x, …) → as x",
+		about: "The first argument that is not NULL.",
+		takes: []*class{anything}, repeats: true, scalar: coalesce},
+	{names: "IFNULL", forms: "(x [, otherwise]) → as x",
+		about: "x, or otherwise if x is NULL.",
+		takes: []*class{anything, anything}, optional: 1, scalar: coalesce},
+	{names: "NULLIF", forms: "(x, y) → as x",
+		about: "NULL if x equals y, or else x.",
+		takes: []*class{anything, anything}, scalar: nullIf},
+	{names: "GREATEST", forms: "(x, …) → as x",
+		about: "The greatest argument that is not NULL.",
+		takes: []*class{scalars}, repeats: true, scalar: extreme(1)},
+	{names: "LEAST", forms: "(x, …) → as x",
+		about: "The least argument that is not NULL.",
+		takes: []*class{scalars}, repeats: true, scalar: extreme(-1)},
+	{names: "ABS", forms: "(number) → as number",
+		about: "The number without its sign.",
+		takes: []*class{numbers}, scalar: abs},
+	{names: "ROUND", forms: "(number [, places]) → number",
+		about: "The nearest number, halves upwards. Without places a DOUBLE becomes a BIGINT.",
+		takes: []*class{numbers, wholes}, optional: 1, scalar: round},
+	{names: "FLOOR", forms: "(number) → as number",
+		about: "The nearest whole number that is not greater.",
+		takes: []*class{numbers}, scalar: toWhole(false)},
+	{names: "CEIL CEILING", forms: "(number) → as number",
+		about: "The nearest whole number that is not less.",
+		takes: []*class{numbers}, scalar: toWhole(true)},
+	{names: "UPPER UCASE", forms: "(text) → VARCHAR",
+		about: "The text in capitals.",
+		takes: []*class{texts}, scalar: ofText(strings.ToUpper)},
+	{names: "LOWER LCASE", forms: "(text) → VARCHAR",
+		about: "The text in small letters.",
+		takes: []*class{texts}, scalar: ofText(strings.ToLower)},
+	{names: "TRIM", forms: "(text) → VARCHAR",
+		about: "The text without white space at its ends.",
+		takes: []*class{texts}, scalar: ofText(strings.TrimSpace)},
+	{names: "LEN LENGTH", forms: "(text) → INT",
+		about: "How many characters a text has, or how many bytes BYTES have.",
+		takes: []*class{sizables}, scalar: length},
+	{names: "CONCAT", forms: "(x, …) → VARCHAR",
+		about: "The arguments that are not NULL, joined as text; BYTES if all are BYTES.",
+		takes: []*class{anything}, repeats: true, scalar: func(c *call) Compiled { return c.concat(c.e, c.args...) }},
+	{names: "SUBSTRING SUBSTR", forms: "(text, from [, length]) → as text",
+		about: "A part of a text or of BYTES. 1 is the first character, -1 the last.",
+		takes: []*class{sizables, wholes, wholes}, optional: 1, scalar: substring},
+	{names: "REPLACE", forms: "(text, old, new) → VARCHAR",
+		about: "The text with new in the place of each old.",
+		takes: []*class{texts, texts, texts}, scalar: replace},
+	{names: "SPLIT", forms: "(text, delimiter) → ARRAY<VARCHAR>",
+		about: "The parts between delimiters; the characters if the delimiter is empty.",
+		takes: []*class{texts, texts}, scalar: split},
+	{names: "INSTR", forms: "(text, part [, from [, occurrence]]) → INT",
+		about: "Where part begins, counted from 1, or 0. A negative from searches backwards.",
+		takes: []*class{texts, texts, wholes, wholes}, optional: 2, scalar: instr},
+	{names: "LPAD", forms: "(text, length [, padding]) → VARCHAR",
+		about: "The text filled up on the left, or cut, to length characters.",
+		takes: []*class{texts, wholes, texts}, optional: 1, scalar: pad(true)},
+	{names: "RPAD", forms: "(text, length [, padding]) → VARCHAR",
+		about: "The text filled up on the right, or cut, to length characters.",
+		takes: []*class{texts, wholes, texts}, optional: 1, scalar: pad(false)},
+	{names: "REGEXP_EXTRACT", forms: "(pattern, text [, group]) → VARCHAR",
+		about: "The first match or a group of it, or NULL.",
+		takes: []*class{texts, texts, wholes}, optional: 1, scalar: regexpExtract},
+	{names: "REGEXP_REPLACE", forms: "(text, pattern, new) → VARCHAR",
+		about: "The text with new in the place of each match. $1 and ${name} in new are groups.",
+		takes: []*class{texts, texts, texts}, scalar: regexpReplace},
+	{names: "MASK", forms: "(text [, upper, lower, digit, other]) → VARCHAR",
+		about: "Capitals become X, small letters x, digits n, others -, or what is given. NULL leaves a kind as it is.",
+		takes: []*class{texts, texts, texts, texts, texts}, optional: 4, scalar: maskAll},
+	{names: "MASK_LEFT", forms: "(text, n [, upper, lower, digit, other]) → VARCHAR",
+		about: "MASK of the first n characters.",
+		takes: []*class{texts, wholes, texts, texts, texts, texts}, optional: 4, scalar: maskPart(false, false)},
+	{names: "MASK_RIGHT", forms: "(text, n [, upper, lower, digit, other]) → VARCHAR",
+		about: "MASK of the last n characters.",
+		takes: []*class{texts, wholes, texts, texts, texts, texts}, optional: 4, scalar: maskPart(true, false)},
+	{names: "MASK_KEEP_LEFT", forms: "(text, n [, upper, lower, digit, other]) → VARCHAR",
+		about: "MASK of all but the first n characters.",
+		takes: []*class{texts, wholes, texts, texts, texts, texts}, optional: 4, scalar: maskPart(false, true)},
+	{names: "MASK_KEEP_RIGHT", forms: "(text, n [, upper, lower, digit, other]) → VARCHAR",
+		about: "MASK of all but the last n characters.",
+		takes: []*class{texts, wholes, texts, texts, texts, texts}, optional: 4, scalar: maskPart(true, true)},
+	{names: "EXTRACTJSONFIELD", forms: "(json, path) → VARCHAR",
+		about: "What a path such as $.a.b[0] leads to: a string without quotes, others as JSON, or NULL.",
+		takes: []*class{texts, texts}, scalar: extractJSON},
+	{names: "URL_EXTRACT_HOST", forms: "(url) → VARCHAR",
+		about: "The host of a URL, or NULL if it has none.",
+		takes: []*class{texts}, scalar: urlHost},
+	{names: "FORMAT_TIMESTAMP", forms: "(time, pattern [, zone]) → VARCHAR",
+		about: "The time as text, in UTC or the zone.",
+		takes: []*class{instants, texts, texts}, optional: 1, scalar: formatTimestamp},
+	{names: "PARSE_TIMESTAMP", forms: "(text, pattern [, zone]) → TIMESTAMP",
+		about: "The time that a text tells, in its own zone, the given one, or UTC.",
+		takes: []*class{texts, texts, texts}, optional: 1, scalar: parseTimestamp},
+	{names: "FROM_UNIXTIME", forms: "(milliseconds) → TIMESTAMP",
+		about: "The time so long after 1970 began.",
+		takes: []*class{instants}, scalar: fromUnixTime},
+	{names: "UNIX_TIMESTAMP", forms: "([time]) → BIGINT",
+		about: "Milliseconds since 1970 of the time, or of the member's clock.",
+		takes: []*class{instants}, optional: 1, scalar: unixTimestamp},
+	{names: "DATE_TRUNC", forms: "(unit, time) → TIMESTAMP or DATE",
+		about: "The start of the unit that the time lies in, in UTC. Weeks begin on Monday.",
+		takes: []*class{units, instants}, scalar: dateTrunc},
+	{names: "DATEADD TIMESTAMPADD", forms: "(unit, n, time) → TIMESTAMP or DATE",
+		about: "The time n units later. A day that the month lacks becomes its last.",
+		takes: []*class{units, wholes, instants}, scalar: dateAdd},
+}
+
+// notYet is the functions of ksqlDB that are missing. They are refused by name, and not taken for slips of the pen.
+var notYet = strings.Fields(`
+	EXPLODE CUBE_EXPLODE TRANSFORM FILTER REDUCE TOPKDISTINCT CORRELATION STDDEV_SAMPLE
+	ACOS ASIN ATAN ATAN2 CBRT COS COSH COT DEGREES EXP GEO_DISTANCE LN LOG PI POWER RADIANS RANDOM SIGN SIN SINH SQRT TAN TANH TRUNC
+	ARRAY_CONCAT ARRAY_CONTAINS ARRAY_DISTINCT ARRAY_EXCEPT ARRAY_INTERSECT ARRAY_JOIN ARRAY_LENGTH ARRAY_MAX ARRAY_MIN ARRAY_REMOVE
+	ARRAY_SORT ARRAY_UNION AS_MAP AS_VALUE ELT ENTRIES FIELD GENERATE_SERIES MAP_KEYS MAP_UNION MAP_VALUES SLICE
+	CHR CONCAT_WS ENCODE FROM_BYTES INITCAP REGEXP_EXTRACT_ALL REGEXP_SPLIT_TO_ARRAY SPLIT_TO_MAP TO_BYTES UUID
+	BIGINT_FROM_BYTES DOUBLE_FROM_BYTES INT_FROM_BYTES
+	IS_JSON_STRING JSON_ARRAY_CONTAINS JSON_ARRAY_LENGTH JSON_CONCAT JSON_ITEMS JSON_KEYS JSON_RECORDS TO_JSON_STRING
+	CONVERT_TZ DATESUB DATETOSTRING FORMAT_DATE FORMAT_TIME FROM_DAYS PARSE_DATE PARSE_TIME STRINGTODATE STRINGTOTIMESTAMP TIMEADD TIMESUB
+	TIMESTAMPSUB TIMESTAMPTOSTRING UNIX_DATE
+	URL_DECODE_PARAM URL_ENCODE_PARAM URL_EXTRACT_FRAGMENT URL_EXTRACT_PARAMETER URL_EXTRACT_PATH URL_EXTRACT_PORT URL_EXTRACT_PROTOCOL
+	URL_EXTRACT_QUERY`)

@@ -1,0 +1,221 @@
+package expr
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	regexpsyntax "regexp/syntax"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+const (
+	maxRegexpSteps  = 10_000  // of the program of a regular expression: matching costs that for each character
+	maxRegexpGroups = 100     // each step under way has its own copy of them
+	maxRegexpPlaces = 1 << 20 // matches times groups that a replacement holds at once
+)
+
+func (b *binder) like(e *syntax.Like) Compiled {
+	x, pattern := b.bind(e.X), b.bind(e.Pattern)
+	if anyBad(x, pattern) {
+		return Compiled{}
+	}
+	for _, o := range []operand{x, pattern} {
+		if !texts.fits(o.Type) {
+			return b.refuse(o.e, "LIKE takes VARCHAR, not %s%s", o.Type, castHint(shown(o.e), o.Type, typeVarchar))
+		}
+	}
+	get, ok := prepared(b, pattern, "pattern of LIKE", keptPatterns, func(p string) (func(string) bool, error) {
+		return compileLike(p, e.Escape, e.AnyCase)
+	})
+	if !ok {
+		return Compiled{}
+	}
+	return b.pair(typeBoolean, x, pattern, func(u, v row.Value) row.Value {
+		matches, ok := get(v.Text)
+		if !ok {
+			return null
+		}
+		return row.FromBool(matches(u.Text))
+	})
+}
+
+// compileLike looks for the pieces between the % by themselves, unless a _ or any case needs a regular expression.
+func compileLike(pattern, escape string, anyCase bool) (func(string) bool, error) {
+	var pieces []string
+	var piece, expression strings.Builder
+	plain, escaped := !anyCase, false
+	for _, r := range pattern {
+		switch {
+		case !escaped && string(r) == escape:
+			escaped = true
+		case !escaped && r == '%':
+			pieces = append(pieces, piece.String())
+			piece.Reset()
+			expression.WriteString(".*")
+		case !escaped && r == '_':
+			plain = false
+			expression.WriteString(".")
+		default:
+			escaped = false
+			piece.WriteRune(r)
+			expression.WriteString(regexp.QuoteMeta(string(r)))
+		}
+	}
+	if escaped {
+		return nil, errors.New("it ends with its escape character; write that twice")
+	}
+	if pieces = append(pieces, piece.String()); plain {
+		return func(s string) bool { return hasPieces(s, pieces) }, nil
+	}
+	flags := "(?s)"
+	if anyCase {
+		flags = "(?is)"
+	}
+	re, err := compileRegexp(flags + "^" + expression.String() + "$")
+	if err != nil {
+		return nil, err
+	}
+	return re.MatchString, nil
+}
+
+func hasPieces(s string, pieces []string) bool {
+	last := len(pieces) - 1
+	s, ok := strings.CutPrefix(s, pieces[0])
+	if last == 0 {
+		return ok && s == ""
+	}
+	for i := 1; ok && i < last; i++ {
+		_, s, ok = strings.Cut(s, pieces[i])
+	}
+	return ok && strings.HasSuffix(s, pieces[last])
+}
+
+func compileRegexp(pattern string) (*regexp.Regexp, error) {
+	tree, err := regexpsyntax.Parse(pattern, regexpsyntax.Perl)
+	if wrong, ok := errors.AsType[*regexpsyntax.Error](err); ok {
+		return nil, fmt.Errorf("%s at %s; the syntax is RE2's, without look-arounds and back references", wrong.Code, clipped(wrong.Expr))
+	}
+	if err == nil && (regexpSteps(tree) > maxRegexpSteps || tree.MaxCap() > maxRegexpGroups) {
+		return nil, fmt.Errorf("it has more than %d steps or %d groups; repeat less", maxRegexpSteps, maxRegexpGroups)
+	}
+	return regexp.Compile(pattern)
+}
+
+// regexpSteps is about the size of a program, before it is built.
+func regexpSteps(tree *regexpsyntax.Regexp) int {
+	n := 1
+	if tree.Op == regexpsyntax.OpLiteral {
+		n = len(tree.Rune)
+	}
+	for _, part := range tree.Sub {
+		n += regexpSteps(part)
+	}
+	if tree.Op == regexpsyntax.OpRepeat {
+		n *= max(tree.Min, tree.Max, 1)
+	}
+	return n
+}
+
+// withRegexp is a function to a text whose argument at is a regular expression.
+func (c *call) withRegexp(at int, f func(*regexp.Regexp, values) row.Value) Compiled {
+	get, ok := prepared(c.binder, c.args[at], "regular expression", keptPatterns, compileRegexp)
+	if !ok {
+		return Compiled{}
+	}
+	return c.strict(typeVarchar, func(a values) row.Value {
+		re, ok := get(a[at].Text)
+		if !ok {
+			return null
+		}
+		return f(re, a)
+	})
+}
+
+func regexpExtract(c *call) Compiled {
+	return c.withRegexp(0, func(re *regexp.Regexp, a values) row.Value {
+		group := a[2].Int()
+		if group < 0 || group > int64(re.NumSubexp()) {
+			return c.fail("the regular expression has no such group")
+		}
+		places := re.FindStringSubmatchIndex(a[1].Text)
+		if places == nil || places[2*group] < 0 {
+			return null
+		}
+		return row.FromText(a[1].Text[places[2*group]:places[2*group+1]])
+	})
+}
+
+func regexpReplace(c *call) Compiled {
+	if pattern, by := c.args[1], c.args[2]; pattern.Constant && by.Constant {
+		if re, err := compileRegexp(pattern.Eval(nil).Text); err == nil && pattern.Eval(nil).Set {
+			if _, ok := parseReplacement(re, by.Eval(nil).Text); !ok {
+				return c.refuse(by.e, `%s names a group that the regular expression lacks; $1 is the first, and \$ a dollar sign`, shown(by.e))
+			}
+		}
+	}
+	return c.withRegexp(1, func(re *regexp.Regexp, a values) row.Value {
+		by, ok := parseReplacement(re, a[2].Text)
+		if !ok {
+			return c.fail("the replacement names a group that the regular expression lacks")
+		}
+		s, most := a[0].Text, maxRegexpPlaces/(re.NumSubexp()+len(by))
+		found := re.FindAllStringSubmatchIndex(s, most+1)
+		if len(found) > most {
+			return c.fail("the regular expression matches too often")
+		}
+		var out []byte
+		end := 0
+		for _, places := range found {
+			out, end = append(out, s[end:places[0]]...), places[1]
+			for _, p := range by {
+				if out = append(out, p.text...); p.group >= 0 && places[2*p.group] >= 0 {
+					out = append(out, s[places[2*p.group]:places[2*p.group+1]]...)
+				}
+				if len(out) > MaxResultBytes {
+					return c.fail(whyLarge)
+				}
+			}
+		}
+		return c.fail.bounded(string(out) + s[end:])
+	})
+}
+
+// replacement is a text and the group behind it, or -1.
+type replacement struct {
+	text  string
+	group int
+}
+
+// parseReplacement reads $1, ${name} and \$ as Java does: a number goes on as long as there is such a group.
+func parseReplacement(re *regexp.Regexp, s string) (all []replacement, ok bool) {
+	for {
+		i := strings.IndexAny(s, `$\`)
+		if i < 0 || s[i:] == `\` {
+			return append(all, replacement{s, -1}), true
+		}
+		next, rest := replacement{s[:i], -1}, s[i+1:]
+		switch {
+		case s[i] == '\\':
+			next.text, rest = next.text+rest[:1], rest[1:]
+		case strings.HasPrefix(rest, "{"):
+			var name string
+			if name, rest, ok = strings.Cut(rest[1:], "}"); ok {
+				next.group = re.SubexpIndex(name)
+			}
+		default:
+			for n := 0; rest != "" && isDigit(rest[0]) && n*10+int(rest[0]-'0') <= re.NumSubexp(); rest = rest[1:] {
+				n = n*10 + int(rest[0]-'0')
+				next.group = n
+			}
+		}
+		if s[i] == '$' && next.group < 0 {
+			return nil, false
+		}
+		all, s = append(all, next), rest
+	}
+}
+
+func isDigit(c byte) bool { return c-'0' <= 9 }
