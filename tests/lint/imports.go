@@ -57,7 +57,9 @@ var owners = []owner{
 	{what: "github.com/xdg-go/scram", tests: true, may: []string{"tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/avro", may: []string{"state/schema/avro", "state/serde/avro"}},
 	{what: "github.com/bufbuild/protocompile", may: []string{"state/schema/protobuf"}},
-	{what: "github.com/santhosh-tekuri/jsonschema", may: []string{"state/schema/jsonschema", "state/serde/jsonschema"}},
+	{what: "github.com/santhosh-tekuri/jsonschema", may: []string{
+		"state/schema/jsonschema", "state/serde/jsonschema", "cluster/statements/schemaformat",
+	}},
 	{what: "github.com/prometheus", may: []string{"cluster/observe/..."}},
 	{what: "go.opentelemetry.io", may: []string{"cluster/observe/..."}},
 	{what: "google.golang.org/grpc", tests: true, may: []string{
