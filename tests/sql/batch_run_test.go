@@ -260,6 +260,9 @@ func compareBatch(t *testing.T, c construct, seed int) (found []string, rows int
 // through the plan with faults, and through the batch evaluator.
 func TestBatch(t *testing.T) {
 	first, last := 1, *batchSeeds
+	if testing.Short() {
+		last = 1
+	}
 	if *batchSeed != 0 {
 		first, last = *batchSeed, *batchSeed
 	}
