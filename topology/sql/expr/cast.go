@@ -106,8 +106,8 @@ func (c converter) explicit(from, to row.Type) (s step, ok bool) {
 	return nil, false
 }
 
-func (c converter) number(from, to row.Type) (s step, ok bool) {
-	s = numberStep(from, to, c.fail)
+func (c converter) number(from, to row.Type) (step, bool) {
+	s := numberStep(from, to, c.fail)
 	switch {
 	case c.how == casting || widens(from, to) || s == nil:
 		return s, true
