@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/actors/link"
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/task"
@@ -69,6 +70,10 @@ type Config struct {
 	// Schemas are the languages of the schema registry, such as languages.All() of state/schema/languages. It is served by the HTTP
 	// door and by Member.Schemas. Empty means no registry, so that a program without schemas links none of their parsers.
 	Schemas map[schema.Type]schema.Language
+
+	// SQL has the member take statements, by the HTTP door and by Member.SQL, and run the persistent queries of its cluster. Nil means
+	// no SQL. Members of a cluster should have the same.
+	SQL *statements.Config
 
 	// Link is the address on which other members reach this one, "host:port", under the rules of Kafka. Empty keeps the
 	// member alone, unless Join is set: then it is DefaultLink. Beyond loopback ClusterSecret is needed.
@@ -314,6 +319,11 @@ func (c Config) Validate() error {
 		bad("TailCacheBytes", "%d is below %d, the share of one partition", c.TailCacheBytes, leastTailShare)
 	}
 	c.validateTimes(bad)
+	if c.SQL != nil {
+		if err := c.SQL.Validate(); err != nil {
+			bad("SQL", "%v", err)
+		}
+	}
 	return errors.Join(faults...)
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/subscription"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -67,6 +68,7 @@ type Member struct {
 	client        *client.Client
 	clients       clients
 	registry      *registry.Registry // of schemas; nil: there is none
+	sql           *statements.Engine // nil: there is none
 	memberships   *subscription.Host // of groups, for clients
 	inFlight      *budget.Bytes      // bytes of requests and answers, over all doors
 	kafka, grpc   *door              // closed doors are nil
@@ -190,6 +192,9 @@ func (m *Member) start(ctx context.Context) error {
 	if err := m.openNATS(); err != nil {
 		return err
 	}
+	if err := m.openSQL(ctx); err != nil {
+		return err
+	}
 	_ = m.jobs.Submit(m.noteWritten) // Close makes up for it
 	if broker.QueuesTopic(m.table.Load()) != nil {
 		_ = m.jobs.Submit(m.directory.streams.dropCaches) // of replicas that left while the member was off
@@ -292,8 +297,8 @@ func (m *Member) closing() bool {
 const closeTimeout = 10 * time.Second
 
 func (m *Member) shutdown() error {
-	var faults []error
-	faults = append(faults, m.closeDoors())
+	awaitSQL := m.stopSQL()
+	faults := []error{m.closeDoors()}
 	m.closeSecurity()
 	if m.router != nil {
 		m.router.Close()
@@ -301,6 +306,7 @@ func (m *Member) shutdown() error {
 	if m.apps != nil {
 		m.apps.Close()
 	}
+	awaitSQL()
 	m.memberships.Close(closeTimeout)
 	faults = append(faults, m.clients.close())
 	if m.client != nil {

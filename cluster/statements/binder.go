@@ -1,0 +1,245 @@
+package statements
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// binder turns statements into steps, and a draft into the catalog that they lead to. It changes nothing else. All that it waits for is
+// the columns of a topic, from its sampler.
+type binder struct {
+	asker
+	engine  *Engine // for its sessions, and for what answers tell
+	config  *Config
+	formats format.Formats
+	sampler *sampler
+
+	draft      *catalog
+	before     *catalog        // of a headless start, whose draft begins empty; else nil
+	inFile     map[string]bool // the statements of that start
+	topics     map[string]int  // partitions of those that earlier steps make; 0: they delete it
+	properties map[string]string
+	refused    map[string]bool // folded names whose CREATE was refused
+
+	step  *step // of the statement at hand
+	cause error // of its first refusal that has a code
+}
+
+// step is what a statement does, in the order of its fields.
+type step struct {
+	result  Result
+	change  change
+	topics  []broker.NewTopic
+	schemas []schemaOf
+	// Here the catalog is stored.
+	into    string // the topic of records
+	records []sql.Record
+	stopped []string // applications that are waited for
+	deletes string   // a topic
+	started []string // applications that are waited for
+	session string   // that is ended
+	fill    func(context.Context, *Result) error
+}
+
+// schemaOf is a schema to be registered.
+type schemaOf struct {
+	format format.Registered
+	spec   format.Spec
+}
+
+var (
+	// errFollows is the cause of a refusal that only follows from an earlier one.
+	errFollows = errors.New("an earlier statement was refused")
+	// errNotYet is in the cause of a refusal that a first record, or a topic, would end.
+	errNotYet = errors.New("not there yet")
+)
+
+// notYet marks a refusal as one that errNotYet is in.
+type notYet struct{ error }
+
+func (n notYet) Unwrap() []error { return []error{n.error, errNotYet} }
+
+func (e *Engine) binder(a asker, s *sampler, draft *catalog, properties map[string]string) *binder {
+	b := &binder{
+		asker: a, engine: e, config: &e.config, formats: e.formats, sampler: s, draft: draft,
+		topics: map[string]int{}, properties: map[string]string{}, refused: map[string]bool{}, step: &step{},
+	}
+	maps.Copy(b.properties, properties)
+	return b
+}
+
+// bind leaves the draft as it was where it refuses. Every error is a *syntax.Error, or joined of such.
+func (b *binder) bind(st syntax.Statement) (*step, error) {
+	was, at := b.draft.draft(), st.Span().Pos
+	b.step, b.cause = &step{result: Result{Statement: st.Span().Text, Kind: Done}}, nil
+	err := b.dispatch(st)
+	if err == nil && b.before == nil {
+		_, err = b.draft.changes(was)
+	}
+	if err != nil {
+		*b.draft = *was
+		if c, ok := st.(*syntax.Create); ok {
+			b.refused[fold(c.Name.Text)] = true
+		}
+		return nil, b.refuse(at, err)
+	}
+	for _, t := range b.step.topics {
+		b.topics[t.Name] = int(t.Partitions)
+	}
+	if b.step.deletes != "" {
+		b.topics[b.step.deletes] = 0
+	}
+	return b.step, nil
+}
+
+func (b *binder) dispatch(st syntax.Statement) error {
+	if b.config.Headless != "" && b.before == nil && defines(st) {
+		return fault.New(fault.PolicyViolation, "this member is headless: its streams, tables and queries are what its file says").
+			WithHint("change the file, and start the member again")
+	}
+	switch st := st.(type) {
+	case *syntax.Create:
+		return b.create(st)
+	case *syntax.Insert:
+		return b.insert(st)
+	case *syntax.Drop:
+		return b.drop(st)
+	case *syntax.Control:
+		return b.control(st)
+	case *syntax.Set:
+		return b.set(st)
+	case *syntax.Show:
+		return b.show(st)
+	case *syntax.Describe:
+		return b.describe(st)
+	case *syntax.Explain:
+		return b.explain(st)
+	}
+	return errors.New("SELECT and PRINT give rows, and are sent alone: to /query, or to Engine.Query")
+}
+
+// defines reports whether a statement may change the catalog.
+func defines(st syntax.Statement) bool {
+	switch st := st.(type) {
+	case *syntax.Create, *syntax.Drop, *syntax.Control:
+		return true
+	case *syntax.Insert:
+		return st.Select != nil
+	}
+	return false
+}
+
+// refuse gives an error a place, unless it has one.
+func (b *binder) refuse(at syntax.Pos, err error) error {
+	if err == nil || len(syntax.Errors(err)) > 0 {
+		return err
+	}
+	if b.cause == nil {
+		b.cause = err
+	}
+	return syntax.Errorf(at, "%v", err)
+}
+
+func (b *binder) say(format string, args ...any) {
+	b.step.result.Message = fmt.Sprintf(format, args...)
+}
+
+func (b *binder) remark(format string, args ...any) {
+	b.step.result.Notes = append(b.step.result.Notes, fmt.Sprintf(format, args...))
+}
+
+// partitions is those of a topic after the steps so far; 0 where there is none. Who calls it has seen to the right to know.
+func (b *binder) partitions(topic string) int {
+	if n, ok := b.topics[topic]; ok {
+		return n
+	}
+	t, _ := b.ports.Port.Topic(inside, broker.TopicRef{Name: topic})
+	return len(t.Partitions)
+}
+
+// visible is the source that a name means, or nil, also where who asks may not know of it.
+func (b *binder) visible(n syntax.Name) *source {
+	if s := b.draft.source(n); s != nil && b.seesSource(s) {
+		return s
+	}
+	return nil
+}
+
+// use says how a statement uses the sources that it names.
+type use uint8
+
+const (
+	passing use = iota // a topic is declared for this statement only
+	lasting            // a declaration is stored
+	asking             // it is stored where who asks does more with the topic than to read it
+)
+
+// resolver finds the sources of one statement, and remembers them.
+type resolver struct {
+	*binder
+	use    use
+	into   syntax.Name // is written; all others are read
+	inputs []sql.Source
+}
+
+func (r *resolver) env() sql.Env {
+	return sql.Env{Source: r.resolve, Formats: r.formats, Functions: r.config.Functions, Failed: func(syntax.Pos, string) {}}
+}
+
+func (r *resolver) resolve(n syntax.Name) (sql.Source, error) {
+	op := access.Read
+	if n == r.into {
+		op = access.Write
+	}
+	s, err := r.find(n, op)
+	if err != nil {
+		return sql.Source{}, r.refuse(n.Pos, err)
+	}
+	if _, ok := named(r.inputs, n); !ok {
+		r.inputs = append(r.inputs, s)
+	}
+	return s, nil
+}
+
+func named(all []sql.Source, n syntax.Name) (sql.Source, bool) {
+	for _, s := range all {
+		if n.Matches(s.Name) {
+			return s, true
+		}
+	}
+	return sql.Source{}, false
+}
+
+func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) {
+	declared := r.visible(n)
+	if declared == nil {
+		if s, ok := named(r.inputs, n); ok {
+			return s, r.need(op, topicNamed(s.Topic))
+		}
+		return r.firstUse(n, op)
+	}
+	s := declared.Source
+	if err := r.need(op, topicNamed(s.Topic)); err != nil {
+		return s, err
+	}
+	if s.Partitions = r.partitions(s.Topic); s.Partitions == 0 {
+		return s, fault.New(fault.UnknownTopicOrPartition, "the topic %s of %s was deleted", s.Topic, called(s)).
+			WithHint("make the topic again, or DROP the %s", kindOf(s.Table))
+	}
+	for _, q := range r.draft.makers(s.Name) {
+		if q.Beside && r.use == lasting {
+			return s, fault.New(fault.PolicyViolation, "%s is being replaced, and gets another topic then", called(s)).
+				WithHint("try again when SHOW QUERIES has no query of it that is CATCHING_UP")
+		}
+	}
+	return s, nil
+}

@@ -1,0 +1,304 @@
+package statements
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// How the catalog lies in the metadata: the head, a definition for each source, and one for each query.
+const (
+	definitionKind = "sql"
+	bodyVersion    = 1
+	headName       = "head"
+)
+
+// body is the JSON of a definition. It has one of Given, Source and Query.
+type body struct {
+	Version int     `json:"version"`
+	Given   uint64  `json:"given,omitempty"`
+	Source  *source `json:"source,omitempty"`
+	Query   *query  `json:"query,omitempty"`
+}
+
+// source is a stream or a table of the catalog. It never changes.
+type source struct {
+	sql.Source
+	Statement string `json:"statement"`
+	Derived   bool   `json:"derived,omitempty"`  // Statement has a query
+	Inferred  bool   `json:"inferred,omitempty"` // it was declared by its first use
+
+	owner definition.Owner
+}
+
+// recipe is all that the graph of a query is compiled from.
+type recipe struct {
+	Statement string       `json:"statement"`
+	App       string       `json:"app"`
+	Latest    bool         `json:"latest,omitempty"`
+	Inputs    []sql.Source `json:"inputs"`          // all that Statement names, as they were when it was made
+	Topic     string       `json:"topic,omitempty"` // that is written, whichever Statement names
+}
+
+// query is a persistent query of the catalog. It never changes.
+type query struct {
+	ID string `json:"id"`
+	recipe
+	Reads []string   `json:"reads"` // names of Inputs
+	Sink  sql.Source `json:"sink"`
+	Named string     `json:"named,omitempty"` // the topic that Statement names; "": it inserts into what another statement has made
+	State string     `json:"state"`           // sql.Plan.State
+
+	Beside bool   `json:"beside,omitempty"` // it gets the name of Sink when it has caught up
+	Paused string `json:"paused,omitempty"` // why
+
+	// Ended says that what it has kept is still to be cleared away. Such a query has only ID and App.
+	Ended bool `json:"ended,omitempty"`
+
+	owner definition.Owner
+}
+
+// catalog is all streams, tables and queries. One that was read never changes: a statement changes a draft.
+type catalog struct {
+	given   uint64             // the highest number that a query has got
+	sources map[string]*source // by folded name
+	queries map[string]*query  // by application
+
+	stored  map[string]definition.Definition // what it was read from, by name
+	foreign []string                         // names of those that this build cannot read
+}
+
+func readCatalog(all []definition.Definition) *catalog {
+	c := &catalog{sources: map[string]*source{}, queries: map[string]*query{}, stored: map[string]definition.Definition{}}
+	for _, d := range all {
+		c.stored[d.Name] = d
+		var b body
+		switch err := json.Unmarshal(d.Body, &b); {
+		case err != nil || b.Version != bodyVersion:
+			c.foreign = append(c.foreign, d.Name)
+		case b.Source != nil:
+			b.Source.owner = d.Owner
+			c.sources[fold(b.Source.Name)] = b.Source
+		case b.Query != nil:
+			b.Query.owner = d.Owner
+			c.queries[b.Query.App] = b.Query
+		default:
+			c.given = max(c.given, b.Given)
+		}
+	}
+	return c
+}
+
+// unreadable refuses to decide on a catalog of which a part is not understood.
+func (c *catalog) unreadable() error {
+	if len(c.foreign) == 0 {
+		return nil
+	}
+	return fault.New(fault.UnsupportedVersion, "%d definitions of SQL were written by a later build, and this member reads version %d only",
+		len(c.foreign), bodyVersion).WithHint("ask another member, or update this one")
+}
+
+func (c *catalog) draft() *catalog {
+	d := *c
+	d.sources, d.queries = maps.Clone(c.sources), maps.Clone(c.queries)
+	return &d
+}
+
+// changes is what makes c of the catalog that it is a draft of. It is empty where they are the same.
+func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
+	var all []definition.Change
+	put := func(name string, b *body, owner definition.Owner) {
+		was := from.stored[name]
+		change := definition.Change{Definition: definition.Definition{Kind: definitionKind, Name: name}, Drop: b == nil, Expect: was.Version}
+		if b != nil {
+			b.Version = bodyVersion
+			change.Body, change.Owner = encode(b), owner
+		}
+		if name == headName || !bytes.Equal(change.Body, was.Body) || owner != was.Owner {
+			all = append(all, change)
+		}
+	}
+	for _, key := range differing(from.sources, c.sources) {
+		if s := c.sources[key]; s != nil {
+			put(sourceDefinition(key), &body{Source: s}, s.owner)
+		} else {
+			put(sourceDefinition(key), nil, definition.Owner{})
+		}
+	}
+	for _, app := range differing(from.queries, c.queries) {
+		if q := c.queries[app]; q != nil {
+			put("query/"+app, &body{Query: q}, q.owner)
+		} else {
+			put("query/"+app, nil, definition.Owner{})
+		}
+	}
+	if len(all) == 0 {
+		return nil, nil
+	}
+	for _, change := range all {
+		if len(change.Body) > definition.MaxBytes {
+			return nil, fault.New(fault.PolicyViolation, "with the columns that it names the statement takes %d bytes, and %d can be stored",
+				len(change.Body), definition.MaxBytes).WithHint("split it, or declare only the columns that are needed")
+		}
+	}
+	put(headName, &body{Given: c.given}, definition.Owner{})
+	return all, c.unreadable()
+}
+
+// encode leaves < and > as they are: statements are full of them.
+func encode(b *body) []byte {
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(b) // strings, numbers and lists of them
+	return bytes.TrimSpace(text.Bytes())
+}
+
+// differing lists the keys under which two maps have not the same.
+func differing[V any](a, b map[string]*V) []string {
+	var keys []string
+	for key, v := range a {
+		if b[key] != v {
+			keys = append(keys, key)
+		}
+	}
+	for key := range b {
+		if a[key] == nil {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// sourceDefinition is a hash, since a name in quotes may be any text.
+func sourceDefinition(folded string) string {
+	return fmt.Sprintf("source/%.16x", sha256.Sum256([]byte(folded)))
+}
+
+// fold is the same for all names that strings.EqualFold takes for the same.
+func fold(name string) string {
+	return strings.Map(func(r rune) rune {
+		least := r
+		for other := unicode.SimpleFold(r); other != r; other = unicode.SimpleFold(other) {
+			least = min(least, other)
+		}
+		return least
+	}, name)
+}
+
+// source is what a name means, or nil.
+func (c *catalog) source(n syntax.Name) *source {
+	if s := c.sources[fold(n.Text)]; s != nil && n.Matches(s.Name) {
+		return s
+	}
+	return nil
+}
+
+func (c *catalog) allSources() []*source {
+	return slices.SortedFunc(maps.Values(c.sources), func(a, b *source) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// live lists the queries that have not ended and that pass a test, by ID.
+func (c *catalog) live(test func(*query) bool) []*query {
+	var all []*query
+	for _, q := range c.queries {
+		if !q.Ended && test(q) {
+			all = append(all, q)
+		}
+	}
+	slices.SortFunc(all, func(a, b *query) int { return strings.Compare(a.ID, b.ID) })
+	return all
+}
+
+func anyQuery(*query) bool { return true }
+
+// makers lists the query that a source was made with, and the one that is to replace it.
+func (c *catalog) makers(name string) []*query {
+	return c.live(func(q *query) bool { return q.makes(name) })
+}
+
+// keeper is the query that a source was made with, or nil.
+func (c *catalog) keeper(name string) *query {
+	for _, q := range c.makers(name) {
+		if !q.Beside {
+			return q
+		}
+	}
+	return nil
+}
+
+// users lists the other queries that read or write a source.
+func (c *catalog) users(name string) []*query {
+	return c.live(func(q *query) bool { return !q.makes(name) && (q.reads(name) || q.writes(name)) })
+}
+
+func (q *query) writes(name string) bool { return strings.EqualFold(q.Sink.Name, name) }
+func (q *query) makes(name string) bool  { return q.Named != "" && q.writes(name) }
+func (q *query) reads(name string) bool {
+	return slices.ContainsFunc(q.Reads, func(r string) bool { return strings.EqualFold(r, name) })
+}
+
+// topics lists those that it reads.
+func (q *query) topics() []string {
+	var all []string
+	for _, s := range q.Inputs {
+		if q.reads(s.Name) {
+			all = append(all, s.Topic)
+		}
+	}
+	return all
+}
+
+// made is the source that a query of CREATE … AS stands for.
+func (q *query) made() *source {
+	return &source{Source: q.Sink, Statement: q.Statement, Derived: true, owner: q.owner}
+}
+
+func (c *catalog) end(q *query) {
+	c.queries[q.App] = &query{ID: q.ID, recipe: recipe{App: q.App}, Ended: true}
+}
+
+func (c *catalog) pause(q *query, why string) {
+	paused := *q
+	paused.Paused = why
+	c.queries[q.App] = &paused
+}
+
+// promote moves the name to a query that has caught up, and ends the one that had it.
+func (c *catalog) promote(q *query) {
+	if old := c.keeper(q.Sink.Name); old != nil {
+		c.end(old)
+	}
+	promoted := *q
+	promoted.Beside = false
+	c.queries[q.App], c.sources[fold(q.Sink.Name)] = &promoted, q.made()
+}
+
+// leadsTo reports whether records of one topic get into another, which may be the same, through the queries of the catalog.
+func (c *catalog) leadsTo(from, to string) bool {
+	next := map[string][]string{}
+	for _, q := range c.live(anyQuery) {
+		for _, topic := range q.topics() {
+			next[topic] = append(next[topic], q.Sink.Topic)
+		}
+	}
+	for reached := []string{from}; len(reached) > 0; reached = reached[1:] {
+		if reached[0] == to {
+			return true
+		}
+		reached = append(reached, next[reached[0]]...)
+		delete(next, reached[0])
+	}
+	return false
+}

@@ -1,0 +1,202 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+func (b *binder) drop(d *syntax.Drop) error {
+	s := b.visible(d.Name)
+	switch {
+	case s == nil && d.IfExists:
+		b.say("there is no %s %s", kindOf(d.Table), syntax.QuoteName(d.Name.Text))
+		return nil
+	case s == nil:
+		return b.refuse(d.Name.Pos, b.noSource(d.Name))
+	case s.Table != d.Table:
+		return syntax.Errorf(d.Name.Pos, "%s is a %s; write DROP %s",
+			syntax.QuoteName(s.Name), kindOf(s.Table), strings.ToUpper(kindOf(s.Table)))
+	}
+	if err := b.needSource(s); err != nil {
+		return err
+	}
+	if users := b.draft.users(s.Name); len(users) > 0 {
+		return fault.New(fault.PolicyViolation, "%s is read or written by queries (%s)", called(s.Source), b.naming(users)).
+			WithHint("TERMINATE them first")
+	}
+	for _, q := range b.draft.makers(s.Name) {
+		if err := b.terminate(q); err != nil {
+			return err
+		}
+		b.remark("query %s is terminated", q.ID)
+	}
+	delete(b.draft.sources, fold(s.Name))
+	b.step.change = change{"drop " + kindOf(s.Table), kindOf(s.Table), s.Name, "topic " + s.Topic}
+	if !d.DeleteTopic {
+		b.say("%s is dropped; topic %s stays", called(s.Source), s.Topic)
+		return nil
+	}
+	b.say("%s is dropped, and topic %s deleted", called(s.Source), s.Topic)
+	return b.deleteTopic(s.Topic)
+}
+
+func (b *binder) deleteTopic(topic string) error {
+	if err := b.need(access.Delete, topicNamed(topic)); err != nil {
+		return err
+	}
+	for _, other := range b.draft.allSources() {
+		if other.Topic == topic {
+			return fault.New(fault.PolicyViolation, "topic %s is that of %s too", topic, called(other.Source)).
+				WithHint("DROP that first, or leave DELETE TOPIC out")
+		}
+	}
+	b.step.deletes = topic
+	return nil
+}
+
+func (b *binder) noSource(n syntax.Name) error {
+	if b.refused[fold(n.Text)] {
+		return errFollows
+	}
+	return fault.New(fault.ResourceNotFound, "there is no stream or table %s%s", syntax.QuoteName(n.Text),
+		syntax.DidYouMean(n.Text, b.sourceNames()))
+}
+
+func (b *binder) terminate(q *query) error {
+	if err := b.needToEnd(q); err != nil {
+		return err
+	}
+	b.draft.end(q)
+	b.step.stopped = append(b.step.stopped, q.App)
+	return nil
+}
+
+// queriesNamed finds a query by its id, or those that make the source of that name.
+func (b *binder) queriesNamed(n syntax.Name) ([]*query, error) {
+	visible := b.draft.live(b.seesQuery)
+	if i := slices.IndexFunc(visible, func(q *query) bool { return n.Matches(q.ID) }); i >= 0 {
+		return visible[i : i+1], nil
+	}
+	if makers := b.draft.live(func(q *query) bool { return q.makes(n.Text) && n.Matches(q.Sink.Name) && b.seesQuery(q) }); len(makers) > 0 {
+		return makers, nil
+	}
+	if b.refused[fold(n.Text)] {
+		return nil, b.refuse(n.Pos, errFollows)
+	}
+	return nil, b.refuse(n.Pos, fault.New(fault.ResourceNotFound, "there is no query %s%s", syntax.QuoteName(n.Text),
+		cmp.Or(syntax.DidYouMean(n.Text, b.ids(visible)), "; SHOW QUERIES lists them")))
+}
+
+func (b *binder) control(c *syntax.Control) error {
+	var queries []*query
+	var err error
+	if id, ok := b.sessionNamed(c); ok {
+		b.step.session = id
+		b.say("query %s is terminated", id)
+		return nil
+	}
+	if !c.All {
+		queries, err = b.queriesNamed(c.Query)
+	} else if queries = b.draft.live(b.mayEnd); c.Verb != "TERMINATE" {
+		queries = b.draft.live(func(q *query) bool { return b.owns(q.owner) || b.may(access.Alter, application(q)) })
+	}
+	for _, q := range queries {
+		err = cmp.Or(err, b.steer(c.Verb, q))
+	}
+	ids, verb := strings.Join(b.ids(queries), ", "), strings.ToLower(c.Verb)
+	b.step.change = change{operation: verb + " query", name: ids}
+	switch len(queries) {
+	case 0:
+		b.say("there is no query to %s", verb)
+	case 1:
+		b.say("query %s is %sd", ids, verb)
+	default:
+		b.say("the queries %s are %sd", ids, verb)
+	}
+	return err
+}
+
+func (b *binder) steer(verb string, q *query) error {
+	switch verb {
+	case "TERMINATE":
+		return b.terminate(q)
+	case "PAUSE":
+		b.draft.pause(q, strings.TrimSuffix("by PAUSE of "+b.owner.Name, " of "))
+		b.step.stopped = append(b.step.stopped, q.App)
+	default:
+		b.draft.pause(q, "")
+		b.step.started = append(b.step.started, q.App)
+	}
+	return b.needToSteer(q)
+}
+
+// sessionNamed finds the push query that a TERMINATE means, among those that who asks may end.
+func (b *binder) sessionNamed(c *syntax.Control) (id string, ok bool) {
+	for _, l := range b.engine.sessions.List() {
+		if c.Verb == "TERMINATE" && !c.All && c.Query.Matches(l.ID) && b.hasSession(l, access.Alter) {
+			return l.ID, true
+		}
+	}
+	return "", false
+}
+
+// offsetReset says where a query begins: "earliest" or "latest".
+const offsetReset = "auto.offset.reset"
+
+// property is the key and the value of a setting as they are kept.
+func property(key, value string) (string, string, error) {
+	// Clients of ksqlDB send it with the prefix of Kafka Streams.
+	if strings.TrimPrefix(strings.ToLower(key), "ksql.streams.") != offsetReset {
+		return "", "", fault.New(fault.InvalidRequest, "there is no property %.100q%s", key,
+			cmp.Or(syntax.DidYouMean(key, []string{offsetReset}), "; the only one is "+offsetReset))
+	}
+	if lower := strings.ToLower(value); lower == "earliest" || lower == "latest" {
+		return offsetReset, lower, nil
+	}
+	return "", "", fault.New(fault.InvalidRequest, "%s is 'earliest' or 'latest', not %.100q", offsetReset, value)
+}
+
+// checked is the properties of a request as they are kept.
+func checked(properties map[string]string) (map[string]string, error) {
+	kept := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		key, value, err := property(key, properties[key])
+		if err != nil {
+			return nil, fmt.Errorf("the properties of the request: %w", err)
+		}
+		kept[key] = value
+	}
+	return kept, nil
+}
+
+func (b *binder) set(s *syntax.Set) error {
+	value := s.Value
+	if s.Unset {
+		value = "earliest" // only the key is in question
+	}
+	key, value, err := property(s.Key, value)
+	if err != nil {
+		return err
+	}
+	b.properties[key] = value
+	b.say("%s is %s", key, value)
+	if s.Unset {
+		delete(b.properties, key)
+		b.say("%s is not set", key)
+	}
+	b.step.result.Kind, b.step.result.Properties = Properties, maps.Clone(b.properties)
+	return nil
+}
+
+// later has a result filled in when the statement is carried out, and not in a trial.
+func (b *binder) later(kind Kind, fill func(context.Context, *Result) error) {
+	b.step.result.Kind, b.step.fill = kind, fill
+}

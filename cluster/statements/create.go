@@ -1,0 +1,237 @@
+package statements
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// windowsKeptLonger is how long after its start plus size the row of a window stays in the topic of a table, in milliseconds: the
+// default grace, and a week to read it.
+const windowsKeptLonger = 8 * 24 * 3600 * 1000
+
+func (b *binder) create(c *syntax.Create) error {
+	old := b.draft.sources[fold(c.Name.Text)]
+	if done, err := b.admit(c, old); done || err != nil {
+		return b.refuse(c.Name.Pos, err)
+	}
+	if _, ok := written(c, "KAFKA_TOPIC"); !ok && config.CheckName(c.Name.Text) != nil {
+		return syntax.Errorf(c.Name.Pos, "%s is no name for a topic, which has 1 to 249 of a-z, A-Z, 0-9, '.', '_' and '-'; "+
+			"name one: WITH (KAFKA_TOPIC = %s)", syntax.QuoteName(c.Name.Text), syntax.QuoteString(slug(c.Name.Text)))
+	}
+	b.step.change = change{operation: "create " + kindOf(c.Table), resource: kindOf(c.Table), name: c.Name.Text}
+	if old != nil {
+		b.step.change.operation = "replace " + kindOf(c.Table)
+		c = spelled(c, old.Name)
+	}
+	if c.As != nil {
+		return b.derive(c, old)
+	}
+	return b.declare(c, old)
+}
+
+// spelled is a statement with the first spelling of its name, which is that of the topic too where it names none.
+func spelled(c *syntax.Create, name string) *syntax.Create {
+	again := *c
+	again.Name.Text = name
+	return &again
+}
+
+// admit decides what becomes of a statement whose name may be taken.
+func (b *binder) admit(c *syntax.Create, old *source) (done bool, _ error) {
+	switch {
+	case old == nil:
+		return false, nil
+	case !b.seesSource(old):
+		return false, fault.New(fault.InvalidRequest, "the name %s is taken", syntax.QuoteName(c.Name.Text)).WithHint("choose another")
+	case old.Table != c.Table:
+		return false, fault.New(fault.InvalidRequest, "there is a %s already", called(old.Source)).WithHint("DROP it, or choose another name")
+	case c.IfNotExists:
+		b.say("%s is there already", called(old.Source))
+		return true, nil
+	case b.before != nil:
+		return false, fault.New(fault.InvalidRequest, "the file has made or used %s before", called(old.Source)).
+			WithHint("write one CREATE for it, before its first use")
+	case !c.OrReplace:
+		return false, fault.New(fault.InvalidRequest, "there is a %s already", called(old.Source)).
+			WithHint("write CREATE OR REPLACE or IF NOT EXISTS, or DROP it")
+	}
+	return false, b.needSource(old)
+}
+
+func (b *binder) declare(c *syntax.Create, old *source) error {
+	s, err := sql.Declare(c, sql.Env{Formats: b.formats, Functions: b.config.Functions})
+	if err != nil {
+		return err
+	}
+	if !b.may(access.Write, topicNamed(s.Topic)) {
+		if err := b.need(access.Read, topicNamed(s.Topic)); err != nil {
+			return err
+		}
+	}
+	if _, sized := written(c, "PARTITIONS"); !sized && b.partitions(s.Topic) == 0 {
+		return notYet{fault.New(fault.UnknownTopicOrPartition, "there is no topic %s%s", s.Topic, b.nearestTopic(s.Topic)).
+			WithHint("write PARTITIONS = 1 into WITH to have it made")}
+	}
+	if err := b.place(c, &s); err != nil {
+		return err
+	}
+	if err := b.complete(c, &s); err != nil {
+		return err
+	}
+	if err := s.Check(b.formats); err != nil {
+		return err
+	}
+	if old != nil {
+		if makers := b.draft.makers(s.Name); len(makers) > 0 {
+			return fault.New(fault.PolicyViolation, "%s is kept by a query (%s)", called(s), b.naming(makers)).WithHint("TERMINATE it first")
+		}
+		if err := b.usersFollow(old.Source, s); err != nil {
+			return err
+		}
+	}
+	b.draft.sources[fold(s.Name)] = &source{Source: s, Statement: c.Text, owner: b.owner}
+	b.step.change.detail = "topic " + s.Topic
+	b.say("%s is declared over topic %s", called(s), s.Topic)
+	return nil
+}
+
+func (b *binder) nearestTopic(name string) string {
+	var known []string
+	for _, t := range b.port.Topics(b.who) {
+		if b.partitions(t.Name) > 0 {
+			known = append(known, t.Name)
+		}
+	}
+	return syntax.DidYouMean(name, known)
+}
+
+// complete finds the columns that a declaration leaves out. Where it has them and makes its topic, its schemas are registered.
+func (b *binder) complete(c *syntax.Create, s *sql.Source) error {
+	_, formatNamed := written(c, "FORMAT", "VALUE_FORMAT")
+	if s.ValueFormat == "NONE" || slices.ContainsFunc(s.Columns, func(c sql.Column) bool { return !c.Key }) {
+		if len(b.step.topics) > 0 && b.may(access.Write, topicNamed(s.Topic)) {
+			b.register(*s)
+		}
+		return nil
+	}
+	if b.before != nil {
+		if was := b.before.source(c.Name); was != nil && was.Statement == c.Text {
+			partitions := s.Partitions
+			*s, s.Partitions = was.Source, partitions
+			return nil
+		}
+	}
+	if err := b.need(access.Read, topicNamed(s.Topic)); err != nil {
+		return err
+	}
+	if err := b.fillKey(s); err != nil {
+		return err
+	}
+	from, err := b.fillValue(s, !formatNamed)
+	if err == nil {
+		b.remark("the columns are from %s, and stay so: %s;", from, declaration(*s))
+	}
+	return err
+}
+
+// place gives a source the partitions of its topic, or has the topic made.
+func (b *binder) place(c *syntax.Create, s *sql.Source) error {
+	if err := cmp.Or(config.CheckName(s.Topic), usable(s.Topic)); err != nil {
+		return err
+	}
+	if there := b.partitions(s.Topic); there > 0 {
+		if p, sized := written(c, "PARTITIONS"); sized && s.Partitions != there {
+			return syntax.Errorf(p.ValuePos, "topic %s has %d partitions; leave PARTITIONS out", s.Topic, there)
+		}
+		s.Partitions = there
+		return nil
+	}
+	if err := b.needCreate(s.Topic); err != nil {
+		return err
+	}
+	s.Partitions = cmp.Or(s.Partitions, b.ports.DefaultPartitions)
+	t := broker.NewTopic{Name: s.Topic, Partitions: int32(s.Partitions), Replicas: int16(min(cmp.Or(s.Replicas, -1), math.MaxInt16))}
+	t.Configs = map[string]*string{}
+	for key, value := range topicSettings(*s) {
+		t.Configs[key] = &value
+	}
+	b.step.topics = append(b.step.topics, t)
+	return nil
+}
+
+// topicSettings keeps the newest row of each key of a table, and those of windows not for ever.
+func topicSettings(s sql.Source) map[string]string {
+	switch {
+	case !s.Table:
+		return nil
+	case s.WindowMs > 0:
+		return map[string]string{"cleanup.policy": "compact,delete", config.KeyRetentionMs: strconv.FormatInt(s.WindowMs+windowsKeptLonger, 10)}
+	}
+	return map[string]string{"cleanup.policy": "compact"}
+}
+
+// register has the schemas of a source registered. That takes Write on its topic.
+func (b *binder) register(s sql.Source) {
+	add := func(name string, spec format.Spec) {
+		if f, ok := b.formats[name].(format.Registered); ok && len(spec.Columns) > 0 {
+			b.step.schemas = append(b.step.schemas, schemaOf{f, spec})
+		}
+	}
+	add(s.KeyFormat, s.KeySpec())
+	add(s.ValueFormat, s.ValueSpec())
+}
+
+// usersFollow refuses to replace a source under queries that would not find in the new one what they were made for.
+func (b *binder) usersFollow(old, next sql.Source) error {
+	users := b.draft.users(old.Name)
+	why := unlike(old, next)
+	for _, c := range old.Columns {
+		if why == "" && !slices.ContainsFunc(next.Columns, func(n sql.Column) bool { return n.Name == c.Name }) {
+			why = "loses the column " + syntax.QuoteName(c.Name)
+		}
+	}
+	if why == "" || len(users) == 0 {
+		return nil
+	}
+	return b.cannotFollow(old, why)
+}
+
+func (b *binder) cannotFollow(old sql.Source, why string) error {
+	return fault.New(fault.PolicyViolation, "%s %s, and the queries that use it (%s) cannot follow", called(old), why,
+		b.naming(b.draft.users(old.Name))).WithHint("TERMINATE them first, or make the new one under another name")
+}
+
+// unlike says why the records of one source are not those of another; "" where columns only come or go.
+func unlike(old, next sql.Source) string {
+	switch {
+	case old.Topic != next.Topic:
+		return "gets another topic"
+	case old.KeyFormat != next.KeyFormat || old.WrappedKey != next.WrappedKey || old.WindowMs != next.WindowMs ||
+		!reflect.DeepEqual(old.KeySpec().Columns, next.KeySpec().Columns):
+		return "gets another key"
+	case old.ValueFormat != next.ValueFormat || old.Delimiter != next.Delimiter || old.Unwrapped != next.Unwrapped:
+		return "gets another format"
+	case old.ValueFormat == "DELIMITED" && !reflect.DeepEqual(old.Columns, next.Columns):
+		return "gets other columns in a format that does not name them"
+	}
+	for _, c := range old.Columns {
+		for _, n := range next.Columns {
+			if n.Name == c.Name && !n.Type.Equal(c.Type) {
+				return fmt.Sprintf("gets %s for its column %s, which is %s", n.Type, syntax.QuoteName(c.Name), c.Type)
+			}
+		}
+	}
+	return ""
+}

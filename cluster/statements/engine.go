@@ -1,0 +1,172 @@
+package statements
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql/format"
+)
+
+// requestTime bounds what is asked of other members.
+const requestTime = 30 * time.Second
+
+// inside is the engine itself, where it acts for nobody.
+var inside = caller.Local("sql")
+
+var errClosed = fault.New(fault.Closing, "the member is closing").WithHint("ask another one")
+
+// Engine is SQL on one member. It is safe for concurrent use.
+type Engine struct {
+	config   Config
+	ports    Ports
+	formats  format.Formats
+	sessions *transient.Sessions
+
+	read    atomic.Pointer[catalog]            // the newest one that was read
+	hosted  atomic.Pointer[map[string]*hosted] // by application; what the reconciler has published
+	stirred chan struct{}                      // has the reconciler look again
+
+	life context.Context
+	end  context.CancelFunc
+	runs sync.WaitGroup
+}
+
+// New makes an engine that runs nothing yet. It needs a Stop.
+func New(c Config, p Ports) *Engine {
+	c.Limits = c.Limits.withDefaults()
+	e := &Engine{config: c, ports: p, formats: format.BuiltIn(), sessions: transient.New(c.Limits.Limits), stirred: make(chan struct{}, 1)}
+	if c.Formats != nil {
+		e.formats = maps.Clone(e.formats)
+		maps.Copy(e.formats, c.Formats(p.Registry))
+	}
+	e.hosted.Store(&map[string]*hosted{})
+	e.life, e.end = context.WithCancel(context.Background())
+	return e
+}
+
+// Start makes the catalog what Config.Headless says, and begins to run its queries. ctx bounds the start only. Error: what is wrong
+// with that text.
+func (e *Engine) Start(ctx context.Context) error {
+	if e.config.Headless != "" {
+		if err := e.startHeadless(ctx); err != nil {
+			return err
+		}
+	}
+	e.runs.Go(e.reconcile)
+	e.runs.Go(e.keepHouse)
+	return nil
+}
+
+// Stop tells all queries and requests to end, and does not block. The function that it returns waits until they have. The member that
+// has the engine calls it.
+func (e *Engine) Stop() (wait func()) {
+	e.end()
+	return func() {
+		e.sessions.Close()
+		e.runs.Wait()
+	}
+}
+
+// catalog is that of the newest table on this member. The channel closes at the next table.
+func (e *Engine) catalog() (*catalog, <-chan struct{}) {
+	all, changed := e.ports.Definitions(definitionKind)
+	c := e.read.Load()
+	same := c != nil && len(c.stored) == len(all)
+	for i := 0; same && i < len(all); i++ {
+		same = c.stored[all[i].Name].Version == all[i].Version
+	}
+	if !same {
+		c = readCatalog(all)
+		e.read.Store(c)
+	}
+	return c, changed
+}
+
+// change stores what decide makes of the catalog, and has it decide again where somebody else was faster.
+func (e *Engine) change(ctx context.Context, decide func(draft *catalog) error) error {
+	for {
+		c, _ := e.catalog()
+		draft := c.draft()
+		if err := decide(draft); err != nil {
+			return err
+		}
+		changes, err := draft.changes(c)
+		if err != nil || len(changes) == 0 {
+			return err
+		}
+		limited, cancel := context.WithTimeout(ctx, requestTime)
+		err = e.ports.Define(limited, changes)
+		cancel()
+		if !errors.Is(err, fault.ConditionFailed) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// request is ctx, ended by Stop too.
+func (e *Engine) request(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	forget := context.AfterFunc(e.life, cancel)
+	return ctx, func() { forget(); cancel() }
+}
+
+func (e *Engine) catchUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	return e.ports.CatchUp(ctx)
+}
+
+// glanceTime is how long a question waits for the newest table.
+const glanceTime = 2 * time.Second
+
+// glance is catchUp for questions: while nobody leads the metadata they are answered from what this member knows.
+func (e *Engine) glance(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, glanceTime)
+	defer cancel()
+	_ = e.ports.CatchUp(ctx)
+}
+
+// refusal makes a *fault.Error of what has ended a request.
+func (e *Engine) refusal(err error) error {
+	var f *fault.Error
+	switch {
+	case err == nil:
+		return nil
+	case e.life.Err() != nil:
+		return errClosed
+	case errors.As(err, &f) && f.Error() == err.Error():
+		return f
+	}
+	return fault.New(codeOf(err, fault.Unknown), "%w", err)
+}
+
+// codeOf is the code of a fault in err, or else.
+func codeOf(err error, otherwise fault.Code) fault.Code {
+	var f *fault.Error
+	switch {
+	case errors.As(err, &f):
+		return f.Code
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return fault.RequestTimedOut
+	}
+	return otherwise
+}
+
+// pause waits, and reports whether ctx goes on.
+func pause(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

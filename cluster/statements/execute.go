@@ -1,0 +1,237 @@
+package statements
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Execute carries out statements, none of which is a SELECT or a PRINT, and answers each. Nothing is done unless all of them bind. It
+// blocks: a statement that begins or ends a query is answered when that has happened, or after 15 seconds with a note.
+//
+// The error is a *fault.Error whose Message marks the places in r.Text. Where a statement fails only when it is carried out, the
+// results are those of the ones before it, which stay done.
+func (e *Engine) Execute(ctx context.Context, r Request) ([]Result, error) {
+	ctx, cancel := e.request(ctx)
+	defer cancel()
+	results, err := e.execute(ctx, r)
+	return results, e.refusal(err)
+}
+
+func (e *Engine) execute(ctx context.Context, r Request) ([]Result, error) {
+	a, s := e.asker(r.Who), e.sampler(ctx)
+	all, properties, err := e.parse(a, r)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(all, defines) {
+		e.glance(ctx)
+	} else if err := e.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	c, _ := e.catalog()
+	trial := e.binder(a, s, c.draft(), properties)
+	trial.formats = forTrial(e.formats)
+	if err := e.try(ctx, trial, r.Text, all); err != nil {
+		return nil, err
+	}
+	var results []Result
+	for _, st := range all {
+		result, err := e.carryOut(ctx, a, s, st, properties)
+		if err != nil {
+			if len(results) > 0 {
+				err = errors.Join(err, syntax.Errorf(st.Span().Pos, "the statements before this one are done"))
+			}
+			return results, marked(r.Text, err)
+		}
+		if result.Kind == Properties {
+			properties = result.Properties
+		}
+		results = append(results, result)
+	}
+	return results, nil
+}
+
+func (e *Engine) parse(a asker, r Request) ([]syntax.Statement, map[string]string, error) {
+	if e.life.Err() != nil {
+		return nil, nil, errClosed
+	}
+	if err := a.letIn(); err != nil {
+		return nil, nil, err
+	}
+	all, err := syntax.Parse(r.Text)
+	if err != nil {
+		return nil, nil, marked(r.Text, err)
+	}
+	if !utf8.ValidString(r.Text) { // it would not be stored as it is
+		return nil, nil, fault.New(fault.InvalidRequest, "the text is not UTF-8").WithHint("save it as that")
+	}
+	properties, err := checked(r.Properties)
+	return all, properties, err
+}
+
+// caused is an error at a place, and the fault that it has come from.
+type caused struct{ error, cause error }
+
+func (c caused) Error() string   { return c.error.Error() }
+func (c caused) Unwrap() []error { return []error{c.error, c.cause} }
+
+// causing adds the cause that a binder knows to one of its errors.
+func (b *binder) causing(err error) error {
+	if err == nil || b.cause == nil {
+		return err
+	}
+	return caused{err, b.cause}
+}
+
+// marking is errors with places as a user reads them.
+type marking struct {
+	text string
+	err  error
+}
+
+func (m marking) Error() string { return syntax.Marked(m.text, m.err) }
+func (m marking) Unwrap() error { return m.err }
+
+func marked(text string, err error) error {
+	return fault.New(codeOf(err, fault.InvalidRequest), "%w", marking{text, err})
+}
+
+// mostRefusals is how many statements of one request are told to be wrong.
+const mostRefusals = 50
+
+// try binds all statements, and asks whether their topics and schemas would be taken.
+func (e *Engine) try(ctx context.Context, b *binder, text string, all []syntax.Statement) error {
+	var refusals []error
+	for _, st := range all {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		s, err := b.bind(st)
+		if err == nil {
+			err = b.refuse(st.Span().Pos, e.prepare(ctx, b.asker, s, true))
+		}
+		if err != nil && !errors.Is(b.cause, errFollows) {
+			if refusals = append(refusals, b.causing(err)); len(refusals) == mostRefusals {
+				break
+			}
+		}
+	}
+	if len(refusals) > 0 {
+		return marked(text, errors.Join(refusals...))
+	}
+	return nil
+}
+
+// prepare makes the schemas and the topics of a step, or only asks whether that would be refused. A topic that somebody else has just
+// made is no error. Where the step fails afterwards they stay: another member may have come to the same statement.
+func (e *Engine) prepare(ctx context.Context, a asker, s *step, onlyAsk bool) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	for _, schema := range s.schemas {
+		if err := schema.format.Register(ctx, schema.spec, onlyAsk); err != nil {
+			return fmt.Errorf("the schema of topic %s is not registered: %w", schema.spec.Topic, err)
+		}
+	}
+	if len(s.topics) == 0 {
+		return nil
+	}
+	by, _ := ctx.Deadline()
+	made, err := broker.Await(ctx, func(done func([]broker.CreatedTopic)) { a.port.CreateTopics(a.who, s.topics, onlyAsk, by, done) })
+	for _, t := range made {
+		if t.Err != nil && !errors.Is(t.Err, fault.TopicAlreadyExists) {
+			return fmt.Errorf("topic %s is not made: %w", t.Name, t.Err)
+		}
+	}
+	return err
+}
+
+// carryOut binds a statement to the catalog of now, and does what it says. Its error has a place.
+func (e *Engine) carryOut(ctx context.Context, a asker, sm *sampler, st syntax.Statement, properties map[string]string) (Result, error) {
+	var b *binder
+	var s *step
+	err := e.change(ctx, func(draft *catalog) (err error) {
+		b = e.binder(a, sm, draft, properties)
+		if s, err = b.bind(st); err != nil {
+			return err
+		}
+		return e.prepare(ctx, a, s, false)
+	})
+	if s != nil {
+		a.note(s.change, err)
+	}
+	if err == nil {
+		err = e.finish(ctx, a, s)
+	}
+	if err != nil {
+		return Result{}, b.causing(b.refuse(st.Span().Pos, err))
+	}
+	return s.result, nil
+}
+
+// finish does what follows the change of the catalog.
+func (e *Engine) finish(ctx context.Context, a asker, s *step) error {
+	if err := e.write(ctx, s); err != nil {
+		return err
+	}
+	patient, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for _, app := range s.stopped {
+		s.result.Notes = slices.Concat(s.result.Notes, e.awaitStop(patient, app))
+	}
+	if s.deletes != "" {
+		if err := e.deleteTopic(ctx, a, s.deletes); err != nil {
+			return fmt.Errorf("it is dropped, but topic %s is not deleted: %w", s.deletes, err)
+		}
+	}
+	for _, app := range s.started {
+		s.result.Notes = slices.Concat(s.result.Notes, e.awaitStart(patient, app))
+	}
+	if s.session != "" {
+		e.sessions.End(s.session)
+	}
+	if s.fill != nil {
+		return s.fill(ctx, &s.result)
+	}
+	return nil
+}
+
+// write produces the rows of an INSERT. The client's partitioner is that of Kafka's clients.
+func (e *Engine) write(ctx context.Context, s *step) error {
+	if len(s.records) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTime)
+	defer cancel()
+	answers := make([]*client.Future, len(s.records))
+	for i, r := range s.records {
+		out := client.Record{Topic: s.into, Key: r.Key, Value: r.Value}
+		if !r.Time.IsZero() {
+			out = out.Timed(r.Time.UnixMilli())
+		}
+		answers[i] = e.ports.Client.ProduceFuture(ctx, out)
+	}
+	for i, answer := range answers {
+		if _, err := answer.Wait(ctx); err != nil {
+			return fmt.Errorf("row %d of %d is not written, others may be: %w", i+1, len(answers), err)
+		}
+	}
+	return nil
+}
+
+func (e *Engine) deleteTopic(ctx context.Context, a asker, topic string) error {
+	deleted, err := broker.Await(ctx, func(done func([]broker.DeletedTopic)) {
+		a.port.DeleteTopics(a.who, []broker.TopicRef{{Name: topic}}, e.ports.Now().Add(requestTime), done)
+	})
+	if err != nil || errors.Is(deleted[0].Err, fault.UnknownTopicOrPartition) {
+		return err
+	}
+	return deleted[0].Err
+}

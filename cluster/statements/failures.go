@@ -1,0 +1,40 @@
+package statements
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// failures counts the expressions of a query that have failed, by their place in its text. It is safe for concurrent use.
+type failures struct {
+	mu sync.Mutex
+	at map[syntax.Pos]*Failure
+}
+
+// count keeps the newest reason.
+func (f *failures) count(at syntax.Pos, why string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.at == nil {
+		f.at = map[syntax.Pos]*Failure{}
+	}
+	if f.at[at] == nil {
+		f.at[at] = &Failure{Line: at.Line, Column: at.Column}
+	}
+	f.at[at].Why = why
+	f.at[at].Count++
+}
+
+func (f *failures) list() []Failure {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var all []Failure
+	for _, failure := range f.at {
+		all = append(all, *failure)
+	}
+	slices.SortFunc(all, func(a, b Failure) int { return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column)) })
+	return all
+}

@@ -1,0 +1,176 @@
+package statements
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// firstUse declares the topic that a name means.
+func (r *resolver) firstUse(n syntax.Name, op access.Operation) (sql.Source, error) {
+	key := fold(n.Text)
+	if r.refused[key] {
+		return sql.Source{}, errFollows
+	}
+	if slices.Contains(r.draft.foreign, sourceDefinition(key)) {
+		return sql.Source{}, r.draft.unreadable()
+	}
+	topic, err := r.topicOf(n)
+	if err != nil {
+		return sql.Source{}, err
+	}
+	if err := cmp.Or(r.need(access.Read, topicNamed(topic)), r.need(op, topicNamed(topic)), usable(topic)); err != nil {
+		return sql.Source{}, err
+	}
+	s, from, err := r.infer(syntax.Name{Text: topic, Quoted: true, Pos: n.Pos})
+	if err != nil {
+		return s, err
+	}
+	taken := r.draft.sources[key] != nil
+	if taken && r.use == lasting {
+		return s, fault.New(fault.InvalidRequest, "topic %s cannot be declared under its own name, which is taken", topic).
+			WithHint("declare it under another one: CREATE STREAM other WITH (KAFKA_TOPIC = %s)", syntax.QuoteString(topic))
+	}
+	if taken || !r.stores(topic) {
+		r.remark("topic %s is not declared; from %s it is read as: %s;", topic, from, declaration(s))
+		return s, nil
+	}
+	r.draft.sources[key] = &source{Source: s, Statement: declaration(s), Inferred: true, owner: r.owner}
+	r.remark("topic %s was declared from %s, and stays so: %s;", topic, from, declaration(s))
+	return s, nil
+}
+
+// stores reports whether the declaration of a topic is to be kept.
+func (r *resolver) stores(topic string) bool {
+	switch {
+	case r.config.Headless != "" && r.before == nil:
+		return false
+	case r.use == asking:
+		return r.draft.unreadable() == nil && (r.may(access.Write, topicNamed(topic)) || r.may(access.Alter, topicNamed(topic)))
+	}
+	return r.use == lasting
+}
+
+// topicOf finds the topic that a name means, among those that who asks may know of.
+func (b *binder) topicOf(n syntax.Name) (string, error) {
+	var known, matching []string
+	for _, t := range b.port.Topics(b.who) {
+		if b.partitions(t.Name) == 0 || t.Internal && t.Name != n.Text {
+			continue
+		}
+		if known = append(known, t.Name); n.Matches(t.Name) {
+			matching = append(matching, t.Name)
+		}
+	}
+	switch {
+	case slices.Contains(matching, n.Text):
+		return n.Text, nil
+	case len(matching) == 1:
+		return matching[0], nil
+	case len(matching) > 1:
+		return "", fmt.Errorf("%s may be any of the topics %s; write one of them in backquotes", n.Text, strings.Join(matching, ", "))
+	}
+	nearest := syntax.DidYouMean(n.Text, append(b.sourceNames(), known...))
+	if config.CheckName(n.Text) == nil && nearest == "" {
+		if err := b.need(access.Read, topicNamed(n.Text)); err != nil {
+			return "", err
+		}
+	}
+	return "", notYet{fault.New(fault.UnknownTopicOrPartition, "there is no stream, table or topic %s%s", syntax.QuoteName(n.Text), nearest)}
+}
+
+func (b *binder) sourceNames() []string {
+	var names []string
+	for _, s := range b.draft.allSources() {
+		if b.seesSource(s) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// usable refuses the topics that hold no records of clients.
+func usable(topic string) error {
+	if config.Reserved(topic) {
+		return fault.New(fault.InvalidTopic, "topic %s is the cluster's own, and can be neither a stream nor a table", topic)
+	}
+	return nil
+}
+
+// infer makes the stream of a topic, and says from what.
+func (b *binder) infer(topic syntax.Name) (_ sql.Source, from string, _ error) {
+	if b.before != nil {
+		if s := b.before.source(topic); s != nil && s.Inferred && b.partitions(s.Topic) > 0 {
+			again := s.Source
+			again.Partitions = b.partitions(s.Topic)
+			return again, "an earlier start", nil
+		}
+	}
+	c := &syntax.Create{Written: syntax.Written{Pos: topic.Pos}, Name: topic}
+	s, err := sql.Declare(c, sql.Env{Formats: b.formats})
+	if err != nil {
+		return s, "", err
+	}
+	s.Partitions = b.partitions(s.Topic)
+	if from, err = b.fillValue(&s, true); err != nil {
+		return s, "", err
+	}
+	return s, from, s.Check(b.formats)
+}
+
+// fillValue adds the columns of the values to a source that has none. With guess its format is that of the topic's schema, if any.
+func (b *binder) fillValue(s *sql.Source, guess bool) (from string, _ error) {
+	found, err := b.sampler.values(s.Topic, s.ValueFormat, guess)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("the columns of topic %s cannot be told: %w; declare them: %s;", s.Topic, err, declaration(example(*s)))
+	case len(found.spec.Columns) == 0:
+		return "", notYet{fault.New(fault.InvalidRequest, "topic %s has %s to tell its columns from; declare them: %s;",
+			s.Topic, found.from, declaration(example(*s)))}
+	}
+	s.ValueFormat, s.Unwrapped = found.format, s.Unwrapped || found.spec.Unwrapped
+	s.Columns = slices.Clone(s.Columns)
+	keys := len(s.Columns)
+	for i := range keys {
+		s.Columns[i].OnlyInKey = true
+	}
+	for _, c := range found.spec.Columns {
+		if i := slices.IndexFunc(s.Columns[:keys], func(k sql.Column) bool { return strings.EqualFold(k.Name, c.Name) }); i >= 0 {
+			s.Columns[i].OnlyInKey = false
+		} else {
+			s.Columns = append(s.Columns, sql.Column{Column: c})
+		}
+	}
+	return found.from, nil
+}
+
+// fillKey adds the columns of the keys from their schema, where there is one.
+func (b *binder) fillKey(s *sql.Source) error {
+	f, ok := b.formats[s.KeyFormat].(format.Registered)
+	if !ok || len(s.Columns) > 0 {
+		return nil
+	}
+	spec, ok, err := b.sampler.lookUp(f, s.Topic, true)
+	if err != nil || !ok {
+		return err
+	}
+	for _, c := range spec.Columns {
+		s.Columns = append(s.Columns, sql.Column{Column: c, Key: true})
+	}
+	s.WrappedKey = len(spec.Columns) == 1 && !spec.Unwrapped
+	return nil
+}
+
+// example is a source whose declaration shows where columns are written.
+func example(s sql.Source) sql.Source {
+	s.Columns = nil
+	return s
+}

@@ -1,0 +1,168 @@
+package statements
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// longestWait is the longest pause between two looks at a topic that a headless file waits for.
+const longestWait = 2 * time.Second
+
+// startHeadless makes the catalog what the file says. Statements whose topics are not there or empty yet are made when they can be.
+func (e *Engine) startHeadless(ctx context.Context) error {
+	all, _, err := e.parse(e.asker(inside), Request{Text: e.config.Headless})
+	if err != nil {
+		return err
+	}
+	waits, err := e.impose(ctx, all)
+	if err != nil && (ctx.Err() != nil || !codeOf(err, 0).Retryable()) {
+		return err
+	}
+	if waits = errors.Join(waits, err); waits != nil {
+		e.runs.Go(func() { e.keepImposing(all, waits) })
+	}
+	return nil
+}
+
+func (e *Engine) keepImposing(all []syntax.Statement, waits error) {
+	for told, d := "", firstRound; waits != nil; d = min(2*d, longestWait) {
+		if why := waits.Error(); why != told {
+			told = why
+			e.ports.Logger.Warn("statements of the sql file wait", "why", why)
+		}
+		if !pause(e.life, d) {
+			return
+		}
+		still, err := e.impose(e.life, all)
+		waits = errors.Join(still, err)
+	}
+	e.ports.Logger.Info("all statements of the sql file are made")
+}
+
+// impose stores the catalog of the file. waits tells of the statements that are left for later.
+func (e *Engine) impose(ctx context.Context, all []syntax.Statement) (waits, err error) {
+	if err := e.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	a, sampler := e.asker(inside), e.sampler(ctx)
+	var begun, ended []string
+	err = e.change(ctx, func(draft *catalog) error {
+		before := draft.draft()
+		b := e.binder(a, sampler, draft, nil)
+		var steps []*step
+		if steps, waits, err = b.file(all, before); err != nil {
+			return marked(e.config.Headless, err)
+		}
+		if _, err := draft.changes(before); err != nil {
+			return err
+		}
+		begun, ended = missingIn(before, draft), missingIn(draft, before)
+		for _, onlyAsk := range []bool{true, false} {
+			for _, s := range steps {
+				if err := e.prepare(ctx, a, s, onlyAsk); err != nil {
+					return fmt.Errorf("%.60s: %w", s.result.Statement, err)
+				}
+			}
+		}
+		return nil
+	})
+	if err == nil && len(begun)+len(ended) > 0 {
+		e.ports.Logger.Info("queries follow the sql file", "begun", begun, "terminated", ended)
+	}
+	if waits != nil {
+		waits = marked(e.config.Headless, waits)
+	}
+	return waits, err
+}
+
+// missingIn names the queries of one catalog that do not live in another.
+func missingIn(c, of *catalog) (ids []string) {
+	for _, q := range of.live(func(q *query) bool { return c.queries[q.App] == nil || c.queries[q.App].Ended }) {
+		ids = append(ids, q.ID)
+	}
+	return ids
+}
+
+// file makes of the draft what the statements say, as if there had been nothing before. But a query that can go on where one of
+// before is does so, and what a statement that has to wait has made before stays.
+func (b *binder) file(all []syntax.Statement, before *catalog) (steps []*step, waits, err error) {
+	clear(b.draft.sources)
+	clear(b.draft.queries)
+	b.before, b.inFile = before, map[string]bool{}
+	for _, st := range all {
+		b.inFile[st.Span().Text] = true
+	}
+	var waiting []syntax.Statement
+	for _, st := range all {
+		if !belongsInFile(st) {
+			err = errors.Join(err, syntax.Errorf(st.Span().Pos, "a headless file says what there is, at every start: "+
+				"it has only CREATE, INSERT … SELECT, SET and UNSET"))
+			continue
+		}
+		known := b.draft.draft()
+		switch s, refused := b.bind(st); {
+		case refused == nil:
+			if b.unchanged(known) {
+				s.schemas = nil // a member starts also while the registry does not answer
+			}
+			steps = append(steps, s)
+		case errors.Is(b.cause, errFollows):
+			waiting = append(waiting, st)
+		case errors.Is(b.cause, errNotYet) || b.cause != nil && codeOf(b.cause, 0).Retryable():
+			waiting, waits = append(waiting, st), errors.Join(waits, refused)
+		default:
+			err = errors.Join(err, b.causing(refused))
+		}
+	}
+	b.keep(waiting)
+	for _, q := range before.queries {
+		if b.draft.queries[q.App] == nil {
+			b.draft.end(q)
+		}
+	}
+	return steps, waits, err
+}
+
+// unchanged reports whether what the last statement has added to a draft was there at the start before.
+func (b *binder) unchanged(known *catalog) bool {
+	for _, app := range differing(known.queries, b.draft.queries) {
+		if old := b.before.queries[app]; old == nil || old.Statement != b.draft.queries[app].Statement {
+			return false
+		}
+	}
+	return len(b.step.topics) == 0
+}
+
+func belongsInFile(st syntax.Statement) bool {
+	switch st := st.(type) {
+	case *syntax.Create, *syntax.Set:
+		return true
+	case *syntax.Insert:
+		return st.Select != nil
+	}
+	return false
+}
+
+// keep takes over what statements that have to wait have made before, and the declarations that this reads.
+func (b *binder) keep(waiting []syntax.Statement) {
+	var names []string
+	for _, st := range waiting {
+		c, creates := st.(*syntax.Create)
+		if creates {
+			names = append(names, c.Name.Text)
+		}
+		for _, q := range b.before.live(func(q *query) bool { return q.Statement == st.Span().Text || creates && q.makes(c.Name.Text) }) {
+			b.draft.queries[q.App], names = q, slices.Concat(names, q.Reads)
+		}
+	}
+	for _, name := range names {
+		if s := b.before.sources[fold(name)]; s != nil && b.draft.sources[fold(name)] == nil {
+			b.draft.sources[fold(name)] = s
+		}
+	}
+}

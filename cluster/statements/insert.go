@@ -1,0 +1,78 @@
+package statements
+
+import (
+	"cmp"
+
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+func (b *binder) insert(i *syntax.Insert) error {
+	if i.Select != nil {
+		return b.insertQuery(i)
+	}
+	r := &resolver{binder: b, use: asking, into: i.Into}
+	into, records, err := sql.Values(i, r.env())
+	if err != nil {
+		return err
+	}
+	b.register(into)
+	b.step.into, b.step.records = into.Topic, records
+	if b.say("%d rows are written to %s", len(records), called(into)); len(records) == 1 {
+		b.say("1 row is written to %s", called(into))
+	}
+	return nil
+}
+
+func (b *binder) insertQuery(i *syntax.Insert) error {
+	n, err := b.begin(i, i.Into, i.Into)
+	if err != nil {
+		return err
+	}
+	if b.before != nil {
+		b.inherit(n, b.formerInsert(n))
+	}
+	if err := b.enter(n); err != nil {
+		return err
+	}
+	b.register(n.Sink)
+	b.step.change.operation, b.step.change.name = "create query", n.ID
+	b.say("query %s writes into %s", n.ID, called(n.Sink))
+	return nil
+}
+
+// formerInsert finds the query of the start before that an INSERT of a headless file stands for: that of the same text, else one that
+// is not in the file any more and that it can follow.
+func (b *binder) formerInsert(n *candidate) *query {
+	var same, similar *query
+	for _, q := range b.before.live(func(q *query) bool { return q.Named == "" && q.writes(n.Sink.Name) && b.draft.queries[q.App] == nil }) {
+		if q.Statement == n.Statement {
+			same = cmp.Or(same, q)
+		} else if !b.inFile[q.Statement] && n.canFollow(q) == "" {
+			similar = cmp.Or(similar, q)
+		}
+	}
+	return cmp.Or(same, similar)
+}
+
+// unregistered is a format that writes nothing. A writer of the real one would register its schema, which a trial must not.
+type unregistered struct{ format.Registered }
+
+// Writer implements format.Format.
+func (u unregistered) Writer(s format.Spec) (format.Writer, error) {
+	_, err := u.Registered.Writer(s)
+	return func(dst []byte, _ row.Row) ([]byte, error) { return append(dst, 0), nil }, err
+}
+
+func forTrial(formats format.Formats) format.Formats {
+	trial := format.Formats{}
+	for name, f := range formats {
+		if r, ok := f.(format.Registered); ok {
+			f = unregistered{r}
+		}
+		trial[name] = f
+	}
+	return trial
+}

@@ -1,0 +1,214 @@
+package statements
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The pauses of the janitor: the first one after a change of the catalog, which doubles, the longest while a query ends or catches up,
+// and the longest at all.
+const (
+	firstRound   = 20 * time.Millisecond
+	busyRound    = time.Second
+	longestRound = 30 * time.Second
+)
+
+// keepHouse does, until Stop, what statements have left to do, and holds queries to their limit. Every member does: the catalog
+// decides whose change counts.
+func (e *Engine) keepHouse() {
+	e.wipeLeftRows()
+	chases := map[string]*chase{}
+	var seen *catalog
+	round, timer, weighed := firstRound, time.NewTimer(firstRound), e.ports.Now()
+	defer timer.Stop()
+	for {
+		c, changed := e.catalog()
+		if c != seen {
+			seen, round = c, firstRound
+			timer.Reset(round)
+		}
+		if len(c.queries) == 0 {
+			timer.Stop()
+		}
+		select {
+		case <-e.life.Done():
+			return
+		case <-changed:
+			continue
+		case <-timer.C:
+		}
+		longest := longestRound
+		if e.tidy(c, chases) {
+			longest = busyRound
+		}
+		if now := e.ports.Now(); now.Sub(weighed).Abs() >= time.Duration(len(c.queries))*weighingPause {
+			e.weigh(c)
+			weighed = now
+		}
+		round = min(2*round, longest)
+		timer.Reset(round)
+	}
+}
+
+// weighingPause is the least time between two looks at the state of the queries, for each query that there is.
+const weighingPause = 100 * time.Millisecond
+
+// tidy takes a step for each query that ends or catches up, and reports whether there is one.
+func (e *Engine) tidy(c *catalog, chases map[string]*chase) (busy bool) {
+	maps.DeleteFunc(chases, func(name string, _ *chase) bool { return c.queries[name] == nil || !c.queries[name].Beside })
+	for _, name := range slices.Sorted(maps.Keys(c.queries)) {
+		q := c.queries[name]
+		var err error
+		switch {
+		case c.unreadable() != nil || !q.Ended && !q.Beside:
+			continue
+		case q.Ended:
+			err = e.forget(q)
+		default:
+			if chases[name] == nil {
+				chases[name] = &chase{}
+			}
+			err = e.follow(q, chases[name])
+		}
+		if busy = true; err != nil && e.life.Err() == nil {
+			e.ports.Logger.Debug("query is looked at again", "query", q.ID, "err", err)
+		}
+	}
+	return busy
+}
+
+// forget clears away what a query has kept, and then the query. That is refused while any member runs it.
+func (e *Engine) forget(q *query) error {
+	if err := e.clearAway(q.App); err != nil {
+		return err
+	}
+	return e.change(e.life, func(draft *catalog) error {
+		delete(draft.queries, q.App)
+		return nil
+	})
+}
+
+func (e *Engine) clearAway(name string) error {
+	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	defer cancel()
+	if _, err := e.ports.Port.ResetApp(ctx, inside, name, true); !errors.Is(err, fault.UnknownApp) {
+		return err
+	}
+	return nil
+}
+
+// wipeLeftRows deletes the rows of queries that were cleared away while this member was off.
+func (e *Engine) wipeLeftRows() {
+	c, _ := e.catalog()
+	if c.given == 0 || c.unreadable() != nil {
+		return
+	}
+	apps, err := e.ports.AppsWithRows()
+	topics := e.ports.Port.Topics(inside)
+	for _, name := range apps {
+		// A program may have called a topology of its own like a query. That still has its changelogs.
+		logged := slices.ContainsFunc(topics, func(t broker.Topic) bool {
+			return strings.HasPrefix(t.Name, name+"-") && strings.HasSuffix(t.Name, "-changelog")
+		})
+		if c.gave(name) && c.queries[name] == nil && !logged {
+			_, failed := e.ports.Port.WipeRows(inside, name, true)
+			err = errors.Join(err, failed)
+		}
+	}
+	if err != nil {
+		e.ports.Logger.Warn("rows of former queries not deleted", "err", err)
+	}
+}
+
+// describe tells of a query that runs here with all its tasks; ok is false for any other.
+func (e *Engine) describe(q *query) (d app.Description, ok bool) {
+	h := e.hosting(q)
+	if h == nil || !h.runs() {
+		return d, false
+	}
+	ctx, cancel := context.WithTimeout(e.life, requestTime)
+	defer cancel()
+	d, err := e.ports.Port.DescribeApp(ctx, inside, q.App, false)
+	return d, err == nil && settled(d, h.plan.Topology.Graph())
+}
+
+// follow moves the name to a query when that has caught up.
+func (e *Engine) follow(q *query, c *chase) error {
+	if d, ok := e.describe(q); !ok || !c.caughtUp(d) {
+		return nil
+	}
+	return e.change(e.life, func(draft *catalog) error {
+		if now := draft.queries[q.App]; now != nil && now.Beside {
+			draft.promote(now)
+			e.ports.Logger.Info("query has caught up, and gets its name", "query", q.ID, "topic", q.Sink.Topic)
+		}
+		return nil
+	})
+}
+
+// chase finds out when a query has caught up. Under load its lag is never 0, so it has to reach where its inputs ended a while ago:
+// once for each sub-topology, since what one has read is the input of the next only then.
+type chase struct {
+	goals   map[input]record.Offset
+	reached int
+}
+
+type input struct {
+	topic     string
+	partition record.Partition
+}
+
+func (c *chase) caughtUp(d app.Description) bool {
+	ends, behind := map[input]record.Offset{}, false
+	for _, t := range d.Tasks {
+		for _, in := range t.Inputs {
+			at := input{in.Topic, in.Partition}
+			ends[at] = in.End
+			behind = behind || in.End < 0 || in.End-record.Offset(in.LagRecords) < c.goals[at]
+		}
+	}
+	if behind {
+		return false
+	}
+	if c.goals != nil {
+		c.reached++
+	}
+	c.goals = ends
+	return c.reached >= len(d.Subs)
+}
+
+// weigh pauses the queries whose state is above the limit.
+func (e *Engine) weigh(c *catalog) {
+	for _, q := range c.live(anyQuery) {
+		if h := e.hosting(q); h == nil || h.plan == nil || len(h.plan.Topology.Graph().Stores) == 0 {
+			continue
+		}
+		d, _ := e.describe(q) // what some tasks have is enough
+		var bytes int64
+		for _, t := range d.Tasks {
+			bytes += t.StateBytes
+		}
+		if bytes <= e.config.Limits.StateBytes {
+			continue
+		}
+		why := fmt.Sprintf("its state takes %d bytes, and sql-query-state-bytes is %d; raise that and RESUME it, or replace it by one that "+
+			"keeps less", bytes, e.config.Limits.StateBytes)
+		err := e.change(e.life, func(draft *catalog) error {
+			if now := draft.queries[q.App]; now != nil && !now.Ended && now.Paused == "" {
+				draft.pause(now, why)
+			}
+			return nil
+		})
+		e.ports.Logger.Warn("query paused: its state is above sql-query-state-bytes", "query", q.ID, "bytes", bytes, "err", err)
+	}
+}

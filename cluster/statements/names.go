@@ -1,0 +1,98 @@
+package statements
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// slugBytes leaves room in the name of a topic for that of a store.
+const slugBytes = 60
+
+// slug is what a name gives to that of an application. It has no dash, so the topics of one application never begin with the name
+// of another one and a dash.
+func slug(name string) string {
+	s := strings.Map(func(r rune) rune {
+		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
+			return r
+		}
+		return '_'
+	}, strings.ToLower(name))
+	return s[:min(len(s), slugBytes)]
+}
+
+func appName(sink string, number uint64) string { return fmt.Sprintf("sql-%s-%d", slug(sink), number) }
+
+var appPattern = regexp.MustCompile(`^sql-[a-z0-9_]*-([0-9]+)$`)
+
+// gave reports whether the name of an application may be one that a query of this catalog has got.
+func (c *catalog) gave(app string) bool {
+	m := appPattern.FindStringSubmatch(app)
+	if m == nil {
+		return false
+	}
+	number, err := strconv.ParseUint(m[1], 10, 64)
+	return err == nil && number <= c.given
+}
+
+// queryID is as ksqlDB has it.
+func queryID(st syntax.Statement, number uint64) string {
+	c, ok := st.(*syntax.Create)
+	switch {
+	case !ok:
+		return fmt.Sprintf("INSERTQUERY_%d", number)
+	case c.Table:
+		return fmt.Sprintf("CTAS_%s_%d", strings.ToUpper(slug(c.Name.Text)), number)
+	}
+	return fmt.Sprintf("CSAS_%s_%d", strings.ToUpper(slug(c.Name.Text)), number)
+}
+
+// topicBeside is where a query writes that is to replace another.
+func topicBeside(topic string, number uint64) string {
+	suffix := fmt.Sprintf("-%d", number)
+	return topic[:min(len(topic), config.MaxNameBytes-len(suffix))] + suffix
+}
+
+func kindOf(table bool) string {
+	if table {
+		return "table"
+	}
+	return "stream"
+}
+
+// called is a source as a message names it.
+func called(s sql.Source) string { return kindOf(s.Table) + " " + syntax.QuoteName(s.Name) }
+
+// declaration is the statement that would declare a stream. It has an example where the stream has no columns.
+func declaration(s sql.Source) string {
+	columns := make([]string, len(s.Columns))
+	for i, c := range s.Columns {
+		if columns[i] = syntax.QuoteName(c.Name) + " " + c.Type.String(); c.Key && s.Table {
+			columns[i] += " PRIMARY KEY"
+		} else if c.Key {
+			columns[i] += " KEY"
+		}
+	}
+	if len(columns) == 0 {
+		columns = []string{"id VARCHAR", "amount DOUBLE"}
+	}
+	return fmt.Sprintf("CREATE %s %s (%s) WITH (KAFKA_TOPIC = %s, VALUE_FORMAT = %s)", strings.ToUpper(kindOf(s.Table)),
+		syntax.QuoteName(s.Name), strings.Join(columns, ", "), syntax.QuoteString(s.Topic), syntax.QuoteString(s.ValueFormat))
+}
+
+// written finds a property of WITH.
+func written(c *syntax.Create, names ...string) (syntax.Property, bool) {
+	for _, p := range c.With {
+		for _, name := range names {
+			if strings.EqualFold(p.Name.Text, name) {
+				return p, true
+			}
+		}
+	}
+	return syntax.Property{}, false
+}

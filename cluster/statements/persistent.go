@@ -1,0 +1,252 @@
+package statements
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// compile makes the plan of a query from what is stored with it.
+func (r recipe) compile(env sql.Env) (*sql.Plan, error) {
+	all, err := syntax.Parse(r.Statement)
+	if err != nil {
+		return nil, err
+	}
+	if len(all) != 1 {
+		return nil, fmt.Errorf("its text has %d statements", len(all))
+	}
+	env.Source = r.source
+	return sql.Compile(all[0], env, sql.Options{App: r.App, Latest: r.Latest, Topic: r.Topic})
+}
+
+func (r recipe) source(n syntax.Name) (sql.Source, error) {
+	if s, ok := named(r.Inputs, n); ok {
+		return s, nil
+	}
+	return sql.Source{}, syntax.Errorf(n.Pos, "the query was not made with %s", syntax.QuoteName(n.Text))
+}
+
+// candidate is a query that is not in the draft yet.
+type candidate struct {
+	query
+	graph *plan.Graph
+}
+
+// begin binds the statement of a new query.
+func (b *binder) begin(st syntax.Statement, sink, into syntax.Name) (*candidate, error) {
+	r, number := &resolver{binder: b, use: lasting, into: into}, b.draft.given+1
+	q := query{ID: queryID(st, number), owner: b.owner}
+	q.recipe = recipe{Statement: st.Span().Text, App: appName(sink.Text, number), Latest: b.properties[offsetReset] == "latest"}
+	p, err := sql.Compile(st, r.env(), sql.Options{App: q.App, Latest: q.Latest})
+	if err != nil {
+		return nil, err
+	}
+	q.Inputs, q.Topic, q.Sink, q.State = r.inputs, p.Sink.Topic, p.Sink, p.State
+	for _, s := range p.Sources {
+		q.Reads = append(q.Reads, s.Name)
+	}
+	if into == (syntax.Name{}) {
+		q.Named = q.Sink.Topic
+	}
+	return &candidate{q, p.Topology.Graph()}, nil
+}
+
+// writeTo has a query write into a topic, whichever its statement names.
+func (q *query) writeTo(topic string) { q.Topic, q.Sink.Topic = topic, topic }
+
+// follow has a candidate go on where a query is: with its application, and in its topic.
+func (q *query) follow(old *query) {
+	q.ID, q.App = old.ID, old.App
+	q.writeTo(old.Sink.Topic)
+}
+
+// canFollow says why a candidate cannot go on where a query is; "" where it can.
+func (n *candidate) canFollow(old *query) string {
+	if n.State != old.State {
+		return "keeps another state"
+	}
+	for _, s := range n.Inputs {
+		if was, ok := named(old.Inputs, syntax.Name{Text: s.Name}); ok && was.Partitions != s.Partitions && len(n.graph.Stores) > 0 {
+			return "reads another number of partitions"
+		}
+	}
+	sink := n.Sink
+	if n.Named != "" && n.Named == old.Named {
+		sink.Topic = old.Sink.Topic
+	}
+	return unlike(old.Sink, sink)
+}
+
+// derive binds CREATE … AS.
+func (b *binder) derive(c *syntax.Create, was *source) error {
+	n, err := b.begin(c, c.Name, syntax.Name{})
+	if err != nil {
+		return err
+	}
+	if n.reads(c.Name.Text) {
+		return syntax.Errorf(c.Name.Pos, "%s would read itself; give it another name", called(n.Sink))
+	}
+	var old *query
+	if b.before != nil {
+		b.inherit(n, b.before.keeper(c.Name.Text))
+	} else if was != nil {
+		if old, err = b.replace(n, was); err != nil {
+			return err
+		}
+	}
+	if err := b.need(access.Write, topicNamed(n.Sink.Topic)); err != nil {
+		return err
+	}
+	there := b.partitions(n.Sink.Topic) > 0
+	if err := b.place(c, &n.Sink); err != nil {
+		return err
+	}
+	if err := b.enter(n); err != nil {
+		return err
+	}
+	b.register(n.Sink)
+	switch {
+	case n.Beside:
+		b.say("query %s runs beside %s into topic %s; when it has caught up, %s is that topic", n.ID, old.ID, n.Sink.Topic, called(n.Sink))
+		return nil
+	case old != nil:
+		b.say("%s is replaced; query %s goes on with its state", called(n.Sink), n.ID)
+	default:
+		b.say("%s is made; query %s writes it to topic %s", called(n.Sink), n.ID, n.Sink.Topic)
+		if there {
+			b.remark("topic %s was there already: the records that it has belong to %s too", n.Sink.Topic, called(n.Sink))
+		}
+	}
+	b.draft.sources[fold(c.Name.Text)] = n.made()
+	return nil
+}
+
+// replace decides how a candidate takes the place of a source, and returns the query that keeps this, if any.
+func (b *binder) replace(n *candidate, was *source) (*query, error) {
+	for _, q := range b.draft.makers(was.Name) {
+		if err := b.needToEnd(q); err != nil {
+			return nil, err
+		}
+		if q.Beside {
+			b.draft.end(q)
+			b.remark("query %s had not caught up, and is terminated; its topic %s stays", q.ID, q.Sink.Topic)
+		}
+	}
+	old := b.draft.keeper(was.Name)
+	if old == nil {
+		return nil, b.usersFollow(was.Source, n.Sink)
+	}
+	why := n.canFollow(old)
+	if why == "" {
+		n.follow(old)
+		n.Paused = old.Paused
+		return old, b.usersFollow(was.Source, n.Sink)
+	}
+	if len(b.draft.users(was.Name)) > 0 {
+		return nil, b.cannotFollow(was.Source, why+", so it has to begin anew in a topic of its own")
+	}
+	if n.Beside = true; n.Named == old.Named || n.Named == old.Sink.Topic {
+		n.writeTo(topicBeside(n.Named, b.draft.given+1))
+	}
+	if b.may(access.Describe, topicNamed(n.Sink.Topic)) && b.partitions(n.Sink.Topic) > 0 {
+		return nil, fault.New(fault.TopicAlreadyExists, "%s %s, so it has to begin anew in a topic of its own, and topic %s is there already",
+			called(was.Source), why, n.Sink.Topic).WithHint("name a new one with KAFKA_TOPIC")
+	}
+	b.remark("the new query %s, so it begins anew; topic %s stays, and is not written any more once the name has moved", why, was.Topic)
+	return old, nil
+}
+
+// inherit has a query of a headless file go on where that of the start before is, if it can.
+func (b *binder) inherit(n *candidate, old *query) {
+	switch {
+	case old == nil || b.draft.queries[old.App] != nil:
+	case old.Statement == n.Statement && sameSources(old.Inputs, n.Inputs):
+		latest := n.Latest
+		n.query = *old
+		n.Latest, n.Paused, n.owner = latest, "", b.owner
+	case n.canFollow(old) == "":
+		n.follow(old)
+	}
+}
+
+func sameSources(a, b []sql.Source) bool {
+	return slices.EqualFunc(a, b, func(a, b sql.Source) bool {
+		a.Partitions = b.Partitions
+		return reflect.DeepEqual(a, b)
+	})
+}
+
+// enter puts a candidate into the draft, if it may run.
+func (b *binder) enter(n *candidate) error {
+	p, err := n.compile(sql.Env{Formats: b.formats, Functions: b.config.Functions, Failed: func(syntax.Pos, string) {}})
+	if err != nil {
+		return fmt.Errorf("the query cannot be compiled from what would be stored: %v", err)
+	}
+	g := p.Topology.Graph()
+	for _, r := range rightsToRun(&n.query, g) {
+		if err := b.need(r.op, topicNamed(r.topic)); err != nil {
+			return err
+		}
+	}
+	for _, topic := range ownTopics(g) {
+		if err := b.needCreate(topic); err != nil {
+			return err
+		}
+	}
+	for _, topic := range n.topics() {
+		if b.draft.leadsTo(n.Sink.Topic, topic) {
+			return fault.New(fault.InvalidRequest, "what the query writes to topic %s would come back to it in topic %s, for ever",
+				n.Sink.Topic, topic).WithHint("write into another stream")
+		}
+	}
+	if err := b.withinLimits(n, g); err != nil {
+		return err
+	}
+	if b.ports.OnlyKnownTopics && b.partitions(g.DeadLetter) == 0 {
+		b.step.topics = append(b.step.topics, broker.NewTopic{Name: g.DeadLetter, Partitions: 1, Replicas: -1})
+	}
+	if !b.draft.gave(n.App) {
+		b.draft.given++
+	}
+	b.draft.queries[n.App] = &n.query
+	b.step.result.QueryID, b.step.started = n.ID, []string{n.App}
+	b.step.change.detail = fmt.Sprintf("query %s reads %v and writes topic %s", n.ID, n.topics(), n.Sink.Topic)
+	return nil
+}
+
+func (b *binder) withinLimits(n *candidate, g *plan.Graph) error {
+	limits := b.config.Limits
+	if others := b.draft.live(func(q *query) bool { return q.App != n.App }); len(others) >= limits.Queries {
+		return fault.New(fault.PolicyViolation, "there are %d persistent queries already, and sql-max-queries is %d",
+			len(others), limits.Queries).
+			WithHint("TERMINATE one, or raise sql-max-queries")
+	}
+	if b.before != nil && b.before.queries[n.App] != nil {
+		return nil // a member starts also where a topic has grown under a query
+	}
+	internal, err := plan.Partitions(g, b.partitions)
+	if err != nil {
+		return err
+	}
+	tasks := 0
+	for _, sub := range g.Subs {
+		most := 0
+		for _, topic := range sub.SourceTopics() {
+			most = max(most, cmp.Or(internal[topic], b.partitions(topic)))
+		}
+		tasks += most
+	}
+	if tasks > limits.Tasks {
+		return fault.New(fault.PolicyViolation, "the query would have %d tasks, and sql-query-tasks is %d", tasks, limits.Tasks).
+			WithHint("read topics with fewer partitions, split the query, or raise sql-query-tasks")
+	}
+	return nil
+}

@@ -1,0 +1,172 @@
+package statements
+
+import (
+	"context"
+	"errors"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// Query answers one SELECT or PRINT, before which SETs may stand, and blocks until it ends: by itself, with ctx, by CloseQuery, or by
+// an error of out. Errors are as those of Execute.
+func (e *Engine) Query(ctx context.Context, r Request, out Rows) (Ending, error) {
+	ctx, cancel := e.request(ctx)
+	defer cancel()
+	q, err := e.bindQuery(ctx, r)
+	if err != nil {
+		return Ending{}, e.refusal(err)
+	}
+	ending, err := e.sessions.Run(ctx, q, out)
+	if len(syntax.Errors(err)) > 0 {
+		err = marked(r.Text, err)
+	}
+	return ending, e.refusal(err)
+}
+
+// CloseQuery ends a query that Query runs on this member. It takes Alter on the cluster, unless who has begun it. Error:
+// fault.ResourceNotFound, also for one that who may not end.
+func (e *Engine) CloseQuery(who caller.Who, id string) error {
+	a := e.asker(who)
+	if err := a.letIn(); err != nil {
+		return err
+	}
+	for _, l := range e.sessions.List() {
+		if l.ID == id && a.hasSession(l, access.Alter) && e.sessions.End(id) {
+			return nil
+		}
+	}
+	return fault.New(fault.ResourceNotFound, "this member runs no query %.100q", id).
+		WithHint("it may have ended; SHOW QUERIES lists those of the member that is asked")
+}
+
+// hasSession reports whether a session is their own, or they may do to the cluster what they want to do to it.
+func (a asker) hasSession(l transient.Listing, op access.Operation) bool {
+	return l.Owner == a.owner.Name || a.may(op, theCluster)
+}
+
+func (e *Engine) bindQuery(ctx context.Context, r Request) (transient.Query, error) {
+	a, s := e.asker(r.Who), e.sampler(ctx)
+	all, properties, err := e.parse(a, r)
+	if err != nil {
+		return transient.Query{}, err
+	}
+	if len(all) == 0 {
+		return transient.Query{}, fault.New(fault.InvalidRequest, "the text has no statement").WithHint("send a SELECT or a PRINT")
+	}
+	var q transient.Query
+	bind := func(draft *catalog) (err error) {
+		b := e.binder(a, s, draft, properties)
+		if q, err = b.session(all); err != nil {
+			return marked(r.Text, b.causing(err))
+		}
+		return nil
+	}
+	// What this member knows mostly does: a query of what is declared asks no controller, and is answered without one.
+	if c, _ := e.catalog(); declared(c, all[len(all)-1]) {
+		err = bind(c.draft())
+		return q, err
+	}
+	e.glance(ctx)
+	err = e.change(ctx, bind)
+	return q, err
+}
+
+// declared reports whether a catalog has all that a statement names.
+func declared(c *catalog, st syntax.Statement) bool {
+	s, ok := st.(*syntax.Select)
+	if !ok {
+		return false
+	}
+	for _, j := range s.Joins {
+		if c.source(j.Right.Name) == nil {
+			return false
+		}
+	}
+	return c.source(s.From.Name) != nil
+}
+
+// session binds SETs and a query.
+func (b *binder) session(all []syntax.Statement) (transient.Query, error) {
+	last := all[len(all)-1]
+	for _, st := range all[:len(all)-1] {
+		set, ok := st.(*syntax.Set)
+		if !ok {
+			return transient.Query{}, syntax.Errorf(st.Span().Pos, "only SET may stand before a query; send each statement by itself")
+		}
+		if err := b.set(set); err != nil {
+			return transient.Query{}, b.refuse(set.Pos, err)
+		}
+	}
+	e := b.engine
+	q := transient.Query{Statement: last, Who: b.who, Port: b.port, Querier: e.ports.Querier, Keeper: e.keeper}
+	if reset, ok := b.properties[offsetReset]; ok {
+		earliest := reset == "earliest"
+		q.Earliest = &earliest
+	}
+	q.Allowed = func() (<-chan struct{}, error) {
+		_, changed := e.ports.Definitions("") // of no kind: the news is what counts
+		return changed, b.letIn()
+	}
+	var err error
+	switch st := last.(type) {
+	case *syntax.Select:
+		q.Env, err = b.sessionEnv(st)
+	case *syntax.Print:
+		q.Env.Formats = b.formats
+		q.Statement, err = b.printed(st)
+	default:
+		err = syntax.Errorf(last.Span().Pos, "this statement gives no rows; send it to /ksql, or to Engine.Execute")
+	}
+	q.Notes = b.step.result.Notes
+	return q, err
+}
+
+// sessionEnv finds the sources of a query before its session begins, which then waits for nobody to compile it.
+func (b *binder) sessionEnv(s *syntax.Select) (sql.Env, error) {
+	r := &resolver{binder: b, use: asking}
+	env := r.env()
+	_, err := r.resolve(s.From.Name)
+	for _, j := range s.Joins {
+		_, refused := r.resolve(j.Right.Name)
+		err = errors.Join(err, refused)
+	}
+	if err == nil && len(b.step.result.Notes) > 0 { // a query that is refused declares nothing
+		_, err = sql.Compile(s, env, trialOptions)
+	}
+	env.Source = recipe{Inputs: r.inputs}.source
+	return env, err
+}
+
+// trialOptions are those of a SELECT that does not run.
+var trialOptions = sql.Options{App: "sql-explained", Emit: func(string, row.Row, bool) error { return nil }}
+
+// printed spells the topic of a PRINT as it is called. The name of a stream or a table stands for its topic, where there is no other.
+func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
+	topic, err := b.topicOf(p.Topic)
+	if s := b.visible(p.Topic); s != nil && errors.Is(err, errNotYet) {
+		topic, err = s.Topic, nil
+	}
+	exact := *p
+	exact.Topic.Text, exact.Topic.Quoted = topic, true
+	return &exact, b.refuse(p.Topic.Pos, err)
+}
+
+// keeper is the plan of the query whose stores have all rows of a table, or nil.
+func (e *Engine) keeper(table sql.Source) *sql.Plan {
+	c, _ := e.catalog()
+	q := c.keeper(table.Name)
+	if q == nil || q.Sink.Topic != table.Topic || q.Paused != "" {
+		return nil
+	}
+	h := e.hosting(q)
+	if h == nil || !h.runs() || len(c.live(func(o *query) bool { return o.Sink.Topic == table.Topic })) > 1 {
+		return nil
+	}
+	return h.plan
+}

@@ -1,0 +1,215 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+func (b *binder) show(s *syntax.Show) error {
+	if err := b.draft.unreadable(); err != nil {
+		b.remark("%v", err)
+	}
+	switch s.What {
+	case "STREAMS", "TABLES":
+		b.later(Kind(strings.ToLower(s.What)), func(ctx context.Context, r *Result) error {
+			for _, source := range b.draft.allSources() {
+				if source.Table == (s.What == "TABLES") && b.seesSource(source) {
+					r.Sources = append(r.Sources, b.sourceReport(ctx, source, s.Extended))
+				}
+			}
+			return nil
+		})
+	case "TOPICS":
+		b.later(Topics, b.listTopics)
+	case "QUERIES":
+		b.later(Queries, func(ctx context.Context, r *Result) error {
+			r.Queries = slices.Concat(b.queryReports(ctx, b.draft.live(anyQuery), s.Extended), b.sessionReports())
+			return nil
+		})
+	case "FUNCTIONS":
+		b.step.result.Kind, b.step.result.Functions = Functions, b.functions()
+	default:
+		b.step.result.Kind, b.step.result.Properties = Properties, maps.Clone(b.properties)
+	}
+	return nil
+}
+
+func (b *binder) listTopics(_ context.Context, r *Result) error {
+	for _, t := range b.port.Topics(b.who) {
+		if !t.Internal && len(t.Partitions) > 0 {
+			r.Topics = append(r.Topics, TopicReport{Name: t.Name, Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas)})
+		}
+	}
+	return nil
+}
+
+func (b *binder) functions() []FunctionReport {
+	var all []FunctionReport
+	for _, d := range expr.List(b.config.Functions) {
+		all = append(all, FunctionReport{Name: d.Name, Aggregate: d.Aggregate, Signatures: d.Signatures, Description: d.Description})
+	}
+	return all
+}
+
+func (b *binder) describe(d *syntax.Describe) error {
+	if d.Function {
+		var names []string
+		for _, f := range b.functions() {
+			if names = append(names, f.Name); strings.EqualFold(f.Name, d.Name.Text) {
+				b.step.result.Kind, b.step.result.Functions = Function, []FunctionReport{f}
+				return nil
+			}
+		}
+		return syntax.Errorf(d.Name.Pos, "there is no function %s%s", syntax.QuoteName(d.Name.Text), syntax.DidYouMean(d.Name.Text, names))
+	}
+	s := b.visible(d.Name)
+	if s == nil {
+		inferred, err := (&resolver{binder: b}).resolve(d.Name)
+		if err != nil {
+			return err
+		}
+		s = &source{Source: inferred, Statement: declaration(inferred)}
+	}
+	b.later(Source, func(ctx context.Context, r *Result) error {
+		r.Sources = []SourceReport{b.sourceReport(ctx, s, d.Extended)}
+		if d.Extended {
+			r.Queries = b.queryReports(ctx, b.draft.live(func(q *query) bool { return q.reads(s.Name) || q.writes(s.Name) }), true)
+		}
+		return nil
+	})
+	return nil
+}
+
+func (b *binder) sourceReport(ctx context.Context, s *source, extended bool) SourceReport {
+	r := SourceReport{
+		Source: s.Source, Statement: s.Statement,
+		Readers: b.ids(b.draft.live(func(q *query) bool { return q.reads(s.Name) })),
+		Writers: b.ids(b.draft.live(func(q *query) bool { return q.writes(s.Name) })),
+	}
+	r.Columns, r.Partitions = slices.Clone(r.Columns), b.partitions(s.Topic)
+	// The text of a query names what it reads, and may have values.
+	if q := b.draft.keeper(s.Name); s.Derived && !b.owns(s.owner) && !b.may(access.Describe, theCluster) && (q == nil || !b.seesQuery(q)) {
+		r.Statement = ""
+	}
+	if extended {
+		r.Records, r.RecordsPerSecond = b.engine.traffic(ctx, s.Topic, r.Partitions)
+	}
+	return r
+}
+
+// traffic counts the offsets of a topic, and those of the last minute, as far as its partitions answer.
+func (e *Engine) traffic(ctx context.Context, topic string, partitions int) (records int64, perSecond float64) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	at := func(ms int64) []client.OffsetAnswer {
+		queries := make([]client.OffsetQuery, partitions)
+		for p := range queries {
+			queries[p] = client.OffsetQuery{Topic: topic, Partition: record.Partition(p), TimestampMs: ms}
+		}
+		answers, _ := e.ports.Client.Offsets(ctx, queries...)
+		return answers
+	}
+	ends := at(client.TimestampLatest)
+	since := func(from []client.OffsetAnswer) (n int64) {
+		for p := range min(len(from), len(ends)) {
+			if from[p].Err == nil && ends[p].Err == nil && from[p].Offset >= 0 {
+				n += max(0, int64(ends[p].Offset-from[p].Offset))
+			}
+		}
+		return n
+	}
+	return since(at(client.TimestampEarliest)), float64(since(at(e.ports.Now().Add(-time.Minute).UnixMilli()))) / time.Minute.Seconds()
+}
+
+// queryReports tells of those of the queries that who asks may know of.
+func (b *binder) queryReports(ctx context.Context, queries []*query, extended bool) []QueryReport {
+	apps := map[string]app.Report{}
+	for _, r := range b.ports.Port.Apps(inside) {
+		apps[r.Name] = r
+	}
+	var all []QueryReport
+	for _, q := range queries {
+		if !b.seesQuery(q) {
+			continue
+		}
+		r := QueryReport{
+			ID: q.ID, Statement: q.Statement, Owner: q.owner.Name, App: q.App, Sources: slices.Clone(q.Reads),
+			Sink: q.Sink.Name, Topic: q.Sink.Topic, DeadLetters: q.App + "-dead-letter",
+		}
+		h := b.engine.hosting(q)
+		r.State, r.Why = stateOf(q, h, apps[q.App])
+		if extended && h != nil && h.plan != nil {
+			r.draw(h.plan)
+			b.engine.measure(ctx, &r, h)
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+func (r *QueryReport) draw(p *sql.Plan) {
+	g := p.Topology.Graph()
+	r.Columns, r.Plan, r.Diagram = slices.Clone(p.Columns), plan.Text(g), plan.ASCII(g)
+}
+
+func (e *Engine) measure(ctx context.Context, r *QueryReport, h *hosted) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	d, _ := e.ports.Port.DescribeApp(ctx, inside, h.App, false) // one that does not run has no figures
+	r.LagRecords, r.Failures = d.LagRecords, h.failures.list()
+	for _, t := range d.Tasks {
+		r.Late, r.Skipped = r.Late+t.Late, r.Skipped+t.Skipped
+	}
+}
+
+func (b *binder) sessionReports() []QueryReport {
+	var all []QueryReport
+	for _, l := range b.engine.sessions.List() {
+		if b.hasSession(l, access.Describe) {
+			all = append(all, QueryReport{ID: l.ID, Statement: l.Statement, Push: true, State: Running, Owner: l.Owner, Sources: l.Sources})
+		}
+	}
+	return all
+}
+
+func (b *binder) explain(x *syntax.Explain) error {
+	if x.Statement == nil {
+		queries, err := b.queriesNamed(x.Query)
+		b.later(Query, func(ctx context.Context, r *Result) error {
+			r.Queries = b.queryReports(ctx, queries[:1], true)
+			return nil
+		})
+		return err
+	}
+	r, options := &resolver{binder: b}, trialOptions
+	if i, ok := x.Statement.(*syntax.Insert); ok {
+		r.into = i.Into
+	}
+	if _, ok := x.Statement.(*syntax.Select); !ok {
+		options.Emit = nil
+	}
+	p, err := sql.Compile(x.Statement, r.env(), options)
+	if err != nil {
+		return err
+	}
+	report := QueryReport{Statement: cmp.Or(x.Statement.Span().Text, x.Text), Sink: p.Sink.Name, Topic: p.Sink.Topic}
+	for _, s := range p.Sources {
+		report.Sources = append(report.Sources, s.Name)
+	}
+	report.draw(p)
+	b.step.result.Kind, b.step.result.Queries = Query, []QueryReport{report}
+	return nil
+}

@@ -1,0 +1,118 @@
+package statements
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/topology/sql/format"
+)
+
+// sampleRecords is how many of the newest records tell the columns of a topic.
+const sampleRecords = 100
+
+// sampler finds the columns of topics for one request, each once. It asks for no right.
+type sampler struct {
+	ctx     context.Context // of the request
+	client  *client.Client
+	formats format.Formats
+	known   map[string]sample
+}
+
+// sample is what the values of a topic hold. Where it has no columns, from says what is missing.
+type sample struct {
+	spec         format.Spec
+	format, from string
+}
+
+func (e *Engine) sampler(ctx context.Context) *sampler {
+	return &sampler{ctx: ctx, client: e.ports.Client, formats: e.formats, known: map[string]sample{}}
+}
+
+// values reads a topic as a format says, or with guess as the schema that it has.
+func (s *sampler) values(topic, name string, guess bool) (found sample, err error) {
+	key := fmt.Sprint(topic, " ", name, " ", guess)
+	if found, ok := s.known[key]; ok {
+		return found, nil
+	}
+	if found, err = s.find(topic, name, guess); err == nil {
+		s.known[key] = found
+	}
+	return found, err
+}
+
+func (s *sampler) find(topic, name string, guess bool) (sample, error) {
+	for _, candidate := range slices.Sorted(maps.Keys(s.formats)) {
+		f, registered := s.formats[candidate].(format.Registered)
+		if !registered || !guess && candidate != name {
+			continue
+		}
+		spec, ok, err := s.lookUp(f, topic, false)
+		var refusal *schema.Error
+		switch {
+		case guess && errors.As(err, &refusal) && refusal.Code == schema.NotPermitted: // the member has no registry
+		case err != nil || ok:
+			return sample{spec, candidate, "the schema of subject " + topic + "-value"}, err
+		case !guess:
+			return sample{from: "no schema of format " + name + " in subject " + topic + "-value"}, nil
+		}
+	}
+	if name != "JSON" {
+		return sample{}, fmt.Errorf("records of format %s do not name them", name)
+	}
+	values, err := s.newest(topic)
+	if err != nil || len(values) == 0 {
+		return sample{from: "neither a schema nor a record"}, err
+	}
+	found := sample{format: name, from: fmt.Sprintf("its newest %d records", len(values))}
+	if len(values) == 1 {
+		found.from = "its one record"
+	}
+	found.spec.Columns, err = format.Infer(values)
+	return found, err
+}
+
+func (s *sampler) lookUp(f format.Registered, topic string, isKey bool) (format.Spec, bool, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, requestTime)
+	defer cancel()
+	return f.Lookup(ctx, topic, isKey)
+}
+
+// newest reads the newest values of a topic that are not null, the oldest of them first.
+func (s *sampler) newest(topic string) ([][]byte, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, requestTime)
+	defer cancel()
+	if _, err := s.client.Topic(ctx, topic); errors.Is(err, fault.UnknownTopicOrPartition) { // an earlier statement is to make it
+		return nil, nil
+	}
+	k := s.client.Consumer()
+	defer k.Close()
+	if err := k.Assign(ctx, topic, client.FromLast(sampleRecords)); err != nil {
+		return nil, err
+	}
+	ends, err := k.Ends(ctx)
+	var kept []client.Record
+	for err == nil && !k.Reached(ends) {
+		var polled []client.Record
+		polled, err = k.Poll(ctx)
+		for _, r := range polled {
+			if r.Value != nil {
+				kept = append(kept, client.Record{TimestampMs: r.TimestampMs, Value: bytes.Clone(r.Value)})
+			}
+		}
+		slices.SortStableFunc(kept, func(a, b client.Record) int { return cmp.Compare(a.TimestampMs, b.TimestampMs) })
+		kept = slices.Delete(kept, 0, max(0, len(kept)-sampleRecords))
+	}
+	values := make([][]byte, len(kept))
+	for i, r := range kept {
+		values[i] = r.Value
+	}
+	return values, err
+}

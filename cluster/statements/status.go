@@ -1,0 +1,136 @@
+package statements
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// The states of a persistent query; see QueryReport.
+const (
+	Running    = "RUNNING"
+	Paused     = "PAUSED"
+	Starting   = "STARTING"
+	CatchingUp = "CATCHING_UP"
+	Failing    = "ERROR"
+)
+
+// patience is how long the answer to a statement waits for queries to begin or to stop.
+const patience = 15 * time.Second
+
+// stateOf says what a query does, and why. h may be nil; r is what the members tell of its application.
+func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
+	if q.Paused != "" {
+		return Paused, q.Paused
+	}
+	if h == nil {
+		return Starting, ""
+	}
+	if why := h.held.Load(); why != nil {
+		return Paused, *why
+	}
+	if why := h.trouble.Load(); why != nil {
+		return Failing, *why
+	}
+	for _, t := range r.Tasks {
+		if t.State == app.TaskFailed || t.State == app.TaskRestarting && t.Error != "" {
+			return Failing, fmt.Sprintf("task %s is %s: %s", t.Task, t.State, t.Error)
+		}
+	}
+	switch {
+	case r.Paused:
+		return Paused, "as application " + q.App + "; resume that"
+	case !h.runs() || len(r.Tasks) == 0 || slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State != app.TaskRunning }):
+		return Starting, ""
+	case q.Beside:
+		return CatchingUp, ""
+	}
+	return Running, ""
+}
+
+func reportOf(d app.Description) app.Report {
+	r := app.Report{Name: d.Name, Paused: d.State == app.Paused}
+	for _, t := range d.Tasks {
+		r.Tasks = append(r.Tasks, t.Task)
+	}
+	return r
+}
+
+// settled reports whether all tasks of an application are there, run one topology, and have kept their place where that is the newest
+// record.
+func settled(d app.Description, g *plan.Graph) bool {
+	tasks := 0
+	for _, sub := range d.Subs {
+		tasks += sub.Tasks
+	}
+	if len(d.Tasks) < tasks || slices.ContainsFunc(d.Hosts, func(h app.Host) bool { return h.Fingerprint != d.Hosts[0].Fingerprint }) {
+		return false
+	}
+	for _, t := range d.Tasks {
+		if t.State != app.TaskRunning || len(t.Inputs) == 0 {
+			return false
+		}
+		for _, in := range t.Inputs {
+			latest := slices.ContainsFunc(g.Nodes, func(n *plan.Node) bool { return n.Topic == in.Topic && n.Start == plan.StartLatest })
+			if latest && in.Committed < 0 {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// poll asks until done says so, and reports whether it has.
+func poll(ctx context.Context, done func() bool) bool {
+	for d := time.Millisecond; !done(); d = min(2*d, 100*time.Millisecond) {
+		if !pause(ctx, d) {
+			return false
+		}
+	}
+	return true
+}
+
+// awaitStart waits until a query runs, and else returns a note.
+func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
+	poll(ctx, func() bool {
+		c, _ := e.catalog()
+		q := c.queries[name]
+		if notes = nil; q == nil || q.Ended {
+			return true
+		}
+		h := e.hosting(q)
+		var d app.Description
+		if h != nil && h.runs() {
+			d, _ = e.ports.Port.DescribeApp(ctx, inside, name, false) // it has no tasks then
+		}
+		switch state, why := stateOf(q, h, reportOf(d)); {
+		case state == Failing || state == Paused:
+			notes = []string{fmt.Sprintf("query %s is %s: %s", q.ID, state, why)}
+			return true
+		case state == Running || state == CatchingUp:
+			if settled(d, h.plan.Topology.Graph()) {
+				return true
+			}
+		}
+		notes = []string{fmt.Sprintf("query %s is still starting; SHOW QUERIES tells when it runs", q.ID)}
+		return false
+	})
+	return notes
+}
+
+// awaitStop waits until no member runs an application, and else returns a note.
+func (e *Engine) awaitStop(ctx context.Context, name string) []string {
+	if poll(ctx, func() bool {
+		_, err := e.ports.Port.App(inside, name)
+		return errors.Is(err, fault.UnknownApp)
+	}) {
+		return nil
+	}
+	return []string{fmt.Sprintf("application %s has not stopped on all members yet", name)}
+}
