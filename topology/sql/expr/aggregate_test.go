@@ -151,7 +151,7 @@ func TestCountDistinctOfMany(t *testing.T) {
 	}
 }
 
-// Goal: what collects stops at its limits, tells of it, and keeps what it has. Method: large values, and a state that is full of small ones.
+// Goal: what collects stops at its limits, tells of it, and keeps what it has. Method: large values, and a state full of small ones.
 func TestCollectionsAreBounded(t *testing.T) {
 	b := newBench(t)
 	for _, call := range []string{"collect_list(x)", "collect_set(x)", "histogram(x)", "topk(x, 2)", "latest_by_offset(x, 2)"} {

@@ -40,7 +40,7 @@ func TestNumberFunctions(t *testing.T) {
 func TestTextFunctions(t *testing.T) {
 	newBench(t).check(t, `
 		MASK_KEEP_LEFT(ip, 6) ⇒ VARCHAR 1.2.3.nn
-		REGEXP_REPLACE(ip, '[0-9]+$', 'XXX') ⇒ VARCHAR 1.2.3.XXX
+		REGEXP_REPLACE(ip, '[0-9]+$', 'NNN') ⇒ VARCHAR 1.2.3.NNN
 		ARRAY[MASK(s), MASK_LEFT(s, 3), MASK_RIGHT(s, 3), MASK_KEEP_RIGHT(s, 1)] ⇒ ARRAY<VARCHAR> ["Xxxxx-nn","Xxxße 42","Grüße-nn","Xxxxx-n2"]
 		ARRAY[MASK(s, '*', NULL, '1', NULL), MASK_RIGHT(ip, 99), MASK(ns)] ⇒ ARRAY<VARCHAR> ["*rüße 11","n-n-n-nn",null]
 		MASK_LEFT(s, -1) ⇒ VARCHAR NULL !1: the number of characters is negative
