@@ -157,9 +157,9 @@ func TestTableOverAnAggregate(t *testing.T) {
 // Goal: what is masked or not selected is nowhere in the output. Method: compare its bytes.
 func TestMasking(t *testing.T) {
 	b := run(t, declared(t),
-		"CREATE STREAM out AS SELECT id, MASK_KEEP_LEFT(ip, 6) AS ip, REGEXP_REPLACE(ip, '[0-9]+$', 'XXX') AS x FROM visits")
+		"CREATE STREAM out AS SELECT id, MASK_KEEP_LEFT(ip, 6) AS ip, REGEXP_REPLACE(ip, '[0-9]+$', '???') AS x FROM visits")
 	b.send("visits", 0, "k", `{"id":1,"ip":"1.2.3.95","gender":"f"}`)
-	b.expect(`k {"id":1,"ip":"1.2.3.nn","x":"1.2.3.XXX"}`)
+	b.expect(`k {"id":1,"ip":"1.2.3.nn","x":"1.2.3.???"}`)
 }
 
 // Goal: a stream sees a table as it is when a record comes. Method: an order before its customer, and one after.
