@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/millstream-io/millstream/tests/harness"
@@ -114,20 +115,48 @@ func python(folder, file string) func(*testing.T, *client) func(...string) *exec
 	}
 }
 
-// javaOf compiles the classes against a version of the libraries.
+// compiled has the folder of the classes for each version of the libraries.
+var compiled = struct {
+	sync.Mutex
+	classes map[string]string
+}{classes: map[string]string{}}
+
+// classesFor compiles the classes against a version of the libraries, once for all tests.
+func classesFor(t *testing.T, version string) string {
+	compiler, jars := program(t, "javac"), library(t, "java", version)
+	compiled.Lock()
+	defer compiled.Unlock()
+	if classes, ok := compiled.classes[version]; ok {
+		return classes
+	}
+	sources, err := filepath.Glob(script(t, "java", "*.java"))
+	if err != nil || len(sources) == 0 {
+		t.Fatalf("no sources: %v", err)
+	}
+	classes, err := os.MkdirTemp("", "millstream-classes-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := append([]string{"-nowarn", "-d", classes, "-cp", filepath.Join(jars, "*")}, sources...)
+	if out, err := exec.Command(compiler, args...).CombinedOutput(); err != nil {
+		_ = os.RemoveAll(classes)
+		t.Fatalf("javac: %v\n%s", err, out)
+	}
+	compiled.classes[version] = classes
+	return classes
+}
+
+func removeClasses() {
+	for _, classes := range compiled.classes {
+		_ = os.RemoveAll(classes)
+	}
+}
+
+// javaOf runs the classes with a version of the libraries.
 func javaOf(version string) func(*testing.T, *client) func(...string) *exec.Cmd {
 	return func(t *testing.T, _ *client) func(...string) *exec.Cmd {
-		path, compiler, jars := program(t, "java"), program(t, "javac"), library(t, "java", version)
-		classes := t.TempDir()
-		sources, err := filepath.Glob(script(t, "java", "*.java"))
-		if err != nil || len(sources) == 0 {
-			t.Fatalf("no sources: %v", err)
-		}
-		classPath := strings.Join([]string{classes, filepath.Join(jars, "*")}, string(os.PathListSeparator))
-		args := append([]string{"-nowarn", "-d", classes, "-cp", classPath}, sources...)
-		if out, err := exec.Command(compiler, args...).CombinedOutput(); err != nil {
-			t.Fatalf("javac: %v\n%s", err, out)
-		}
+		path, jars := program(t, "java"), library(t, "java", version)
+		classPath := strings.Join([]string{classesFor(t, version), filepath.Join(jars, "*")}, string(os.PathListSeparator))
 		return func(args ...string) *exec.Cmd {
 			return exec.Command(path, append([]string{"-XX:TieredStopAtLevel=1", "-Xmx256m", "-XX:+UseSerialGC",
 				"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classPath, "Client"}, args...)...)

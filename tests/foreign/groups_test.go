@@ -177,6 +177,7 @@ func TestGroups(t *testing.T) {
 			t.Skip("consumers of this client do not get over a new leader epoch: they misread every tagged field of an " +
 				"answer, and ask for offsets with the old epoch again and again; see doc.go")
 		}
+		t.Parallel() // most of its time goes by until a session is over
 		for _, strategy := range c.balancer {
 			t.Run(strategy, func(t *testing.T) { group(t, run, strategy) })
 		}

@@ -18,6 +18,7 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	code := m.Run()
 	harness.Remove()
+	removeClasses()
 	os.Exit(code)
 }
 
@@ -26,6 +27,7 @@ func TestMain(m *testing.M) {
 func TestRecords(t *testing.T) {
 	const each = 200
 	onEach(t, func(t *testing.T, c *client, run func(args ...string) *exec.Cmd) {
+		t.Parallel()
 		s := harness.StartServer(t, t.TempDir(), "--groups-rebalance-delay", "0s")
 		createTopic(t, s.Kafka(), "records", 3)
 		wrote := map[string]bool{}
