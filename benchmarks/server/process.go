@@ -18,10 +18,10 @@ import (
 )
 
 // Build builds a command of this module into dir, and returns its path. The working directory is the
-// module's.
+// module's. It has no flag that changes what is compiled, so that the build cache has all of it already.
 func Build(dir, pkg string) (string, error) {
 	path := filepath.Join(dir, filepath.Base(pkg))
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", path, pkg)
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, pkg)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", pkg, err, out)
