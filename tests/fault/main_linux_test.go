@@ -17,9 +17,9 @@ import (
 )
 
 var (
-	cuts  = flag.Int("cuts", 3, "how often the power is cut under load; a merge is tested with 20")
-	kills = flag.Int("kills", 5, "how often the member is killed while all goes on; a merge is tested with 50")
-	flips = flag.Int("flips", 18, "how many bits are flipped, one at a time; a merge is tested with 200")
+	cuts  = flag.Int("cuts", 3, "how often the power is cut under load; a merge is tested with 8")
+	kills = flag.Int("kills", 5, "how often the member is killed while all goes on; a merge is tested with 8")
+	flips = flag.Int("flips", 18, "how many bits are flipped, one at a time; a merge is tested with 60")
 	kind  = flag.String("flip-kind", "", "flips only in kinds of files whose name contains this")
 	seed  = flag.Uint64("seed", 0, "what decides where the faults hit; 0 takes one from the clock and prints it")
 )

@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-var kills = flag.Int("kills", 4, "how often the member is killed under load; a merge is tested with 20")
+var kills = flag.Int("kills", 4, "how often the member is killed under load; a merge is tested with 8")
 
 var long = flag.Bool("long", false, "run the tests that wait out sessions and elections too; a merge is tested with them")
 

@@ -24,7 +24,7 @@ func TestTasksMoveUnderFaults(t *testing.T) {
 		{(*harness.Server).Stop, placement.HostLeft},
 	}
 	w, l := stateful.StartCluster(t), stateful.NewLedger()
-	for round := range max(2, *kills/6) {
+	for round := range max(len(blows), *kills/6) {
 		i, blow := (round+round/3)%3, blows[round%3]
 		victim, witness := w.Servers[i], w.Servers[(i+1)%3]
 		moves := func() int { return strings.Count(witness.Log()+w.Servers[(i+2)%3].Log(), string(blow.why)) }
