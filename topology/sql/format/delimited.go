@@ -19,6 +19,7 @@ var (
 	errOpenQuote   = errors.New("its quote is not closed")
 	errBehindQuote = errors.New("more follows its closing quote; a quote inside quotes is written twice")
 	errLines       = errors.New("it has a line break outside quotes; a record holds one line")
+	errSerial      = errors.New("the number may be days since 1970, or since 1900 as spreadsheets count; write 2024-01-31")
 )
 
 func (delimited) delimiter(s Spec) (string, error) {
@@ -58,17 +59,28 @@ func (d delimited) Reader(s Spec, slots []int) (Reader, error) {
 				continue
 			}
 			if filled = n + 1; n < len(s.Columns) && slots[n] >= 0 && misread == nil {
-				if dst[slots[n]], err = fromText(&s.Columns[n].Type, field); err != nil {
+				if dst[slots[n]], err = fromField(&s.Columns[n].Type, field); err != nil {
 					misread = Misfit(s.Columns[n].Name, s.Columns[n].Type, err)
 				}
 			}
 		}
 		if n < len(s.Columns) || filled > len(s.Columns) { // spreadsheets leave empty fields at the end
-			return fmt.Errorf("it has %d fields for %d columns%s", n, len(s.Columns), otherDelimiter(text, delimiter))
+			return fmt.Errorf("%d columns want as many fields, and it has %d%s", len(s.Columns), n, otherDelimiter(text, delimiter))
 		}
 		return misread
 	}, nil
 }
+
+func fromField(t *row.Type, field string) (row.Value, error) {
+	v, err := fromText(t, field)
+	if t.Kind == row.Date && maybeSerial(v.Int()) && strings.TrimSpace(field) == strconv.FormatInt(v.Int(), 10) {
+		return row.Value{}, errSerial
+	}
+	return v, err
+}
+
+// maybeSerial knows the years 2000 to 2099 of a spreadsheet, which as days since 1970 would begin in 2070.
+func maybeSerial(days int64) bool { return 36526 <= days && days <= 73050 }
 
 func otherDelimiter(text, own string) string {
 	for _, d := range []string{";", "\t", "|", ","} {
@@ -149,12 +161,12 @@ func (d delimited) Writer(s Spec) (Writer, error) {
 	}, nil
 }
 
-// appendField writes dates and times as numbers, as ksqlDB does, but for the few that would be read as 20240131 or 20240131101500.
+// appendField writes dates and times as numbers, as ksqlDB does, but for those that a reader would take for something else.
 func appendField(dst []byte, t row.Type, v row.Value) []byte {
 	switch n := v.Int(); {
 	case t.Kind == row.Varchar:
 		return append(dst, strings.ToValidUTF8(v.Text, "\ufffd")...)
-	case t.Kind == row.Timestamp && (19e6 <= n && n < 21e6 || 19e12 <= n && n < 21e12):
+	case t.Kind == row.Timestamp && (19e6 <= n && n < 21e6 || 19e12 <= n && n < 21e12), t.Kind == row.Date && maybeSerial(n):
 	case t.Kind == row.Timestamp || t.Kind == row.Date || t.Kind == row.Time:
 		return strconv.AppendInt(dst, n, 10)
 	}

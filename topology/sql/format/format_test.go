@@ -80,11 +80,14 @@ func inUTF16(text string, bigEndian bool) string {
 // Goal: CSV is read as people have it, or refused with the cause. Method: spellings of one line, and broken ones.
 func TestDelimited(t *testing.T) {
 	s := spec(t, "id BIGINT, name VARCHAR, day DATE")
-	reads(t, "DELIMITED", s, "1|ä|2024-01-02", "1,ä,2024-01-02", "\ufeff1,ä,19724\r\n", `"1", "ä" ,02.01.2024,,`, inUTF16("\ufeff1,ä,19724", false))
+	reads(t, "DELIMITED", s, "1|ä|2024-01-02", "1,ä,2024-01-02", "\ufeff1,ä,19724\r\n", `"1", "ä" ,02.01.2024,,`,
+		inUTF16("\ufeff1,ä,19724", false))
 	reads(t, "DELIMITED", s, "NULL|a,\"b\"\r\nc|NULL", ",\"a,\"\"b\"\"\r\nc\",\"\"")
 	reads(t, "DELIMITED", s, `1|5" disk|NULL`, `1,5" disk, `)
 	reads(t, "DELIMITED", s, "1||NULL", `1,"",`)
-	reads(t, "DELIMITED", s, "!4 fields for 3 columns", "1,Doe, Jane,2024-01-02")
+	reads(t, "DELIMITED", s, "!3 columns want as many fields, and it has 4", "1,Doe, Jane,2024-01-02")
+	reads(t, "DELIMITED", s, "!as spreadsheets count", "1,a,45355")
+	reads(t, "DELIMITED", s, "1|NULL|2094-03-06", string(write(t, "DELIMITED", s, row.Row{row.FromInt(1), {}, row.FromInt(45355)})))
 	reads(t, "DELIMITED", s, "!VALUE_DELIMITER = ';'", "1;a;19724", `"1";"a";"19724"`)
 	reads(t, "DELIMITED", s, "!column id (BIGINT): it is no number", "secret,name,day")
 	reads(t, "DELIMITED", s, "!column name (VARCHAR): its quote is not closed", `1,"secret,`)

@@ -33,7 +33,8 @@ func TestInfer(t *testing.T) {
 		{"[1]", "!it is an array"},
 		{"{}", "!without fields"},
 		{"\x00\x00\x00\x00\x01\x02", "!use the format AVRO"},
-		{`{"a":` + strings.Repeat("[", 50) + strings.Repeat("]", 50) + "}", "a " + strings.Repeat("ARRAY<", 11) + "VARCHAR" + strings.Repeat(">", 11)},
+		{`{"a":` + strings.Repeat("[", 50) + strings.Repeat("]", 50) + "}",
+			"a " + strings.Repeat("ARRAY<", 11) + "VARCHAR" + strings.Repeat(">", 11)},
 	} {
 		records, want := c[0], c[1]
 		values := [][]byte{nil}

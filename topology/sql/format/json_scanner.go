@@ -72,7 +72,10 @@ func (p *scanner) more(closing byte) bool {
 
 // name takes the name of a field and its colon.
 func (p *scanner) name() string {
-	if p.peek() != '"' {
+	if c := p.peek(); c != '"' {
+		if c == '}' {
+			p.fail(p.at, "the object ends behind a comma")
+		}
 		p.fail(p.at, "a name in double quotes is missing")
 		return ""
 	}
@@ -114,6 +117,8 @@ func (p *scanner) value(depth int) string {
 		p.word("false")
 	case 'n':
 		p.word("null")
+	case '/', '#':
+		p.fail(from, "a comment stands, and JSON has none")
 	case 'N', 'I':
 		p.fail(from, "a value is missing; None, NaN and Infinity are none")
 	default:

@@ -23,8 +23,10 @@ func TestJSONAsPeopleHaveIt(t *testing.T) {
 		`{"more":{"id":[1,{"id":2}]},"id":1e3,"name":"ä😀","at":"Tue, 02 Jan 2024 01:00:00 +0100"}`,
 		`{"ID":"no","id":1,"id":1000.0,"Id":"no","name":"ä😀","at":"1704153600000"}`)
 	reads(t, "JSON", s, "NULL|NULL|NULL", `{}`, `{"id":null,"ID":1}`, `{"id":"","at":" "}`)
-	reads(t, "JSON", spec(t, "a VARCHAR, b VARCHAR, c VARCHAR, d VARCHAR"), `1.50|true|{"x": [1]}|`, `{"a":1.50,"b":true,"c":{"x": [1]},"d":""}`)
-	reads(t, "JSON", spec(t, "a BOOLEAN, b BOOLEAN, c DOUBLE, d DECIMAL(3,1)"), "true|false|12.5|0.3", `{"a":"True","b":0,"c":" 12.5 ","d":0.25}`)
+	reads(t, "JSON", spec(t, "a VARCHAR, b VARCHAR, c VARCHAR, d VARCHAR"), `1.50|true|{"x": [1]}|`,
+		`{"a":1.50,"b":true,"c":{"x": [1]},"d":""}`)
+	reads(t, "JSON", spec(t, "a BOOLEAN, b BOOLEAN, c DOUBLE, d DECIMAL(3,1)"), "true|false|12.5|0.3",
+		`{"a":"True","b":0,"c":" 12.5 ","d":0.25}`)
 	reads(t, "JSON", spec(t, "`größe` INT, `Ärger` INT"), "1|2", `{"GRÖßE":1,"ärger":2}`)
 	reads(t, "JSON", spec(t, "s STRUCT<a INT, l ARRAY<DATE>>, m MAP<VARCHAR, INT>"), `{"a":null,"l":["1970-01-02",null]}|{"a":3,"b":null}`,
 		`{"s":{"L":[1,""],"x":1},"m":{"b":null,"a":1,"a":"3"}}`)
@@ -50,6 +52,8 @@ func TestJSONRefusals(t *testing.T) {
 		`{"id":1`:                          "ends too early",
 		`{"x":[1,],"id":1}`:                "at byte 9 a value is missing",
 		`{"x":NaN}`:                        "NaN and Infinity",
+		`{"id":1,}`:                        "ends behind a comma",
+		"// a\n{}":                         "a comment",
 		`{'id':1}`:                         "double quotes",
 		`{"id":1}{"id":2}`:                 "a record holds one",
 		"{\"x\":\"\xe4\"}":                 "byte 7 is not UTF-8",
