@@ -3,11 +3,9 @@ package cluster
 import (
 	"context"
 	nethttp "net/http"
-	"sync"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client/schemas"
-	"github.com/millstream-io/millstream/cluster/gateway/http"
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -63,18 +61,4 @@ func (m *Member) confirmLeader(ctx context.Context, topic string) error {
 		return err // who goes on to read hears that it is gone
 	}
 	return a[0].Err
-}
-
-// restRoutes are what the HTTP door serves beside its own.
-func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
-	if len(m.config.Schemas) == 0 {
-		return
-	}
-	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
-	rest.Mount(mux, rest.Options{Who: who, Note: m.note, Behind: func() (broker.Access, *registry.Registry) {
-		if !m.ready.Load() {
-			return nil, nil
-		}
-		return guarded(), m.registry
-	}})
 }

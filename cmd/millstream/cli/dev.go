@@ -24,6 +24,7 @@ func (s *shell) devCommand() *urfave.Command {
 			&urfave.BoolFlag{Name: "demo", Usage: "show a topology at work on a book"},
 			&urfave.IntFlag{Name: "nodes", Value: 1, Usage: "`N` members that are one cluster, each a process that you can kill: 1, or 3 and more"},
 			&urfave.StringFlag{Name: "data", Usage: "keep the log in `DIR`"},
+			&urfave.StringFlag{Name: "sql-file", Aliases: []string{"f"}, Usage: sqlFileHelp},
 			&urfave.StringFlag{Name: "kafka", Value: defaultBrokers,
 				Usage: "`ADDRESS` of the Kafka door; a free port is taken if the default one is in use"},
 			&urfave.StringFlag{Name: "grpc", Value: defaultGRPC,
@@ -31,7 +32,7 @@ func (s *shell) devCommand() *urfave.Command {
 			&urfave.StringFlag{Name: "nats", Aliases: []string{"nats-listen"}, Value: defaultNATS,
 				Usage: "`ADDRESS` of the NATS door, or nothing; it stays closed if the default one is in use"},
 			&urfave.StringFlag{Name: "http", Value: defaultHTTP,
-				Usage: "`ADDRESS` of metrics, health and profiles, or nothing; a free port as with kafka"},
+				Usage: "`ADDRESS` of SQL, schemas, metrics, health and profiles, or nothing; a free port as with kafka"},
 			&urfave.BoolFlag{Name: "insecure",
 				Usage: "allow an address beyond loopback: anybody may then read and write"},
 			&urfave.BoolFlag{Name: "secure", Usage: "ask for TLS and a login, as a server does with this option"},
@@ -53,6 +54,9 @@ func (s *shell) dev(c *urfave.Context) error {
 	}
 	begin := time.Now()
 	config := s.devConfig(c)
+	if err := s.headless(config.SQL, c.String("sql-file")); err != nil {
+		return err
+	}
 	d, remove, err := secureDev(c, &config)
 	defer remove()
 	if err != nil {
@@ -93,7 +97,7 @@ func (s *shell) devConfig(c *urfave.Context) cluster.Config {
 	return cluster.Config{
 		DataDir: c.String("data"), Kafka: c.String("kafka"), GRPC: c.String("grpc"), HTTP: c.String("http"),
 		NATS: c.String("nats"), NATSOptional: !c.IsSet("nats"),
-		Insecure: c.Bool("insecure"), AutoCreateTopics: true, Schemas: languages.All(),
+		Insecure: c.Bool("insecure"), AutoCreateTopics: true, Schemas: languages.All(), SQL: allSQL(),
 		Logger: slog.New(slog.NewTextHandler(s.Stderr, &slog.HandlerOptions{Level: level})),
 	}
 }
@@ -176,7 +180,7 @@ func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Durati
 		s.notef("  NATS   %s", addr)
 	}
 	if addr := m.HTTPAddr(); addr != "" {
-		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/  /subjects (schemas)", scheme(config.Security.TLS.Cert != ""), addr)
+		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/  /subjects (schemas)  /query (SQL)", scheme(config.Security.TLS.Cert != ""), addr)
 	}
 	s.notef("  data   %s (%s)\n", m.DataDir(), kept)
 }

@@ -41,6 +41,7 @@ type node struct {
 	nats                    string // empty: no such door
 	join                    string // links of those that it joins; a directory that knows its cluster does not need them
 	known                   bool   // the directory belongs to a cluster
+	sqlFile                 string // empty: none
 	insecure, verbose       bool
 
 	process atomic.Int64
@@ -123,6 +124,7 @@ func (n *node) environment() (env []string) {
 	for key, value := range map[string]string{
 		"data": n.dir, "kafka.listen": n.kafka, "grpc.listen": n.grpc, "http.listen": n.http, "link.listen": n.link, "join": n.join,
 		natsKey: n.nats, "insecure": strconv.FormatBool(n.insecure), "topics.auto_create": "true", "log.level": level, "log.format": "text",
+		sqlFileKey: n.sqlFile,
 	} {
 		env = append(env, setting{key: key}.env()+"="+value)
 	}
@@ -187,7 +189,7 @@ func (s *shell) node(c *urfave.Context) error {
 	if err != nil {
 		return err
 	}
-	config, err := typed(all)
+	config, err := s.configured(all)
 	if err != nil {
 		return err
 	}

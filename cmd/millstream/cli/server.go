@@ -43,7 +43,7 @@ func (s *shell) server(c *urfave.Context) error {
 	if err != nil {
 		return err
 	}
-	config, err := typed(all)
+	config, err := s.configured(all)
 	if err != nil {
 		return err
 	}
@@ -55,6 +55,15 @@ func (s *shell) server(c *urfave.Context) error {
 			s.welcome(s.Stdout, config.secured, m, config.member.Security)
 		}
 	})
+}
+
+// configured is typed, with the file of SQL that the settings name.
+func (s *shell) configured(all []origin) (*serverConfig, error) {
+	config, err := typed(all)
+	if err != nil {
+		return nil, err
+	}
+	return config, s.headless(config.member.SQL, config.sqlFile)
 }
 
 // serve runs a member until ctx ends or the member does.
@@ -104,7 +113,7 @@ func notStarted(ctx context.Context, err error) error {
 func (s *shell) checkConfig(c *urfave.Context) error {
 	all, err := s.loadSettings(c)
 	if err == nil {
-		_, err = typed(all)
+		_, err = s.configured(all)
 	}
 	if err == nil {
 		fmt.Fprintln(s.Stdout, "the configuration holds")

@@ -37,6 +37,7 @@ type serverConfig struct {
 	secure    bool
 	secureDir string
 	secured   *secured // nil without secure
+	sqlFile   string
 }
 
 // defaultBrokers is where Kafka's clients are served.
@@ -59,7 +60,7 @@ const defaultHTTP = "127.0.0.1:8080"
 const secretKey = "link.secret"
 
 // settings is every key, in the order in which it is printed.
-var settings = withDoorTLS(slices.Concat(placeSettings, securitySettings, workSettings))
+var settings = withDoorTLS(slices.Concat(placeSettings, securitySettings, workSettings, sqlSettings))
 
 // placeSettings say where a member is.
 var placeSettings = []setting{
@@ -91,7 +92,7 @@ var placeSettings = []setting{
 			c.member.NATS = v
 			return nil
 		}},
-	{"http.listen", defaultHTTP, "address of the schema registry, metrics, health and profiles; empty closes it",
+	{"http.listen", defaultHTTP, "address of SQL, the schema registry, metrics, health and profiles; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.HTTP = v
 			return nil
@@ -211,7 +212,11 @@ func settingFlags() []urfave.Flag {
 			flags = append(flags, &urfave.BoolFlag{Name: k.flag(), Usage: k.help, Hidden: k.rare()})
 			continue
 		}
-		flags = append(flags, &urfave.StringFlag{Name: k.flag(), Value: k.value, Usage: k.help, Hidden: k.rare()})
+		f := &urfave.StringFlag{Name: k.flag(), Value: k.value, Usage: k.help, Hidden: k.rare()}
+		if k.key == sqlFileKey {
+			f.Aliases = []string{"f"}
+		}
+		flags = append(flags, f)
 	}
 	return flags
 }
@@ -404,7 +409,7 @@ func (s *shell) envLayer() (layer, error) {
 // typed turns settings into the configuration of a member, and reports every fault at once.
 func typed(all []origin) (*serverConfig, error) {
 	c := &serverConfig{member: cluster.Defaults()}
-	c.member.Schemas = languages.All()
+	c.member.Schemas, c.member.SQL = languages.All(), allSQL()
 	var faults []string
 	for _, o := range all {
 		if o.key == "tasks.workers" && o.given == "0" {

@@ -53,3 +53,12 @@ storage:
 log:
   level: info
   format: json
+sql:
+  file: ""
+  max_queries: 1000
+  query_tasks: 4096
+  query_state_bytes: 274877906944
+  max_sessions: 256
+  session_bytes: 268435456
+  session_time: 24h
+  scan_rows: 100000

@@ -1,0 +1,47 @@
+package cluster
+
+import (
+	"cmp"
+	nethttp "net/http"
+	"sync"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/gateway/rest"
+	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/cluster/statements/transient"
+)
+
+// restRoutes are what the HTTP door serves beside its own.
+func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
+	o := rest.Options{Who: who, Note: m.note}
+	if len(m.config.Schemas) > 0 {
+		guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
+		o.Behind = func() (broker.Access, *registry.Registry) {
+			if !m.ready.Load() {
+				return nil, nil
+			}
+			return guarded(), m.registry
+		}
+	}
+	if m.config.SQL != nil {
+		o.SQL = &rest.SQL{
+			Closing: m.closed, Healthy: func() bool { return !m.closing() && len(m.unhealthy()) == 0 },
+			Behind: func() (rest.Engine, string) {
+				if !m.ready.Load() {
+					return nil, ""
+				}
+				return m.SQL(), m.id.cluster
+			},
+		}
+	}
+	rest.Mount(mux, o)
+}
+
+// httpConnections has one for each query on top of the usual ones, so that queries leave room for probes and the registry.
+func (m *Member) httpConnections() int {
+	if m.config.SQL == nil {
+		return http.DefaultMaxConnections
+	}
+	return http.DefaultMaxConnections + cmp.Or(m.config.SQL.Limits.Sessions, transient.DefaultSessions)
+}
