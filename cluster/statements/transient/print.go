@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -14,10 +13,7 @@ import (
 )
 
 func (s *session) print(st *syntax.Print) error {
-	topic, err := s.topicCalled(st.Topic)
-	if err != nil {
-		return err
-	}
+	topic := st.Topic.Text
 	s.of.reads(s.entry, []string{topic})
 	s.header.Columns = []row.Column{
 		{Name: "partition", Type: row.Of(row.Int)}, {Name: "offset", Type: row.Of(row.BigInt)}, {Name: "time", Type: row.Of(row.Timestamp)},
@@ -41,29 +37,6 @@ func (s *session) print(st *syntax.Print) error {
 		return err
 	}
 	return s.follow(t)
-}
-
-// topicCalled finds the topic that a name means, among those that Who may know of.
-func (s *session) topicCalled(n syntax.Name) (string, error) {
-	if _, err := s.Port.Topic(s.Who, broker.TopicRef{Name: n.Text}); err == nil {
-		return n.Text, nil
-	}
-	var known, meant []string
-	for _, t := range s.Port.Topics(s.Who) {
-		if known = append(known, t.Name); n.Matches(t.Name) {
-			meant = append(meant, t.Name)
-		}
-	}
-	switch len(meant) {
-	case 0:
-		if err := s.watch.mayRead(n.Text); err != nil {
-			return "", err
-		}
-		return "", syntax.Errorf(n.Pos, "there is no topic %s%s", syntax.QuoteName(n.Text), syntax.DidYouMean(n.Text, known))
-	case 1:
-		return meant[0], nil
-	}
-	return "", syntax.Errorf(n.Pos, "%s can mean topic %s or %s; write it in the case of one of them", n.Text, meant[0], meant[1])
 }
 
 // A registry is given lookupWait to answer, and asked again after lookupPause where its newest schema did not fit.

@@ -20,7 +20,7 @@ import (
 
 // Query is a statement with all that it needs to run.
 type Query struct {
-	Statement syntax.Statement // *syntax.Select or *syntax.Print
+	Statement syntax.Statement // *syntax.Select, or *syntax.Print with its topic spelt as it is called
 	Who       caller.Who
 	Port      broker.Port // guarded: everything is read through it, as Who
 	Env       sql.Env     // Failed is set by the session
