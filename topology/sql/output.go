@@ -55,7 +55,8 @@ func (q *query) keyParts() (parts []keyPart) {
 	return parts
 }
 
-func newOutput(q *query, st syntax.Statement) (*output, error) {
+// newOutput takes the topic of Options, which is that of the sink's schemas too.
+func newOutput(q *query, st syntax.Statement, topic string) (*output, error) {
 	if q.PartitionBy != nil && q.from[0].Table {
 		return nil, syntax.Errorf(q.PartitionBy.Position(), "the rows of a table keep their keys; PARTITION BY is for streams")
 	}
@@ -85,6 +86,7 @@ func newOutput(q *query, st syntax.Statement) (*output, error) {
 	if err != nil {
 		return nil, err
 	}
+	o.sink.Topic = cmp.Or(topic, o.sink.Topic)
 	if slices.ContainsFunc(q.from, func(r *relation) bool { return r.Topic == o.sink.Topic }) {
 		return nil, syntax.Errorf(name.Pos, "the query would write the topic that it reads; records would go round for ever")
 	}
@@ -238,7 +240,7 @@ func (p *planner) write(results stream, o *output) {
 	case o.sink.KeyFormat != kafkaFormat || o.keyTypes.plain() == row.Unknown:
 		results = topology.TrySelectKey(results, keys, o.tableKey())
 	}
-	results.To(topology.NewTopic[key, row.Row](cmp.Or(p.options.Topic, o.sink.Topic), keys, o.encoder.value))
+	results.To(topology.NewTopic[key, row.Row](o.sink.Topic, keys, o.encoder.value))
 }
 
 // keyOrder is, for each key column of the sink, which value of the key within the topology it is.

@@ -70,7 +70,7 @@ func Compile(st syntax.Statement, env Env, o Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, err := newOutput(q, st)
+	out, err := newOutput(q, st, o.Topic)
 	if err != nil {
 		return nil, err
 	}
