@@ -23,10 +23,11 @@ const (
 	headName       = "head"
 )
 
-// body is the JSON of a definition. It has one of Given, Source and Query.
+// body is the JSON of a definition. It has Source, or Query, or what the head has.
 type body struct {
 	Version int     `json:"version"`
 	Given   uint64  `json:"given,omitempty"`
+	File    string  `json:"file,omitempty"`
 	Source  *source `json:"source,omitempty"`
 	Query   *query  `json:"query,omitempty"`
 }
@@ -71,6 +72,7 @@ type query struct {
 // catalog is all streams, tables and queries. One that was read never changes: a statement changes a draft.
 type catalog struct {
 	given   uint64             // the highest number that a query has got
+	file    string             // hash of the headless file that has changed it last
 	sources map[string]*source // by folded name
 	queries map[string]*query  // by application
 
@@ -93,7 +95,7 @@ func readCatalog(all []definition.Definition) *catalog {
 			b.Query.owner = d.Owner
 			c.queries[b.Query.App] = b.Query
 		default:
-			c.given = max(c.given, b.Given)
+			c.given, c.file = b.Given, b.File
 		}
 	}
 	return c
@@ -151,7 +153,7 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 				len(change.Body), definition.MaxBytes).WithHint("split it, or declare only the columns that are needed")
 		}
 	}
-	put(headName, &body{Given: c.given}, definition.Owner{})
+	put(headName, &body{Given: c.given, File: c.file}, definition.Owner{})
 	return all, c.unreadable()
 }
 

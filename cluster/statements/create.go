@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
@@ -17,9 +18,9 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// windowsKeptLonger is how long after its start plus size the row of a window stays in the topic of a table, in milliseconds: the
-// default grace, and a week to read it.
-const windowsKeptLonger = 8 * 24 * 3600 * 1000
+// windowsKeptLonger is how long the row of a window stays in the topic of a table beyond its size and the GRACE PERIOD or RETENTION that
+// is written: the default grace, and a week to read it.
+const windowsKeptLonger = 8 * 24 * time.Hour
 
 func (b *binder) create(c *syntax.Create) error {
 	old := b.draft.sources[fold(c.Name.Text)]
@@ -164,7 +165,7 @@ func (b *binder) place(c *syntax.Create, s *sql.Source) error {
 	s.Partitions = cmp.Or(s.Partitions, b.ports.DefaultPartitions)
 	t := broker.NewTopic{Name: s.Topic, Partitions: int32(s.Partitions), Replicas: int16(min(cmp.Or(s.Replicas, -1), math.MaxInt16))}
 	t.Configs = map[string]*string{}
-	for key, value := range topicSettings(*s) {
+	for key, value := range topicSettings(c, *s) {
 		t.Configs[key] = &value
 	}
 	b.step.topics = append(b.step.topics, t)
@@ -172,14 +173,21 @@ func (b *binder) place(c *syntax.Create, s *sql.Source) error {
 }
 
 // topicSettings keeps the newest row of each key of a table, and those of windows not for ever.
-func topicSettings(s sql.Source) map[string]string {
+func topicSettings(c *syntax.Create, s sql.Source) map[string]string {
 	switch {
 	case !s.Table:
 		return nil
-	case s.WindowMs > 0:
-		return map[string]string{"cleanup.policy": "compact,delete", config.KeyRetentionMs: strconv.FormatInt(s.WindowMs+windowsKeptLonger, 10)}
+	case c.As == nil || c.As.Window == nil: // how long another table keeps its windows is not known here
+		return map[string]string{"cleanup.policy": "compact"}
 	}
-	return map[string]string{"cleanup.policy": "compact"}
+	var writtenMs int64
+	for _, d := range []*time.Duration{c.As.Window.Grace, c.As.Window.Retention} {
+		if d != nil {
+			writtenMs = max(writtenMs, d.Milliseconds())
+		}
+	}
+	keptMs := s.WindowMs + writtenMs + windowsKeptLonger.Milliseconds()
+	return map[string]string{"cleanup.policy": "compact,delete", config.KeyRetentionMs: strconv.FormatInt(keptMs, 10)}
 }
 
 // register has the schemas of a source registered. That takes Write on its topic.

@@ -2,6 +2,7 @@ package statements
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,17 +20,21 @@ func (e *Engine) startHeadless(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	waits, err := e.impose(ctx, all)
-	if err != nil && (ctx.Err() != nil || !codeOf(err, 0).Retryable()) {
+	c, _ := e.catalog()
+	waits, err := e.impose(ctx, all, c.file)
+	if err != nil && !errors.Is(err, errOtherFile) && (ctx.Err() != nil || !codeOf(err, 0).Retryable()) {
 		return err
 	}
 	if waits = errors.Join(waits, err); waits != nil {
-		e.runs.Go(func() { e.keepImposing(all, waits) })
+		e.runs.Go(func() { e.keepImposing(all, c.file, waits) })
 	}
 	return nil
 }
 
-func (e *Engine) keepImposing(all []syntax.Statement, waits error) {
+// errOtherFile ends the waiting of a member: two that wait with different files would undo each other's queries for ever.
+var errOtherFile = errors.New("a member has started with another file since")
+
+func (e *Engine) keepImposing(all []syntax.Statement, found string, waits error) {
 	for told, d := "", firstRound; waits != nil; d = min(2*d, longestWait) {
 		if why := waits.Error(); why != told {
 			told = why
@@ -38,21 +43,30 @@ func (e *Engine) keepImposing(all []syntax.Statement, waits error) {
 		if !pause(e.life, d) {
 			return
 		}
-		still, err := e.impose(e.life, all)
+		still, err := e.impose(e.life, all, found)
+		if errors.Is(err, errOtherFile) {
+			e.ports.Logger.Warn("statements of the sql file are given up", "err", err)
+			return
+		}
 		waits = errors.Join(still, err)
 	}
 	e.ports.Logger.Info("all statements of the sql file are made")
 }
 
-// impose stores the catalog of the file. waits tells of the statements that are left for later.
-func (e *Engine) impose(ctx context.Context, all []syntax.Statement) (waits, err error) {
+// impose stores the catalog of the file, over that of the file that was found at the start. waits tells of the statements that are
+// left for later.
+func (e *Engine) impose(ctx context.Context, all []syntax.Statement, found string) (waits, err error) {
 	if err := e.catchUp(ctx); err != nil {
 		return nil, err
 	}
 	a, sampler := e.asker(inside), e.sampler(ctx)
 	var begun, ended []string
 	err = e.change(ctx, func(draft *catalog) error {
-		before := draft.draft()
+		before, own := draft.draft(), fmt.Sprintf("%.16x", sha256.Sum256([]byte(e.config.Headless)))
+		if draft.file != own && draft.file != found {
+			return errOtherFile
+		}
+		draft.file = own
 		b := e.binder(a, sampler, draft, nil)
 		var steps []*step
 		if steps, waits, err = b.file(all, before); err != nil {
