@@ -180,7 +180,8 @@ func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Durati
 		s.notef("  NATS   %s", addr)
 	}
 	if addr := m.HTTPAddr(); addr != "" {
-		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/  /subjects (schemas)  /query (SQL)", scheme(config.Security.TLS.Cert != ""), addr)
+		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/  /subjects (schemas)  /query (SQL)",
+			scheme(config.Security.TLS.Cert != ""), addr)
 	}
 	s.notef("  data   %s (%s)\n", m.DataDir(), kept)
 }
