@@ -26,7 +26,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/rest": {
 		"cluster/broker", "cluster/security/audit", "proto/access", "proto/fault", "state/schema",
-		"cluster/registry", // the schemas, which it reads and writes as a client
+		"cluster/registry",                                                                                     // the schemas, which it reads and writes as a client
 		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax", // SQL, and its JSON
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
