@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/tests/stored"
 )
@@ -30,8 +31,10 @@ func main() {
 		name = os.Args[1] + "-access"
 	case len(os.Args) == 3 && os.Args[2] == "schemas":
 		name, c.Schemas = os.Args[1]+"-schemas", languages.All()
+	case len(os.Args) == 3 && os.Args[2] == "sql":
+		name, c.SQL = os.Args[1]+"-sql", &statements.Config{}
 	default:
-		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure|access|schemas]")
+		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure|access|schemas|sql]")
 		os.Exit(2)
 	}
 	if err := write(name, c); err != nil {
@@ -73,6 +76,9 @@ func write(name string, c cluster.Config) error {
 	}
 	if err == nil && c.Schemas != nil {
 		err = register(ctx, m, &w)
+	}
+	if err == nil && c.SQL != nil {
+		err = define(ctx, m)
 	}
 	switch {
 	case err != nil:

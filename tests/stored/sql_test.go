@@ -1,0 +1,82 @@
+package stored
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// rowsAsText is the answer to a query.
+type rowsAsText struct {
+	columns []row.Column
+	rows    []string
+}
+
+func (a *rowsAsText) Begin(h statements.Header) error { a.columns = h.Columns; return nil }
+func (a *rowsAsText) Flush() error                    { return nil }
+
+func (a *rowsAsText) Row(r row.Row, _ bool) error {
+	var text []byte
+	for i, c := range a.columns {
+		text = append(row.AppendText(text, c.Type, r[i]), ';')
+	}
+	a.rows = append(a.rows, string(text))
+	return nil
+}
+
+// gives waits until a query has these rows, in any order.
+func gives(ctx context.Context, t *testing.T, m *cluster.Member, text, want string) {
+	t.Helper()
+	for got := ""; got != want; {
+		var a rowsAsText
+		_, err := m.SQL().Query(ctx, statements.Request{Text: text}, &a)
+		if ctx.Err() != nil {
+			t.Fatalf("%s gives %s, want %s: %v", text, got, want, err)
+		}
+		slices.Sort(a.rows)
+		if got = fmt.Sprint(a.rows); err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			<-time.After(20 * time.Millisecond)
+		}
+	}
+}
+
+// Goal: statements that an earlier build stored compile to what they did then: a window goes on counting, joins find what they have
+// kept, a pause holds, and no number of a query is given again. Method: both archives; one more click and one more reply.
+func TestStoredSQL(t *testing.T) {
+	for _, archive := range []string{"c01b47b-sql", "c01b47b-sql-killed"} {
+		t.Run(archive, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			dir := filepath.Join(t.TempDir(), "data")
+			if _, err := Unpack("testdata/"+archive+".tar.zst", dir); err != nil {
+				t.Fatal(err)
+			}
+			m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, SQL: &statements.Config{}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = m.Close() }()
+			results, err := m.SQL().Execute(ctx, statements.Request{Text: `
+				INSERT INTO clicks (visitor, page, cents, ROWTIME) VALUES ('a', '/', 4, '2024-01-01T10:02:00');
+				INSERT INTO replies (visitor, word, ROWTIME) VALUES ('b', 'thanks', '2024-01-01T10:03:00');
+				CREATE STREAM later AS SELECT page FROM clicks; EXPLAIN resting`})
+			if err != nil || results[2].QueryID != "CSAS_LATER_5" || results[3].Queries[0].State != statements.Paused {
+				t.Fatalf("%+v: %v", results, err)
+			}
+			gives(ctx, t, m, "SELECT n, cents, visitors FROM hourly WHERE page = '/'", "[3;7.75;2;]")
+			gives(ctx, t, m, "SELECT name, page FROM named", "[Ann;/; Ann;/;]")
+			gives(ctx, t, m, "SELECT page, word FROM answered", "[/;thanks;]")
+			gives(ctx, t, m, "SELECT page FROM resting", "[]")
+		})
+	}
+}
