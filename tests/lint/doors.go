@@ -26,8 +26,9 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/rest": {
 		"cluster/broker", "cluster/security/audit", "proto/access", "proto/fault", "state/schema",
-		"cluster/registry",                                                                                     // the schemas, which it reads and writes as a client
-		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax", // SQL, and its JSON
+		"cluster/registry", // the schemas, which it reads and writes as a client
+		// SQL, and its JSON
+		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax",
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
 	"cluster/gateway/nats/jetstream": {
