@@ -233,7 +233,7 @@ func (p *planner) write(results stream, o *output) {
 	}
 	switch {
 	case o.keepsKey:
-	case !o.table:
+	case !o.table && !slices.ContainsFunc(p.items, func(it item) bool { return it.expr == nil }):
 		results = topology.TrySelectKey(results, keys, func(_ context.Context, r record) (key, error) {
 			return o.encoder.keyOf(pick(r.Value, o.encoder.keys))
 		})

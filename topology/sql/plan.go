@@ -188,6 +188,7 @@ func (p *planner) results() (_ stream, err error) {
 	keep := func(_ key, r row.Row) bool { return p.where == nil || p.where.Eval(r).True() }
 	if p.where != nil {
 		if p.at(p.Where.Position()); first.Table {
+			p.note(p.from.canonical(p.Where)) // it says which rows are taken back when they change
 			f.table = f.table.Filter(keep)
 		} else {
 			f.stream = f.stream.Filter(keep)

@@ -24,6 +24,7 @@ CREATE STREAM orders (id VARCHAR KEY, customer VARCHAR, amount BIGINT);
 CREATE STREAM payments (order_id VARCHAR, paid BIGINT);
 CREATE STREAM readings (sensor VARCHAR, taken VARCHAR) WITH (TIMESTAMP = 'taken');
 CREATE TABLE customers (id VARCHAR PRIMARY KEY, name VARCHAR);
+CREATE TABLE suppliers (id VARCHAR PRIMARY KEY, name VARCHAR);
 CREATE TABLE shelves (aisle INT PRIMARY KEY, bay INT PRIMARY KEY, goods VARCHAR);`
 
 // hour is a whole hour, at which windows begin.
@@ -239,6 +240,23 @@ func TestState(t *testing.T) {
 			t.Errorf("%s:\n%s\nbeside\n%s", query, got, first)
 		}
 	}
+}
+
+// Goal: a table's rows are not taken out of groups by another WHERE than the one that let them in. Method: two conditions.
+func TestStateOfAFilteredTable(t *testing.T) {
+	const query = "CREATE TABLE out AS SELECT name, count(*) FROM customers WHERE name <> '%s' GROUP BY name"
+	a, errA := declared(t).compile(fmt.Sprintf(query, "a"))
+	b, errB := declared(t).compile(fmt.Sprintf(query, "b"))
+	if errA != nil || errB != nil || a.State == b.State {
+		t.Fatal("the same state, or:", errA, errB)
+	}
+}
+
+// Goal: a stream over a FULL JOIN has the join's key. Method: a row of one side.
+func TestKeyOfAFullJoin(t *testing.T) {
+	b := run(t, declared(t), "CREATE STREAM out AS SELECT c.name FROM customers c FULL JOIN suppliers s ON c.id = s.id")
+	b.send("suppliers", 0, "k", `{}`)
+	b.expect(`k {"name":null}`)
 }
 
 // Goal: nodes point into the statement. Method: look at the graph of one with three lines.
