@@ -109,11 +109,11 @@ func (e *Engine) awaitStart(ctx context.Context, name string) (notes []string) {
 		if h != nil && h.runs() {
 			d, _ = e.ports.Port.DescribeApp(ctx, inside, name, false) // it has no tasks then
 		}
-		switch state, why := stateOf(q, h, reportOf(d)); {
-		case state == Failing || state == Paused:
+		switch state, why := stateOf(q, h, reportOf(d)); state {
+		case Failing, Paused:
 			notes = []string{fmt.Sprintf("query %s is %s: %s", q.ID, state, why)}
 			return true
-		case state == Running || state == CatchingUp:
+		case Running, CatchingUp:
 			if settled(d, h.plan.Topology.Graph()) {
 				return true
 			}

@@ -180,16 +180,16 @@ func TestSQLStreamsEnd(t *testing.T) {
 		}
 	}
 	s.check(resp.Body.Close())
-	<-s.ended
+	t.Log("ended by:", <-s.ended)
 
 	s.open("POST /query", strings.NewReader("SELECT * FROM flood"))
 	resp = s.open("POST /query", strings.NewReader("SELECT * FROM idle"))
 	impatient := script(t, 100*time.Millisecond)
 	impatient.open("POST /query", strings.NewReader("SELECT * FROM flood"))
-	<-impatient.ended
+	t.Log("ended by:", <-impatient.ended)
 	close(s.closing)
-	<-s.ended
-	<-s.ended
+	t.Log("ended by:", <-s.ended)
+	t.Log("ended by:", <-s.ended)
 	if got, err := io.ReadAll(resp.Body); !strings.Contains(string(got), "the member is closing") {
 		t.Errorf("the last words are %q, %v", got, err)
 	}
