@@ -87,6 +87,11 @@ func TestDefinitionsInThree(t *testing.T) {
 func TestDefinitionWithoutAnswer(t *testing.T) {
 	t.Parallel()
 	together(t, func(ctx context.Context, w *trio) {
+		for n := 1; n <= 3; n++ { // who has been answered knows the controller, and has a link to it
+			if m := w.member(n); m.patiently(ctx, func() error { return m.awaitTable(ctx) }) != nil {
+				w.t.Fatalf("member %d does not reach the controller", n)
+			}
+		}
 		leads := 1
 		for n := 1; n <= 3; n++ {
 			if _, here := w.member(n).system.Lookup(controller.KindName, controllerName); here {
@@ -94,7 +99,7 @@ func TestDefinitionWithoutAnswer(t *testing.T) {
 			}
 		}
 		leader, asker, answer := w.member(leads), w.member(leads%3+1), make(chan error, 1)
-		w.net.Set(leader.ID(), asker.ID(), mem.Faults{Cut: true})
+		w.net.Set(leader.ID(), asker.ID(), mem.Faults{Drop: 1}) // a cut would be noticed, at times before the request leaves
 		go func() { answer <- asker.define(ctx, notesNamed("a", 1, 1)) }()
 		w.until("the change", func() bool { return len(notesOf(leader)) == 1 })
 		select {
