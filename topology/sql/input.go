@@ -52,7 +52,7 @@ func newInput(s Source, formats format.Formats) (in *input, err error) {
 	}
 	number, keyType := row.Of(row.BigInt), row.Of(row.Varchar)
 	if spec := s.KeySpec(); len(spec.Columns) > 0 {
-		if in.readKey, err = formats[s.KeyFormat].Reader(spec, upTo(len(spec.Columns))); err != nil {
+		if in.readKey, err = formats[s.KeyFormat].Reader(spec, format.AllSlots(len(spec.Columns))); err != nil {
 			return nil, err
 		}
 		if len(spec.Columns) == 1 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -207,7 +208,7 @@ func (o *output) placesOf(q *query, i *syntax.Insert) (places []int, err error) 
 		}
 	}
 	if places, err = o.sink.placesOf(named); err != nil && len(i.Columns) == 0 && len(q.items) == len(o.sink.Columns) {
-		return upTo(len(q.items)), nil
+		return format.AllSlots(len(q.items)), nil
 	}
 	if err == nil && len(places) != len(q.items) {
 		err = syntax.Errorf(q.Pos, "there are %d values for %d columns", len(q.items), len(places))

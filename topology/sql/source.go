@@ -87,11 +87,11 @@ func (s Source) Check(formats format.Formats) error {
 		return fmt.Errorf("WRAP_SINGLE_VALUE = false is for one column in the value, not %d", len(values.Columns))
 	}
 	if len(keys.Columns) > 0 {
-		if _, err := formats[s.KeyFormat].Reader(keys, upTo(len(keys.Columns))); err != nil {
+		if _, err := formats[s.KeyFormat].Reader(keys, format.AllSlots(len(keys.Columns))); err != nil {
 			return fmt.Errorf("KEY_FORMAT %s: %w", s.KeyFormat, err)
 		}
 	}
-	if _, err := formats[s.ValueFormat].Reader(values, upTo(len(values.Columns))); err != nil {
+	if _, err := formats[s.ValueFormat].Reader(values, format.AllSlots(len(values.Columns))); err != nil {
 		return fmt.Errorf("VALUE_FORMAT %s: %w", s.ValueFormat, err)
 	}
 	_, _, err := s.clock()
@@ -144,13 +144,4 @@ func find(names []string, n syntax.Name) int {
 		return at
 	}
 	return slices.IndexFunc(names, n.Matches)
-}
-
-// upTo is 0, 1, … n-1.
-func upTo(n int) []int {
-	all := make([]int, n)
-	for i := range all {
-		all[i] = i
-	}
-	return all
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/sql/expr"
+	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -31,7 +32,7 @@ func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error
 		return into, nil, syntax.Errorf(i.Into.Pos, "%v", err)
 	}
 	columns := append(slices.Clone(into.Columns), Column{Column: row.Column{Name: rowTime, Type: row.Of(row.Timestamp)}})
-	places := upTo(len(into.Columns))
+	places := format.AllSlots(len(into.Columns))
 	if len(i.Columns) > 0 {
 		if places, err = (Source{Name: into.Name, Columns: columns}).placesOf(i.Columns); err != nil {
 			return into, nil, err
