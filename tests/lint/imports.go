@@ -18,7 +18,7 @@ var layer = map[string]int{
 var testPackages = []string{
 	"state/engine/enginetest", "state/statetest", "partition/partitiontest", "topology/topologytest", "tests/harness",
 	"tests/stateful", "proto/promise", "actors/link/linktest", "actors/link/mem", "topology/batchtest",
-	"tests/kafkaserver", "cluster/security/login/logintest",
+	"tests/kafkaserver", "cluster/security/login/logintest", "topology/connect/connecttest", "tests/servers",
 }
 
 // clientState is what topology may know of state: it links no engine.
@@ -37,6 +37,8 @@ type owner struct {
 	tests bool     // any *_test.go too
 }
 
+const kafkaConnector = "cluster/connectors/kafka"
+
 // owners is checked in order: the first row that covers an import decides.
 var owners = []owner{
 	{what: "github.com/asynkron/protoactor-go", may: []string{"actors"}},
@@ -44,13 +46,27 @@ var owners = []owner{
 	{what: "go.etcd.io/raft/v3/raftpb", may: []string{"partition/...", "actors/link/..."}},
 	{what: "go.etcd.io/raft", may: []string{"partition/..."}},
 	{what: "github.com/twmb/franz-go/pkg/kmsg", tests: true,
-		may: []string{"cluster/gateway/kafka/...", "cluster/host/...", "cmd/examples/...", "tests/...", "benchmarks/..."}},
+		may: []string{"cluster/gateway/kafka/...", "cluster/host/...", kafkaConnector, "cmd/examples/...", "tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/franz-go/pkg/kfake", tests: true,
 		may: []string{"tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/franz-go", tests: true,
-		may: []string{"cluster/host/...", "cmd/...", "tests/...", "benchmarks/..."}},
-	{what: "github.com/nats-io/nats-server", may: []string{"benchmarks/peers/..."}},
-	{what: "github.com/nats-io", tests: true, may: []string{"cluster/gateway/nats/...", "cmd/...", "tests/...", "benchmarks/..."}},
+		may: []string{"cluster/host/...", kafkaConnector, "cmd/...", "tests/...", "benchmarks/..."}},
+	{what: "github.com/nats-io/nats-server", may: []string{"benchmarks/peers/...", "tests/connect"}},
+	{what: "github.com/nats-io", tests: true, may: []string{
+		"cluster/gateway/nats/...", "cluster/connectors/nats", "cmd/...", "tests/...", "benchmarks/...",
+	}},
+	{what: "github.com/jackc", tests: true, may: []string{
+		"cluster/connectors/postgres", "cluster/connectors/sql/...", "cmd/examples/...", "tests/...", "benchmarks/...",
+	}},
+	{what: "github.com/go-sql-driver/mysql", tests: true, may: []string{"cluster/connectors/sql/...", "cluster/connectors/mysql", "tests/..."}},
+	{what: "github.com/go-mysql-org/go-mysql", may: []string{"cluster/connectors/mysql"}},
+	{what: "modernc.org", tests: true, may: []string{"cluster/connectors/sql/...", "cmd/examples/..."}},
+	{what: "go.mongodb.org", tests: true, may: []string{"cluster/connectors/mongodb"}},
+	{what: "github.com/minio/minio-go", tests: true, may: []string{"cluster/connectors/s3"}},
+	{what: "github.com/johannesboyne/gofakes3", tests: true, may: []string{"tests/..."}},
+	{what: "github.com/eclipse/paho.golang", tests: true, may: []string{"cluster/connectors/mqtt"}},
+	{what: "github.com/gomodule/redigo", tests: true, may: []string{"cluster/connectors/redis"}},
+	{what: "github.com/expr-lang/expr", may: []string{"topology/connect/transform/expression"}},
 	{what: "github.com/anishathalye/porcupine", tests: true, may: []string{"tests/..."}},
 	{what: "github.com/coreos/go-oidc", may: []string{"cluster/security/login"}},
 	{what: "github.com/go-jose/go-jose", may: []string{"cluster/security/login/..."}},

@@ -1,0 +1,105 @@
+package data
+
+import (
+	"math/big"
+	"time"
+)
+
+// MaxDepth bounds how deeply values and schemas are nested. Whoever makes a tree of foreign bytes refuses deeper ones.
+const MaxDepth = 128
+
+// Value is the key or the value of a record. The zero Value is null.
+//
+// Without a Schema the tree is as JSON has it: nil, bool, int64, float64, string, []any and Object, and a Decimal for a number that
+// neither int64 nor float64 holds. Sources and transforms may put every other type of a tree there too.
+type Value struct {
+	Schema *Schema
+	Tree   any
+}
+
+// Object is a struct, or an object without a schema. Names are unique, and their order is kept.
+type Object []Member
+
+// Member is a part of an Object.
+type Member struct {
+	Name  string
+	Value any
+}
+
+// Get finds a member.
+func (o Object) Get(name string) (value any, ok bool) {
+	for _, m := range o {
+		if m.Name == name {
+			return m.Value, true
+		}
+	}
+	return nil, false
+}
+
+// Map is a value of TypeMap.
+type Map []Entry
+
+// Entry is a part of a Map.
+type Entry struct{ Key, Value any }
+
+// Decimal is Unscaled / 10^Scale. Unscaled is not nil.
+type Decimal struct {
+	Unscaled *big.Int
+	Scale    int
+}
+
+var (
+	textSchema  = &Schema{Type: TypeString, Optional: true}
+	bytesSchema = &Schema{Type: TypeBytes, Optional: true}
+)
+
+// Text is the value of a string.
+func Text(s string) Value { return Value{textSchema, s} }
+
+// Bytes is the value of bytes; nil is null.
+func Bytes(b []byte) Value {
+	if b == nil {
+		return Value{Schema: bytesSchema}
+	}
+	return Value{bytesSchema, b}
+}
+
+// Field is a member of a struct or an object, with its schema.
+func (v Value) Field(name string) (field Value, ok bool) {
+	o, _ := v.Tree.(Object)
+	if field.Tree, ok = o.Get(name); ok && v.Schema != nil {
+		if i := v.Schema.Index(name); i >= 0 {
+			field.Schema = v.Schema.Fields[i].Schema
+		}
+	}
+	return field, ok
+}
+
+// Time is the point in time, in UTC, that a value of any logical name for dates and times stands for. A time of day is on 1970-01-01.
+func (v Value) Time() (t time.Time, ok bool) {
+	var name string
+	if v.Schema != nil {
+		name = v.Schema.Name
+	}
+	switch tree := v.Tree.(type) {
+	case time.Time:
+		return tree.UTC(), true
+	case int32:
+		if name == NameDays {
+			return time.Unix(int64(tree)*24*60*60, 0).UTC(), true
+		}
+	case int64:
+		switch name {
+		case NameMilliTimestamp:
+			return time.UnixMilli(tree).UTC(), true
+		case NameMicroTime, NameMicroTimestamp:
+			return time.UnixMicro(tree).UTC(), true
+		}
+	case string:
+		if name == NameZonedTimestamp {
+			t, err := time.Parse(time.RFC3339Nano, tree)
+			return t.UTC(), err == nil
+		}
+	}
+	return time.Time{}, false
+}

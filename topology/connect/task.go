@@ -1,0 +1,48 @@
+package connect
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Task is all that one task of a connector has.
+type Task struct {
+	Connector     string
+	Number, Count int    // it is task Number of Count, from 0
+	Config        Config // with defaults, and with secrets resolved
+	// Preview says that only some records are looked at: nothing on the other side may be made, taken or acknowledged.
+	Preview bool
+	Logger  *slog.Logger
+	Now     func() time.Time
+
+	// Dial connects over TCP, and refuses addresses that connectors may not reach.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Files opens the folder below which connectors have their files. The caller closes it. Error: the member has none.
+	Files func() (*os.Root, error)
+	// Program looks up a program that the member allows by its name.
+	Program func(name string) (Program, error)
+	// Cluster is nil in Check and in a preview.
+	Cluster Cluster
+}
+
+// Program is how to start another program. Env is all of its environment.
+type Program struct {
+	Command []string
+	Env     []string
+	Dir     string
+}
+
+// Cluster is the cluster that a connector belongs to, with the rights of the connector's owner. Its calls block.
+type Cluster interface {
+	// Emit writes records of a sink to topics, through the sink's converters (json for auto), and returns when they are durable.
+	Emit(ctx context.Context, records []Record) error
+	// Shape makes a topic, or brings it to at least as many partitions and to these settings. Unknown settings are left out.
+	Shape(ctx context.Context, topic string, partitions int, settings map[string]string) error
+	// Advance moves positions of a group forward, never back. It leaves a group that has members as it is.
+	Advance(ctx context.Context, group string, next map[Partition]record.Offset) error
+}
