@@ -8,38 +8,55 @@ import (
 	"testing"
 )
 
-var built struct {
+// binary is a program of this checkout, built once per test process.
+type binary struct {
+	name string
 	once sync.Once
 	path string
 	out  []byte
 	err  error
 }
 
-// Binary returns the path of the millstream binary, built from this checkout once per test process.
+var light, full = binary{name: "millstream"}, binary{name: "millstream-full"}
+
+// Binary returns the path of the millstream binary.
 func Binary(t testing.TB) string {
 	t.Helper()
-	built.once.Do(func() {
-		dir, err := os.MkdirTemp("", "millstream-bin-")
-		if err != nil {
-			built.err = err
-			return
-		}
-		built.path = filepath.Join(dir, "millstream")
-		cmd := exec.Command("go", "build", "-o", built.path, "./cmd/millstream")
-		cmd.Dir = Root()
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		built.out, built.err = cmd.CombinedOutput()
-	})
-	if built.err != nil {
-		t.Fatalf("build the binary: %v\n%s", built.err, built.out)
-	}
-	return built.path
+	return light.built(t)
 }
 
-// Remove deletes the binary; TestMain calls it after the tests.
+// FullBinary returns the path of millstream-full, which has all connectors.
+func FullBinary(t testing.TB) string {
+	t.Helper()
+	return full.built(t)
+}
+
+func (b *binary) built(t testing.TB) string {
+	t.Helper()
+	b.once.Do(func() {
+		dir, err := os.MkdirTemp("", "millstream-bin-")
+		if err != nil {
+			b.err = err
+			return
+		}
+		b.path = filepath.Join(dir, b.name)
+		cmd := exec.Command("go", "build", "-o", b.path, "./cmd/"+b.name)
+		cmd.Dir = Root()
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		b.out, b.err = cmd.CombinedOutput()
+	})
+	if b.err != nil {
+		t.Fatalf("build the binary: %v\n%s", b.err, b.out)
+	}
+	return b.path
+}
+
+// Remove deletes the binaries; TestMain calls it after the tests.
 func Remove() {
-	if built.path != "" {
-		_ = os.RemoveAll(filepath.Dir(built.path))
+	for _, b := range []*binary{&light, &full} {
+		if b.path != "" {
+			_ = os.RemoveAll(filepath.Dir(b.path))
+		}
 	}
 }
 

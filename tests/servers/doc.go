@@ -1,0 +1,7 @@
+// Package servers starts the real systems that connectors are tested against, on loopback and in temporary folders. A test skips
+// with the reason where a system is not installed.
+//
+// A server is started once for all tests of a package, whose TestMain calls StopAll.
+//
+// It must not know a connector.
+package servers
