@@ -1,0 +1,167 @@
+package transform
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// maxAliases bounds the transforms of a chain, and its predicates.
+const maxAliases = 256
+
+// Chain is the transforms of a connector, in their order. It is used by one goroutine at a time. A nil Chain is empty.
+type Chain struct{ links []link }
+
+type link struct {
+	alias  string
+	step   connect.Step
+	when   test // nil: always
+	negate bool
+}
+
+// NewChain reads the settings transforms, transforms.*, predicates and predicates.*. kinds is what transforms.ALIAS.type may name,
+// such as BuiltIn. Problems have full keys, and come without a Chain.
+func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Problem) {
+	tests, problems := newTests(c)
+	names, more := aliases(c, "transforms")
+	problems = append(problems, more...)
+	chain := &Chain{}
+	for _, alias := range names {
+		prefix := "transforms." + alias + "."
+		l, more := newLink(c.Below(prefix), kinds, tests)
+		l.alias = alias
+		chain.links = append(chain.links, l)
+		problems = append(problems, below(prefix, more)...)
+	}
+	if len(problems) > 0 {
+		return nil, problems
+	}
+	return chain, nil
+}
+
+// Apply runs the transforms on a record, and says whether it goes on. After an error, which names the alias, r is as it came.
+func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
+	if c == nil || len(c.links) == 0 {
+		return true, nil
+	}
+	before := *r
+	for _, l := range c.links {
+		if l.when != nil && l.when(r) == l.negate {
+			continue
+		}
+		if keep, err = l.step(r); err != nil {
+			*r = before
+			return false, fmt.Errorf("transform %s: %w", l.alias, err)
+		}
+		if !keep {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// Keys describes the settings below transforms.ALIAS and predicates.ALIAS that c's aliases take, by their full names.
+func Keys(c connect.Config, kinds []connect.Transform) []connect.Key {
+	var all []connect.Key
+	add := func(prefix string, keys []connect.Key) {
+		for _, k := range keys {
+			k.Name = prefix + k.Name
+			all = append(all, k)
+		}
+	}
+	names, _ := aliases(c, "transforms") // NewChain tells of what is wrong
+	for _, alias := range names {
+		prefix := "transforms." + alias + "."
+		add(prefix, linkKeys)
+		if kind, ok := find(kinds, c[prefix+"type"]); ok {
+			add(prefix, kind.Keys)
+		}
+	}
+	names, _ = aliases(c, "predicates")
+	for _, alias := range names {
+		prefix := "predicates." + alias + "."
+		add(prefix, []connect.Key{predicateType})
+		if kind, ok := findPredicate(c[prefix+"type"]); ok {
+			add(prefix, kind.keys)
+		}
+	}
+	return all
+}
+
+var linkKeys = []connect.Key{
+	{Name: "type", Required: true, Doc: "the kind of transform, such as MaskField"},
+	{Name: "predicate", Doc: "the alias of a predicate: only records that it holds for are transformed"},
+	{Name: "negate", Type: connect.Bool, Default: "false", Doc: "transform the records that the predicate does not hold for"},
+}
+
+func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test) (l link, problems []connect.Problem) {
+	if c, problems = connect.Settle(linkKeys, c); c["type"] == "" {
+		return l, problems
+	}
+	predicate := strings.TrimSpace(c["predicate"])
+	when, known := tests[predicate]
+	l.when, l.negate = when, c.Bool("negate")
+	switch {
+	case predicate != "" && !known:
+		problems = append(problems, connect.Problemf("predicate", "names none of the aliases in the setting predicates")...)
+	case predicate == "" && l.negate:
+		problems = append(problems, connect.Problemf("negate", "turns a predicate round, and there is none: set predicate beside it")...)
+	}
+	kind, ok := find(kinds, c["type"])
+	if !ok {
+		return l, append(problems, unknownKind(kinds, c["type"])...)
+	}
+	c, more := connect.Settle(kind.Keys, c)
+	if len(more) == 0 {
+		l.step, more = kind.New(c)
+	}
+	return l, append(problems, more...)
+}
+
+func find(kinds []connect.Transform, name string) (connect.Transform, bool) {
+	name = strings.TrimSpace(name)
+	for _, k := range slices.Backward(kinds) {
+		if k.Name == name || slices.Contains(k.Aliases, name) {
+			return k, true
+		}
+	}
+	return connect.Transform{}, false
+}
+
+func unknownKind(kinds []connect.Transform, name string) []connect.Problem {
+	if strings.TrimSpace(name) == "Expr" {
+		return connect.Problemf("type", "Expr is not linked into this program: millstream-full has it")
+	}
+	var names []string
+	for _, k := range kinds {
+		short, _, _ := strings.Cut(k.Name, "$")
+		names = append(names, short)
+	}
+	slices.Sort(names)
+	return connect.Problemf("type", "names no transform of this program, which has %s", strings.Join(slices.Compact(names), ", "))
+}
+
+// aliases reads the setting transforms or predicates.
+func aliases(c connect.Config, key string) (names []string, problems []connect.Problem) {
+	listed := c.List(key)
+	if len(listed) > maxAliases {
+		return nil, connect.Problemf(key, "takes at most %d aliases", maxAliases)
+	}
+	for _, alias := range listed {
+		if slices.Contains(names, alias) {
+			problems = connect.Problemf(key, "has the alias %q twice: give each a name of its own", alias)
+			continue
+		}
+		names = append(names, alias)
+	}
+	return names, problems
+}
+
+func below(prefix string, problems []connect.Problem) []connect.Problem {
+	for i := range problems {
+		problems[i].Key = prefix + problems[i].Key
+	}
+	return problems
+}

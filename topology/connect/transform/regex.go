@@ -1,0 +1,7 @@
+package transform
+
+import "regexp"
+
+func compileWhole(pattern string) (*regexp.Regexp, error) {
+	return regexp.Compile(`^(?:` + pattern + `)$`)
+}
