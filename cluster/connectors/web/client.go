@@ -1,0 +1,132 @@
+package web
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	maxAnswerBytes = 64 << 20
+	maxHeaderBytes = 1 << 20
+	maxRedirects   = 5
+	idleEach       = 64 // connections that are kept to one host
+)
+
+// Client makes the requests of one task. It may be used concurrently.
+type Client struct {
+	client  http.Client
+	header  http.Header
+	timeout time.Duration
+}
+
+// Answer is a whole answer, of any status.
+type Answer struct {
+	Status int
+	Header http.Header
+	Body   []byte // the caller's
+}
+
+// OK reports whether the status is one of success.
+func (a Answer) OK() bool { return a.Status/100 == 2 }
+
+// New reads the settings of Keys. It does no I/O.
+func New(t connect.Task) (*Client, []connect.Problem) {
+	c, problems := connect.Settle(Keys(), t.Config)
+	header, more := headers(c)
+	problems = append(problems, more...)
+	secure, more := c.TLS()
+	if problems = append(problems, more...); len(problems) > 0 {
+		return nil, problems
+	}
+	transport := &http.Transport{
+		DialContext: t.Dial, TLSClientConfig: secure, TLSHandshakeTimeout: c.Duration("timeout"),
+		MaxIdleConnsPerHost: idleEach, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: maxHeaderBytes,
+	}
+	return &Client{client: http.Client{Transport: transport, CheckRedirect: redirect}, header: header, timeout: c.Duration("timeout")}, nil
+}
+
+// Do makes a request, and blocks until the whole answer is there. The headers of the settings replace those in header, which may be
+// nil. A status that tells of a failure is no error.
+func (c *Client) Do(ctx context.Context, method, address string, header http.Header, body []byte) (Answer, error) {
+	u, err := ParseURL(address)
+	if err != nil {
+		return Answer{}, fmt.Errorf("the address of a request %w", err)
+	}
+	limited, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	a, err := c.exchange(limited, method, u, header, body)
+	if err == nil {
+		return a, nil
+	}
+	if withURL := (*url.Error)(nil); errors.As(err, &withURL) {
+		err = withURL.Err
+	}
+	if ctx.Err() == nil && limited.Err() != nil {
+		err = fmt.Errorf("no whole answer within %v, which is the setting timeout", c.timeout)
+	}
+	return Answer{}, fmt.Errorf("%s %s: %w", method, Origin(u), err)
+}
+
+func (c *Client) exchange(ctx context.Context, method string, u *url.URL, header http.Header, body []byte) (Answer, error) {
+	// The transport may go on reading a body after an early answer, when the caller uses it again.
+	r, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(bytes.Clone(body)))
+	if err != nil {
+		return Answer{}, err
+	}
+	for _, h := range []http.Header{header, c.header} {
+		for name, values := range h {
+			r.Header[http.CanonicalHeaderKey(name)] = values
+		}
+	}
+	if host := r.Header.Get("Host"); host != "" {
+		r.Host = host
+	}
+	response, err := c.client.Do(r)
+	if err != nil {
+		return Answer{}, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	got, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
+	if err != nil {
+		return Answer{}, fmt.Errorf("read the answer: %w", err)
+	}
+	if len(got) > maxAnswerBytes {
+		return Answer{}, fmt.Errorf("the answer has more than %d MiB: ask for less at a time", maxAnswerBytes>>20)
+	}
+	return Answer{Status: response.StatusCode, Header: response.Header, Body: got}, nil
+}
+
+// Close closes the connections that are kept. It does nothing for a nil Client.
+func (c *Client) Close() {
+	if c != nil {
+		c.client.CloseIdleConnections()
+	}
+}
+
+func redirect(r *http.Request, before []*http.Request) error {
+	switch first := before[0]; {
+	case Origin(r.URL) != Origin(first.URL):
+		return fmt.Errorf("it redirects to %q, which is another origin: if that is right, name it in the settings", Origin(r.URL))
+	case r.Method != first.Method:
+		// The GET would succeed, and what was to be written would count as written.
+		return fmt.Errorf("it redirects with status %d, which drops the body: name the final URL in the settings", r.Response.StatusCode)
+	case len(before) > maxRedirects:
+		return fmt.Errorf("it redirects more than %d times", maxRedirects)
+	}
+	return nil
+}
+
+// Origin is the scheme, the host and the port of u, spelled one way. It may be shown.
+func Origin(u *url.URL) string {
+	usual := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
+	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), usual)
+}

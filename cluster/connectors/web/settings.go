@@ -1,0 +1,82 @@
+package web
+
+import (
+	"encoding/base64"
+	"errors"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Keys are the settings that New reads, for a plugin to add to its own.
+func Keys() []connect.Key {
+	return append([]connect.Key{
+		{Name: "username", Doc: "the user of basic authentication"},
+		{Name: "password", Type: connect.Secret, Doc: "the password of username"},
+		{Name: "token", Type: connect.Secret, Doc: "a bearer token, instead of username and password"},
+		{Name: "headers.", Prefix: true, Type: connect.Secret, Doc: "headers of each request, such as headers.X-Api-Key"},
+		{Name: "timeout", Type: connect.Duration, Default: "30s", Min: 1, Max: 3_600_000, Doc: "how long a request and its answer may take"},
+	}, connect.TLSKeys()...)
+}
+
+// Validate finds what New would, for a plugin's Validate.
+func Validate(c connect.Config) []connect.Problem {
+	_, problems := headers(c)
+	_, more := c.TLS()
+	return append(problems, more...)
+}
+
+// ParseURL reads an absolute URL of HTTP. The error does not show it, and reads well behind the name of a setting.
+func ParseURL(text string) (*url.URL, error) {
+	u, err := url.Parse(strings.TrimSpace(text))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+		return nil, errors.New("takes a URL such as https://host:port/path, with %XX for the signs that a URL does not allow")
+	}
+	return u, nil
+}
+
+// headers are those that each request has.
+func headers(c connect.Config) (http.Header, []connect.Problem) {
+	h := http.Header{"User-Agent": {"millstream-connect"}}
+	var problems []connect.Problem
+	set := func(key, name, value string) {
+		// A secret from a file often ends in a newline.
+		value = strings.TrimSpace(value)
+		if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
+			problems = append(problems, connect.Problem{Key: key, Message: "has a control character, which a header cannot hold"})
+		}
+		h.Set(name, value)
+	}
+	switch user := c["username"]; {
+	case user != "" && c["token"] != "":
+		problems = connect.Problemf("token", "does not go with username: give one of them")
+	case strings.Contains(user, ":"):
+		problems = connect.Problemf("username", "has a colon, which basic authentication does not allow")
+	case user != "":
+		h.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user+":"+c["password"])))
+	case c["password"] != "":
+		problems = connect.Problemf("username", "is needed with password")
+	case c["token"] != "":
+		set("token", "Authorization", "Bearer "+strings.TrimSpace(c["token"]))
+	}
+	given := c.Below("headers.")
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if !IsHeaderName(name) {
+			problems = append(problems, connect.Problem{Key: "headers." + name, Message: "is no name of a header, such as X-Api-Key"})
+		} else if given[name] != "" {
+			set("headers."+name, name, given[name])
+		}
+	}
+	return h, problems
+}
+
+// IsHeaderName reports whether name is a token of RFC 9110.
+func IsHeaderName(name string) bool {
+	return name != "" && !strings.ContainsFunc(name, func(r rune) bool {
+		return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r)
+	})
+}
