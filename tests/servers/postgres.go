@@ -1,0 +1,63 @@
+package servers
+
+import (
+	"context"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// PostgresProgram finds a program of PostgreSQL, or skips the test.
+func PostgresProgram(t testing.TB, name string) string {
+	t.Helper()
+	return Find(t, name, "/usr/lib/postgresql/*/bin", "/usr/pgsql-*/bin")
+}
+
+// Postgres is a new database on a server with wal_level=logical and without fsync.
+func Postgres(t testing.TB) *Database {
+	t.Helper()
+	return Shared("postgres", func() *Database { return newPostgres(t) }).fresh(t, "")
+}
+
+func newPostgres(t testing.TB) *Database {
+	t.Helper()
+	initdb, postgres := PostgresProgram(t, "initdb"), PostgresProgram(t, "postgres")
+	d := &Database{Server: New(t), Name: "postgres", User: "postgres", scheme: "postgres"}
+	d.StopWith = syscall.SIGQUIT // at once, as in a crash, and with its children
+	folder := filepath.Join(d.Dir, "data")
+	d.Run(t, initdb, "-D", folder, "-U", d.User, "--pwfile", d.Write(t, "password", DatabasePassword), "--auth=scram-sha-256",
+		"--encoding=UTF8", "--locale=C", "--no-sync")
+	d.connect = func(database string) (*Session, error) {
+		at := *d
+		at.Name = database
+		return postgresSession(at.URL() + "?sslmode=disable")
+	}
+	d.start = func(t testing.TB) {
+		t.Helper()
+		d.Start(t, d.answers, postgres, "-D", folder, "-h", "127.0.0.1", "-p", d.Port, "--unix_socket_directories=", "--wal_level=logical",
+			"--fsync=off", "--full_page_writes=off", "--max_replication_slots=64", "--max_wal_senders=32", "--shared_buffers=32MB",
+			"--dynamic_shared_memory_type=mmap")
+	}
+	return d
+}
+
+func postgresSession(url string) (*Session, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), startLimit)
+	defer cancel()
+	conn, err := pgconn.Connect(ctx, url)
+	if err != nil {
+		return nil, err
+	}
+	try := func(sql string) (rows [][]string, err error) {
+		results, err := conn.Exec(context.Background(), sql).ReadAll()
+		for _, result := range results {
+			for _, row := range result.Rows {
+				rows = append(rows, texts(row))
+			}
+		}
+		return rows, err
+	}
+	return &Session{Try: try, Close: func() { _ = conn.Close(context.Background()) }}, nil
+}
