@@ -26,6 +26,8 @@ type Task struct {
 	Files func() (*os.Root, error)
 	// Program looks up a program that the member allows by its name.
 	Program func(name string) (Program, error)
+	// ClusterID is what the Kafka door of the connector's own cluster calls it. Mirrors know by it what has been here before.
+	ClusterID string
 	// Cluster is nil in Check and in a preview.
 	Cluster Cluster
 }
