@@ -30,6 +30,8 @@ type Options struct {
 	Note func(audit.Event)
 	// SQL adds its routes; nil adds none.
 	SQL *SQL
+	// Connect adds its routes; nil adds none.
+	Connect *Connect
 }
 
 type door struct {
@@ -53,6 +55,9 @@ func Mount(mux *http.ServeMux, o Options) {
 	d := &door{o: o}
 	if o.SQL != nil {
 		d.mountSQL(mux)
+	}
+	if o.Connect != nil {
+		d.mountConnect(mux)
 	}
 	if o.Behind == nil {
 		return

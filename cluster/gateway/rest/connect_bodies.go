@@ -1,0 +1,94 @@
+package rest
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+)
+
+// Examples of bodies, for who has sent another.
+const (
+	likeSettings  = `{"connector.class":"generator","topic":"numbers"}`
+	likeCreation  = `{"name":"numbers","config":` + likeSettings + `}`
+	likePositions = `{"offsets":[{"partition":{"kafka_topic":"t","kafka_partition":0},"offset":{"kafka_offset":10}}]}`
+)
+
+// rawSettings are settings as they were sent.
+type rawSettings map[string]json.RawMessage
+
+// texts takes numbers and booleans as they are written, as Kafka Connect does. null is nil.
+func (raw rawSettings) texts(like string) (map[string]*string, error) {
+	if raw == nil {
+		return nil, unreadable(errors.New("it has no settings"), like)
+	}
+	all := make(map[string]*string, len(raw))
+	for _, key := range slices.Sorted(maps.Keys(raw)) {
+		var v *string
+		switch raw[key][0] {
+		case '{', '[':
+			return nil, unreadable(fmt.Errorf("the setting %.80q is no text, number or boolean (a list is one text with commas)", key), like)
+		case '"', 'n':
+			if err := decode(raw[key], &v, like); err != nil {
+				return nil, err
+			}
+		default:
+			v = new(string(raw[key]))
+		}
+		all[key] = v
+	}
+	return all, nil
+}
+
+// set leaves out what is null.
+func set(all map[string]*string, err error) (map[string]string, error) {
+	config := make(map[string]string, len(all))
+	for key, v := range all {
+		if v != nil {
+			config[key] = *v
+		}
+	}
+	return config, err
+}
+
+func (c *connectCall) changes() (map[string]*string, error) {
+	var raw rawSettings
+	if err := c.body(&raw, likeSettings); err != nil {
+		return nil, err
+	}
+	return raw.texts(likeSettings)
+}
+
+func (c *connectCall) settings() (map[string]string, error) { return set(c.changes()) }
+
+func (c *connectCall) creation() (report.Create, error) {
+	var body struct {
+		Name         string
+		Config       rawSettings
+		InitialState string `json:"initial_state"`
+	}
+	if err := c.body(&body, likeCreation); err != nil {
+		return report.Create{}, err
+	}
+	config, err := set(body.Config.texts(likeCreation))
+	return report.Create{Name: strings.TrimSpace(body.Name), Config: config, InitialState: report.State(strings.ToUpper(body.InitialState))}, err
+}
+
+// positions keeps numbers as they are written: an offset may have more digits than a float.
+func (c *connectCall) positions() (o report.Offsets, err error) {
+	var raw json.RawMessage
+	if err := c.body(&raw, likePositions); err != nil {
+		return o, err
+	}
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.UseNumber()
+	if d.Decode(&o) != nil || len(o.Offsets) == 0 {
+		return o, unreadable(errors.New("it has no list of offsets"), likePositions)
+	}
+	return o, nil
+}

@@ -1,0 +1,242 @@
+package rest
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// connectDialect is the version of Kafka Connect whose routes these are. Clients decide by it what they may ask.
+const connectDialect = "4.0.0"
+
+// connectRoutes are Kafka Connect's, but for the preview.
+var connectRoutes = map[string]func(*connectCall) (any, error){
+	"GET /{$}": func(c *connectCall) (any, error) {
+		return map[string]string{"version": connectDialect, "commit": "millstream", "kafka_cluster_id": c.clusterID}, nil
+	},
+
+	"GET /connectors":                 (*connectCall).list,
+	"GET /connectors/{$}":             (*connectCall).list,
+	"POST /connectors":                (*connectCall).create,
+	"POST /connectors/{$}":            (*connectCall).create,
+	"GET /connectors/{name}":          func(c *connectCall) (any, error) { return c.api.Get(c.Context(), c.who, c.name()) },
+	"DELETE /connectors/{name}":       (*connectCall).delete,
+	"GET /connectors/{name}/config":   (*connectCall).config,
+	"PUT /connectors/{name}/config":   (*connectCall).put,
+	"PATCH /connectors/{name}/config": (*connectCall).patch,
+	"GET /connectors/{name}/status":   func(c *connectCall) (any, error) { return c.api.Status(c.Context(), c.who, c.name()) },
+
+	"PUT /connectors/{name}/pause":    func(c *connectCall) (any, error) { return accepted, c.api.Pause(c.Context(), c.who, c.name()) },
+	"PUT /connectors/{name}/resume":   func(c *connectCall) (any, error) { return accepted, c.api.Resume(c.Context(), c.who, c.name()) },
+	"PUT /connectors/{name}/stop":     func(c *connectCall) (any, error) { return done, c.api.Stop(c.Context(), c.who, c.name()) },
+	"POST /connectors/{name}/restart": (*connectCall).restart,
+
+	"GET /connectors/{name}/tasks":                 func(c *connectCall) (any, error) { return some(c.api.Tasks(c.Context(), c.who, c.name())) },
+	"GET /connectors/{name}/tasks/{task}/status":   (*connectCall).taskStatus,
+	"POST /connectors/{name}/tasks/{task}/restart": (*connectCall).restartTask,
+
+	"GET /connectors/{name}/topics":       (*connectCall).topics,
+	"PUT /connectors/{name}/topics/reset": (*connectCall).resetTopics,
+	"GET /connectors/{name}/offsets":      (*connectCall).offsets,
+	"PATCH /connectors/{name}/offsets":    (*connectCall).alterOffsets,
+	"DELETE /connectors/{name}/offsets":   func(c *connectCall) (any, error) { return said(c.api.ResetOffsets(c.Context(), c.who, c.name())) },
+
+	"GET /connector-plugins":                        (*connectCall).plugins,
+	"GET /connector-plugins/{$}":                    (*connectCall).plugins,
+	"GET /connector-plugins/{name}/config":          func(c *connectCall) (any, error) { return some(c.api.Keys(c.Context(), c.who, c.name())) },
+	"PUT /connector-plugins/{name}/config/validate": (*connectCall).validate,
+	"POST /connector-plugins/{name}/preview":        (*connectCall).preview,
+
+	"GET /admin/loggers":        (*connectCall).loggers,
+	"GET /admin/loggers/{$}":    (*connectCall).loggers,
+	"GET /admin/loggers/{name}": func(c *connectCall) (any, error) { return c.api.Logger(c.Context(), c.who, c.name()) },
+	"PUT /admin/loggers/{name}": (*connectCall).setLevel,
+}
+
+// The answers without a body.
+var (
+	accepted = reply{status: http.StatusAccepted}
+	done     = reply{status: http.StatusNoContent}
+)
+
+// some is a list that is not null where it is empty.
+func some[T any](all []T, err error) ([]T, error) { return append([]T{}, all...), err }
+
+func said(message string, err error) (any, error) { return map[string]string{"message": message}, err }
+
+func (c *connectCall) name() string { return c.PathValue("name") }
+
+func (c *connectCall) list() (any, error) {
+	expand := strings.Split(strings.Join(c.URL.Query()["expand"], ","), ",")
+	all, err := c.api.List(c.Context(), c.who, slices.Contains(expand, "info"), slices.Contains(expand, "status"))
+	names, byName := []string{}, map[string]report.Listed{}
+	for _, l := range all {
+		names, byName[l.Name] = append(names, l.Name), l
+	}
+	if c.URL.Query().Has("expand") {
+		return byName, err
+	}
+	return names, err
+}
+
+func (c *connectCall) create() (any, error) {
+	asked, err := c.creation()
+	if err != nil {
+		return nil, err
+	}
+	info, err := c.api.Create(c.Context(), c.who, asked)
+	if err != nil {
+		return nil, err
+	}
+	return c.created(info), nil
+}
+
+func (c *connectCall) created(info report.Info) reply {
+	c.header.Set("Location", "/connectors/"+url.PathEscape(info.Name))
+	return reply{http.StatusCreated, info}
+}
+
+// delete has a body only where something was left behind.
+func (c *connectCall) delete() (any, error) {
+	keep, given := c.URL.Query()["keep"]
+	if given && !slices.Equal(keep, []string{"positions"}) {
+		return nil, fault.New(fault.InvalidRequest, "keep takes the word positions").WithHint("nothing was deleted")
+	}
+	left, err := c.api.Delete(c.Context(), c.who, c.name(), given)
+	if len(left.Warnings) > 0 {
+		return left, err
+	}
+	return done, err
+}
+
+func (c *connectCall) config() (any, error) {
+	info, err := c.api.Get(c.Context(), c.who, c.name())
+	return info.Config, err
+}
+
+func (c *connectCall) put() (any, error) {
+	config, err := c.settings()
+	if err != nil {
+		return nil, err
+	}
+	info, isNew, err := c.api.Put(c.Context(), c.who, c.name(), config)
+	if err == nil && isNew {
+		return c.created(info), nil
+	}
+	return info, err
+}
+
+func (c *connectCall) patch() (any, error) {
+	changes, err := c.changes()
+	if err != nil {
+		return nil, err
+	}
+	return c.api.Patch(c.Context(), c.who, c.name(), changes)
+}
+
+func (c *connectCall) restart() (any, error) {
+	what := report.Restart{IncludeTasks: c.flag("includeTasks"), OnlyFailed: c.flag("onlyFailed")}
+	status, err := c.api.Restart(c.Context(), c.who, c.name(), what)
+	if what == (report.Restart{}) {
+		return done, err
+	}
+	return reply{http.StatusAccepted, status}, err
+}
+
+func (c *connectCall) task() (int, error) {
+	n, err := strconv.Atoi(c.PathValue("task"))
+	if err != nil || n < 0 {
+		return 0, fault.New(fault.ResourceNotFound, "there is no task %.40q", c.PathValue("task")).WithHint("tasks have numbers from 0")
+	}
+	return n, nil
+}
+
+func (c *connectCall) taskStatus() (any, error) {
+	n, err := c.task()
+	if err != nil {
+		return nil, err
+	}
+	return c.api.TaskStatus(c.Context(), c.who, c.name(), n)
+}
+
+func (c *connectCall) restartTask() (any, error) {
+	n, err := c.task()
+	if err != nil {
+		return nil, err
+	}
+	return done, c.api.RestartTask(c.Context(), c.who, c.name(), n)
+}
+
+func (c *connectCall) topics() (any, error) {
+	t, err := c.api.Topics(c.Context(), c.who, c.name())
+	t.Topics, err = some(t.Topics, err)
+	return map[string]report.Topics{c.name(): t}, err
+}
+
+func (c *connectCall) resetTopics() (any, error) {
+	return accepted, c.api.ResetTopics(c.Context(), c.who, c.name())
+}
+
+func (c *connectCall) offsets() (any, error) {
+	o, err := c.api.Offsets(c.Context(), c.who, c.name())
+	o.Offsets, err = some(o.Offsets, err)
+	return o, err
+}
+
+func (c *connectCall) alterOffsets() (any, error) {
+	o, err := c.positions()
+	if err != nil {
+		return nil, err
+	}
+	return said(c.api.AlterOffsets(c.Context(), c.who, c.name(), o))
+}
+
+func (c *connectCall) plugins() (any, error) {
+	all, err := some(c.api.Plugins(c.Context(), c.who, !c.URL.Query().Has("connectorsOnly") || c.flag("connectorsOnly")))
+	for i := range all {
+		all[i].Version = connectDialect
+	}
+	return all, err
+}
+
+func (c *connectCall) validate() (any, error) {
+	config, err := c.settings()
+	if err != nil {
+		return nil, err
+	}
+	return c.api.Validate(c.Context(), c.who, c.name(), config)
+}
+
+func (c *connectCall) preview() (any, error) {
+	config, err := c.settings()
+	if err != nil {
+		return nil, err
+	}
+	n := 0
+	if q := c.URL.Query(); q.Has("records") {
+		if n, err = strconv.Atoi(q.Get("records")); err != nil || n < 1 {
+			return nil, fault.New(fault.InvalidRequest, "records takes a number from 1")
+		}
+	}
+	p, err := c.api.Preview(c.Context(), c.who, c.name(), config, n)
+	p.Records, err = some(p.Records, err)
+	return p, err
+}
+
+func (c *connectCall) loggers() (any, error) { return c.api.Loggers(c.Context(), c.who) }
+
+func (c *connectCall) setLevel() (any, error) {
+	if scope := c.URL.Query().Get("scope"); scope != "" && !strings.EqualFold(scope, "worker") {
+		return nil, fault.New(fault.InvalidRequest, "a level is that of one member").WithHint("ask each member, without scope")
+	}
+	var body struct{ Level string }
+	if err := c.body(&body, `{"level":"DEBUG"}`); err != nil {
+		return nil, err
+	}
+	return some(c.api.SetLevel(c.Context(), c.who, c.name(), body.Level))
+}
