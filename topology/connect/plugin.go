@@ -14,6 +14,9 @@ type Plugin struct {
 	Guarantee Guarantee
 	Keys      []Key // its own settings; those that all connectors have are not listed
 
+	// GuaranteeOf is the guarantee with these settled settings, where some weaken it. It may be nil.
+	GuaranteeOf func(Config) Guarantee
+
 	// KeyConverter and ValueConverter are used where the settings name none. "" is json for a source and auto for a sink.
 	KeyConverter, ValueConverter string
 
@@ -46,12 +49,16 @@ type Guarantee uint8
 const (
 	AtLeastOnce Guarantee = iota
 	ExactlyOnce
+	AtMostOnce // the other side keeps nothing
 )
 
 // String is for people.
 func (g Guarantee) String() string {
-	if g == ExactlyOnce {
+	switch g {
+	case ExactlyOnce:
 		return "exactly once"
+	case AtMostOnce:
+		return "at most once"
 	}
 	return "at least once"
 }
