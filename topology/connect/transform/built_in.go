@@ -1,13 +1,91 @@
 package transform
 
-import "github.com/millstream-io/millstream/topology/connect"
+import (
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
 
 const kafkaPackage = "org.apache.kafka.connect.transforms."
 
-// BuiltIn is all transforms of this package.
+// BuiltIn is all transforms of this package. One that works on a key or a value is there twice, as NAME$Value, which NAME stands
+// for too, and as NAME$Key.
 func BuiltIn() []connect.Transform {
-	return []connect.Transform{{Name: "Filter", Aliases: []string{kafkaPackage + "Filter"}, Doc: "Drops the records that its predicate holds for.",
-		New: func(connect.Config) (connect.Step, []connect.Problem) {
-			return func(*connect.Record) (bool, error) { return false, nil }, nil
-		}}}
+	var all []connect.Transform
+	for _, s := range []sided{
+		cast, extractField, flatten, headerFrom, hoistField, insertField, maskField, replaceField, setSchemaMetadata, timestampConverter,
+	} {
+		all = append(all, s.both()...)
+	}
+	all = append(all, dropHeaders, filter, insertHeader, regexRouter, timestampRouter, valueToKey)
+	for i, t := range all {
+		all[i].Aliases = append(slices.Clone(t.Aliases), kafkaPackage+t.Name)
+	}
+	all = append(append(all, maskPattern.both()...), unwrap)
+	for i := range all {
+		all[i] = trimming(all[i])
+	}
+	slices.SortFunc(all, func(a, b connect.Transform) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// trimming takes the spaces off the ends of settings, as Kafka does.
+func trimming(t connect.Transform) connect.Transform {
+	build := t.New
+	t.New = func(c connect.Config) (connect.Step, []connect.Problem) {
+		c = c.Below("")
+		for _, k := range t.Keys {
+			if v, set := c[k.Name]; set && k.Type == connect.String {
+				c[k.Name] = strings.TrimSpace(v)
+			}
+		}
+		return build(c)
+	}
+	return t
+}
+
+// sided is a kind of transform that works on the key or on the value.
+type sided struct {
+	name, doc string
+	keys      []connect.Key
+	new       func(connect.Config) (edit, []connect.Problem)
+}
+
+// edit makes another key or value of one that is not null.
+type edit func(v data.Value, r *connect.Record) (data.Value, error)
+
+func (s sided) both() []connect.Transform {
+	value := s.on("Value", func(r *connect.Record) *data.Value { return &r.Value })
+	value.Aliases = []string{s.name}
+	return []connect.Transform{value, s.on("Key", func(r *connect.Record) *data.Value { return &r.Key })}
+}
+
+func (s sided) on(side string, of func(*connect.Record) *data.Value) connect.Transform {
+	build := func(c connect.Config) (connect.Step, []connect.Problem) {
+		e, problems := s.new(c)
+		if len(problems) > 0 {
+			return nil, problems
+		}
+		return func(r *connect.Record) (bool, error) {
+			v := of(r)
+			if v.Tree == nil {
+				return true, nil
+			}
+			changed, err := e(*v, r)
+			if err == nil {
+				*v = changed
+			}
+			return err == nil, err
+		}, nil
+	}
+	return connect.Transform{Name: s.name + "$" + side, Doc: s.doc, Keys: s.keys, New: build}
+}
+
+var filter = connect.Transform{
+	Name: "Filter", Doc: "Drops the records that its predicate holds for.",
+	New: func(connect.Config) (connect.Step, []connect.Problem) {
+		return func(*connect.Record) (bool, error) { return false, nil }, nil
+	},
 }

@@ -72,9 +72,9 @@ func recordIsTombstone(connect.Config) (test, []connect.Problem) {
 }
 
 func topicNameMatches(c connect.Config) (test, []connect.Problem) {
-	whole, err := compileWhole(strings.TrimSpace(c["pattern"]))
+	matches, err := compileWhole(strings.TrimSpace(c["pattern"]))
 	if err != nil {
 		return nil, connect.Problemf("pattern", "%v", err)
 	}
-	return func(r *connect.Record) bool { return whole.MatchString(r.Topic) }, nil
+	return func(r *connect.Record) bool { return matches(r.Topic) }, nil
 }

@@ -1,7 +1,79 @@
 package transform
 
-import "regexp"
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
 
-func compileWhole(pattern string) (*regexp.Regexp, error) {
-	return regexp.Compile(`^(?:` + pattern + `)$`)
+	"github.com/millstream-io/millstream/topology/sql/expr"
+)
+
+// javaOnly is what RE2 lacks, by how it begins outside a class.
+var javaOnly = []struct{ begins, name string }{
+	{"(?=", "look-ahead"}, {"(?!", "look-ahead"}, {"(?<=", "look-behind"}, {"(?<!", "look-behind"}, {"(?>", "atomic group"},
+	{"*+", "possessive quantifier"}, {"++", "possessive quantifier"}, {"?+", "possessive quantifier"},
+	{"(?U", "flag U"}, {"(?x", "flag x"}, {`\k`, "back reference"},
+}
+
+// compileRegex reads a regular expression that was written for Java. What RE2 lacks, or would take for something else, is refused.
+func compileRegex(pattern string) (*regexp.Regexp, error) {
+	if name := javaFeature(pattern); name != "" {
+		return nil, fmt.Errorf("has Java's %s, which RE2 lacks: write it without, or use a predicate with negate", name)
+	}
+	re, err := expr.Regexp(pattern)
+	if err != nil {
+		return nil, fmt.Errorf("is no regular expression: %w", err)
+	}
+	return re, nil
+}
+
+func javaFeature(s string) string {
+	for inClass := false; s != ""; s = s[1:] {
+		for _, feature := range javaOnly {
+			if !inClass && strings.HasPrefix(s, feature.begins) {
+				return feature.name
+			}
+		}
+		switch {
+		case strings.HasPrefix(s, `\Q`):
+			end := strings.Index(s, `\E`)
+			if end < 0 {
+				return ""
+			}
+			s = s[end+1:]
+		case s[0] == '\\' && len(s) > 1:
+			if s = s[1:]; s[0] >= '1' && s[0] <= '9' {
+				return "back reference"
+			}
+		case inClass && (s[0] == '[' || strings.HasPrefix(s, "&&")):
+			return "union or intersection of classes"
+		case s[0] == '[' || s[0] == ']':
+			inClass = s[0] == '['
+		}
+	}
+	return ""
+}
+
+// compileWhole makes a test of whether all of a text matches.
+func compileWhole(pattern string) (func(string) bool, error) {
+	re, err := compileRegex(pattern)
+	if err != nil {
+		return nil, err
+	}
+	re.Longest() // if all of it matches, no match is further left or longer
+	return func(s string) bool {
+		at := re.FindStringIndex(s)
+		return at != nil && at[0] == 0 && at[1] == len(s)
+	}, nil
+}
+
+type replacer func(dst []byte, s string, places []int, limit int) []byte
+
+func compileReplacement(re *regexp.Regexp, replacement string) (replacer, error) {
+	by, ok := expr.Replacer(re, replacement)
+	if !ok {
+		return nil, errors.New(`names a group that the regular expression lacks: $1 is the first, ${name} a named one, and \$ a dollar sign`)
+	}
+	return by, nil
 }

@@ -1,0 +1,188 @@
+package transform
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"hash"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+const (
+	maxFindings = 1 << 18  // in one text
+	maxGrowth   = 16 << 20 // bytes by which masks may lengthen one record
+	hashBytes   = 16
+)
+
+var errTooManyFindings = errors.New("the patterns match too often, or the masks would add more than 16 MiB: make the patterns narrower")
+
+var maskPattern = sided{
+	name: "MaskPattern", doc: "Masks IP addresses, e-mail addresses, card numbers or a pattern of one's own in text.", new: newMaskPattern,
+	keys: []connect.Key{
+		{Name: "patterns", Type: connect.List, Doc: "of ip, email and card; without this and regex, all three"},
+		{Name: "regex", Doc: "a regular expression for what else to mask"},
+		{Name: "replacement", Default: "XXX", Doc: "what a match of regex becomes, with $1 or ${name} for groups"},
+		{Name: "hash.key", Type: connect.Secret, Doc: "with it, each match becomes its keyed hash, so that equal ones stay equal"},
+		{Name: "fields", Type: connect.List, Doc: "the fields to look in, with all below them; without it, everywhere"},
+		syntaxKey,
+	},
+}
+
+// finding is a piece of a text, and what hides it.
+type finding struct {
+	from, to int
+	mask     string
+}
+
+// finder adds what it finds in a text. It may stop once there are more than maxFindings.
+type finder func(found []finding, s string) []finding
+
+type masking struct {
+	finders []finder
+	hash    hash.Hash // may be nil
+	room    int       // what is left of maxGrowth
+}
+
+func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
+	m := &masking{}
+	names := c.List("patterns")
+	if len(names) == 0 && c["regex"] == "" {
+		names = []string{"ip", "email", "card"}
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		finders, ok := personal[strings.ToLower(name)]
+		if !ok {
+			return nil, connect.Problemf("patterns", "takes ip, email and card; a pattern of one's own goes into regex")
+		}
+		m.finders = append(m.finders, finders...)
+	}
+	if c["regex"] != "" {
+		if problems := m.addRegex(c); problems != nil {
+			return nil, problems
+		}
+	}
+	if key := c["hash.key"]; key != "" {
+		m.hash = hmac.New(sha256.New, []byte(key))
+	}
+	fields, problems := fieldsOf(c, "fields", c.List("fields")...)
+	return func(v data.Value, _ *connect.Record) (_ data.Value, err error) {
+		if m.room = maxGrowth; len(fields) == 0 {
+			v.Tree, err = m.tree(v)
+			return v, err
+		}
+		return m.fields(v, fields)
+	}, problems
+}
+
+func (m *masking) addRegex(c connect.Config) []connect.Problem {
+	re, err := compileRegex(c["regex"])
+	if err != nil {
+		return connect.Problemf("regex", "%v", err)
+	}
+	by, err := compileReplacement(re, c["replacement"])
+	if err != nil {
+		return connect.Problemf("replacement", "%v", err)
+	}
+	most := maxFindings / (1 + re.NumSubexp())
+	m.finders = append(m.finders, func(found []finding, s string) []finding {
+		all, room := re.FindAllStringSubmatchIndex(s, most+1), m.room+len(s)
+		for _, at := range all {
+			if at[0] < at[1] && room >= 0 {
+				mask := string(by(nil, s, at, room))
+				found, room = append(found, finding{at[0], at[1], mask}), room-len(mask)
+			}
+		}
+		if len(all) > most || room < 0 {
+			m.room = -1 // some stayed as they were, so the record must not go on
+		}
+		return found
+	})
+	return nil
+}
+
+func (m *masking) fields(v data.Value, fields []*Field) (data.Value, error) {
+	v, err := defaults(false).own(v)
+	for i := 0; i < len(fields) && err == nil; i++ {
+		if field, ok := fields[i].Get(v); ok {
+			field.Tree, err = m.tree(field)
+			v.Tree = withMember(v.Tree.(data.Object), fields[i].in(v), field.Tree)
+		}
+	}
+	return v, err
+}
+
+// tree masks all strings, and bytes that are text. Names and the keys of maps stay.
+func (m *masking) tree(v data.Value) (_ any, err error) {
+	switch tree := v.Tree.(type) {
+	case string:
+		if v.Schema == nil || v.Schema.Name != data.NameUUID && v.Schema.Name != data.NameZonedTimestamp {
+			return m.text(tree)
+		}
+	case []byte:
+		if utf8.Valid(tree) {
+			masked, err := m.text(string(tree))
+			return []byte(masked), err
+		}
+	case []any:
+		out := slices.Clone(tree)
+		for i := 0; i < len(out) && err == nil; i++ {
+			out[i], err = m.tree(v.Element(out[i]))
+		}
+		return out, err
+	case data.Object:
+		out := slices.Clone(tree)
+		for i := 0; i < len(out) && err == nil; i++ {
+			out[i].Value, err = m.tree(v.Member(i))
+		}
+		return out, err
+	case data.Map:
+		out := slices.Clone(tree)
+		for i := 0; i < len(out) && err == nil; i++ {
+			out[i].Value, err = m.tree(v.Element(out[i].Value))
+		}
+		return out, err
+	}
+	return v.Tree, nil
+}
+
+// text looks for all patterns in s as it came, so that none is found in the mask of another. Findings that overlap are hidden as one.
+func (m *masking) text(s string) (string, error) {
+	var found []finding
+	for _, find := range m.finders {
+		found = find(found, s)
+	}
+	if len(found) > maxFindings || m.room < 0 {
+		return "", errTooManyFindings
+	}
+	if len(found) == 0 {
+		return s, nil
+	}
+	slices.SortStableFunc(found, func(a, b finding) int { return cmp.Compare(a.from, b.from) })
+	out, end := make([]byte, 0, len(s)), 0
+	for i := 0; i < len(found); {
+		f := found[i]
+		for i++; i < len(found) && found[i].from < f.to; i++ {
+			f.to, f.mask = max(f.to, found[i].to), "XXX"
+		}
+		if out = append(out, s[end:f.from]...); m.hash == nil {
+			out = append(out, f.mask...)
+		} else {
+			m.hash.Reset()
+			m.hash.Write([]byte(s[f.from:f.to]))
+			out = hex.AppendEncode(out, m.hash.Sum(nil)[:hashBytes])
+		}
+		end = f.to
+	}
+	if m.room -= len(out) - end; m.room < 0 {
+		return "", errTooManyFindings
+	}
+	return string(append(out, s[end:]...)), nil
+}

@@ -1,0 +1,158 @@
+package transform
+
+import (
+	"fmt"
+	"iter"
+	"net/netip"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// personal has the patterns that MaskPattern knows by name. Each walks a text once.
+var personal = map[string][]finder{"ip": {findIPv4, findIPv6}, "email": {findEmails}, "card": {findCards}}
+
+func isDigit(c byte) bool  { return c-'0' <= 9 }
+func isLetter(c byte) bool { return c|0x20-'a' < 26 }
+
+// runs has the longest pieces of s whose bytes are all of a kind.
+func runs(s string, is func(byte) bool) iter.Seq2[int, int] {
+	return func(yield func(from, to int) bool) {
+		for to := 0; to < len(s); to++ {
+			from := to
+			for to < len(s) && is(s[to]) {
+				to++
+			}
+			if to > from && !yield(from, to) {
+				return
+			}
+		}
+	}
+}
+
+// findIPv4 hides the last of four numbers.
+func findIPv4(found []finding, s string) []finding {
+	var starts [4]int
+	n, end := 0, 0 // n numbers with dots between them end at end
+	for from, to := range runs(s, isDigit) {
+		if from != end+1 || s[end] != '.' {
+			n = 0
+		}
+		if end = to; to-from > 3 || to-from == 3 && s[from:to] > "255" {
+			n = 0
+			continue
+		}
+		starts[n] = from
+		if n++; n == len(starts) {
+			if found, n = append(found, finding{starts[0], to, s[starts[0]:from] + "XXX"}), 0; len(found) > maxFindings {
+				break
+			}
+		}
+	}
+	return found
+}
+
+// findIPv6 leaves the first 48 bits, which name a network.
+func findIPv6(found []finding, s string) []finding {
+	for from, to := range runs(s, func(c byte) bool { return isDigit(c) || c|0x20-'a' < 6 || c == ':' }) {
+		if strings.Count(s[from:to], ":") < 2 || to < len(s) && isLetter(s[to]) && s[to-1] != ':' {
+			continue
+		}
+		if from > 0 && isLetter(s[from-1]) || s[from] == ':' && s[from+1] != ':' { // "source:" stands before it
+			from += strings.IndexByte(s[from:to], ':') + 1
+		}
+		if to+1 < len(s) && s[to] == '.' && isDigit(s[to+1]) && strings.HasPrefix(s[from:to], "::") { // it ends in an IPv4 address
+			continue
+		}
+		address, ok := parseIPv6(s[from:to])
+		if last := strings.LastIndexByte(s[from:to], ':'); !ok && last > 0 { // a port, or a colon of the sentence
+			to = from + last
+			address, ok = parseIPv6(s[from:to])
+		}
+		if ok && len(found) <= maxFindings {
+			b := address.As16()
+			group := func(i int) int { return int(b[i])<<8 | int(b[i+1]) }
+			found = append(found, finding{from, to, fmt.Sprintf("%x:%x:%x::XXXX", group(0), group(2), group(4))})
+		}
+	}
+	return found
+}
+
+// parseIPv6 asks for a digit, so that names such as Face::add are no addresses.
+func parseIPv6(s string) (netip.Addr, bool) {
+	if len(s) > 39 || !strings.ContainsAny(s, "0123456789") {
+		return netip.Addr{}, false
+	}
+	address, err := netip.ParseAddr(s)
+	return address, err == nil
+}
+
+// findEmails hides what stands before the @.
+func findEmails(found []finding, s string) []finding {
+	ofDomain := func(c rune) bool {
+		return unicode.IsLetter(c) || unicode.IsDigit(c) || unicode.IsMark(c) || c == '.' || c == '-'
+	}
+	ofName := func(c rune) bool { return ofDomain(c) || c < utf8.RuneSelf && strings.IndexByte("_%+'", byte(c)) >= 0 }
+	for at := 0; len(found) <= maxFindings; at++ {
+		next := strings.IndexByte(s[at:], '@')
+		if next < 0 {
+			break
+		}
+		at += next
+		name := strings.TrimLeft(s[len(strings.TrimRightFunc(s[:at], ofName)):at], "'.")
+		domain := strings.TrimRight(s[at+1:len(s)-len(strings.TrimLeftFunc(s[at+1:], ofDomain))], ".-")
+		if name != "" && strings.IndexByte(domain, '.') > 0 {
+			found = append(found, finding{at - len(name), at + 1 + len(domain), "XXX@" + domain})
+		}
+	}
+	return found
+}
+
+// findCards hides all but the last four of 13 to 19 digits that begin with 2 to 6 and pass Luhn's test. Single spaces or hyphens may
+// stand between them, and other numbers around them.
+func findCards(found []finding, s string) []finding {
+	for from := range runs(s, isDigit) {
+		if s[from] < '2' || s[from] > '6' {
+			continue
+		}
+		to := cardEnd(s, from)
+		if to == 0 {
+			continue
+		}
+		if last := len(found) - 1; last >= 0 && found[last].from < from && to <= found[last].to {
+			continue // a part of the card before
+		}
+		mask := []byte(s[from:to])
+		for i, digits := len(mask)-1, 0; i >= 0; i-- {
+			if isDigit(mask[i]) {
+				if digits++; digits > 4 {
+					mask[i] = 'X'
+				}
+			}
+		}
+		if found = append(found, finding{from, to, string(mask)}); len(found) > maxFindings {
+			break
+		}
+	}
+	return found
+}
+
+// cardEnd is the end of the longest card number that begins at from; 0 where none does.
+func cardEnd(s string, from int) (end int) {
+	var sums [2]int // Luhn's sum where the last digit is at an even place, and at an odd one
+	for i, n := from, 0; n < 19 && i < len(s) && isDigit(s[i]); n++ {
+		digit := int(s[i] - '0')
+		sums[n%2] += digit
+		sums[1-n%2] += 2*digit%10 + digit/5
+		if i++; i < len(s) && isDigit(s[i]) {
+			continue
+		}
+		if n >= 12 && sums[n%2]%10 == 0 {
+			end = i
+		}
+		if i < len(s) && (s[i] == ' ' || s[i] == '-') {
+			i++
+		}
+	}
+	return end
+}

@@ -1,0 +1,164 @@
+package transform
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+var replaceField = sided{
+	name: "ReplaceField", doc: "Drops, keeps and renames fields.", new: newReplaceField,
+	keys: []connect.Key{
+		{Name: "exclude", Type: connect.List, Doc: "fields to drop"},
+		{Name: "include", Type: connect.List, Doc: "the only fields to keep"},
+		{Name: "renames", Type: connect.List, Doc: "OLD:NEW; a field deeper down stays where it is"},
+		{Name: "blacklist", Type: connect.List, Doc: "the older name of exclude"},
+		{Name: "whitelist", Type: connect.List, Doc: "the older name of include"},
+		defaultsKey, syntaxKey,
+	},
+}
+
+// rule says what becomes of a field.
+type rule struct {
+	field *Field
+	mark  func(*shape)
+}
+
+func dropped(s *shape) { s.drop = true }
+func kept(s *shape)    { s.keep = true }
+
+func newReplaceField(c connect.Config) (edit, []connect.Problem) {
+	var rules []rule
+	var problems []connect.Problem
+	add := func(key string, mark func(*shape), names ...string) {
+		fields, more := fieldsOf(c, key, names...)
+		for _, f := range fields {
+			rules = append(rules, rule{f, mark})
+		}
+		problems = append(problems, more...)
+	}
+	add("exclude", dropped, c.List("exclude")...)
+	add("blacklist", dropped, c.List("blacklist")...)
+	add("include", kept, c.List("include")...)
+	add("whitelist", kept, c.List("whitelist")...)
+	for _, pair := range c.List("renames") {
+		from, to, _ := strings.Cut(pair, ":")
+		if from, to = strings.TrimSpace(from), strings.TrimSpace(to); from == "" || to == "" || strings.Contains(to, ":") {
+			return nil, connect.Problemf("renames", "takes pairs OLD:NEW, with commas between them")
+		}
+		add("renames", func(s *shape) { s.name = to }, from)
+	}
+	return reshaping(rules, defaultsOf(c)), problems
+}
+
+// shape is the rules for a field and for those below it.
+type shape struct {
+	drop, keep bool
+	keepsBelow bool // a field below is named to be kept
+	name       string
+	below      map[string]*shape
+}
+
+var noRules = &shape{}
+
+// shapeIn has the rules as they are meant in v.
+func shapeIn(v data.Value, rules []rule) *shape {
+	top := &shape{}
+	for _, r := range rules {
+		top.add(r.field.in(v), r.mark)
+	}
+	return top
+}
+
+func (s *shape) add(path []string, mark func(*shape)) {
+	if len(path) == 0 {
+		mark(s)
+		return
+	}
+	if s.below == nil {
+		s.below = map[string]*shape{}
+	}
+	next := s.below[path[0]]
+	if next == nil {
+		next = &shape{}
+		s.below[path[0]] = next
+	}
+	next.add(path[1:], mark)
+	s.keepsBelow = s.keepsBelow || next.keep || next.keepsBelow
+}
+
+// of decides on a field of s: nil where it goes, or else its rules and its name. all says that s is kept as a whole.
+func (s *shape) of(name string, hasFields, all bool) (*shape, string) {
+	field := s.below[name]
+	if field == nil {
+		field = noRules
+	}
+	wanted := all || field.keep || field.keepsBelow && hasFields
+	switch {
+	case field.drop || !wanted:
+		return nil, ""
+	case field.name != "":
+		return field, field.name
+	}
+	return field, name
+}
+
+func reshaping(rules []rule, d defaults) edit {
+	usual, schemas := shapeIn(data.Value{}, rules), cache[*data.Schema]{}
+	return func(v data.Value, _ *connect.Record) (out data.Value, err error) {
+		if _, err := object(v); err != nil {
+			return v, err
+		}
+		s := usual
+		if slices.ContainsFunc(rules, func(r rule) bool { return len(r.field.in(v)) < len(r.field.path) }) {
+			s = shapeIn(v, rules)
+		}
+		if v.Schema != nil {
+			out.Schema, err = schemas.get(v.Schema, func() (*data.Schema, error) { return s.schema(v.Schema, false, !s.keepsBelow) })
+		}
+		out.Tree = s.object(v, d, !s.keepsBelow)
+		return out, err
+	}
+}
+
+func (s *shape) schema(in *data.Schema, optional, all bool) (_ *data.Schema, err error) {
+	out := *in
+	out.Optional, out.Default, out.Fields = optional, nil, nil
+	for _, f := range in.Fields {
+		isStruct := f.Schema.Type == data.TypeStruct
+		rules, name := s.of(f.Name, isStruct, all)
+		if rules == nil {
+			continue
+		}
+		if isStruct && rules.below != nil {
+			if f.Schema, err = rules.schema(f.Schema, f.Schema.Optional, all || rules.keep); err != nil {
+				return nil, err
+			}
+		}
+		out.Fields = append(out.Fields, data.Field{Name: name, Schema: f.Schema})
+	}
+	return distinct(&out)
+}
+
+func (s *shape) object(v data.Value, d defaults, all bool) data.Object {
+	in := v.Tree.(data.Object)
+	out, renamed := make(data.Object, 0, len(in)), false
+	for i, m := range in {
+		field := d.fill(v.Member(i))
+		_, isObject := field.Tree.(data.Object)
+		rules, name := s.of(m.Name, isObject || field.Schema != nil && field.Schema.Type == data.TypeStruct, all)
+		if rules == nil {
+			continue
+		}
+		if isObject && rules.below != nil {
+			field.Tree = rules.object(field, d, all || rules.keep)
+		}
+		out, renamed = append(out, data.Member{Name: name, Value: field.Tree}), renamed || name != m.Name
+	}
+	if renamed && v.Schema == nil {
+		return data.Unique(out)
+	}
+	return out
+}

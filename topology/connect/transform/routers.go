@@ -1,0 +1,80 @@
+package transform
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// maxTopic bounds a name that a transform makes. In a sink it may be longer than that of a topic.
+const maxTopic = 4096
+
+// Route gives a record another topic. An empty name, which would have a source's record left out without a word, is an error.
+func Route(r *connect.Record, topic string) error {
+	if topic == "" || len(topic) > maxTopic {
+		return fmt.Errorf("the name of the topic would be empty, or longer than %d bytes", maxTopic)
+	}
+	r.Topic = topic
+	return nil
+}
+
+var regexRouter = connect.Transform{
+	Name: "RegexRouter", Doc: "Renames the topics that a regular expression matches.", New: newRegexRouter,
+	Keys: []connect.Key{
+		{Name: "regex", Required: true, Doc: "a regular expression for the whole name"},
+		{Name: "replacement", Required: true, Doc: "the new name, with $1 or ${name} for groups"},
+	},
+}
+
+func newRegexRouter(c connect.Config) (connect.Step, []connect.Problem) {
+	re, err := compileRegex(c["regex"])
+	matches, again := compileWhole(c["regex"])
+	if err != nil || again != nil {
+		return nil, connect.Problemf("regex", "%v", err)
+	}
+	by, err := compileReplacement(re, c["replacement"])
+	if err != nil {
+		return nil, connect.Problemf("replacement", "%v", err)
+	}
+	var from, to string // records of one topic come in runs
+	return func(r *connect.Record) (bool, error) {
+		if r.Topic != from || from == "" {
+			if from, to = r.Topic, r.Topic; matches(from) {
+				at := re.FindStringSubmatchIndex(from) // Kafka replaces the first match, which may be less than the whole
+				to = string(by([]byte(from[:at[0]]), from, at, maxTopic)) + from[at[1]:]
+			}
+		}
+		if to == from {
+			return true, nil
+		}
+		return true, Route(r, to)
+	}, nil
+}
+
+var timestampRouter = connect.Transform{
+	Name: "TimestampRouter", Doc: "Puts the record's time into the name of its topic.", New: newTimestampRouter,
+	Keys: []connect.Key{
+		{Name: "topic.format", Default: "${topic}-${timestamp}", Doc: "the new name"},
+		{Name: "timestamp.format", Default: "yyyyMMdd", Doc: "a pattern of Java's SimpleDateFormat, in UTC"},
+	},
+}
+
+func newTimestampRouter(c connect.Config) (connect.Step, []connect.Problem) {
+	format, problems := dateFormat(c, "timestamp.format")
+	name := c["topic.format"]
+	if len(name) > maxTopic {
+		return nil, connect.Problemf("topic.format", "takes at most %d bytes", maxTopic)
+	}
+	return func(r *connect.Record) (bool, error) {
+		if r.Time.IsZero() {
+			return false, errors.New("the record has no time")
+		}
+		stamp, ok := format.Append(nil, r.Time)
+		if !ok {
+			return false, errYears
+		}
+		return true, Route(r, strings.ReplaceAll(strings.ReplaceAll(name, "${topic}", r.Topic), "${timestamp}", string(stamp)))
+	}, problems
+}
