@@ -58,7 +58,7 @@ func newWorld(t *testing.T, options ...string) *world {
 	}
 	w.words = append([]string{
 		"server", "--data", filepath.Join(dir, "data"), "--kafka-listen", w.kafka, "--http-listen", w.http, "--grpc-listen", "127.0.0.1:0",
-		"--nats-listen", "127.0.0.1:0", "--connect-files", w.files, "--default-partitions", "3",
+		"--nats-listen", "127.0.0.1:0", "--connect-files", w.files, "--topics-default-partitions", "3",
 	}, options...)
 	w.start()
 	w.admin = kadm.NewClient(w.client(t))

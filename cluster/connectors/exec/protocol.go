@@ -1,0 +1,107 @@
+package exec
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+const maxPositionBytes = 16 << 10
+
+// appendRecord adds the line that a program gets. Of headers with one name it gets the last.
+func appendRecord(dst []byte, r *connect.Record) []byte {
+	dst = data.AppendJSON(append(dst, `{"topic":`...), data.Text(r.Topic))
+	dst = fmt.Appendf(dst, `,"partition":%d,"offset":%d,"timestamp":%d,"headers":`, r.Place.Number, r.Place.Offset, r.Time.UnixMilli())
+	headers := data.Object{}
+	for _, h := range r.Headers {
+		headers = slices.DeleteFunc(headers, func(m data.Member) bool { return m.Name == h.Key })
+		if headers = append(headers, data.Member{Name: h.Key}); h.Value != nil {
+			headers[len(headers)-1].Value = string(h.Value)
+		}
+	}
+	dst = data.AppendJSON(dst, data.Value{Tree: headers})
+	dst = data.AppendJSON(append(dst, `,"key":`...), r.Key)
+	dst = data.AppendJSON(append(dst, `,"value":`...), r.Value)
+	return append(dst, "}\n"...)
+}
+
+// printed is one object of a program.
+type printed struct {
+	connect.Record
+
+	isRecord bool // it has a value, though that may be null
+	position string
+}
+
+// errNoJSON is about a line that may be no answer at all, so that the lines after it cannot be matched with their records.
+var errNoJSON = errors.New("it has printed a line that is no JSON: print anything else to standard error")
+
+// parseLine reads null, an object, or an array of objects. An object with "error" is an error.
+func parseLine(line []byte) (all []printed, err error) {
+	if len(bytes.TrimSpace(line)) == 0 {
+		return nil, nil
+	}
+	tree, err := data.ParseJSON(line)
+	if err != nil {
+		return nil, errNoJSON
+	}
+	objects, several := tree.([]any)
+	if !several && tree != nil {
+		objects = []any{tree}
+	}
+	for _, o := range objects {
+		members, ok := o.(data.Object)
+		if !ok {
+			return nil, errors.New(`the program has printed something that is no record: print {"value": …}`)
+		}
+		var p printed
+		for _, m := range members {
+			if err := p.take(m); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+func (p *printed) take(m data.Member) error {
+	ok, want := true, "a string"
+	switch {
+	case m.Name == "value":
+		p.Value.Tree, p.isRecord = m.Value, true
+	case m.Name == "key":
+		p.Key.Tree = m.Value
+	case m.Value == nil, m.Name == "partition", m.Name == "offset": // a program may hand back what it has got
+	case m.Name == "error":
+		return fmt.Errorf("the program refuses it: %.1000s", data.AppendText(nil, data.Value{Tree: m.Value}))
+	case m.Name == "topic":
+		p.Topic, ok = m.Value.(string)
+	case m.Name == "position":
+		p.position = string(data.AppendText(nil, data.Value{Tree: m.Value}))
+		ok, want = len(p.position) <= maxPositionBytes && !bytes.Contains([]byte(p.position), []byte{0}), "a short text"
+	case m.Name == "timestamp":
+		ms, whole := m.Value.(int64)
+		p.Time, ok, want = time.UnixMilli(ms), whole, "whole milliseconds since 1970"
+	case m.Name == "headers":
+		headers, object := m.Value.(data.Object)
+		ok, want = object, "an object"
+		for _, h := range headers {
+			if p.Headers = append(p.Headers, record.Header{Key: h.Name}); h.Value != nil {
+				p.Headers[len(p.Headers)-1].Value = data.AppendText([]byte{}, data.Value{Tree: h.Value})
+			}
+		}
+	default:
+		return fmt.Errorf(`the program has printed a record with the field %.40q: put your data into "value"`, m.Name)
+	}
+	if !ok {
+		return fmt.Errorf("the program has printed a record whose %q is not %s", m.Name, want)
+	}
+	return nil
+}

@@ -1,0 +1,203 @@
+package file
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// table is the shape of a CSV file. encoding/csv can neither go on behind a broken quote nor tell a row that is half written.
+type table struct {
+	delimiter byte
+	schema    *data.Schema
+}
+
+// topRows are looked at for the header, which may stand below a title.
+const topRows = 20
+
+// tableOf finds delimiter and header, and tells how much of text they take. It is false while the header is not whole.
+func tableOf(c connect.Config, text, newline string, last bool) (t table, skip int, ok bool) {
+	delimiters := strings.Replace(c["csv.delimiter"], "tab", "\t", 1)
+	if line, taken := nextLine(text, newline[0], last); len(line) == len("sep=;") && strings.HasPrefix(line, "sep=") {
+		delimiters, skip = line[4:], taken
+	}
+	if delimiters == "" {
+		delimiters = ",;\t|"
+	}
+	var top []topRow
+	best := -1
+	for _, d := range []byte(delimiters) {
+		rows := table{delimiter: d}.top(text[skip:], newline[0], last)
+		if width, count := usualWidth(rows); (width-1)*count*count > best {
+			best, t.delimiter, top = (width-1)*count*count, d, rows
+		}
+	}
+	if len(top) == 0 {
+		return t, skip, false
+	}
+	names := c.List("csv.columns")
+	if names == nil {
+		header := headerOf(top)
+		names, skip = header.cells, skip+header.end
+	}
+	t.schema = schemaOf(names)
+	return t, skip, true
+}
+
+type topRow struct {
+	cells []string
+	end   int
+}
+
+func (t table) top(text string, newline byte, last bool) (rows []topRow) {
+	for end := 0; end < len(text) && len(rows) < topRows; {
+		row, taken := t.next(text[end:], newline, last)
+		if taken == 0 {
+			break
+		}
+		end += taken
+		if cells, err := t.cells(row); err == nil && filled(cells) > 0 {
+			rows = append(rows, topRow{cells, end})
+		}
+	}
+	return rows
+}
+
+func usualWidth(rows []topRow) (width, count int) {
+	counts := map[int]int{}
+	for _, r := range rows {
+		n := len(r.cells)
+		if counts[n]++; counts[n] > count || counts[n] == count && n > width {
+			width, count = n, counts[n]
+		}
+	}
+	return max(width, 1), count
+}
+
+// headerOf passes titles: rows of one cell above a table that has more.
+func headerOf(rows []topRow) topRow {
+	if width, _ := usualWidth(rows); width > 1 {
+		for _, r := range rows {
+			if filled(r.cells) > 1 && len(r.cells) >= width {
+				return r
+			}
+		}
+	}
+	return rows[0]
+}
+
+func filled(cells []string) (n int) {
+	for _, cell := range cells {
+		if strings.TrimSpace(cell) != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// schemaOf drops empty columns at the end, and gives a name to others that have none or that of another.
+func schemaOf(names []string) *data.Schema {
+	for len(names) > 1 && strings.TrimSpace(names[len(names)-1]) == "" {
+		names = names[:len(names)-1]
+	}
+	s, taken := &data.Schema{Type: data.TypeStruct, Name: "row"}, map[string]bool{"": true}
+	for i, name := range names {
+		if name = strings.Clone(strings.TrimSpace(name)); name == "" {
+			name = "column_" + strconv.Itoa(i+1)
+		}
+		for taken[name] {
+			name += "_" + strconv.Itoa(i+1)
+		}
+		taken[name] = true
+		s.Fields = append(s.Fields, data.Field{Name: name, Schema: data.Text("").Schema})
+	}
+	return s
+}
+
+// next cuts off a row, whose quoted cells may span lines. A quote counts at the beginning of a cell only.
+func (t table) next(text string, newline byte, last bool) (row string, taken int) {
+	for at := 0; ; {
+		if rest := strings.TrimLeft(text[at:], " "); strings.HasPrefix(rest, `"`) {
+			end := closingQuote(rest)
+			if end < 0 {
+				return "", 0
+			}
+			if after := strings.TrimLeft(rest[end+1:], " \r"); after != "" && after[0] != t.delimiter && after[0] != '\n' && newline == '\n' {
+				return nextLine(text, newline, last) // that quote is another row's
+			}
+			at = len(text) - len(rest) + end + 1
+		}
+		for at < len(text) && text[at] != t.delimiter && text[at] != newline {
+			at++
+		}
+		switch {
+		case at == len(text) && last:
+			return strings.TrimSuffix(text, "\r"), at
+		case at == len(text):
+			return "", 0
+		case text[at] == newline:
+			return strings.TrimSuffix(text[:at], "\r"), at + 1
+		}
+		at++
+	}
+}
+
+// closingQuote is the place of the quote that ends the cell that text begins with; -1 where there is none.
+func closingQuote(text string) int {
+	for at := 1; ; at += 2 {
+		i := strings.IndexByte(text[at:], '"')
+		if i < 0 {
+			return -1
+		}
+		if at += i; !strings.HasPrefix(text[at:], `""`) {
+			return at
+		}
+	}
+}
+
+var errQuote = errors.New(`a quote is not closed where its cell ends: write "" for a quote inside of a quoted cell`)
+
+func (t table) cells(row string) (cells []string, err error) {
+	for more := true; more; {
+		var cell, behind string
+		if rest := strings.TrimLeft(row, " "); !strings.HasPrefix(rest, `"`) {
+			cell, row, more = strings.Cut(row, string(t.delimiter))
+		} else if end := closingQuote(rest); end < 0 {
+			return nil, errQuote
+		} else {
+			cell = strings.ReplaceAll(rest[1:end], `""`, `"`)
+			if behind, row, more = strings.Cut(rest[end+1:], string(t.delimiter)); strings.TrimSpace(behind) != "" {
+				return nil, errQuote
+			}
+		}
+		cells = append(cells, cell)
+	}
+	return cells, nil
+}
+
+// value has null for an empty cell, and for those that a short row lacks.
+func (t table) value(row string) (data.Value, error) {
+	cells, err := t.cells(row)
+	fields := t.schema.Fields
+	switch {
+	case err != nil:
+		return data.Value{}, err
+	case filled(cells) == 0, slices.EqualFunc(cells, fields, func(cell string, f data.Field) bool { return cell == f.Name }):
+		return data.Value{}, errEmpty // or the header again, where files were joined
+	case len(cells) > len(fields) && filled(cells[len(fields):]) > 0:
+		return data.Value{}, fmt.Errorf("it has %d cells and the header %d: quote cells with %q in them, or set csv.delimiter",
+			len(cells), len(fields), t.delimiter)
+	}
+	o := make(data.Object, len(fields))
+	for i, f := range fields {
+		if o[i].Name = f.Name; i < len(cells) && cells[i] != "" {
+			o[i].Value = cells[i]
+		}
+	}
+	return data.Value{Schema: t.schema, Tree: o}, nil
+}

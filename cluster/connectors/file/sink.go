@@ -1,0 +1,191 @@
+package file
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// openFiles is how many a task keeps open.
+const openFiles = 256
+
+// Sink adds a line for each record to a file.
+func Sink() connect.Plugin {
+	return connect.Plugin{
+		Name: "file-sink", Aliases: []string{"org.apache.kafka.connect.file.FileStreamSinkConnector", "FileStreamSink"},
+		Doc: "Adds a line for each record to a file.", Guarantee: connect.ExactlyOnce,
+		Keys: []connect.Key{
+			{Name: "file", Required: true, Doc: "a file below the member's connect.files; {topic} and {partition} are filled in"},
+			{Name: "format", Default: "lines", Choices: []string{"lines", "json"}, Doc: "lines writes text as it is, json quotes it"},
+			{Name: "roll.bytes", Type: connect.Int, Doc: "a file of this size gets a number in its name, and a new one begins"},
+		},
+		Check: checkSink,
+		Tasks: func(c connect.Config, limit int) int {
+			if strings.Contains(c["file"], "{topic}") && strings.Contains(c["file"], "{partition}") {
+				return limit
+			}
+			return 1
+		},
+		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, files: map[string]*output{}} },
+	}
+}
+
+func checkSink(_ context.Context, t connect.Task) []connect.Problem {
+	root, name, err := openRoot(t)
+	if err != nil {
+		return connect.Problemf("file", "%v", err)
+	}
+	defer func() { _ = root.Close() }()
+	if err := plainOrMissing(root, name); err != nil {
+		return connect.Problemf("file", "%v", err)
+	}
+	return nil
+}
+
+// plainOrMissing keeps a task from a pipe, which it would wait at for ever.
+func plainOrMissing(root *os.Root, name string) error {
+	info, err := root.Stat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is no plain file: name one, such as %s/{topic}.txt", name, name)
+	}
+	return err
+}
+
+type sink struct {
+	task    connect.Task
+	root    *os.Root
+	pattern string
+	files   map[string]*output
+	line    []byte
+}
+
+func (s *sink) Open(context.Context, []connect.Partition) (err error) {
+	s.root, s.pattern, err = openRoot(s.task)
+	return err
+}
+
+// Write takes records of one topic and partition at a time, since they share a file.
+func (s *sink) Write(_ context.Context, records []connect.Record) error {
+	var refused connect.Refused
+	for from, to := 0, 0; from < len(records); from = to {
+		first := &records[from]
+		for to < len(records) && records[to].Topic == first.Topic && records[to].Place.Partition == first.Place.Partition {
+			to++
+		}
+		name, err := s.nameOf(first)
+		if err != nil {
+			for i := from; i < to; i++ {
+				refused = append(refused, connect.Refusal{Index: i, Err: err})
+			}
+		} else if err := s.add(name, records[from:to]); err != nil {
+			return fmt.Errorf("writing %s: %w", name, err)
+		}
+	}
+	if refused != nil {
+		return refused
+	}
+	return nil
+}
+
+func (s *sink) nameOf(r *connect.Record) (string, error) {
+	const longest = 230 // with room for the names of ledger and rolled files
+	topic := url.PathEscape(r.Topic)
+	if rest, hidden := strings.CutPrefix(topic, "."); hidden {
+		topic = "%2E" + rest
+	}
+	name := strings.NewReplacer("{topic}", topic, "{partition}", strconv.Itoa(int(r.Place.Number))).Replace(s.pattern)
+	if strings.Contains(s.pattern, "{topic}") && (topic == "" || len(topic) > longest || len(path.Base(name)) > longest) {
+		return "", fmt.Errorf("a topic of %d bytes makes no name of a file: shorten it with a RegexRouter", len(topic))
+	}
+	return name, nil
+}
+
+func (s *sink) add(name string, records []connect.Record) error {
+	out, err := s.output(name)
+	if err != nil {
+		return err
+	}
+	write, full := data.AppendText, int64(s.task.Config.Int("roll.bytes"))
+	if s.task.Config["format"] == "json" {
+		write = data.AppendJSON
+	}
+	at := out.partition(records[0].Place.Partition)
+	for i := range records {
+		r := &records[i]
+		if !at.take(r) {
+			continue
+		}
+		if s.line = append(s.line[:0], "null"...); r.Value.Tree != nil {
+			s.line = write(s.line[:0], r.Value)
+		}
+		s.line = append(s.line, '\n')
+		if err = out.add(s.line); err == nil && full > 0 && out.ledger.Bytes >= full {
+			err = out.roll()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *sink) output(name string) (*output, error) {
+	if out := s.files[name]; out != nil {
+		return out, nil
+	}
+	for other := range s.files {
+		if len(s.files) < openFiles {
+			break
+		}
+		if err := s.closeFile(other); err != nil {
+			return nil, err
+		}
+	}
+	out, err := openOutput(s.root, name)
+	if err == nil {
+		s.files[name] = out
+	}
+	return out, err
+}
+
+func (s *sink) closeFile(name string) error {
+	out := s.files[name]
+	delete(s.files, name)
+	return out.close()
+}
+
+// Held makes all of it durable: a few times a second is cheaper than for each batch.
+func (s *sink) Held(context.Context) (map[connect.Partition]record.Offset, error) {
+	for name, out := range s.files {
+		err := out.settle()
+		if err == nil && out.moved() {
+			err = s.closeFile(name)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("writing %s: %w", name, err)
+		}
+	}
+	return nil, nil
+}
+
+func (s *sink) Close() (err error) {
+	for name := range s.files {
+		err = errors.Join(err, s.closeFile(name))
+	}
+	if s.root != nil {
+		err = errors.Join(err, s.root.Close())
+	}
+	return err
+}

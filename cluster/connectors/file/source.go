@@ -1,0 +1,192 @@
+package file
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	lookEvery   = 100 * time.Millisecond
+	forgetAfter = time.Minute // a file that is gone; in the meantime it may come back as it was
+	enough      = 256 << 10   // bytes for one Read
+)
+
+// Source reads the lines, JSON values or rows of files, and follows them as they grow and are rotated.
+func Source() connect.Plugin {
+	return connect.Plugin{
+		Name: "file-source", Aliases: []string{"org.apache.kafka.connect.file.FileStreamSourceConnector", "FileStreamSource"},
+		Doc: "Reads lines, JSON or CSV from files, and follows them as they grow.", Guarantee: connect.ExactlyOnce,
+		KeyConverter: "string", ValueConverter: "string",
+		Keys: []connect.Key{
+			{Name: "file", Required: true, Doc: "a file below the member's connect.files, or a pattern such as logs/*.log"},
+			{Name: "topic", Required: true, Doc: "the topic to write"},
+			{Name: "format", Default: "lines", Choices: []string{"lines", "json", "csv"}, Doc: "what one record is"},
+			{Name: "encoding", Default: "auto", Choices: encodingNames(), Doc: "auto reads UTF-8 and UTF-16"},
+			{Name: "csv.delimiter", Doc: "one character, or tab; found out where it is not set"},
+			{Name: "csv.columns", Type: connect.List, Doc: "the names of the columns of a file that has no header"},
+			{Name: "last.line.after.ms", Type: connect.Duration, Default: "5000", Doc: "a last line without an end counts when the file is this old"},
+			{Name: "batch.size", Type: connect.Int, Doc: "taken for Kafka Connect's sake, and not used"},
+		},
+		Validate: validateSource, Check: checkSource,
+		Tasks: func(c connect.Config, limit int) int {
+			if strings.ContainsAny(c["file"], "*?[") {
+				return limit
+			}
+			return 1
+		},
+		Writes: func(c connect.Config) []string { return []string{c["topic"]} },
+		Source: func(t connect.Task) connect.Source { return &source{task: t, cursors: map[string]*cursor{}} },
+	}
+}
+
+func validateSource(c connect.Config) []connect.Problem {
+	if _, err := path.Match(c["file"], ""); err != nil {
+		return connect.Problemf("file", "is no pattern: put a backslash before a [ that is part of the name")
+	}
+	if d := c["csv.delimiter"]; d != "" && d != "tab" && (len(d) != 1 || strings.Contains("\"\r\n", d)) {
+		return connect.Problemf("csv.delimiter", "takes one character such as ; or the word tab")
+	}
+	return nil
+}
+
+func checkSource(_ context.Context, t connect.Task) []connect.Problem {
+	root, pattern, err := openRoot(t)
+	if err != nil {
+		return connect.Problemf("file", "%v", err)
+	}
+	defer func() { _ = root.Close() }()
+	if info, err := root.Stat(pattern); err == nil && !info.Mode().IsRegular() {
+		return connect.Problemf("file", "is no plain file: for the files of a folder, write %s/*", pattern)
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(pattern, "*?[") {
+		return connect.Problemf("file", "%v", err)
+	}
+	return nil
+}
+
+// openRoot opens the task's folder, and returns the setting file as a name below it.
+func openRoot(t connect.Task) (*os.Root, string, error) {
+	root, err := t.Files()
+	if err != nil {
+		return nil, "", err
+	}
+	name := t.Config["file"]
+	if dir, err := filepath.Abs(root.Name()); err == nil && filepath.IsAbs(name) {
+		if below, err := filepath.Rel(dir, name); err == nil {
+			name = below
+		}
+	}
+	if !filepath.IsLocal(name) {
+		_ = root.Close()
+		return nil, "", connect.Fatal(fmt.Errorf("%q is not below the member's connect.files: name a file in that folder", t.Config["file"]))
+	}
+	return root, path.Clean(filepath.ToSlash(name)), nil
+}
+
+type source struct {
+	task    connect.Task
+	root    *os.Root
+	pattern string
+	cursors map[string]*cursor
+	round   []*cursor // whose turn is still to come
+	busy    bool      // something was read in this round
+	buffer  []byte
+}
+
+func (s *source) Open(_ context.Context, from connect.Resume) (err error) {
+	if s.root, s.pattern, err = openRoot(s.task); err != nil {
+		return err
+	}
+	for name, p := range from.Positions {
+		if matches, _ := path.Match(s.pattern, name); matches && s.owns(name) {
+			if s.cursors[name], err = resume(p); err != nil {
+				return connect.Fatal(err)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *source) owns(name string) bool {
+	return int(crc32.ChecksumIEEE([]byte(name))>>1)%s.task.Count == s.task.Number
+}
+
+func (s *source) Read(ctx context.Context) (records []connect.Record, err error) {
+	if len(s.round) == 0 {
+		if err := s.beginRound(); err != nil {
+			return nil, err
+		}
+	}
+	for read := int64(0); len(s.round) > 0 && read < enough && len(records) < 1000; s.round = s.round[1:] {
+		c := s.round[0]
+		before := c.at
+		if records, err = s.turn(c, records); err != nil {
+			return nil, fmt.Errorf("reading %s: %w", c.name, err)
+		}
+		read += max(0, c.at-before)
+	}
+	if s.busy = s.busy || len(records) > 0; !s.busy {
+		select {
+		case <-time.After(lookEvery):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return records, nil
+}
+
+// beginRound gives every file one turn, so that a large one keeps no other waiting.
+func (s *source) beginRound() error {
+	names, err := fs.Glob(s.root.FS(), s.pattern)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		hidden := strings.HasPrefix(path.Base(name), ".") && !strings.HasPrefix(path.Base(s.pattern), ".")
+		if s.cursors[name] == nil && !hidden && s.owns(name) {
+			s.cursors[name] = &cursor{name: name}
+		}
+	}
+	s.busy = false
+	for _, c := range s.cursors {
+		s.round = append(s.round, c)
+	}
+	slices.SortFunc(s.round, func(a, b *cursor) int { return strings.Compare(a.name, b.name) })
+	return nil
+}
+
+func (s *source) Acked(_ context.Context, up []connect.Position) error {
+	for _, p := range up {
+		if c := s.cursors[p.Where]; c != nil && p.At[0] == c.generation {
+			c.announced = false
+		}
+	}
+	return nil
+}
+
+func (s *source) Figures() map[string]int64 {
+	var files, lag int64
+	for _, c := range s.cursors {
+		if c.seen != nil && c.missing.IsZero() {
+			files, lag = files+1, lag+max(0, c.seen.Size()-c.at)
+		}
+	}
+	return map[string]int64{"found_files": files, "lag_bytes": lag}
+}
+
+func (s *source) Close() error {
+	if s.root == nil {
+		return nil
+	}
+	return s.root.Close()
+}

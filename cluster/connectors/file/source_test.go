@@ -1,0 +1,295 @@
+package file
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/connecttest"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// folder is a task with the files that it sees.
+type folder struct {
+	t    *testing.T
+	task connect.Task
+	dir  string
+}
+
+func newFolder(t *testing.T, p connect.Plugin, c connect.Config) *folder {
+	f := &folder{t: t, task: connecttest.Task(t, p, c)}
+	root, err := f.task.Files()
+	f.must(err)
+	f.dir = root.Name()
+	f.must(root.Close())
+	return f
+}
+
+func (f *folder) must(err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func (f *folder) path(name string) string { return filepath.Join(f.dir, name) }
+
+func (f *folder) add(name, text string) {
+	file, err := os.OpenFile(f.path(name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	f.must(err)
+	_, err = file.WriteString(text)
+	f.must(err)
+	f.must(file.Close())
+}
+
+// drain is one life that reads until nothing comes, and moves positions. It shows a bad record as "bad: why".
+func (f *folder) drain(positions map[string]connect.Position) (shown []string, all []connect.Record) {
+	f.t.Helper()
+	s := Source().Source(f.task).(*source)
+	f.must(s.Open(f.t.Context(), connect.Resume{Positions: maps.Clone(positions)}))
+	defer func() { f.must(s.Close()) }()
+	for moved := true; moved; {
+		moved = false
+		f.must(s.beginRound())
+		for _, c := range s.round {
+			records, err := s.turn(c, nil)
+			f.must(err)
+			for _, r := range records {
+				if last := positions[r.Position.Where]; r.Position.At.Compare(last.At) <= 0 {
+					f.t.Fatalf("%v follows %v", r.Position, last)
+				}
+				positions[r.Position.Where], moved = r.Position, true
+				f.must(s.Acked(f.t.Context(), []connect.Position{r.Position}))
+				if r.Bad != nil {
+					shown, all = append(shown, "bad: "+r.Bad.Error()), append(all, r)
+				} else if r.Topic != "" {
+					shown, all = append(shown, string(data.AppendText(nil, r.Value))), append(all, r)
+				}
+			}
+		}
+		s.round = nil
+	}
+	return shown, all
+}
+
+func utf16Of(text string, order unicode.Endianness, mark unicode.BOMPolicy) string {
+	out, _ := unicode.UTF16(order, mark).NewEncoder().String(text)
+	return out
+}
+
+// Goal: files as people save them are read right, or refused with the cause, and the same rest comes behind every record.
+// Method: a table; each file is read whole, and again from each position.
+func TestFormats(t *testing.T) {
+	const table = "id,name\n1,Zoë 😀\n2,\"a, \"\"b\"\"\nc\"\n"
+	rows := []string{`{"id":"1","name":"Zoë 😀"}`, `{"id":"2","name":"a, \"b\"\nc"}`}
+	plain := []string{`{"id":"1","name":"a"}`, `{"id":"2","name":null}`}
+	for name, c := range map[string]struct {
+		format, encoding, text string
+		want                   []string
+	}{
+		"lines":           {"lines", "", "a\r\n\nb", []string{"a", "", "b"}},
+		"carriage return": {"lines", "", "a\rb\r", []string{"a", "b"}},
+		"windows-1252":    {"lines", "windows-1252", "\x80 caf\xe9\nb\n", []string{"€ café", "b"}},
+		"not UTF-8":       {"lines", "", "caf\xe9\nb\n", []string{"bad: such as windows-1252", "b"}},
+		"gzip":            {"lines", "", "\x1f\x8babc\ndef\n", []string{"bad: gzip"}},
+		"too long":        {"lines", "", "a\n" + strings.Repeat("x", maxRowBytes+9) + "\nb\n", []string{"a", "bad: the most", "b"}},
+		"csv":             {"csv", "", table, rows},
+		"mark":            {"csv", "", "\ufeff" + table, rows},
+		"UTF-16":          {"csv", "", utf16Of(table, unicode.LittleEndian, unicode.UseBOM), rows},
+		"UTF-16, no mark": {"csv", "", utf16Of(table, unicode.BigEndian, unicode.IgnoreBOM), rows},
+		"semicolons":      {"csv", "", "id;name\r\n1;a\r\n;\r\n\r\n2;", plain},
+		"sep":             {"csv", "", "sep=|\nid|name\n1|a\n2\n", plain},
+		"title":           {"csv", "", "Report\t\n\nid\t name\t\n1\ta\t\nid\tname\n2\t\t\n", plain},
+		"one column":      {"csv", "", "id\n1\n2\n", []string{`{"id":"1"}`, `{"id":"2"}`}},
+		"names twice":     {"csv", "", "a,,a\n1,2,3\n", []string{`{"a":"1","column_2":"2","a_3":"3"}`}},
+		"open quote":      {"csv", "", "id,name\n0,\"x\n1,\"a\"\n2,\n", append([]string{"bad: quote"}, plain...)},
+		"too many cells":  {"csv", "", "id,name\n1,a\n0,x,y\n2,\n", []string{plain[0], "bad: 3 cells", plain[1]}},
+		"JSON lines":      {"json", "", "{\"a\":1}\r\n\r\n{\"a\":\n[2]", []string{`{"a":1}`, "bad: before byte", "[2]"}},
+		"JSON array":      {"json", "", "\ufeff[\n {\"a\": \"]}\\\"\"},\n 2, [3]\n]\n", []string{`{"a":"]}\""}`, "2", "[3]"}},
+		"array in a line": {"json", "", `[{"a":1},2]`, []string{`{"a":1}`, "2"}},
+		"spread objects":  {"json", "", "{\n \"a\": 1\n}\n{\n \"a\": 2\n}", []string{`{"a":1}`, `{"a":2}`}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFolder(t, Source(), connect.Config{
+				"file": "in", "topic": "t", "format": c.format, "encoding": c.encoding, "last.line.after.ms": "0",
+			})
+			f.add("in", c.text)
+			got, all := f.drain(map[string]connect.Position{})
+			if !slices.EqualFunc(got, c.want, func(got, want string) bool {
+				why, bad := strings.CutPrefix(want, "bad: ")
+				return got == want || bad && strings.HasPrefix(got, "bad: ") && strings.Contains(got, why)
+			}) {
+				t.Fatalf("got %q, want %q", got, c.want)
+			}
+			for i, r := range all {
+				if rest, _ := f.drain(map[string]connect.Position{"in": r.Position}); !slices.Equal(rest, got[i+1:]) {
+					t.Errorf("behind record %d: %q", i, rest)
+				}
+			}
+		})
+	}
+}
+
+// Goal: a file that grows by any pieces, and is rotated in either way between lives, gives each line once and in order.
+// Method: seeded histories; a life after each step.
+func TestGrowthAndRotation(t *testing.T) {
+	for seed := range uint64(30) {
+		random, positions := rand.New(rand.NewPCG(seed, 1)), map[string]connect.Position{}
+		f := newFolder(t, Source(), connect.Config{"file": "app.log", "topic": "t", "last.line.after.ms": "1h"})
+		var want, got []string
+		life := func() {
+			more, _ := f.drain(positions)
+			got = append(got, more...)
+		}
+		for step := range 20 {
+			var text string
+			for range 2 + random.IntN(40) {
+				want = append(want, fmt.Sprintf("line %d %s", len(want), strings.Repeat("é", random.IntN(40))))
+				text += want[len(want)-1] + "\r\n"
+			}
+			cut := 9 + random.IntN(len(text)-9) // enough to tell it from the next file
+			f.add("app.log", text[:cut])
+			life()
+			f.add("app.log", text[cut:])
+			switch old := fmt.Sprint("app.log.", step); random.IntN(4) {
+			case 0:
+				f.must(os.Rename(f.path("app.log"), f.path(old)))
+			case 1:
+				f.add(old, f.text("app.log"))
+				f.must(os.Truncate(f.path("app.log"), 0))
+			case 2: // as an editor saves it
+				f.add("new", f.text("app.log"))
+				f.must(os.Rename(f.path("new"), f.path("app.log")))
+			}
+		}
+		if life(); !slices.Equal(got, want) {
+			t.Fatalf("seed %d: %d lines of %d, or others", seed, len(got), len(want))
+		}
+	}
+}
+
+// Goal: files that all begin with one header are told apart.
+// Method: only the header is read; then the file gets a row and is rotated.
+func TestRotationBehindAHeader(t *testing.T) {
+	f, positions := newFolder(t, Source(), connect.Config{"file": "a.csv", "topic": "t", "format": "csv"}), map[string]connect.Position{}
+	f.add("a.0.csv", "id\n0\n")
+	f.add("a.csv", "id\n")
+	f.drain(positions)
+	f.add("a.csv", "1\n")
+	f.must(os.Rename(f.path("a.csv"), f.path("a.1.csv")))
+	f.add("a.csv", "id\n2\n")
+	if got, _ := f.drain(positions); !slices.Equal(got, []string{`{"id":"1"}`, `{"id":"2"}`}) {
+		t.Fatal(got)
+	}
+}
+
+func (f *folder) text(name string) string {
+	text, err := os.ReadFile(f.path(name))
+	f.must(err)
+	return string(text)
+}
+
+// Goal: no record of a file comes before its position is durable, and a file that is gone is forgotten after a while.
+// Method: one life, with a clock of the test's.
+func TestAnnouncedAndForgotten(t *testing.T) {
+	f, now := newFolder(t, Source(), connect.Config{"file": "*.txt", "topic": "t"}), time.Now()
+	f.task.Now = func() time.Time { return now }
+	f.add("a.txt", "a\n")
+	r := connecttest.Read(t, Source(), f.task, nil)
+	read := func() []connect.Record {
+		records, err := r.Read(t.Context())
+		f.must(err)
+		return records
+	}
+	first := read()
+	if len(first) != 1 || first[0].Topic != "" || read() != nil {
+		t.Fatalf("before the acknowledgement: %v", first)
+	}
+	f.must(r.Acked(t.Context(), []connect.Position{first[0].Position}))
+	if got := r.Next(1); got[0].Value.Tree != "a" {
+		t.Fatal(got)
+	}
+	f.must(os.Remove(f.path("a.txt")))
+	if got := read(); got != nil {
+		t.Fatal(got)
+	}
+	now = now.Add(2 * forgetAfter)
+	if got := read(); len(got) != 1 || !got[0].Position.Gone {
+		t.Fatal(got)
+	}
+}
+
+// Goal: tasks share files out, each to one.
+// Method: three tasks on twenty files.
+func TestTasksShareFiles(t *testing.T) {
+	f := newFolder(t, Source(), connect.Config{"file": "*", "topic": "t"})
+	for i := range 20 {
+		f.add(fmt.Sprint(i), fmt.Sprintln(i))
+	}
+	f.add(".hidden", "no\n")
+	var all []string
+	for f.task.Count = 3; f.task.Number < 3; f.task.Number++ {
+		got, _ := f.drain(map[string]connect.Position{})
+		if all = append(all, got...); len(got) == 0 {
+			t.Errorf("task %d has nothing", f.task.Number)
+		}
+	}
+	if slices.Sort(all); len(all) != 20 || len(slices.Compact(all)) != 20 {
+		t.Fatal(all)
+	}
+}
+
+// Goal: neither way leaves the task's folder.
+// Method: names and a link that lead to a file beside it.
+func TestStaysInItsFolder(t *testing.T) {
+	outside := filepath.Join(t.TempDir(), "outside")
+	if err := os.WriteFile(outside, []byte("secret\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{outside, "../outside", "link"} {
+		for _, p := range []connect.Plugin{Source(), Sink()} {
+			c := connect.Config{"file": name}
+			if !p.IsSink() {
+				c["topic"] = "t"
+			}
+			f := newFolder(t, p, c)
+			f.must(os.Symlink(outside, f.path("link")))
+			if p.Check(t.Context(), f.task) == nil {
+				t.Errorf("%s takes %s", p.Name, name)
+			}
+		}
+	}
+	f := newFolder(t, Source(), connect.Config{"file": "*", "topic": "t"})
+	f.must(os.Symlink(outside, f.path("link")))
+	if got, _ := f.drain(map[string]connect.Position{}); got != nil {
+		t.Fatal(got)
+	}
+}
+
+// Goal: any bytes are cut into rows without a panic, and measured within the file.
+// Method: seeded texts of the characters that matter, in every format.
+func TestAnyBytes(t *testing.T) {
+	random, parts := rand.New(rand.NewPCG(1, 2)), strings.Split("\"|,|;|\n|\r|[|]|{|}|\\| |a|é|\x00|\xff\xfe|\xd8|sep=", "|")
+	for range 20_000 {
+		var raw []byte
+		for range 1 + random.IntN(24) {
+			raw = append(raw, parts[random.IntN(len(parts))]...)
+		}
+		c := connect.Config{"format": []string{"lines", "json", "csv"}[random.IntN(3)], "encoding": "auto", "topic": "t"}
+		if l := layoutOf(c, raw, true, false); l != nil && l.refusal == nil {
+			s := source{task: connect.Task{Config: c}}
+			if _, at := s.rows(&cursor{layout: l}, raw[l.start:], l.start, true, false, nil); at > int64(len(raw)) || at < int64(len(raw))-1 {
+				t.Fatalf("%q as %s ends at %d", raw, c["format"], at)
+			}
+		}
+	}
+}

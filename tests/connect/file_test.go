@@ -1,0 +1,76 @@
+package connect
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// Three files that grow become a topic, and that becomes files again, which are rolled.
+var _ = scenario("file", func(t *testing.T, w *world) {
+	w.topic(t, "file-lines")
+	n := 0
+	w.underKills(t, func(step int) {
+		var text []byte
+		for range 100 {
+			text, n = fmt.Appendln(text, n), n+1
+		}
+		f, err := os.OpenFile(filepath.Join(w.files, fmt.Sprintf("in-%d.txt", step%3)), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+		if err == nil {
+			_, err = f.Write(text)
+		}
+		if err != nil || f.Close() != nil {
+			t.Fatal(err)
+		}
+	},
+		settings{
+			"name": "file-source", "connector.class": "file-source", "file": "in-*.txt", "topic": "file-lines", "tasks.max": "2",
+			"last.line.after.ms": "1h",
+		},
+		settings{
+			"name": "file-sink", "connector.class": "file-sink", "file": "out/{topic}-{partition}.txt", "topics": "file-lines", "tasks.max": "2",
+			"roll.bytes": "20000",
+		})
+	exactlyOnce(t, n, func() []int { return w.numbers(t, "file-lines", n) })
+	var last []int
+	exactlyOnce(t, n, func() []int { // files that are rolled while they are read may be seen twice: two looks have to agree
+		before := len(last)
+		if last = numbersIn(filepath.Join(w.files, "out", "file-*.txt")); len(last) != before {
+			return nil
+		}
+		return last
+	})
+})
+
+func numbersIn(pattern string) (all []int) {
+	names, _ := filepath.Glob(pattern)
+	for _, name := range names {
+		text, _ := os.ReadFile(name)
+		for line := range strings.Lines(string(text)) {
+			if i, err := strconv.Atoi(strings.TrimSuffix(line, "\n")); err == nil && strings.HasSuffix(line, "\n") {
+				all = append(all, i)
+			}
+		}
+	}
+	return all
+}
+
+// The generator's keys spread its records over the partitions.
+var _ = scenario("generator", func(t *testing.T, w *world) {
+	n := 2000 * (*kills + 1)
+	w.underKills(t, nil, settings{
+		"name": "generator", "connector.class": "generator", "topic": "generator", "key.field": "customer", "rate": "3000", "count": fmt.Sprint(n),
+	})
+	exactlyOnce(t, n, func() (ids []int) {
+		for _, r := range w.records(t, "generator", n) {
+			order := struct{ ID int }{-1}
+			_ = json.Unmarshal(r.Value, &order)
+			ids = append(ids, order.ID)
+		}
+		return ids
+	})
+})
