@@ -108,6 +108,13 @@ type Holder interface {
 	Held(ctx context.Context) (map[Partition]record.Offset, error)
 }
 
+// Bookkeeper is a Sink that keeps offsets on the other side, and leaves out the records that it has written before.
+type Bookkeeper interface {
+	// Readings is called before Open, with a name for the reading of each partition. A name lasts over all lives, until somebody
+	// sets or deletes the position, or the topic is made anew. Offsets that were kept under another name say nothing.
+	Readings(map[Partition]string)
+}
+
 // Measurer is a Source or a Sink that has figures of its own for the status, such as the bytes that a database keeps for it.
 type Measurer interface {
 	// Figures does no I/O. Names are in snake case and end in their unit; "lag_records" and "lag_bytes" are shown as the lag.
