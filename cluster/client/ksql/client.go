@@ -8,16 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"strings"
-	"time"
+
+	"github.com/millstream-io/millstream/cluster/client/httpway"
 )
 
-const (
-	maxRefusalBytes = 16 << 20
-	dialTimeout     = 3 * time.Second
-)
+const maxRefusalBytes = 16 << 20
 
 // Options say how a member is reached. The zero value is plain HTTP without a login.
 type Options struct {
@@ -27,36 +23,17 @@ type Options struct {
 }
 
 // Client sends statements. It is safe for concurrent use. Its methods block, as long as their ctx allows.
-type Client struct {
-	o     Options
-	http  http.Client
-	roots []string
-}
+type Client struct{ way *httpway.Way }
 
 // New makes a client of the HTTP door at an address, "host:port" or a URL, or at one of several with commas. It connects when it is
 // first asked.
 func New(addresses string, o Options) *Client {
-	c := &Client{o: o, http: http.Client{
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Transport: &http.Transport{
-			TLSClientConfig: o.TLS, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, IdleConnTimeout: 30 * time.Second,
-		},
-	}}
-	scheme := "http://"
-	if o.TLS != nil {
-		scheme = "https://"
-	}
-	for root := range strings.SplitSeq(addresses, ",") {
-		if root = strings.TrimRight(strings.TrimSpace(root), "/"); !strings.Contains(root, "://") {
-			root = scheme + root
-		}
-		c.roots = append(c.roots, root)
-	}
-	return c
+	reach := httpway.Options{TLS: o.TLS, User: o.User, Password: o.Password, Token: o.Token}
+	return &Client{httpway.New(addresses, "application/vnd.ksql.v1+json", reach)}
 }
 
 // Close ends the connections that are idle.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() { c.way.Close() }
 
 // Execute runs statements of which none is a SELECT or a PRINT. properties are what SET would say, and may be nil.
 func (c *Client) Execute(ctx context.Context, text string, properties map[string]string) (all []Entity, err error) {
@@ -134,37 +111,12 @@ func (f flushing) Read(b []byte) (int, error) {
 	return f.in.Read(b)
 }
 
-func (c *Client) post(ctx context.Context, path, text string, properties map[string]string) (body io.ReadCloser, err error) {
+func (c *Client) post(ctx context.Context, path, text string, properties map[string]string) (io.ReadCloser, error) {
 	sent, err := json.Marshal(map[string]any{"ksql": text, "streamsProperties": properties})
 	if err != nil {
 		return nil, err
 	}
-	for _, root := range c.roots {
-		body, err = c.exchange(ctx, root+path, sent)
-		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
-			break
-		}
-	}
-	return body, err
-}
-
-func (c *Client) exchange(ctx context.Context, url string, sent []byte) (io.ReadCloser, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(sent))
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Content-Type", "application/vnd.ksql.v1+json")
-	switch {
-	case c.o.Token != nil:
-		token, err := c.o.Token(ctx)
-		if err != nil {
-			return nil, fmt.Errorf("get a token: %w", err)
-		}
-		req.Header.Set("Authorization", "Bearer "+token)
-	case c.o.User != "":
-		req.SetBasicAuth(c.o.User, c.o.Password)
-	}
-	resp, err := c.http.Do(req)
+	resp, err := c.way.SendOnce(ctx, http.MethodPost, path, sent)
 	if err != nil {
 		return nil, err
 	}
@@ -176,5 +128,5 @@ func (c *Client) exchange(ctx context.Context, url string, sent []byte) (io.Read
 	if refusal := new(Error); json.Unmarshal(said, refusal) == nil && refusal.Code != 0 {
 		return nil, refusal
 	}
-	return nil, fmt.Errorf("%s takes no SQL: status %d, %.200q", req.URL.Host, resp.StatusCode, bytes.TrimSpace(said))
+	return nil, fmt.Errorf("%s takes no SQL: status %d, %.200q", resp.Request.URL.Host, resp.StatusCode, bytes.TrimSpace(said))
 }
