@@ -1,0 +1,197 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+const (
+	askTime = 10 * time.Second
+	// patience is how long a refusal that may pass is waited out. Then the life ends with it, so that the status can tell of it.
+	patience   = 30 * time.Second
+	firstPause = 5 * time.Millisecond
+	mostPause  = 500 * time.Millisecond
+	// atOnce bounds the questions that are under way for one step.
+	atOnce     = 128
+	fetchBytes = 1 << 20
+)
+
+// ask puts a question to the cluster, again and again while its refusal may pass.
+func ask[A any](ctx context.Context, s *site, put func(deadline time.Time, done func(A, error))) (A, error) {
+	type answer struct {
+		a   A
+		err error
+	}
+	began := time.Now()
+	for wait := firstPause; ; wait = min(2*wait, mostPause) {
+		var got answer
+		err := ctx.Err()
+		if err == nil {
+			got, err = caller.Await(ctx, func(done func(answer)) {
+				put(s.Task.Now().Add(askTime), func(a A, err error) { done(answer{a, err}) })
+			})
+		}
+		if err != nil {
+			return got.a, err
+		}
+		if !mayPass(got.err) || time.Since(began) > patience {
+			return got.a, got.err
+		}
+		if err := pause(ctx, wait); err != nil {
+			return got.a, fmt.Errorf("%w: %w", err, got.err)
+		}
+	}
+}
+
+// order is ask for what has no answer but its error.
+func order(ctx context.Context, s *site, put func(deadline time.Time, done func(error))) error {
+	_, err := ask(ctx, s, func(deadline time.Time, done func(struct{}, error)) {
+		put(deadline, func(err error) { done(struct{}{}, err) })
+	})
+	return err
+}
+
+func mayPass(err error) bool { return err != nil && fault.CodeOf(err).Retryable() }
+
+func pause(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// each calls f for all below n, several at a time, and begins no more after an error.
+func each(n int, f func(i int) error) error {
+	if n == 1 {
+		return f(0)
+	}
+	var (
+		all   sync.WaitGroup
+		next  atomic.Int64
+		first atomic.Pointer[error]
+	)
+	for range min(n, atOnce) {
+		all.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n && first.Load() == nil; i = int(next.Add(1)) - 1 {
+				if err := f(i); err != nil {
+					first.CompareAndSwap(nil, &err)
+				}
+			}
+		})
+	}
+	all.Wait()
+	if err := first.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// unlessGone makes a refusal final where its topic has been deleted.
+func (s *site) unlessGone(t *placement.Topic, err error) error {
+	if err == nil {
+		return nil
+	}
+	if _, there := s.Port.Table().TopicByID(t.ID); !there {
+		return fmt.Errorf("topic %s has been deleted", t.Name)
+	}
+	return err
+}
+
+// fence shuts the epochs of a producer below one out of a partition. With record.NoProducer it only looks.
+func (s *site) fence(ctx context.Context, t *placement.Topic, p int, id record.ProducerID, below record.ProducerEpoch) (broker.Fenced, error) {
+	a, err := ask(ctx, s, func(deadline time.Time, done func(broker.Fenced, error)) {
+		f := broker.Fence{
+			Who: s.who, Topic: t.Name, Partition: record.Partition(p), Producer: id, Epoch: below, Deadline: deadline,
+			OnlyLook: id == record.NoProducer,
+		}
+		s.Port.Fence(f, func(a broker.Fenced) { done(a, s.unlessGone(t, a.Err)) })
+	})
+	switch {
+	case err != nil:
+		return a, fmt.Errorf("find the end of %s/%d: %w", t.Name, p, err)
+	case a.Topic != t.ID:
+		return a, fmt.Errorf("topic %s has been deleted and made again", t.Name)
+	}
+	return a, nil
+}
+
+// look tells where a partition begins and ends.
+func (s *site) look(ctx context.Context, t *placement.Topic, p int) (broker.Fenced, error) {
+	return s.fence(ctx, t, p, record.NoProducer, 0)
+}
+
+// scan shows the batches of a partition from an offset on, until it has come to where end says, which is told the high watermark.
+// What retention has taken is passed over.
+func (s *site) scan(ctx context.Context, t *placement.Topic, p int, from record.Offset, end func(high record.Offset) record.Offset,
+	see func(record.Batch) error) error {
+	for high := from; from < end(high); {
+		got, err := ask(ctx, s, func(deadline time.Time, done func(broker.FetchedPartition, error)) {
+			f := broker.Fetch{
+				Who: s.who, Partitions: []broker.FetchPartition{fetchOf(t, p, from)}, MinBytes: 1, MaxBytes: fetchBytes, Deadline: deadline,
+			}
+			s.Port.Fetch(f, func(a broker.Fetched) {
+				got := keep(a)[0]
+				if got.Err == nil && len(got.Batches) == 0 {
+					got.Err = fault.New(fault.OffsetNotAvailable, "nothing has come from offset %d on", from)
+				}
+				done(got, s.unlessGone(t, got.Err))
+			})
+		})
+		switch {
+		case fault.CodeOf(err) == fault.OffsetOutOfRange && got.LogStart > from:
+			from = got.LogStart
+		case err != nil:
+			return fmt.Errorf("read %s/%d: %w", t.Name, p, err)
+		}
+		for _, b := range got.Batches {
+			if err := see(b); err != nil {
+				return fmt.Errorf("read %s/%d at offset %d: %w", t.Name, p, record.Batch(b).BaseOffset(), err)
+			}
+			from = record.Batch(b).LastOffset() + 1
+		}
+		high = got.HighWatermark
+	}
+	return nil
+}
+
+func fetchOf(t *placement.Topic, p int, from record.Offset) broker.FetchPartition {
+	return broker.FetchPartition{
+		Topic: t.Name, TopicID: t.ID, Partition: record.Partition(p), From: from, MaxBytes: fetchBytes,
+		Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
+	}
+}
+
+// keep copies an answer, one batch to a slice, and gives it back. So nothing is held by an answer that nobody waits for any more, and a
+// sink may keep headers.
+func keep(a broker.Fetched) []broker.FetchedPartition {
+	parts := slices.Clone(a.Partitions)
+	for i := range parts {
+		p := &parts[i]
+		rest := bytes.Join(p.Batches, nil)
+		for p.Batches = nil; len(rest) > 0 && p.Err == nil; {
+			var b record.Batch
+			if b, rest, p.Err = record.Next(rest); p.Err == nil {
+				p.Batches = append(p.Batches, b)
+			}
+		}
+	}
+	if a.Release != nil {
+		a.Release()
+	}
+	return parts
+}

@@ -1,0 +1,204 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// part is a partition that a sink reads. durable ≤ done ≤ next.
+type part struct {
+	topic  *placement.Topic
+	number int
+
+	next    record.Offset // to fetch
+	done    record.Offset // all before it is with the sink, filtered, or a durable dead letter
+	durable record.Offset
+	end     record.Offset
+	stored  broker.CommitOffset // what the group had when this life last looked or committed
+	failing time.Time           // since when it cannot be read
+}
+
+func (p *part) name() connect.Partition {
+	return connect.Partition{Topic: p.topic.Name, Number: record.Partition(p.number)}
+}
+
+func (p *part) same(o *part) bool { return p.topic.ID == o.topic.ID && p.number == o.number }
+
+// assign names the partitions of this task. Every task comes to the same sharing by itself, and a new topic or partition moves no other.
+func (s *site) assign(table *placement.Table) (parts []*part, err error) {
+	share := func(t *placement.Topic, first int) {
+		for p := range t.Partitions {
+			if (first+p)%s.Task.Count == s.Task.Number {
+				parts = append(parts, &part{topic: t, number: p})
+			}
+		}
+	}
+	if s.Pattern != nil {
+		for _, t := range table.TopicsByName() {
+			// Its own dead letters would go round for ever.
+			if !t.Internal && t.Name != s.Errors.Topic && s.Pattern.MatchString(t.Name) && s.Allow(ReadTopic, t.Name) == nil {
+				share(t, int(record.PartitionFor([]byte(t.Name), s.Task.Count)))
+			}
+		}
+		return parts, nil
+	}
+	for i, name := range slices.Compact(slices.Sorted(slices.Values(s.Topics))) {
+		if name == s.Errors.Topic && !s.Errors.Fatal {
+			return nil, connect.Fatal(fmt.Errorf("topic %s is read, and gets the dead letters too: name another for those", name))
+		}
+		if err := s.Allow(ReadTopic, name); err != nil {
+			return nil, err
+		}
+		if t, ok := table.Topic(name); ok {
+			share(t, i)
+		}
+	}
+	return parts, nil
+}
+
+// fetched is a record as it lies in its partition.
+type fetched struct {
+	record.Record
+	part *part
+}
+
+// decode makes r of it.
+func (s *site) decode(f *fetched, r *connect.Record) flaw {
+	topic := f.part.topic.Name
+	*r = connect.Record{Topic: topic, Headers: f.Headers, Place: connect.Place{Partition: f.part.name(), Offset: f.Offset}}
+	if f.TimestampMs != record.NoTimestamp {
+		r.Time = time.UnixMilli(f.TimestampMs).UTC()
+	}
+	var err error
+	if f.Key != nil {
+		if r.Key, err = s.Key.Decode(topic, f.Key); err != nil {
+			return flaw{stageKey, err}
+		}
+	}
+	if f.Value != nil {
+		r.Value, err = s.Value.Decode(topic, f.Value)
+	}
+	return flaw{stageValue, err}
+}
+
+// fetcher reads committed records of some partitions, one answer ahead of its caller.
+type fetcher struct {
+	*site
+	parts  []*part
+	asked  []*part // in the order of the question that is under way
+	turn   int
+	answer chan []broker.FetchedPartition
+	cancel func()
+}
+
+// haul is the batches of one partition. Records before from are not wanted.
+type haul struct {
+	part     *part
+	from, to record.Offset
+	batches  [][]byte
+}
+
+func newFetcher(s *site, parts []*part) *fetcher {
+	f := &fetcher{site: s, parts: parts, answer: make(chan []broker.FetchedPartition, 1)}
+	f.ask()
+	return f
+}
+
+// ask begins with another partition each time, so that a full one starves none.
+func (f *fetcher) ask() {
+	f.turn = (f.turn + 1) % len(f.parts)
+	f.asked = append(append(f.asked[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
+	q := broker.Fetch{Who: f.who, MinBytes: 1, MaxBytes: fetchBytes, Deadline: f.Task.Now().Add(beat), ReadCommitted: true}
+	for _, p := range f.asked {
+		q.Partitions = append(q.Partitions, fetchOf(p.topic, p.number, p.next))
+	}
+	f.cancel = f.Port.Fetch(q, func(a broker.Fetched) { f.answer <- keep(a) })
+}
+
+func (f *fetcher) close() { f.cancel() }
+
+// take waits for a beat at most.
+func (f *fetcher) take(ctx context.Context) (hauls []haul, err error) {
+	timer := time.NewTimer(beat)
+	defer timer.Stop()
+	var got []broker.FetchedPartition
+	select {
+	case got = <-f.answer:
+	case <-timer.C:
+		return nil, nil
+	case <-ctx.Done():
+		return nil, nil
+	}
+	refused := false
+	for i, a := range got {
+		p := f.asked[i]
+		if a.Err != nil {
+			if err := f.refused(p, a); err != nil {
+				return nil, err
+			}
+			refused = true
+			continue
+		}
+		h := haul{part: p, from: p.next, batches: a.Batches}
+		p.failing, p.end = time.Time{}, max(p.end, a.LastStable)
+		if len(a.Batches) > 0 {
+			p.next = max(p.next, record.Batch(a.Batches[len(a.Batches)-1]).LastOffset()+1)
+			h.to = p.next
+			hauls = append(hauls, h)
+		}
+	}
+	if refused && len(hauls) == 0 {
+		_ = pause(ctx, beat/4) // a refusal is answered at once; the caller sees the end of ctx by itself
+	}
+	f.ask()
+	return hauls, nil
+}
+
+// refused returns the error of a partition unless it may pass.
+func (f *fetcher) refused(p *part, a broker.FetchedPartition) error {
+	if fault.CodeOf(a.Err) == fault.OffsetOutOfRange && a.LogStart > p.next {
+		f.log.Warn("records were deleted before the sink read them",
+			"topic", p.topic.Name, "partition", p.number, "offset", p.next, "records", a.LogStart-p.next)
+		p.next, p.done = a.LogStart, a.LogStart
+		return nil
+	}
+	if p.failing.IsZero() {
+		p.failing = time.Now()
+	}
+	if mayPass(a.Err) && time.Since(p.failing) < patience {
+		return nil
+	}
+	return fmt.Errorf("read %s/%d: %w", p.topic.Name, p.number, a.Err)
+}
+
+// walk shows the records of a haul until see returns an error.
+func (h haul) walk(see func(*fetched) error) error {
+	var reader record.Reader
+	f := fetched{part: h.part}
+	for _, b := range h.batches {
+		if record.Batch(b).Control() || record.Batch(b).Count() == 0 {
+			continue
+		}
+		err := reader.Open(b, 0)
+		for err == nil && reader.Next(&f.Record) {
+			if f.Offset >= h.from {
+				if err := see(&f); err != nil {
+					return err
+				}
+			}
+		}
+		if err = cmp.Or(err, reader.Err()); err != nil {
+			return fmt.Errorf("read %s/%d at offset %d: %w", h.part.topic.Name, h.part.number, record.Batch(b).BaseOffset(), err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,125 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Deliver writes records of a webhook, and returns when they or their dead letters are durable. It reads no producer and no epoch. Calls
+// at the same time may share a Progress, but neither Transform nor converters.
+func Deliver(ctx context.Context, l Life, records []connect.Record) error {
+	s := newSite(l)
+	e := newEncoder(s, s.Transform)
+	defer s.tell(&e.tally)
+	return s.guarded(func() error { return e.deliver(ctx, records) })
+}
+
+// cluster implements connect.Cluster.
+type cluster struct {
+	*site
+	mu      sync.Mutex
+	emitter *encoder
+}
+
+// Emit uses the converters of the life, so a sink calls it only within a call that it has got.
+func (c *cluster) Emit(ctx context.Context, records []connect.Record) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.emitter == nil {
+		c.emitter = newEncoder(c.site, nil)
+		c.emitter.uncounted = true
+	}
+	return c.emitter.deliver(ctx, records)
+}
+
+// Shape implements connect.Cluster. A value that no topic here takes counts as unknown.
+func (c *cluster) Shape(ctx context.Context, topic string, partitions int, settings map[string]string) error {
+	if err := c.badName(topic); err != nil {
+		return err
+	}
+	known := map[string]string{}
+	for key, value := range settings {
+		if _, err := config.Parse(map[string]*string{key: &value}); err == nil {
+			known[key] = value
+		}
+	}
+	wish := Creation{Partitions: max(0, partitions), Replicas: c.Creation.Replicas, Settings: map[string]string{}, Never: c.Creation.Never}
+	maps.Copy(wish.Settings, known)
+	maps.Copy(wish.Settings, c.Creation.Settings)
+	t, err := c.writable(ctx, topic, wish)
+	if err != nil {
+		return err
+	}
+	var ops []config.Op
+	for _, key := range slices.Sorted(maps.Keys(known)) {
+		if value := wish.Settings[key]; t.Config.Overrides[key] != value {
+			ops = append(ops, config.Op{Key: key, Verb: config.Set, Value: &value})
+		}
+	}
+	grow := len(t.Partitions) < partitions
+	if !grow && len(ops) == 0 {
+		return nil
+	}
+	if err := c.Allow(AlterTopic, topic); err != nil {
+		return err
+	}
+	if len(ops) > 0 {
+		if err := order(ctx, c.site, func(deadline time.Time, done func(error)) {
+			alter := []broker.AlterConfig{{Type: broker.ResourceTopic, Name: topic, Ops: ops}}
+			c.Port.AlterConfigs(c.who, alter, false, deadline, func(a []broker.AlteredConfig) { done(a[0].Err) })
+		}); err != nil {
+			return fmt.Errorf("change the settings of topic %s: %w", topic, err)
+		}
+	}
+	if grow {
+		return c.grow(ctx, topic, partitions)
+	}
+	return nil
+}
+
+func (c *cluster) grow(ctx context.Context, topic string, partitions int) error {
+	err := order(ctx, c.site, func(deadline time.Time, done func(error)) {
+		more := []broker.MorePartitions{{Topic: topic, Count: int32(min(partitions, math.MaxInt32))}}
+		c.Port.CreatePartitions(c.who, more, false, deadline, func(a []broker.TopicResult) { done(a[0].Err) })
+	})
+	if t, ok := c.Port.Table().Topic(topic); ok && len(t.Partitions) >= partitions { // another task may have been first
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("add partitions to topic %s: %w", topic, err)
+	}
+	_, err = c.awaitTopic(ctx, topic, partitions)
+	return err
+}
+
+// Advance implements connect.Cluster. The group of an application counts as one that has members.
+func (c *cluster) Advance(ctx context.Context, group string, next map[connect.Partition]record.Offset) error {
+	if err := c.Allow(ReadGroup, group); err != nil || len(next) == 0 {
+		return err
+	}
+	var wished, forward []broker.CommitOffset
+	for p, to := range next {
+		wished = append(wished, offsetOf(p, to))
+	}
+	stored, err := c.committed(ctx, group, wished)
+	if err != nil {
+		return err
+	}
+	for i, o := range wished {
+		if o.Offset > stored[i].Offset {
+			forward = append(forward, o)
+		}
+	}
+	return unless(fault.IllegalGeneration, unless(fault.UnknownMember, c.store(ctx, group, forward, 0)))
+}

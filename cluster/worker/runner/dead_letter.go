@@ -1,0 +1,153 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// HeaderCut is on a dead letter that is only the beginning of its record. It has the size of the whole in bytes.
+const HeaderCut = "millstream-cut"
+
+const (
+	errorHeaders   = "__connect.errors." // Kafka Connect's
+	maxReasonBytes = 2000
+)
+
+// The stages at which a record may fail, as Kafka Connect names them.
+const (
+	stagePoll      = "TASK_POLL"
+	stageTransform = "TRANSFORMATION"
+	stageKey       = "KEY_CONVERTER"
+	stageValue     = "VALUE_CONVERTER"
+	stageProduce   = "KAFKA_PRODUCE"
+	stagePut       = "TASK_PUT"
+)
+
+// flaw is what is wrong with one record; nothing where err is nil.
+type flaw struct {
+	stage string
+	err   error
+}
+
+// notTheRecords is the error of a life where a flaw is not the fault of its record.
+func (f flaw) notTheRecords() error {
+	switch {
+	case errors.Is(f.err, serde.ErrUnavailable):
+		return f.err
+	case errors.Is(f.err, serde.ErrUnusable):
+		return connect.Fatal(f.err)
+	}
+	return nil
+}
+
+// verdict is the error that a flaw ends the life with; nil where its record becomes a dead letter.
+func (s *site) verdict(f flaw, what func() string) error {
+	if err := f.notTheRecords(); err != nil || !s.Errors.Fatal {
+		return err
+	}
+	return connect.Fatal(fmt.Errorf("%s fails at %s: %w (errors.tolerance=all would make it a dead letter)", what(), f.stage, f.err))
+}
+
+// buryRead adds the dead letter of a record that was to go to a topic.
+func (e *encoder) buryRead(ctx context.Context, r *connect.Record, at *connect.Position, f flaw) error {
+	stamp := e.stamper.Stamp(at)
+	if err := e.verdict(f, func() string { return "the record from " + clip(string(stamp), maxReasonBytes) }); err != nil {
+		return err
+	}
+	letter := record.Record{Key: asText(r.Key), Value: asText(r.Value), Headers: r.Headers}
+	return e.bury(ctx, letter, f, at.Where, []record.Header{
+		{Key: origin.Header, Value: stamp}, textHeader(errorHeaders+"topic", clip(r.Topic, maxReasonBytes)),
+	})
+}
+
+// buryFetched adds the dead letter of a record that a sink has read, with the bytes that it has in its topic.
+func (e *encoder) buryFetched(ctx context.Context, r *fetched, f flaw) error {
+	name, p := r.part.topic.Name, r.part.number
+	if err := e.verdict(f, func() string { return fmt.Sprintf("the record at offset %d of %s/%d", r.Offset, name, p) }); err != nil {
+		return err
+	}
+	return e.bury(ctx, r.Record, f, name+"/"+strconv.Itoa(p), []record.Header{
+		textHeader(errorHeaders+"topic", name), textHeader(errorHeaders+"partition", strconv.Itoa(p)),
+		textHeader(errorHeaders+"offset", strconv.FormatInt(int64(r.Offset), 10)),
+	})
+}
+
+// bury adds a dead letter. ours are the headers that say where it is from; they replace those of the record.
+func (e *encoder) bury(ctx context.Context, r record.Record, f flaw, where string, ours []record.Header) error {
+	to, err := e.target(ctx, e.Errors.Topic, Creation{Partitions: 1, Replicas: e.Creation.Replicas})
+	if err != nil {
+		return fmt.Errorf("write a dead letter: %w", err)
+	}
+	if to.refusal != nil {
+		return connect.Fatal(fmt.Errorf("write a dead letter: %w", to.refusal))
+	}
+	t := to.topic
+	reason := clip(f.err.Error(), min(maxReasonBytes, t.Config.MaxMessageBytes/8))
+	ours = append(ours, textHeader(errorHeaders+"connector.name", e.name), textHeader(errorHeaders+"task.id", strconv.Itoa(e.Task.Number)),
+		textHeader(errorHeaders+"stage", f.stage), textHeader(errorHeaders+"exception.message", reason), textHeader(plan.HeaderError, reason))
+	r.TimestampMs, r.Headers = e.nowMs, append(without(r.Headers, ours), ours...)
+	if t.Config.Compact && r.Key == nil {
+		r.Key = []byte{}
+	}
+	room := t.Config.MaxMessageBytes - record.HeaderSize
+	if whole := record.RecordSize(&r); whole > room && !cutDown(&r, append(ours, textHeader(HeaderCut, strconv.Itoa(whole))), room) {
+		return fmt.Errorf("topic %s is too small for a dead letter: raise its max.message.bytes", t.Name)
+	}
+	if _, err := e.load.add(t, e.partition(r.Key, where, len(t.Partitions)), &r, record.RecordSize(&r)); err != nil {
+		return err
+	}
+	e.load.tally.dead++
+	e.load.tally.lastDead = reason
+	return nil
+}
+
+// without returns the headers that a dead letter keeps beside ours.
+func without(headers, ours []record.Header) (kept []record.Header) {
+	for _, h := range headers {
+		same := func(o record.Header) bool { return o.Key == h.Key }
+		if !strings.HasPrefix(h.Key, errorHeaders) && !slices.ContainsFunc(ours, same) {
+			kept = append(kept, h)
+		}
+	}
+	return kept
+}
+
+// cutDown leaves a record these headers, and of key and value what there is room for.
+func cutDown(r *record.Record, headers []record.Header, room int) bool {
+	const lengths = 16 // what the lengths of key and value may take
+	if room -= record.RecordSize(&record.Record{Headers: headers}) + lengths; room < 0 {
+		return false
+	}
+	r.Headers, r.Key = headers, r.Key[:min(len(r.Key), room/4)]
+	r.Value = r.Value[:min(len(r.Value), room-len(r.Key))]
+	return true
+}
+
+func asText(v data.Value) []byte {
+	if v.Tree == nil {
+		return nil
+	}
+	return data.AppendText([]byte{}, v)
+}
+
+func textHeader(key, value string) record.Header {
+	return record.Header{Key: key, Value: []byte(value)}
+}
+
+func clip(s string, size int) string {
+	if len(s) <= size {
+		return s
+	}
+	return strings.ToValidUTF8(s[:size], "") + "…"
+}

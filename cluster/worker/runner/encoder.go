@@ -1,0 +1,292 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+// maxTargets bounds the topics that an encoder remembers from one load to the next.
+const maxTargets = 4096
+
+// encoder takes records through transforms and converters into a load.
+type encoder struct {
+	*site
+	load    *load
+	step    connect.Step
+	written *origin.Written // nil: nothing is left out
+	follow  bool
+	// uncounted records are those that a sink emits: its own are what goes out.
+	uncounted bool
+	tally     tally
+
+	nowMs int64
+	any   int // chooses the partition of records that have neither key nor position
+
+	table   *placement.Table
+	targets map[string]target
+	last    target
+
+	stamper    origin.Stamper
+	record     connect.Record
+	key, value []byte
+	headers    []record.Header
+	where      []byte
+	home       home
+}
+
+// target is a topic that the owner may write to, or why there can be none of that name.
+type target struct {
+	name    string
+	topic   *placement.Topic
+	refusal error
+}
+
+// home is the partition of the keyless records of a Where, among so many.
+type home struct {
+	where      string
+	partitions int
+	partition  record.Partition
+}
+
+func newEncoder(s *site, step connect.Step) *encoder {
+	return &encoder{
+		site: s, load: &load{}, step: step, targets: map[string]target{}, stamper: origin.Stamper{Connector: s.name},
+		key: []byte{}, value: []byte{},
+	}
+}
+
+// stale reports whether forget is due, for which the load has to be empty: a load knows a topic in one shape only.
+func (e *encoder) stale() bool {
+	if table := e.Port.Table(); table != e.table {
+		for name, was := range e.targets {
+			if now, _ := table.Topic(name); now != was.topic || was.refusal != nil {
+				return true
+			}
+		}
+		e.table = table
+	}
+	return len(e.targets) > maxTargets
+}
+
+func (e *encoder) forget() {
+	clear(e.targets)
+	e.last = target{}
+}
+
+// begin comes before the records of one call.
+func (e *encoder) begin() {
+	e.nowMs = e.Task.Now().UnixMilli()
+	if e.load.empty() {
+		e.any = int(rand.Int32())
+	}
+	if cap(e.key)+cap(e.value) > 2*loadBytes {
+		e.key, e.value = []byte{}, []byte{}
+	}
+}
+
+// put adds a record or its dead letter, or leaves it out. An error ends the life.
+func (e *encoder) put(ctx context.Context, in *connect.Record) error {
+	e.tally.in++
+	if !e.written.Empty() && e.written.Has(&in.Position) {
+		e.tally.leftOut++
+		return nil
+	}
+	if in.Bad != nil {
+		return e.buryRead(ctx, in, &in.Position, flaw{stagePoll, in.Bad})
+	}
+	r := in
+	if e.step != nil {
+		e.record, r = *in, &e.record
+		switch keep, err := e.step(r); {
+		case err != nil:
+			return e.buryRead(ctx, in, &in.Position, flaw{stageTransform, err})
+		case !keep:
+			e.tally.filtered++
+			return nil
+		}
+	}
+	f, err := e.place(ctx, r, &in.Position)
+	if err == nil && f.err != nil {
+		return e.buryRead(ctx, r, &in.Position, f) // as it is now: what a transform has masked stays so
+	}
+	return err
+}
+
+// place adds a record that has passed the transforms.
+func (e *encoder) place(ctx context.Context, r *connect.Record, at *connect.Position) (flaw, error) {
+	if e.last.topic == nil || r.Topic != e.last.name {
+		var err error
+		if e.last, err = e.target(ctx, r.Topic, e.Creation); err != nil || e.last.refusal != nil {
+			return flaw{stageProduce, e.last.refusal}, err
+		}
+	}
+	t := e.last.topic
+	out := record.Record{TimestampMs: e.nowMs}
+	if !r.Time.IsZero() {
+		out.TimestampMs = r.Time.UnixMilli()
+	}
+	if f := e.convert(r, &out); f.err != nil {
+		return f, nil
+	}
+	e.headers = e.headers[:0]
+	for _, h := range r.Headers {
+		if h.Key != origin.Header {
+			e.headers = append(e.headers, h)
+		}
+	}
+	e.headers = append(e.headers, record.Header{Key: origin.Header, Value: e.stamper.Stamp(at)})
+	out.Headers = e.headers
+
+	among := func(n int) record.Partition {
+		if r.Pinned {
+			return r.Place.Number
+		}
+		return e.partition(out.Key, at.Where, n)
+	}
+	p, size := among(len(t.Partitions)), record.RecordSize(&out)
+	if err := e.refusal(t, p, &out, size); err != nil {
+		return flaw{stageProduce, err}, nil
+	}
+	if !e.written.Empty() && e.written.Covers(at, t.Name, among) {
+		e.tally.leftOut++
+		return flaw{}, nil
+	}
+	b, err := e.load.add(t, p, &out, size)
+	if e.follow && at.Where != "" {
+		b.followed = append(b.followed, followed{*at, b.Count() - 1})
+	}
+	if !e.uncounted {
+		e.load.tally.out++
+	}
+	return flaw{}, err
+}
+
+// convert sets key and value of out, which are valid until the next call.
+func (e *encoder) convert(r *connect.Record, out *record.Record) flaw {
+	var err error
+	if out.Key, err = encode(e.Key, &e.key, r.Topic, r.Key); err != nil {
+		return flaw{stageKey, err}
+	}
+	out.Value, err = encode(e.Value, &e.value, r.Topic, r.Value)
+	return flaw{stageValue, err}
+}
+
+func encode(c connect.Converter, buffer *[]byte, topic string, v data.Value) ([]byte, error) {
+	if v.Tree == nil {
+		return nil, nil
+	}
+	b, err := c.Append((*buffer)[:0], topic, v)
+	if err != nil || b == nil {
+		return nil, err
+	}
+	*buffer = b
+	return b, nil
+}
+
+// partition is the one that Kafka's clients choose for a key. Records without a key stay in the order of their Where.
+func (e *encoder) partition(key []byte, where string, n int) record.Partition {
+	switch {
+	case n == 1:
+		return 0
+	case key != nil:
+		return record.PartitionFor(key, n)
+	case where == "":
+		return record.Partition(e.any % n)
+	case where != e.home.where || n != e.home.partitions:
+		e.where = append(e.where[:0], where...)
+		e.home = home{where, n, record.PartitionFor(e.where, n)}
+	}
+	return e.home.partition
+}
+
+// refusal finds beforehand what a topic would refuse a whole batch for.
+func (e *encoder) refusal(t *placement.Topic, p record.Partition, r *record.Record, size int) error {
+	switch c, ahead := &t.Config, r.TimestampMs-e.nowMs; {
+	case p < 0 || int(p) >= len(t.Partitions):
+		return fmt.Errorf("topic %s has no partition %d, it has %d", t.Name, p, len(t.Partitions))
+	case record.HeaderSize+size > c.MaxMessageBytes:
+		return fmt.Errorf("a record of %d bytes is over max.message.bytes=%d of topic %s", record.HeaderSize+size, c.MaxMessageBytes, t.Name)
+	case c.Compact && r.Key == nil:
+		return fmt.Errorf("the record has no key, and topic %s is compacted: give it one, with the transform ValueToKey for example", t.Name)
+	case c.LogAppendTime || r.TimestampMs == record.NoTimestamp:
+	case ahead > c.TimestampAfterMs:
+		return fmt.Errorf("the record's time is more than %s=%d of topic %s ahead", config.KeyTimestampAfter, c.TimestampAfterMs, t.Name)
+	case -ahead > c.TimestampBeforeMs:
+		return fmt.Errorf("the record's time is more than %s=%d of topic %s ago", config.KeyTimestampBefore, c.TimestampBeforeMs, t.Name)
+	}
+	return nil
+}
+
+// target finds a topic, or makes it.
+func (e *encoder) target(ctx context.Context, name string, c Creation) (target, error) {
+	if known, ok := e.targets[name]; ok {
+		return known, nil
+	}
+	found := target{name: name, refusal: e.badName(name)}
+	if found.refusal != nil {
+		return found, nil
+	}
+	t, err := e.writable(ctx, name, c)
+	switch {
+	case fault.CodeOf(err) == fault.InvalidTopic: // it collides with another
+		found.refusal = err
+	case err != nil:
+		return target{}, err
+	}
+	found.topic, e.table = t, nil
+	e.targets[name] = found
+	return found, nil
+}
+
+func (s *site) badName(topic string) error {
+	if config.Reserved(topic) || topic == PositionsTopic(s.name) {
+		return fmt.Errorf("topic %s is not for a connector's records", topic)
+	}
+	return config.CheckName(topic)
+}
+
+// deliver writes records without a producer, and returns when they are durable.
+func (e *encoder) deliver(ctx context.Context, records []connect.Record) error {
+	e.restart()
+	for i := range records {
+		if onlyMoves(&records[i]) {
+			continue
+		}
+		if err := e.put(ctx, &records[i]); err != nil {
+			return err
+		}
+		if e.load.full() {
+			if err := e.flush(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return e.flush(ctx)
+}
+
+// restart is begin for who sends the loads itself.
+func (e *encoder) restart() {
+	if e.load.reset(); e.stale() {
+		e.forget()
+	}
+	e.begin()
+}
+
+// flush writes the load without a producer. A batch whose answer is lost is there twice.
+func (e *encoder) flush(ctx context.Context) error {
+	defer e.load.reset()
+	return (&sender{site: e.site}).send(ctx, e.load)
+}
+
+func onlyMoves(r *connect.Record) bool {
+	return r.Topic == "" && r.Position.Where != "" && r.Bad == nil
+}

@@ -1,0 +1,193 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+const (
+	// batchBytes is the size of a batch, unless a record is larger or the topic takes less.
+	batchBytes = 1 << 20
+	// loadBytes is the size at which a load takes no more. It keeps buffers of twice that for the next.
+	loadBytes = 2 << 20
+	// moveBytes is what a position counts for in a load.
+	moveBytes = 128
+)
+
+// load is batches that are written together. One goroutine at a time has it.
+type load struct {
+	lanes []*lane
+	index map[laneKey]*lane
+	last  *lane
+	bytes int
+	moves origin.Moves
+	tally tally // counts when it is durable
+	spare []*batch
+}
+
+type laneKey struct {
+	topic     record.TopicID
+	partition record.Partition
+}
+
+// lane is the batches for one partition, in their order.
+type lane struct {
+	topic     *placement.Topic
+	partition record.Partition
+	batches   []*batch
+	sequence  record.Sequence // of the next batch that is sent
+}
+
+type batch struct {
+	record.Builder
+	most     int           // the largest size that it has had
+	base     record.Offset // once it is durable; -1 where the partition does not know any more
+	followed []followed
+}
+
+// followed is a record of which a Follower will hear.
+type followed struct {
+	position connect.Position
+	index    int
+}
+
+func (l *load) empty() bool { return len(l.lanes) == 0 && l.moves.Len() == 0 }
+
+func (l *load) full() bool { return l.bytes+moveBytes*l.moves.Len() >= loadBytes }
+
+// add copies a record of that record.RecordSize, which the topic can take, and returns its batch.
+func (l *load) add(t *placement.Topic, p record.Partition, r *record.Record, size int) (*batch, error) {
+	n := l.last
+	if n == nil || n.topic != t || n.partition != p {
+		if n = l.index[laneKey{t.ID, p}]; n == nil {
+			if l.index == nil {
+				l.index = map[laneKey]*lane{}
+			}
+			n = &lane{topic: t, partition: p}
+			l.index[laneKey{t.ID, p}], l.lanes = n, append(l.lanes, n)
+		}
+		l.last = n
+	}
+	if len(n.batches) == 0 || n.batches[len(n.batches)-1].Size()+size > min(batchBytes, t.Config.MaxMessageBytes) {
+		n.batches = append(n.batches, l.newBatch())
+	}
+	b := n.batches[len(n.batches)-1]
+	l.bytes += size
+	return b, b.Append(r)
+}
+
+func (l *load) newBatch() *batch {
+	if len(l.spare) == 0 {
+		return &batch{}
+	}
+	b := l.spare[len(l.spare)-1]
+	l.spare[len(l.spare)-1], l.spare = nil, l.spare[:len(l.spare)-1]
+	return b
+}
+
+// reset empties it.
+func (l *load) reset() {
+	kept := 0
+	for _, b := range l.spare {
+		kept += b.most
+	}
+	for _, n := range l.lanes {
+		for _, b := range n.batches {
+			if b.most = max(b.most, b.Size()); kept+b.most <= 2*loadBytes {
+				b.Reset()
+				kept, b.followed, l.spare = kept+b.most, nil, append(l.spare, b)
+			}
+		}
+	}
+	clear(l.index)
+	*l = load{index: l.index, spare: l.spare}
+}
+
+// sender writes loads. With a producer a batch is written once however often it is sent, and not at all after a fence.
+type sender struct {
+	*site
+	as   origin.Life
+	next map[laneKey]record.Sequence // nil without a producer
+}
+
+// send returns when all of a load is durable. After an error a sender with a producer is of no more use.
+func (s *sender) send(ctx context.Context, l *load) error {
+	for _, n := range l.lanes {
+		n.sequence = s.next[laneKey{n.topic.ID, n.partition}]
+	}
+	err := each(len(l.lanes), func(i int) error {
+		for _, b := range l.lanes[i].batches {
+			if err := s.sendBatch(ctx, l.lanes[i], b); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, n := range l.lanes {
+		if s.next != nil {
+			s.next[laneKey{n.topic.ID, n.partition}] = n.sequence
+		}
+		if n.topic.Name != PositionsTopic(s.name) {
+			s.Progress.used(n.topic.Name)
+		}
+	}
+	s.tell(&l.tally)
+	return nil
+}
+
+func (s *sender) sendBatch(ctx context.Context, n *lane, b *batch) (err error) {
+	b.base, err = ask(ctx, s.site, func(deadline time.Time, done func(record.Offset, error)) {
+		if s.next != nil {
+			b.Stamp(s.as.Producer, s.as.Epoch, n.sequence)
+		}
+		frame, err := b.Build(broker.FrameRoom, record.CodecNone) // a copy, since the leader writes into what it is given
+		if err != nil {
+			done(-1, err)
+			return
+		}
+		t := n.topic
+		p := broker.Produce{Who: s.who, Topic: t.Name, TopicID: t.ID, Partition: n.partition, Acks: -1, Frame: frame, Deadline: deadline}
+		s.Port.Produce(p, func(a broker.Produced) { done(a.Base, s.unlessGone(t, a.Err)) })
+	})
+	switch code := fault.CodeOf(err); {
+	case code == fault.UnknownProducer && n.sequence != 0: // it has written nothing there for days
+		n.sequence = 0
+		return s.sendBatch(ctx, n, b)
+	case code == fault.InvalidProducerEpoch:
+		return fmt.Errorf("%w: %w", ErrFenced, err)
+	case code == fault.DuplicateSequence:
+		b.base = -1
+	case err != nil:
+		return fmt.Errorf("write to %s/%d: %w", n.topic.Name, n.partition, err)
+	}
+	n.sequence = n.sequence.Plus(int32(b.Count()))
+	return nil
+}
+
+// sendRows writes to the topic of positions, in their order.
+func (s *sender) sendRows(ctx context.Context, t *placement.Topic, rows []origin.Row) error {
+	var l load
+	nowMs := s.Task.Now().UnixMilli()
+	for _, row := range rows {
+		r := record.Record{TimestampMs: nowMs, Key: row.Key, Value: row.Value}
+		size := record.RecordSize(&r)
+		if now, ok := s.Port.Table().TopicByID(t.ID); ok && record.HeaderSize+size > now.Config.MaxMessageBytes {
+			return connect.Fatal(fmt.Errorf("a position of %d bytes is too large for topic %s: raise its max.message.bytes", size, t.Name))
+		}
+		if _, err := l.add(t, 0, &r, size); err != nil {
+			return err
+		}
+	}
+	return s.send(ctx, &l)
+}

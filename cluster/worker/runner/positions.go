@@ -1,0 +1,143 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// maxPositionBytes bounds Where and Note of a position from outside, so that its row fits a batch even if all of it is escaped.
+const maxPositionBytes = 128 << 10
+
+// ReadPositions tells how far a connector has come. It reads Port, Plugin and Task.
+func ReadPositions(ctx context.Context, l Life) (all Positions, err error) {
+	s := newSite(l)
+	if l.Plugin.IsSink() {
+		offsets, err := s.committed(ctx, Group(s.name), nil)
+		for _, o := range offsets {
+			if o.Offset >= 0 {
+				all.Sink = append(all.Sink, connect.Place{Partition: connect.Partition{Topic: o.Topic, Number: o.Partition}, Offset: o.Offset})
+			}
+		}
+		slices.SortFunc(all.Sink, func(a, b connect.Place) int {
+			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
+		})
+		return all, err
+	}
+	topic, ok := s.Port.Table().Topic(PositionsTopic(s.name))
+	if !ok {
+		return all, nil
+	}
+	t := newTakeover(s, topic, nil)
+	end, err := t.end(ctx, topic, 0)
+	if err != nil {
+		return all, err
+	}
+	if _, err := t.readRows(ctx, end); err != nil {
+		return all, err
+	}
+	return Positions{Source: slices.SortedFunc(maps.Values(t.book.Positions), byWhere)}, t.readable()
+}
+
+// AlterPositions sets those that are named, of a connector that is stopped. It reads Port, Plugin, Task and Retired, which should have
+// the producers of all its tasks. Error for a position that cannot be: fault.InvalidRequest.
+func AlterPositions(ctx context.Context, l Life, to Positions) error {
+	s := newSite(l)
+	switch {
+	case l.Plugin.IsSink() && len(to.Source) > 0, !l.Plugin.IsSink() && len(to.Sink) > 0:
+		return fault.New(fault.InvalidRequest, "connector %s has positions of another kind", s.name).WithHint("read them to see their form")
+	case l.Plugin.IsSink():
+		return s.alterSink(ctx, to.Sink)
+	}
+	for _, p := range to.Source {
+		if p.Where == "" || len(p.Where)+len(p.Note) > maxPositionBytes {
+			return fault.New(fault.InvalidRequest, "a position has to name what is read, and may have %d bytes", maxPositionBytes).
+				WithHint("read the positions to see their form")
+		}
+	}
+	topic, err := s.positionsTopic(ctx)
+	if err != nil {
+		return err
+	}
+	recovery, err := newTakeover(s, topic, nil).recover(ctx)
+	if err != nil {
+		return err
+	}
+	return (&sender{site: s}).sendRows(ctx, topic, recovery.Override(to.Source))
+}
+
+func (s *site) alterSink(ctx context.Context, to []connect.Place) error {
+	var (
+		set    []broker.CommitOffset
+		forget []group.TopicPartition
+	)
+	for _, p := range to {
+		switch t, ok := s.Port.Table().Topic(p.Topic); {
+		case p.Offset < 0:
+			forget = append(forget, group.TopicPartition{Topic: p.Topic, Partition: p.Number})
+		case !ok || p.Number < 0 || int(p.Number) >= len(t.Partitions):
+			return fault.New(fault.InvalidRequest, "there is no partition %d of topic %q", p.Number, clip(p.Topic, maxReasonBytes)).
+				WithHint("check the name with a topic listing")
+		default:
+			set = append(set, offsetOf(p.Partition, p.Offset))
+		}
+	}
+	if err := s.storeOwn(ctx, set); err != nil || len(forget) == 0 {
+		return err
+	}
+	return unless(fault.GroupIDNotFound, order(ctx, s, func(deadline time.Time, done func(error)) {
+		s.Port.DeleteGroupOffsets(s.who, Group(s.name), forget, deadline, func(errs []error, err error) { done(cmp.Or(err, cmp.Or(errs...))) })
+	}))
+}
+
+// DeletePositions forgets all of a connector that is stopped or deleted. The caller calls Plugin.Forget. It reads what AlterPositions does.
+func DeletePositions(ctx context.Context, l Life) error {
+	s := newSite(l)
+	if l.Plugin.IsSink() {
+		return unless(fault.GroupIDNotFound, order(ctx, s, func(deadline time.Time, done func(error)) {
+			s.Port.DeleteGroups(s.who, []string{Group(s.name)}, deadline, func(errs []error) { done(errs[0]) })
+		}))
+	}
+	topic, ok := s.Port.Table().Topic(PositionsTopic(s.name))
+	if !ok {
+		return nil
+	}
+	// A life that has not heard of the stop yet must not write beside the next. With its rows gone, nobody would know where to shut it out.
+	t := newTakeover(s, topic, nil)
+	if err := t.shutOut(ctx); err != nil {
+		return err
+	}
+	if _, err := t.closeTrails(ctx, t.book.Recover(t.over).Trails); err != nil {
+		return err
+	}
+	if err := order(ctx, s, func(deadline time.Time, done func(error)) {
+		s.Port.DeleteTopics(s.who, []broker.TopicRef{{ID: topic.ID}}, deadline, func(gone []broker.DeletedTopic) {
+			done(unless(fault.UnknownTopicID, gone[0].Err))
+		})
+	}); err != nil {
+		return fmt.Errorf("delete topic %s: %w", topic.Name, err)
+	}
+	return order(ctx, s, func(_ time.Time, done func(error)) {
+		if _, there := s.Port.Table().TopicByID(topic.ID); there {
+			done(fault.New(fault.RequestTimedOut, "this member has not heard that topic %s is deleted", topic.Name))
+		} else {
+			done(nil)
+		}
+	})
+}
+
+// unless makes nothing of the refusal that says that what was asked for is so already.
+func unless(code fault.Code, err error) error {
+	if fault.CodeOf(err) == code {
+		return nil
+	}
+	return err
+}

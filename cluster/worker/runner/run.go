@@ -1,0 +1,165 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"runtime/debug"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// beat is how often a source's rows are written, a Holder is asked, and a plugin's figures are taken.
+const beat = 200 * time.Millisecond
+
+// Run blocks for one life. It returns nil after ctx has ended, within StopTime, and when a source has finished (Status.Finished). After
+// an error with connect.ErrFatal in its chain another life is of no use; after any other it is.
+func Run(ctx context.Context, l Life) error {
+	s := newSite(l)
+	s.Task.Cluster = &cluster{site: s}
+	s.Progress.change(func(st *Status) {
+		st.Opened, st.Finished, st.LagRecords, st.LagBytes, st.Figures = false, false, -1, -1, nil
+	})
+	defer s.Progress.change(func(st *Status) { st.Opened = false })
+
+	// What is under way at a stop may end, or it would be repeated. Then there is as much time for the last row or commit.
+	calls, endCalls := outlast(ctx, StopTime/2)
+	defer endCalls()
+	last, endLast := outlast(ctx, StopTime-beat)
+	defer endLast()
+	t := times{life: ctx, calls: calls, last: last}
+
+	err := s.guarded(func() error {
+		switch {
+		case l.Plugin.Sink != nil:
+			return runSink(s, t)
+		case l.Plugin.Source != nil:
+			return runSource(s, t)
+		}
+		return connect.Fatal(fmt.Errorf("plugin %s has no task to run", l.Plugin.Name))
+	})
+	if err != nil && ctx.Err() != nil {
+		if !errors.Is(err, context.Canceled) {
+			s.log.Info("task stopped before all was settled", "err", err)
+		}
+		return nil
+	}
+	return err
+}
+
+// times are three contexts that end one after the other.
+type times struct {
+	life  context.Context // nothing new is begun
+	calls context.Context // calls of the plugin are broken off
+	last  context.Context // all is given up
+}
+
+// outlast makes a context that ends some time after ctx.
+func outlast(ctx context.Context, by time.Duration) (context.Context, func()) {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	unhook := context.AfterFunc(ctx, func() {
+		if pause(later, by) == nil {
+			cancel()
+		}
+	})
+	return later, func() {
+		unhook()
+		cancel()
+	}
+}
+
+// open calls a plugin's Open with a context that a stop ends at once while the call lasts, and afterwards only when all is given up.
+func (t times) open(s *site, call func(context.Context) error) (end func(), err error) {
+	ctx, cancel := context.WithCancel(t.last)
+	defer context.AfterFunc(t.life, cancel)()
+	return cancel, s.guarded(func() error { return call(ctx) })
+}
+
+// site is a Life with its defaults filled in. It does not change, and has the calls to the cluster.
+type site struct {
+	Life
+	name string
+	who  caller.Who
+	log  *slog.Logger
+}
+
+func newSite(l Life) *site {
+	if l.Progress == nil {
+		l.Progress = &Progress{}
+	}
+	if l.Task.Now == nil {
+		l.Task.Now = time.Now
+	}
+	if l.Task.Logger == nil {
+		l.Task.Logger = slog.New(slog.DiscardHandler)
+	}
+	if l.Allow == nil {
+		l.Allow = func(Use, string) error { return nil }
+	}
+	name := l.Task.Connector
+	l.Task.Count = max(1, l.Task.Count)
+	l.Errors.Topic = cmp.Or(l.Errors.Topic, DeadLetterTopic(name))
+	return &site{Life: l, name: name, who: caller.Local(Group(name)), log: l.Task.Logger}
+}
+
+// guarded makes an error of a panic.
+func (s *site) guarded(f func() error) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			s.log.Error("connector panicked", "err", fmt.Sprint(reason), "stack", string(debug.Stack()))
+			err = fmt.Errorf("panic in the plugin, a transform or a converter (the member's log has the stack): %v", reason)
+		}
+	}()
+	return f()
+}
+
+// closePlugin only logs: all that counts is settled by then.
+func (s *site) closePlugin(closer func() error) {
+	if err := s.guarded(closer); err != nil {
+		s.log.Info("connector did not close cleanly", "err", err)
+	}
+}
+
+// measure takes the figures of a plugin that has some. lag is what counts where it names none.
+func (s *site) measure(plugin any, lag int64) {
+	var figures map[string]int64
+	if m, ok := plugin.(connect.Measurer); ok {
+		figures = maps.Clone(m.Figures())
+	}
+	s.Progress.change(func(st *Status) {
+		st.Opened, st.Figures, st.LagRecords, st.LagBytes = true, figures, lag, -1
+		if n, ok := figures["lag_records"]; ok {
+			st.LagRecords = n
+		}
+		if n, ok := figures["lag_bytes"]; ok {
+			st.LagBytes = n
+		}
+	})
+}
+
+// tally is what some records add to a Status.
+type tally struct {
+	in, out, dead, filtered, leftOut int64
+	lastDead                         string
+}
+
+// tell adds t to the progress, and empties it.
+func (s *site) tell(t *tally) {
+	if *t == (tally{}) {
+		return
+	}
+	now := s.Task.Now()
+	s.Progress.change(func(st *Status) {
+		st.In, st.Out, st.Dead = st.In+t.in, st.Out+t.out, st.Dead+t.dead
+		st.Filtered, st.LeftOut, st.LastDead = st.Filtered+t.filtered, st.LeftOut+t.leftOut, cmp.Or(t.lastDead, st.LastDead)
+		if t.in > 0 {
+			st.LastRecord = now
+		}
+	})
+	*t = tally{}
+}

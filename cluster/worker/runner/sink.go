@@ -1,0 +1,271 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	// One Write gets so many records at most, or little more than so many of their bytes.
+	writeRecords = 4096
+	writeBytes   = 2 << 20
+	commitTime   = 500 * time.Millisecond
+)
+
+// errAnew ends a Sink for the sake of another: partitions have come or gone, or somebody has moved a position.
+var errAnew = errors.New("the sink begins anew")
+
+// sink is one Sink with its partitions.
+type sink struct {
+	*site
+	times
+	plugin  connect.Sink
+	table   *placement.Table // that parts are from
+	parts   []*part
+	letters *encoder
+	tally   tally
+
+	// The next Write.
+	records []connect.Record
+	raw     []fetched
+	bytes   int
+	passed  map[*part]record.Offset // what is done after it
+}
+
+func runSink(s *site, t times) error {
+	if err := s.Allow(ReadGroup, Group(s.name)); err != nil {
+		return err
+	}
+	for t.life.Err() == nil {
+		k := &sink{site: s, times: t, table: s.Port.Table(), letters: newEncoder(s, nil), passed: map[*part]record.Offset{}}
+		var err error
+		if k.parts, err = s.assign(k.table); err != nil {
+			return err
+		}
+		if len(k.parts) == 0 {
+			s.measure(nil, 0)
+			for s.Port.Table() == k.table {
+				if pause(t.life, beat/2) != nil {
+					return nil
+				}
+			}
+		} else if err := k.run(); err != nil && !errors.Is(err, errAnew) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (k *sink) run() error {
+	if err := k.resume(k.life); err != nil {
+		return err
+	}
+	names := make([]connect.Partition, len(k.parts))
+	for i, p := range k.parts {
+		names[i] = p.name()
+	}
+	k.plugin = k.Plugin.Sink(k.Task)
+	end, err := k.open(k.site, func(ctx context.Context) error { return k.plugin.Open(ctx, names) })
+	defer end()
+	defer k.closePlugin(k.plugin.Close)
+	if err != nil {
+		return err
+	}
+	err = k.guarded(k.pump)
+	k.tell(&k.tally)
+	if _, holds := k.plugin.(connect.Holder); err == nil || errors.Is(err, errAnew) {
+		err = cmp.Or(k.settle(), err)
+	} else if !holds { // a Holder that has failed is not asked: what it said last counts
+		for _, p := range k.parts {
+			p.durable = p.done
+		}
+	}
+	if errors.Is(err, ErrFenced) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(k.last, askTime)
+	defer cancel()
+	if failed := k.commit(ctx, true); err == nil || errors.Is(err, errAnew) {
+		return cmp.Or(failed, err)
+	}
+	return err
+}
+
+func (k *sink) pump() error {
+	f := newFetcher(k.site, k.parts)
+	defer f.close()
+	var settled, committed time.Time
+	for k.life.Err() == nil {
+		if now := time.Now(); now.Sub(settled) >= beat/2 {
+			settled = now
+			if err := cmp.Or(k.settle(), k.reassigned()); err != nil {
+				return err
+			}
+			if now.Sub(committed) >= commitTime {
+				committed = now
+				if err := k.commit(k.calls, false); err != nil {
+					return err
+				}
+			}
+		}
+		hauls, err := f.take(k.life)
+		if err != nil {
+			return err
+		}
+		if err := k.pass(hauls); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reassigned returns errAnew where the task has other partitions now.
+func (k *sink) reassigned() error {
+	table := k.Port.Table()
+	if table == k.table {
+		return nil
+	}
+	k.table = table
+	parts, err := k.assign(table)
+	if err == nil && !slices.EqualFunc(parts, k.parts, (*part).same) {
+		return errAnew
+	}
+	return err
+}
+
+// settle finds how far all is durable.
+func (k *sink) settle() error {
+	var held map[connect.Partition]record.Offset
+	if h, ok := k.plugin.(connect.Holder); ok {
+		var err error
+		if held, err = h.Held(k.calls); err != nil {
+			return err
+		}
+	}
+	var lag int64
+	for _, p := range k.parts {
+		to := p.done
+		if first, ok := held[p.name()]; ok {
+			to = min(to, first)
+		}
+		p.durable = max(p.durable, to)
+		lag += int64(max(0, p.end-p.done))
+	}
+	k.measure(k.plugin, lag)
+	return nil
+}
+
+// pass takes fetched records to the sink.
+func (k *sink) pass(hauls []haul) error {
+	if len(hauls) == 0 {
+		return nil
+	}
+	k.letters.restart()
+	for _, h := range hauls {
+		k.Progress.used(h.part.topic.Name)
+		if err := h.walk(k.take); err != nil {
+			return err
+		}
+		k.passed[h.part] = h.to
+	}
+	return k.flush()
+}
+
+func (k *sink) take(f *fetched) error {
+	if len(k.records) >= writeRecords || k.bytes >= writeBytes || k.letters.load.full() {
+		if err := k.flushBefore(f); err != nil {
+			return err
+		}
+		if k.life.Err() != nil {
+			return errAnew // as good as a clean end: the caller sees that the life is over
+		}
+	}
+	k.tally.in++
+	k.records = slices.Grow(k.records, 1)
+	r := &k.records[:len(k.records)+1][len(k.records)]
+	bad, keep := k.decode(f, r), true
+	if bad.err == nil && k.Transform != nil {
+		bad.stage = stageTransform
+		keep, bad.err = k.Transform(r)
+	}
+	switch {
+	case bad.err != nil:
+		if err := k.letters.buryFetched(k.calls, f, bad); err != nil {
+			// Those before it go out, so that it is the first that the next life meets.
+			return cmp.Or(k.flushBefore(f), err)
+		}
+	case !keep:
+		k.tally.filtered++
+	default:
+		k.records, k.raw, k.bytes = k.records[:len(k.records)+1], append(k.raw, *f), k.bytes+len(f.Key)+len(f.Value)
+	}
+	return nil
+}
+
+func (k *sink) flushBefore(f *fetched) error {
+	k.passed[f.part] = f.Offset
+	return k.flush()
+}
+
+// flush writes the records that are gathered, and the dead letters.
+func (k *sink) flush() error {
+	if len(k.records) > 0 {
+		if err := k.write(k.records, k.raw); err != nil {
+			return err
+		}
+	}
+	if err := k.letters.flush(k.calls); err != nil {
+		return err
+	}
+	for p, to := range k.passed {
+		p.done = to
+	}
+	clear(k.passed)
+	clear(k.records)
+	clear(k.raw)
+	k.records, k.raw, k.bytes = k.records[:0], k.raw[:0], 0
+	k.tell(&k.tally)
+	return nil
+}
+
+// write halves a batch that is unfit until the records that make it so are alone.
+func (k *sink) write(records []connect.Record, raw []fetched) error {
+	err := k.plugin.Write(k.calls, slices.Clip(records))
+	var refused connect.Refused
+	switch {
+	case err == nil:
+	case errors.Is(err, connect.ErrFatal):
+		return err
+	case errors.As(err, &refused):
+	case !errors.Is(err, connect.ErrUnfit):
+		return err
+	case len(records) == 1:
+		refused = connect.Refused{{Err: err}}
+	default:
+		half := len(records) / 2
+		if err := k.write(records[:half], raw[:half]); err != nil {
+			return err
+		}
+		return k.write(records[half:], raw[half:])
+	}
+	refused = slices.SortedStableFunc(slices.Values(refused), func(a, b connect.Refusal) int { return cmp.Compare(a.Index, b.Index) })
+	refused = slices.CompactFunc(refused, func(a, b connect.Refusal) bool { return a.Index == b.Index })
+	for _, r := range refused {
+		if r.Index < 0 || r.Index >= len(raw) || r.Err == nil {
+			return fmt.Errorf("plugin %s refuses record %d of %d for the reason %v, which cannot be", k.Plugin.Name, r.Index, len(raw), r.Err)
+		}
+		if err := k.letters.buryFetched(k.calls, &raw[r.Index], flaw{stagePut, r.Err}); err != nil {
+			return err
+		}
+	}
+	k.tally.out += int64(len(records) - len(refused))
+	return nil
+}

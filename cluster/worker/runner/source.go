@@ -1,0 +1,177 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+// source is the goroutine that calls the plugin.
+type source struct {
+	*site
+	times
+	plugin  connect.Source
+	encoder *encoder
+	hatch   *hatch
+	reached connect.Position // by the last record, and not in the load yet
+}
+
+func runSource(s *site, t times) error {
+	if s.Producer.ID <= 0 {
+		return connect.Fatal(errors.New("the task of a source has no producer"))
+	}
+	w, from, written, err := beginWriter(t.life, s)
+	if err != nil {
+		return err
+	}
+	r := &source{site: s, times: t, plugin: s.Plugin.Source(s.Task), encoder: newEncoder(s, s.Transform)}
+	end, err := t.open(s, func(ctx context.Context) error { return r.plugin.Open(ctx, from) })
+	defer end()
+	defer s.closePlugin(r.plugin.Close)
+	if err != nil {
+		return err
+	}
+	_, r.encoder.follow = r.plugin.(connect.Follower)
+	r.encoder.written, r.hatch = written, newHatch(r.encoder.load)
+	w.hatch = r.hatch
+
+	var writing sync.WaitGroup
+	writing.Go(func() { r.hatch.fail(s.guarded(func() error { return w.run(t.last) })) })
+	err = s.guarded(r.read)
+	// What was read before an error is written too, so that a bad record is the first that the next life meets.
+	r.hatch.close()
+	writing.Wait()
+	finished := errors.Is(err, errFinished)
+	if err != nil && !finished {
+		return err
+	}
+	if err = cmp.Or(r.hatch.err, r.acknowledge(t.last)); err == nil {
+		s.measure(r.plugin, -1)
+		s.Progress.change(func(st *Status) { st.Finished = finished })
+	}
+	return err
+}
+
+var errFinished = errors.New("the source has no more")
+
+// beginWriter takes over from the former lives.
+func beginWriter(ctx context.Context, s *site) (*writer, connect.Resume, *origin.Written, error) {
+	positions, err := s.positionsTopic(ctx)
+	if err != nil {
+		return nil, connect.Resume{}, nil, err
+	}
+	t := newTakeover(s, positions, &s.Producer)
+	recovery, err := t.recover(ctx)
+	if err != nil {
+		return nil, connect.Resume{}, nil, err
+	}
+	self := origin.Life{Producer: s.Producer.ID, Epoch: s.Producer.Epoch}
+	written, ledger, rows := recovery.Finish(self)
+	w := &writer{sender: sender{site: s, as: self, next: map[laneKey]record.Sequence{}}, positions: positions, ledger: ledger}
+	return w, connect.Resume{Positions: t.book.Positions, Written: written.Positions()}, written, w.sendRows(ctx, positions, rows)
+}
+
+func (r *source) read() error {
+	var measured time.Time
+	for r.life.Err() == nil {
+		if now := time.Now(); now.Sub(measured) >= beat {
+			measured = now
+			r.measure(r.plugin, -1)
+		}
+		if err := r.acknowledge(r.calls); err != nil {
+			return err
+		}
+		records, err := r.plugin.Read(r.calls)
+		switch {
+		case err == io.EOF: // wrapped, it is a connection that has ended
+			return errFinished
+		case err != nil:
+			return err
+		case len(records) > 0:
+			if err := r.fill(records); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// acknowledge tells the plugin what the writer has made durable, and returns the writer's error.
+func (r *source) acknowledge(ctx context.Context) error {
+	stored, acked, err := r.hatch.news()
+	if err != nil {
+		return err
+	}
+	for _, s := range stored {
+		r.plugin.(connect.Follower).Stored(s.position, s.place)
+	}
+	if len(acked) > 0 {
+		if err := r.plugin.Acked(ctx, acked); err != nil {
+			return fmt.Errorf("acknowledge: %w", err)
+		}
+	}
+	return nil
+}
+
+// fill puts records into the open load.
+func (r *source) fill(records []connect.Record) error {
+	e := r.encoder
+	e.load = r.hatch.enter()
+	defer r.hatch.leave()
+	defer r.tell(&e.tally)
+	defer r.note() // also at an error or a panic: a load has the positions of all its records
+	if e.stale() {
+		if err := r.cut(); err != nil {
+			return err
+		}
+		e.forget()
+	}
+	e.begin()
+	for i := range records {
+		in := &records[i]
+		at := &in.Position
+		other := at.Where != r.reached.Where || at.Gone || r.reached.Gone
+		if other {
+			r.note()
+		}
+		if e.load.full() || other && e.load.moves.Ended(at.Where) {
+			if err := r.cut(); err != nil {
+				return err
+			}
+		}
+		if !onlyMoves(in) {
+			if err := e.put(r.calls, in); err != nil {
+				return err
+			}
+		}
+		r.reached = *at
+	}
+	return nil
+}
+
+// note moves the position in the load. To do so for each record would cost more than to encode it.
+func (r *source) note() {
+	if r.reached.Where != "" {
+		r.encoder.load.moves.Add(r.reached)
+		if !r.encoder.written.Empty() {
+			r.encoder.written.Pass(&r.reached)
+		}
+	}
+	r.reached = connect.Position{}
+}
+
+// cut waits until the writer has taken the load.
+func (r *source) cut() (err error) {
+	r.note()
+	r.encoder.load, err = r.hatch.awaitEmpty()
+	r.encoder.begin()
+	return err
+}

@@ -1,0 +1,68 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+// writable finds a topic that the owner may write to, and makes it where it is missing.
+func (s *site) writable(ctx context.Context, name string, c Creation) (*placement.Topic, error) {
+	if err := s.Allow(WriteTopic, name); err != nil {
+		return nil, err
+	}
+	if t, ok := s.Port.Table().Topic(name); ok {
+		return t, nil
+	}
+	if c.Never {
+		return nil, fmt.Errorf("topic %s does not exist, and this connector makes none: create it", name)
+	}
+	if err := s.Allow(CreateTopic, name); err != nil {
+		return nil, err
+	}
+	return s.create(ctx, name, c)
+}
+
+// create makes a topic unless somebody else does, and returns when this member knows of it.
+func (s *site) create(ctx context.Context, name string, c Creation) (*placement.Topic, error) {
+	wish := broker.NewTopic{
+		Name: name, Partitions: int32(min(cmp.Or(c.Partitions, -1), math.MaxInt32)), Replicas: int16(min(cmp.Or(c.Replicas, -1), math.MaxInt16)),
+		Configs: map[string]*string{},
+	}
+	for key, value := range c.Settings {
+		wish.Configs[key] = &value
+	}
+	err := order(ctx, s, func(deadline time.Time, done func(error)) {
+		s.Port.CreateTopics(s.who, []broker.NewTopic{wish}, false, deadline, func(made []broker.CreatedTopic) { done(made[0].Err) })
+	})
+	if err != nil && fault.CodeOf(err) != fault.TopicAlreadyExists {
+		return nil, fmt.Errorf("make topic %s: %w", name, err)
+	}
+	return s.awaitTopic(ctx, name, 1)
+}
+
+// awaitTopic waits until this member's metadata has a topic with so many partitions.
+func (s *site) awaitTopic(ctx context.Context, name string, partitions int) (*placement.Topic, error) {
+	return ask(ctx, s, func(_ time.Time, done func(*placement.Topic, error)) {
+		if t, ok := s.Port.Table().Topic(name); ok && len(t.Partitions) >= partitions {
+			done(t, nil)
+		} else {
+			done(nil, fault.New(fault.UnknownTopicOrPartition, "this member has not heard of topic %s as it was made", name))
+		}
+	})
+}
+
+// positionsTopic finds or makes it. Only its first partition is used.
+func (s *site) positionsTopic(ctx context.Context) (*placement.Topic, error) {
+	name := PositionsTopic(s.name)
+	if t, ok := s.Port.Table().Topic(name); ok {
+		return t, nil
+	}
+	return s.create(ctx, name, Creation{Partitions: 1, Settings: map[string]string{"cleanup.policy": "compact"}})
+}

@@ -1,0 +1,124 @@
+package runner
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+// restTime is how often spans are brought up to the ends of their topics, or dropped where nothing was written. It bounds how much of
+// what others write there has to be read after a crash.
+const restTime = time.Minute
+
+// writer is the goroutine of a source that writes loads and rows, one at a time.
+type writer struct {
+	sender
+	hatch     *hatch
+	positions *placement.Topic
+	ledger    *origin.Ledger
+}
+
+// run returns after the last load and the last row.
+func (w *writer) run(ctx context.Context) (err error) {
+	rows, rest := time.NewTicker(beat), time.NewTicker(restTime)
+	defer rows.Stop()
+	defer rest.Stop()
+	for l, last := (&load{}), false; err == nil; {
+		select {
+		case <-w.hatch.wake:
+			l, last = w.hatch.swap(l)
+			if err = w.write(ctx, l); err == nil && last {
+				w.ledger.Close()
+				return w.save(ctx)
+			}
+			l.reset()
+		case <-rows.C:
+			err = w.save(ctx)
+		case <-rest.C:
+			err = w.rest(ctx)
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	return err
+}
+
+func (w *writer) write(ctx context.Context, l *load) error {
+	exact := w.Plugin.Guarantee == connect.ExactlyOnce
+	var fresh []*placement.Topic
+	for _, n := range l.lanes {
+		if t := n.topic; exact && !slices.Contains(fresh, t) && !w.ledger.Knows(t.Name, t.ID.String(), len(t.Partitions)) {
+			fresh = append(fresh, t)
+		}
+	}
+	if len(fresh) > 0 || w.ledger.Clashes(&l.moves) {
+		if err := w.begin(ctx, fresh); err != nil {
+			return err
+		}
+	}
+	if err := w.send(ctx, l); err != nil {
+		return err
+	}
+	var places []stored
+	for _, n := range l.lanes {
+		for _, b := range n.batches {
+			if b.base < 0 {
+				continue
+			}
+			if exact {
+				w.ledger.Wrote(n.topic.Name, n.partition, b.base+record.Offset(b.Count()))
+			}
+			for _, f := range b.followed {
+				part := connect.Partition{Topic: n.topic.Name, Number: n.partition}
+				places = append(places, stored{f.position, connect.Place{Partition: part, Offset: b.base + record.Offset(f.index)}})
+			}
+		}
+	}
+	w.ledger.Move(&l.moves)
+	w.hatch.report(places, nil)
+	return nil
+}
+
+// begin writes the rows that say where topics end.
+func (w *writer) begin(ctx context.Context, topics []*placement.Topic) error {
+	version := w.Port.Table().Version
+	for _, t := range topics {
+		ends := make([]record.Offset, len(t.Partitions))
+		if err := each(len(ends), func(p int) error {
+			a, err := w.look(ctx, t, p)
+			ends[p] = a.End
+			return err
+		}); err != nil {
+			return err
+		}
+		w.ledger.Begin(t.Name, origin.Span{ID: t.ID.String(), Metadata: version, From: ends})
+	}
+	return w.save(ctx)
+}
+
+func (w *writer) rest(ctx context.Context) error {
+	var topics []*placement.Topic
+	for _, name := range w.ledger.Rest() {
+		if t, ok := w.Port.Table().Topic(name); ok {
+			topics = append(topics, t)
+		}
+	}
+	return w.begin(ctx, topics)
+}
+
+// save writes the rows that are due, if any.
+func (w *writer) save(ctx context.Context) error {
+	rows, acked := w.ledger.Rows()
+	if len(rows) > 0 {
+		if err := w.sendRows(ctx, w.positions, rows); err != nil {
+			return err
+		}
+	}
+	w.hatch.report(nil, acked)
+	return nil
+}
