@@ -134,6 +134,10 @@ func (s *shell) complete(ctx context.Context, app *urfave.App, words []string) [
 		}
 	case len(said) == 0 && slices.Contains(app.Command("schema").Subcommands, command) && strings.Contains(command.ArgsUsage, "SUBJECT"):
 		found = s.subjectNames(ctx, options[httpDoor.flag])
+	case slices.Contains(app.Command("connect").Subcommands, command):
+		if len(said) == 0 || strings.HasSuffix(command.ArgsUsage, "...") {
+			found = s.connectNames(ctx, options[httpDoor.flag], command.ArgsUsage)
+		}
 	case command != nil && !slices.Contains(app.Command("schema").Subcommands, command):
 		found = s.argumentsOf(ctx, app, command, said, addr)
 	}

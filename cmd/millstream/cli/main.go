@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/cluster/worker"
 )
 
 // Process is what a command line sees of the process that it runs in. Tests give their own.
@@ -22,6 +24,8 @@ type Process struct {
 	Stdin   io.Reader
 	Stdout  io.Writer
 	Stderr  io.Writer
+	// Connect has the connectors and transforms that the program links; the settings add what they may reach. Nil runs none.
+	Connect *worker.Config
 
 	interrupt *atomic.Pointer[context.CancelFunc] // what Ctrl-C ends in the place of the command, while it holds something
 }
@@ -126,8 +130,8 @@ func (s *shell) app() *urfave.App {
 		ExitErrHandler:            func(*urfave.Context, error) {}, // report does it
 		Commands: []*urfave.Command{
 			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(), s.replayCommand(),
-			s.groupCommand(), s.txnCommand(), s.appCommand(), s.sqlCommand(), s.schemaCommand(), s.clusterCommand(), s.userCommand(),
-			s.aclCommand(), s.quotaCommand(), s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
+			s.groupCommand(), s.txnCommand(), s.appCommand(), s.sqlCommand(), s.schemaCommand(), s.connectCommand(), s.clusterCommand(),
+			s.userCommand(), s.aclCommand(), s.quotaCommand(), s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
 			s.debugCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
 		},
 	}

@@ -67,20 +67,28 @@ func (w way) schemas() *schemas.Client {
 
 // registry asks the registry for one command. what says what did not work, if do returns an error that is no failure yet.
 func (s *shell) registry(c *urfave.Context, what string, do func(context.Context, *schemas.Client) error) error {
+	return s.askHTTP(c, what, "no registry", func(ctx context.Context, w way) error {
+		r := w.schemas()
+		defer r.Close()
+		err := do(ctx, r)
+		if refusal, ok := errors.AsType[*schema.Error](err); ok {
+			return w.schemaRefused(what, refusal)
+		}
+		return err
+	})
+}
+
+// askHTTP asks the HTTP door within --timeout. An error of do that is no failure says that there was no answer: of nobody, it is told.
+func (s *shell) askHTTP(c *urfave.Context, what, nobody string, do func(context.Context, way) error) error {
 	w, err := s.wayTo(strings.TrimSuffix(strings.TrimPrefix(c.String(httpDoor.flag), "http://"), "/"), httpDoor)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
-	r := w.schemas()
-	defer r.Close()
-	err = do(ctx, r)
+	err = do(ctx, w)
 	if _, told := errors.AsType[*failure](err); told || err == nil || c.Err() != nil {
 		return err
-	}
-	if refusal, ok := errors.AsType[*schema.Error](err); ok {
-		return w.schemaRefused(what, refusal)
 	}
 	if ctx.Err() != nil {
 		return refused(what, ctx.Err())
@@ -93,7 +101,7 @@ func (s *shell) registry(c *urfave.Context, what string, do func(context.Context
 	} else if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
-	return fail(exitUnreachable, "no registry answers at "+w.addr).because("%.300v", err).
+	return fail(exitUnreachable, nobody+" answers at "+w.addr).because("%.300v", err).
 		hint("start a member with `millstream dev`, or name its HTTP door with --%s", httpDoor.flag)
 }
 

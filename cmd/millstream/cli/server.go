@@ -158,7 +158,7 @@ func yamlScalar(v string) string {
 		return v
 	}
 	b, err := yaml.Marshal(v)
-	if err != nil {
+	if err != nil || strings.Contains(v, "\n") { // a block of lines would need the indentation of its key
 		return fmt.Sprintf("%q", v)
 	}
 	return strings.TrimSpace(string(b))

@@ -38,6 +38,7 @@ type serverConfig struct {
 	secureDir string
 	secured   *secured // nil without secure
 	sqlFile   string
+	connect   connectConfig
 }
 
 // defaultBrokers is where Kafka's clients are served.
@@ -60,7 +61,7 @@ const defaultHTTP = "127.0.0.1:8080"
 const secretKey = "link.secret"
 
 // settings is every key, in the order in which it is printed.
-var settings = withDoorTLS(slices.Concat(placeSettings, securitySettings, workSettings, sqlSettings))
+var settings = withDoorTLS(slices.Concat(placeSettings, securitySettings, workSettings, sqlSettings, connectSettings))
 
 // placeSettings say where a member is.
 var placeSettings = []setting{
@@ -92,7 +93,7 @@ var placeSettings = []setting{
 			c.member.NATS = v
 			return nil
 		}},
-	{"http.listen", defaultHTTP, "address of SQL, the schema registry, metrics, health and profiles; empty closes it",
+	{"http.listen", defaultHTTP, "address of SQL, connectors, the schema registry, metrics, health and profiles; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.HTTP = v
 			return nil
@@ -208,17 +209,29 @@ func settingFlags() []urfave.Flag {
 		&urfave.StringFlag{Name: "config", Usage: "YAML `FILE`; MILLSTREAM_CONFIG names one too"},
 	}
 	for _, k := range settings {
-		if k.value == "true" || k.value == "false" {
-			flags = append(flags, &urfave.BoolFlag{Name: k.flag(), Usage: k.help, Hidden: k.rare()})
-			continue
-		}
-		f := &urfave.StringFlag{Name: k.flag(), Value: k.value, Usage: k.help, Hidden: k.rare()}
-		if k.key == sqlFileKey {
-			f.Aliases = []string{"f"}
-		}
-		flags = append(flags, f)
+		flags = append(flags, k.option())
 	}
 	return flags
+}
+
+func (k setting) option() urfave.Flag {
+	switch {
+	case k.value == "true" || k.value == "false":
+		return &urfave.BoolFlag{Name: k.flag(), Usage: k.help, Hidden: k.rare()}
+	case k.key == programsKey:
+		return &urfave.StringSliceFlag{Name: k.flag(), Aliases: []string{"connect-program"}, Usage: k.help}
+	case k.key == sqlFileKey:
+		return &urfave.StringFlag{Name: k.flag(), Aliases: []string{"f"}, Usage: k.help}
+	}
+	return &urfave.StringFlag{Name: k.flag(), Value: k.value, Usage: k.help, Hidden: k.rare()}
+}
+
+// optionValue is what the option says. One that is repeated makes a line each time.
+func (k setting) optionValue(c *urfave.Context) string {
+	if k.key == programsKey {
+		return strings.Join(c.StringSlice(k.flag()), "\n")
+	}
+	return fmt.Sprint(c.Value(k.flag()))
 }
 
 // defaultLayer names where a value comes from that nobody has given.
@@ -264,7 +277,7 @@ func (s *shell) loadSettings(c *urfave.Context) ([]origin, error) {
 	for _, k := range settings {
 		defaults.set(k.key, k.value)
 		if c.IsSet(k.flag()) {
-			options.set(k.key, fmt.Sprint(c.Value(k.flag())))
+			options.set(k.key, k.optionValue(c))
 		}
 	}
 	file, err := s.fileLayer(c.String("config"))
@@ -329,6 +342,9 @@ func (s *shell) fileLayer(name string) (layer, error) {
 func (l layer) take(file, above string, read map[string]any, seen map[string]bool) error {
 	for _, name := range slices.Sorted(maps.Keys(read)) {
 		key := above + name
+		if key == programsKey {
+			read[name] = programLines(read[name])
+		}
 		if below, ok := read[name].(map[string]any); ok && len(below) > 0 {
 			if err := l.take(file, key+".", below, seen); err != nil {
 				return err

@@ -3,13 +3,9 @@ package cli
 import (
 	"context"
 	"errors"
-	"io"
-	"io/fs"
 	"net/url"
-	"os"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	urfave "github.com/urfave/cli/v2"
 
@@ -17,9 +13,6 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
-
-// maxSQLBytes leaves room in a request for the escapes of JSON.
-const maxSQLBytes = 4 << 20
 
 func (s *shell) sqlCommand() *urfave.Command {
 	return &urfave.Command{
@@ -87,37 +80,7 @@ func (s *shell) sql(c *urfave.Context) error {
 
 // readSQL reads a file of statements, or with "-" standard input.
 func (s *shell) readSQL(name string) (string, error) {
-	in, bad := s.Stdin, fail(exitFailure, "standard input cannot be read as SQL")
-	if name != "-" {
-		bad.what = name + " cannot be read as SQL"
-		f, err := os.Open(name)
-		if errors.Is(err, fs.ErrNotExist) {
-			bad.code = exitNotFound
-		}
-		if err != nil {
-			return "", bad.because("%v", errors.Unwrap(err))
-		}
-		defer func() { _ = f.Close() }() // it was only read
-		in = f
-	}
-	in, encoded, err := textEncoding{}.open(in)
-	if err != nil {
-		return "", bad.because("it looks like UTF-16 without a byte-order mark").hint("save it as UTF-8")
-	}
-	b, err := io.ReadAll(io.LimitReader(in, maxSQLBytes+1))
-	switch {
-	case err != nil:
-		return "", bad.because("%v", err)
-	case len(b) > maxSQLBytes:
-		return "", bad.because("it has more than %d MiB", maxSQLBytes>>20).hint("several files, or `millstream produce` for many records")
-	}
-	number := int64(0)
-	for line := range strings.Lines(string(b)) {
-		if number++; !utf8.ValidString(line) || strings.ContainsRune(line, 0) || encoded.check([]byte(line), number) != nil {
-			return "", bad.because("line %d is not text in UTF-8 or UTF-16", number).hint("save it as UTF-8")
-		}
-	}
-	return string(b), nil
+	return s.readWhole(name, "SQL", "several files, or `millstream produce` for many records")
 }
 
 // run runs statements until one fails. Those that are no queries go in one request as far as they stand together, so that all of

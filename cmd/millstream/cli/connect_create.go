@@ -1,0 +1,187 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/cluster/client/connectors"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+)
+
+const (
+	statusPause = 50 * time.Millisecond
+	// quietRun is how long tasks run without an error before they count as having come up: the first thing that one does may fail.
+	quietRun = 500 * time.Millisecond
+)
+
+func (s *shell) connectCreate(c *urfave.Context) error {
+	asked, err := s.readConnector(c)
+	if err != nil {
+		return err
+	}
+	if asked.Name == "" {
+		return usage("the connector has no name").hint("name in the file, or --name NAME")
+	}
+	done := "created"
+	err = s.askConnect(c, fmt.Sprintf("connector %q was not made", asked.Name), func(ctx context.Context, cl *connectors.Client) error {
+		_, err := cl.Get(ctx, asked.Name)
+		switch refusal, _ := errors.AsType[*connectors.Error](err); {
+		case err == nil && !c.Bool("replace"):
+			return fail(exitConflict, fmt.Sprintf("connector %q exists already", asked.Name)).
+				hint("--replace to change its settings, or --name for another")
+		case err == nil:
+			done = "replaced"
+		case refusal == nil || refusal.Status != http.StatusNotFound:
+			return err
+		}
+		if !c.Bool("no-check") {
+			if err := s.checkConnector(ctx, cl, asked); err != nil {
+				return err
+			}
+		}
+		if done == "replaced" {
+			_, err = cl.Put(ctx, asked.Name, asked.Config)
+		} else {
+			_, err = cl.Create(ctx, asked)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if c.String("output") == "table" {
+		fmt.Fprintf(s.Stdout, "%s connector %s\n", done, printable(asked.Name))
+	}
+	return s.tellStart(c, asked.Name, done)
+}
+
+func (s *shell) checkConnector(ctx context.Context, cl *connectors.Client, asked report.Create) error {
+	v, err := cl.Validate(ctx, asked.Config)
+	if err != nil || v.ErrorCount == 0 {
+		return err
+	}
+	for _, row := range problemListing(v).rows {
+		s.sayf("%s: %s", printable(row[0]), printable(row[1]))
+	}
+	return fail(exitFailure, fmt.Sprintf("the settings of connector %q were not taken", asked.Name)).
+		because("%s, see above", count(int64(v.ErrorCount), "problem")).
+		hint("`millstream connect plugins %s` has the settings; --no-check if the other side is only away for now", v.Name)
+}
+
+// tellStart waits for the tasks of a connector that was just made or changed.
+func (s *shell) tellStart(c *urfave.Context, name, done string) error {
+	var status report.Status
+	what := fmt.Sprintf("connector %q is %s, but its tasks have not come up", name, done)
+	err := s.askConnect(c, what, func(ctx context.Context, cl *connectors.Client) error {
+		for since := time.Now(); ; {
+			now, err := cl.Status(ctx, name)
+			if err == nil {
+				if status = now; !settled(status) {
+					since = time.Now()
+				}
+			}
+			if err == nil && time.Since(since) < quietRun && waitOr(ctx, statusPause) {
+				continue
+			}
+			if ctx.Err() != nil && status.Name != "" {
+				return c.Err() // the last status says why
+			}
+			return err
+		}
+	})
+	if f, ok := errors.AsType[*failure](err); ok {
+		return fail(exitPartial, what).because("%s", cmp.Or(f.why, f.what))
+	} else if err != nil {
+		return err
+	}
+	if form := c.String("output"); form != "table" {
+		err = s.show(form, listing{names: []string{name}, value: status})
+	} else {
+		fmt.Fprintf(s.Stdout, "%s: %d of %s running\n", printable(string(status.Connector.State)), tasksIn(status, report.Running),
+			count(int64(len(status.Tasks)), "task"))
+	}
+	why := trouble(status)
+	if !settled(status) {
+		why = cmp.Or(why, "not within --timeout")
+	}
+	if why != "" {
+		return fail(exitPartial, what).because("%s", why).hint("`millstream connect describe %s`; what may pass is tried again by itself", name)
+	}
+	return err
+}
+
+// settled reports whether no task is on its way.
+func settled(st report.Status) bool {
+	moving := func(state report.State) bool { return state == report.Unassigned || state == report.Restarting }
+	return !moving(st.Connector.State) && !slices.ContainsFunc(st.Tasks, func(t report.TaskState) bool { return moving(t.State) })
+}
+
+func problemListing(v report.Validation) listing {
+	l := listing{columns: []string{"setting", "problem"}, value: v}
+	for _, c := range v.Configs {
+		for _, problem := range c.Value.Errors {
+			l.rows = append(l.rows, []string{c.Value.Name, problem})
+		}
+		if len(c.Value.Errors) > 0 {
+			l.names = append(l.names, c.Value.Name)
+		}
+	}
+	return l
+}
+
+func (s *shell) connectValidate(c *urfave.Context) error {
+	asked, err := s.readConnector(c)
+	if err != nil {
+		return err
+	}
+	return s.askConnect(c, "the settings could not be checked", func(ctx context.Context, cl *connectors.Client) error {
+		v, err := cl.Validate(ctx, asked.Config)
+		switch form := c.String("output"); {
+		case err != nil:
+		case form == "table" && v.ErrorCount == 0:
+			fmt.Fprintln(s.Stdout, "the settings hold")
+		default:
+			if err = s.show(form, problemListing(v)); err == nil && v.ErrorCount > 0 {
+				err = fail(exitFailure, "")
+			}
+		}
+		return err
+	})
+}
+
+func (s *shell) connectPreview(c *urfave.Context) error {
+	asked, err := s.readConnector(c)
+	if err != nil {
+		return err
+	}
+	if c.Int("records") < 1 {
+		return usage("--records %d is too few", c.Int("records")).hint("1 or more")
+	}
+	asked.Config["name"] = cmp.Or(asked.Name, "preview")
+	return s.askConnect(c, "there is no preview", func(ctx context.Context, cl *connectors.Client) error {
+		p, err := cl.Preview(ctx, asked.Config, c.Int("records"))
+		if err != nil {
+			return err
+		}
+		l := listing{columns: []string{"topic", "key", "value", "note"}, value: p}
+		for _, r := range p.Records {
+			note := r.Error
+			if r.Dropped {
+				note = strings.TrimSpace("dropped by a transform " + note)
+			}
+			l.rows, l.names = append(l.rows, []string{r.Topic, string(r.Key), string(r.Value), note}), append(l.names, r.Topic)
+		}
+		if len(p.Records) == 0 {
+			s.notef("note: there are no records to read now")
+		}
+		return s.show(c.String("output"), l)
+	})
+}

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	urfave "github.com/urfave/cli/v2"
+
+	"github.com/millstream-io/millstream/cluster/client/connectors"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+)
+
+func (s *shell) connectOffsets(c *urfave.Context) error {
+	if err := cmp.Or(schemaWords(c, 1, 1), checkOutput(c.String("output"))); err != nil {
+		return err
+	}
+	if c.Bool("reset") || c.IsSet("set") {
+		return s.changeOffsets(c, c.Args().First())
+	}
+	return s.askConnect(c, "the offsets could not be read", func(ctx context.Context, cl *connectors.Client) error {
+		all, err := cl.Offsets(ctx, c.Args().First())
+		if err != nil {
+			return err
+		}
+		l := listing{columns: []string{"partition", "offset"}, value: all}
+		for _, o := range all.Offsets {
+			l.rows, l.names = append(l.rows, []string{inPairs(o.Partition), inPairs(o.Offset)}), append(l.names, inPairs(o.Partition))
+		}
+		return s.show(c.String("output"), l)
+	})
+}
+
+func inPairs(m map[string]any) string {
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		pairs = append(pairs, fmt.Sprintf("%s=%v", key, m[key]))
+	}
+	return strings.Join(pairs, " ")
+}
+
+func (s *shell) changeOffsets(c *urfave.Context, name string) (err error) {
+	var to report.Offsets
+	switch {
+	case c.Bool("reset") && c.IsSet("set"):
+		err = usage("--set and --reset do not go together").hint("one of them")
+	case c.Bool("reset"):
+		err = s.sure(c, "forget the positions of connector "+name)
+	default:
+		to, err = s.readOffsets(c.String("set"))
+	}
+	if err != nil {
+		return err
+	}
+	return s.askConnect(c, "the offsets were not changed", func(ctx context.Context, cl *connectors.Client) (err error) {
+		var said string
+		if c.Bool("reset") {
+			said, err = cl.ResetOffsets(ctx, name)
+		} else {
+			said, err = cl.AlterOffsets(ctx, name, to)
+		}
+		if err == nil {
+			fmt.Fprintln(s.Stdout, printable(said))
+		}
+		return err
+	})
+}
+
+func (s *shell) readOffsets(file string) (o report.Offsets, err error) {
+	text, err := s.readWhole(file, "offsets", "some at a time")
+	if err != nil {
+		return o, err
+	}
+	if err := decodeJSON(text, &o); err != nil {
+		return o, cannotRead(file, "offsets").because("%v", err).hint("what `millstream connect offsets NAME --output json` prints")
+	}
+	return o, nil
+}
