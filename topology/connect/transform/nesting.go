@@ -119,6 +119,14 @@ func newFlatten(c connect.Config) (edit, []connect.Problem) {
 	}, nil
 }
 
+// below is what the names below a field begin with. Kafka leaves an empty name at the top out.
+func (f *flattening) below(name string) string {
+	if name == "" {
+		return ""
+	}
+	return name + f.delimiter
+}
+
 func (f *flattening) object(o data.Object, prefix string) error {
 	for _, m := range o {
 		m.Name = prefix + m.Name
@@ -127,7 +135,7 @@ func (f *flattening) object(o data.Object, prefix string) error {
 		}
 		if inner, ok := m.Value.(data.Object); !ok {
 			f.members = append(f.members, m)
-		} else if err := f.object(inner, m.Name+f.delimiter); err != nil {
+		} else if err := f.object(inner, f.below(m.Name)); err != nil {
 			return err
 		}
 	}
@@ -149,7 +157,7 @@ func (f *flattening) schema(parent data.Value, prefix string, optional bool) err
 		case data.TypeMap:
 			return fmt.Errorf("the field %q is a map, whose keys no schema knows: drop it with ReplaceField before", name)
 		case data.TypeStruct:
-			if err := f.schema(data.Value{Schema: &leaf, Tree: leaf.Default}, name+f.delimiter, leaf.Optional); err != nil {
+			if err := f.schema(data.Value{Schema: &leaf, Tree: leaf.Default}, f.below(name), leaf.Optional); err != nil {
 				return err
 			}
 		default:

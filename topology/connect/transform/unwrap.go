@@ -20,8 +20,9 @@ var unwrap = connect.Transform{
 	Doc: "Replaces the envelope of a change by its row.", New: newUnwrap,
 	Keys: []connect.Key{
 		{
-			Name: deletesKey, Default: "tombstone", Choices: []string{"tombstone", "delete-to-tombstone", "drop", "rewrite", "rewrite-with-tombstone"},
-			Doc: "a deletion becomes a null value, is dropped, or is the row before with the field __deleted",
+			Name: deletesKey, Default: "tombstone",
+			Choices: []string{"tombstone", "delete-to-tombstone", "drop", "rewrite", "rewrite-with-tombstone"},
+			Doc:     "a deletion becomes a null value, is dropped, or is the row before with the field __deleted",
 		},
 		{Name: "add.fields", Type: connect.List, Doc: "parts of the envelope to add to the row: op, table, source.ts_ms, lsn:NAME"},
 		{Name: "add.fields.prefix", Default: "__", Doc: "what their names begin with"},
@@ -118,17 +119,15 @@ func (u *unwrapping) step(r *connect.Record) (keep bool, err error) {
 		r.Value = data.Value{}
 	case row.Tree == nil:
 		err = errors.New("the deletion has no row before it to rewrite: have the database send it, or use the mode tombstone")
-	case rewrite || len(u.fields) > 0:
-		r.Value, err = u.extend(row, r.Value, rewrite, deleted)
 	default:
-		r.Value = row
+		r.Value, err = u.extend(row, r.Value, rewrite, deleted)
 	}
 	return err == nil, err
 }
 
 // extend adds to a row what the settings ask for.
 func (u *unwrapping) extend(row, envelope data.Value, rewrite, deleted bool) (data.Value, error) {
-	row, err := u.defaults.own(row)
+	row, err := (u.defaults && defaults(rewrite)).own(row) // as Debezium does
 	if err == nil {
 		row.Schema, err = u.top(row.Schema)
 	}

@@ -1,0 +1,172 @@
+package expression
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/expr-lang/expr"
+	"github.com/expr-lang/expr/ast"
+	"github.com/expr-lang/expr/builtin"
+
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// The library bounds ranges and literals, but neither text that doubles, nor loops over a record, nor lists that hold one list twice.
+// So each operand and result is paid for by its size.
+const (
+	fullBudget = 64 << 20 // for all expressions of a transform on one record
+	valueCost  = 32       // of any value, beside the bytes of a text
+	spendName  = "$spend"
+)
+
+var errBudget = errors.New("it takes too much time or memory for this record: loop less, or over less")
+
+// budget is what is left for a record.
+type budget struct{ left int }
+
+func (b *budget) pay(n int) error {
+	if b.left -= n; b.left < 0 {
+		return errBudget
+	}
+	return nil
+}
+
+func (b *budget) spend(x any) error { return b.weigh(x, 0) }
+
+func (b *budget) weigh(x any, depth int) error {
+	if depth > 2*data.MaxDepth {
+		return b.pay(fullBudget)
+	}
+	err := b.pay(valueCost + depth) // toJSON indents
+	switch r := reflect.ValueOf(x); r.Kind() {
+	case reflect.String:
+		return b.pay(r.Len())
+	case reflect.Slice, reflect.Array:
+		for i := 0; i < r.Len() && err == nil; i++ {
+			err = b.weigh(r.Index(i).Interface(), depth+1)
+		}
+	case reflect.Map:
+		for entries := r.MapRange(); err == nil && entries.Next(); {
+			err = errors.Join(b.weigh(entries.Key().Interface(), depth+1), b.weigh(entries.Value().Interface(), depth+1))
+		}
+	}
+	return err
+}
+
+// prepaid are functions whose result can be much larger than what they are given, with the most that it costs.
+var prepaid = map[string]func(args []any) int{
+	"replace": func(args []any) int { return (strings.Count(text(args, 0), text(args, 1)) + 1) * len(text(args, 2)) },
+	"split":   func(args []any) int { return strings.Count(text(args, 0), text(args, 1)) * valueCost },
+	"join": func(args []any) int {
+		if list := reflect.ValueOf(args[0]); list.Kind() == reflect.Slice {
+			return list.Len() * len(text(args, 1))
+		}
+		return 0
+	},
+	"splitAfter": func(args []any) int { return strings.Count(text(args, 0), text(args, 1)) * valueCost },
+	"fromJSON":   func(args []any) int { return len(text(args, 0)) * 8 },
+	"trim":       func(args []any) int { return len(text(args, 0)) * len(text(args, 1)) / 16 },
+	"uniq": func(args []any) int { // it compares each with each
+		if list := reflect.ValueOf(args[0]); list.Kind() == reflect.Slice {
+			return list.Len() * list.Len() * 4
+		}
+		return 0
+	},
+}
+
+func text(args []any, i int) (s string) {
+	if i < len(args) {
+		s, _ = args[i].(string)
+	}
+	return s
+}
+
+// functions are those that metering calls.
+func (b *budget) functions() []expr.Option {
+	options := []expr.Option{expr.Function(spendName, func(args ...any) (any, error) {
+		if len(args) > 1 {
+			return args[0], b.pay(valueCost + len(text(args, 0))*args[1].(int))
+		}
+		return args[0], b.spend(args[0])
+	})}
+	for name, cost := range prepaid {
+		call := builtin.Builtins[builtin.Index[name]]
+		options = append(options, expr.Function("$"+name, func(args ...any) (any, error) {
+			if err := b.pay(cost(args)); err != nil {
+				return nil, err
+			}
+			return call.Func(args...)
+		}))
+	}
+	return options
+}
+
+// metering rewrites an expression so that it pays, and notes the names in it.
+type metering struct {
+	names map[string]bool
+	err   error
+}
+
+// Visit is called for each node after those below it.
+func (m *metering) Visit(node *ast.Node) {
+	switch n := (*node).(type) {
+	case *ast.IdentifierNode:
+		if m.names[n.Value] = true; strings.HasPrefix(n.Value, "$") {
+			m.err = errors.New("names that begin with $ are not there: use value, key, headers, topic, partition, offset and timestamp")
+		}
+	case *ast.BinaryNode:
+		m.binary(n)
+	case *ast.PredicateNode:
+		pay(&n.Node)
+	case *ast.ArrayNode, *ast.MapNode:
+		pay(node)
+	case *ast.SliceNode:
+		payText(&n.Node, 1)
+	case *ast.MemberNode:
+		if _, isName := n.Property.(*ast.StringNode); !isName {
+			pay(&n.Property)
+		}
+	case *ast.CallNode:
+		payAll(n.Arguments)
+	case *ast.BuiltinNode:
+		if n.Name == "len" && len(n.Arguments) == 1 {
+			payText(&n.Arguments[0], 1)
+		} else {
+			payAll(n.Arguments)
+		}
+		if prepaid[n.Name] != nil {
+			ast.Patch(node, &ast.CallNode{Callee: &ast.IdentifierNode{Value: "$" + n.Name}, Arguments: n.Arguments})
+		}
+	}
+}
+
+func (m *metering) binary(n *ast.BinaryNode) {
+	switch pattern, isText := n.Right.(*ast.StringNode); {
+	case slices.Contains([]string{"and", "&&", "or", "||", "??", ".."}, n.Operator):
+	case n.Operator != "matches":
+		pay(&n.Left)
+		pay(&n.Right)
+	case !isText:
+		m.err = errors.New("matches takes its pattern in quotes, not a computed one")
+	default:
+		payText(&n.Left, 1+len(pattern.Value)/8)
+	}
+}
+
+func payAll(nodes []ast.Node) {
+	for i := range nodes {
+		if _, isPredicate := nodes[i].(*ast.PredicateNode); !isPredicate {
+			pay(&nodes[i])
+		}
+	}
+}
+
+// payText has only the bytes of a text paid for, some times over. A list costs as little as a number then.
+func payText(node *ast.Node, times int) { pay(node, &ast.IntegerNode{Value: times}) }
+
+// pay has all of a node's value paid for.
+func pay(node *ast.Node, more ...ast.Node) {
+	ast.Patch(node, &ast.CallNode{Callee: &ast.IdentifierNode{Value: spendName}, Arguments: append([]ast.Node{*node}, more...)})
+}

@@ -1,0 +1,176 @@
+package expression
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/transform"
+)
+
+// maxFields bounds the fields that one transform computes.
+const maxFields = 256
+
+// Expr describes the transform.
+func Expr() connect.Transform {
+	return connect.Transform{
+		Name: "Expr", Doc: "Filters records, computes fields and chooses the topic by expressions.", New: newStep,
+		Keys: []connect.Key{
+			{Name: "filter", Doc: "only records that it is true for go on"},
+			{Name: "set.", Prefix: true, Doc: "set.FIELD: what a field of the value becomes"},
+			{Name: "cast.", Prefix: true, Doc: "cast.FIELD: the type of what set.FIELD gives, as in Cast"},
+			{Name: "topic", Doc: "the name of the topic; nil leaves it"},
+		},
+	}
+}
+
+type step struct {
+	filter, topic *program // may be nil
+	fields        []computed
+	machine       *machine
+}
+
+// computed is a field with its expression.
+type computed struct {
+	*program
+	field *transform.Field
+	cast  data.Type // 0: that of the result
+}
+
+func newStep(c connect.Config) (connect.Step, []connect.Problem) {
+	s := &step{machine: &machine{}}
+	var problems []connect.Problem
+	compile := func(key string) *program {
+		p, err := s.machine.compile(key, c[key])
+		if err != nil {
+			problems = append(problems, connect.Problem{Key: key, Message: err.Error()})
+		}
+		return p
+	}
+	if c["filter"] != "" {
+		s.filter = compile("filter")
+	}
+	if c["topic"] != "" {
+		s.topic = compile("topic")
+	}
+	names := slices.Sorted(maps.Keys(c.Below("set.")))
+	switch {
+	case len(names) > maxFields:
+		return nil, connect.Problemf("set."+names[maxFields], "is one of more than %d fields: use a second transform", maxFields)
+	case len(names) == 0 && c["filter"] == "" && c["topic"] == "":
+		return nil, connect.Problemf("filter", "is needed, or topic, or set.FIELD")
+	}
+	for _, name := range names {
+		to, _ := transform.ScalarType(c["cast."+name])
+		s.fields = append(s.fields, computed{compile("set." + name), transform.NewField(name), to})
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Below("cast."))) {
+		if _, ok := transform.ScalarType(c["cast."+name]); !ok || !slices.Contains(names, name) {
+			problems = append(problems, connect.Problemf("cast."+name, "takes a type of Cast, such as int32 or string, beside set.%s", name)...)
+		}
+	}
+	return s.apply, problems
+}
+
+// apply has all expressions see the record as it came. Those that name a null value are left out.
+func (s *step) apply(r *connect.Record) (keep bool, err error) {
+	s.machine.load(r)
+	due := func(p *program) bool { return p != nil && (r.Value.Tree != nil || !p.namesValue) }
+	if due(s.filter) {
+		result, err := s.machine.run(s.filter)
+		keep, isBool := result.(bool)
+		if err == nil && !isBool {
+			err = errors.New("filter gives neither true nor false: compare, as in value.paid == true")
+		}
+		if !keep {
+			return false, err
+		}
+	}
+	if due(s.topic) {
+		if err := s.route(r); err != nil {
+			return false, err
+		}
+	}
+	for i := 0; i < len(s.fields) && r.Value.Tree != nil; i++ {
+		if r.Value, err = s.set(r.Value, s.fields[i]); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func (s *step) route(r *connect.Record) error {
+	result, err := s.machine.run(s.topic)
+	if result == nil {
+		return err
+	}
+	name, ok := result.(string)
+	if !ok {
+		return errors.New("topic gives no text: use string(…)")
+	}
+	return transform.Route(r, name)
+}
+
+func (s *step) set(v data.Value, c computed) (data.Value, error) {
+	result, err := s.machine.run(c.program)
+	if err != nil {
+		return v, err
+	}
+	to, err := c.valueOf(result, v)
+	if err == nil {
+		v, err = c.field.Set(v, to)
+	}
+	if err != nil {
+		return v, fmt.Errorf("%s: %w", c.key, err)
+	}
+	return v, nil
+}
+
+// Computed fields are optional. These schemas are shared, so that what is made of them is made once.
+var (
+	timestampSchema = &data.Schema{Type: data.TypeInt64, Optional: true, Name: data.NameTimestamp, Version: 1}
+	scalarSchemas   = func() (all [data.TypeString + 1]*data.Schema) {
+		for t := range all {
+			all[t] = &data.Schema{Type: data.Type(t), Optional: true}
+		}
+		return all
+	}()
+)
+
+// valueOf makes a field for a value of what the expression gave.
+func (c computed) valueOf(result any, in data.Value) (v data.Value, err error) {
+	if v.Tree, err = data.FromGo(result); err != nil {
+		return v, err
+	}
+	if c.cast != 0 {
+		v.Tree, err = transform.CastTo(v, c.cast)
+		v.Schema = scalarSchemas[c.cast]
+		return v, err
+	}
+	switch tree := v.Tree.(type) {
+	case time.Time:
+		v = data.Value{Schema: timestampSchema, Tree: time.UnixMilli(tree.UnixMilli()).UTC()}
+	case bool:
+		v.Schema = scalarSchemas[data.TypeBoolean]
+	case int64:
+		v.Schema = scalarSchemas[data.TypeInt64]
+	case float64:
+		v.Schema = scalarSchemas[data.TypeFloat64]
+	case string:
+		v.Schema = scalarSchemas[data.TypeString]
+	case nil:
+		if old, ok := c.field.Get(in); ok && old.Schema != nil && old.Schema.Optional {
+			v.Schema = old.Schema
+		}
+	}
+	if v.Schema == nil && in.Schema != nil {
+		return v, fmt.Errorf("a schema has no type for nil, a list or an object: set cast.%s, or use toJSON(…)",
+			strings.TrimPrefix(c.key, "set."))
+	}
+	return v, nil
+}
