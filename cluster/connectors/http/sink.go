@@ -1,0 +1,279 @@
+package http
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net"
+	nethttp "net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+const (
+	// batchBytes is where a request of several records ends.
+	batchBytes   = 1 << 20
+	firstBackoff = 100 * time.Millisecond
+)
+
+var contentTypes = map[string]string{"json": "application/json", "lines": "application/x-ndjson", "text": "text/plain; charset=utf-8"}
+
+// notOfData are the statuses from 400 to 499 that tell of the login, the settings or the server: every record would get them.
+var notOfData = []int{401, 402, 403, 404, 405, 406, 407, 408, 415, 421, 423, 425, 426, 429}
+
+// Sink sends records to a URL.
+func Sink() connect.Plugin {
+	return connect.Plugin{
+		Name: "http-sink", Doc: "Sends records to a URL, one or several in a request, in order by key.",
+		Keys: append([]connect.Key{
+			{Name: "url", Required: true, Doc: "where to; path and query may have {topic}, {partition}, {offset}, {key} and {value.FIELD}"},
+			{Name: "method", Default: "post", Choices: []string{"post", "put", "patch"}, Doc: "the method of the requests"},
+			{Name: "format", Default: "json", Choices: []string{"json", "lines", "text"},
+				Doc: "a body is JSON, an array if batch.size is above 1; JSON lines; or the values as they are"},
+			{Name: "batch.size", Type: connect.Int, Default: "1", Min: 1, Max: 100_000, Doc: "records in one request, at most"},
+			{Name: "max.in.flight.requests", Type: connect.Int, Default: "4", Min: 1, Max: 64, Doc: "requests of one task at a time"},
+			{Name: "behavior.on.null.values", Default: "ignore", Choices: []string{"ignore", "delete", "fail"},
+				Doc: "a tombstone is left out, sent as DELETE, or refused"},
+			{Name: "max.retries", Type: connect.Int, Default: "5", Max: 20,
+				Doc: "how often a request is repeated after 408, 429 or 5xx, before the task begins anew"},
+		}, web.Keys()...),
+		Validate: validateSink, Check: checkSink,
+		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
+	}
+}
+
+func validateSink(c connect.Config) []connect.Problem {
+	t, problems := parseTemplate(c["url"])
+	byKey := func(name string) bool { return strings.HasPrefix(name, "key") }
+	if c["behavior.on.null.values"] == "delete" && !slices.ContainsFunc(t.names, byKey) {
+		problems = append(problems, connect.Problem{
+			Key: "behavior.on.null.values", Message: "delete needs {key} in url: without it a tombstone would delete what all records go to",
+		})
+	}
+	return append(problems, web.Validate(c)...)
+}
+
+// checkSink only connects: any request might change something.
+func checkSink(ctx context.Context, t connect.Task) []connect.Problem {
+	to, problems := parseTemplate(t.Config["url"])
+	if problems != nil {
+		return problems
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.Config.Duration("timeout"))
+	defer cancel()
+	port := cmp.Or(to.origin.Port(), map[string]string{"http": "80", "https": "443"}[to.origin.Scheme])
+	conn, err := t.Dial(ctx, "tcp", net.JoinHostPort(to.origin.Hostname(), port))
+	if err != nil {
+		return connect.Problemf("url", "nobody is reached at %s: %v", web.Origin(to.origin), err)
+	}
+	_ = conn.Close() // nothing was said
+	return nil
+}
+
+type sink struct {
+	task   connect.Task
+	client *web.Client
+	to     template
+}
+
+// item is a record as it is sent.
+type item struct {
+	index       int // in the batch of Write
+	method, url string
+	body        []byte
+	place       connect.Place
+}
+
+// lane is records that are sent one request after the other, and those of them that were refused.
+type lane struct {
+	items   []item
+	refused connect.Refused
+}
+
+// Open implements connect.Sink.
+func (s *sink) Open(context.Context, []connect.Partition) error {
+	var problems []connect.Problem
+	if s.to, problems = parseTemplate(s.task.Config["url"]); problems == nil {
+		s.client, problems = web.New(s.task)
+	}
+	if problems != nil {
+		return connect.Fatal(problems[0])
+	}
+	return nil
+}
+
+// Write implements connect.Sink.
+func (s *sink) Write(ctx context.Context, records []connect.Record) error {
+	lanes, refused := s.spread(records)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var sending sync.WaitGroup
+	for i := range lanes {
+		sending.Go(func() {
+			if err := s.drain(ctx, &lanes[i]); err != nil {
+				fail(err)
+			}
+		})
+	}
+	sending.Wait()
+	for _, l := range lanes {
+		refused = append(refused, l.refused...)
+	}
+	if err := context.Cause(ctx); err != nil || len(refused) == 0 {
+		return err
+	}
+	slices.SortFunc(refused, func(a, b connect.Refusal) int { return a.Index - b.Index })
+	return refused
+}
+
+// spread gives all records of a key one lane. Those without a key have no order, and fill request after request.
+func (s *sink) spread(records []connect.Record) (lanes []lane, refused connect.Refused) {
+	c := s.task.Config
+	lanes = make([]lane, c.Int("max.in.flight.requests"))
+	size, keyless := c.Int("batch.size"), 0
+	for i := range records {
+		r := &records[i]
+		if r.Value.Tree == nil && c["behavior.on.null.values"] == "ignore" {
+			continue
+		}
+		it, err := s.item(r)
+		if it.index = i; err != nil {
+			refused = append(refused, connect.Refusal{Index: i, Err: err})
+			continue
+		}
+		n := keyless / size % len(lanes)
+		if r.Key.Tree == nil {
+			keyless++
+		} else {
+			n = int(crc32.ChecksumIEEE(data.AppendText(nil, r.Key)) % uint32(len(lanes)))
+		}
+		lanes[n].items = append(lanes[n].items, it)
+	}
+	return lanes, refused
+}
+
+func (s *sink) item(r *connect.Record) (it item, err error) {
+	c := s.task.Config
+	it.method, it.place = strings.ToUpper(c["method"]), r.Place
+	switch {
+	case r.Value.Tree == nil && c["behavior.on.null.values"] == "fail":
+		return it, errors.New("it is a tombstone, and behavior.on.null.values is fail")
+	case r.Value.Tree == nil:
+		it.method = nethttp.MethodDelete
+	case c["format"] != "text":
+		// JSON that a record holds as text may have line ends, but only between its parts.
+		it.body = bytes.ReplaceAll(data.AppendJSON(nil, r.Value), []byte("\n"), []byte(" "))
+	default:
+		if it.body = data.AppendText(nil, r.Value); c.Int("batch.size") > 1 && bytes.IndexByte(it.body, '\n') >= 0 {
+			return it, errors.New("it has a line end, and would be two records of a batch: try format lines")
+		}
+	}
+	it.url, err = s.to.fill(r)
+	return it, err
+}
+
+func (s *sink) drain(ctx context.Context, l *lane) error {
+	most := s.task.Config.Int("batch.size")
+	for rest := l.items; len(rest) > 0; {
+		first, n := rest[0], 1
+		for size := len(first.body); n < min(most, len(rest)) && rest[n].url == first.url && rest[n].method == first.method; n++ {
+			if size += len(rest[n].body); size > batchBytes || first.method == nethttp.MethodDelete {
+				break
+			}
+		}
+		if err := s.deliver(ctx, l, rest[:n]); err != nil {
+			return err
+		}
+		rest = rest[n:]
+	}
+	return nil
+}
+
+// deliver sends a request that is refused again in halves, until the records at fault are alone.
+func (s *sink) deliver(ctx context.Context, l *lane, items []item) error {
+	a, err := s.send(ctx, items)
+	gone := a.Status == nethttp.StatusNotFound || a.Status == nethttp.StatusGone
+	switch {
+	case err != nil || a.OK() || gone && items[0].method == nethttp.MethodDelete:
+		return err
+	case a.Status/100 != 4 || slices.Contains(notOfData, a.Status):
+		return statusError(a)
+	case len(items) == 1:
+		l.refused = append(l.refused, connect.Refusal{Index: items[0].index, Err: statusError(a)})
+		return nil
+	}
+	if err := s.deliver(ctx, l, items[:len(items)/2]); err != nil {
+		return err
+	}
+	return s.deliver(ctx, l, items[len(items)/2:])
+}
+
+// send repeats a request itself, unlike other sinks: a new life sends the whole batch again, and would never get through one at a
+// server that limits the rate.
+func (s *sink) send(ctx context.Context, items []item) (web.Answer, error) {
+	c := s.task.Config
+	header := nethttp.Header{"Idempotency-Key": {idempotencyKey(items)}}
+	var body []byte
+	if items[0].method != nethttp.MethodDelete {
+		body = joined(items, c["format"], c.Int("batch.size") > 1)
+		header.Set("Content-Type", contentTypes[c["format"]])
+	}
+	for tries := 0; ; tries++ {
+		a, err := s.client.Do(ctx, items[0].method, items[0].url, header, body)
+		busy := a.Status == nethttp.StatusRequestTimeout || a.Status == nethttp.StatusTooManyRequests || a.Status/100 == 5
+		if !busy {
+			return a, err
+		}
+		pause, last := retryAfter(a, s.task.Now()), tries == c.Int("max.retries")
+		if !last {
+			pause = max(pause, min(firstBackoff<<tries, maxRetryAfter))
+		}
+		if err := wait(ctx, pause); err != nil || last {
+			return a, err
+		}
+	}
+}
+
+func joined(items []item, format string, batch bool) []byte {
+	parts := make([][]byte, len(items))
+	for i := range items {
+		parts[i] = items[i].body
+	}
+	switch {
+	case format == "json" && batch:
+		return slices.Concat([]byte("["), bytes.Join(parts, []byte(",")), []byte("]"))
+	case format == "lines" || batch:
+		return append(bytes.Join(parts, []byte("\n")), '\n')
+	}
+	return parts[0]
+}
+
+// idempotencyKey is topic/partition/offset, and for several records that of the first with a digest of all.
+func idempotencyKey(items []item) string {
+	place := func(it item) string { return fmt.Sprintf("%s/%d/%d", it.place.Topic, it.place.Number, it.place.Offset) }
+	if len(items) == 1 {
+		return place(items[0])
+	}
+	var all []byte
+	for _, it := range items {
+		all = append(append(all, place(it)...), ' ')
+	}
+	sum := sha256.Sum256(all)
+	return fmt.Sprintf("%s+%x", place(items[0]), sum[:12])
+}
+
+// Close implements connect.Sink.
+func (s *sink) Close() error {
+	s.client.Close()
+	return nil
+}

@@ -1,0 +1,64 @@
+package http
+
+import (
+	"context"
+	"fmt"
+	nethttp "net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// maxRetryAfter bounds how long a server may have a task wait at a time.
+const maxRetryAfter = time.Minute
+
+// address reads the setting url.
+func address(text string) (*url.URL, []connect.Problem) {
+	u, err := web.ParseURL(text)
+	switch {
+	case err != nil:
+		return nil, connect.Problemf("url", "%v", err)
+	case u.User != nil:
+		return nil, connect.Problemf("url", "has a login in it: give that as username and password")
+	}
+	return u, nil
+}
+
+// statusError tells of an answer that is no success.
+func statusError(a web.Answer) error {
+	advice := ""
+	switch a.Status {
+	case nethttp.StatusUnauthorized, nethttp.StatusForbidden:
+		advice = ": look at username and password, token or headers"
+	case nethttp.StatusNotFound, nethttp.StatusMethodNotAllowed:
+		advice = ": look at url"
+	}
+	return fmt.Errorf("the server answers %s%s", strings.TrimSpace(fmt.Sprint(a.Status, " ", nethttp.StatusText(a.Status))), advice)
+}
+
+// retryAfter is how long an answer asks to wait, within bounds; 0 where it does not.
+func retryAfter(a web.Answer, now time.Time) time.Duration {
+	text := a.Header.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(text, 10, 64); err == nil {
+		return time.Duration(min(seconds, uint64(maxRetryAfter/time.Second))) * time.Second
+	}
+	if at, err := nethttp.ParseTime(text); err == nil {
+		return max(0, min(at.Sub(now), maxRetryAfter))
+	}
+	return 0
+}
+
+func wait(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
