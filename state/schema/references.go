@@ -65,6 +65,23 @@ func Parse(language Language, s Schema, find func(Reference) (Schema, error)) (P
 	return parsed, nil
 }
 
+// Texts is Parse for who reads the texts itself: those that s needs, each behind those that it needs, and at the end its own.
+func Texts(language Language, s Schema, find func(Reference) (Schema, error)) ([]Source, error) {
+	k := keeping{Language: language}
+	_, err := Parse(&k, s, find)
+	return k.texts, err
+}
+
+type keeping struct {
+	Language
+	texts []Source
+}
+
+func (k *keeping) Parse(text string, referenced []Source) (Parsed, error) {
+	k.texts = append(slices.Clone(referenced), Source{Text: text})
+	return k.Language.Parse(text, referenced)
+}
+
 // gathering collects what a schema needs. Where one name is referred to in several versions the nearest counts, and the first of
 // those.
 type gathering struct {

@@ -22,24 +22,13 @@ type avroLayout struct {
 func (l *avroLayout) root() *node   { return l.top }
 func (l *avroLayout) derived() bool { return l.named[ownName+".Row"] != nil }
 
-// avroTexts is the language, and keeps the texts that it has found valid, each behind those that it needs.
-type avroTexts struct {
-	avro.Language
-	all []schema.Source
-}
-
-func (t *avroTexts) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
-	t.all = append(slices.Clone(referenced), schema.Source{Text: text})
-	return t.Language.Parse(text, referenced)
-}
-
 func parseAvro(s schema.Schema, find finder) (layout, error) {
-	var texts avroTexts
-	if _, err := schema.Parse(&texts, s, find); err != nil {
+	texts, err := schema.Texts(avro.Language{}, s, find)
+	if err != nil {
 		return nil, err
 	}
 	l := &avroLayout{named: map[string]*node{}}
-	for _, source := range texts.all {
+	for _, source := range texts {
 		_, tree, err := jsontext.Read(source.Text)
 		if err != nil {
 			return nil, err

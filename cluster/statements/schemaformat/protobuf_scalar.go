@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/millstream-io/millstream/state/schema/protobuf"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -208,17 +208,9 @@ func appendSmall(dst []byte, numbers ...int64) []byte {
 
 // declaredDecimal reads precision and scale from the params of the option confluent.field_meta.
 func declaredDecimal(f protoreflect.FieldDescriptor) row.Type {
-	const fieldMeta, params = 1088, 2
-	options, _ := proto.Marshal(f.Options()) // without them it is the default
 	found := map[string]int{"precision": row.MaxPrecision, "scale": 9}
-	for meta := range fieldsOf(string(options), fieldMeta) {
-		for entry := range fieldsOf(meta, params) {
-			for key := range fieldsOf(entry, 1) {
-				for value := range fieldsOf(entry, 2) {
-					found[key] = whole(value)
-				}
-			}
-		}
+	for key, value := range protobuf.Params(f) {
+		found[key] = whole(value)
 	}
 	return decimalOf(found["precision"], found["scale"])
 }

@@ -115,7 +115,7 @@ func (w *Writer) AppendHeader(dst []byte, info serde.Info) (_ []byte, err error)
 // Reader finds out how bytes were written. It is safe for concurrent use, and must not be copied.
 type Reader[D any] struct {
 	Registry Registry
-	Type     schema.Type
+	Type     schema.Type // "": any
 	// Prepare makes what decodes the payloads of a schema; nil where nothing is needed. Its own errors are the record's.
 	Prepare func(s schema.Schema, find func(schema.Reference) (schema.Schema, error)) (D, error)
 
@@ -145,7 +145,7 @@ func (r *Reader[D]) prepare(ctx context.Context, id schema.ID) (d D, err error) 
 	}
 	s, err := r.Registry.Schema(ctx, id)
 	switch err = asked(err); {
-	case err == nil && s.Type != r.Type:
+	case err == nil && r.Type != "" && s.Type != r.Type:
 		err = fmt.Errorf("it is %s, not %s", s.Type, r.Type)
 	case err == nil && r.Prepare != nil:
 		d, err = r.Prepare(s, func(ref schema.Reference) (schema.Schema, error) {
