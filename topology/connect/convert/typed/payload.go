@@ -2,6 +2,7 @@ package typed
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"math"
@@ -157,7 +158,7 @@ func (p Payload) Read(s *data.Schema, tree any, budget *Budget) (any, error) {
 	if tree == nil {
 		switch {
 		case s.Default != nil && (p.Defaults || !s.Optional):
-			return s.Default, nil
+			return s.Default, budget.Leaf(s.Default)
 		case s.Optional:
 			return nil, nil
 		}
@@ -188,13 +189,11 @@ func (p Payload) Read(s *data.Schema, tree any, budget *Budget) (any, error) {
 		if err != nil {
 			return nil, errors.New("its text is not base64, as that of bytes is")
 		}
-		return FromBytes(s, b)
+		tree, err := FromBytes(s, b)
+		return tree, cmp.Or(err, budget.Leaf(tree))
 	case IsDecimal(s):
-		scale, _ := Scale(s) // Decimal tells what is wrong with it
-		if err := budget.Spend(max(0, scale) / 32); err != nil {
-			return nil, err
-		}
-		return Decimal(s, tree)
+		d, err := Decimal(s, tree)
+		return d, cmp.Or(err, budget.Leaf(d))
 	case s.Type == data.TypeMap:
 		return p.readMap(s, tree, budget)
 	}
@@ -214,7 +213,7 @@ func (p Payload) readNested(s *data.Schema, tree any, budget *Budget) (_ any, er
 	if !ok || s.Type != data.TypeStruct {
 		return nil, Misfit(s, tree)
 	}
-	if err := budget.Spend(len(s.Fields)); err != nil {
+	if err := budget.Struct(s); err != nil {
 		return nil, err
 	}
 	o, others := inOrder(s, o)

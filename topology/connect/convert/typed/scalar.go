@@ -246,21 +246,20 @@ func Scaled(b []byte, scale int) (data.Decimal, error) {
 	return data.Decimal{Unscaled: n, Scale: scale}, nil
 }
 
-// Budget counts the values that may still be made of a record. A field that is left out, or a null of Avro, takes no bytes, so
-// the end of the bytes alone does not bound them.
-type Budget int
+var logicalTypes = map[string]data.Type{
+	data.NameDecimal: data.TypeBytes, data.NameDate: data.TypeInt32, data.NameTime: data.TypeInt32, data.NameTimestamp: data.TypeInt64,
+	data.NameDays: data.TypeInt32, data.NameMicroTime: data.TypeInt64, data.NameMilliTimestamp: data.TypeInt64,
+	data.NameMicroTimestamp: data.TypeInt64, data.NameZonedTimestamp: data.TypeString, data.NameJSON: data.TypeString,
+	data.NameUUID: data.TypeString,
+}
 
-// BudgetOf is that of a record of some bytes.
-func BudgetOf(size int) Budget { return Budget(100_000 + 8*size) }
-
-// ErrTooMany is the error of a Budget that is spent.
-var ErrTooMany = errors.New("it stands for far more values than it has bytes")
-
-// Spend takes n values.
-func (b *Budget) Spend(n int) error {
-	if n < 0 || Budget(n) > *b {
-		return ErrTooMany
+// CheckName refuses a logical name that does not go with its type: whoever sees the name counts on the type.
+func CheckName(s *data.Schema) (err error) {
+	if t, logical := logicalTypes[s.Name]; logical && t != s.Type {
+		return fmt.Errorf("%s needs the type %s", s.Name, t)
 	}
-	*b -= Budget(n)
-	return nil
+	if IsDecimal(s) {
+		_, err = Scale(s)
+	}
+	return err
 }

@@ -123,8 +123,9 @@ func ReadSchema(tree any, budget *Budget) (_ *data.Schema, err error) {
 		}
 	case s.Type == data.TypeStruct:
 		s.Fields, err = readFields(Get[[]any](o, "fields"), budget)
-	case IsDecimal(s):
-		_, err = Scale(s)
+	}
+	if err == nil {
+		err = CheckName(s)
 	}
 	if fallback := Get[any](o, "default"); fallback != nil && err == nil {
 		s.Default, err = Payload{}.Read(s, fallback, budget)
