@@ -1,0 +1,264 @@
+package schemaconvert
+
+import (
+	"encoding/binary"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/topology/connect/convert/typed"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+var avroBases = map[data.Type]string{
+	data.TypeInt8: "int", data.TypeInt16: "int", data.TypeInt32: "int", data.TypeInt64: "long", data.TypeFloat32: "float",
+	data.TypeFloat64: "double", data.TypeBoolean: "boolean", data.TypeString: "string", data.TypeBytes: "bytes",
+}
+
+var avroLogicalTypes = map[string]string{
+	data.NameDate: "date", data.NameTime: "time-millis", data.NameTimestamp: "timestamp-millis", data.NameDays: "date",
+	data.NameMicroTime: "time-micros", data.NameMilliTimestamp: "local-timestamp-millis", data.NameMicroTimestamp: "local-timestamp-micros",
+}
+
+// usualPrecision is what Confluent's converter says of a decimal that has none.
+const usualPrecision = 64
+
+// avroText is a schema while it is derived.
+type avroText struct {
+	records map[string]*data.Schema // by their full names
+	names   names
+}
+
+func deriveAvro(s *data.Schema) (string, error) {
+	a := avroText{records: map[string]*data.Schema{}}
+	return textOf(a.nullable(s, "Record")), nil
+}
+
+// nullable names a record that has no name after the way to it, which stays the same when fields are added.
+func (a *avroText) nullable(s *data.Schema, way string) any {
+	if s.Optional {
+		return []any{"null", a.required(withOptional(s, false), way)}
+	}
+	return a.required(s, way)
+}
+
+func (a *avroText) required(s *data.Schema, way string) any {
+	var o data.Object
+	switch {
+	case s.Type == data.TypeStruct:
+		return a.record(s, way)
+	case s.Type == data.TypeArray:
+		o = object("type", "array", "items", a.nullable(s.Element, way))
+	case s.Type == data.TypeMap && hasNames(s):
+		o = object("type", "map", "values", a.nullable(s.Element, way))
+	case s.Type == data.TypeMap:
+		entry := with(a.define(entrySchema(s), a.names.take(ownName+"."+way+"_Entry"), way), "connect.internal.type", "MapEntry")
+		o = object("type", "array", "items", entry)
+	default:
+		o = avroScalar(s)
+	}
+	if o = withMarks(o, s); len(o) == 1 {
+		return o[0].Value
+	}
+	return o
+}
+
+// hasNames reports whether the keys of a map are plain text, as the maps of all three languages want them.
+func hasNames(s *data.Schema) bool {
+	k := s.Key
+	return k.Type == data.TypeString && !k.Optional && k.Name == "" && k.Doc == "" && k.Version == 0 && k.Parameters == nil && k.Default == nil
+}
+
+func entrySchema(s *data.Schema) *data.Schema {
+	return &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: "key", Schema: s.Key}, {Name: "value", Schema: s.Element}}}
+}
+
+func avroScalar(s *data.Schema) data.Object {
+	o := object("type", avroBases[s.Type])
+	if s.Type < data.TypeInt32 {
+		o = with(o, markType, s.Type.String())
+	}
+	if logical := avroLogicalTypes[s.Name]; logical != "" && typed.CheckName(s) == nil {
+		o = with(o, "logicalType", logical)
+	}
+	if scale, err := typed.Scale(s); typed.IsDecimal(s) && err == nil && scale >= 0 {
+		precision, _ := strconv.Atoi(s.Parameters[data.ParameterPrecision]) // it may be missing
+		if precision < max(1, scale) {
+			precision = usualPrecision + scale/usualPrecision*scale
+		}
+		o = with(o, "logicalType", "decimal", "precision", int64(precision), "scale", int64(scale))
+	}
+	if fallback := avroDefault(s); fallback != nil {
+		o = with(o, markDefault, fallback)
+	}
+	return o
+}
+
+// avroDefault is that of a scalar; nil where there is none that Avro can say.
+func avroDefault(s *data.Schema) any {
+	if s.Default == nil || s.Type >= data.TypeArray {
+		return nil
+	}
+	if s.Type != data.TypeBytes {
+		return jsonDefault(s)
+	}
+	b, err := typed.Bytes(s, s.Default)
+	if err != nil {
+		return nil
+	}
+	letters := make([]rune, len(b))
+	for i, c := range b {
+		letters[i] = rune(c)
+	}
+	return string(letters)
+}
+
+// record defines each once, and names it where it comes again, as the row before and after a change does.
+func (a *avroText) record(s *data.Schema, way string) any {
+	name := ownName + "." + way
+	if s.Name != "" {
+		parts := strings.Split(s.Name, ".")
+		for i := range parts {
+			parts[i] = identifier(parts[i])
+		}
+		if last := len(parts) - 1; avroPrimitives[parts[last]] != 0 || slices.Contains(avroWords, parts[last]) {
+			parts[last] += "_"
+		}
+		if name = strings.Join(parts, "."); len(parts) == 1 {
+			name = ownName + "." + name
+		}
+	}
+	if reflect.DeepEqual(a.records[name], s) {
+		return name
+	}
+	name = a.names.take(name)
+	a.records[name] = s
+	return withMarks(a.define(s, name, way), s)
+}
+
+var avroWords = []string{"record", "error", "enum", "fixed", "array", "map"}
+
+func (a *avroText) define(s *data.Schema, name, way string) data.Object {
+	fields, taken := []any{}, names{}
+	for _, f := range s.Fields {
+		valid := taken.take(identifier(f.Name))
+		field := object("name", valid, "type", a.nullable(f.Schema, way+"_"+valid))
+		if f.Schema.Optional {
+			field = with(field, "default", nil)
+		} else if fallback := avroDefault(f.Schema); fallback != nil {
+			field = with(field, "default", fallback)
+		}
+		if valid != f.Name {
+			field = with(field, markField, f.Name)
+		}
+		fields = append(fields, field)
+	}
+	dot := strings.LastIndexByte(name, '.')
+	return object("type", "record", "name", name[dot+1:], "namespace", name[:dot], "fields", fields)
+}
+
+func writeAvro(dst []byte, s *data.Schema, tree any) ([]byte, error) {
+	if s.Type == data.TypeBytes { // alone they are written without their length
+		b, err := typed.Bytes(s, tree)
+		return append(dst, b...), err
+	}
+	return appendAvro(dst, s, tree)
+}
+
+func appendAvro(dst []byte, s *data.Schema, tree any) ([]byte, error) {
+	switch {
+	case s.Optional && tree == nil:
+		return append(dst, 0), nil
+	case s.Optional:
+		dst = append(dst, 2)
+	case tree == nil:
+		tree = s.Default
+	}
+	switch s.Type {
+	case data.TypeInt8, data.TypeInt16, data.TypeInt32, data.TypeInt64:
+		n, err := typed.Whole(s, tree)
+		return binary.AppendVarint(dst, n), err
+	case data.TypeFloat32, data.TypeFloat64:
+		return appendFloat(dst, s, tree)
+	case data.TypeString:
+		text, err := validText(s, tree)
+		return append(binary.AppendVarint(dst, int64(len(text))), text...), err
+	case data.TypeBytes:
+		b, err := typed.Bytes(s, tree)
+		return append(binary.AppendVarint(dst, int64(len(b))), b...), err
+	case data.TypeBoolean:
+		return appendBoolean(dst, s, tree)
+	}
+	return appendAvroNested(dst, s, tree)
+}
+
+func appendAvroNested(dst []byte, s *data.Schema, tree any) (_ []byte, err error) {
+	if o, ok := tree.(data.Object); ok && s.Type == data.TypeStruct {
+		for i, f := range s.Fields {
+			if dst, err = appendAvro(dst, f.Schema, typed.Member(s, o, i)); err != nil {
+				return dst, typed.In(f.Name, err)
+			}
+		}
+		return dst, nil
+	}
+	elements, entries, err := listOf(s, tree)
+	if err != nil {
+		return dst, err
+	}
+	if n := len(elements) + len(entries); n > 0 {
+		dst = binary.AppendVarint(dst, int64(n))
+	}
+	for i := 0; i < len(elements) && err == nil; i++ {
+		dst, err = appendAvro(dst, s.Element, elements[i])
+	}
+	for i := 0; i < len(entries) && err == nil; i++ {
+		if dst, err = appendAvro(dst, s.Key, entries[i].Key); err == nil {
+			dst, err = appendAvro(dst, s.Element, entries[i].Value)
+		}
+	}
+	return append(dst, 0), err
+}
+
+// listOf is the elements of an array, or the entries of a map.
+func listOf(s *data.Schema, tree any) ([]any, data.Map, error) {
+	elements, isArray := tree.([]any)
+	entries, isMap := tree.(data.Map)
+	if isArray && s.Type == data.TypeArray || isMap && s.Type == data.TypeMap {
+		return elements, entries, nil
+	}
+	return nil, nil, typed.Misfit(s, tree)
+}
+
+// Floats, booleans and text are the same in Avro and in Protobuf.
+
+func appendFloat(dst []byte, s *data.Schema, tree any) ([]byte, error) {
+	f, err := typed.Float(s, tree)
+	if s.Type == data.TypeFloat32 {
+		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(f))), err
+	}
+	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), err
+}
+
+func appendBoolean(dst []byte, s *data.Schema, tree any) ([]byte, error) {
+	switch b, ok := tree.(bool); {
+	case !ok:
+		return dst, typed.Misfit(s, tree)
+	case b:
+		return append(dst, 1), nil
+	}
+	return append(dst, 0), nil
+}
+
+func validText(s *data.Schema, tree any) (string, error) {
+	if tree == nil {
+		return "", typed.Misfit(s, tree)
+	}
+	text, err := typed.Text(s, tree)
+	if !utf8.ValidString(text) {
+		text = strings.ToValidUTF8(text, "\ufffd")
+	}
+	return text, err
+}

@@ -1,0 +1,267 @@
+package schemaconvert
+
+import (
+	"cmp"
+	"fmt"
+	"math/big"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect/convert/typed"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// withOptional is s, or a copy that shares its parts.
+func withOptional(s *data.Schema, optional bool) *data.Schema {
+	if s.Optional == optional {
+		return s
+	}
+	other := *s
+	other.Optional = optional
+	return &other
+}
+
+// merged holds the values of s, and reads what was written with earlier where that can be. Fields keep their places, and those that
+// only one of the two has are optional. Where types do not agree that of s stands, and the registry decides.
+func merged(earlier, s *data.Schema) *data.Schema {
+	if earlier == nil {
+		return s
+	}
+	m := *s
+	switch {
+	case isWider(earlier, s):
+		m = *earlier
+	case earlier.Type != s.Type:
+	case s.Type == data.TypeArray:
+		m.Element = merged(earlier.Element, s.Element)
+	case s.Type == data.TypeMap:
+		m.Key, m.Element = merged(earlier.Key, s.Key), merged(earlier.Element, s.Element)
+	case s.Type == data.TypeStruct:
+		m.Name, m.Fields, m.Default = cmp.Or(s.Name, earlier.Name), nil, nil
+		for _, f := range earlier.Fields {
+			if i := s.Index(f.Name); i >= 0 {
+				m.Fields = append(m.Fields, data.Field{Name: f.Name, Schema: merged(f.Schema, s.Fields[i].Schema)})
+			} else {
+				m.Fields = append(m.Fields, data.Field{Name: f.Name, Schema: withOptional(f.Schema, true)})
+			}
+		}
+		for _, f := range s.Fields {
+			if earlier.Index(f.Name) < 0 {
+				m.Fields = append(m.Fields, data.Field{Name: f.Name, Schema: withOptional(f.Schema, true)})
+			}
+		}
+	}
+	m.Optional = earlier.Optional || s.Optional
+	return &m
+}
+
+// isWider reports whether earlier is a type of numbers that holds all of s, and more.
+func isWider(earlier, s *data.Schema) bool {
+	if typed.IsDecimal(earlier) && typed.IsDecimal(s) {
+		was, _ := typed.Scale(earlier) // a value tells what is wrong with it
+		is, _ := typed.Scale(s)
+		return was > is
+	}
+	return earlier.Name == "" && s.Name == "" && earlier.Type > s.Type &&
+		(typed.IsWhole(earlier.Type) || earlier.Type == data.TypeFloat64 && s.Type == data.TypeFloat32)
+}
+
+const (
+	// maxInferredFields keeps objects whose names are data, such as ids, from making versions without end.
+	maxInferredFields = 1000
+	// maxInferredValues bounds a record with all the fields that it lacks.
+	maxInferredValues = 8 << 20
+)
+
+var (
+	errManyFields = fmt.Errorf("with the records before it an object has more than %d names: if those are data, take json", maxInferredFields)
+
+	anyJSON = &data.Schema{Type: data.TypeString, Name: data.NameJSON, Version: 1}
+	// floatDigits is the least number with more digits than programs print of a float.
+	floatDigits = big.NewInt(1e17)
+)
+
+// infer is earlier if that holds a tree without a schema, and else earlier made wider. earlier may be nil.
+func infer(earlier *data.Schema, tree any) (*data.Schema, error) {
+	s, err := widened(earlier, tree, new(typed.Budget(maxInferredValues)))
+	if s = cmp.Or(s, anyJSON); err == nil && s != earlier {
+		_, err = widened(s, tree, new(typed.Budget(maxInferredValues))) // the last element may have brought many fields
+	}
+	return s, err
+}
+
+// widened is nil while nothing has shown a type: of a null, and of an empty array.
+func widened(s *data.Schema, tree any, budget *typed.Budget) (*data.Schema, error) {
+	switch {
+	case tree == nil && s != nil:
+		return withOptional(s, true), nil
+	case tree == nil, s != nil && s.Name == data.NameJSON:
+		return s, nil
+	}
+	switch tree := tree.(type) {
+	case data.Object:
+		if s == nil || s.Type == data.TypeStruct {
+			return widenedStruct(s, tree, budget)
+		}
+	case []any:
+		if s == nil || s.Type == data.TypeArray {
+			return widenedList(s, data.TypeArray, nil, tree, budget)
+		}
+	case data.Map:
+		if s == nil || s.Type == data.TypeMap {
+			keys, values := make([]any, len(tree)), make([]any, len(tree))
+			for i, e := range tree {
+				keys[i], values[i] = e.Key, e.Value
+			}
+			return widenedList(s, data.TypeMap, keys, values, budget)
+		}
+	default:
+		if s != nil && holds(s, tree) {
+			return s, nil
+		}
+		own := scalarSchema(tree)
+		if s == nil {
+			return own, nil
+		}
+		if s.Name == "" && s.Type < own.Type && (own.Type == data.TypeInt64 && own.Name == "" || own.Type == data.TypeFloat64) {
+			return withOptional(own, s.Optional), nil
+		}
+	}
+	return nil, fmt.Errorf("%w since an earlier record; give it one type with a transform, or take json", typed.Misfit(s, tree))
+}
+
+func widenedStruct(earlier *data.Schema, o data.Object, budget *typed.Budget) (*data.Schema, error) {
+	s := earlier
+	if s == nil {
+		s = &data.Schema{Type: data.TypeStruct}
+	}
+	own := func() {
+		if s == earlier {
+			s = new(*earlier)
+			s.Fields, s.Default = slices.Clone(earlier.Fields), nil
+		}
+	}
+	for i, m := range o {
+		if i >= len(s.Fields) || s.Fields[i].Name != m.Name {
+			i = s.Index(m.Name)
+		}
+		var was *data.Schema
+		if i >= 0 {
+			was = s.Fields[i].Schema
+		}
+		switch is, err := widened(was, m.Value, budget); {
+		case err != nil:
+			return nil, typed.In(m.Name, err)
+		case is == was:
+		case i >= 0:
+			own()
+			s.Fields[i].Schema = is
+		case len(s.Fields) >= maxInferredFields:
+			return nil, errManyFields
+		default:
+			own()
+			s.Fields = append(s.Fields, data.Field{Name: m.Name, Schema: withOptional(is, true)})
+		}
+	}
+	for i, f := range s.Fields {
+		if !f.Schema.Optional && typed.Member(s, o, i) == nil {
+			own()
+			s.Fields[i].Schema = withOptional(f.Schema, true)
+		}
+	}
+	return s, budget.Struct(s)
+}
+
+// widenedList is for arrays and maps. A new one whose elements have several types is kept as its JSON.
+func widenedList(earlier *data.Schema, t data.Type, keys, elements []any, budget *typed.Budget) (*data.Schema, error) {
+	s := data.Schema{Type: t}
+	if earlier != nil {
+		s = *earlier
+	}
+	key, keyErr := widenedByAll(s.Key, keys, budget)
+	element, err := widenedByAll(s.Element, elements, budget)
+	switch err = cmp.Or(keyErr, err); {
+	case err != nil && earlier == nil:
+		return anyJSON, nil
+	case err != nil:
+		return nil, err
+	case key == s.Key && element == s.Element, element == nil, key == nil && t == data.TypeMap:
+		return earlier, nil
+	}
+	wider := s
+	wider.Key, wider.Element, wider.Default = key, element, nil
+	return &wider, nil
+}
+
+func widenedByAll(s *data.Schema, trees []any, budget *typed.Budget) (_ *data.Schema, err error) {
+	null := false
+	for _, tree := range trees {
+		if s, err = widened(s, tree, budget); err != nil {
+			return nil, err
+		}
+		null = null || tree == nil
+	}
+	if null && s != nil {
+		s = withOptional(s, true)
+	}
+	return s, nil
+}
+
+// holds reports whether a scalar is written with s and loses nothing.
+func holds(s *data.Schema, tree any) bool {
+	var err error
+	switch n, isWhole := tree.(int64); {
+	case typed.IsWhole(s.Type):
+		_, err = typed.Whole(s, tree)
+	case typed.IsDecimal(s):
+		_, err = typed.Decimal(s, tree)
+	case s.Type == data.TypeFloat64 && isWhole:
+		return -1<<53 <= n && n <= 1<<53
+	case s.Type == data.TypeFloat64:
+		return scalarType(tree) <= data.TypeFloat64 && scalarType(tree) != data.TypeInt64
+	default:
+		_, isDecimal := tree.(data.Decimal)
+		return scalarType(tree) == s.Type && !isDecimal
+	}
+	return err == nil
+}
+
+func scalarType(tree any) data.Type {
+	switch tree := tree.(type) {
+	case int8, int16, int32:
+		return data.TypeInt32
+	case int64, time.Time:
+		return data.TypeInt64
+	case float32:
+		return data.TypeFloat32
+	case float64:
+		return data.TypeFloat64
+	case bool:
+		return data.TypeBoolean
+	case string:
+		return data.TypeString
+	case data.Decimal:
+		if tree.Unscaled.CmpAbs(floatDigits) < 0 {
+			return data.TypeFloat64
+		}
+	}
+	return data.TypeBytes
+}
+
+// scalarSchema has the widest type of its kind, so that the next records fit too.
+func scalarSchema(tree any) *data.Schema {
+	t := scalarType(tree)
+	if d, ok := tree.(data.Decimal); ok && t == data.TypeBytes {
+		return data.DecimalSchema(d.Scale, false)
+	}
+	if _, ok := tree.(time.Time); ok {
+		return &data.Schema{Type: t, Name: data.NameTimestamp, Version: 1}
+	}
+	switch t {
+	case data.TypeInt32:
+		t = data.TypeInt64
+	case data.TypeFloat32:
+		t = data.TypeFloat64
+	}
+	return &data.Schema{Type: t}
+}

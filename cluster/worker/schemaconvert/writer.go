@@ -1,0 +1,169 @@
+package schemaconvert
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/state/serde/registered"
+	"github.com/millstream-io/millstream/topology/connect/convert/typed"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+const (
+	// maxTargets bounds what a writer remembers. Then it forgets all.
+	maxTargets = 4096
+	// maxAttempts bounds how often a writer begins again because another has registered a version meanwhile.
+	maxAttempts = 4
+)
+
+type writer struct {
+	language
+	registry registered.Registry
+	isKey    bool
+	targets  map[origin]target
+}
+
+// origin is a topic with a schema by its address or, since equal ones may have many, by its text; with neither for values without.
+type origin struct {
+	topic  string
+	schema *data.Schema
+	text   string
+}
+
+// target is a version of a subject, and what stands before its payloads.
+type target struct {
+	schema *data.Schema
+	header []byte
+}
+
+func (w *writer) Append(dst []byte, topic string, v data.Value) (b []byte, err error) {
+	t, ok := w.targets[origin{topic: topic, schema: v.Schema}]
+	if v.Schema == nil {
+		t, err = w.inferred(topic, t, v.Tree)
+	} else if !ok {
+		t, err = w.declared(topic, v.Schema)
+	}
+	if err == nil {
+		b, err = w.write(append(dst, t.header...), t.schema, v.Tree)
+	}
+	if err != nil {
+		return dst, err
+	}
+	return b, nil
+}
+
+func (w *writer) remember(o origin, t target) {
+	if w.targets == nil || len(w.targets) >= maxTargets {
+		w.targets = map[origin]target{}
+	}
+	w.targets[o] = t
+}
+
+var errTooLarge = fmt.Errorf("its schema lacks a part, or has more than %d fields or %d levels", maxWriteParts, maxWriteDepth)
+
+func isWritable(s *data.Schema) bool { return within(s, maxWriteDepth, new(maxWriteParts)) }
+
+// declared finds the target of values with a schema: that schema if the subject takes it, and else one that also holds the newest.
+func (w *writer) declared(topic string, s *data.Schema) (target, error) {
+	if !isWritable(s) {
+		return target{}, errTooLarge
+	}
+	text, err := typed.Payload{}.AppendSchema(nil, s)
+	if err != nil {
+		return target{}, err
+	}
+	byText := origin{topic: topic, text: string(text)}
+	t, ok := w.targets[byText]
+	if !ok {
+		own := withOptional(s, false) // null is null in the topic
+		if t, err = w.settle(topic, own, func(earlier *data.Schema) (*data.Schema, error) { return merged(earlier, own), nil }); err != nil {
+			return t, err
+		}
+		w.remember(byText, t)
+	}
+	w.remember(origin{topic: topic, schema: s}, t)
+	return t, nil
+}
+
+// inferred finds the target of a value without a schema: the last one if that holds it, and else the subject's newest made wider.
+func (w *writer) inferred(topic string, last target, tree any) (target, error) {
+	if last.schema != nil {
+		if s, err := infer(last.schema, tree); err != nil || s == last.schema {
+			return last, err
+		}
+	}
+	t, err := w.settle(topic, nil, func(earlier *data.Schema) (*data.Schema, error) { return infer(earlier, tree) })
+	if schema.CodeOf(err) == schema.Incompatible {
+		// The next record may be as those before, so this one alone is at fault.
+		refusal, _ := errors.AsType[*schema.Error](err)
+		return t, fmt.Errorf("it needs another schema than the records before it: %s", refusal.Message)
+	}
+	if err == nil {
+		w.remember(origin{topic: topic}, t)
+	}
+	return t, err
+}
+
+// settle registers own, which may be nil, or else what next makes of the newest schema. The errors of next are the record's.
+func (w *writer) settle(topic string, own *data.Schema, next func(earlier *data.Schema) (*data.Schema, error)) (t target, err error) {
+	var misfit error
+	header := registered.Writer{Register: func(ctx context.Context, subject string) (v schema.Version, refusal error) {
+		if own != nil && !w.numbered {
+			t.schema = own
+			if v, refusal = w.register(ctx, subject, own); schema.CodeOf(refusal) != schema.Incompatible {
+				return v, refusal
+			}
+		}
+		tried := schema.ID(-1)
+		for range maxAttempts {
+			id, earlier, err := w.newest(ctx, subject)
+			if err != nil || id == tried {
+				return v, cmp.Or(err, refusal)
+			}
+			if t.schema, misfit = next(earlier); misfit == nil && !isWritable(t.schema) {
+				misfit = errTooLarge
+			}
+			if misfit != nil {
+				return v, misfit
+			}
+			if v, refusal = w.register(ctx, subject, t.schema); schema.CodeOf(refusal) != schema.Incompatible {
+				break
+			}
+			tried = id
+		}
+		return v, refusal
+	}}
+	if t.header, err = header.AppendHeader(nil, serde.Info{Topic: topic, IsKey: w.isKey}); misfit != nil {
+		return t, misfit
+	}
+	return t, err
+}
+
+func (w *writer) register(ctx context.Context, subject string, s *data.Schema) (schema.Version, error) {
+	text, err := w.derive(s)
+	if err != nil {
+		return schema.Version{}, registered.Unusable(err)
+	}
+	return w.registry.Register(ctx, subject, schema.Schema{Type: w.kind, Text: text})
+}
+
+// newest has no schema where the subject has none that a version could go on from.
+func (w *writer) newest(ctx context.Context, subject string) (schema.ID, *data.Schema, error) {
+	v, err := w.registry.Version(ctx, subject, schema.Latest, schema.NotDeleted)
+	// Who may not read a subject may still be allowed to write it.
+	if code := schema.CodeOf(err); code.Status() == http.StatusNotFound || code == schema.Denied {
+		return 0, nil, nil
+	}
+	if err != nil || v.Type != w.kind || len(v.References) > 0 {
+		return v.ID, nil, err
+	}
+	if l, err := w.parse(v.Schema, nil); err == nil && l.root != nil && isWritable(l.root) {
+		return v.ID, withOptional(l.root, false), nil
+	}
+	return v.ID, nil, nil
+}
