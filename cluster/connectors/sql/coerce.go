@@ -1,0 +1,241 @@
+package sql
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+var (
+	namedKinds = map[string]Kind{
+		data.NameDecimal: Decimal, data.NameDate: Date, data.NameDays: Date, data.NameTime: Time, data.NameMicroTime: Time,
+		data.NameTimestamp: Timestamp, data.NameMilliTimestamp: Timestamp, data.NameMicroTimestamp: Timestamp,
+		data.NameZonedTimestamp: Zoned, data.NameJSON: JSON, data.NameUUID: UUID,
+	}
+	typeKinds = map[data.Type]Kind{
+		data.TypeInt8: Int16, data.TypeInt16: Int16, data.TypeInt32: Int32, data.TypeInt64: Int64, data.TypeFloat32: Float32,
+		data.TypeFloat64: Float64, data.TypeBoolean: Bool, data.TypeString: Text, data.TypeBytes: Bytes, data.TypeArray: JSON,
+		data.TypeMap: JSON, data.TypeStruct: JSON,
+	}
+)
+
+// columnFor is the column that a field gets; false for a null without a schema. Any stands for the numbers of JSON that are not whole.
+func columnFor(f field) (c Column, known bool) {
+	c.Name = f.name
+	if s := f.value.Schema; s != nil {
+		if c.Array = s.Type == data.TypeArray && s.Element != nil && typeKinds[s.Element.Type] != JSON; c.Array {
+			s = s.Element
+		}
+		if c.Kind, known = namedKinds[s.Name]; !known {
+			c.Kind = typeKinds[s.Type]
+		}
+		c.Scale, _ = strconv.Atoi(s.Parameters[data.ParameterScale])
+		c.Precision, _ = strconv.Atoi(s.Parameters[data.ParameterPrecision])
+		return c, true
+	}
+	switch tree := f.value.Tree.(type) {
+	case nil:
+		return c, false
+	case bool:
+		c.Kind = Bool
+	case int8, int16, int32, int64:
+		c.Kind = Int64
+	case float32, float64:
+		c.Kind = Any
+	case data.Decimal:
+		c.Kind, c.Scale = Decimal, tree.Scale
+	case string:
+		c.Kind = Text
+	case []byte:
+		c.Kind = Bytes
+	case time.Time:
+		c.Kind = Zoned
+	default:
+		c.Kind = JSON
+	}
+	return c, true
+}
+
+// joined is a new column that takes the values of both where they are numbers, or one is JSON. Else the first decides.
+func (c Column) joined(o Column) Column {
+	numbers := (c.Kind.number() || c.Kind == Any) && (o.Kind.number() || o.Kind == Any)
+	switch {
+	case o.Kind == JSON:
+		c.Kind = JSON
+	case !numbers || c == o:
+	case c.Kind == Decimal || o.Kind == Decimal:
+		c.Kind, c.Precision, c.Scale = Decimal, 0, max(c.Scale, o.Scale)
+	default:
+		c.Kind = max(c.Kind, o.Kind)
+	}
+	return c
+}
+
+// coerce makes of a value the argument for a column. Its errors continue a sentence about the value, and do not show it.
+func (d *Dialect) coerce(v data.Value, c Column) (any, error) {
+	if v.Tree == nil {
+		return nil, nil
+	}
+	if _, ok := v.Tree.([]any); ok && c.Array {
+		text, err := d.appendArray(nil, v, Column{Kind: c.Kind})
+		return string(text), err
+	} else if c.Array {
+		return textOf(v), nil
+	}
+	switch kind := c.Kind; {
+	case kind == Any:
+		own, _ := columnFor(field{value: data.Value{Tree: v.Tree}})
+		if _, ok := v.Time(); ok || own.Kind == JSON {
+			own.Kind = Text
+		} else if own.Kind == Any {
+			own.Kind = Float64
+		}
+		return d.coerce(v, own)
+	case kind == Bool:
+		b, err := strconv.ParseBool(textOf(v))
+		if err != nil {
+			return nil, errors.New("is neither true nor false")
+		}
+		return b, nil
+	case kind.number():
+		return d.number(v, kind)
+	case kind.temporal():
+		return moment(v, kind)
+	case kind == Bytes:
+		return binary(v)
+	case kind == JSON:
+		// Text of an object or an array is taken for it: Kafka's converters write a column of JSON as a string.
+		if text, _ := v.Tree.(string); strings.ContainsAny(text, "{[") && json.Valid([]byte(text)) {
+			return text, nil
+		}
+		return string(data.AppendJSON(nil, v)), nil
+	}
+	return textOf(v), nil
+}
+
+func textOf(v data.Value) string {
+	switch tree := v.Tree.(type) {
+	case string:
+		return tree
+	case float32:
+		return strconv.FormatFloat(float64(tree), 'g', -1, 32)
+	case float64:
+		if math.IsNaN(tree) || math.IsInf(tree, 0) {
+			return fmt.Sprint(tree)
+		}
+	}
+	return string(data.AppendText(nil, v))
+}
+
+func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
+	switch tree := v.Tree.(type) {
+	case int64:
+		return tree, nil
+	case int32:
+		return int64(tree), nil
+	}
+	text := strings.TrimSpace(textOf(v))
+	switch text { // MySQL's BOOLEAN is a number
+	case "true":
+		return int64(1), nil
+	case "false":
+		return int64(0), nil
+	}
+	f, err := strconv.ParseFloat(text, 64)
+	if special := err == nil && (math.IsNaN(f) || math.IsInf(f, 0)); special && (!d.NaN || kind.whole()) {
+		return nil, errors.New("is NaN or infinite")
+	} else if special || err == nil && (kind == Float32 || kind == Float64) {
+		return f, nil
+	}
+	n, ok := data.ParseDecimal(text)
+	if !ok {
+		return nil, errors.New("is no number")
+	}
+	if kind.whole() {
+		if n, ok = n.Rescaled(0); !ok {
+			return nil, errors.New("is no whole number")
+		} else if n.Unscaled.IsInt64() {
+			return n.Unscaled.Int64(), nil
+		}
+	}
+	return n.String(), nil
+}
+
+// moment leaves text that it does not know to the database: "infinity", say.
+func moment(v data.Value, kind Kind) (any, error) {
+	t, ok := v.Time()
+	text, isText := v.Tree.(string)
+	switch own, _ := columnFor(field{value: v}); {
+	case ok && kind == Time && own.Kind == Time:
+		return textOf(v), nil // it may be longer than a day
+	case !ok && !isText:
+		return nil, errors.New("is no date or time (TimestampConverter makes one of a number)")
+	case !ok:
+		if t, ok = parseMoment(text); !ok {
+			return text, nil
+		}
+	}
+	layout, era := timestampLayout, ""
+	switch t = t.UTC(); kind {
+	case Time:
+		return t.Format("15:04:05.999999"), nil
+	case Date:
+		layout = time.DateOnly
+	}
+	year := t.Year()
+	if year < 1 {
+		year, era = 1-year, " BC"
+	}
+	return fmt.Sprintf("%04d%s%s", year, t.Format(layout[len("2006"):]), era), nil
+}
+
+func binary(v data.Value) (any, error) {
+	switch tree := v.Tree.(type) {
+	case []byte:
+		return append([]byte{}, tree...), nil // drivers take a nil slice for NULL
+	case int64, bool: // for MySQL's BIT
+		return tree, nil
+	case string:
+		if v.Schema == nil {
+			b, err := base64.StdEncoding.DecodeString(tree)
+			if err != nil {
+				return nil, errors.New("is not in base64, as bytes are in JSON")
+			}
+			return b, nil
+		}
+	}
+	return []byte(textOf(v)), nil
+}
+
+var arrayEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// appendArray writes an array as PostgreSQL reads it.
+func (d *Dialect) appendArray(dst []byte, v data.Value, element Column) ([]byte, error) {
+	dst = append(dst, '{')
+	for i, tree := range v.Tree.([]any) {
+		dst = append(dst, between(i, ",")...)
+		var cell any
+		var err error
+		if _, nested := tree.([]any); nested && element.Kind != JSON {
+			dst, err = d.appendArray(dst, v.Element(tree), element)
+		} else if cell, err = d.coerce(v.Element(tree), element); cell == nil {
+			dst = append(dst, "NULL"...)
+		} else if b, ok := cell.([]byte); ok {
+			dst = append(hex.AppendEncode(append(dst, `"\\x`...), b), '"')
+		} else {
+			dst = append(append(append(dst, '"'), arrayEscapes.Replace(cellText(cell))...), '"')
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return append(dst, '}'), nil
+}

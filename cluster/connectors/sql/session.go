@@ -1,0 +1,119 @@
+package sql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	connectLimit = 30 * time.Second
+	maxListed    = 1_000_000 // rows of an answer that is read whole
+)
+
+// session is the connection of one life.
+type session struct {
+	*Dialect
+
+	conn    Conn
+	timeout time.Duration
+	// life is the context of all statements, since an answer may be read over several calls.
+	life context.Context
+	end  context.CancelCauseFunc
+}
+
+func (s *session) open(ctx context.Context, dialects []Dialect, t connect.Task, writing bool) error {
+	d, a, problems := locate(dialects, t.Config)
+	if problems != nil {
+		return connect.Fatal(problems[0])
+	}
+	s.Dialect, s.timeout = d, t.Config.Duration("query.timeout.ms")
+	s.life, s.end = context.WithCancelCause(ctx)
+	connecting, stop := context.WithTimeout(ctx, min(connectLimit, s.timeout))
+	defer stop()
+	conn, err := d.Open(connecting, t, a, writing)
+	if err != nil {
+		return fmt.Errorf("connect to %s: %w", a.Server+a.File, err)
+	}
+	s.conn = conn
+	return nil
+}
+
+// bounded does work, and ends the session where ctx ends or the database is silent for too long meanwhile.
+func (s *session) bounded(ctx context.Context, work func() error) error {
+	defer context.AfterFunc(ctx, func() { s.end(ctx.Err()) })()
+	defer time.AfterFunc(s.timeout, func() {
+		s.end(fmt.Errorf("the database has not answered in %v: look for a lock or a missing index, or raise query.timeout.ms", s.timeout))
+	}).Stop()
+	err := work()
+	if err != nil && s.life.Err() != nil {
+		return context.Cause(s.life)
+	}
+	return err
+}
+
+func (s *session) close() error {
+	if s.end != nil {
+		s.end(nil)
+	}
+	conn := s.conn
+	if s.conn = nil; conn == nil {
+		return nil
+	}
+	return conn.Close()
+}
+
+func (s *session) exec(st *statement) (int64, error) {
+	return s.conn.Exec(s.life, string(st.text), st.args...)
+}
+
+// all reads a short answer whole.
+func (s *session) all(text string, args ...any) (columns []Column, all [][]any, err error) {
+	rows, err := s.conn.Query(s.life, text, args...)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer rows.Close()
+	for len(all) < maxListed {
+		row, err := rows.Next()
+		if row == nil {
+			return rows.Columns(), all, err
+		}
+		all = append(all, row)
+	}
+	s.end(errors.New("the database answers without end"))
+	return nil, nil, context.Cause(s.life)
+}
+
+// transaction does work in one. After an error of connect.Unfit the session can go on.
+func (s *session) transaction(work func() error) error {
+	if _, err := s.conn.Exec(s.life, s.Begin); err != nil {
+		return err
+	}
+	err := work()
+	if err == nil {
+		_, err = s.conn.Exec(s.life, "COMMIT")
+	}
+	if err != nil {
+		_, _ = s.conn.Exec(s.life, "ROLLBACK") // it fails where the transaction or the connection has ended already
+	}
+	return err
+}
+
+// describe tells the columns and the primary key of a table. Error: ErrNoTable.
+func (s *session) describe(n tableName) (columns []Column, key []string, err error) {
+	var rows [][]any
+	if columns, _, err = s.all("SELECT * FROM " + s.table(n) + " WHERE 1 = 0"); err == nil {
+		_, rows, err = s.all(s.Key, n.schema, n.name)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("look at the table %q: %w", n, err)
+	}
+	for _, row := range rows {
+		key = append(key, cellText(row[0]))
+	}
+	return columns, key, nil
+}

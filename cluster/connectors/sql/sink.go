@@ -1,0 +1,134 @@
+package sql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Sink is sql-sink, for the databases of these dialects.
+func Sink(dialects ...Dialect) connect.Plugin {
+	return connect.Plugin{
+		Name: "sql-sink", Aliases: []string{"io.confluent.connect.jdbc.JdbcSinkConnector", "io.aiven.connect.jdbc.JdbcSinkConnector"},
+		Doc:       "Writes rows, changes and deletions into tables of PostgreSQL, MySQL, MariaDB or SQLite.",
+		Guarantee: connect.ExactlyOnce,
+		Keys:      append(connectionKeys(), sinkKeys()...),
+		Validate: func(c connect.Config) []connect.Problem {
+			_, _, problems := locate(dialects, c)
+			return append(problems, validateSink(c)...)
+		},
+		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
+			var db session
+			defer func() { _ = db.close() }()
+			if err := db.open(ctx, dialects, t, false); err != nil && !errors.Is(err, fs.ErrNotExist) { // a file would be made
+				return connect.Problemf(keyURL, "%v", err)
+			}
+			return nil
+		},
+		Tasks: func(c connect.Config, limit int) int {
+			if d, _, _ := locate(dialects, c); d != nil && d.Port == "" {
+				return 1 // a file has one writer
+			}
+			return limit
+		},
+		Sink: func(t connect.Task) connect.Sink { return &sink{dialects: dialects, task: t} },
+	}
+}
+
+func sinkKeys() []connect.Key {
+	return []connect.Key{
+		{Name: "table.name.format", Default: "${topic}", Doc: "NAME or SCHEMA.NAME; ${topic} is the topic, with _ for its dots"},
+		{Name: "insert.mode", Choices: []string{"insert", "upsert", "update"}, Doc: "without it, upsert for a row with a key, else insert"},
+		{Name: "pk.mode", Choices: []string{"none", "kafka", "record_key", "record_value"},
+			Doc: "where a row's key is; without it, the table's primary key or the fields of the record's key"},
+		{Name: "pk.fields", Type: connect.List, Doc: "the columns of the key"},
+		{Name: "fields.whitelist", Type: connect.List, Doc: "the only fields of a row that are written, besides its key"},
+		{Name: "auto.create", Type: connect.Bool, Default: "true", Doc: "makes a table that is missing"},
+		{Name: "auto.evolve", Type: connect.Bool, Default: "true", Doc: "adds a column that is missing"},
+		{Name: "delete.enabled", Type: connect.Bool, Default: "true", Doc: "false leaves out deletions, tombstones and truncations"},
+		{Name: "truncate.enabled", Type: connect.Bool, Default: "false",
+			Doc: "a truncation empties the table instead of being refused; only right for a topic of one partition"},
+		{Name: "offsets.table", Default: offsetsTable, Doc: "the table that the offsets are kept in"},
+	}
+}
+
+func validateSink(c connect.Config) []connect.Problem {
+	fields, mode := len(c.List("pk.fields")), c["pk.mode"]
+	switch {
+	case strings.Contains(strings.ReplaceAll(c["table.name.format"], "${topic}", ""), "${"):
+		return connect.Problemf("table.name.format", "knows only ${topic}: the transform RegexRouter makes other names of it")
+	case mode == "none" && fields > 0:
+		return connect.Problemf("pk.fields", "is of no use where pk.mode is none")
+	case mode == "none" && (c["insert.mode"] == "upsert" || c["insert.mode"] == "update"):
+		return connect.Problemf("pk.mode", "is none, but to update a row takes its key")
+	case mode == "kafka" && fields != 0 && fields != 3:
+		return connect.Problemf("pk.fields", "takes three names where pk.mode is kafka: for topic, partition and offset")
+	}
+	return nil
+}
+
+// sink takes every batch through the same steps: records → edits by table → tables that fit → rows → one transaction.
+type sink struct {
+	dialects []Dialect
+	task     connect.Task
+	db       session
+	book     book
+	tables   map[tableName]*table
+
+	keyFields []string        // pk.fields
+	only      map[string]bool // fields.whitelist
+}
+
+func (s *sink) Readings(names map[connect.Partition]string) { s.book.readings = names }
+
+func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
+	s.tables, s.only, s.keyFields = map[tableName]*table{}, map[string]bool{}, s.task.Config.List("pk.fields")
+	for _, name := range s.task.Config.List("fields.whitelist") {
+		s.only[name] = true
+	}
+	if err := s.db.open(ctx, s.dialects, s.task, true); err != nil {
+		return err
+	}
+	s.book.db, s.book.name = &s.db, parseTableName(s.task.Config["offsets.table"])
+	return s.db.bounded(ctx, func() error { return s.book.open(s.task.Connector, parts) })
+}
+
+// Write refuses with Unfit only. With Refused, the offset would move past a record that is to be tried again when its table is mended.
+func (s *sink) Write(ctx context.Context, records []connect.Record) error {
+	return s.db.bounded(ctx, func() error {
+		err := s.write(records)
+		if len(records) == 1 && errors.Is(err, connect.ErrUnfit) { // somebody may have altered the table to take it
+			clear(s.tables)
+			err = s.write(records)
+		}
+		return err
+	})
+}
+
+func (s *sink) write(records []connect.Record) error {
+	targets, err := s.sort(records)
+	if err != nil {
+		return err
+	}
+	for _, t := range targets {
+		if err := s.prepare(t); err != nil {
+			return fmt.Errorf("table %q: %w", t.name, err)
+		}
+	}
+	return s.book.write(records, func() error {
+		for _, t := range targets {
+			if err := s.apply(t); err != nil {
+				return fmt.Errorf("write to the table %q: %w", t.name, err)
+			}
+		}
+		return nil
+	})
+}
+
+func (s *sink) Close() error { return s.db.close() }
+
+func unfit(format string, args ...any) error { return connect.Unfit(fmt.Errorf(format, args...)) }

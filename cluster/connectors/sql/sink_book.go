@@ -1,0 +1,144 @@
+package sql
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const offsetsTable = "millstream_offsets"
+
+var errTakenOver = errors.New("another task has taken over a partition: a newer one of this connector, " +
+	"or that of another cluster's connector with the same name, which needs an offsets.table of its own")
+
+// book is the table of offsets, with one row for each partition of each connector.
+//
+// Invariant: a row is changed only by the life whose name is in it. Taking it waits for the transaction of the life before, so the
+// offset that a life reads at its beginning stays true for as long as its writes succeed.
+type book struct {
+	db       *session
+	name     tableName
+	readings map[connect.Partition]string
+
+	life string
+	ids  map[connect.Partition]string
+	next map[connect.Partition]record.Offset
+}
+
+func (b *book) open(connector string, parts []connect.Partition) error {
+	b.life, b.ids, b.next = rand.Text(), map[connect.Partition]string{}, map[connect.Partition]record.Offset{}
+	byID := map[string]connect.Partition{}
+	var ids []string
+	for _, p := range parts {
+		// One short key serves all databases, whichever way they compare text.
+		id := fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %q %d", connector, p.Topic, p.Number)))
+		b.ids[p], byID[id], ids = id, p, append(ids, id)
+	}
+	slices.Sort(ids)
+	err := b.create()
+	for some := range slices.Chunk(ids, statementRows) {
+		if err == nil {
+			err = b.take(connector, some, byID)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("take the offsets in the table %q: %v", b.name, err) // %v: no record is at fault
+	}
+	return nil
+}
+
+// create looks first, so that a user without the right to create tables can work with one that was made by hand.
+func (b *book) create() error {
+	_, _, err := b.db.describe(b.name)
+	if !errors.Is(err, ErrNoTable) {
+		return err
+	}
+	text := b.db.conn.Type(Column{Kind: Text}, 0)
+	_, err = b.db.exec(b.db.statement("CREATE TABLE IF NOT EXISTS ", b.db.table(b.name), " (id VARCHAR(32) PRIMARY KEY, connector ", text,
+		", topic ", text, ", topic_partition INTEGER, reading VARCHAR(64), life VARCHAR(32), next_offset BIGINT)", b.db.TableOptions))
+	if err != nil {
+		if _, _, again := b.db.describe(b.name); again == nil { // another task was faster
+			return nil
+		}
+	}
+	return err
+}
+
+// take puts this life's name into rows, and forgets the offsets of another reading.
+func (b *book) take(connector string, ids []string, byID map[string]connect.Partition) error {
+	table, fresh := b.db.table(b.name), func(column string) string { return fill(b.db.Excluded, column) }
+	st := b.db.statement("INSERT INTO ", table, " (id, connector, topic, topic_partition, reading, life, next_offset) VALUES ")
+	for i, id := range ids {
+		p := byID[id]
+		st.add(between(i, ", ")).list([]any{id, connector, p.Topic, int64(p.Number), b.readings[p], b.life, int64(0)})
+	}
+	// next_offset comes first: MySQL assigns from left to right.
+	st.add(fill(b.db.Conflict, "id"), "next_offset = CASE WHEN ", table, ".reading = ", fresh("reading"), " THEN ", table,
+		".next_offset ELSE 0 END, reading = ", fresh("reading"), ", life = ", fresh("life"))
+	if _, err := b.db.exec(st); err != nil {
+		return err
+	}
+	st = b.db.statement("SELECT id, next_offset FROM ", table, " WHERE life = ").arg(b.life).add(" AND id IN ", literals(ids))
+	_, rows, err := b.db.all(string(st.text), st.args...)
+	if err != nil {
+		return err
+	} else if len(rows) != len(ids) {
+		return errTakenOver
+	}
+	for _, row := range rows {
+		next, err := strconv.ParseInt(cellText(row[1]), 10, 64)
+		if err != nil {
+			return errors.New("a next_offset is no number")
+		}
+		b.next[byID[cellText(row[0])]] = record.Offset(next)
+	}
+	return nil
+}
+
+// literals is for ids, which have only digits of hexadecimal.
+func literals(ids []string) string { return "('" + strings.Join(ids, "', '") + "')" }
+
+// has reports whether a record is written already.
+func (b *book) has(at connect.Place) bool { return at.Offset < b.next[at.Partition] }
+
+// write has rows written in the transaction that moves the offsets behind records.
+func (b *book) write(records []connect.Record, rows func() error) error {
+	next := map[connect.Partition]record.Offset{}
+	for _, r := range records {
+		if !b.has(r.Place) {
+			next[r.Place.Partition] = r.Place.Offset + 1
+		}
+	}
+	if len(next) == 0 {
+		return nil
+	}
+	st := b.db.statement("UPDATE ", b.db.table(b.name), " SET next_offset = CASE id")
+	var ids []string
+	for p, offset := range next {
+		ids = append(ids, b.ids[p])
+		st.add(fmt.Sprintf(" WHEN '%s' THEN %d", b.ids[p], offset))
+	}
+	st.add(" END WHERE life = ").arg(b.life).add(" AND id IN ", literals(ids))
+	err := b.db.transaction(func() error {
+		if n, err := b.db.exec(st); err != nil {
+			return fmt.Errorf("move the offsets in the table %q: %v", b.name, err) // %v: no record is at fault
+		} else if n != int64(len(ids)) {
+			return errTakenOver
+		}
+		return rows()
+	})
+	if err != nil {
+		return err
+	}
+	for p, offset := range next {
+		b.next[p] = offset
+	}
+	return nil
+}

@@ -1,0 +1,201 @@
+package sql
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	maxColumns    = 1000
+	maxKeyColumns = 16
+	maxTables     = 10_000 // that are remembered
+)
+
+// table is what is known of a table that exists.
+type table struct {
+	columns map[string]Column // by folded name
+	key     []string
+}
+
+// look is nil where there is no such table.
+func (s *sink) look(n tableName) (*table, error) {
+	columns, key, err := s.db.describe(n)
+	if errors.Is(err, ErrNoTable) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	t := &table{columns: map[string]Column{}, key: key}
+	for _, c := range columns {
+		t.columns[s.db.folded(c.Name)] = c
+	}
+	if len(s.tables) >= maxTables {
+		clear(s.tables)
+	}
+	s.tables[n] = t
+	return t, nil
+}
+
+// prepare makes a table fit its edits, and the edits fit the table. It is outside the transaction, which MySQL would end for it.
+func (s *sink) prepare(to *target) (err error) {
+	t := s.tables[to.name]
+	if t == nil {
+		if strings.EqualFold(to.name.name, s.book.name.name) {
+			return unfit("it is the table of offsets: set table.name.format or offsets.table")
+		} else if err := s.checkName(to.name.name); err != nil {
+			return err
+		} else if t, err = s.look(to.name); err != nil {
+			return err
+		}
+	}
+	if t == nil {
+		if t, err = s.create(to); t == nil {
+			return err
+		}
+	}
+	missing, err := s.missing(to, t)
+	if err != nil {
+		return err
+	}
+	for _, c := range missing {
+		if t, err = s.evolve(to.name, c); err != nil {
+			return err
+		}
+	}
+	for i := range to.edits {
+		if err := s.fit(&to.edits[i], t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *sink) checkName(name string) error {
+	if name == "" || len(name) > s.db.NameBytes || !utf8.ValidString(name) || strings.ContainsRune(name, 0) {
+		return unfit("%.80q cannot be a name in this database, which takes 1 to %d bytes of text: rename it with a transform",
+			name, s.db.NameBytes)
+	}
+	return nil
+}
+
+// missing decides on all edits, and tells the columns that they need and t, which may be nil, does not have.
+func (s *sink) missing(to *target, t *table) (columns []Column, err error) {
+	var has map[string]Column
+	if t != nil {
+		has = t.columns
+	}
+	at := map[string]int{}
+	for i := range to.edits {
+		e := &to.edits[i]
+		if err := s.decide(e, t); err != nil {
+			return nil, err
+		}
+		for _, f := range e.fields {
+			name := s.db.folded(f.name)
+			if _, ok := has[name]; ok || e.deleted {
+				continue
+			}
+			c, known := columnFor(f)
+			if j, ok := at[name]; ok && known {
+				columns[j] = columns[j].joined(c)
+			} else if known {
+				if err := s.checkName(f.name); err != nil {
+					return nil, err
+				} else if len(has)+len(columns) >= maxColumns {
+					return nil, unfit("it would have more than %d columns: choose some with fields.whitelist", maxColumns)
+				}
+				at[name], columns = len(columns), append(columns, c)
+			}
+		}
+	}
+	return columns, nil
+}
+
+// create makes a table, with the key of its first row. It is nil where there are only deletions.
+func (s *sink) create(to *target) (*table, error) {
+	columns, err := s.missing(to, nil)
+	first := slices.IndexFunc(to.edits, func(e edit) bool { return e.verb != leave })
+	switch {
+	case err != nil || first < 0:
+		return nil, err
+	case !s.task.Config.Bool("auto.create"):
+		return nil, fmt.Errorf("%w: make it, or set auto.create", ErrNoTable)
+	case len(columns) == 0:
+		return nil, errNoFields
+	}
+	e := to.edits[first]
+	var key []string
+	for _, f := range e.fields[:e.keys] {
+		key = append(key, f.name)
+	}
+	st := s.db.statement("CREATE TABLE IF NOT EXISTS ", s.db.table(to.name), " (")
+	for i, c := range columns {
+		keys := 0
+		if _, ok := s.find(e.fields[:e.keys], c.Name); ok {
+			keys = e.keys
+		}
+		st.add(between(i, ", "), s.db.quote(c.Name), " ", s.db.conn.Type(c, keys))
+	}
+	if key != nil {
+		st.add(", PRIMARY KEY (", s.db.quoteAll(key), ")")
+	}
+	return s.alter(to.name, st.add(")", s.db.TableOptions), func(*table) bool { return true })
+}
+
+func (s *sink) evolve(n tableName, c Column) (*table, error) {
+	has := func(t *table) bool { _, ok := t.columns[s.db.folded(c.Name)]; return ok }
+	if t, err := s.look(n); err != nil || t != nil && has(t) {
+		return t, err
+	} else if !s.task.Config.Bool("auto.evolve") {
+		return nil, unfit("it has no column %q: add it, set auto.evolve, or leave it out with fields.whitelist", c.Name)
+	}
+	return s.alter(n, s.db.statement("ALTER TABLE ", s.db.table(n), " ADD COLUMN ", s.db.quote(c.Name), " ", s.db.conn.Type(c, 0)), has)
+}
+
+// alter goes by the outcome, not by the statement's error: another task may do the same at the same time.
+func (s *sink) alter(n tableName, st *statement, done func(*table) bool) (*table, error) {
+	_, failed := s.db.exec(st)
+	t, err := s.look(n)
+	switch {
+	case err == nil && t != nil && done(t):
+		return t, nil
+	case failed != nil:
+		return nil, fmt.Errorf("make it fit the records: %w", failed)
+	case err != nil:
+		return nil, err
+	}
+	return nil, unfit("the database has not made it as it was asked to: look at the names of the fields")
+}
+
+var errNoFields = unfit("the record has no field with a value")
+
+// fit makes the cells of an edit.
+func (s *sink) fit(e *edit, t *table) error {
+	if e.verb == leave || e.verb == truncate {
+		return nil
+	}
+	e.columns, e.cells = make([]string, 0, len(e.fields)), make([]any, 0, len(e.fields))
+	for _, f := range e.fields {
+		c, ok := t.columns[s.db.folded(f.name)]
+		switch {
+		case !ok && f.value.Tree == nil: // its type is not known yet
+			continue
+		case !ok:
+			return unfit("it has no column %q to find the row by", f.name)
+		case s.db.Fold && slices.Contains(e.columns, c.Name):
+			return unfit("two fields mean the column %q, since this database does not tell capitals from small letters", c.Name)
+		}
+		cell, err := s.db.coerce(f.value, c)
+		if err != nil {
+			return unfit("the value for the column %q %w: alter the column, or change the value with a transform", c.Name, err)
+		}
+		e.columns, e.cells = append(e.columns, c.Name), append(e.cells, cell)
+	}
+	if len(e.cells) == 0 {
+		return errNoFields
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package sql
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	batchBytes = 1 << 20
+	idleWait   = 200 * time.Millisecond
+)
+
+// source reads its feeds in turn, a page at a time.
+type source struct {
+	sourceSettings
+
+	dialects []Dialect
+	task     connect.Task
+	db       session
+	from     map[string]connect.Position
+
+	feeds  []*feed // the one whose turn it is comes first
+	listed time.Time
+	page   *page // that is being read
+}
+
+func (s *source) Open(ctx context.Context, from connect.Resume) error {
+	var problems []connect.Problem
+	if s.sourceSettings, problems = readSourceSettings(s.task.Config); problems != nil {
+		return connect.Fatal(problems[0])
+	}
+	s.from = from.Positions
+	if err := s.db.open(ctx, s.dialects, s.task, false); err != nil {
+		return err
+	}
+	return s.db.bounded(ctx, s.list)
+}
+
+// list brings the feeds up to date with the tables that are this task's.
+func (s *source) list() error {
+	names, err := s.names()
+	if err != nil {
+		return err
+	}
+	s.listed = s.task.Now()
+	known := map[tableName]*feed{}
+	for _, f := range s.feeds {
+		known[f.name] = f
+	}
+	s.feeds = slices.DeleteFunc(s.feeds, func(f *feed) bool { return !slices.Contains(names, f.name) })
+	for _, name := range names {
+		if known[name] == nil {
+			if known[name], err = s.newFeed(name); err != nil {
+				return err
+			}
+			s.feeds = append(s.feeds, known[name])
+		}
+	}
+	return nil
+}
+
+// names has one empty name for a query.
+func (s *source) names() (names []tableName, err error) {
+	if s.query != "" {
+		return []tableName{{}}, nil
+	}
+	if s.include == nil {
+		for i, name := range slices.Compact(slices.Sorted(slices.Values(s.task.Config.List(keyNames)))) {
+			if i%s.task.Count == s.task.Number {
+				names = append(names, parseTableName(name))
+			}
+		}
+		return names, nil
+	}
+	_, rows, err := s.db.all(s.db.Tables)
+	if err != nil {
+		return nil, fmt.Errorf("list the tables: %w", err)
+	}
+	for _, row := range rows {
+		n := tableName{cellText(row[0]), cellText(row[1])}
+		matches := func(p *regexp.Regexp) bool { return p.MatchString(n.name) || p.MatchString(n.String()) }
+		mine := crc32.ChecksumIEEE([]byte(n.String()))%uint32(s.task.Count) == uint32(s.task.Number)
+		if mine && n.name != offsetsTable && slices.ContainsFunc(s.include, matches) && !slices.ContainsFunc(s.exclude, matches) {
+			names = append(names, n)
+		}
+	}
+	return names, nil
+}
+
+func (s *source) Read(ctx context.Context) (records []connect.Record, err error) {
+	if err := s.db.bounded(ctx, func() error { records, err = s.read(); return err }); err != nil || len(records) > 0 {
+		return records, err
+	}
+	wait := idleWait
+	for _, f := range s.feeds {
+		wait = min(wait, f.due.Sub(s.task.Now()))
+	}
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(wait):
+		return nil, nil
+	}
+}
+
+func (s *source) read() (records []connect.Record, err error) {
+	now := s.task.Now()
+	if s.page == nil {
+		if s.include != nil && now.Sub(s.listed) >= s.task.Config.Duration("table.poll.interval.ms") {
+			if err := s.list(); err != nil {
+				return nil, err
+			}
+		}
+		i := slices.IndexFunc(s.feeds, func(f *feed) bool { return !f.due.After(now) })
+		if i < 0 {
+			return nil, nil
+		}
+		f := s.feeds[i]
+		s.feeds = append(slices.Delete(s.feeds, i, i+1), f)
+		if s.page, err = s.ask(f); err != nil {
+			return nil, fmt.Errorf("ask %s for rows: %w", f.where, err)
+		} else if s.page == nil {
+			return nil, nil
+		}
+	}
+	p := s.page
+	records, done, err := p.read()
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", p.where, err)
+	}
+	if done {
+		p.rows.Close()
+		if s.page = nil; p.last {
+			p.due, p.ceiling = s.task.Now().Add(s.pause), nil
+		}
+	}
+	return records, nil
+}
+
+func (s *source) Acked(context.Context, []connect.Position) error { return nil }
+
+func (s *source) Close() error {
+	if s.page != nil {
+		s.db.end(nil) // or the rest of the answer would be read
+		s.page.rows.Close()
+		s.page = nil
+	}
+	return s.db.close()
+}

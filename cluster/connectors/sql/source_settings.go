@@ -1,0 +1,149 @@
+package sql
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	keyNames        = "table.whitelist"
+	keyInclude      = "table.include.list"
+	keyExclude      = "table.exclude.list"
+	keyIncrementing = "incrementing.column.name"
+	keyTimestamp    = "timestamp.column.name"
+)
+
+// Source is sql-source, for the databases of these dialects.
+func Source(dialects ...Dialect) connect.Plugin {
+	return connect.Plugin{
+		Name: "sql-source", Aliases: []string{"io.confluent.connect.jdbc.JdbcSourceConnector", "io.aiven.connect.jdbc.JdbcSourceConnector"},
+		Doc:       "Asks tables or a query of PostgreSQL, MySQL, MariaDB or SQLite for their new rows.",
+		Guarantee: connect.AtLeastOnce,
+		Keys:      append(connectionKeys(), sourceKeys()...),
+		Validate: func(c connect.Config) []connect.Problem {
+			_, _, problems := locate(dialects, c)
+			_, more := readSourceSettings(c)
+			return append(problems, more...)
+		},
+		Check: func(ctx context.Context, t connect.Task) []connect.Problem { return checkSource(ctx, dialects, t) },
+		Tasks: func(c connect.Config, limit int) int {
+			if c[keyInclude] != "" {
+				return limit
+			}
+			return max(1, min(limit, len(c.List(keyNames))))
+		},
+		Writes: func(c connect.Config) (topics []string) {
+			if c["query"] != "" {
+				return []string{topicOf(c, "")}
+			}
+			for _, name := range c.List(keyNames) {
+				topics = append(topics, topicOf(c, parseTableName(name).name))
+			}
+			return topics
+		},
+		Source: func(t connect.Task) connect.Source { return &source{dialects: dialects, task: t} },
+	}
+}
+
+func sourceKeys() []connect.Key {
+	return []connect.Key{
+		{Name: keyNames, Type: connect.List, Doc: "tables and views, each as NAME or SCHEMA.NAME"},
+		{Name: keyInclude, Type: connect.List, Doc: "regular expressions for NAME or SCHEMA.NAME of tables, also of those that come later"},
+		{Name: keyExclude, Type: connect.List, Doc: "regular expressions for tables that table.include.list shall not mean"},
+		{Name: "query", Doc: "a SELECT, instead of tables"},
+		{Name: "topic.prefix", Doc: "stands before the name of a table in that of its topic; the whole name for a query"},
+		{Name: "mode", Choices: []string{"incrementing", "timestamp", "timestamp+incrementing", "bulk"},
+			Doc: "how new rows are found; without it, by the columns that are named"},
+		{Name: keyIncrementing, Doc: "a column of whole numbers that grow; without it, the primary key"},
+		{Name: keyTimestamp, Type: connect.List, Doc: "the column with the time of a row's last change; of several, the first that is not null"},
+		{Name: "timestamp.delay.interval.ms", Type: connect.Duration, Default: "2000",
+			Doc: "how old a timestamp is before its row is read: longer than the longest transaction"},
+		{Name: "incrementing.delay.interval.ms", Type: connect.Duration, Default: "0",
+			Doc: "in the mode incrementing, how long ago a number was seen before the rows up to it are read"},
+		{Name: "db.timezone", Default: "UTC", Doc: "the zone that the clock of a timestamp column without a zone runs in"},
+		{Name: "poll.interval.ms", Type: connect.Duration, Min: 1, Doc: "the pause after all rows are read: 1s, in the mode bulk 1h"},
+		{Name: "table.poll.interval.ms", Type: connect.Duration, Default: "60000", Min: 1, Doc: "how often new tables are looked for"},
+		{Name: "batch.max.rows", Type: connect.Int, Default: "2000", Min: 1, Max: 1_000_000, Doc: "the rows that one query asks for"},
+	}
+}
+
+type sourceSettings struct {
+	query                   string
+	include, exclude        []*regexp.Regexp
+	timestamp, incrementing bool // neither: bulk
+	pause                   time.Duration
+	zone                    *time.Location
+}
+
+func readSourceSettings(c connect.Config) (s sourceSettings, problems []connect.Problem) {
+	refuse := func(wrong bool, key, why string) {
+		if wrong {
+			problems = append(problems, connect.Problem{Key: key, Message: why})
+		}
+	}
+	patterns := func(key string) (all []*regexp.Regexp) {
+		for _, p := range c.List(key) {
+			_, err := regexp.Compile(p)
+			whole, wrapped := regexp.Compile("^(?:" + p + ")$")
+			if err = cmp.Or(err, wrapped); err != nil {
+				refuse(true, key, err.Error())
+			}
+			all = append(all, whole)
+		}
+		return all
+	}
+	s.query, s.include, s.exclude = strings.TrimRight(c["query"], "; \t\r\n"), patterns(keyInclude), patterns(keyExclude)
+	ways := []bool{s.query != "", s.include != nil, c.List(keyNames) != nil}
+	refuse(len(slices.DeleteFunc(ways, func(set bool) bool { return !set })) != 1, keyNames,
+		"exactly one of table.whitelist, table.include.list and query says what is read")
+	refuse(s.exclude != nil && s.include == nil, keyExclude, "is only for table.include.list")
+	refuse(s.query != "" && c["topic.prefix"] == "", "topic.prefix", "is needed: it names the topic of the query")
+	refuse(notInTopic.MatchString(c["topic.prefix"]), "topic.prefix", "takes letters, digits, dots, dashes and underscores")
+
+	s.timestamp, s.incrementing = c.List(keyTimestamp) != nil, c[keyIncrementing] != "" || c.List(keyTimestamp) == nil
+	if mode := c["mode"]; mode != "" {
+		s.timestamp, s.incrementing = strings.Contains(mode, "timestamp"), strings.Contains(mode, "incrementing")
+	}
+	refuse(s.timestamp && c.List(keyTimestamp) == nil, keyTimestamp, "is needed in this mode")
+	refuse(s.incrementing && s.query != "" && c[keyIncrementing] == "", keyIncrementing,
+		"is needed, since a query has no primary key; or set timestamp.column.name, or mode to bulk")
+	if s.pause = time.Second; c["mode"] == "bulk" {
+		s.pause = time.Hour
+	}
+	s.pause = cmp.Or(c.Duration("poll.interval.ms"), s.pause)
+	var err error
+	s.zone, err = time.LoadLocation(c["db.timezone"])
+	refuse(err != nil || s.zone == time.Local, "db.timezone", "takes the name of a zone, such as UTC or Europe/Berlin")
+	return s, problems
+}
+
+var notInTopic = regexp.MustCompile(`[^\w.-]`)
+
+func topicOf(c connect.Config, table string) string {
+	return c["topic.prefix"] + notInTopic.ReplaceAllString(table, "_")
+}
+
+func checkSource(ctx context.Context, dialects []Dialect, t connect.Task) []connect.Problem {
+	t.Number, t.Count = 0, 1
+	s := &source{dialects: dialects, task: t}
+	defer func() { _ = s.Close() }()
+	err := s.Open(ctx, connect.Resume{})
+	key := keyNames
+	switch {
+	case err == nil:
+		return nil
+	case s.db.conn == nil:
+		key = keyURL
+	case s.query != "":
+		key = "query"
+	case s.include != nil:
+		key = keyInclude
+	}
+	return connect.Problemf(key, "%v", err)
+}
