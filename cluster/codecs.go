@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/actors/leaders"
 	"github.com/millstream-io/millstream/actors/plain"
@@ -13,7 +16,7 @@ import (
 // 24 are used up.
 func (m *Member) registerCodecs() {
 	now := m.config.Now
-	for _, c := range append(relay.Codecs(now), []actors.Codec{
+	for _, c := range slices.Concat(relay.Codecs(now), connector.Codecs(now), []actors.Codec{
 		plain.Message[partition.Dismissed](1, now),
 		plain.Message[partition.ChangeMembers](2, now),
 		plain.Message[partition.Reply](3, now),
@@ -54,7 +57,7 @@ func (m *Member) registerCodecs() {
 		plain.Message[controller.AccessChanged](40, now),
 		plain.Message[controller.ChangeDefinitions](41, now),
 		plain.Message[controller.DefinitionsChanged](42, now),
-	}...) {
+	}) {
 		m.system.RegisterCodec(c)
 	}
 }

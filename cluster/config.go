@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/kafka"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/task"
@@ -74,6 +75,10 @@ type Config struct {
 	// SQL has the member take statements, by the HTTP door and by Member.SQL, and run the persistent queries of its cluster. Nil means
 	// no SQL. Members of a cluster should have the same.
 	SQL *statements.Config
+
+	// Connect has the member manage connectors, by the HTTP door and by Member.Connect, and run the tasks of those whose plugins it
+	// names. Nil means no connectors.
+	Connect *worker.Config
 
 	// Link is the address on which other members reach this one, "host:port", under the rules of Kafka. Empty keeps the
 	// member alone, unless Join is set: then it is DefaultLink. Beyond loopback ClusterSecret is needed.
@@ -322,6 +327,11 @@ func (c Config) Validate() error {
 	if c.SQL != nil {
 		if err := c.SQL.Validate(); err != nil {
 			bad("SQL", "%v", err)
+		}
+	}
+	if c.Connect != nil {
+		if err := c.Connect.Validate(); err != nil {
+			bad("Connect", "%v", err)
 		}
 	}
 	return errors.Join(faults...)

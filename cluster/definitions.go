@@ -147,12 +147,17 @@ func (m *Member) allows(o definition.Owner, op access.Operation, r access.Resour
 	if !m.caughtUp.Load() { // an old table may have a rule that is gone
 		return fault.New(fault.LoginUnavailable, "the member does not know its rules yet: it is starting").WithHint("try again")
 	}
-	// The name alone makes nobody the member's admin: a token or a certificate may have it too.
-	super := o == definition.Owner{} || slices.Contains(m.config.Security.SuperUsers, o.Name) || o.Super && logins.Super(o.Name)
-	p := &caller.Principal{Name: o.Name, Host: o.Host, Life: o.Life, Super: super}
+	p := m.principalOf(o)
 	if logins.Check(p) != nil {
 		return fault.New(fault.AuthenticationFailed, "its owner, the user %q, was deleted", o.Name).
 			WithHint("a new user of that name is somebody else: define it again")
 	}
 	return security.NewGuard(nil, security.Options{Table: m.table.Load}).Authorize(caller.Who{Principal: p}, op, r)
+}
+
+// principalOf is an owner as if they had logged in now. The member asks for logins.
+func (m *Member) principalOf(o definition.Owner) *caller.Principal {
+	// The name alone makes nobody the member's admin: a token or a certificate may have it too.
+	super := o == definition.Owner{} || slices.Contains(m.config.Security.SuperUsers, o.Name) || o.Super && m.protection.logins.Super(o.Name)
+	return &caller.Principal{Name: o.Name, Host: o.Host, Life: o.Life, Super: super}
 }

@@ -151,7 +151,7 @@ func (m *Member) snapshot() observe.Snapshot {
 	for _, d := range m.store.Damaged() {
 		s.LostClasses = append(s.LostClasses, d.Class.String())
 	}
-	s.DamagedRanges = m.damage.total()
+	s.DamagedRanges, s.Connectors = m.damage.total(), m.connectorTasks()
 	s.Partitions = func(yield func(observe.Partition) bool) {
 		for _, p := range m.directory.here.Load().byID {
 			o := p.observed()

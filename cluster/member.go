@@ -25,6 +25,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/subscription"
+	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/engine"
@@ -69,6 +70,7 @@ type Member struct {
 	clients       clients
 	registry      *registry.Registry // of schemas; nil: there is none
 	sql           *statements.Engine // nil: there is none
+	connect       *worker.Worker     // nil: there is none
 	memberships   *subscription.Host // of groups, for clients
 	inFlight      *budget.Bytes      // bytes of requests and answers, over all doors
 	kafka, grpc   *door              // closed doors are nil
@@ -195,6 +197,9 @@ func (m *Member) start(ctx context.Context) error {
 	if err := m.openSQL(ctx); err != nil {
 		return err
 	}
+	if err := m.openConnect(); err != nil {
+		return err
+	}
 	_ = m.jobs.Submit(m.noteWritten) // Close makes up for it
 	if broker.QueuesTopic(m.table.Load()) != nil {
 		_ = m.jobs.Submit(m.directory.streams.dropCaches) // of replicas that left while the member was off
@@ -297,7 +302,7 @@ func (m *Member) closing() bool {
 const closeTimeout = 10 * time.Second
 
 func (m *Member) shutdown() error {
-	awaitSQL := m.stopSQL()
+	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()
 	faults := []error{m.closeDoors()}
 	m.closeSecurity()
 	if m.router != nil {
@@ -307,6 +312,7 @@ func (m *Member) shutdown() error {
 		m.apps.Close()
 	}
 	awaitSQL()
+	awaitConnect()
 	m.memberships.Close(closeTimeout)
 	faults = append(faults, m.clients.close())
 	if m.client != nil {

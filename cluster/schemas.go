@@ -14,18 +14,21 @@ import (
 
 // Schemas is a client of the schema registry inside the process. It needs no door and no login. Without Config.Schemas it is
 // refused, with schema.NotPermitted.
-func (m *Member) Schemas() *schemas.Client {
+func (m *Member) Schemas() *schemas.Client { return m.schemasAs(localWho, m.port()) }
+
+// schemasAs is Schemas for somebody whom rules decide about.
+func (m *Member) schemasAs(who broker.Who, rules broker.Access) *schemas.Client {
 	return schemas.New("localhost", schemas.Options{Transport: rest.InProcess(rest.Options{
 		Who: func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error) {
 			switch {
 			case m.registry == nil:
-				return localWho, schema.Refuse(schema.NotPermitted, "this member has no registry; set Config.Schemas to languages.All()")
+				return who, schema.Refuse(schema.NotPermitted, "this member has no registry; set Config.Schemas to languages.All()")
 			case m.closing():
-				return localWho, schema.Refuse(schema.LogFailed, "the member is closed")
+				return who, schema.Refuse(schema.LogFailed, "the member is closed")
 			}
-			return localWho, nil
+			return who, nil
 		},
-		Behind: func() (broker.Access, *registry.Registry) { return m.port(), m.registry }, Note: m.note,
+		Behind: func() (broker.Access, *registry.Registry) { return rules, m.registry }, Note: m.note,
 	})})
 }
 

@@ -115,3 +115,13 @@ func visit(v reflect.Value, see visitor) {
 
 // mayHold reports whether a deadline or an error may be in a value of this type.
 func mayHold(t reflect.Type) bool { return t.Kind() == reflect.Struct || t == reflect.TypeFor[error]() }
+
+// Large has the messages of a codec travel by the bulk lane.
+func Large(c actors.Codec) actors.Codec {
+	encode := c.Encode
+	c.Bulk, c.Encode = true, func(m any) ([]byte, error) {
+		b, err := encode(m)
+		return append(make([]byte, actors.LetterRoom, actors.LetterRoom+len(b)), b...), err
+	}
+	return c
+}

@@ -35,6 +35,9 @@ type Snapshot struct {
 
 	// States yields the state databases that are open; nil for none.
 	States iter.Seq[State]
+
+	// Connectors are the tasks of connectors that live here.
+	Connectors []ConnectorTask
 }
 
 // Partition is one replica that lives on the member.
@@ -136,6 +139,9 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	} {
 		to <- d
 	}
+	for _, d := range connectMetrics {
+		to <- d
+	}
 }
 
 // sink takes the metrics of one scrape.
@@ -171,6 +177,9 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.gauge(free, float64(s.FreeBytes))
 	out.gauge(ranges, float64(s.DamagedRanges))
 	c.transactions.collect(out, s.NowMs)
+	for _, t := range s.Connectors {
+		out.connectorTask(t, s.NowMs)
+	}
 	for _, class := range s.LostClasses {
 		out.gauge(lost, 1, class)
 	}

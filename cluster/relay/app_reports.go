@@ -36,7 +36,7 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 	t, to := r.Table(), []record.MemberID{r.o.Self}
 	whole := map[string]app.Report{}
 	for name, a := range t.Apps {
-		if len(a.Hosts) > 0 {
+		if _, connector := placement.ConnectorOf(name); len(a.Hosts) > 0 && !connector {
 			to, whole[name] = append(to, r.hosts(a)...), app.Report{Name: name, Paused: a.Paused, Tasks: untold(a)}
 		}
 	}

@@ -60,7 +60,7 @@ func Codecs(now func() time.Time) []actors.Codec {
 		plain.Message[answers[broker.ListedGroup]](145, now),
 
 		plain.Message[queryPage](162, now),
-		large(plain.Message[query.Page](163, now)),
+		plain.Large(plain.Message[query.Page](163, now)),
 		plain.Message[describeApp](164, now),
 		plain.Message[app.Description](165, now),
 		plain.Message[pauseApp](166, now),
@@ -69,7 +69,7 @@ func Codecs(now func() time.Time) []actors.Codec {
 		plain.Message[app.Skip](170, now),
 		plain.Message[wipeRows](171, now),
 		plain.Message[reportApps](172, now),
-		large(plain.Message[answers[app.Report]](173, now)),
+		plain.Large(plain.Message[answers[app.Report]](173, now)),
 		plain.Message[drawApp](174, now),
 		plain.Message[drawing](175, now),
 	}, transactionCodecs(now), streamCodecs(now), rowCodecs(now))
@@ -84,18 +84,8 @@ func transactionCodecs(now func() time.Time) []actors.Codec {
 		plain.Message[answers[broker.EndedTransaction]](184, now),
 		plain.Message[describeTransactions](185, now),
 		plain.Message[listTransactions](186, now),
-		large(plain.Message[answers[broker.DescribedTransaction]](187, now)),
+		plain.Large(plain.Message[answers[broker.DescribedTransaction]](187, now)),
 		plain.Message[abortTransaction](188, now),
 		plain.Message[mark](189, now),
 	}
-}
-
-// large has the messages of a codec travel by the bulk lane.
-func large(c actors.Codec) actors.Codec {
-	encode := c.Encode
-	c.Bulk, c.Encode = true, func(m any) ([]byte, error) {
-		b, err := encode(m)
-		return append(make([]byte, actors.LetterRoom, actors.LetterRoom+len(b)), b...), err
-	}
-	return c
 }

@@ -3,6 +3,7 @@ package placement
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -28,6 +29,15 @@ func (t *Table) App(name string) *App {
 }
 
 var noApp = &App{}
+
+// connectorPrefix begins the names under which the tasks of connectors are placed.
+const connectorPrefix = "__connector."
+
+// ConnectorApp names the App that stands for a connector. Lists of applications leave it out.
+func ConnectorApp(connector string) string { return connectorPrefix + connector }
+
+// ConnectorOf is the connector that an App stands for; false for a topology.
+func ConnectorOf(app string) (string, bool) { return strings.CutPrefix(app, connectorPrefix) }
 
 // Follows reports whether a member is to keep the rows of a task up to date without running it.
 func (a *App) Follows(m record.MemberID, task string) bool {

@@ -46,14 +46,16 @@ func ReplicasOf(t *Table, m record.MemberID) []Hosted {
 	return byReplica(hosted)
 }
 
-// TasksOf lists the tasks that live on a member, ascending by application and task.
+// TasksOf lists the stream tasks that live on a member, ascending by application and task.
 func TasksOf(t *Table, m record.MemberID) []HostedTask {
 	if t == nil {
 		return nil
 	}
 	var tasks []HostedTask
 	for _, app := range t.Apps {
-		tasks = app.appendHosted(tasks, m)
+		if _, connector := ConnectorOf(app.Name); !connector {
+			tasks = app.appendHosted(tasks, m)
+		}
 	}
 	return byTask(tasks)
 }

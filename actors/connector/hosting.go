@@ -1,0 +1,258 @@
+package connector
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The pauses before a task that has ended with an error begins again. One that has got somewhere, or has lasted for steadyTime,
+// begins with the first.
+const (
+	firstRetry   = 100 * time.Millisecond
+	longestRetry = 30 * time.Second
+	steadyTime   = 2 * time.Minute
+)
+
+const (
+	// AbandonTime is how long a life that was told to stop is waited for.
+	AbandonTime = 15 * time.Second
+	// fencedGrace outlasts the election of a controller, which then costs a source nothing.
+	fencedGrace = 10 * time.Second
+)
+
+// The inputs of a hosting, beside a Wish and a Restart. With any other it only looks at the table and the time.
+type (
+	ended struct {
+		task  int
+		epoch uint64
+		Outcome
+	}
+	offered struct {
+		revision uint64
+		err      error
+	}
+)
+
+// effects is what a Step wants done.
+type effects struct {
+	offer     *placement.Offer // answered by offered
+	begin     []Life           // each answered by ended
+	stop      []int            // tasks
+	abandoned []int
+	wake      time.Time // zero: never
+	news      bool      // standings has changed
+}
+
+// hosting is one connector on one member.
+type hosting struct {
+	app    string
+	self   record.MemberID
+	shared bool // others can join the cluster
+	rng    *rand.Rand
+
+	wish    Wish
+	closing bool
+	runs    Wish // what the tasks here are of; zero: there are none
+	leaving bool // they are given up, whatever is wished by now
+	tasks   map[int]*task
+	known   map[int]placement.TaskProducer // of all tasks that were seen
+	offers  offers
+
+	now   time.Time
+	table *placement.App
+	out   effects
+}
+
+// task is one that is placed here, or whose life is not over yet.
+type task struct {
+	Standing
+	epoch   uint64 // of its last life
+	alive   bool
+	began   time.Time
+	stopped time.Time // when that life was told to stop; zero: it was not
+	pause   time.Duration
+	again   time.Time // not before
+}
+
+func newHosting(t *placement.Table, name string, self record.MemberID, shared bool, rng *rand.Rand) *hosting {
+	h := &hosting{
+		app: placement.ConnectorApp(name), self: self, shared: shared, rng: rng,
+		tasks: map[int]*task{}, known: map[int]placement.TaskProducer{},
+	}
+	// A member alone has no lease that would end what its last process has left in the table.
+	h.leaving = !shared && len(t.App(h.app).Tasks) > 0
+	return h
+}
+
+// Step takes one input and says what must happen. It does no I/O and reads no clock.
+func (h *hosting) Step(now time.Time, t *placement.Table, in any) effects {
+	h.now, h.out = now, effects{}
+	h.look(t.App(h.app))
+	switch in := in.(type) {
+	case Wish:
+		h.wish = in
+	case Close:
+		h.closing = true
+	case Restart:
+		h.restart(in.Tasks)
+	case ended:
+		h.takeEnd(in)
+	case offered:
+		h.takeAnswer(in)
+	}
+	h.leaving = h.leaving || h.runs.Generation != 0 && (h.closing || h.runs.Generation != h.wish.Generation)
+	h.renewLease()
+	h.steer()
+	if h.leaving && h.withdrawn() {
+		h.runs, h.leaving, h.offers, h.out.news = Wish{}, false, offers{}, true
+		clear(h.tasks)
+	}
+	if h.idle() && h.wish.Generation != 0 && !h.closing {
+		h.runs = h.wish
+		h.beginOffers(t)
+	}
+	h.offer()
+	return h.out
+}
+
+func (h *hosting) idle() bool { return h.runs.Generation == 0 && !h.leaving }
+
+func (h *hosting) look(a *placement.App) {
+	if a == h.table {
+		return
+	}
+	h.table = a
+	for n := range len(a.Tasks) {
+		if at, ok := a.Tasks[taskName(n)]; ok {
+			h.known[n] = at.Producer
+		}
+	}
+}
+
+func taskName(n int) string { return placement.TaskName(0, record.Partition(n)) }
+
+// Placed is where a task of a connector lives; false: nowhere.
+func Placed(t *placement.Table, connector string, n int) (placement.Task, bool) {
+	at, ok := t.App(placement.ConnectorApp(connector)).Tasks[taskName(n)]
+	return at, ok
+}
+
+// placed finds a task that the table gives to what runs here now.
+func (h *hosting) placed(n int) (placement.Task, bool) {
+	at := h.table.Tasks[taskName(n)]
+	return at, at.Member == h.self && (!h.shared || h.table.Hosts[h.self].Run == h.offers.host.Run)
+}
+
+// due reports whether a time has come, and has the core woken then if it has not.
+func (h *hosting) due(at time.Time) bool {
+	if !h.now.Before(at) {
+		return true
+	}
+	if h.out.wake.IsZero() || at.Before(h.out.wake) {
+		h.out.wake = at
+	}
+	return false
+}
+
+// steer stops the lives that are not wanted, and begins those that are.
+func (h *hosting) steer() {
+	for n := range h.runs.Tasks {
+		at, here := h.placed(n)
+		t := h.tasks[n]
+		if t == nil && !here {
+			continue
+		}
+		if t == nil {
+			t = &task{}
+			h.tasks[n], h.out.news = t, true
+		}
+		wanted := here && !at.Release && !h.leaving
+		if t.alive && (!wanted || at.Epoch != t.epoch || h.outlasted()) {
+			h.stop(n, t)
+		}
+		if t.alive && !t.stopped.IsZero() && h.due(t.stopped.Add(AbandonTime)) {
+			t.alive, h.out.abandoned = false, append(h.out.abandoned, n)
+		}
+		switch {
+		case !t.alive && !here:
+			delete(h.tasks, n)
+			h.out.news = true
+		case wanted && at.Epoch > t.epoch && h.ready(t):
+			h.begin(n, t, at)
+		}
+	}
+}
+
+// ready reports whether a task may have its next life now.
+func (h *hosting) ready(t *task) bool {
+	return !t.alive && !t.Failed && !t.Finished && !h.leaving && h.leased() && h.due(t.again)
+}
+
+func (h *hosting) begin(n int, t *task, at placement.Task) {
+	t.epoch, t.alive, t.began, t.stopped = at.Epoch, true, h.now, time.Time{}
+	t.Begun, t.Restarting, h.out.news = true, false, true
+	l := Life{Spec: h.runs.Spec, Task: n, Epoch: at.Epoch, Producer: at.Producer}
+	for _, other := range slices.Sorted(maps.Keys(h.known)) {
+		if other >= h.runs.Tasks {
+			l.Retired = append(l.Retired, h.known[other])
+		} else if other != n {
+			l.Peers = append(l.Peers, h.known[other])
+		}
+	}
+	h.out.begin = append(h.out.begin, l)
+}
+
+func (h *hosting) stop(n int, t *task) {
+	if t.alive && t.stopped.IsZero() {
+		t.stopped, h.out.stop = h.now, append(h.out.stop, n)
+	}
+}
+
+func (h *hosting) restart(tasks []int) {
+	for _, n := range tasks {
+		if t := h.tasks[n]; t != nil {
+			h.stop(n, t)
+			t.Restarting, t.Failed, t.Finished, t.FailingSince, h.out.news = true, false, false, time.Time{}, true
+			t.pause, t.again = 0, time.Time{}
+		}
+	}
+}
+
+func (h *hosting) takeEnd(e ended) {
+	t := h.tasks[e.task]
+	if t == nil || !t.alive || t.epoch != e.epoch {
+		return // it was abandoned
+	}
+	t.alive, h.out.news = false, true
+	if e.Advanced || e.Finished || h.now.Sub(t.began) >= steadyTime {
+		t.pause, t.FailingSince = 0, time.Time{}
+	}
+	switch {
+	case !t.stopped.IsZero(): // what goes wrong on the way out says nothing of the next life
+	case e.Err == "":
+		t.Finished = e.Finished
+	case e.Fatal:
+		t.Failed, t.LastError, t.LastErrorAt, t.FailingSince = true, e.Err, h.now, time.Time{}
+	default:
+		if t.FailingSince.IsZero() {
+			t.FailingSince = h.now
+		}
+		t.LastError, t.LastErrorAt, t.pause = e.Err, h.now, min(max(2*t.pause, firstRetry), longestRetry)
+		t.Retries++
+		// Tasks that have lost the same target do not all come back in the same moment.
+		t.again = h.now.Add(t.pause - time.Duration(h.rng.Int64N(int64(t.pause/5))))
+	}
+}
+
+func (h *hosting) standings() map[int]Standing {
+	all := make(map[int]Standing, len(h.tasks))
+	for n, t := range h.tasks {
+		all[n] = t.Standing
+	}
+	return all
+}

@@ -1,0 +1,179 @@
+package connector
+
+import (
+	"log/slog"
+	"math/rand/v2"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/supervise"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The kind, and its one identity on each member.
+const (
+	KindName = "connector"
+	Name     = "host"
+)
+
+// aloneOfferTime bounds an offer that is answered when it is on the disk.
+const aloneOfferTime = 10 * time.Second
+
+// Ports is what one life of the actor works with. Its functions must not block.
+type Ports struct {
+	Self   record.MemberID
+	Shared bool // others can join the cluster
+	Logger *slog.Logger
+
+	Table func() *placement.Table
+	// Wishes has the connectors that are to run, by name. The map is not changed.
+	Wishes func() map[string]Wish
+	// Offer tells the controller. done runs once, and gets the revision that a lease begins with.
+	Offer func(o placement.Offer, deadline time.Time, done func(revision uint64, err error))
+	// Begin starts a life. done runs once, when it is over.
+	Begin func(l Life, done func(Outcome)) (stop func())
+	// Publish gets the tasks of a connector that are here, whenever these have changed.
+	Publish      func(connector string, generation uint64, tasks map[int]Standing)
+	Report       func(Report) []byte
+	ForgetTopics func(connector string)
+}
+
+// Kind makes the kind. open is asked once a life, and stops the lives of tasks that the one before has begun.
+func Kind(open func() Ports) actors.Kind {
+	return actors.Kind{Name: KindName, Restart: supervise.Task(), New: func(actors.Identity) actors.Actor {
+		return &shell{p: open(), hosted: map[string]*hosted{}, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
+	}}
+}
+
+// shell is one life of the actor.
+type shell struct {
+	p       Ports
+	hosted  map[string]*hosted
+	rng     *rand.Rand
+	closing bool
+	closers []actors.Asker
+}
+
+// hosted is a core with what carries out its effects.
+type hosted struct {
+	*hosting
+	name  string
+	alarm actors.Alarm
+	stops map[int]func()
+}
+
+// toCore is an input on its way to a core.
+type toCore struct {
+	to *hosted
+	in any
+}
+
+type rang struct{}
+
+// Receive implements actors.Actor.
+func (s *shell) Receive(c actors.Context, m any) {
+	switch m := m.(type) {
+	case actors.Started:
+		s.start(c)
+	case Changed:
+		s.look(c)
+	case toCore:
+		s.step(c, m.to, m.in)
+	case Restart:
+		s.step(c, s.hosted[m.Connector], m)
+		c.Reply(Done{})
+	case ForgetTopics:
+		s.p.ForgetTopics(m.Connector)
+		c.Reply(Done{})
+	case Report:
+		c.Reply(Reported{s.p.Report(m)})
+	case Close:
+		s.close(c)
+	case actors.Stopping:
+	default:
+		c.Unknown(m)
+	}
+	s.answerClosers(c)
+}
+
+// start also sees to connectors that are only left in the table.
+func (s *shell) start(c actors.Context) {
+	for app := range s.p.Table().Apps {
+		if name, ok := placement.ConnectorOf(app); ok {
+			s.host(name)
+		}
+	}
+	s.look(c)
+}
+
+func (s *shell) host(name string) {
+	if s.hosted[name] == nil {
+		s.hosted[name] = &hosted{hosting: newHosting(s.p.Table(), name, s.p.Self, s.p.Shared, s.rng), name: name, stops: map[int]func(){}}
+	}
+}
+
+func (s *shell) look(c actors.Context) {
+	if s.closing {
+		return
+	}
+	wishes, t := s.p.Wishes(), s.p.Table()
+	for name := range wishes {
+		s.host(name)
+	}
+	for name, h := range s.hosted {
+		if wish := wishes[name]; wish != h.wish || t.App(h.app) != h.table {
+			s.step(c, h, wish)
+		}
+	}
+}
+
+func (s *shell) close(c actors.Context) {
+	s.closing, s.closers = true, append(s.closers, c.Asker())
+	for _, h := range s.hosted {
+		s.step(c, h, Close{})
+	}
+}
+
+func (s *shell) answerClosers(c actors.Context) {
+	if len(s.hosted) > 0 {
+		return
+	}
+	for _, a := range s.closers {
+		c.ReplyTo(a, Done{})
+	}
+	s.closers = nil
+}
+
+func (s *shell) step(c actors.Context, h *hosted, in any) {
+	if h == nil || s.hosted[h.name] != h {
+		return
+	}
+	if _, ok := in.(rang); ok {
+		h.alarm.Rang()
+	}
+	e, post := h.Step(c.Now(), s.p.Table(), in), c.Post()
+	for _, n := range e.stop {
+		h.stops[n]()
+	}
+	for _, n := range e.abandoned {
+		s.p.Logger.Error("task of a connector does not end, and is left behind", "connector", h.name, "task", n)
+	}
+	if e.news {
+		s.p.Publish(h.name, h.runs.Generation, h.standings())
+	}
+	for _, l := range e.begin {
+		h.stops[l.Task] = s.p.Begin(l, func(o Outcome) { post(toCore{h, ended{l.Task, l.Epoch, o}}) })
+	}
+	if e.offer != nil {
+		patience := aloneOfferTime
+		if s.p.Shared {
+			patience = placement.HostTrust / 2
+		}
+		s.p.Offer(*e.offer, c.Now().Add(patience), func(revision uint64, err error) { post(toCore{h, offered{revision, err}}) })
+	}
+	h.alarm.Set(c, e.wake, toCore{h, rang{}})
+	if h.idle() {
+		delete(s.hosted, h.name)
+	}
+}

@@ -1,0 +1,57 @@
+package observe
+
+import (
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+)
+
+// ConnectorTask is a task of a connector that lives on the member.
+type ConnectorTask struct {
+	Connector string
+	report.TaskState
+}
+
+func perConnectorTask(name, help string, more ...string) *prometheus.Desc {
+	return describe(name, help, append([]string{"connector", "task"}, more...)...)
+}
+
+// The metrics of each task of a connector.
+var (
+	connectState   = perConnectorTask("millstream_connect_task_state", "Always 1; says the state of a task on this member.", "state")
+	connectRecords = perConnectorTask("millstream_connect_records_total", "Records that are durable in topics, or that a sink has taken.")
+	connectDead    = perConnectorTask("millstream_connect_dead_letters_total", "Records that have become dead letters.")
+	connectRetries = perConnectorTask("millstream_connect_retries_total", "Errors after which the task was begun again.")
+	connectFailing = perConnectorTask("millstream_connect_failing_seconds", "For how long errors have kept the task from its work; else 0.")
+	connectLast    = perConnectorTask("millstream_connect_last_record_timestamp_seconds", "When a record was last read; left out before.")
+	connectLag     = perConnectorTask("millstream_connect_lag_records", "Records that wait for the task; left out where nobody knows.")
+	connectBehind  = perConnectorTask("millstream_connect_lag_bytes", "Bytes that wait for the task; left out where nobody knows.")
+
+	connectMetrics = []*prometheus.Desc{
+		connectState, connectRecords, connectDead, connectRetries, connectFailing, connectLast, connectLag, connectBehind,
+	}
+)
+
+func (s sink) connectorTask(t ConnectorTask, nowMs int64) {
+	name, task := t.Connector, strconv.Itoa(t.ID)
+	s.gauge(connectState, 1, name, task, string(t.State))
+	s.counter(connectRecords, uint64(t.Records), name, task)
+	s.counter(connectDead, uint64(t.DeadLetters), name, task)
+	s.counter(connectRetries, uint64(t.Retries), name, task)
+	var failingMs int64
+	if !t.FailingSince.IsZero() {
+		failingMs = max(0, nowMs-t.FailingSince.UnixMilli())
+	}
+	s.gauge(connectFailing, float64(failingMs)/1000, name, task)
+	if !t.LastRecord.IsZero() {
+		s.gauge(connectLast, float64(t.LastRecord.UnixMilli())/1000, name, task)
+	}
+	if t.LagRecords != nil {
+		s.gauge(connectLag, float64(*t.LagRecords), name, task)
+	}
+	if t.LagBytes != nil {
+		s.gauge(connectBehind, float64(*t.LagBytes), name, task)
+	}
+}

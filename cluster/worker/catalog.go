@@ -1,0 +1,193 @@
+package worker
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/actors/connector"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// The kinds of definitions: connectors, and what deleted ones have left.
+const (
+	definitionKind = "connector"
+	leftKind       = "connector-left"
+)
+
+// storedForm goes up when a build may not run what it finds without understanding all of it.
+const storedForm = 1
+
+// The ways of a plugin.
+const (
+	waySource  = "source"
+	waySink    = "sink"
+	wayWebhook = "webhook"
+)
+
+// stored is the body of a definition. It has all that a member without the plugin needs to answer for the connector.
+type stored struct {
+	Form       int            `json:"form"`
+	ID         uint64         `json:"id"`         // from its making to its deletion
+	Generation uint64         `json:"generation"` // changes with the settings and the owner
+	Plugin     string         `json:"plugin"`
+	Way        string         `json:"way"`
+	Guarantee  string         `json:"guarantee"`
+	Tasks      int            `json:"tasks"`
+	Config     connect.Config `json:"config"`           // as it was given
+	Secret     []string       `json:"secret,omitempty"` // the keys of Config that are not shown
+	Wish       report.State   `json:"wish"`
+	Deleting   bool           `json:"deleting,omitempty"`
+}
+
+// defined is a connector as the metadata has it. It never changes.
+type defined struct {
+	stored
+	name    string
+	owner   definition.Owner
+	version uint64
+}
+
+// catalog is the connectors of one table. It never changes.
+type catalog struct {
+	from   []definition.Definition
+	byName map[string]*defined
+	wishes map[string]connector.Wish // of those that this member can run
+}
+
+// catalog is that of the newest table on this member. It does not block.
+func (w *Worker) catalog() *catalog {
+	all, was := w.ports.Port.Table().Definitions[definitionKind], w.read.Load()
+	if was != nil && len(was.from) == len(all) && (len(all) == 0 || &was.from[0] == &all[0]) {
+		return was
+	}
+	c := &catalog{from: all, byName: map[string]*defined{}, wishes: map[string]connector.Wish{}}
+	for _, raw := range all {
+		var d *defined
+		if was != nil {
+			d = was.byName[raw.Name]
+		}
+		if d == nil || d.version != raw.Version {
+			d = readDefinition(raw)
+		}
+		c.byName[d.name] = d
+		if _, linked := w.plugin(d.Plugin); linked && d.Form == storedForm && d.Wish == report.Running && d.Way != wayWebhook {
+			c.wishes[d.name] = connector.Wish{Generation: d.Generation, Tasks: d.Tasks, Fenced: d.Way == waySource, Spec: d}
+		}
+	}
+	w.read.Store(c)
+	return c
+}
+
+// readDefinition keeps nothing of a form that it does not know: it could not tell the secrets in it.
+func readDefinition(raw definition.Definition) *defined {
+	d := &defined{name: raw.Name, owner: raw.Owner, version: raw.Version}
+	if json.Unmarshal(raw.Body, &d.stored) != nil || d.Form != storedForm {
+		d.stored = stored{Wish: report.Unassigned}
+	}
+	return d
+}
+
+func (c *catalog) sorted() []*defined {
+	all := make([]*defined, len(c.from))
+	for i, raw := range c.from {
+		all[i] = c.byName[raw.Name]
+	}
+	return all
+}
+
+// change is what stores d in place of the version that it was made from.
+func (d *defined) change() (definition.Change, error) {
+	body, err := json.Marshal(d.stored)
+	if err != nil {
+		return definition.Change{}, fmt.Errorf("encode connector %s: %w", d.name, err)
+	}
+	if len(body) > definition.MaxBytes {
+		return definition.Change{}, fault.New(fault.PolicyViolation, "the settings take %d bytes, and at most %d are kept",
+			len(body), definition.MaxBytes).WithHint("put long values into files, and name them as ${file:NAME}")
+	}
+	return definition.Change{
+		Definition: definition.Definition{Kind: definitionKind, Name: d.name, Body: body, Owner: d.owner}, Expect: d.version,
+	}, nil
+}
+
+// store defines what decide makes of the catalog, and has it decide again where somebody else was faster. nil changes nothing.
+func (w *Worker) store(ctx context.Context, decide func(*catalog) (*defined, error)) error {
+	ctx, cancel := w.request(ctx, requestTime)
+	defer cancel()
+	if err := w.ports.CatchUp(ctx); err != nil {
+		return err
+	}
+	for {
+		d, err := decide(w.catalog())
+		if err != nil || d == nil {
+			return err
+		}
+		change, err := d.change()
+		if err != nil {
+			return err
+		}
+		if err = w.ports.Define(ctx, []definition.Change{change}); !errors.Is(err, fault.ConditionFailed) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// changeable refuses what is no business of this member, or of anybody any more.
+func (d *defined) changeable() error {
+	if d.Deleting {
+		return fault.New(fault.RebalanceInProgress, "connector %s is being deleted", d.name).WithHint("if that does not end, delete it again")
+	}
+	return d.readable()
+}
+
+func (d *defined) readable() error {
+	if d.Form != storedForm {
+		return fault.New(fault.UnsupportedVersion, "connector %s was made by a later build", d.name).WithHint("ask a member that runs that one")
+	}
+	return nil
+}
+
+func (d *defined) kind() string {
+	switch d.Way {
+	case waySink:
+		return report.Sink
+	case waySource, wayWebhook:
+		return report.Source
+	}
+	return report.Unknown
+}
+
+// shown is the settings without their secrets.
+func (d *defined) shown() map[string]string {
+	all := maps.Clone(d.Config)
+	if all == nil {
+		return map[string]string{}
+	}
+	for key, v := range all {
+		all[key] = show(v, slices.Contains(d.Secret, key))
+	}
+	return all
+}
+
+func (d *defined) info() report.Info {
+	info := report.Info{Name: d.name, Config: d.shown(), Tasks: []report.TaskID{}, Type: d.kind(), Owner: d.owner.Name}
+	for n := range d.taskCount() {
+		info.Tasks = append(info.Tasks, report.TaskID{Connector: d.name, Task: n})
+	}
+	return info
+}
+
+// taskCount is 0 for a connector that is stopped, as in Kafka Connect.
+func (d *defined) taskCount() int {
+	if d.Wish == report.Stopped {
+		return 0
+	}
+	return d.Tasks
+}

@@ -1,0 +1,170 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Create implements API.
+func (w *Worker) Create(ctx context.Context, who caller.Who, c report.Create) (report.Info, error) {
+	name := cmp.Or(strings.TrimSpace(c.Name), strings.TrimSpace(c.Config[keyName]))
+	wish := cmp.Or(report.State(strings.ToUpper(string(c.InitialState))), report.Running)
+	if wish != report.Running && wish != report.Paused && wish != report.Stopped {
+		return report.Info{}, fault.New(fault.InvalidRequest, "the initial state is %.40q, not RUNNING, PAUSED or STOPPED", c.InitialState)
+	}
+	info, _, err := w.define(ctx, who, name, wish, func(_ asker, was *defined) (connect.Config, error) {
+		if was != nil {
+			return nil, nameTaken(name)
+		}
+		return c.Config, nil
+	})
+	return info, err
+}
+
+func nameTaken(name string) error {
+	return fault.New(fault.TopicAlreadyExists, "connector %s already exists", name).WithHint("choose another name, or change its settings")
+}
+
+// Put implements API.
+func (w *Worker) Put(ctx context.Context, who caller.Who, name string, config map[string]string) (report.Info, bool, error) {
+	return w.define(ctx, who, name, report.Running, func(a asker, was *defined) (connect.Config, error) {
+		if was != nil && !a.sees(was) {
+			return nil, nameTaken(name)
+		}
+		return config, nil
+	})
+}
+
+// Patch implements API.
+func (w *Worker) Patch(ctx context.Context, who caller.Who, name string, patch map[string]*string) (report.Info, error) {
+	info, _, err := w.define(ctx, who, name, report.Running, func(a asker, was *defined) (connect.Config, error) {
+		if was == nil || !a.sees(was) {
+			return nil, noConnector(name)
+		}
+		config := was.shown() // so that nobody sends the secrets of another to a host of their own
+		for key, v := range patch {
+			if delete(config, key); v != nil {
+				config[key] = *v
+			}
+		}
+		return config, nil
+	})
+	return info, err
+}
+
+// define stores the settings that give makes of a connector, which is nil where there is none yet.
+func (w *Worker) define(
+	ctx context.Context, who caller.Who, name string, wish report.State, give func(asker, *defined) (connect.Config, error),
+) (info report.Info, created bool, err error) {
+	a, err := w.asker(who)
+	if err != nil {
+		return info, false, err
+	}
+	operation, detail := "", ""
+	err = w.refusal(w.store(ctx, func(c *catalog) (*defined, error) {
+		was := c.byName[name]
+		if err := a.needToConnect(); err != nil {
+			return nil, err
+		}
+		given, err := give(a, was)
+		if err != nil {
+			return nil, err
+		}
+		d, err := a.draft(name, given, was)
+		if err != nil {
+			return nil, err
+		}
+		info, created, operation, detail = d.info(), was == nil, "AlterConnector", d.Plugin
+		switch {
+		case created:
+			d.Wish, operation = wish, "CreateConnector"
+			info = d.info()
+			return d, a.admit(ctx, c, d)
+		case maps.Equal(d.Config, was.Config) && d.Tasks == was.Tasks && a.owns(was.owner):
+			return nil, nil // tools put the same again and again
+		}
+		return d, nil
+	}))
+	if operation != "" {
+		a.note(operation, name, detail, err)
+	}
+	if err != nil {
+		return report.Info{}, false, err
+	}
+	return info, created, nil
+}
+
+// admit refuses a new connector for what lies outside its settings.
+func (a asker) admit(ctx context.Context, c *catalog, d *defined) error {
+	if limit := a.w.config.Limits.Connectors; len(c.from) >= limit {
+		return fault.New(fault.PolicyViolation, "the cluster has %d connectors, and may have %d", len(c.from), limit).
+			WithHint("delete some, or raise connect-max-connectors")
+	}
+	ctx, cancel := a.w.request(ctx, requestTime)
+	defer cancel()
+	return a.needLeftovers(ctx, d.name, d.Way == waySink)
+}
+
+// draft is the connector that settings make, in place of one that may be nil.
+func (a asker) draft(name string, given connect.Config, was *defined) (*defined, error) {
+	d := &defined{name: name, owner: a.owner, stored: stored{ID: rand.Uint64(), Wish: report.Running}}
+	if was != nil {
+		if err := was.changeable(); err != nil {
+			return nil, err
+		}
+		d.version, d.ID, d.Wish = was.version, was.ID, was.Wish
+	}
+	if why := nameProblem(name); why != "" {
+		return nil, invalid(connect.Problemf(keyName, "%s", why))
+	}
+	if inside := strings.TrimSpace(given[keyName]); inside != "" && inside != name {
+		return nil, invalid(connect.Problemf(keyName, "is %.250q, but the connector is called %s: make them the same", inside, name))
+	}
+	p, ok := a.w.plugin(given[keyClass])
+	switch {
+	case given[keyClass] == "":
+		return nil, invalid(connect.Problemf(keyClass, "is needed: the name of a plugin"))
+	case !ok:
+		return nil, invalid(connect.Problemf(keyClass, "%s", a.w.noPlugin(given[keyClass])))
+	case was != nil && was.Plugin != p.Name:
+		return nil, invalid(connect.Problemf(keyClass, "cannot change: the positions are those of %s; delete the connector first", was.Plugin))
+	}
+	config, problems := a.unhide(given, was)
+	config[keyName] = name
+	if len(problems) > 0 {
+		return nil, invalid(problems)
+	}
+	s := a.w.prepare(p, config, a.w.formats)
+	if err := invalid(s.problems); err != nil {
+		return nil, err
+	}
+	d.Form, d.Generation, d.Plugin, d.Way, d.Guarantee = storedForm, rand.Uint64()|1, p.Name, wayOf(&p), p.Guarantee.String()
+	d.Tasks, d.Config, d.Secret = s.tasks, config, secretKeys(s.keys, config)
+	return d, a.need(s.rights()...)
+}
+
+// unhide takes secrets over from a connector of their own only.
+func (a asker) unhide(given connect.Config, was *defined) (connect.Config, []connect.Problem) {
+	if was != nil && !a.owns(was.owner) {
+		was = nil
+	}
+	return unhide(given, was)
+}
+
+func wayOf(p *connect.Plugin) string {
+	switch {
+	case p.IsSink():
+		return waySink
+	case p.Receive != nil:
+		return wayWebhook
+	}
+	return waySource
+}

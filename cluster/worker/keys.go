@@ -1,0 +1,113 @@
+package worker
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// The settings that all connectors have.
+const (
+	keyName           = "name"
+	keyClass          = "connector.class"
+	keyTasks          = "tasks.max"
+	keyTopics         = "topics"
+	keyPattern        = "topics.regex"
+	keyKeyConverter   = "key.converter"
+	keyValueConverter = "value.converter"
+	keyTolerance      = "errors.tolerance"
+	keyDeadLetters    = "errors.deadletterqueue.topic.name"
+	keyCreation       = "topic.creation.default."
+	keyPartitions     = keyCreation + "partitions"
+	keyReplicas       = keyCreation + "replication.factor"
+	keyCreate         = "topic.creation.enable"
+)
+
+// commonKeys are the settings that p has beside its own.
+func commonKeys(p *connect.Plugin) []connect.Key {
+	converter := func(own string) string {
+		switch {
+		case own != "":
+			return own
+		case p.IsSink():
+			return "auto"
+		}
+		return "json"
+	}
+	keys := []connect.Key{
+		{Name: keyName, Doc: "the name of the connector"},
+		{Name: keyClass, Required: true, Doc: "the name of its plugin"},
+		{Name: keyTasks, Type: connect.Int, Default: "1", Min: 1, Doc: "how many tasks it may have"},
+		{Name: keyKeyConverter, Default: converter(p.KeyConverter), Doc: "the form of keys in topics"},
+		{Name: keyValueConverter, Default: converter(p.ValueConverter), Doc: "the form of values in topics"},
+		{Name: "transforms", Type: connect.List, Doc: "the aliases of the transforms, in their order"},
+		{Name: "predicates", Type: connect.List, Doc: "the aliases of the predicates that transforms name"},
+		{Name: keyTolerance, Default: "all", Choices: []string{"all", "none"}, Doc: "all: a bad record is a dead letter; none: it fails the task"},
+		{Name: keyDeadLetters, Doc: "where dead letters go, instead of connect-NAME-dead-letter"},
+		{Name: keyCreate, Type: connect.Bool, Default: "true", Doc: "make the topics that it writes where they are missing"},
+		{Name: keyPartitions, Type: connect.Int, Min: -1, Max: placement.MaxPartitions, Doc: "of the topics that it makes; -1: the default"},
+		{Name: keyReplicas, Type: connect.Int, Min: -1, Max: 1<<15 - 1, Doc: "of the topics that it makes; -1: the default"},
+		{Name: keyCreation, Prefix: true, Doc: "further settings of the topics that it makes, such as cleanup.policy"},
+	}
+	if p.IsSink() {
+		keys = slices.Insert(keys, 3,
+			connect.Key{Name: keyTopics, Type: connect.List, Doc: "the topics that it reads"},
+			connect.Key{Name: keyPattern, Doc: "instead of topics: a regular expression for the whole name of those that it reads"})
+	}
+	return slices.DeleteFunc(keys, func(k connect.Key) bool { return findKey(p.Keys, k.Name) != nil })
+}
+
+// findKey finds the description of a setting; nil: there is none.
+func findKey(keys []connect.Key, name string) *connect.Key {
+	var found *connect.Key
+	for i, k := range keys {
+		if k.Name == name && !k.Prefix {
+			return &keys[i]
+		}
+		if k.Prefix && len(name) > len(k.Name) && strings.HasPrefix(name, k.Name) {
+			found = &keys[i]
+		}
+	}
+	return found
+}
+
+// passedOver reports whether a setting is one of Kafka Connect that files have, and that changes nothing here.
+func passedOver(key string) bool {
+	for _, converter := range []string{keyKeyConverter, keyValueConverter} {
+		if rest, ok := strings.CutPrefix(key, converter+"."); ok {
+			return rest == "schemas.enable" || rest == "enhanced.avro.schema.support" || rest == "connect.meta.data" ||
+				hasAnyPrefix(rest, "schema.registry.", "basic.auth.", "bearer.auth.", "schemas.cache.")
+		}
+	}
+	return hasAnyPrefix(key, "errors.log.", "errors.retry.", "header.converter.") || slices.Contains([]string{
+		"header.converter", "config.action.reload", "tasks.max.enforce", "connector.plugin.version", "exactly.once.support",
+		"errors.deadletterqueue.topic.replication.factor", "errors.deadletterqueue.context.headers.enable",
+	}, key)
+}
+
+func hasAnyPrefix(s string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(s, p) })
+}
+
+// maxNameBytes leaves room for what the names of a connector's topics have around its own.
+const maxNameBytes = 200
+
+// nameProblem says why a connector cannot be called so; "": it can.
+func nameProblem(name string) string {
+	const hint = "use 1 to 200 of a-z, A-Z, 0-9, '.', '_' and '-'"
+	switch {
+	case name == "":
+		return "is needed: " + hint
+	case name == rootLogger:
+		return "is taken by the logger of all connectors: choose another"
+	case len(name) > maxNameBytes || config.CheckName(name) != nil:
+		return "becomes a part of the names of topics: " + hint
+	}
+	return ""
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

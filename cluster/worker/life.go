@@ -1,0 +1,85 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/millstream-io/millstream/actors/connector"
+	"github.com/millstream-io/millstream/cluster/app/host"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// live blocks for one life of a task. One that lacks a right lasts until that is back.
+func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
+	d := l.Spec.(*defined)
+	if w.catalog().wishes[d.name].Generation != d.Generation {
+		return connector.Outcome{} // the actor is about to hear of it, and the status may say so already
+	}
+	running, end := context.WithCancel(ctx)
+	defer end()
+	p, slot := w.newPermit(d.owner, end), w.board.slot(d, l.Task)
+	s := p.prepare(d)
+	log := w.logger(s).With("task", l.Task)
+	slot.begin(w.ports.Now(), &s.scrub)
+	err := guarded(func() error { return w.run(running, l, p, slot) })
+	outcome := connector.Outcome{Advanced: slot.end()}
+	switch lacks, why := p.lacking(); {
+	case ctx.Err() != nil:
+	case lacks != nil:
+		log.Warn("task paused: the owner of its connector lacks a right", "user", d.owner.Name, "err", why)
+		slot.hold(heldFor(why))
+		p.await(ctx, *lacks)
+		slot.hold("")
+	case running.Err() != nil: // other topics are its to read now
+	case err == nil:
+		outcome.Finished = true
+		log.Info("task has finished")
+	case errors.Is(err, connect.ErrFatal):
+		outcome.Err, outcome.Fatal = s.scrub.told(err), true
+		log.Error("task has failed, and waits for a restart or other settings", "err", outcome.Err)
+	default:
+		outcome.Err = s.scrub.told(err)
+		log.Warn("task has ended, and is tried again", "err", outcome.Err)
+	}
+	return outcome
+}
+
+// prepare reads the settings of a connector that this member has the plugin of, with the secrets of now.
+func (p *permit) prepare(d *defined) *setup {
+	plugin, _ := p.w.plugin(d.Plugin)
+	p.setup = p.w.prepare(plugin, d.Config, p.w.formatsOver(p.registry()))
+	return p.setup
+}
+
+func (w *Worker) run(ctx context.Context, l connector.Life, p *permit, slot *slot) error {
+	s := p.setup
+	if err := invalid(s.problems); err != nil {
+		if s.unresolved || len(s.scrub.referenced) > 0 { // somebody may mend the file
+			return err
+		}
+		return connect.Fatal(err)
+	}
+	if err := p.needKnown(); err != nil {
+		return err
+	}
+	var watcher sync.WaitGroup
+	watching, stop := context.WithCancel(ctx)
+	defer func() { stop(); watcher.Wait() }()
+	watcher.Go(func() { p.watch(watching) })
+
+	life := s.life(w.ports.Port, w.task(s, l.Task, l.Spec.(*defined).Tasks))
+	life.Epoch, life.Producer, life.Peers, life.Retired = l.Epoch, host.Producer(l.Producer), producers(l.Peers), producers(l.Retired)
+	life.Allow, life.Progress = p.allow, &slot.progress
+	life.Task.Logger.Debug("task begins", "epoch", l.Epoch)
+	return runner.Run(ctx, life)
+}
+
+func producers(placed []placement.TaskProducer) (all []host.Producer) {
+	for _, p := range placed {
+		all = append(all, host.Producer(p))
+	}
+	return all
+}

@@ -1,0 +1,213 @@
+package worker
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// The fields of positions. Those of a sink are Kafka Connect's.
+const (
+	fieldTopic     = "kafka_topic"
+	fieldPartition = "kafka_partition"
+	fieldOffset    = "kafka_offset"
+	fieldWhere     = "where"
+	fieldAt        = "at"
+	fieldNote      = "note"
+)
+
+// bare is what the calls for positions need. It takes neither the plugin nor its secrets.
+func (w *Worker) bare(d *defined) runner.Life {
+	p, linked := w.plugin(d.Plugin)
+	if !linked {
+		if p.Name = d.Plugin; d.Way == waySink {
+			p.Sink = func(connect.Task) connect.Sink { return nil }
+		}
+	}
+	t := connect.Task{Connector: d.name, Count: d.Tasks, Logger: w.logger(&setup{name: d.name}), Now: w.ports.Now}
+	return runner.Life{Port: w.ports.Port, Plugin: p, Task: t}
+}
+
+// Offsets implements API.
+func (w *Worker) Offsets(ctx context.Context, who caller.Who, name string) (report.Offsets, error) {
+	all := report.Offsets{Offsets: []report.Offset{}}
+	_, d, err := w.look(ctx, who, name)
+	if err != nil || d.Way == wayWebhook {
+		return all, err
+	}
+	ctx, cancel := w.request(ctx, requestTime)
+	defer cancel()
+	at, err := runner.ReadPositions(ctx, w.bare(d))
+	for _, p := range at.Sink {
+		all.Offsets = append(all.Offsets, report.Offset{
+			Partition: map[string]any{fieldTopic: p.Topic, fieldPartition: int64(p.Number)}, Offset: map[string]any{fieldOffset: int64(p.Offset)},
+		})
+	}
+	for _, p := range at.Source {
+		offset := map[string]any{fieldAt: fmt.Sprintf("%d.%d.%d", p.At[0], p.At[1], p.At[2])}
+		if p.Note != "" {
+			offset[fieldNote] = p.Note
+		}
+		all.Offsets = append(all.Offsets, report.Offset{Partition: map[string]any{fieldWhere: p.Where}, Offset: offset})
+	}
+	return all, w.refusal(err)
+}
+
+// AlterOffsets implements API.
+func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, o report.Offsets) (string, error) {
+	return w.whileStopped(ctx, who, name, "AlterConnectorOffsets", func(ctx context.Context, d *defined) (string, error) {
+		to, err := readOffsets(o.Offsets, d.Way)
+		if err != nil {
+			return "", fault.New(fault.InvalidRequest, "%w", err).WithHint("write them as they are shown")
+		}
+		return "The offsets for this connector have been altered successfully", runner.AlterPositions(ctx, w.bare(d), to)
+	})
+}
+
+// ResetOffsets implements API. What the other side keeps goes first: it would have the connector go on instead of begin anew.
+func (w *Worker) ResetOffsets(ctx context.Context, who caller.Who, name string) (string, error) {
+	return w.whileStopped(ctx, who, name, "ResetConnectorOffsets", func(ctx context.Context, d *defined) (string, error) {
+		message := "The offsets for this connector have been reset successfully"
+		if err := w.forget(ctx, d); err != nil {
+			message = "The offsets for this connector have been reset, but " + err.Error()
+		}
+		return message, w.deletePositions(ctx, d)
+	})
+}
+
+func (w *Worker) whileStopped(
+	ctx context.Context, who caller.Who, name, operation string, do func(context.Context, *defined) (string, error),
+) (message string, err error) {
+	a, d, err := w.look(ctx, who, name)
+	if err != nil {
+		return "", err
+	}
+	if d.Wish != report.Stopped {
+		return "", fault.New(fault.InvalidRequest, "connector %s has to be STOPPED before its offsets can be changed", name).
+			WithHint("stop it, change them, and resume it")
+	}
+	ctx, cancel := w.request(ctx, 3*requestTime)
+	defer cancel()
+	if err = d.changeable(); err == nil {
+		err = w.awaitQuiet(ctx, name)
+	}
+	if err == nil {
+		message, err = do(ctx, d)
+	}
+	err = w.refusal(err)
+	if a.note(operation, name, "", err); err != nil {
+		return "", err
+	}
+	return message, nil
+}
+
+func (w *Worker) deletePositions(ctx context.Context, d *defined) error {
+	if d.Way == wayWebhook {
+		return nil
+	}
+	return runner.DeletePositions(ctx, w.bare(d))
+}
+
+// forget has the plugin remove what it has left on the other side. The error is for people.
+func (w *Worker) forget(ctx context.Context, d *defined) error {
+	p, linked := w.plugin(d.Plugin)
+	switch {
+	case !linked && d.Way == waySource:
+		return fmt.Errorf("what it may have left on the other side stays there: this member has not the plugin %s", d.Plugin)
+	case p.Forget == nil:
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, trialTime)
+	defer cancel()
+	s := w.prepare(p, d.Config, w.formats)
+	err := invalid(s.problems)
+	if err == nil {
+		err = guarded(func() error { return p.Forget(ctx, w.task(s, 0, d.Tasks)) })
+	}
+	if err != nil {
+		return fmt.Errorf("what it has left on the other side stays there: %s", s.scrub.told(err))
+	}
+	return nil
+}
+
+func readOffsets(given []report.Offset, way string) (to runner.Positions, err error) {
+	if len(given) == 0 || way == wayWebhook {
+		return to, fmt.Errorf("no offsets of this connector are given")
+	}
+	for i, o := range given {
+		if way == waySink {
+			var p connect.Place
+			p, err = readPlace(o)
+			to.Sink = append(to.Sink, p)
+		} else {
+			var p connect.Position
+			p, err = readPosition(o)
+			to.Source = append(to.Source, p)
+		}
+		if err != nil {
+			return to, fmt.Errorf("entry %d of the offsets: %w", i, err)
+		}
+	}
+	return to, nil
+}
+
+func readPlace(o report.Offset) (p connect.Place, err error) {
+	number, ok := whole(o.Partition[fieldPartition])
+	if p.Topic, _ = o.Partition[fieldTopic].(string); p.Topic == "" || !ok || number > math.MaxInt32 {
+		return p, fmt.Errorf("its partition needs %s and %s", fieldTopic, fieldPartition)
+	}
+	if p.Number, p.Offset = record.Partition(number), -1; o.Offset == nil {
+		return p, nil
+	}
+	offset, ok := whole(o.Offset[fieldOffset])
+	if p.Offset = record.Offset(offset); !ok {
+		return p, fmt.Errorf("its offset needs %s, a whole number from 0 on", fieldOffset)
+	}
+	return p, nil
+}
+
+func readPosition(o report.Offset) (p connect.Position, err error) {
+	if p.Where, _ = o.Partition[fieldWhere].(string); p.Where == "" {
+		return p, fmt.Errorf("its partition needs %s", fieldWhere)
+	}
+	if p.Gone = o.Offset == nil; p.Gone {
+		return p, nil
+	}
+	var isText bool
+	if p.Note, isText = o.Offset[fieldNote].(string); !isText && o.Offset[fieldNote] != nil {
+		return p, fmt.Errorf("its %s is no text", fieldNote)
+	}
+	at, _ := o.Offset[fieldAt].(string)
+	if n, ok := whole(o.Offset[fieldAt]); ok {
+		at = strconv.FormatInt(n, 10)
+	}
+	for i, part := range strings.SplitN(at, ".", len(p.At)) {
+		if p.At[i], err = strconv.ParseUint(part, 10, 64); err != nil {
+			return p, fmt.Errorf(`its offset needs %s, up to three numbers such as "1.2.3"`, fieldAt)
+		}
+	}
+	return p, nil
+}
+
+// whole reads a number from 0 on, however JSON was decoded.
+func whole(v any) (int64, bool) {
+	if f, ok := v.(float64); ok {
+		return int64(f), f >= 0 && f <= 1<<53 && f == math.Trunc(f)
+	}
+	switch v.(type) {
+	case string, json.Number, int, int32, int64, uint64:
+		n, err := strconv.ParseInt(fmt.Sprint(v), 10, 64)
+		return n, err == nil && n >= 0
+	}
+	return 0, false
+}

@@ -1,0 +1,194 @@
+package worker
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// reference is ${env:NAME}, ${file:NAME} or ${file:NAME:key}.
+var reference = regexp.MustCompile(`\$\{(env|file):([^{}]*)\}`)
+
+// maxSecretBytes bounds a file of secrets, and what all references of a connector stand for.
+const maxSecretBytes = 1 << 20
+
+// resolveAll puts in what references stand for, and teaches s.scrub all secrets.
+func (w *Worker) resolveAll(s *setup, given connect.Config) connect.Config {
+	resolved, room := maps.Clone(given), maxSecretBytes
+	for _, key := range sortedKeys(given) {
+		k := findKey(s.keys, key)
+		switch {
+		case k == nil: // nobody reads it
+			continue
+		case !reference.MatchString(given[key]):
+		case !takesReferences(&s.plugin, k):
+			s.problemf(key, "takes no reference: its value may end up in topics or in their names")
+		default:
+			var failed error
+			resolved[key] = reference.ReplaceAllStringFunc(given[key], func(ref string) (v string) {
+				if failed == nil {
+					v, failed = w.resolve(ref)
+				}
+				if room -= len(v); room < 0 {
+					v, failed = "", fmt.Errorf("the references stand for more than %d bytes", maxSecretBytes)
+				}
+				s.scrub.addReferenced(v)
+				return v
+			})
+			if failed != nil {
+				s.unresolved = true
+				s.problemf(key, "%v", failed)
+			}
+		}
+		s.scrub.addSetting(resolved[key], k.Type == connect.Secret)
+	}
+	s.scrub.seal()
+	return resolved
+}
+
+// takesReferences is false for settings that are likely to be written where others can read them.
+func takesReferences(p *connect.Plugin, k *connect.Key) bool {
+	return k.Type == connect.Secret || findKey(p.Keys, k.Name+suffixOf(k)) != nil && !strings.Contains(k.Name, "topic")
+}
+
+// suffixOf makes the name of a Prefix that of one of its settings.
+func suffixOf(k *connect.Key) string {
+	if k.Prefix {
+		return "x"
+	}
+	return ""
+}
+
+func (w *Worker) resolve(ref string) (string, error) {
+	parts := reference.FindStringSubmatch(ref)
+	shown := printable(clip(ref))
+	if parts[1] == "env" {
+		if w.config.Env != nil {
+			if v, ok := w.config.Env(parts[2]); ok {
+				return v, nil
+			}
+		}
+		return "", fmt.Errorf("%s is not among the variables that this member gives to connectors", shown)
+	}
+	name, key, keyed := strings.Cut(parts[2], ":")
+	text, err := readSecret(w.config.Secrets, name)
+	if err != nil {
+		return "", fmt.Errorf("%s cannot be read: %w", shown, err)
+	}
+	if !keyed {
+		return strings.TrimRight(text, "\r\n"), nil
+	}
+	if v, ok := property(text, key); ok {
+		return v, nil
+	}
+	return "", fmt.Errorf("%s cannot be read: the file has no line that sets this key", shown)
+}
+
+// readSecret reads a file below a folder. Its errors do not tell where that is.
+func readSecret(folder, name string) (string, error) {
+	if folder == "" {
+		return "", errors.New("this member has no folder of secrets; set connect.secrets")
+	}
+	if whole, err := filepath.Abs(folder); err == nil && filepath.IsAbs(name) {
+		if below, err := filepath.Rel(whole, name); err == nil {
+			name = below
+		}
+	}
+	if !filepath.IsLocal(name) {
+		return "", errors.New("it is not below the member's folder of secrets")
+	}
+	b, err := readBelow(folder, name)
+	var inPath *fs.PathError
+	switch {
+	case errors.As(err, &inPath):
+		return "", inPath.Err
+	case err != nil:
+		return "", err
+	case len(b) > maxSecretBytes:
+		return "", fmt.Errorf("the file has more than %d bytes", maxSecretBytes)
+	case !utf8.Valid(b):
+		return "", errors.New("the file is not text in UTF-8")
+	}
+	return strings.TrimPrefix(string(b), "\ufeff"), nil
+}
+
+func readBelow(folder, name string) ([]byte, error) {
+	root, err := os.OpenRoot(folder)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = root.Close() }()
+	// To open a pipe would wait for its writer.
+	if is, err := root.Stat(name); err != nil {
+		return nil, err
+	} else if !is.Mode().IsRegular() {
+		return nil, errors.New("it is no plain file")
+	}
+	f, err := root.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return io.ReadAll(io.LimitReader(f, maxSecretBytes+1))
+}
+
+// property reads a key of a file of Java's properties, as Kafka's FileConfigProvider does. The last line that sets it counts.
+func property(text, key string) (value string, found bool) {
+	const blank = " \t\f"
+	var line []byte
+	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)+"\n", "\n")
+	for _, part := range lines {
+		part = strings.TrimLeft(part, blank)
+		if len(line) == 0 && (part == "" || part[0] == '#' || part[0] == '!') {
+			continue
+		}
+		line = append(line, part...)
+		if slashes := len(part) - len(strings.TrimRight(part, `\`)); slashes%2 == 1 {
+			line = line[:len(line)-1]
+			continue
+		}
+		if name, rest := unescape(string(line), "=:"+blank); name == key {
+			if rest = strings.TrimLeft(rest, blank); rest != "" && (rest[0] == '=' || rest[0] == ':') {
+				rest = strings.TrimLeft(rest[1:], blank)
+			}
+			value, _ = unescape(rest, "")
+			found = true
+		}
+		line = line[:0]
+	}
+	return value, found
+}
+
+// unescape reads up to the first of ends that has no backslash before it.
+func unescape(s, ends string) (text, rest string) {
+	var b strings.Builder
+	for i := 0; i < len(s); i++ {
+		c := s[i]
+		if strings.IndexByte(ends, c) >= 0 {
+			return b.String(), s[i:]
+		}
+		if c == '\\' && i+1 < len(s) {
+			i++
+			c = s[i]
+			if at := strings.IndexByte("tnrf", c); at >= 0 {
+				c = "\t\n\r\f"[at]
+			} else if n, err := strconv.ParseUint(s[i+1:min(i+5, len(s))], 16, 16); c == 'u' && err == nil && i+5 <= len(s) {
+				b.WriteRune(rune(n))
+				i += 4
+				continue
+			}
+		}
+		b.WriteByte(c)
+	}
+	return b.String(), ""
+}

@@ -1,0 +1,225 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/security/audit"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+var theCluster = access.Resource{Kind: access.Cluster, Name: access.ClusterName}
+
+func topicNamed(name string) access.Resource { return access.Resource{Kind: access.Topic, Name: name} }
+func groupNamed(name string) access.Resource { return access.Resource{Kind: access.Group, Name: name} }
+
+// right is something that the owner of a connector has to be allowed.
+type right struct {
+	op access.Operation
+	on access.Resource
+}
+
+// rights lists what is known to be needed before the first record. Where transforms may choose other topics, these are not.
+func (s *setup) rights() []right {
+	var all []right
+	for _, topic := range s.topics {
+		all = append(all, right{access.Read, topicNamed(topic)})
+	}
+	if s.step() == nil {
+		for _, topic := range s.writes {
+			all = append(all, right{access.Write, topicNamed(topic)})
+		}
+	}
+	if dead := s.deadLetters(); dead != runner.DeadLetterTopic(s.name) {
+		all = append(all, right{access.Write, topicNamed(dead)})
+	}
+	return all
+}
+
+// asker is who has sent a request.
+type asker struct {
+	w     *Worker
+	who   caller.Who
+	owner definition.Owner
+}
+
+// asker refuses a login that holds no more.
+func (w *Worker) asker(who caller.Who) (asker, error) {
+	a := asker{w: w, who: who, owner: w.ports.OwnerOf(who)}
+	switch {
+	case w.life.Err() != nil:
+		return a, errClosed
+	case who.Principal != nil:
+		return a, w.refusal(w.ports.LetIn(who.Principal))
+	}
+	return a, nil
+}
+
+// need refuses by the rules alone, whatever exists, and tells the audit.
+func (a asker) need(rights ...right) error {
+	for _, r := range rights {
+		err := a.w.ports.Allows(a.owner, r.op, r.on) // the program too is kept from what only members do
+		if a.who.Principal != nil {
+			err = a.w.ports.Guarded.Authorize(a.who, r.op, r.on)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// needToConnect is what it takes to have the member reach for another system.
+func (a asker) needToConnect() error { return a.need(right{access.Create, theCluster}) }
+
+// owns is false for a new user who has the name of one that was deleted.
+func (a asker) owns(o definition.Owner) bool { return o.Name == a.owner.Name && o.Life == a.owner.Life }
+
+func (a asker) sees(d *defined) bool {
+	return a.owns(d.owner) || a.who.Principal == nil || a.w.ports.Guarded.Operations(a.who, theCluster).Has(access.Alter)
+}
+
+// find does not tell a connector that is not theirs from one that is not there.
+func (a asker) find(c *catalog, name string) (*defined, error) {
+	if d := c.byName[name]; d != nil && a.sees(d) {
+		return d, nil
+	}
+	return nil, noConnector(name)
+}
+
+func noConnector(name string) error {
+	return fault.New(fault.ResourceNotFound, "connector %.250q is not found", name).WithHint("check the name with a listing of connectors")
+}
+
+// look finds a connector for a question.
+func (w *Worker) look(ctx context.Context, who caller.Who, name string) (asker, *defined, error) {
+	a, err := w.asker(who)
+	if err != nil {
+		return a, nil, err
+	}
+	w.glance(ctx)
+	d, err := a.find(w.catalog(), name)
+	return a, d, err
+}
+
+// note tells the audit of a change. It leaves the settings out.
+func (a asker) note(operation, name, detail string, err error) {
+	p := a.who.Principal
+	if p == nil {
+		return
+	}
+	e := audit.Event{
+		Kind: audit.Changed, User: p.Name, Door: p.Door, Remote: a.who.Remote, ClientID: clip(a.who.ClientID),
+		Operation: operation, Resource: "connector", Name: clip(name), Detail: clip(detail),
+	}
+	if err != nil {
+		e.Error = clip(err.Error())
+	}
+	a.w.ports.Note(e)
+}
+
+// left is what a deleted connector has left of its own: the next one of its name and its owner takes that over without a rule.
+type left struct {
+	Topics []record.TopicID `json:"topics,omitempty"`
+	Group  bool             `json:"group,omitempty"`
+}
+
+// needLeftovers keeps a name from being a way to somebody else's topics or group. Once the connector is there, the names are its own.
+func (a asker) needLeftovers(ctx context.Context, name string, sink bool) error {
+	if a.who.Principal == nil {
+		return nil
+	}
+	t := a.w.ports.Port.Table()
+	var theirs left
+	if d, ok := t.Definition(leftKind, name); ok && a.owns(d.Owner) {
+		_ = json.Unmarshal(d.Body, &theirs) // what cannot be read gives no right
+	}
+	var taken []access.Resource
+	for _, topic := range []string{runner.PositionsTopic(name), runner.DeadLetterTopic(name)} {
+		if is := t.Topics[topic]; is != nil && !slices.Contains(theirs.Topics, is.ID) {
+			taken = append(taken, topicNamed(topic))
+		}
+	}
+	if sink && !theirs.Group {
+		if used, err := a.w.groupInUse(ctx, runner.Group(name)); err != nil {
+			return err
+		} else if used {
+			taken = append(taken, groupNamed(runner.Group(name)))
+		}
+	}
+	for _, r := range taken {
+		err := a.need(right{access.Read, r}, right{access.Delete, r})
+		if err == nil && r.Kind == access.Topic {
+			err = a.need(right{access.Write, r})
+		}
+		if err != nil {
+			return fault.New(fault.CodeOf(err), "a connector of this name would use %s, which is not yours", r.Name).
+				WithHint("choose another name, or have the rights to read, write and delete it")
+		}
+	}
+	return nil
+}
+
+// groupInUse reports whether a group has members or positions.
+func (w *Worker) groupInUse(ctx context.Context, name string) (bool, error) {
+	deadline := w.ports.Now().Add(requestTime)
+	positions, err := caller.Await(ctx, func(done func(broker.Committed)) {
+		w.ports.Port.Committed(broker.CommittedQuery{Who: inside, Group: name, Deadline: deadline}, done)
+	})
+	if err = cmp.Or(err, positions.Err); err != nil || len(positions.Offsets) > 0 {
+		return true, wrapped(err, "look at group "+name)
+	}
+	groups, err := caller.Await(ctx, func(done func([]broker.DescribedGroup)) {
+		w.ports.Port.DescribeGroups(inside, []string{name}, deadline, done)
+	})
+	if err != nil || errors.Is(groups[0].Err, fault.GroupIDNotFound) {
+		return false, err
+	}
+	return len(groups[0].Members) > 0, wrapped(groups[0].Err, "look at group "+name)
+}
+
+func wrapped(err error, doing string) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", doing, err)
+}
+
+// leave is the changes that remember what a connector leaves. Without logins nobody needs that.
+func (w *Worker) leave(d *defined, keepPositions bool) []definition.Change {
+	t, rest := w.ports.Port.Table(), left{Group: keepPositions && d.Way == waySink}
+	for _, topic := range []string{runner.PositionsTopic(d.name), runner.DeadLetterTopic(d.name)} {
+		if is := t.Topics[topic]; is != nil {
+			rest.Topics = append(rest.Topics, is.ID)
+		}
+	}
+	was, had := t.Definition(leftKind, d.name)
+	if d.owner == (definition.Owner{}) || !rest.Group && len(rest.Topics) == 0 {
+		if had {
+			return []definition.Change{dropOf(was)}
+		}
+		return nil
+	}
+	body, _ := json.Marshal(rest) // it has nothing without a form
+	changes := []definition.Change{{
+		Definition: definition.Definition{Kind: leftKind, Name: d.name, Body: body, Owner: d.owner}, Expect: was.Version,
+	}}
+	if all := t.Definitions[leftKind]; !had && len(all) >= w.config.Limits.Connectors {
+		changes = append(changes, dropOf(slices.MinFunc(all, func(a, b definition.Definition) int { return cmp.Compare(a.Version, b.Version) })))
+	}
+	return changes
+}
+
+func dropOf(d definition.Definition) definition.Change {
+	return definition.Change{Definition: definition.Definition{Kind: d.Kind, Name: d.Name}, Drop: true, Expect: d.Version}
+}

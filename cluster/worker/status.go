@@ -1,0 +1,272 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/connector"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// told is what a member knows, by connector and task.
+type told map[string]map[int]seen
+
+func workerID(m record.MemberID) string { return fmt.Sprintf("member-%d", m) }
+
+func (w *Worker) tell(q connector.Report) told {
+	c, now, all := w.catalog(), w.ports.Now(), told{}
+	for _, name := range q.Connectors {
+		if d := c.byName[name]; d != nil {
+			all[name] = w.board.tasks(now, d, q.Topics)
+		}
+	}
+	return all
+}
+
+// report is tell for another member.
+func (w *Worker) report(q connector.Report) []byte {
+	b, _ := json.Marshal(w.tell(q)) // without it the other shows the tasks as not heard of
+	return b
+}
+
+// present lists the members that were heard of lately, and this one.
+func (w *Worker) present() []record.MemberID {
+	all := []record.MemberID{w.ports.Self}
+	for _, m := range w.ports.Port.Table().MembersByID() {
+		if !m.Away && m.ID != w.ports.Self {
+			all = append(all, m.ID)
+		}
+	}
+	return all
+}
+
+type answer struct {
+	from record.MemberID
+	m    any
+	err  error
+}
+
+// ask puts a message to the actors of members at the same time, and waits for all.
+func (w *Worker) ask(to []record.MemberID, within time.Duration, m any) []answer {
+	answers := make(chan answer, len(to))
+	for _, id := range to {
+		ref := w.host
+		if id != w.ports.Self {
+			ref = w.ports.System.On(id, connector.KindName, connector.Name, actors.AnyEpoch)
+		}
+		ref.Ask(w.ports.Now().Add(within), m, func(m any, err error) { answers <- answer{id, m, err} })
+	}
+	all := make([]answer, len(to))
+	for i := range all {
+		all[i] = <-answers
+	}
+	return all
+}
+
+// gather has what the members know that answer. One without Connect does not.
+func (w *Worker) gather(of []*defined, withTopics bool) map[record.MemberID]told {
+	q := connector.Report{Topics: withTopics}
+	for _, d := range of {
+		q.Connectors = append(q.Connectors, d.name)
+	}
+	all := map[record.MemberID]told{}
+	for _, a := range w.ask(w.present()[1:], glanceTime, q) {
+		var t told
+		if r, ok := a.m.(connector.Reported); ok && json.Unmarshal(r.JSON, &t) == nil {
+			all[a.from] = t
+		}
+	}
+	all[w.ports.Self] = w.tell(q)
+	return all
+}
+
+func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Status {
+	s := report.Status{
+		Name: d.name, Type: d.kind(), Plugin: d.Plugin, Guarantee: d.Guarantee, Tasks: []report.TaskState{},
+		Connector: report.ConnectorState{State: d.Wish, WorkerID: workerID(w.ports.Self)},
+	}
+	t := w.ports.Port.Table()
+	// Who sees PAUSED or STOPPED relies on it that nothing is read or written any more.
+	switch ending := d.Wish != report.Running && len(t.App(placement.ConnectorApp(d.name)).Tasks) > 0; {
+	case d.readable() != nil:
+		s.Connector.Reason = d.readable().Error()
+	case ending:
+		s.Connector.State, s.Connector.Reason = report.Running, "its tasks are ending"
+	case d.Deleting:
+		s.Connector.Reason = d.changeable().Error()
+	}
+	for n := range d.Tasks {
+		if s.Connector.State == report.Stopped {
+			break
+		}
+		task := w.taskState(t, d, n, heard)
+		if task.State == report.Paused && d.Wish == report.Running {
+			s.Connector.State, s.Connector.Reason = report.Paused, task.Reason
+		}
+		s.Tasks = append(s.Tasks, task)
+	}
+	if len(s.Tasks) > 0 {
+		s.Connector.WorkerID = cmp.Or(s.Tasks[0].WorkerID, s.Connector.WorkerID)
+	}
+	return s
+}
+
+func (w *Worker) taskState(t *placement.Table, d *defined, n int, heard map[record.MemberID]told) report.TaskState {
+	if d.Way == wayWebhook {
+		return w.webhookState(d, heard)
+	}
+	at, placed := connector.Placed(t, d.name, n)
+	on := at.Member
+	if !placed { // its counts are those of where it has worked last
+		for _, m := range slices.Sorted(maps.Keys(heard)) {
+			if is, ok := heard[m][d.name][n]; ok && (on == 0 || is.LastRecord.After(heard[on][d.name][n].LastRecord)) {
+				on = m
+			}
+		}
+	}
+	is := heard[on][d.name][n]
+	s := is.TaskState
+	switch {
+	case placed && is.Placed:
+	case placed && heard[on] == nil:
+		s.State, s.Reason = report.Unassigned, fmt.Sprintf("member %d does not answer", on)
+	case !placed && d.Wish == report.Paused:
+		s.State, s.Reason, s.FailingSince = report.Paused, "", time.Time{}
+	default:
+		s.State, s.Reason = report.Unassigned, "it waits for a member that has the plugin "+d.Plugin
+		if _, linked := w.plugin(d.Plugin); linked || placed {
+			s.Reason = "it is being placed"
+		}
+	}
+	s.ID, s.WorkerID = n, workerID(cmp.Or(on, w.ports.Self))
+	return s
+}
+
+// Status implements API.
+func (w *Worker) Status(ctx context.Context, who caller.Who, name string) (report.Status, error) {
+	_, d, err := w.look(ctx, who, name)
+	if err != nil {
+		return report.Status{}, err
+	}
+	return w.status(d, w.gather([]*defined{d}, false)), nil
+}
+
+// TaskStatus implements API.
+func (w *Worker) TaskStatus(ctx context.Context, who caller.Who, name string, task int) (report.TaskState, error) {
+	s, err := w.Status(ctx, who, name)
+	switch {
+	case err != nil:
+		return report.TaskState{}, err
+	case task < 0 || task >= len(s.Tasks):
+		return report.TaskState{}, noTask(name, task, len(s.Tasks))
+	}
+	return s.Tasks[task], nil
+}
+
+func noTask(name string, task, count int) error {
+	return fault.New(fault.ResourceNotFound, "connector %s has no task %d: it has %d, from 0 on", name, task, count)
+}
+
+// List implements API.
+func (w *Worker) List(ctx context.Context, who caller.Who, withInfo, withStatus bool) ([]report.Listed, error) {
+	a, err := w.asker(who)
+	if err != nil {
+		return nil, err
+	}
+	w.glance(ctx)
+	theirs := slices.DeleteFunc(w.catalog().sorted(), func(d *defined) bool { return !a.sees(d) })
+	var heard map[record.MemberID]told
+	if withStatus && len(theirs) > 0 {
+		heard = w.gather(theirs, false)
+	}
+	all := make([]report.Listed, len(theirs))
+	for i, d := range theirs {
+		if all[i].Name = d.name; withInfo {
+			info := d.info()
+			all[i].Info = &info
+		}
+		if withStatus {
+			status := w.status(d, heard)
+			all[i].Status = &status
+		}
+	}
+	return all, nil
+}
+
+// Get implements API.
+func (w *Worker) Get(ctx context.Context, who caller.Who, name string) (report.Info, error) {
+	_, d, err := w.look(ctx, who, name)
+	if err != nil {
+		return report.Info{}, err
+	}
+	return d.info(), nil
+}
+
+// Tasks implements API. All tasks have the settings of their connector.
+func (w *Worker) Tasks(ctx context.Context, who caller.Who, name string) ([]report.Task, error) {
+	info, err := w.Get(ctx, who, name)
+	all := []report.Task{}
+	for _, id := range info.Tasks {
+		all = append(all, report.Task{ID: id, Config: info.Config})
+	}
+	return all, err
+}
+
+// Topics implements API. A member that starts again has forgotten those that were used there.
+func (w *Worker) Topics(ctx context.Context, who caller.Who, name string) (report.Topics, error) {
+	_, d, err := w.look(ctx, who, name)
+	if err != nil {
+		return report.Topics{}, err
+	}
+	all := []string{}
+	for _, t := range w.gather([]*defined{d}, true) {
+		for _, task := range t[name] {
+			all = append(all, task.Topics...)
+		}
+	}
+	slices.Sort(all)
+	return report.Topics{Topics: slices.Compact(all)}, nil
+}
+
+// ResetTopics implements API.
+func (w *Worker) ResetTopics(ctx context.Context, who caller.Who, name string) error {
+	a, _, err := w.look(ctx, who, name)
+	if err != nil {
+		return err
+	}
+	w.ask(w.present(), glanceTime, connector.ForgetTopics{Connector: name}) // who does not answer tells of none either
+	a.note("ResetConnectorTopics", name, "", nil)
+	return nil
+}
+
+// Here tells of the tasks on this member, for its metrics and its health. It does not block, and asks for no right.
+func (w *Worker) Here() []report.Status {
+	var all []report.Status
+	now := w.ports.Now()
+	for _, d := range w.catalog().sorted() {
+		s, tasks := report.Status{Name: d.name, Type: d.kind(), Plugin: d.Plugin}, w.board.tasks(now, d, false)
+		for _, n := range slices.Sorted(maps.Keys(tasks)) {
+			t := tasks[n]
+			if t.ID = n; d.Way == wayWebhook {
+				t.State, t.Placed = d.Wish, true
+			}
+			if t.Placed {
+				s.Tasks = append(s.Tasks, t.TaskState)
+			}
+		}
+		if len(s.Tasks) > 0 {
+			all = append(all, s)
+		}
+	}
+	return all
+}

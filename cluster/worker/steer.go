@@ -1,0 +1,180 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/millstream-io/millstream/actors/connector"
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/definition"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Pause implements API.
+func (w *Worker) Pause(ctx context.Context, who caller.Who, name string) error {
+	return w.wish(ctx, who, name, report.Paused, "PauseConnector")
+}
+
+// Resume implements API.
+func (w *Worker) Resume(ctx context.Context, who caller.Who, name string) error {
+	return w.wish(ctx, who, name, report.Running, "ResumeConnector")
+}
+
+// Stop implements API.
+func (w *Worker) Stop(ctx context.Context, who caller.Who, name string) error {
+	return w.wish(ctx, who, name, report.Stopped, "StopConnector")
+}
+
+func (w *Worker) wish(ctx context.Context, who caller.Who, name string, wish report.State, operation string) error {
+	a, err := w.asker(who)
+	if err != nil {
+		return err
+	}
+	err = w.refusal(w.store(ctx, func(c *catalog) (*defined, error) {
+		was, err := a.find(c, name)
+		if err != nil {
+			return nil, err
+		}
+		if err := was.changeable(); err != nil || was.Wish == wish {
+			return nil, err
+		}
+		d := *was
+		d.Wish = wish
+		return &d, nil
+	}))
+	a.note(operation, name, "", err)
+	return err
+}
+
+// Restart implements API. With OnlyFailed alone it does what Kafka Connect's users mean by it: failed tasks begin anew.
+func (w *Worker) Restart(ctx context.Context, who caller.Who, name string, r report.Restart) (report.Status, error) {
+	a, d, err := w.look(ctx, who, name)
+	if err != nil {
+		return report.Status{}, err
+	}
+	s := w.status(d, w.gather([]*defined{d}, false))
+	var tasks []int
+	for n, t := range s.Tasks {
+		if d.Wish == report.Running && (!r.OnlyFailed || t.State == report.Failed) {
+			tasks, s.Tasks[n].State, s.Tasks[n].Trace = append(tasks, n), report.Restarting, ""
+		}
+	}
+	if d.Wish == report.Running && !r.OnlyFailed {
+		s.Connector.State = report.Restarting
+	}
+	err = w.restart(d, tasks)
+	a.note("RestartConnector", name, "", err)
+	return s, err
+}
+
+// RestartTask implements API.
+func (w *Worker) RestartTask(ctx context.Context, who caller.Who, name string, task int) error {
+	a, d, err := w.look(ctx, who, name)
+	if err != nil {
+		return err
+	}
+	if task < 0 || task >= d.taskCount() {
+		return noTask(name, task, d.taskCount())
+	}
+	err = w.restart(d, []int{task})
+	a.note("RestartConnector", name, "task "+strconv.Itoa(task), err)
+	return err
+}
+
+// restart tells the members that have the tasks. One that lives nowhere begins anew anyway.
+func (w *Worker) restart(d *defined, tasks []int) error {
+	t, hosts := w.ports.Port.Table(), map[record.MemberID]bool{}
+	for _, n := range tasks {
+		if at, ok := connector.Placed(t, d.name, n); ok {
+			hosts[at.Member] = true
+		}
+	}
+	for _, a := range w.ask(slices.Collect(maps.Keys(hosts)), 2*glanceTime, connector.Restart{Connector: d.name, Tasks: tasks}) {
+		if a.err != nil {
+			return w.refusal(fault.New(fault.Unreachable, "member %d has tasks of %s, and does not answer: %v", a.from, d.name, a.err).
+				WithHint("ask again; if it is gone, they move by themselves"))
+		}
+	}
+	return nil
+}
+
+// awaitQuiet waits until no task of a connector that is to have none is left anywhere.
+func (w *Worker) awaitQuiet(ctx context.Context, name string) error {
+	for next := w.ports.NextTable(); len(w.ports.Port.Table().App(placement.ConnectorApp(name)).Tasks) > 0; next = w.ports.NextTable() {
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return fault.New(fault.RequestTimedOut, "the tasks of connector %s have not ended yet", name).WithHint("ask again")
+		}
+	}
+	return nil
+}
+
+// Delete implements API. The connector is stopped first and dropped last, so one of the same name never finds half of it.
+func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPositions bool) (report.Deleted, error) {
+	a, err := w.asker(who)
+	if err != nil {
+		return report.Deleted{}, err
+	}
+	// It goes on when who has asked goes away.
+	ctx, cancel := w.request(context.WithoutCancel(ctx), 4*requestTime)
+	defer cancel()
+	var d defined
+	err = w.store(ctx, func(c *catalog) (*defined, error) {
+		was, err := a.find(c, name)
+		if err != nil {
+			return nil, err
+		}
+		if d = *was; was.Deleting || was.readable() != nil {
+			return nil, was.readable()
+		}
+		d.Wish, d.Deleting = report.Stopped, true
+		return &d, nil
+	})
+	var deleted report.Deleted
+	if err == nil {
+		deleted.Warnings, err = w.clearAway(ctx, &d, keepPositions)
+	}
+	err = w.refusal(err)
+	a.note("DeleteConnector", name, "keep positions: "+strconv.FormatBool(keepPositions), err)
+	return deleted, err
+}
+
+func (w *Worker) clearAway(ctx context.Context, d *defined, keepPositions bool) (warnings []string, err error) {
+	current := func() *defined {
+		if is := w.catalog().byName[d.name]; is != nil && is.ID == d.ID {
+			return is
+		}
+		return nil // somebody else has deleted it too, and was faster
+	}
+	if err := w.awaitQuiet(ctx, d.name); err != nil || current() == nil {
+		return nil, err
+	}
+	if !keepPositions {
+		if err := w.forget(ctx, d); err != nil {
+			warnings = append(warnings, err.Error())
+			w.ports.Logger.Warn("connector deleted, but not what it has left on the other side", "connector", d.name, "err", err)
+		}
+		if current() == nil {
+			return warnings, nil
+		}
+		if err := w.deletePositions(ctx, d); errors.Is(err, fault.NonEmptyGroup) {
+			warnings = append(warnings, "its positions stay, since others read in its group: "+err.Error())
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	for is := current(); is != nil; is = current() {
+		drop := dropOf(definition.Definition{Kind: definitionKind, Name: is.name, Version: is.version})
+		if err := w.ports.Define(ctx, append(w.leave(is, keepPositions), drop)); !errors.Is(err, fault.ConditionFailed) {
+			return warnings, err
+		}
+	}
+	return warnings, nil
+}

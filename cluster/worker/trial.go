@@ -1,0 +1,182 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+const (
+	// trialTime bounds what a request has a plugin do on the other side.
+	trialTime = 20 * time.Second
+	// previewTime is how long a preview waits for its records.
+	previewTime = 10 * time.Second
+
+	defaultPreview = 5
+	maxPreview     = 100
+)
+
+// trial is settings that are tried without a connector.
+type trial struct {
+	asker
+	*permit
+	given connect.Config
+}
+
+// newTrial reads settings. Those of a connector of their own may have its secrets as report.Hidden.
+func (w *Worker) newTrial(ctx context.Context, who caller.Who, plugin string, config connect.Config) (*trial, error) {
+	a, err := w.asker(who)
+	if err != nil {
+		return nil, err
+	}
+	w.glance(ctx)
+	if err := a.needToConnect(); err != nil {
+		return nil, err
+	}
+	p, ok := w.plugin(plugin)
+	if !ok {
+		return nil, fault.New(fault.ResourceNotFound, "%s", w.noPlugin(plugin))
+	}
+	name := strings.TrimSpace(config[keyName])
+	was := w.catalog().byName[name]
+	if was != nil && was.Plugin != p.Name {
+		was = nil
+	}
+	given, problems := a.unhide(config, was)
+	given[keyClass] = cmp.Or(given[keyClass], p.Name)
+	if named, _ := w.plugin(given[keyClass]); named.Name != p.Name {
+		problems = append(problems, connect.Problemf(keyClass, "is not %s, which is asked about", p.Name)...)
+	}
+	if why := nameProblem(name); name != "" && why != "" {
+		problems = append(problems, connect.Problem{Key: keyName, Message: why})
+	}
+	t := &trial{asker: a, permit: w.newPermit(a.owner, nil), given: given}
+	named := maps.Clone(given)
+	named[keyName] = cmp.Or(name, "trial")
+	t.setup = w.prepare(p, named, w.formatsOver(t.registry()))
+	t.setup.problems = append(problems, t.setup.problems...)
+	return t, nil
+}
+
+// try has a plugin reach for the other side. Its errors and panics are the caller's to show.
+func (w *Worker) try(ctx context.Context, limit time.Duration, do func(context.Context) error) (tried, refused error) {
+	select {
+	case w.trials <- struct{}{}:
+		defer func() { <-w.trials }()
+	default:
+		return nil, fault.New(fault.ThrottlingQuotaExceeded, "%d validations and previews are under way", maxTrials).WithHint("ask again")
+	}
+	ctx, cancel := w.request(ctx, limit)
+	defer cancel()
+	tried = guarded(func() error { return do(ctx) })
+	if w.life.Err() != nil {
+		return nil, errClosed
+	}
+	return tried, nil
+}
+
+// Validate implements API.
+func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, config map[string]string) (report.Validation, error) {
+	t, err := w.newTrial(ctx, who, plugin, config)
+	if err != nil {
+		return report.Validation{}, err
+	}
+	s := t.setup
+	problems := s.problems
+	if len(problems) > 0 {
+		return validation(s, t.given, problems), nil
+	}
+	if err := t.needKnown(); err != nil {
+		problems = connect.Problemf(keyClass, "%v", err)
+	}
+	if s.plugin.Check != nil {
+		task := w.task(s, 0, s.tasks)
+		task.Preview = true
+		tried, refused := w.try(ctx, trialTime, func(ctx context.Context) error {
+			problems = append(problems, s.plugin.Check(ctx, task)...)
+			return nil
+		})
+		if refused != nil {
+			return report.Validation{}, refused
+		}
+		if tried != nil {
+			problems = append(problems, connect.Problemf(keyClass, "%v", tried)...)
+		}
+	}
+	return validation(s, t.given, problems), nil
+}
+
+// Preview implements API.
+func (w *Worker) Preview(ctx context.Context, who caller.Who, plugin string, config map[string]string, records int) (report.Preview, error) {
+	shown := report.Preview{Records: []report.Record{}}
+	t, err := w.newTrial(ctx, who, plugin, config)
+	if err != nil {
+		return shown, err
+	}
+	s := t.setup
+	switch {
+	case len(s.problems) > 0:
+		return shown, invalid(s.problems)
+	case s.plugin.Receive != nil:
+		return shown, fault.New(fault.InvalidRequest, "%s has no preview: it reads nothing by itself", s.plugin.Name)
+	case records < 0 || records > maxPreview:
+		return shown, fault.New(fault.InvalidRequest, "a preview has 1 to %d records, not %d", maxPreview, records)
+	}
+	if err := t.asker.need(s.rights()...); err != nil {
+		return shown, err
+	}
+	life := s.life(w.ports.Port, w.task(s, 0, 1))
+	life.Task.Preview, life.Allow = true, t.allow
+	var all []runner.Previewed
+	tried, refused := w.try(ctx, previewTime, func(ctx context.Context) (err error) {
+		all, err = runner.Preview(ctx, life, cmp.Or(records, defaultPreview))
+		return err
+	})
+	if _, why := t.lacking(); refused != nil || why != nil {
+		return shown, cmp.Or(refused, why)
+	}
+	if tried != nil {
+		return shown, fault.New(fault.InvalidConfig, "no preview: %s", s.scrub.told(tried))
+	}
+	for _, p := range all {
+		shown.Records = append(shown.Records, s.scrub.previewed(p))
+	}
+	return shown, nil
+}
+
+func (s *scrubber) previewed(p runner.Previewed) report.Record {
+	r, shown := p.After, report.Record{Dropped: p.Filtered}
+	if p.Filtered || p.Err != nil {
+		r = p.Before
+	}
+	if p.Err != nil {
+		shown.Error = s.told(p.Err)
+	}
+	shown.Topic, shown.Key, shown.Value, shown.Time = s.text(r.Topic), s.json(r.Key), s.json(r.Value), r.Time
+	for _, h := range r.Headers {
+		if shown.Headers == nil {
+			shown.Headers = map[string]string{}
+		}
+		shown.Headers[s.text(string(h.Key))] = s.text(string(h.Value))
+	}
+	return shown
+}
+
+// json is a value without secrets. Where one of them was a number, or reached over several values, all of it becomes text.
+func (s *scrubber) json(v data.Value) json.RawMessage {
+	b := []byte(s.text(string(data.AppendJSON(nil, v))))
+	if !json.Valid(b) {
+		b, _ = json.Marshal(string(b)) // a string always has a form
+	}
+	return b
+}

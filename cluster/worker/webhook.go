@@ -1,0 +1,113 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// freshTime is how long requests share what was made of a webhook's settings, and so how long a secret that was changed still counts.
+const freshTime = 5 * time.Second
+
+// receiver is settings that are ready for one request after the other.
+type receiver struct {
+	*permit
+	generation uint64
+	made       time.Time
+}
+
+// Receive implements API. Whoever is not let in hears nothing but that, and the state of the connector.
+func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (int, error) {
+	d := w.catalog().byName[name]
+	if d == nil || d.Way != wayWebhook {
+		return 0, fault.New(fault.ResourceNotFound, "there is no webhook %.250q", name)
+	}
+	if _, linked := w.plugin(d.Plugin); !linked || d.Wish != report.Running {
+		return 0, notReceiving(name)
+	}
+	slot, now := w.board.slot(d, 0), w.ports.Now()
+	to, _ := slot.receivers.Get().(*receiver)
+	if to == nil || to.generation != d.Generation || now.Sub(to.made) > freshTime {
+		to = &receiver{permit: w.newPermit(d.owner, nil), generation: d.Generation, made: now}
+		slot.begin(now, &to.prepare(d).scrub)
+	}
+	ctx, cancel := w.request(ctx, requestTime)
+	defer cancel()
+	var n int
+	err := guarded(func() (err error) {
+		n, err = w.deliver(ctx, to.permit, slot, r)
+		slot.receivers.Put(to)
+		return err
+	})
+	var told *fault.Error
+	if err == nil || errors.As(err, &told) {
+		return n, err
+	}
+	slot.fail(now, to.setup.scrub.told(err))
+	return 0, w.refusal(notReceiving(name))
+}
+
+func notReceiving(name string) error {
+	return fault.New(fault.TaskNotRunning, "connector %s takes no records now", name).WithHint("send them again later; its status says why")
+}
+
+// deliver returns a *fault.Error for the sender, and any other for the status.
+func (w *Worker) deliver(ctx context.Context, p *permit, slot *slot, r connect.Request) (int, error) {
+	s := p.setup
+	if len(s.problems) > 0 {
+		return 0, errors.New(invalid(s.problems).Error())
+	}
+	life := s.life(w.ports.Port, w.task(s, 0, 1))
+	life.Allow, life.Progress = p.allow, &slot.progress
+	records, err := s.plugin.Receive(life.Task, r)
+	switch {
+	case errors.Is(err, connect.ErrNotLetIn):
+		return 0, fault.New(fault.AuthenticationFailed, "%w", connect.ErrNotLetIn)
+	case err != nil:
+		return 0, fault.New(fault.InvalidRecord, "%s", s.scrub.told(err))
+	}
+	if err = p.needKnown(); err == nil {
+		err = runner.Deliver(ctx, life, records)
+	}
+	switch {
+	case errors.Is(err, connect.ErrFatal):
+		return 0, fault.New(fault.InvalidRecord, "%s", s.scrub.told(err))
+	case err != nil:
+		return 0, errors.New(err.Error())
+	}
+	slot.fail(time.Time{}, "")
+	return len(records), nil
+}
+
+// webhookState adds up what all members have received: a webhook has no place, and shows as one task.
+func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report.TaskState {
+	sum := report.TaskState{State: d.Wish, WorkerID: workerID(w.ports.Self)}
+	for _, m := range slices.Sorted(maps.Keys(heard)) {
+		t := heard[m][d.name][0]
+		sum.Records, sum.DeadLetters, sum.Rate = sum.Records+t.Records, sum.DeadLetters+t.DeadLetters, sum.Rate+t.Rate
+		if sum.LastError = cmp.Or(sum.LastError, t.LastError); t.LastRecord.After(sum.LastRecord) {
+			sum.LastRecord = t.LastRecord
+		}
+		if t.LastErrorAt.After(sum.LastErrorAt) {
+			sum.LastError, sum.LastErrorAt, sum.FailingSince = t.LastError, t.LastErrorAt, t.FailingSince
+		}
+	}
+	if _, linked := w.plugin(d.Plugin); linked && d.Wish == report.Running {
+		p := w.newPermit(d.owner, nil)
+		if len(p.prepare(d).problems) == 0 {
+			if err := p.needKnown(); err != nil {
+				sum.State, sum.Reason = report.Paused, heldFor(err)
+			}
+		}
+	}
+	return sum
+}
