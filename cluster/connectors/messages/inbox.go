@@ -1,0 +1,65 @@
+package messages
+
+import (
+	"context"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// What one Read of a source may take.
+const (
+	ReadWait  = 200 * time.Millisecond
+	ReadBytes = 1 << 20
+)
+
+// Inbox carries what a client's goroutines receive to the one that calls Read, and why they have stopped.
+type Inbox[T any] struct {
+	items  chan T
+	failed context.Context
+	// Fail ends it. The first error counts. It does not block.
+	Fail context.CancelCauseFunc
+}
+
+// NewInbox holds so many items.
+func NewInbox[T any](items int) *Inbox[T] {
+	b := &Inbox[T]{items: make(chan T, items)}
+	b.failed, b.Fail = context.WithCancelCause(context.Background())
+	return b
+}
+
+// Put waits for room, unless the inbox has failed.
+func (b *Inbox[T]) Put(item T) {
+	if b.failed.Err() != nil {
+		return // or a later item might follow one that was dropped
+	}
+	select {
+	case b.items <- item:
+	case <-b.failed.Done():
+	}
+}
+
+// Read is that of a source. It has convert make a record of each item and tell its bytes.
+func (b *Inbox[T]) Read(ctx context.Context, convert func(T) (connect.Record, int)) ([]connect.Record, error) {
+	var item T
+	select {
+	case item = <-b.items:
+	case <-b.failed.Done():
+		if len(b.items) == 0 {
+			return nil, context.Cause(b.failed)
+		}
+		item = <-b.items
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(ReadWait):
+		return nil, nil
+	}
+	var records []connect.Record
+	for size := 0; ; item = <-b.items {
+		r, n := convert(item)
+		records = append(records, r)
+		if size += n + 100; size >= ReadBytes || len(b.items) == 0 {
+			return records, nil
+		}
+	}
+}
