@@ -1,0 +1,33 @@
+package servers
+
+import (
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/security/certs"
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+// Secured is the second door of a server, which has TLS and asks for a login.
+type Secured struct {
+	Address        string // 127.0.0.1:port
+	CA             string // PEM
+	User, Password string
+}
+
+// secure finds its port, and writes ca.pem, server.pem and server.key into the server's folder.
+func (s *Server) secure(t testing.TB) Secured {
+	t.Helper()
+	authority, err := certs.NewAuthority("of a test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := authority.Server("127.0.0.1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	door := Secured{Address: harness.FreeAddress(t), CA: string(authority.Pair().Cert), User: "ada", Password: "no-secret-of-anybody"}
+	s.Write(t, "ca.pem", door.CA)
+	s.Write(t, "server.pem", string(pair.Cert))
+	s.Write(t, "server.key", string(pair.Key))
+	return door
+}
