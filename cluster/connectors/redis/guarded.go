@@ -1,0 +1,74 @@
+package redis
+
+import (
+	"errors"
+	"net"
+	"strconv"
+)
+
+// Bounds of the replies to one pipeline.
+const (
+	maxReplyBytes = 512 << 20
+	maxLineBytes  = 64 << 10
+	maxDepth      = 16
+	slotBytes     = 16 // what an element of an array takes in memory
+)
+
+var errEndless = errors.New("the reply is larger than 512 MiB or nested without end: if this is Redis, try a smaller batch.size")
+
+// guarded looks at replies before the client does, which believes every length and follows every nesting.
+type guarded struct {
+	net.Conn
+	total int    // bytes that the replies have asked for
+	line  []byte // the beginning of one
+	skip  int    // the rest of a bulk string
+	open  []int  // for each array that is not complete, the elements that have not begun
+}
+
+func (g *guarded) Read(p []byte) (int, error) {
+	n, err := g.Conn.Read(p)
+	if !g.scan(p[:n]) {
+		return 0, errEndless
+	}
+	return n, err
+}
+
+func (g *guarded) scan(b []byte) bool {
+	for len(b) > 0 {
+		if g.skip > 0 {
+			n := min(g.skip, len(b))
+			g.skip, b = g.skip-n, b[n:]
+			continue
+		}
+		g.line = append(g.line, b[0])
+		if len(g.line) > maxLineBytes || b[0] == '\n' && !g.element() {
+			return false
+		}
+		b = b[1:]
+	}
+	return true
+}
+
+// element takes the line that begins one.
+func (g *guarded) element() bool {
+	line := g.line
+	g.line, g.total = g.line[:0], g.total+len(line)
+	if len(g.open) > 0 {
+		g.open[len(g.open)-1]--
+	}
+	if kind := line[0]; len(line) > 3 && (kind == '$' || kind == '*') {
+		n, err := strconv.Atoi(string(line[1 : len(line)-2]))
+		switch {
+		case err != nil || n > maxReplyBytes/slotBytes && kind == '*' || n > maxReplyBytes:
+			return false
+		case kind == '$' && n >= 0:
+			g.skip, g.total = n+2, g.total+n
+		case kind == '*' && n > 0:
+			g.open, g.total = append(g.open, n), g.total+n*slotBytes
+		}
+	}
+	for len(g.open) > 0 && g.open[len(g.open)-1] == 0 {
+		g.open = g.open[:len(g.open)-1]
+	}
+	return g.total <= maxReplyBytes && len(g.open) <= maxDepth
+}

@@ -1,0 +1,214 @@
+package redis
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	redigo "github.com/gomodule/redigo/redis"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/servers"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/connecttest"
+)
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	servers.StopAll()
+	os.Exit(code)
+}
+
+// world is the server, emptied.
+type world struct {
+	*servers.Redis
+	t    *testing.T
+	conn redigo.Conn
+}
+
+func newWorld(t *testing.T) world {
+	w := world{Redis: servers.SharedRedis(t), t: t}
+	var err error
+	if w.conn, err = redigo.Dial("tcp", w.Address); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = w.conn.Close() })
+	w.do("FLUSHALL")
+	return w
+}
+
+func (w world) do(name string, args ...any) any {
+	w.t.Helper()
+	reply, err := w.conn.Do(name, args...)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return reply
+}
+
+func (w world) says(want, name string, args ...any) {
+	w.t.Helper()
+	reply := w.do(name, args...)
+	if n, ok := reply.(int64); ok {
+		reply = fmt.Sprint(n)
+	}
+	if got := fmt.Sprintf("%s", reply); got != want {
+		w.t.Fatalf("%s %v gives %s, want %s", name, args, got, want)
+	}
+}
+
+func (w world) task(p connect.Plugin, c connect.Config) connect.Task {
+	c["url"] = "redis://" + w.Address
+	return connecttest.Task(w.t, p, c)
+}
+
+func (w world) pending() any { return element(w.do("XPENDING", "s", "connect-test"), 0) }
+
+// Goal: what is not acknowledged comes again, also from a task that is no more; a preview and Forget leave nothing behind.
+// Method: two tasks read and die; one takes over.
+func TestPendingEntriesComeFirst(t *testing.T) {
+	w := newWorld(t)
+	for i := 1; i <= 5; i++ {
+		w.do("XADD", "s", i, "n", i)
+	}
+	task := w.task(Source(), connect.Config{"streams": "s,quiet", "topic": "t", "value.field": "n", "batch.size": "2"})
+	preview := task
+	preview.Preview = true
+	connecttest.Pairs(t, connecttest.Read(t, Source(), preview, nil).Next(3), "=1", "=2", "=3")
+	w.says("[]", "XINFO", "GROUPS", "s")
+	w.says("0", "EXISTS", "quiet")
+
+	task.Count = 2
+	first := connecttest.Read(t, Source(), task, nil)
+	connecttest.Pairs(t, first.Next(1), "=1")
+	first.Ack()
+	task.Number = 1
+	connecttest.Pairs(t, connecttest.Read(t, Source(), task, nil).Next(2), "=3", "=4")
+	w.do("XDEL", "s", 3)
+
+	task.Number, task.Count = 0, 1
+	heir := connecttest.Read(t, Source(), task, first.Positions)
+	connecttest.Pairs(t, heir.Next(3), "=2", "=4", "=5")
+	if w.pending() != int64(4) || heir.Source.(connect.Measurer).Figures()["missed_records"] != 1 {
+		t.Fatalf("%v are pending; %v", w.pending(), heir.Source.(connect.Measurer).Figures())
+	}
+	if heir.Ack(); w.pending() != int64(0) {
+		t.Fatalf("%v are pending", w.pending())
+	}
+	w.do("DEL", "quiet")
+	if err := Source().Forget(t.Context(), task); err != nil {
+		t.Fatal(err)
+	}
+	w.says("[]", "XINFO", "GROUPS", "s")
+}
+
+// Goal: an entry that a replaced life takes late is not left pending for ever; fields become JSON, and binary ones a bad record.
+// Method: the test is that life.
+func TestIdleEntriesAreClaimed(t *testing.T) {
+	w := newWorld(t)
+	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "key.field": "id", "claim.idle.ms": "100"})
+	r := connecttest.Read(t, Source(), task, nil)
+	w.do("XADD", "s", "*", "id", "7", "say", "old", "say", `"é"`)
+	w.do("XADD", "s", "*", "raw", "\xff")
+	w.do("XREADGROUP", "GROUP", "connect-test", "task-0", "STREAMS", "s", ">")
+	got := r.Next(2)
+	connecttest.Pairs(t, got[:1], `7={"id":"7","say":"\"é\""}`)
+	if got[0].Bad != nil || got[1].Bad == nil || time.Since(got[0].Time).Abs() > time.Hour {
+		t.Fatal(got)
+	}
+}
+
+// Goal: records go through a stream as they are, and a key of another type costs only its record.
+// Method: the source reads what the sink wrote.
+func TestThroughAStream(t *testing.T) {
+	w := newWorld(t)
+	w.do("SET", "taken", "x")
+	batch := connecttest.Batch("s", 0, "a=\x00\r\n\xff", "b=refused", "c", "=")
+	batch[0].Headers, batch[1].Topic = []record.Header{{Key: "value", Value: []byte("h")}}, "taken"
+	connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{"stream.maxlen": "1000"})).Put(batch, 1)
+	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "key.field": "key", "value.field": "value"})
+	got := connecttest.Read(t, Source(), task, nil).Next(3)
+	connecttest.Pairs(t, got, "a=\x00\r\n\xff", "c", "=")
+	if headers := fmt.Sprintf("%s", got[0].Headers[2:]); headers != "[{place s/0/0} {value h}]" {
+		t.Fatal(headers)
+	}
+}
+
+// Goal: strings and hashes follow rows, tombstones and change envelopes.
+// Method: one batch of each kind of value for both.
+func TestTablesFollowChanges(t *testing.T) {
+	w := newWorld(t)
+	batch := connecttest.Batch("t", 0,
+		`1={"a":1,"b":"x","long":"kept"}`, `1={"op":"u","after":{"a":2,"b":null,"long":"__debezium_unavailable_value"}}`,
+		`2={"a":1}`, `2`, `3={"a":1}`, `3={"op":"d","before":{"a":1}}`,
+		`={"a":1}`, `4=text`, `5={"op":"t","source":{}}`, `6={ "op": "+", "n": null }`)
+	w.do("SET", "t:6", "x")
+	connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{"redis.type": "hash"})).Put(batch, 6, 7, 8, 9)
+	w.says("[a 2 long kept]", "HGETALL", "t:1")
+	w.says("0", "EXISTS", "t:2", "t:3")
+
+	batch[1] = connecttest.Batch("t", 1, `1={"op":"u","after":{"a":2}}`)[0]
+	task := w.task(Sink(), connect.Config{"redis.type": "string", "redis.key": "s/${key}", "ttl.ms": "1h"})
+	connecttest.Write(t, Sink(), task).Put(batch, 6, 8)
+	w.says(`[{"a":2} text { "op": "+", "n": null }]`, "MGET", "s/1", "s/4", "s/6")
+	w.says("0", "EXISTS", "s/2", "s/3")
+	w.says("1", "PERSIST", "s/1")
+}
+
+// Goal: Check names the setting to look at, over TLS and with a login.
+// Method: one fault at a time.
+func TestCheck(t *testing.T) {
+	w := newWorld(t)
+	w.do("SET", "text", "x")
+	door := w.Secured
+	for key, fault := range map[string]connect.Config{
+		"": {}, "password": {"password": "wrong-one"}, "url": {"tls.ca": ""}, "streams": {"streams": "text"}, "database": {"database": "99"},
+		"tls.ca": {"url": "redis://" + w.Address},
+	} {
+		c := connect.Config{
+			"url": "rediss://" + door.Address, "tls.ca": door.CA, "username": door.User, "password": door.Password, "streams": "s", "topic": "t",
+		}
+		maps.Copy(c, fault)
+		connecttest.Blames(t, Source(), c, key)
+	}
+	connecttest.Blames(t, Sink(), connect.Config{"url": "redis://" + harness.FreeAddress(t)}, "url")
+	connecttest.Blames(t, Sink(), connect.Config{"url": "redis://" + w.Address, "redis.key": "${nothing}"}, "redis.key")
+}
+
+// Goal: the guard passes every sound reply however it is cut, and none that would exhaust memory or the stack.
+// Method: seeded random replies in random pieces; endless ones as the negative control.
+func TestGuard(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	var reply func(depth int) string
+	reply = func(depth int) string {
+		n := random.IntN(4)
+		if depth == 0 || random.IntN(3) == 0 {
+			return []string{"+OK\r\n", "$-1\r\n", "*-1\r\n", "$0\r\n\r\n", "$14\r\n*99999999999\r\n\r\n"}[random.IntN(5)]
+		}
+		text := fmt.Sprintf("*%d\r\n", n)
+		for range n {
+			text += reply(depth - 1)
+		}
+		return text
+	}
+	for range 500 {
+		var g guarded
+		text := reply(5) + reply(5)
+		for piece := range slices.Chunk([]byte(text), 1+random.IntN(9)) {
+			if !g.scan(piece) {
+				t.Fatalf("%q is refused", text)
+			}
+		}
+	}
+	for _, text := range []string{"*99999999999\r\n", "$999999999\r\n", strings.Repeat("*1\r\n", 99), strings.Repeat("+", 1<<17)} {
+		if new(guarded).scan([]byte(text)) {
+			t.Errorf("%.20q passes", text)
+		}
+	}
+}

@@ -1,0 +1,266 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	redigo "github.com/gomodule/redigo/redis"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// consumerPrefix and a task's number are its name in the group.
+const consumerPrefix = "task-"
+
+// Source is the plugin redis-source.
+func Source() connect.Plugin {
+	return connect.Plugin{
+		Name: "redis-source", Doc: "Reads Redis streams as a consumer group.", KeyConverter: "bytes", ValueConverter: "bytes",
+		Keys: keys(
+			connect.Key{Name: "streams", Type: connect.List, Required: true, Doc: "the keys of the streams"},
+			connect.Key{Name: "topic", Required: true, Doc: "the topic that is written"},
+			connect.Key{Name: "group", Doc: "the consumer group; connect-NAME if not set"},
+			connect.Key{Name: "start", Default: "earliest", Choices: []string{"earliest", "latest"}, Doc: "where a new group begins"},
+			connect.Key{Name: "key.field", Doc: "the field that is the key"},
+			connect.Key{Name: "value.field", Doc: "the field that is the value, with the others as headers; not set: all fields as JSON"},
+			connect.Key{Name: "batch.size", Type: connect.Int, Default: "500", Min: 1, Max: 100_000, Doc: "entries of a stream in one reply"},
+			connect.Key{
+				Name: "claim.idle.ms", Type: connect.Duration, Default: "60000", Min: 100,
+				Doc: "an entry that has been given out and not acknowledged for so long is read again",
+			},
+			messages.PayloadKey(),
+		),
+		Validate: func(c connect.Config) []connect.Problem {
+			if len(c.List("streams")) == 0 {
+				return connect.Problemf("streams", "names no stream")
+			}
+			_, problems := server(c)
+			return problems
+		},
+		Check:  checkStreams,
+		Tasks:  func(_ connect.Config, limit int) int { return limit },
+		Writes: func(c connect.Config) []string { return []string{c["topic"]} },
+		Forget: forget,
+		Source: func(t connect.Task) connect.Source {
+			return &source{task: t, group: group(t), name: consumerPrefix + strconv.Itoa(t.Number)}
+		},
+	}
+}
+
+func group(t connect.Task) string {
+	if name := t.Config["group"]; name != "" {
+		return name
+	}
+	return "connect-" + t.Connector
+}
+
+func checkStreams(ctx context.Context, t connect.Task) []connect.Problem {
+	return check(ctx, t, func(c *connection) []connect.Problem {
+		for _, stream := range t.Config.List("streams") {
+			if _, err := c.do(ctx, cmd("XLEN", stream)); err != nil {
+				return connect.Problemf("streams", "%q cannot be read as a stream: %v", stream, err)
+			}
+		}
+		return nil
+	})
+}
+
+// forget leaves a group that the settings name: others may belong to it.
+func forget(ctx context.Context, t connect.Task) error {
+	if t.Config["group"] != "" {
+		return nil
+	}
+	var c connection
+	defer func() { _ = c.Close() }()
+	if err := c.open(ctx, t); err != nil {
+		return err
+	}
+	for _, stream := range t.Config.List("streams") {
+		_, err := c.do(ctx, cmd("XGROUP", "DESTROY", stream, group(t)))
+		if err != nil && code(err) != "WRONGTYPE" && !strings.Contains(err.Error(), "requires the key to exist") {
+			return err
+		}
+	}
+	return nil
+}
+
+type source struct {
+	connection
+	task        connect.Task
+	group, name string
+	streams     []string
+
+	scans   []scan // come before new entries
+	claimed time.Time
+
+	at      connect.Mark // {life, entries read in it}
+	unacked []entryID    // the last so many of these
+	missed  int64
+}
+
+// scan is a walk through old entries: those pending for a consumer, the idle ones of all (no consumer), or all in a preview.
+type scan struct{ stream, consumer, cursor string }
+
+type entryID struct{ stream, id string }
+
+func (s *source) Open(ctx context.Context, from connect.Resume) error {
+	if err := s.open(ctx, s.task); err != nil {
+		return err
+	}
+	s.streams = slices.Compact(slices.Sorted(slices.Values(s.task.Config.List("streams"))))
+	s.at, s.claimed = connect.Mark{messages.NewLogs(from).Life(s.name)}, s.task.Now()
+	for _, stream := range s.streams {
+		if s.task.Preview {
+			s.scans = append(s.scans, scan{stream: stream, cursor: "0"})
+		} else if err := s.join(ctx, stream); err != nil {
+			return fmt.Errorf("join group %q of stream %q: %w", s.group, stream, err)
+		}
+	}
+	return nil
+}
+
+// join plans to read what is pending for this task, and for its share of the tasks that are no more.
+func (s *source) join(ctx context.Context, stream string) error {
+	start := "0"
+	if s.task.Config["start"] == "latest" {
+		start = "$"
+	}
+	if _, err := s.do(ctx, cmd("XGROUP", "CREATE", stream, s.group, start, "MKSTREAM")); err != nil && code(err) != "BUSYGROUP" {
+		return err
+	}
+	consumers, err := redigo.Values(s.do(ctx, cmd("XINFO", "CONSUMERS", stream, s.group)))
+	for _, consumer := range consumers {
+		name, _ := redigo.String(element(consumer, 1), nil)
+		number, ours := strings.CutPrefix(name, consumerPrefix)
+		if n, err := strconv.Atoi(number); ours && err == nil && n%s.task.Count == s.task.Number {
+			s.scans = append(s.scans, scan{stream, name, "0"})
+		}
+	}
+	return err
+}
+
+func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
+	if s.task.Preview {
+		return s.peek(ctx)
+	}
+	// A life that has been replaced may take entries after this one has looked for them.
+	if now := s.task.Now(); len(s.scans) == 0 && now.Sub(s.claimed) >= s.task.Config.Duration("claim.idle.ms") {
+		s.claimed = now
+		for _, stream := range s.streams {
+			s.scans = append(s.scans, scan{stream: stream, cursor: "0"})
+		}
+	}
+	if len(s.scans) > 0 {
+		return s.readOld(ctx)
+	}
+	args := redigo.Args{"GROUP", s.group, s.name, "COUNT", s.task.Config["batch.size"], "BLOCK", 100, "STREAMS"}.AddFlat(s.streams)
+	reply, err := s.do(ctx, cmd("XREADGROUP", append(args, slices.Repeat([]any{">"}, len(s.streams))...)...))
+	var records []connect.Record
+	for _, one := range list(reply) {
+		stream, _ := redigo.String(element(one, 0), nil)
+		records = append(records, s.records(stream, entries(element(one, 1)))...)
+	}
+	return records, err
+}
+
+func (s *source) readOld(ctx context.Context) ([]connect.Record, error) {
+	at, count := &s.scans[0], s.task.Config["batch.size"]
+	var found []entry
+	if at.consumer == "" {
+		idle := s.task.Config.Duration("claim.idle.ms").Milliseconds()
+		reply, err := s.do(ctx, cmd("XAUTOCLAIM", at.stream, s.group, s.name, idle, at.cursor, "COUNT", count))
+		if err != nil {
+			return nil, err
+		}
+		found = entries(element(reply, 1))
+		at.cursor, _ = redigo.String(element(reply, 0), nil)
+		s.miss(at.stream, len(list(element(reply, 2))))
+	} else {
+		reply, err := s.do(ctx, cmd("XREADGROUP", "GROUP", s.group, at.consumer, "COUNT", count, "STREAMS", at.stream, at.cursor))
+		if err != nil {
+			return nil, err
+		}
+		if found, at.cursor = entries(element(element(reply, 0), 1)), ""; len(found) > 0 {
+			at.cursor = found[len(found)-1].id
+		}
+	}
+	records := s.records(at.stream, found)
+	if at.cursor == "" || at.cursor == "0-0" {
+		s.scans = s.scans[1:]
+	}
+	return records, nil
+}
+
+// peek reads without a group.
+func (s *source) peek(ctx context.Context) ([]connect.Record, error) {
+	args := redigo.Args{"COUNT", 10, "BLOCK", 100, "STREAMS"}.AddFlat(s.streams)
+	for _, at := range s.scans {
+		args = append(args, at.cursor)
+	}
+	reply, err := s.do(ctx, cmd("XREAD", args...))
+	var records []connect.Record
+	for _, one := range list(reply) {
+		stream, _ := redigo.String(element(one, 0), nil)
+		found := entries(element(one, 1))
+		if i := slices.Index(s.streams, stream); i >= 0 && len(found) > 0 {
+			s.scans[i].cursor = found[len(found)-1].id
+			records = append(records, s.records(stream, found)...)
+		}
+	}
+	return records, err
+}
+
+func (s *source) records(stream string, found []entry) []connect.Record {
+	records := make([]connect.Record, len(found))
+	deleted := 0
+	for i, e := range found {
+		if e.fields == nil {
+			deleted++ // its record only moves the position, so that it is acknowledged with the others
+		} else {
+			records[i] = e.record(s.task.Config, stream)
+		}
+		s.at[1]++
+		records[i].Position = connect.Position{Where: s.name, At: s.at}
+		s.unacked = append(s.unacked, entryID{stream, e.id})
+	}
+	s.miss(stream, deleted)
+	return records
+}
+
+func (s *source) miss(stream string, entries int) {
+	if entries > 0 {
+		s.missed += int64(entries)
+		s.task.Logger.Warn("entries were deleted before they were acknowledged", "stream", stream, "records", entries)
+	}
+}
+
+func (s *source) Acked(ctx context.Context, up []connect.Position) error {
+	for _, p := range up {
+		n := len(s.unacked) - int(s.at[1]-p.At[1])
+		if s.task.Preview || p.Where != s.name || p.At[0] != s.at[0] || n <= 0 {
+			continue
+		}
+		ids := map[string][]any{}
+		for _, e := range s.unacked[:n] {
+			ids[e.stream] = append(ids[e.stream], e.id)
+		}
+		for stream, all := range ids {
+			for some := range slices.Chunk(all, 10_000) {
+				if _, err := s.do(ctx, cmd("XACK", append([]any{stream, s.group}, some...)...)); err != nil {
+					return err
+				}
+			}
+		}
+		s.unacked = slices.Delete(s.unacked, 0, n)
+	}
+	return nil
+}
+
+func (s *source) Figures() map[string]int64 {
+	return map[string]int64{"unacknowledged_records": int64(len(s.unacked)), "missed_records": s.missed}
+}
