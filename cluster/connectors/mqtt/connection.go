@@ -1,0 +1,167 @@
+package mqtt
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
+	"github.com/eclipse/paho.golang/paho/session/state"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// maxText is the most bytes of a topic or a property.
+const maxText = 65535
+
+func keys(own ...connect.Key) []connect.Key {
+	all := append([]connect.Key{
+		{Name: "url", Required: true, Doc: "the broker: mqtt://host:1883, or mqtts://host:8883 with TLS"},
+		{Name: "client.id", Doc: "the client's name, to which the number of the task is added; millstream-NAME if not set"},
+	}, own...)
+	return append(all, messages.LoginKeys()...)
+}
+
+func server(c connect.Config) (messages.Server, []connect.Problem) {
+	return messages.ParseServer(c, "url", c["url"],
+		messages.Scheme{Name: "mqtt", Port: "1883"}, messages.Scheme{Name: "mqtts", Port: "8883", TLS: true},
+		messages.Scheme{Name: "tcp", Port: "1883"}, messages.Scheme{Name: "ssl", Port: "8883", TLS: true})
+}
+
+func clientName(t connect.Task) string {
+	if name := t.Config["client.id"]; name != "" {
+		return name
+	}
+	return "millstream-" + t.Connector
+}
+
+func clientID(t connect.Task, n int) string { return fmt.Sprintf("%s-%d", clientName(t), n) }
+
+// passingID is for a look that must not take over the session of a task.
+func passingID(t connect.Task) string { return clientName(t) + "-" + rand.Text()[:8] }
+
+// connection is one to a broker.
+type connection struct {
+	client  *paho.Client
+	socket  *socket
+	session *state.State
+	welcome *paho.Connack
+}
+
+// dial connects as hello says. receive and lost are called by other goroutines. The error is a connect.Problem.
+func dial(ctx context.Context, t connect.Task, hello paho.Connect, receive func(*paho.Publish), lost func(error)) (*connection, error) {
+	s, problems := server(t.Config)
+	if problems != nil {
+		return nil, problems[0]
+	}
+	conn, err := s.Dial(ctx, t)
+	if err != nil {
+		return nil, connect.Problem{Key: "url", Message: err.Error()}
+	}
+	c := &connection{socket: &socket{Conn: conn, in: bufio.NewReader(conn), out: bufio.NewWriter(conn)}, session: state.NewInMemory()}
+	c.client = paho.NewClient(paho.ClientConfig{
+		Conn: c.socket, Session: unacknowledged{c.session}, AuthHandler: noExchange{}, PacketTimeout: messages.Patience,
+		OnPublishReceived: []func(paho.PublishReceived) (bool, error){func(p paho.PublishReceived) (bool, error) {
+			receive(p.Packet)
+			return true, nil
+		}},
+		OnClientError: func(err error) { lost(fmt.Errorf("the connection to %s is lost: %w", s.Address, err)) },
+		OnServerDisconnect: func(d *paho.Disconnect) {
+			lost(fmt.Errorf("the broker has ended the connection: %s", (&packets.Disconnect{ReasonCode: d.ReasonCode}).Reason()))
+		},
+	})
+	hello.KeepAlive, hello.Username, hello.Password = 30, t.Config["username"], []byte(t.Config["password"])
+	hello.UsernameFlag, hello.PasswordFlag = hello.Username != "", len(hello.Password) > 0
+	if c.welcome, err = c.client.Connect(ctx, &hello); err == nil {
+		return c, nil
+	}
+	_ = c.session.Close()
+	if c.welcome == nil {
+		return nil, connect.Problem{Key: "url", Message: fmt.Sprintf("%s does not answer as a broker of MQTT 5 does: %v", s.Address, err)}
+	}
+	key := "url"
+	switch c.welcome.ReasonCode {
+	case packets.ConnackBadUsernameOrPassword, packets.ConnackNotAuthorized:
+		key = "password"
+	case packets.ConnackInvalidClientID:
+		key = "client.id"
+	}
+	return nil, connect.Problem{Key: key, Message: "the broker refuses: " + (&packets.Connack{ReasonCode: c.welcome.ReasonCode}).Reason()}
+}
+
+// visit connects without reading, and leaves no session behind.
+func visit(ctx context.Context, t connect.Task, id string) (*connection, error) {
+	return dial(ctx, t, paho.Connect{ClientID: id}, func(*paho.Publish) {}, func(error) {})
+}
+
+// close lets the broker hang up, which has then seen all acknowledgements. It waits for the client's goroutines. c may be nil.
+func (c *connection) close() {
+	if c == nil {
+		return
+	}
+	late := time.AfterFunc(2*time.Second, func() { _ = c.socket.Close() })
+	defer late.Stop()
+	_, _ = (&packets.Disconnect{Properties: &packets.Properties{}}).WriteTo(c.socket) // the connection may be lost already
+	<-c.client.Done()
+	_ = c.session.Close()
+}
+
+func check(ctx context.Context, t connect.Task) []connect.Problem {
+	c, err := visit(ctx, t, passingID(t))
+	if problem, ok := errors.AsType[connect.Problem](err); ok {
+		return []connect.Problem{problem}
+	}
+	defer c.close()
+	return c.lacksQoS()
+}
+
+func (c *connection) lacksQoS() []connect.Problem {
+	if p := c.welcome.Properties; p != nil && p.MaximumQoS != nil && *p.MaximumQoS == 0 {
+		return connect.Problemf("url", "the broker has no QoS 1, without which messages get lost")
+	}
+	return nil
+}
+
+// unacknowledged is a session that does not acknowledge by itself. Paho's own way to do that by hand keeps each payload, searches all
+// open messages for each, and sends at a tick that a clean stop would miss.
+type unacknowledged struct{ *state.State }
+
+func (unacknowledged) Ack(*packets.Publish) error { return nil }
+
+// noExchange stands in for the enhanced login, which Paho calls unasked when a broker begins it.
+type noExchange struct{}
+
+func (noExchange) Authenticate(*paho.Auth) *paho.Auth {
+	return &paho.Auth{Properties: &paho.AuthProperties{}}
+}
+func (noExchange) Authenticated() {}
+
+// socket makes one write of each packet, which Paho writes in pieces between Lock and Unlock.
+type socket struct {
+	net.Conn
+	in  *bufio.Reader
+	mu  sync.Mutex
+	out *bufio.Writer
+}
+
+func (s *socket) Read(p []byte) (int, error)  { return s.in.Read(p) }
+func (s *socket) Write(p []byte) (int, error) { return s.out.Write(p) }
+
+func (s *socket) Lock() {
+	s.mu.Lock()
+	_ = s.SetWriteDeadline(time.Now().Add(messages.Patience)) // if it is closed, the write says so
+}
+
+func (s *socket) Unlock() {
+	defer s.mu.Unlock()
+	if s.out.Flush() != nil {
+		_ = s.Close() // the reader tells of it
+	}
+}

@@ -1,0 +1,255 @@
+package mqtt
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/eclipse/paho.golang/packets"
+	"github.com/eclipse/paho.golang/paho"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+const (
+	sessionPrefix = "session-" // and its number is a Where
+	maxSessions   = 1024
+)
+
+// Source is the plugin mqtt-source.
+func Source() connect.Plugin {
+	return connect.Plugin{
+		Name: "mqtt-source", Doc: "Subscribes to topics of an MQTT broker.", KeyConverter: "bytes", ValueConverter: "bytes",
+		Keys: keys(
+			connect.Key{Name: "mqtt.topics", Type: connect.List, Required: true, Doc: "the filters that are subscribed to, with + and #"},
+			connect.Key{Name: "topic", Required: true, Doc: "the topic that is written"},
+			connect.Key{
+				Name: "session.expiry.ms", Type: connect.Duration, Default: "168h", Min: 1000, Max: 1 << 41,
+				Doc: "how long the broker keeps messages while the connector is away",
+			},
+			connect.Key{
+				Name: "receive.maximum", Type: connect.Int, Default: "10000", Min: 1, Max: 65535,
+				Doc: "messages that may wait for their acknowledgement; a task reads five times as many a second at most",
+			},
+			messages.PayloadKey(),
+		),
+		Validate: validateSource,
+		Check:    check,
+		Tasks:    func(_ connect.Config, limit int) int { return min(limit, maxSessions) },
+		Writes:   func(c connect.Config) []string { return []string{c["topic"]} },
+		Forget:   forget,
+		Source: func(t connect.Task) connect.Source {
+			// What a session has kept comes before the answers to its subscriptions, while nobody reads: it needs room.
+			inbox := messages.NewInbox[arrival](t.Config.Int("receive.maximum"))
+			return &source{task: t, inbox: inbox, sessions: map[string]*session{}}
+		},
+	}
+}
+
+func validateSource(c connect.Config) []connect.Problem {
+	filters := c.List("mqtt.topics")
+	if len(filters) == 0 {
+		return connect.Problemf("mqtt.topics", "names no filter")
+	}
+	for _, filter := range filters {
+		if strings.HasPrefix(filter, "$share/") {
+			return connect.Problemf("mqtt.topics", "takes filters without $share: with tasks.max above 1 the connector shares them itself")
+		}
+		levels := strings.Split(filter, "/")
+		for i, level := range levels {
+			wildcard := level == "+" || level == "#" && i == len(levels)-1
+			if !wildcard && messages.Escape(level, "+#") != level || len(filter) > maxText/2 {
+				return connect.Problemf("mqtt.topics", "%.100q is no filter: + and # stand alone between slashes, and # at the end", filter)
+			}
+		}
+	}
+	_, problems := server(c)
+	return problems
+}
+
+// forget ends sessions until the broker knows no more, since there may have been more tasks than now.
+func forget(ctx context.Context, t connect.Task) error {
+	for n := range maxSessions {
+		c, err := visit(ctx, t, clientID(t, n))
+		if err != nil {
+			return err
+		}
+		if c.close(); !c.welcome.SessionPresent && n >= t.Count {
+			break
+		}
+	}
+	return nil
+}
+
+type source struct {
+	task     connect.Task
+	inbox    *messages.Inbox[arrival]
+	sessions map[string]*session
+	first    []connect.Record // tell which sessions there are, before any message has come
+	lost     int64
+}
+
+// session is a lasting one. Its position is {life, messages read in it}, with its filters as the note.
+type session struct {
+	*connection
+	position connect.Position
+	unacked  []uint16 // packets of the last so many messages; 0 for QoS 0
+}
+
+type arrival struct {
+	session *session
+	message *paho.Publish
+}
+
+func (s *source) Open(ctx context.Context, from connect.Resume) error {
+	count := s.task.Count
+	for where := range from.Positions {
+		if n, err := strconv.Atoi(strings.TrimPrefix(where, sessionPrefix)); err == nil && n < maxSessions {
+			count = max(count, n+1)
+		}
+	}
+	filters := s.task.Config.List("mqtt.topics")
+	if s.task.Preview {
+		return s.join(ctx, paho.Connect{ClientID: passingID(s.task), CleanStart: true}, connect.Position{}, filters, "")
+	}
+	if count > 1 {
+		for i := range filters {
+			filters[i] = "$share/" + messages.Escape(clientName(s.task), "/+#%") + "/" + filters[i]
+		}
+	}
+	logs := messages.NewLogs(from)
+	for n := s.task.Number; n < count; n += s.task.Count {
+		where := sessionPrefix + strconv.Itoa(n)
+		hello := paho.Connect{ClientID: clientID(s.task, n), Properties: &paho.ConnectProperties{
+			SessionExpiryInterval: new(uint32(s.task.Config.Duration("session.expiry.ms").Seconds())),
+			ReceiveMaximum:        new(uint16(s.task.Config.Int("receive.maximum"))),
+			RequestProblemInfo:    true, // without it some brokers leave out the properties of messages
+		}}
+		at := connect.Position{Where: where, At: connect.Mark{logs.Life(where)}, Note: strings.Join(filters, "\n")}
+		if err := s.join(ctx, hello, at, filters, from.Positions[where].Note); err != nil {
+			return err
+		}
+		s.first = append(s.first, connect.Record{Position: at})
+	}
+	return nil
+}
+
+// join opens a session, and brings it from the filters that it had before to these.
+func (s *source) join(ctx context.Context, hello paho.Connect, at connect.Position, filters []string, before string) (err error) {
+	one := &session{position: at}
+	receive := func(m *paho.Publish) { s.inbox.Put(arrival{one, m}) }
+	if one.connection, err = dial(ctx, s.task, hello, receive, s.inbox.Fail); err != nil {
+		return err
+	}
+	s.sessions[at.Where] = one
+	if before != "" && !one.welcome.SessionPresent {
+		s.lost++
+		s.task.Logger.Warn("the broker has not kept the session: messages since its end are lost", "session", hello.ClientID)
+	}
+	for _, filter := range filters {
+		// Retained messages come with a new subscription only.
+		answer, err := one.client.Subscribe(ctx, &paho.Subscribe{Subscriptions: []paho.SubscribeOptions{
+			{Topic: filter, QoS: 1, RetainHandling: 1},
+		}})
+		switch {
+		case answer != nil && len(answer.Reasons) == 1 && answer.Reasons[0] != packets.SubackGrantedQoS1:
+			return fmt.Errorf("subscribe to %q with QoS 1: %s", filter, (&packets.Suback{Reasons: answer.Reasons}).Reason(0))
+		case err != nil:
+			return fmt.Errorf("subscribe to %q: %w", filter, err)
+		}
+	}
+	for filter := range strings.SplitSeq(before, "\n") {
+		if filter != "" && !slices.Contains(filters, filter) {
+			if _, err := one.client.Unsubscribe(ctx, &paho.Unsubscribe{Topics: []string{filter}}); err != nil {
+				return fmt.Errorf("unsubscribe from %q: %w", filter, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
+	if first := s.first; first != nil {
+		s.first = nil
+		return first, nil
+	}
+	return s.inbox.Read(ctx, s.record)
+}
+
+func (s *source) record(a arrival) (connect.Record, int) {
+	m, from := a.message, a.session
+	from.position.At[1]++
+	from.unacked = append(from.unacked, m.PacketID)
+	r := connect.Record{Topic: s.task.Config["topic"], Key: data.Bytes([]byte(m.Topic)), Position: from.position}
+	messages.SetPayload(&r, s.task.Config, m.Payload)
+	if p := m.Properties; p != nil {
+		for _, u := range p.User {
+			r.Headers = append(r.Headers, record.Header{Key: u.Key, Value: []byte(u.Value)})
+		}
+		for _, h := range []record.Header{
+			{Key: "mqtt.content.type", Value: []byte(p.ContentType)},
+			{Key: "mqtt.response.topic", Value: []byte(p.ResponseTopic)},
+			{Key: "mqtt.correlation.data", Value: p.CorrelationData},
+		} {
+			if len(h.Value) > 0 {
+				r.Headers = append(r.Headers, h)
+			}
+		}
+	}
+	if m.Retain {
+		r.Headers = append(r.Headers, record.Header{Key: "mqtt.retained", Value: []byte("true")})
+	}
+	return r, len(m.Topic) + len(m.Payload)
+}
+
+func (s *source) Acked(ctx context.Context, up []connect.Position) error {
+	for _, p := range up {
+		if one := s.sessions[p.Where]; one != nil && p.At[0] == one.position.At[0] {
+			if err := one.acknowledge(ctx, len(one.unacked)-int(one.position.At[1]-p.At[1])); err != nil {
+				return fmt.Errorf("acknowledge: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
+// acknowledge does so for the oldest n messages, in one write.
+func (s *session) acknowledge(ctx context.Context, n int) error {
+	if n <= 0 {
+		return nil
+	}
+	var acks []byte
+	for _, id := range s.unacked[:n] {
+		if id != 0 {
+			acks = append(acks, packets.PUBACK<<4, 2, byte(id>>8), byte(id))
+		}
+	}
+	s.unacked = slices.Delete(s.unacked, 0, n)
+	defer messages.Interrupt(ctx, s.socket)()
+	s.socket.Lock()
+	defer s.socket.Unlock()
+	_, err := s.socket.Write(acks)
+	return err
+}
+
+func (s *source) Figures() map[string]int64 {
+	unacked := 0
+	for _, one := range s.sessions {
+		unacked += len(one.unacked)
+	}
+	return map[string]int64{"unacknowledged_records": int64(unacked), "lost_sessions": s.lost}
+}
+
+func (s *source) Close() error {
+	s.inbox.Fail(net.ErrClosed)
+	for _, one := range s.sessions {
+		one.close()
+	}
+	return nil
+}
