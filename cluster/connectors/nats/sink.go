@@ -1,0 +1,215 @@
+package nats
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	natsgo "github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	// A server drops what a stream cannot take at once, so only so much is under way.
+	windowMessages = 1000
+	windowBytes    = 8 << 20
+
+	codeMessageTooLarge jetstream.ErrorCode = 10054
+	codeHeaderTooLarge  jetstream.ErrorCode = 10097
+)
+
+// Sink is the plugin nats-sink.
+func Sink() connect.Plugin {
+	return connect.Plugin{
+		Name: "nats-sink", Doc: "Publishes records to JetStream, or to core NATS.", KeyConverter: "bytes", ValueConverter: "bytes",
+		GuaranteeOf: func(c connect.Config) connect.Guarantee {
+			if !c.Bool("jetstream") {
+				return connect.AtMostOnce
+			}
+			return connect.AtLeastOnce
+		},
+		Keys: keys(
+			connect.Key{Name: "subject", Default: "${topic}", Doc: "the subject. " + messages.Placeholders},
+			connect.Key{Name: "jetstream", Type: connect.Bool, Default: "true", Doc: "waits until a stream has each message"},
+			connect.Key{Name: "key.header", Doc: "the header that carries the record's key"},
+		),
+		Validate: func(c connect.Config) []connect.Problem {
+			_, problems := servers(c)
+			if _, err := template(c); err != nil {
+				problems = append(problems, connect.Problem{Key: "subject", Message: err.Error()})
+			}
+			if obeyed(c["key.header"]) {
+				problems = append(problems, connect.Problem{Key: "key.header", Message: "must not begin with Nats-: those are the server's"})
+			}
+			return problems
+		},
+		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
+			return check(ctx, t, func(c *connection) error { return checkJetStream(ctx, c, t.Config) })
+		},
+		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
+	}
+}
+
+func template(c connect.Config) (messages.Template, error) {
+	t, err := messages.ParseTemplate(c["subject"], func(s string) string { return messages.Escape(s, " .*>$%") })
+	if err == nil && !validSubject(t.Sample(), false) {
+		err = errors.New("is no subject to publish to: tokens between dots, without spaces and wildcards")
+	}
+	return t, err
+}
+
+func checkJetStream(ctx context.Context, c *connection, config connect.Config) error {
+	if !config.Bool("jetstream") {
+		return nil
+	}
+	js, err := jetstream.New(c.client, jetstream.WithDefaultTimeout(messages.Patience))
+	if err == nil {
+		_, err = js.AccountInfo(ctx)
+	}
+	// Who may only publish gets no answer, which says nothing against the settings.
+	if errors.Is(err, jetstream.ErrJetStreamNotEnabled) || errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount) {
+		return connect.Problem{Key: "jetstream", Message: "the server has no JetStream: turn it on there, or set this to false"}
+	}
+	return nil
+}
+
+// obeyed is true for headers such as Nats-Rollup, which empties a stream.
+func obeyed(header string) bool { return strings.HasPrefix(strings.ToLower(header), "nats-") }
+
+type sink struct {
+	connection
+	task    connect.Task
+	subject messages.Template
+	js      jetstream.JetStream // nil for core NATS
+	life    context.Context     // ends with the connection, and knows why
+	end     context.CancelCauseFunc
+}
+
+func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
+	s.life, s.end = context.WithCancelCause(ctx)
+	if s.subject, err = template(s.task.Config); err != nil {
+		return connect.Fatal(err)
+	}
+	if err = s.open(ctx, s.task, s.end); err == nil && s.task.Config.Bool("jetstream") {
+		s.js, err = jetstream.New(s.client, jetstream.WithPublishAsyncTimeout(messages.Patience))
+	}
+	return err
+}
+
+type underWay struct {
+	index  int
+	answer jetstream.PubAckFuture
+}
+
+func (s *sink) Write(ctx context.Context, records []connect.Record) error {
+	defer messages.Interrupt(ctx, s.socket)()
+	var refused connect.Refused
+	var window []underWay
+	size := 0
+	for i := range records {
+		m, err := s.message(&records[i])
+		if err != nil {
+			refused = append(refused, connect.Refusal{Index: i, Err: err})
+			continue
+		}
+		var answer jetstream.PubAckFuture
+		if s.js == nil {
+			err = s.client.PublishMsg(m)
+		} else {
+			answer, err = s.js.PublishMsgAsync(m, jetstream.WithRetryAttempts(0)) // a later attempt would be out of order
+		}
+		switch {
+		case errors.Is(err, natsgo.ErrMaxPayload):
+			refused = append(refused, connect.Refusal{Index: i, Err: fmt.Errorf("%w: it is %d bytes", err, s.client.MaxPayload())})
+		case err != nil:
+			return fmt.Errorf("publish: %w", err)
+		case answer != nil:
+			window, size = append(window, underWay{i, answer}), size+len(m.Data)
+		}
+		if len(window) >= windowMessages || size >= windowBytes {
+			if err := s.await(window, &refused); err != nil {
+				return err
+			}
+			window, size = window[:0], 0
+		}
+	}
+	if err := s.await(window, &refused); err != nil {
+		return err
+	}
+	if s.js == nil {
+		if err := s.flush(ctx); err != nil {
+			return fmt.Errorf("publish: %w", err)
+		}
+	}
+	return messages.Refusals(refused)
+}
+
+func (s *sink) await(window []underWay, refused *connect.Refused) error {
+	for _, m := range window {
+		select {
+		case <-m.answer.Ok():
+		case <-s.life.Done():
+			return fmt.Errorf("publish: %w", context.Cause(s.life))
+		case err := <-m.answer.Err():
+			api, ok := errors.AsType[*jetstream.APIError](err)
+			switch {
+			case ok && (api.ErrorCode == codeMessageTooLarge || api.ErrorCode == codeHeaderTooLarge):
+				*refused = append(*refused, connect.Refusal{Index: m.index, Err: err})
+			case errors.Is(err, jetstream.ErrNoStreamResponse):
+				return fmt.Errorf("publish to %s: %w: make a stream for these subjects", s.task.Config["subject"], err)
+			default:
+				return fmt.Errorf("publish: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *sink) message(r *connect.Record) (*natsgo.Msg, error) {
+	subject, err := s.subject.Fill(r)
+	if err != nil {
+		return nil, err
+	}
+	if !validSubject(subject, false) {
+		return nil, fmt.Errorf("the subject would have an empty token, or more than %d bytes", maxSubjectBytes)
+	}
+	m := &natsgo.Msg{Subject: subject, Data: messages.Bytes(r.Value), Header: natsgo.Header{jetstream.MsgIDHeader: {messages.Place(r)}}}
+	for _, h := range r.Headers {
+		if h.Key != "" && !obeyed(h.Key) {
+			m.Header.Add(headerName(h.Key), headerValue(h.Value))
+		}
+	}
+	if name := s.task.Config["key.header"]; name != "" && r.Key.Tree != nil {
+		m.Header.Set(headerName(name), headerValue(messages.Bytes(r.Key)))
+	}
+	return m, nil
+}
+
+// headerName writes what a name cannot have as %XX.
+func headerName(name string) string {
+	var out []byte
+	for _, b := range []byte(name) {
+		if b <= ' ' || b > '~' || strings.IndexByte(`"(),/:;<=>?@[\]{}`, b) >= 0 {
+			out = fmt.Appendf(out, "%%%02X", b)
+		} else {
+			out = append(out, b)
+		}
+	}
+	return string(out)
+}
+
+func headerValue(value []byte) string { return messages.Escape(string(value), "") }
+
+func (s *sink) Close() error {
+	if s.js != nil {
+		s.js.CleanupPublisher()
+	}
+	if s.close(); s.end != nil {
+		s.end(nil)
+	}
+	return nil
+}

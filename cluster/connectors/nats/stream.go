@@ -1,0 +1,212 @@
+package nats
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	pullBytes  = 8 << 20
+	quietLimit = 5 * time.Second // then the server is asked whether the consumer is still there
+)
+
+// streamSource reads a stream in its order. A position is {generation, sequence, time of the message in nanoseconds}.
+type streamSource struct {
+	connection
+	task  connect.Task
+	inbox *messages.Inbox[stored]
+
+	stream   jetstream.Stream
+	consumer jetstream.Consumer
+	pulling  jetstream.ConsumeContext
+
+	start       messages.Start
+	heard       time.Time
+	read, sent  uint64 // messages: so far, and by the server when it was last asked
+	lag, missed int64
+}
+
+type stored struct {
+	jetstream.RawStreamMsg
+	pending uint64
+}
+
+// findStream's error is a connect.Problem.
+func findStream(ctx context.Context, c *connection, name string) (jetstream.Stream, error) {
+	js, err := jetstream.New(c.client, jetstream.WithDefaultTimeout(messages.Patience))
+	var stream jetstream.Stream
+	if err == nil {
+		stream, err = js.Stream(ctx, name)
+	}
+	switch {
+	case errors.Is(err, jetstream.ErrStreamNotFound):
+		return nil, connect.Problem{Key: "stream", Message: fmt.Sprintf("the server has no stream %s", name)}
+	case err != nil:
+		return nil, connect.Problem{Key: "stream", Message: fmt.Sprintf("JetStream does not tell of %s: is it turned on? %v", name, err)}
+	case stream.CachedInfo().Config.Retention != jetstream.LimitsPolicy:
+		return nil, connect.Problem{Key: "stream", Message: name + " deletes what has been read, so nothing could be read again " +
+			"after a crash: name a stream with the retention limits, which may have this one as its source"}
+	}
+	return stream, nil
+}
+
+// another says whether a stream is not the one that had the message at m. The time of its making is not enough: a stream that is
+// restored from a copy has a new one.
+func another(info *jetstream.StreamInfo, m connect.Mark) bool {
+	then := time.Unix(0, int64(m[2]))
+	if info.State.LastSeq < m[1] {
+		return info.Created.After(then)
+	}
+	return info.Created.After(then) && (info.State.Msgs == 0 || info.State.FirstTime.After(then))
+}
+
+func (s *streamSource) Open(ctx context.Context, from connect.Resume) (err error) {
+	name := s.task.Config["stream"]
+	if err := s.open(ctx, s.task, s.inbox.Fail); err != nil {
+		return err
+	}
+	if s.stream, err = findStream(ctx, &s.connection, name); err != nil {
+		return err
+	}
+	info := s.stream.CachedInfo()
+	s.start = messages.NewLogs(from).Start(name, func(m connect.Mark) bool { return another(info, m) })
+	switch first := info.State.FirstSeq; {
+	case s.start.Anew:
+		s.task.Logger.Warn("the stream has been made again, and is read from its beginning", "stream", name)
+	case s.start.Next > info.State.LastSeq+1:
+		return fmt.Errorf("stream %s ends at %d, but has been read up to %d: if it has lost messages for good, delete the connector's offsets",
+			name, info.State.LastSeq, s.start.Next-1)
+	case s.start.Next > 0 && first > s.start.Next:
+		s.missed = int64(first - s.start.Next)
+		s.task.Logger.Warn("messages left the stream before they were read", "stream", name, "records", s.missed)
+	}
+	s.start.Next = max(s.start.Next, 1)
+	if s.task.Preview {
+		return nil
+	}
+	if err := s.consume(ctx, info.Created); err != nil {
+		return fmt.Errorf("read stream %s: %w", name, err)
+	}
+	return nil
+}
+
+// consume does not take the client's ordered consumer, which would go on unasked in a stream that has been made again.
+func (s *streamSource) consume(ctx context.Context, created time.Time) (err error) {
+	config := jetstream.ConsumerConfig{
+		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: s.start.Next, AckPolicy: jetstream.AckNonePolicy,
+		InactiveThreshold: time.Minute, MemoryStorage: true, Replicas: 1, FilterSubjects: s.task.Config.List("subjects"),
+	}
+	if len(config.FilterSubjects) == 1 { // older servers know only this
+		config.FilterSubject, config.FilterSubjects = config.FilterSubjects[0], nil
+	}
+	if s.consumer, err = s.stream.CreateConsumer(ctx, config); err != nil {
+		return err
+	}
+	s.heard, s.lag = s.task.Now(), int64(s.consumer.CachedInfo().NumPending)
+	if info, err := s.stream.Info(ctx); err != nil {
+		return err
+	} else if !info.Created.Equal(created) {
+		return errors.New("it has just been made again")
+	}
+	var delivered uint64
+	s.pulling, err = s.consumer.Consume(func(m jetstream.Msg) {
+		meta, err := m.Metadata()
+		if delivered++; err != nil || meta.Sequence.Consumer != delivered {
+			s.inbox.Fail(errors.New("a message of the stream got lost on its way, and has to be asked for again"))
+			return
+		}
+		s.inbox.Put(stored{jetstream.RawStreamMsg{
+			Subject: m.Subject(), Sequence: meta.Sequence.Stream, Header: m.Headers(), Data: m.Data(), Time: meta.Timestamp,
+		}, meta.NumPending})
+	},
+		jetstream.PullMaxBytes(max(pullBytes, 4*int(s.client.MaxPayload()))),
+		jetstream.ConsumeErrHandler(func(_ jetstream.ConsumeContext, err error) {
+			s.inbox.Fail(fmt.Errorf("read stream %s: %w", s.task.Config["stream"], err))
+		}))
+	return err
+}
+
+func (s *streamSource) Read(ctx context.Context) ([]connect.Record, error) {
+	if s.task.Preview {
+		return s.peek(ctx)
+	}
+	records, err := s.inbox.Read(ctx, s.record)
+	if now := s.task.Now(); len(records) > 0 {
+		s.heard = now
+	} else if err == nil && now.Sub(s.heard) > quietLimit {
+		s.heard = now
+		info, err := s.consumer.Info(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("read stream %s: %w", s.task.Config["stream"], err)
+		}
+		// Only a later message shows that one got lost on its way. Where none follows, the count does, if it is still ahead next time.
+		if s.read < s.sent {
+			return nil, errors.New("the last messages of the stream got lost on their way, and have to be asked for again")
+		}
+		s.sent = info.Delivered.Consumer
+	}
+	return records, err
+}
+
+// peek asks for the next message without a consumer.
+func (s *streamSource) peek(ctx context.Context) ([]connect.Record, error) {
+	subjects := s.task.Config.List("subjects")
+	if len(subjects) == 0 {
+		subjects = []string{">"}
+	}
+	var first *jetstream.RawStreamMsg
+	for _, subject := range subjects {
+		m, err := s.stream.GetMsg(ctx, s.start.Next, jetstream.WithGetMsgSubject(subject))
+		switch {
+		case errors.Is(err, jetstream.ErrMsgNotFound):
+		case err != nil:
+			return nil, fmt.Errorf("read stream %s: %w", s.task.Config["stream"], err)
+		case first == nil || m.Sequence < first.Sequence:
+			first = m
+		}
+	}
+	if first == nil {
+		return nil, io.EOF
+	}
+	s.start.Next = first.Sequence + 1
+	r, _ := s.record(stored{RawStreamMsg: *first})
+	return []connect.Record{r}, nil
+}
+
+func (s *streamSource) record(m stored) (connect.Record, int) {
+	r, size := newRecord(s.task.Config, m.Subject, m.Header, m.Data)
+	s.read++
+	r.Time, s.lag = m.Time, int64(m.pending)
+	r.Position = connect.Position{Where: s.task.Config["stream"], At: connect.Mark{s.start.Generation, m.Sequence, uint64(m.Time.UnixNano())}}
+	return r, size
+}
+
+func (s *streamSource) Acked(context.Context, []connect.Position) error { return nil }
+
+func (s *streamSource) Figures() map[string]int64 {
+	return map[string]int64{"lag_records": s.lag, "missed_records": s.missed}
+}
+
+// Close asks for the consumer to be deleted, since a stream may allow few, but does not wait long: it ends by itself too.
+func (s *streamSource) Close() error {
+	s.inbox.Fail(net.ErrClosed)
+	if s.pulling != nil {
+		s.pulling.Stop()
+	}
+	if s.consumer != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = s.stream.DeleteConsumer(ctx, s.consumer.CachedInfo().Name)
+	}
+	s.close()
+	return nil
+}
