@@ -1,0 +1,157 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// viaHeader is added with the id of each cluster that a record is copied out of.
+const viaHeader = "ms-via"
+
+// retryTime covers the change of a leader. What lasts longer ends the life, so that the status tells of it.
+const retryTime = 5 * time.Second
+
+func keys(own ...connect.Key) []connect.Key {
+	return slices.Concat([]connect.Key{
+		{Name: "bootstrap.servers", Type: connect.List, Required: true, Doc: "members of the other cluster, each as host:port"},
+	}, own, []connect.Key{
+		{Name: "drop.returning", Type: connect.Bool, Default: "true", Doc: "leaves out records that have been in the cluster they would go to"},
+		{
+			Name: "security.protocol", Default: "plaintext", Choices: []string{"plaintext", "ssl", "sasl_plaintext", "sasl_ssl"},
+			Doc: "whether there is TLS, and a login with a password",
+		},
+		{Name: "sasl.mechanism", Default: "plain", Choices: []string{"plain", "scram-sha-256", "scram-sha-512"}, Doc: "how to log in"},
+	}, messages.LoginKeys())
+}
+
+func server(c connect.Config, address string) (messages.Server, []connect.Problem) {
+	return messages.NewServer(c, address, c["security.protocol"] == "ssl" || c["security.protocol"] == "sasl_ssl")
+}
+
+func validateConnection(c connect.Config) []connect.Problem {
+	seeds := c.List("bootstrap.servers")
+	bad := func(seed string) bool {
+		host, port, err := net.SplitHostPort(seed)
+		_, wrong := strconv.ParseUint(port, 10, 16)
+		return err != nil || wrong != nil || host == "" || strings.ContainsAny(host, "/@")
+	}
+	logsIn := strings.HasPrefix(c["security.protocol"], "sasl_")
+	switch {
+	case len(seeds) == 0 || slices.ContainsFunc(seeds, bad):
+		return connect.Problemf("bootstrap.servers", "takes host:port, and more of them behind commas")
+	case logsIn && (c["username"] == "" || c["password"] == ""):
+		return connect.Problemf("password", "is needed, with username, for security.protocol %s", c["security.protocol"])
+	case !logsIn && (c["username"] != "" || c["password"] != ""):
+		return connect.Problemf("security.protocol", "has to be sasl_ssl or sasl_plaintext for a login with a password")
+	}
+	_, problems := server(c, seeds[0])
+	return problems
+}
+
+// connection is a client of the other cluster. The zero value can be closed.
+type connection struct {
+	client    *kgo.Client
+	clusterID string
+	end       context.CancelFunc
+}
+
+// open returns when the other cluster has answered. The error is a connect.Problem.
+func (c *connection) open(ctx context.Context, t connect.Task, more ...kgo.Opt) (err error) {
+	var life context.Context
+	life, c.end = context.WithCancel(ctx)
+	options := append([]kgo.Opt{
+		kgo.WithContext(life), kgo.SeedBrokers(t.Config.List("bootstrap.servers")...), kgo.DisableClientMetrics(),
+		kgo.ClientID(fmt.Sprintf("millstream-%s-%d", t.Connector, t.Number)), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.RetryTimeout(retryTime),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
+			s, problems := server(t.Config, address)
+			if problems != nil {
+				return nil, problems[0]
+			}
+			return s.Dial(ctx, t)
+		}),
+	}, more...)
+	user, password := t.Config["username"], t.Config["password"]
+	switch mechanism := t.Config["sasl.mechanism"]; {
+	case user == "":
+	case mechanism == "plain":
+		options = append(options, kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()))
+	case mechanism == "scram-sha-256":
+		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
+	default:
+		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
+	}
+	if c.client, err = kgo.NewClient(options...); err == nil {
+		err = c.greet(ctx)
+	}
+	switch {
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		return connect.Problem{Key: "password", Message: "the other cluster does not take this login"}
+	case errors.Is(err, kerr.UnsupportedSaslMechanism):
+		return connect.Problem{Key: "sasl.mechanism", Message: "the other cluster does not have it"}
+	case err != nil:
+		return connect.Problem{Key: "bootstrap.servers", Message: err.Error()}
+	}
+	return nil
+}
+
+func (c *connection) greet(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, messages.Patience)
+	defer cancel()
+	ask := kmsg.NewPtrMetadataRequest()
+	ask.Topics = []kmsg.MetadataRequestTopic{} // none; nil would be all
+	answer, err := ask.RequestWith(ctx, c.client)
+	if err == nil && answer.ClusterID != nil {
+		c.clusterID = *answer.ClusterID
+	}
+	return err
+}
+
+// Close gives up what is under way.
+func (c *connection) Close() error {
+	if c.end != nil {
+		c.end()
+	}
+	if c.client != nil {
+		c.client.Close()
+	}
+	return nil
+}
+
+// isOwn is true where the other cluster is the connector's.
+func (c *connection) isOwn(t connect.Task) bool {
+	return c.clusterID != "" && c.clusterID == t.ClusterID
+}
+
+// check connects, and has more look further.
+func check(ctx context.Context, t connect.Task, more func(*connection) []connect.Problem) []connect.Problem {
+	var c connection
+	defer func() { _ = c.Close() }()
+	if problem, ok := errors.AsType[connect.Problem](c.open(ctx, t)); ok {
+		return []connect.Problem{problem}
+	}
+	return more(&c)
+}
+
+// hasLeft reports whether a record has been copied out of a cluster before.
+func hasLeft(headers []record.Header, clusterID string) bool {
+	return clusterID != "" && slices.ContainsFunc(headers, func(h record.Header) bool {
+		return h.Key == viaHeader && string(h.Value) == clusterID
+	})
+}

@@ -1,0 +1,135 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Sink is the plugin kafka-sink.
+func Sink() connect.Plugin {
+	return connect.Plugin{
+		Name: "kafka-sink", Doc: "Writes records to another cluster that speaks Kafka's protocol.",
+		KeyConverter: "bytes", ValueConverter: "bytes",
+		Keys: keys(
+			connect.Key{Name: "topic.prefix", Doc: "put before the names there"},
+			connect.Key{Name: "keep.partitions", Type: connect.Bool, Default: "false", Doc: "the partition's number stays; else the key decides"},
+			connect.Key{
+				Name: "compression.type", Default: "lz4", Choices: []string{"none", "gzip", "snappy", "lz4", "zstd"}, Doc: "how batches are packed",
+			},
+			connect.Key{
+				Name: "max.request.size", Type: connect.Int, Default: "1000012", Min: 1024, Max: 64 << 20,
+				Doc: "bytes of a batch, and so of a record, at most",
+			},
+		),
+		Validate: func(c connect.Config) []connect.Problem {
+			if prefix := c["topic.prefix"]; prefix != "" && !topicName.MatchString(prefix+"x") {
+				return connect.Problemf("topic.prefix", "takes letters, digits and . _ -")
+			}
+			return validateConnection(c)
+		},
+		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
+			return check(ctx, t, func(*connection) []connect.Problem { return nil })
+		},
+		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
+	}
+}
+
+type sink struct {
+	connection
+	task     connect.Task
+	returned int64
+}
+
+func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
+	c := s.task.Config
+	codec := map[string]kgo.CompressionCodec{
+		"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}[c["compression.type"]]
+	options := []kgo.Opt{
+		kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(int32(c.Int("max.request.size"))),
+		kgo.AllowIdempotentProduceCancellation(), kgo.RecordDeliveryTimeout(messages.Patience),
+	}
+	if c.Bool("keep.partitions") {
+		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	return s.open(ctx, s.task, options...)
+}
+
+func (s *sink) Write(ctx context.Context, records []connect.Record) error {
+	var refused connect.Refused
+	var indexes []int
+	for i := range records {
+		switch r := &records[i]; {
+		case s.isOwn(s.task) && s.task.Config["topic.prefix"]+r.Topic == r.Place.Topic:
+			return connect.Fatal(fmt.Errorf("bootstrap.servers is this very cluster, and %s would be copied into itself: set topic.prefix", r.Topic))
+		case s.task.Config.Bool("drop.returning") && hasLeft(r.Headers, s.clusterID):
+			s.returned++
+		case !topicName.MatchString(s.task.Config["topic.prefix"] + r.Topic):
+			refused = append(refused, connect.Refusal{Index: i, Err: kerr.InvalidTopicException})
+		default:
+			indexes = append(indexes, i)
+		}
+	}
+	if err := s.send(ctx, records, indexes, &refused); err != nil {
+		return err
+	}
+	return messages.Refusals(refused)
+}
+
+// send halves by itself what a cluster has refused as a batch: to have the whole Write halved would repeat the other partitions.
+func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int, refused *connect.Refused) error {
+	batch := make([]*kgo.Record, len(indexes))
+	for i, index := range indexes {
+		batch[i] = s.record(&records[index])
+	}
+	failures := map[*kgo.Record]error{}
+	for _, result := range s.client.ProduceSync(ctx, batch...) {
+		if result.Err != nil {
+			failures[result.Record] = result.Err
+		}
+	}
+	var again []int
+	for i, r := range batch {
+		switch err := failures[r]; {
+		case err == nil:
+		case !slices.ContainsFunc(ofRecords, func(kind error) bool { return errors.Is(err, kind) }):
+			return fmt.Errorf("write %s of the other cluster: %w", r.Topic, cmp.Or(ctx.Err(), err))
+		case len(batch) == 1:
+			*refused = append(*refused, connect.Refusal{Index: indexes[i], Err: err})
+		default:
+			again = append(again, indexes[i])
+		}
+	}
+	for half := range slices.Chunk(again, max(1, (len(again)+1)/2)) {
+		if err := s.send(ctx, records, half, refused); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ofRecords are the refusals that a record is the cause of.
+var ofRecords = []error{kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp}
+
+func (s *sink) record(r *connect.Record) *kgo.Record {
+	out := &kgo.Record{
+		Topic: s.task.Config["topic.prefix"] + r.Topic, Partition: int32(r.Place.Number), Timestamp: r.Time,
+		Key: messages.Bytes(r.Key), Value: messages.Bytes(r.Value), Headers: make([]kgo.RecordHeader, 0, len(r.Headers)+1),
+	}
+	for _, h := range r.Headers {
+		out.Headers = append(out.Headers, kgo.RecordHeader(h))
+	}
+	out.Headers = append(out.Headers, kgo.RecordHeader{Key: viaHeader, Value: []byte(s.task.ClusterID)})
+	return out
+}
+
+func (s *sink) Figures() map[string]int64 { return map[string]int64{"returned_records": s.returned} }
