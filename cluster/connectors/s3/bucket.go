@@ -1,0 +1,189 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"net"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	maxNameBytes   = 1024
+	maxAnswerBytes = 32 << 20         // of all but an object
+	callLimit      = 15 * time.Minute // of a whole listing or upload; silence is noticed sooner
+)
+
+func keys(own ...connect.Key) []connect.Key {
+	return slices.Concat([]connect.Key{
+		{Name: "store.url", Required: true, Doc: "the store, such as https://s3.eu-central-1.amazonaws.com"},
+		{Name: "s3.bucket.name", Required: true, Doc: "the bucket, which has to be there"},
+		{Name: "s3.region", Default: "us-east-1", Doc: "the region of the bucket"},
+		{Name: "topics.dir", Default: "topics", Doc: "the folder in the bucket; / for all of it"},
+	}, own, []connect.Key{
+		{Name: "aws.access.key.id", Doc: "who logs in; nobody if not set"},
+		{Name: "aws.secret.access.key", Type: connect.Secret, Doc: "the secret of that key"},
+		{Name: "aws.session.token", Type: connect.Secret, Doc: "the token of a temporary key"},
+	}, connect.TLSKeys())
+}
+
+func server(c connect.Config) (messages.Server, []connect.Problem) {
+	return messages.ParseServer(c, "store.url", c["store.url"],
+		messages.Scheme{Name: "https", Port: "443", TLS: true}, messages.Scheme{Name: "http", Port: "80"})
+}
+
+// folder is "" or ends in a slash.
+func folder(c connect.Config) string {
+	return strings.TrimPrefix(strings.Trim(c["topics.dir"], "/")+"/", "/")
+}
+
+func validateBucket(c connect.Config) []connect.Problem {
+	_, problems := server(c)
+	add := func(key, message string) { problems = append(problems, connect.Problem{Key: key, Message: message}) }
+	if err := s3utils.CheckValidBucketName(c["s3.bucket.name"]); err != nil {
+		add("s3.bucket.name", err.Error())
+	}
+	dir := "/" + folder(c)
+	if len(dir) > 256 || messages.Escape(dir, "") != dir || path.Clean(dir+"x") != dir+"x" {
+		add("topics.dir", "takes up to 250 bytes of printable text, with no part that is empty, . or ..")
+	}
+	if (c["aws.access.key.id"] == "") != (c["aws.secret.access.key"] == "") {
+		add("aws.secret.access.key", "is needed together with aws.access.key.id")
+	}
+	for _, key := range []string{"s3.region", "aws.access.key.id", "aws.session.token"} {
+		if messages.Escape(c[key], " ") != c[key] {
+			add(key, "has a space or a line's end in it")
+		}
+	}
+	return problems
+}
+
+// bucket is a client of one. The zero value can be closed.
+type bucket struct {
+	client    minio.Core
+	name      string
+	transport *http.Transport
+}
+
+// open sends nothing. With a transport, credentials and a region of our own the client looks for none in the environment.
+func (b *bucket) open(t connect.Task) error {
+	c := t.Config
+	s, problems := server(c)
+	if problems != nil {
+		return connect.Fatal(problems[0])
+	}
+	endpoint := strings.TrimSuffix(s.Address, ":80")
+	if s.TLS != nil {
+		endpoint, s.TLS.ServerName = strings.TrimSuffix(s.Address, ":443"), "" // the bucket may be a part of the host's name
+	}
+	b.name, b.transport = c["s3.bucket.name"], &http.Transport{
+		TLSClientConfig: s.TLS, DisableCompression: true, IdleConnTimeout: messages.Patience, MaxResponseHeaderBytes: 1 << 20,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			conn, err := messages.Server{Address: address}.Dial(ctx, t)
+			if err != nil {
+				return nil, err
+			}
+			return lively{conn}, nil
+		},
+	}
+	client, err := minio.New(endpoint, &minio.Options{
+		Creds:  credentials.NewStaticV4(c["aws.access.key.id"], c["aws.secret.access.key"], c["aws.session.token"]),
+		Secure: s.TLS != nil, Transport: bounded{b.transport}, Region: c["s3.region"], MaxRetries: 1,
+	})
+	if err != nil {
+		return connect.Fatal(connect.Problem{Key: "store.url", Message: err.Error()})
+	}
+	client.SetS3EnableDualstack(false) // or it would go to another host than the settings name
+	b.client = minio.Core{Client: client}
+	return nil
+}
+
+// Close ends the connections.
+func (b *bucket) Close() error {
+	if b.transport != nil {
+		b.transport.CloseIdleConnections()
+	}
+	return nil
+}
+
+// list has the objects in the order of their names. It ends with an error unless it has had all.
+func (b *bucket) list(ctx context.Context, options minio.ListObjectsOptions) iter.Seq2[minio.ObjectInfo, error] {
+	return func(yield func(minio.ObjectInfo, error) bool) {
+		ctx, cancel := context.WithTimeout(ctx, callLimit)
+		defer cancel()
+		var err error
+		for object := range b.client.ListObjectsIter(ctx, b.name, options) {
+			if err = object.Err; err != nil {
+				break
+			}
+			if !yield(object, nil) {
+				return
+			}
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			yield(minio.ObjectInfo{}, fmt.Errorf("list %q in bucket %s: %w", options.Prefix, b.name, err))
+		}
+	}
+}
+
+func code(err error) string {
+	refusal, _ := errors.AsType[minio.ErrorResponse](err)
+	return refusal.Code
+}
+
+func check(ctx context.Context, t connect.Task) []connect.Problem {
+	var b bucket
+	defer func() { _ = b.Close() }()
+	err := b.open(t)
+	if err == nil {
+		for _, err = range b.list(ctx, minio.ListObjectsOptions{Prefix: folder(t.Config), Recursive: true, MaxKeys: 1}) {
+			break
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	key := map[string]string{
+		"NoSuchBucket": "s3.bucket.name", "AccessDenied": "aws.access.key.id", "InvalidAccessKeyId": "aws.access.key.id",
+		"SignatureDoesNotMatch": "aws.secret.access.key", "ExpiredToken": "aws.session.token", "InvalidToken": "aws.session.token",
+		"AuthorizationHeaderMalformed": "s3.region", "PermanentRedirect": "s3.region",
+	}[code(err)]
+	return []connect.Problem{{Key: cmp.Or(key, "store.url"), Message: err.Error()}}
+}
+
+// lively is a connection that fails when nothing has gone either way for a minute.
+type lively struct{ net.Conn }
+
+func (c lively) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(2 * messages.Patience)) // if it is closed, the call says so
+	return c.Conn.Read(p)
+}
+
+func (c lively) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(2 * messages.Patience))
+	return c.Conn.Write(p)
+}
+
+// bounded limits the answers that the client reads into memory, which are all but those to a plain GET.
+type bounded struct{ *http.Transport }
+
+func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer, err := b.Transport.RoundTrip(r)
+	if err == nil && (r.Method != http.MethodGet || r.URL.RawQuery != "" || answer.StatusCode != http.StatusOK) {
+		answer.Body = http.MaxBytesReader(nil, answer.Body, maxAnswerBytes)
+	}
+	return answer, err
+}

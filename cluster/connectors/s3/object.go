@@ -1,0 +1,128 @@
+package s3
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/minio/minio-go/v7"
+)
+
+// maxLineBytes is above a record of 16 MiB in base64, and bounds the memory for an object without lines.
+const maxLineBytes = 32 << 20
+
+// unreadable is the error of a line, or of the rest of an object, that will never be read.
+type unreadable string
+
+func (u unreadable) Error() string { return string(u) }
+
+// object is the lines of one, as they arrive.
+type object struct {
+	open   func() (io.ReadCloser, error)
+	cancel context.CancelFunc
+	body   io.ReadCloser
+	broken error // of the connection, which a fault of the packing must not be taken for
+	text   *bufio.Reader
+
+	line     uint64 // the number of the last one, from 1
+	bytes    int64  // so far, after unpacking
+	skipping bool   // the rest of a line that is too long
+	ended    bool
+}
+
+// newObject asks for nothing yet. Only the version with this ETag is read.
+func (b *bucket) newObject(ctx context.Context, name, etag string) *object {
+	ctx, cancel := context.WithCancel(ctx)
+	return &object{cancel: cancel, open: func() (io.ReadCloser, error) {
+		var options minio.GetObjectOptions
+		if etag != "" {
+			_ = options.SetMatchETag(etag) // it refuses only an empty one
+		}
+		body, _, _, err := b.client.GetObject(ctx, b.name, name, options)
+		return body, err
+	}}
+}
+
+func (o *object) Read(p []byte) (int, error) {
+	n, err := o.body.Read(p)
+	if err != nil && err != io.EOF {
+		o.broken = err
+	}
+	return n, err
+}
+
+// begin knows gzip by its first bytes, whatever the name says.
+func (o *object) begin() (err error) {
+	if o.body, err = o.open(); err != nil {
+		o.broken = err
+		return err
+	}
+	o.text = bufio.NewReaderSize(o, 64<<10)
+	if first, _ := o.text.Peek(2); string(first) == "\x1f\x8b" {
+		unpacked, err := gzip.NewReader(o.text)
+		if err != nil {
+			return err
+		}
+		o.text = bufio.NewReaderSize(unpacked, 64<<10)
+	}
+	switch first, err := o.text.Peek(3); {
+	case err != nil && err != io.EOF:
+		return err
+	case bytes.HasPrefix(first, []byte("\xff\xfe")) || bytes.HasPrefix(first, []byte("\xfe\xff")):
+		return unreadable("the object is in UTF-16, and is left out: save it as UTF-8")
+	case string(first) == "\xef\xbb\xbf":
+		_, _ = o.text.Discard(3) // they have been seen
+	}
+	return nil
+}
+
+// next returns a line without its end, which is the caller's. It may be empty. Errors: io.EOF, unreadable, and the connection's.
+func (o *object) next() (line []byte, err error) {
+	if o.ended {
+		return nil, io.EOF
+	}
+	if o.text == nil {
+		err = o.begin()
+	}
+	if err == nil && !o.skipping {
+		o.line++
+	}
+	for more := err == nil; more; {
+		var piece []byte
+		piece, err = o.text.ReadSlice('\n')
+		more, o.bytes = errors.Is(err, bufio.ErrBufferFull), o.bytes+int64(len(piece))
+		if o.skipping && (more || err == nil) {
+			o.skipping = more
+			return nil, nil
+		}
+		if !o.skipping {
+			line = append(line, piece...)
+		}
+		if len(line) > maxLineBytes && (more || err == nil) {
+			o.skipping = more
+			return line[:1024:1024], unreadable("the line is longer than 32 MiB")
+		}
+	}
+	o.ended = err != nil
+	why, said := errors.AsType[unreadable](err)
+	switch {
+	case o.broken != nil:
+		return nil, errors.New(o.broken.Error()) // io.EOF in its chain would pass for the object's end
+	case err == nil || err == io.EOF:
+		return bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")), nil
+	case !said:
+		why = unreadable("the rest of the object is damaged: " + err.Error())
+	}
+	o.line++ // a number that no line has
+	return nil, why
+}
+
+func (o *object) close() {
+	if o.body != nil {
+		_ = o.body.Close() // it has only been read
+	}
+	o.cancel()
+}

@@ -1,0 +1,195 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// maxChains bounds what is remembered of folders, of which a transform may make one after the other.
+const maxChains = 50_000
+
+// Sink is the plugin s3-sink.
+func Sink() connect.Plugin {
+	return connect.Plugin{
+		Name: "s3-sink", Doc: "Writes records as objects of lines to a store that speaks S3's protocol.", Guarantee: connect.ExactlyOnce,
+		KeyConverter: "bytes", ValueConverter: "bytes",
+		Keys: keys(
+			connect.Key{Name: "format", Default: "records", Choices: []string{"records", "values"}, Doc: "a line has all as JSON, or the value"},
+			connect.Key{Name: "s3.compression.type", Default: "none", Choices: []string{"none", "gzip"}, Doc: "how objects are packed"},
+			connect.Key{Name: "flush.size", Type: connect.Int, Default: "100000", Min: 1, Doc: "an object ends with so many records"},
+			connect.Key{
+				Name: "flush.bytes", Type: connect.Int, Default: "16777216", Min: 1, Max: 1 << 30, Doc: "or with so many bytes, before packing",
+			},
+			connect.Key{Name: "rotate.interval.ms", Type: connect.Duration, Min: 1, Doc: "or before a record so much newer than its first"},
+			connect.Key{
+				Name: "rotate.schedule.interval.ms", Type: connect.Duration, Default: "60000", Min: 1, Doc: "or when it has waited so long",
+			},
+			connect.Key{
+				Name: "buffer.bytes", Type: connect.Int, Default: "67108864", Min: 1, Max: 1<<31 - 1,
+				Doc: "what a task gathers for all its partitions; above it the largest object ends",
+			},
+			connect.Key{Name: "s3.conditional.writes", Type: connect.Bool, Default: "true", Doc: "writes only where the name is free"},
+		),
+		Validate: validateBucket,
+		Check:    check,
+		Sink:     func(t connect.Task) connect.Sink { return &sink{task: t, chains: map[route]*chain{}} },
+	}
+}
+
+type sink struct {
+	bucket
+	task     connect.Task
+	chains   map[route]*chain
+	line     []byte
+	gathered int // bytes of all chains
+	objects  int64
+}
+
+// route is a partition, and the topic that transforms have given its records.
+type route struct {
+	from connect.Partition
+	to   string
+}
+
+// folder has the partition's topic in it too where that is another, since offsets of two topics would meet in one name.
+func (r route) folder() string {
+	part := func(s string) string {
+		if strings.Trim(s, ".") == "" {
+			return messages.Escape(s, ".") // a path would take dots for steps
+		}
+		return messages.Escape(s, `/\%`)
+	}
+	if r.to == r.from.Topic {
+		return fmt.Sprintf("%s/%d/", part(r.to), r.from.Number)
+	}
+	return fmt.Sprintf("%s/%s-%d/", part(r.to), part(r.from.Topic), r.from.Number)
+}
+
+func (s *sink) Open(context.Context, []connect.Partition) error { return s.open(s.task) }
+
+func (s *sink) Write(ctx context.Context, records []connect.Record) error {
+	var refused connect.Refused
+	values := s.task.Config["format"] == "values"
+	for i := range records {
+		r := &records[i]
+		var err error
+		if values {
+			s.line, err = appendValue(s.line[:0], r)
+		} else {
+			s.line = appendRecord(s.line[:0], r)
+		}
+		if err != nil {
+			refused = append(refused, connect.Refusal{Index: i, Err: err})
+		} else if err = s.add(ctx, r); errors.Is(err, errNameTooLong) {
+			refused = append(refused, connect.Refusal{Index: i, Err: err})
+		} else if err != nil {
+			return err
+		}
+	}
+	return messages.Refusals(refused)
+}
+
+var errNameTooLong = errors.New("the name of its topic is too long for that of an object")
+
+// add puts s.line into its chain, unless that has it.
+func (s *sink) add(ctx context.Context, r *connect.Record) error {
+	if len(s.line) == 0 {
+		return nil
+	}
+	c, err := s.chain(ctx, r)
+	if err != nil {
+		return err
+	}
+	config, ms := s.task.Config, r.Time.UnixMilli()
+	if r.Place.Offset <= c.last {
+		if ms > c.newest {
+			return connect.Fatal(fmt.Errorf("%q has objects up to offset %d, but not this topic's %d, which is newer than all in them: "+
+				"the topic has been made again, or the folder is another's; set another topics.dir", c.folder, c.last, r.Place.Offset))
+		}
+		return nil
+	}
+	if span := config.Duration("rotate.interval.ms"); c.count > 0 && span > 0 && r.Time.Sub(c.begun) >= span {
+		if err := s.flush(ctx, c); err != nil {
+			return err
+		}
+	}
+	if c.count == 0 {
+		c.first, c.begun, c.since = r.Place.Offset, r.Time, s.task.Now()
+	}
+	c.lines, c.count, c.last, c.newest = append(c.lines, s.line...), c.count+1, r.Place.Offset, max(c.newest, ms)
+	s.gathered += len(s.line)
+	if c.count >= config.Int("flush.size") || len(c.lines) >= config.Int("flush.bytes") {
+		return s.flush(ctx, c)
+	}
+	if s.gathered > config.Int("buffer.bytes") {
+		for _, other := range s.chains {
+			if len(other.lines) > len(c.lines) {
+				c = other
+			}
+		}
+		return s.flush(ctx, c)
+	}
+	return nil
+}
+
+func (s *sink) chain(ctx context.Context, r *connect.Record) (*chain, error) {
+	way := route{r.Place.Partition, r.Topic}
+	if c := s.chains[way]; c != nil {
+		return c, nil
+	}
+	if len(s.chains) >= maxChains {
+		for _, c := range s.chains {
+			if err := s.flush(ctx, c); err != nil {
+				return nil, err
+			}
+		}
+		clear(s.chains)
+	}
+	c := &chain{folder: folder(s.task.Config) + way.folder(), partition: way.from}
+	if len(c.folder)+20+len(suffixRecords+suffixGzip) > maxNameBytes {
+		return nil, errNameTooLong
+	}
+	if err := s.findEnd(ctx, c, r.Place.Offset); err != nil {
+		return nil, err
+	}
+	s.chains[way] = c
+	return c, nil
+}
+
+func (s *sink) flush(ctx context.Context, c *chain) error {
+	if c.count == 0 {
+		return nil
+	}
+	if err := s.put(ctx, c, s.task.Config); err != nil {
+		return err
+	}
+	s.gathered, s.objects = s.gathered-len(c.lines), s.objects+1
+	c.lines, c.count = nil, 0
+	return nil
+}
+
+func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, error) {
+	held := map[connect.Partition]record.Offset{}
+	due := s.task.Now().Add(-s.task.Config.Duration("rotate.schedule.interval.ms"))
+	for _, c := range s.chains {
+		if !c.since.After(due) {
+			if err := s.flush(ctx, c); err != nil {
+				return nil, err
+			}
+		}
+		if first, ok := held[c.partition]; c.count > 0 && (!ok || c.first < first) {
+			held[c.partition] = c.first
+		}
+	}
+	return held, nil
+}
+
+func (s *sink) Figures() map[string]int64 {
+	return map[string]int64{"gathered_bytes": int64(s.gathered), "written_objects": s.objects}
+}

@@ -1,0 +1,238 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+const (
+	// whole stands for the line in the position behind an object.
+	whole = 1 << 62
+	// maxPlanned bounds the objects that one listing plans to read.
+	maxPlanned = 50_000
+
+	topicPlaceholder = "${topic}"
+)
+
+// Source is the plugin s3-source.
+func Source() connect.Plugin {
+	return connect.Plugin{
+		Name: "s3-source", Doc: "Reads what s3-sink has written, and other objects of lines.", Guarantee: connect.ExactlyOnce,
+		KeyConverter: "bytes", ValueConverter: "bytes",
+		Keys: keys(
+			connect.Key{Name: "topic", Required: true, Doc: "the topic that is written; ${topic} in it stands for the one that a record names"},
+			connect.Key{Name: "objects.regex", Doc: "only objects with this pattern somewhere in their names"},
+			connect.Key{
+				Name: "format", Default: "auto", Choices: []string{"auto", "records", "values"},
+				Doc: "whether a line is a record of s3-sink or a value; auto looks at the object's name",
+			},
+			connect.Key{Name: "poll.interval.ms", Type: connect.Duration, Default: "30000", Min: 10, Doc: "how often the folder is listed"},
+			messages.PayloadKey(),
+		),
+		Validate: func(c connect.Config) []connect.Problem {
+			problems := validateBucket(c)
+			if _, err := regexp.Compile(c["objects.regex"]); err != nil {
+				problems = append(problems, connect.Problem{Key: "objects.regex", Message: err.Error()})
+			}
+			return problems
+		},
+		Check: check,
+		Tasks: func(_ connect.Config, limit int) int { return limit },
+		Writes: func(c connect.Config) []string {
+			if strings.Contains(c["topic"], topicPlaceholder) {
+				return nil
+			}
+			return []string{c["topic"]}
+		},
+		Source: func(t connect.Task) connect.Source { return &source{task: t} },
+	}
+}
+
+// source has one Where for each chain of the sink, with {first offset of the object, line}, and one for each other object, with
+// {generation, line, hash of its ETag}. So an archive of any size has few positions, and other objects may come in any order.
+type source struct {
+	bucket
+	task    connect.Task
+	life    context.Context
+	pattern *regexp.Regexp
+
+	logs    messages.Logs
+	known   map[string]connect.Mark // the last positions that were returned or acknowledged
+	touched map[string]bool         // those of this life
+	listed  time.Time
+	planned []planned
+	object  *object // of planned[0]
+}
+
+// planned is an object that has lines behind position.
+type planned struct {
+	name, etag string
+	size       int64
+	position   connect.Position
+}
+
+func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
+	if s.pattern, err = regexp.Compile(s.task.Config["objects.regex"]); err != nil {
+		return connect.Fatal(err)
+	}
+	s.life, s.logs, s.known, s.touched = ctx, messages.NewLogs(from), map[string]connect.Mark{}, map[string]bool{}
+	for where, p := range from.Positions {
+		if s.owns(where) {
+			s.known[where] = p.At
+		}
+	}
+	return s.open(s.task)
+}
+
+func (s *source) owns(where string) bool {
+	return messages.Hash(where)%uint64(s.task.Count) == uint64(s.task.Number)
+}
+
+func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
+	if len(s.planned) > 0 {
+		return s.readObject(ctx)
+	}
+	wait := s.listed.Add(s.task.Config.Duration("poll.interval.ms")).Sub(s.task.Now())
+	if wait <= 0 {
+		return s.plan(ctx)
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(min(wait, messages.ReadWait)):
+	}
+	return nil, ctx.Err()
+}
+
+// plan lists the folder. It returns records that have the positions of deleted objects forgotten.
+func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
+	unseen, limit := maps.Clone(s.known), maxPlanned
+	if s.task.Preview {
+		limit = 100
+	}
+	for o, err := range s.list(ctx, minio.ListObjectsOptions{Prefix: folder(s.task.Config), Recursive: true}) {
+		if err != nil {
+			return nil, err
+		}
+		where, first, chained := parseLink(o.Key)
+		if !chained {
+			where = o.Key
+		}
+		if delete(unseen, where); !s.owns(where) || o.Size == 0 || strings.HasSuffix(o.Key, "/") || !s.pattern.MatchString(o.Key) {
+			continue
+		}
+		at := connect.Mark{uint64(first)}
+		if last, ok := s.known[where]; !chained {
+			at = s.resume(where, messages.Hash(o.ETag))
+		} else if ok && last[0] >= at[0] {
+			at[1] = last[1]
+			if last[0] > at[0] {
+				continue
+			}
+		}
+		if at[1] < whole {
+			s.planned = append(s.planned, planned{o.Key, o.ETag, o.Size, connect.Position{Where: where, At: at}})
+		}
+		if len(s.planned) >= limit {
+			return nil, nil // the next listing follows these at once
+		}
+	}
+	s.listed = s.task.Now()
+	var gone []connect.Record
+	for where, at := range unseen {
+		if !strings.HasSuffix(where, "/") { // a chain goes on behind objects that have expired
+			gone = append(gone, connect.Record{Position: connect.Position{Where: where, At: at, Gone: true}})
+			delete(s.known, where)
+			delete(s.touched, where)
+			s.logs.Forget(where)
+		}
+	}
+	return gone, nil
+}
+
+// resume reads an object that has been replaced as a new one.
+func (s *source) resume(where string, etag uint64) connect.Mark {
+	if last := s.known[where]; s.touched[where] && last[2] == etag {
+		return last
+	} else if s.touched[where] {
+		return connect.Mark{last[0] + 1, 0, etag}
+	}
+	start := s.logs.Start(where, func(m connect.Mark) bool { return m[2] != etag })
+	return connect.Mark{start.Generation, max(start.Next, 1) - 1, etag}
+}
+
+func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
+	var records []connect.Record
+	p := &s.planned[0]
+	if s.object == nil {
+		s.object = s.newObject(s.life, p.name, p.etag)
+	}
+	defer context.AfterFunc(ctx, s.object.cancel)()
+	defer func(at *connect.Position) { s.known[at.Where], s.touched[at.Where] = at.At, true }(&p.position)
+	for begun := s.object.bytes; s.object.bytes-begun < messages.ReadBytes; {
+		line, err := s.object.next()
+		_, bad := errors.AsType[unreadable](err)
+		switch {
+		case errors.Is(err, io.EOF):
+			p.position.At[1] = whole
+			s.object.close()
+			s.object, s.planned = nil, s.planned[1:]
+			return append(records, connect.Record{Position: p.position}), nil
+		case err != nil && !bad:
+			return nil, fmt.Errorf("read %q: %w", p.name, err)
+		case s.object.line > p.position.At[1] && (bad || len(line) > 0):
+			p.position.At[1] = s.object.line
+			records = append(records, s.record(p, line, err))
+		}
+	}
+	return records, nil
+}
+
+func (s *source) record(p *planned, line []byte, bad error) connect.Record {
+	c := s.task.Config
+	r, value := connect.Record{Headers: []record.Header{{Key: "s3.object", Value: []byte(p.name)}}}, line
+	named := strings.HasSuffix(strings.TrimSuffix(p.name, suffixGzip), suffixRecords)
+	if bad == nil && (c["format"] == "records" || c["format"] == "auto" && named) {
+		r, value, bad = parseRecord(line)
+	}
+	if bad == nil && r.Topic == "" && strings.Contains(c["topic"], topicPlaceholder) {
+		bad = errors.New("the line names no topic, which the setting topic asks for")
+	}
+	r.Topic, r.Position = strings.ReplaceAll(c["topic"], topicPlaceholder, cmp.Or(r.Topic, "unknown")), p.position
+	if bad != nil {
+		r.Value, r.Bad = data.Bytes(line), fmt.Errorf("line %d of %q: %w", p.position.At[1], p.name, bad)
+		return r
+	}
+	messages.SetPayload(&r, c, value)
+	return r
+}
+
+func (s *source) Acked(context.Context, []connect.Position) error { return nil }
+
+func (s *source) Figures() map[string]int64 {
+	var size int64
+	for _, p := range s.planned {
+		size += p.size
+	}
+	return map[string]int64{"lag_bytes": size, "waiting_objects": int64(len(s.planned))}
+}
+
+func (s *source) Close() error {
+	if s.object != nil {
+		s.object.close()
+	}
+	return s.bucket.Close()
+}
