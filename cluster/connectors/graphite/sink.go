@@ -1,0 +1,177 @@
+package graphite
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/connectors/series"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// sendBytes is where lines are sent off.
+const sendBytes = 1 << 20
+
+// Sink is graphite-sink.
+func Sink() connect.Plugin {
+	return connect.Plugin{
+		Name: "graphite-sink", Guarantee: connect.AtLeastOnce,
+		Doc: "Writes the numbers of records to Graphite, which tells that it has read them but not that it has stored them.",
+		Keys: append([]connect.Key{
+			{Name: "graphite.host", Required: true, Doc: "where Carbon or a relay runs"},
+			{Name: "graphite.port", Type: connect.Int, Default: "2003", Min: 1, Max: 65535, Doc: "that of its plaintext protocol"},
+			{
+				Name: "confirm.interval", Type: connect.Duration, Default: "5s", Max: 3_600_000,
+				Doc: "how often the connection is ended, to learn that the server has read all",
+			},
+			{Name: "timeout", Type: connect.Duration, Default: "30s", Min: 1, Max: 3_600_000, Doc: "how long the server may keep the task waiting"},
+		}, series.Keys()...),
+		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
+			s := &sink{task: t}
+			if err := errors.Join(s.dial(ctx), s.Close()); err != nil {
+				return connect.Problemf("graphite.host", "%v", err)
+			}
+			return nil
+		},
+		Sink: func(t connect.Task) connect.Sink {
+			return &sink{task: t, points: series.New(t.Config), held: map[connect.Partition]record.Offset{}}
+		},
+	}
+}
+
+type sink struct {
+	task   connect.Task
+	points *series.Reader
+	lines  []byte
+
+	conn  halfCloser // nil while there is nothing to confirm
+	since time.Time
+	held  map[connect.Partition]record.Offset // the first that went over conn
+}
+
+type halfCloser interface {
+	net.Conn
+	CloseWrite() error
+}
+
+// Open only tries the server. A connection is made when there is something to send, so an idle one is never found dead.
+func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
+	return errors.Join(s.dial(ctx), s.Close())
+}
+
+func (s *sink) dial(ctx context.Context) error {
+	c := s.task.Config
+	ctx, cancel := context.WithTimeout(ctx, c.Duration("timeout"))
+	defer cancel()
+	conn, err := s.task.Dial(ctx, "tcp", net.JoinHostPort(strings.Trim(c["graphite.host"], " []"), c["graphite.port"]))
+	if err != nil {
+		return fmt.Errorf("connect to Graphite: %w", err)
+	}
+	half, ok := conn.(halfCloser)
+	if !ok {
+		return connect.Fatal(errors.Join(errors.New("the member's connections cannot be closed on one side"), conn.Close()))
+	}
+	s.conn, s.since = half, s.task.Now()
+	return nil
+}
+
+func (s *sink) Write(ctx context.Context, records []connect.Record) error {
+	var refused connect.Refused
+	s.lines = s.lines[:0]
+	for i := range records {
+		whole := len(s.lines)
+		if err := s.add(&records[i]); err != nil {
+			s.lines, refused = s.lines[:whole], append(refused, connect.Refusal{Index: i, Err: err})
+		}
+		if len(s.lines) >= sendBytes || len(s.lines) > 0 && i == len(records)-1 {
+			if err := s.send(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	if refused != nil {
+		return refused
+	}
+	return nil
+}
+
+func (s *sink) add(r *connect.Record) error {
+	p, ok, err := s.points.Point(r)
+	if !ok {
+		return err
+	}
+	if s.lines, err = appendLines(s.lines, p); err != nil {
+		return err
+	}
+	if _, ok := s.held[r.Place.Partition]; !ok {
+		s.held[r.Place.Partition] = r.Place.Offset
+	}
+	return nil
+}
+
+// bounded runs f with the connection, until the timeout or the end of ctx at most.
+func (s *sink) bounded(ctx context.Context, f func(halfCloser) error) error {
+	conn := s.conn
+	if err := conn.SetDeadline(time.Now().Add(s.task.Config.Duration("timeout"))); err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	return f(conn)
+}
+
+func (s *sink) send(ctx context.Context) error {
+	if s.conn == nil {
+		if err := s.dial(ctx); err != nil {
+			return err
+		}
+	}
+	err := s.bounded(ctx, func(conn halfCloser) error {
+		_, err := conn.Write(s.lines)
+		return err
+	})
+	if s.lines = s.lines[:0]; err != nil {
+		return fmt.Errorf("write to Graphite: %w", err)
+	}
+	return nil
+}
+
+// Held is that of connect.Holder.
+func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, error) {
+	if s.conn == nil || s.task.Now().Sub(s.since) < s.task.Config.Duration("confirm.interval") {
+		return maps.Clone(s.held), nil
+	}
+	if err := errors.Join(s.bounded(ctx, confirm), s.Close()); err != nil {
+		return nil, fmt.Errorf("learn that Graphite has read all: %w", err)
+	}
+	clear(s.held)
+	return nil, nil
+}
+
+// confirm waits for the server to close its side. One that goes away with bytes unread resets the connection instead.
+func confirm(conn halfCloser) error {
+	if err := conn.CloseWrite(); err != nil {
+		return err
+	}
+	switch _, err := conn.Read(make([]byte, 1)); err {
+	case io.EOF:
+		return nil
+	case nil:
+		return errors.New("the server answers, which Carbon never does: look at graphite.port")
+	default:
+		return err
+	}
+}
+
+func (s *sink) Close() error {
+	conn := s.conn
+	if s.conn = nil; conn == nil {
+		return nil
+	}
+	return conn.Close()
+}

@@ -1,0 +1,94 @@
+package opensearch
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// wanted keeps an answer small.
+const wanted = "filter_path=items.*.status,items.*.error.type,items.*.error.reason,error.type,error.reason"
+
+var errForeign = connect.Problem{Key: "connection.url", Message: "the server does not answer as OpenSearch and Elasticsearch do"}
+
+type cause struct{ Type, Reason string }
+
+type item struct {
+	Status int
+	Error  cause
+}
+
+// sent is an action of a request.
+type sent struct {
+	index   int // in the batch
+	deletes bool
+}
+
+// refusals reads the answer to a request with these actions.
+func refusals(a web.Answer, actions []sent) (refused connect.Refused, err error) {
+	if a.Status == http.StatusRequestEntityTooLarge {
+		return nil, connect.Unfit(errors.New("the server takes no request of this size: look at its http.max_content_length"))
+	}
+	if !a.OK() {
+		return nil, failure(a)
+	}
+	var answer struct{ Items []map[string]item }
+	if json.Unmarshal(a.Body, &answer) != nil || len(answer.Items) != len(actions) ||
+		slices.ContainsFunc(answer.Items, func(byVerb map[string]item) bool { return len(byVerb) != 1 }) {
+		return nil, errForeign
+	}
+	for i, byVerb := range answer.Items {
+		for _, it := range byVerb {
+			switch {
+			case it.Status/100 == 2, it.Error.Type == "version_conflict_engine_exception":
+			case it.Status == http.StatusNotFound && actions[i].deletes:
+			case it.Status == http.StatusBadRequest && it.Error.isDocuments():
+				refused = append(refused, connect.Refusal{Index: actions[i].index, Err: it.Error.refusal()})
+			default:
+				return nil, fmt.Errorf("the server cannot take a document now: status %d, %v", it.Status, it.Error)
+			}
+		}
+	}
+	return refused, nil
+}
+
+func failure(a web.Answer) connect.Problem {
+	var answer struct{ Error cause }
+	_ = json.Unmarshal(a.Body, &answer) // a proxy answers otherwise
+	p := connect.Problem{Key: "connection.url", Message: fmt.Sprintf("the server answers with status %d", a.Status)}
+	if a.Status == http.StatusUnauthorized || a.Status == http.StatusForbidden {
+		p.Key = "username"
+	}
+	if answer.Error.Type != "" {
+		p.Message += fmt.Sprintf(", %v", answer.Error)
+	}
+	return p
+}
+
+func (c cause) String() string { return fmt.Sprintf("%.300q", c.Type+": "+c.Reason) }
+
+// With the status 400, these types speak of an index or a cluster, and so do these words in a reason.
+var (
+	indexTypes = []string{"index_closed_exception", "validation_exception", "invalid_index_name_exception", "cluster_block_exception"}
+	indexWords = regexp.MustCompile(`^(no write index is defined|only write ops with an op_type|pipeline with id|Validation Failed)`)
+)
+
+func (c cause) isDocuments() bool {
+	return c.Type != "" && !slices.Contains(indexTypes, c.Type) && !indexWords.MatchString(c.Reason)
+}
+
+// harmless are the parts of a reason that say where the fault is, and have no value in them.
+var harmless = regexp.MustCompile(`(?i)limit of [a-z ]+ \[\d+\]|` +
+	`(?:field|mapper|mapping for|introduction of) \[[^\]]{1,200}\](?: of type \[\w+\]| is a metadata field)?`)
+
+func (c cause) refusal() error {
+	reason, _, _ := strings.Cut(c.Reason, "Preview of")
+	return fmt.Errorf("the server refuses the document: %.300q", strings.TrimSpace(c.Type+" "+harmless.FindString(reason)))
+}

@@ -1,0 +1,175 @@
+package series
+
+import (
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// Each field repeats the names of the objects around it, so both are bounded.
+const maxFields, maxNameBytes = 10_000, 1024
+
+var errTooLarge = fmt.Errorf("it has more than %d fields, or one whose name has more than %d bytes", maxFields, maxNameBytes)
+
+// Keys are the settings that New reads, for a plugin to add to its own.
+func Keys() []connect.Key {
+	return []connect.Key{
+		{Name: "measurement.name.format", Default: "${topic}", Doc: "the name of what is measured; ${topic} stands for the topic"},
+		{Name: "measurement.field", Doc: "a field that has that name, in the records that have it"},
+		{Name: "tag.fields", Type: connect.List, Doc: "fields that are tags; of an object, all its members"},
+		{Name: "tag.key", Doc: "the name of a tag that has the record's key"},
+		{Name: "time.field", Doc: "the field with the time of the point; without it, the record's time counts"},
+		{Name: "time.unit", Default: "ms", Choices: []string{"s", "ms", "us", "ns"}, Doc: "of a time.field that is a plain number"},
+	}
+}
+
+// Point is a record as a time series has it. Its slices last until the next call of its Reader.
+type Point struct {
+	Name   string
+	Tags   []Tag   // sorted by name; none is empty
+	Fields []Field // none is null or an object
+	Time   time.Time
+}
+
+// Tag is a part of what names a series.
+type Tag struct{ Name, Value string }
+
+// Field is something that was measured. Those of an object within the record are named with dots.
+type Field struct {
+	Name string
+	data.Value
+}
+
+// Reader makes points. It is for one goroutine.
+type Reader struct {
+	name, nameField, keyTag, timeField string
+	tagFields                          []string
+	nanoDigits                         int // that a number of time.unit lacks
+
+	point Point
+}
+
+// New takes settled settings.
+func New(c connect.Config) *Reader {
+	return &Reader{
+		name: c["measurement.name.format"], nameField: c["measurement.field"], keyTag: c["tag.key"], timeField: c["time.field"],
+		tagFields: c.List("tag.fields"), nanoDigits: map[string]int{"s": 9, "ms": 6, "us": 3}[c["time.unit"]],
+	}
+}
+
+// Point is false for what stands for no measurement: a tombstone, and a change that removes rows. A value that is no object is the
+// one field "value". An error is the record's.
+func (r *Reader) Point(record *connect.Record) (p Point, ok bool, err error) {
+	row, deleted := change.Row(record.Value)
+	if deleted || row.Tree == nil {
+		return p, false, nil
+	}
+	r.point = Point{Name: strings.ReplaceAll(r.name, "${topic}", record.Topic), Tags: r.point.Tags[:0], Fields: r.point.Fields[:0]}
+	if r.keyTag != "" {
+		r.tag(r.keyTag, record.Key)
+	}
+	if isObject(row) {
+		err = r.members("", row, false)
+	} else {
+		err = r.add("value", row, false)
+	}
+	switch {
+	case err != nil:
+		return p, false, err
+	case r.timeField == "":
+		r.point.Time = record.Time
+	case r.point.Time.IsZero():
+		return p, false, fmt.Errorf("it has no field %q, which time.field names", r.timeField)
+	}
+	// Of tags with one name the first counts.
+	slices.SortStableFunc(r.point.Tags, func(a, b Tag) int { return strings.Compare(a.Name, b.Name) })
+	r.point.Tags = slices.CompactFunc(r.point.Tags, func(a, b Tag) bool { return a.Name == b.Name })
+	return r.point, true, nil
+}
+
+func isObject(v data.Value) bool {
+	switch v.Tree.(type) {
+	case data.Object, data.Map:
+		return true
+	}
+	return false
+}
+
+func textOf(v data.Value) string {
+	if text, ok := v.Tree.(string); ok {
+		return text
+	}
+	return string(data.AppendText(nil, v))
+}
+
+func (r *Reader) members(prefix string, v data.Value, tags bool) (err error) {
+	o, _ := v.Tree.(data.Object)
+	for i := 0; i < len(o) && err == nil; i++ {
+		err = r.add(prefix+o[i].Name, v.Member(i), tags)
+	}
+	entries, _ := v.Tree.(data.Map)
+	for i := 0; i < len(entries) && err == nil; i++ {
+		err = r.add(prefix+textOf(data.Value{Tree: entries[i].Key}), v.Element(entries[i].Value), tags)
+	}
+	return err
+}
+
+func (r *Reader) add(name string, v data.Value, inTags bool) (err error) {
+	switch isTag := slices.Contains(r.tagFields, name); {
+	case len(name) > maxNameBytes || len(r.point.Fields)+len(r.point.Tags) >= maxFields:
+		return errTooLarge
+	case v.Tree == nil:
+	case isObject(v) && isTag && !inTags:
+		return r.members("", v, true)
+	case isObject(v):
+		return r.members(name+".", v, inTags)
+	case inTags || isTag:
+		r.tag(name, v)
+	case name == r.nameField && name != "":
+		r.point.Name = textOf(v)
+	case name == r.timeField && name != "":
+		r.point.Time, err = r.timeOf(v)
+	default:
+		r.point.Fields = append(r.point.Fields, Field{name, v})
+	}
+	return err
+}
+
+func (r *Reader) tag(name string, v data.Value) {
+	if text := textOf(v); v.Tree != nil && text != "" {
+		r.point.Tags = append(r.point.Tags, Tag{name, text})
+	}
+}
+
+var errNoTime = errors.New("its time.field is neither a time, text such as 2024-02-29T13:04:05Z, nor a number of time.unit since 1970")
+
+// timeLayouts take fractions of a second too. Without a zone it is UTC.
+var timeLayouts = []string{time.RFC3339, "2006-01-02 15:04:05Z07:00", "2006-01-02T15:04:05", time.DateTime, time.DateOnly}
+
+func (r *Reader) timeOf(v data.Value) (time.Time, error) {
+	if t, ok := v.Time(); ok {
+		return t, nil
+	}
+	text := textOf(v)
+	// As a decimal, a number of seconds keeps every digit of its fraction.
+	if d, ok := data.ParseDecimal(text); ok {
+		nanos, _, _ := strings.Cut(data.Decimal{Unscaled: d.Unscaled, Scale: d.Scale - r.nanoDigits}.String(), ".")
+		if n, ok := new(big.Int).SetString(nanos, 10); ok && n.IsInt64() {
+			return time.Unix(0, n.Int64()), nil
+		}
+		return time.Time{}, errors.New("its time.field lies beyond the year 2262: look at time.unit")
+	}
+	for _, layout := range timeLayouts {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, errNoTime
+}
