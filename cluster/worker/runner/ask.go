@@ -113,7 +113,8 @@ func (s *site) unlessGone(t *placement.Topic, err error) error {
 }
 
 // fence shuts the epochs of a producer below one out of a partition. With record.NoProducer it only looks.
-func (s *site) fence(ctx context.Context, t *placement.Topic, p int, id record.ProducerID, below record.ProducerEpoch) (broker.Fenced, error) {
+func (s *site) fence(ctx context.Context, t *placement.Topic, p int, id record.ProducerID, below record.ProducerEpoch) (
+	broker.Fenced, error) {
 	a, err := ask(ctx, s, func(deadline time.Time, done func(broker.Fenced, error)) {
 		f := broker.Fence{
 			Who: s.who, Topic: t.Name, Partition: record.Partition(p), Producer: id, Epoch: below, Deadline: deadline,
