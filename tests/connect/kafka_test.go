@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
@@ -50,7 +51,8 @@ var _ = scenario("kafka", func(t *testing.T, w *world) {
 	}, "the group to have read all here too")
 })
 
-// Goal: two clusters that mirror one topic of each other have each record once, and the settings of a topic are copied.
+// Goal: two clusters that mirror one topic of each other have each record once, and the settings of a topic are copied;
+// listening to the other's NATS door promises no more than it keeps.
 // Method: two members. A second record follows the first on each way, so an echo of the first would be there before it.
 func TestClustersMirrorEachOther(t *testing.T) {
 	east, west := newWorld(t), newWorld(t)
@@ -71,6 +73,12 @@ func TestClustersMirrorEachOther(t *testing.T) {
 		for _, w := range []*world{east, west} {
 			exactlyOnce(t, n+2, func() []int { return w.numbers(t, "both", n+2) })
 		}
+	}
+	east.create(t, settings{
+		"name": "listen", "connector.class": "nats-source", "url": "nats://" + west.member.NATS(), "subjects": "a", "topic": "heard",
+	})
+	if _, status := east.call("GET", "/connectors/listen/status", nil); !bytes.Contains(status, []byte("at most once")) {
+		t.Errorf("%s", status)
 	}
 	described, err := west.admin.DescribeTopicConfigs(t.Context(), "table")
 	succeed(t, err)

@@ -99,8 +99,7 @@ type source struct {
 type topic struct {
 	here       string // its name
 	id         kadm.TopicID
-	count      int    // its partitions, when it was shaped
-	settings   string // the same
+	settings   string // as they were last copied
 	partitions map[int32]*partition
 }
 

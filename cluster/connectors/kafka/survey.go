@@ -88,14 +88,18 @@ func (s *source) shape(ctx context.Context, found kadm.TopicDetails) error {
 			t = &topic{here: s.chosen.prefix + name, id: d.ID, partitions: map[int32]*partition{}}
 			s.topics[name] = t
 		}
-		settings := fmt.Sprint(all[name])
-		if s.task.Cluster == nil || t.count == len(d.Partitions) && t.settings == settings {
+		if s.task.Cluster == nil {
 			continue
 		}
-		if err := s.task.Cluster.Shape(ctx, t.here, len(d.Partitions), all[name]); err != nil {
+		// Settings are copied when they change there, or two mirrors of each other would undo every change.
+		changed, settings := all[name], fmt.Sprint(all[name])
+		if t.settings == settings {
+			changed = nil
+		}
+		if err := s.task.Cluster.Shape(ctx, t.here, len(d.Partitions), changed); err != nil {
 			return fmt.Errorf("make %s like %s of the other cluster: %w", t.here, name, err)
 		}
-		t.count, t.settings = len(d.Partitions), settings
+		t.settings = settings
 	}
 	return nil
 }

@@ -57,7 +57,9 @@ func (w *world) newClient(options ...kgo.Opt) *kgo.Client {
 }
 
 func (w *world) Shape(_ context.Context, topic string, partitions int, settings map[string]string) error {
-	w.partitions[topic], w.settings[topic] = partitions, settings
+	if w.partitions[topic] = partitions; settings != nil {
+		w.settings[topic] = settings
+	}
 	return nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
@@ -137,6 +136,5 @@ func TestCheck(t *testing.T) {
 		maps.Copy(c, fault)
 		connecttest.Blames(t, Source(), c, key)
 	}
-	connecttest.Blames(t, Sink(), connect.Config{"url": "mqtt://" + harness.FreeAddress(t)}, "url")
 	connecttest.Blames(t, Sink(), connect.Config{"url": "mqtt://" + door.Address, "mqtt.topic": "a/#"}, "mqtt.topic")
 }

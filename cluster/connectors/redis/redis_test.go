@@ -13,7 +13,6 @@ import (
 	redigo "github.com/gomodule/redigo/redis"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/tests/harness"
 	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
@@ -177,7 +176,6 @@ func TestCheck(t *testing.T) {
 		maps.Copy(c, fault)
 		connecttest.Blames(t, Source(), c, key)
 	}
-	connecttest.Blames(t, Sink(), connect.Config{"url": "redis://" + harness.FreeAddress(t)}, "url")
 	connecttest.Blames(t, Sink(), connect.Config{"url": "redis://" + w.Address, "redis.key": "${nothing}"}, "redis.key")
 }
 

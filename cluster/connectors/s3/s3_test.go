@@ -110,7 +110,8 @@ func (w *world) has(want string) {
 		o, err := w.store.GetObject("bucket", c.Key, nil)
 		must(w.t, err)
 		text, _ := io.ReadAll(o.Contents)
-		got = append(got, strings.NewReplacer("topics/", "", strings.Repeat("0", 19), "", suffixValues, "", "\n", "").Replace(c.Key+":"+string(text)))
+		short := strings.NewReplacer("topics/", "", strings.Repeat("0", 19), "", suffixValues, "", "\n", "")
+		got = append(got, short.Replace(c.Key+":"+string(text)))
 	}
 	if strings.Join(got, " ") != want {
 		w.t.Fatalf("the bucket has %q, want %s", got, want)
