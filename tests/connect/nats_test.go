@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -114,6 +115,17 @@ func TestNATSStream(t *testing.T) {
 	for _, name := range []string{"queue", "missing"} {
 		connecttest.Blames(t, nats.Source(), plugin.Config{"url": n.url, "stream": name, "topic": "t"}, "stream")
 	}
+}
+
+// Goal: more than one window of the sink and one pull of the source pass without a failure.
+// Method: 20 MB in one Write.
+func TestNATSManyPulls(t *testing.T) {
+	n := newNATS(t)
+	n.stream(jetstream.StreamConfig{Name: "s", Storage: jetstream.MemoryStorage})
+	pairs := slices.Repeat([]string{"s.a=" + strings.Repeat("x", 8000)}, 2500)
+	connecttest.Write(t, nats.Sink(), n.task(nats.Sink(), plugin.Config{})).Put(connecttest.Batch("s.a", 0, pairs...))
+	in := connecttest.Read(t, nats.Source(), n.task(nats.Source(), plugin.Config{"stream": "s", "topic": "t"}), nil)
+	connecttest.Pairs(t, in.Next(len(pairs)), pairs...)
 }
 
 // Goal: core subjects work over TLS with a login, a preview takes nothing from the task, and Check names the setting to look at.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/proto/record"
@@ -43,6 +45,23 @@ func TestRecordsAsTheyAre(t *testing.T) {
 	}
 	if w.partitions["in.out.t"] != 2 || w.settings["in.out.t"]["cleanup.policy"] != "compact" {
 		t.Error(w.partitions, w.settings)
+	}
+}
+
+// Goal: a cluster that does not answer holds a Write no longer than its context.
+// Method: the request that carries the record is swallowed, and ends the context.
+func TestSilentCluster(t *testing.T) {
+	w := newWorld(t)
+	w.create("t", 1, nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	w.other.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		cancel()
+		return nil, nil, true
+	})
+	err := connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{})).Write(ctx, connecttest.Batch("t", 0, "=a"))
+	if !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
 	}
 }
 

@@ -65,6 +65,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
 }
 
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
+	defer context.AfterFunc(ctx, s.end)() // the client waits for a request that is under way, whatever the context says
 	var refused connect.Refused
 	var indexes []int
 	for i := range records {

@@ -20,6 +20,7 @@ import (
 type world struct {
 	connect.Cluster
 	t       *testing.T
+	other   *kfake.Cluster
 	address string
 	client  *kgo.Client
 	admin   *kadm.Client
@@ -34,7 +35,7 @@ func newWorld(t *testing.T) *world {
 	must(t, err)
 	t.Cleanup(other.Close)
 	w := &world{
-		t: t, address: other.ListenAddrs()[0], partitions: map[string]int{}, settings: map[string]map[string]string{},
+		t: t, other: other, address: other.ListenAddrs()[0], partitions: map[string]int{}, settings: map[string]map[string]string{},
 		groups: map[string]map[connect.Partition]record.Offset{},
 	}
 	w.client = w.newClient()

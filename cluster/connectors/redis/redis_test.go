@@ -148,7 +148,8 @@ func TestTablesFollowChanges(t *testing.T) {
 		`2={"a":1}`, `2`, `3={"a":1}`, `3={"op":"d","before":{"a":1}}`,
 		`={"a":1}`, `4=text`, `5={"op":"t","source":{}}`, `6={ "op": "+", "n": null }`)
 	w.do("SET", "t:6", "x")
-	connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{"redis.type": "hash"})).Put(batch, 6, 7, 8, 9)
+	connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{"redis.type": "hash", "ttl.ms": "1h"})).Put(batch, 6, 7, 8, 9)
+	w.says("-1", "TTL", "t:6")
 	w.says("[a 2 long kept]", "HGETALL", "t:1")
 	w.says("0", "EXISTS", "t:2", "t:3")
 

@@ -85,42 +85,44 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	if err != nil {
 		return err
 	}
-	last := -1
+	var expiries []command // come afterwards, or a key of another type would get one
+	ttl, last := s.task.Config.Duration("ttl.ms").Milliseconds(), -1
 	for i, reply := range replies {
-		refusal, is := reply.(redigo.Error)
-		switch {
-		case !is || owners[i] == last:
-		case code(refusal) == "WRONGTYPE":
-			last, refused = owners[i], append(refused, connect.Refusal{Index: owners[i], Err: refusal})
-		default:
+		switch refusal, is := reply.(redigo.Error); {
+		case is && code(refusal) != "WRONGTYPE":
 			return explained(commands[i].name, refusal)
+		case owners[i] == last:
+		case is:
+			refused = append(refused, connect.Refusal{Index: owners[i], Err: refusal})
+		case ttl > 0:
+			expiries = append(expiries, cmd("PEXPIRE", commands[i].args[0], ttl))
+		}
+		last = owners[i]
+	}
+	if replies, err = s.pipeline(ctx, expiries); err != nil {
+		return err
+	}
+	for _, reply := range replies {
+		if refusal, is := reply.(redigo.Error); is {
+			return explained("PEXPIRE", refusal)
 		}
 	}
 	return messages.Refusals(refused)
 }
 
-func (s *sink) commands(r *connect.Record) (commands []command, err error) {
+// commands all have the key as their first argument.
+func (s *sink) commands(r *connect.Record) ([]command, error) {
 	key, err := s.key.Fill(r)
 	if err != nil {
 		return nil, err
 	}
 	switch s.task.Config["redis.type"] {
 	case "stream":
-		commands = []command{addEntry(key, r, s.task.Config.Int("stream.maxlen"))}
+		return []command{addEntry(key, r, s.task.Config.Int("stream.maxlen"))}, nil
 	case "string":
-		commands, err = setString(key, r.Value)
-	default:
-		commands, err = setHash(key, r.Value)
+		return setString(key, r.Value)
 	}
-	ttl := s.task.Config.Duration("ttl.ms").Milliseconds()
-	switch {
-	case ttl == 0 || len(commands) == 0:
-	case commands[0].name == "SET":
-		commands[0].args = append(commands[0].args, "PX", ttl)
-	default:
-		commands = append(commands, cmd("PEXPIRE", key, ttl))
-	}
-	return commands, err
+	return setHash(key, r.Value)
 }
 
 func addEntry(key string, r *connect.Record, maxLen int) command {
