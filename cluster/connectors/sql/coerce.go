@@ -169,11 +169,19 @@ func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
 	return n.String(), nil
 }
 
+// infinities has, in seconds, the dates and timestamps that change capture writes for those of PostgreSQL.
+var infinities = map[int64]string{
+	math.MaxInt32 * secondsPerDay: "infinity", math.MinInt32 * secondsPerDay: "-infinity",
+	9223372036825: "infinity", -9223372036833: "-infinity",
+}
+
 // moment leaves text that it does not know to the database: "infinity", say.
 func moment(v data.Value, kind Kind) (any, error) {
 	t, ok := v.Time()
 	text, isText := v.Tree.(string)
 	switch own, _ := columnFor(field{value: v}); {
+	case ok && infinities[t.Unix()] != "":
+		return infinities[t.Unix()], nil
 	case ok && kind == Time && own.Kind == Time:
 		return textOf(v), nil // it may be longer than a day
 	case !ok && !isText:

@@ -55,7 +55,13 @@ func newDatabase(t *testing.T, kind string) *database {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = db.Close() })
-		d.url, d.query = "jdbc:sqlite:a b%.db", func(text string) [][]string { return sqliteRows(t, db, text) }
+		d.url, d.query = "jdbc:sqlite:a b%.db", func(text string) [][]string {
+			rows, err := servers.Query(db, text)
+			if err != nil {
+				t.Fatalf("%s: %v", text, err)
+			}
+			return rows
+		}
 		return d
 	}
 	start := servers.Postgres
@@ -67,36 +73,6 @@ func newDatabase(t *testing.T, kind string) *database {
 	d.url, d.query = db.URL(), func(text string) [][]string { t.Helper(); return s.Rows(t, text) }
 	d.query(d.pick("SET timezone = 'UTC'", "SET sql_mode = 'ANSI_QUOTES', time_zone = '+00:00', NAMES utf8mb4", ""))
 	return d
-}
-
-func sqliteRows(t *testing.T, db *standard.DB, text string) (all [][]string) {
-	t.Helper()
-	rows, err := db.Query(text)
-	if err != nil {
-		t.Fatalf("%s: %v", text, err)
-	}
-	defer func() { _ = rows.Close() }()
-	names, _ := rows.Columns()
-	for rows.Next() {
-		cells, places, row := make([]standard.NullString, len(names)), []any{}, []string{}
-		for i := range cells {
-			places = append(places, &cells[i])
-		}
-		if err := rows.Scan(places...); err != nil {
-			t.Fatal(err)
-		}
-		for _, c := range cells {
-			if !c.Valid {
-				c.String = servers.Null
-			}
-			row = append(row, c.String)
-		}
-		all = append(all, row)
-	}
-	if err := rows.Err(); err != nil {
-		t.Fatal(err)
-	}
-	return all
 }
 
 func (d *database) pick(postgres, mariadb, sqlite string) string {

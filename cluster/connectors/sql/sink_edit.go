@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"encoding/base64"
 	"slices"
 	"strings"
 
@@ -82,28 +81,12 @@ func readEdit(r *connect.Record) (edit, error) {
 	c, _ := change.Of(r.Value)
 	row, deleted := change.Row(r.Value)
 	e := edit{record: r, op: c.Op, deleted: deleted}
+	row, e.partial = change.Available(row)
 	var ok bool
 	if e.row, ok = fieldsOf(row); !ok && row.Tree != nil {
 		return e, unfit("the value has no fields to make columns of: look at value.converter, or give it a name with the transform HoistField")
 	}
-	whole := len(e.row)
-	e.row = slices.DeleteFunc(e.row, func(f field) bool { return unavailable(f.value.Tree) })
-	e.partial = len(e.row) < whole
 	return e, nil
-}
-
-var unavailableBase64 = base64.StdEncoding.EncodeToString([]byte(change.Unavailable))
-
-func unavailable(tree any) bool {
-	switch tree := tree.(type) {
-	case string:
-		return tree == change.Unavailable || tree == unavailableBase64
-	case []byte:
-		return string(tree) == change.Unavailable
-	case []any:
-		return len(tree) == 1 && unavailable(tree[0])
-	}
-	return false
 }
 
 func fieldsOf(v data.Value) (fields []field, ok bool) {

@@ -1,0 +1,199 @@
+package mongodb
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+const (
+	batchBytes = 1 << 20
+	idleWait   = 200 * time.Millisecond
+)
+
+// Source is mongodb-source.
+func Source() connect.Plugin {
+	return connect.Plugin{
+		Name: "mongodb-source", Doc: "Copies collections of MongoDB into topics, and then follows their changes.",
+		Guarantee: connect.AtLeastOnce,
+		Keys: append(connectionKeys(),
+			connect.Key{Name: "collection", Type: connect.List, Doc: "the collections; without it, all of the database"},
+			connect.Key{Name: "topic.prefix", Doc: "stands with a dot before DATABASE.COLLECTION in the name of a topic"},
+			connect.Key{Name: "startup.mode", Default: "copy_existing", Choices: []string{"copy_existing", "latest"},
+				Doc: "whether the documents that are there at the beginning are copied"},
+			connect.Key{Name: "publish.full.document.only", Type: connect.Bool, Default: "false",
+				Doc: "the document alone instead of an envelope, and a tombstone alone for a deletion"},
+			connect.Key{Name: "output.json", Default: "relaxed", Choices: []string{"relaxed", "canonical", "plain"},
+				Doc: "the two forms of Extended JSON, or plain ids, dates, decimals and bytes"},
+		),
+		Validate: func(c connect.Config) []connect.Problem {
+			problems := validateConnection(c)
+			for _, name := range c.List("collection") {
+				if err := checkCollection(name); err != nil {
+					problems = append(problems, connect.Problem{Key: "collection", Message: err.Error()})
+				}
+			}
+			return problems
+		},
+		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
+			s := &source{task: t}
+			defer func() { _ = s.Close() }()
+			if err := s.Open(ctx, connect.Resume{}); err != nil {
+				return connect.Problemf(keyURI, "%v", err)
+			}
+			return nil
+		},
+		Writes: func(c connect.Config) (topics []string) {
+			for _, name := range c.List("collection") {
+				topics = append(topics, topicOf(c, name))
+			}
+			return topics
+		},
+		Source: func(t connect.Task) connect.Source { return &source{task: t} },
+	}
+}
+
+func topicOf(c connect.Config, collection string) string {
+	if prefix := c["topic.prefix"]; prefix != "" {
+		return change.Topic(prefix, c["database"], collection)
+	}
+	return change.Topic(c["database"], collection)
+}
+
+// progress is the Note of a position.
+type progress struct {
+	Token      []byte `json:"token"`                // of the stream, in BSON
+	Copying    bool   `json:"copying,omitempty"`    // the stream waits at Token
+	Collection string `json:"collection,omitempty"` // those before it in the alphabet are copied
+	Last       []byte `json:"last,omitempty"`       // {_id: …} of its last copied document
+}
+
+type source struct {
+	task  connect.Task
+	db    connection
+	at    progress
+	count uint64
+
+	untold  bool      // at has moved without a record
+	told    time.Time // when a position was last given
+	unsafe  bool      // the first position is not durable yet
+	stream  *mongo.ChangeStream
+	cursor  *mongo.Cursor
+	waiting []string // the collections that are still to be copied, the first by cursor
+}
+
+func (s *source) Open(ctx context.Context, from connect.Resume) error {
+	if err := s.db.open(ctx, s.task); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.db.timeout)
+	defer cancel()
+	if p, ok := from.Positions[s.db.Name()]; !ok {
+		if err := s.begin(ctx); err != nil {
+			return err
+		}
+	} else if s.count = p.At[0]; json.Unmarshal([]byte(p.Note), &s.at) != nil || bson.Raw(s.at.Token).Validate() != nil ||
+		s.at.Last != nil && bson.Raw(s.at.Last).Validate() != nil {
+		return connect.Fatal(errors.New("the position is none of mongodb-source: delete the connector's offsets to begin anew"))
+	}
+	if s.at.Copying {
+		return s.list(ctx)
+	}
+	return nil
+}
+
+func (s *source) Read(ctx context.Context) (records []connect.Record, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.db.timeout)
+	defer cancel()
+	switch {
+	case s.untold:
+		return []connect.Record{{Position: s.position()}}, nil
+	case s.unsafe:
+		select {
+		case <-ctx.Done():
+		case <-time.After(idleWait / 10):
+		}
+		return nil, ctx.Err()
+	case s.at.Copying:
+		if records, err = s.copy(ctx); err != nil {
+			return nil, fmt.Errorf("copy the collection %q: %w", s.at.Collection, err)
+		}
+		return records, nil
+	}
+	return s.follow(ctx)
+}
+
+func (s *source) Acked(_ context.Context, up []connect.Position) error {
+	s.unsafe = s.unsafe && len(up) == 0
+	return nil
+}
+
+func (s *source) position() connect.Position {
+	note, _ := json.Marshal(s.at) // it has no type that could fail
+	s.count, s.untold, s.told = s.count+1, false, s.task.Now()
+	return connect.Position{Where: s.db.Name(), At: connect.Mark{s.count}, Note: string(note)}
+}
+
+// happening is what has become of one document.
+type happening struct {
+	op, collection string
+	key, document  bson.Raw
+	time           time.Time
+}
+
+// add adds the records of a happening. Only the last has the position behind it, to.
+func (s *source) add(records []connect.Record, h happening, to progress) []connect.Record {
+	form := s.task.Config["output.json"]
+	r := connect.Record{Topic: topicOf(s.task.Config, h.collection), Time: h.time}
+	var before, after any
+	if r.Key.Tree, r.Bad = treeOf(h.key, form); h.op == change.OpDelete {
+		before = r.Key.Tree
+	} else if r.Bad == nil {
+		after, r.Bad = treeOf(h.document, form)
+	}
+	switch {
+	case r.Bad != nil:
+		r.Key, r.Value = data.Bytes(append([]byte{}, h.key...)), data.Bytes(append([]byte{}, h.document...))
+	case s.task.Config.Bool("publish.full.document.only"):
+		r.Value.Tree = after
+	default:
+		r.Value.Tree = data.Object{
+			{Name: "before", Value: before}, {Name: "after", Value: after},
+			{Name: "source", Value: data.Object{
+				{Name: "connector", Value: "mongodb"}, {Name: "name", Value: s.task.Connector}, {Name: "ts_ms", Value: h.time.UnixMilli()},
+				{Name: "db", Value: s.db.Name()}, {Name: "collection", Value: h.collection},
+			}},
+			{Name: "op", Value: h.op}, {Name: "ts_ms", Value: s.task.Now().UnixMilli()},
+		}
+		if h.op == change.OpDelete {
+			r.Position = s.position()
+			records, r.Value = append(records, r), data.Value{}
+		}
+	}
+	s.at = to
+	r.Position = s.position()
+	return append(records, r)
+}
+
+func (s *source) Close() error {
+	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+	defer cancel()
+	// The server forgets by itself the cursors that it is not told of.
+	if s.stream != nil {
+		_ = s.stream.Close(ctx)
+	}
+	if s.cursor != nil {
+		_ = s.cursor.Close(ctx)
+	}
+	s.stream, s.cursor = nil, nil
+	return s.db.close()
+}

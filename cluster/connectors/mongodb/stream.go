@@ -1,0 +1,131 @@
+package mongodb
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+)
+
+// heartbeat is how often the position of a quiet stream moves, so that it stays within the oplog.
+const heartbeat = 5 * time.Second
+
+// Codes of the server.
+const (
+	invalidResumeToken = 260
+	streamFatal        = 280
+	historyLost        = 286
+	noReplicaSet       = 40573
+)
+
+var operations = map[string]string{
+	"insert": change.OpCreate, "update": change.OpUpdate, "replace": change.OpUpdate, "delete": change.OpDelete,
+}
+
+func isSystem(collection string) bool { return strings.HasPrefix(collection, "system.") }
+
+func (s *source) watch(ctx context.Context) (err error) {
+	o := options.ChangeStream().SetFullDocument(options.UpdateLookup).SetMaxAwaitTime(idleWait)
+	if s.at.Token != nil {
+		o.SetStartAfter(bson.Raw(s.at.Token)) // unlike resumeAfter, also behind the end of a stream
+	}
+	pipeline := bson.A{bson.M{"$unset": "updateDescription"}} // with it, an event may be larger than a document can be
+	watch, wanted := s.db.Watch, s.task.Config.List("collection")
+	if len(wanted) == 1 { // takes no right to the whole database
+		watch = s.db.Collection(wanted[0]).Watch
+	} else if wanted != nil {
+		either := bson.A{bson.M{"ns.coll": bson.M{"$in": wanted}}, bson.M{"operationType": "invalidate"}}
+		pipeline = append(bson.A{bson.M{"$match": bson.M{"$or": either}}}, pipeline...)
+	}
+	s.stream, err = watch(ctx, pipeline, o)
+	return explain(err)
+}
+
+func explain(err error) error {
+	e, ok := errors.AsType[mongo.ServerError](err)
+	switch {
+	case err == nil:
+		return nil
+	case ok && (e.HasErrorCode(historyLost) || e.HasErrorCode(streamFatal) || e.HasErrorCode(invalidResumeToken)):
+		return connect.Fatal(fmt.Errorf("the oplog does not have the connector's position, so changes would be missing: "+
+			"delete the connector's offsets to copy all again (error %v)", e.ErrorCodes()))
+	case ok && e.HasErrorCode(noReplicaSet):
+		return errors.New("the server is no replica set, so it has no change stream: start it with --replSet, and run rs.initiate()")
+	}
+	return fmt.Errorf("follow the changes: %w", err)
+}
+
+// begin finds the present place of the stream.
+func (s *source) begin(ctx context.Context) error {
+	if err := s.watch(ctx); err != nil {
+		return err
+	}
+	if s.stream.ResumeToken() == nil { // an event has come at once, and is taken as before the beginning
+		s.stream.TryNext(ctx)
+	}
+	if s.at.Token = bytes.Clone(s.stream.ResumeToken()); s.at.Token == nil {
+		return explain(cmp.Or(s.stream.Err(), errors.New("the server does not tell the place of the stream")))
+	}
+	s.at.Copying, s.untold, s.unsafe = s.task.Config["startup.mode"] != "latest", true, !s.task.Preview
+	s.endStream(ctx) // the server would forget it during a long copy
+	return nil
+}
+
+func (s *source) endStream(ctx context.Context) {
+	_ = s.stream.Close(ctx) // else the server closes it, later
+	s.stream = nil
+}
+
+func (s *source) follow(ctx context.Context) (records []connect.Record, err error) {
+	if s.stream == nil {
+		if err := s.watch(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for size := 0; size < batchBytes && (size == 0 || s.stream.RemainingBatchLength() > 0) && s.stream.TryNext(ctx); {
+		size += len(s.stream.Current)
+		records = s.event(records, s.stream.Current)
+	}
+	if err := s.stream.Err(); err != nil {
+		return nil, explain(err)
+	}
+	if token := s.stream.ResumeToken(); token != nil && !bytes.Equal(token, s.at.Token) {
+		s.at.Token = bytes.Clone(token)
+		s.untold = s.task.Now().Sub(s.told) >= heartbeat
+	}
+	if s.stream.ID() == 0 && s.stream.RemainingBatchLength() == 0 { // its collection or database was dropped, and may come again
+		s.endStream(ctx)
+	}
+	return records, nil
+}
+
+func (s *source) event(records []connect.Record, e bson.Raw) []connect.Record {
+	kind, _ := e.Lookup("operationType").StringValueOK()
+	h := happening{op: operations[kind]}
+	h.collection, _ = e.Lookup("ns", "coll").StringValueOK()
+	h.document, _ = e.Lookup("fullDocument").DocumentOK()
+	switch {
+	case kind == "drop" || kind == "rename":
+		s.task.Logger.Warn("collection is gone, and its topic keeps its documents", "topic", topicOf(s.task.Config, h.collection), "kind", kind)
+		return records
+	case h.op == "" || h.op != change.OpDelete && h.document == nil: // it is deleted by now, which an event behind this one tells
+		return records
+	}
+	// The key of a sharded collection has more than _id, and that of a copied document has not.
+	h.key, _ = bson.Marshal(bson.M{"_id": e.Lookup("documentKey", "_id")}) // without one, the record is Bad
+	seconds, _, _ := e.Lookup("clusterTime").TimestampOK()
+	if h.time = time.Unix(int64(seconds), 0); e.Lookup("wallTime").Type == bson.TypeDateTime {
+		h.time = e.Lookup("wallTime").Time()
+	}
+	return s.add(records, h, progress{Token: bytes.Clone(s.stream.ResumeToken())})
+}

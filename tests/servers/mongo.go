@@ -1,0 +1,63 @@
+package servers
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+// MongoDB is an empty database of one test.
+type MongoDB struct {
+	*mongo.Database
+
+	URI string // of the server, which asks for no password
+}
+
+// Mongo is a new database on a replica set of one.
+func Mongo(t testing.TB) MongoDB {
+	t.Helper()
+	uri := "mongodb://" + Shared("mongo", func() *Server { return newMongo(t) }).Address
+	client := mongoClient(t, uri)
+	return MongoDB{client.Database(fmt.Sprintf("test%d", databases.Add(1))), uri}
+}
+
+func mongoClient(t testing.TB, uri string) *mongo.Client {
+	t.Helper()
+	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetDirect(true).SetTimeout(startLimit))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = client.Disconnect(ctx)
+	})
+	return client
+}
+
+func newMongo(t testing.TB) *Server {
+	t.Helper()
+	mongod := Find(t, "mongod")
+	s := New(t)
+	s.Start(t, nil, mongod, "--dbpath", s.Dir, "--bind_ip", "127.0.0.1", "--port", s.Port, "--nounixsocket", "--replSet", "tests",
+		"--oplogSize", "64", "--wiredTigerCacheSizeGB", "0.25", "--quiet", "--setParameter", "diagnosticDataCollectionEnabled=false")
+	admin := mongoClient(t, "mongodb://"+s.Address).Database("admin")
+	set := bson.M{"_id": "tests", "members": bson.A{bson.M{"_id": 0, "host": s.Address}}}
+	if err := admin.RunCommand(t.Context(), bson.M{"replSetInitiate": set}).Err(); err != nil {
+		t.Fatal(err)
+	}
+	harness.Await(t, startLimit, func() bool {
+		var hello struct {
+			Primary bool `bson:"isWritablePrimary"`
+		}
+		return admin.RunCommand(t.Context(), bson.M{"hello": 1}).Decode(&hello) == nil && hello.Primary
+	}, "mongod to be primary")
+	return s
+}
