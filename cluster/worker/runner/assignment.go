@@ -24,6 +24,7 @@ type part struct {
 	durable record.Offset
 	end     record.Offset
 	stored  broker.CommitOffset // what the group had when this life last looked or committed
+	reading uint64              // for a connect.Bookkeeper
 	failing time.Time           // since when it cannot be read
 }
 

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -15,9 +17,6 @@ import (
 )
 
 const (
-	// A sink commits without a generation: one would keep every tool from resetting its group. The note beside a position says instead
-	// which life has committed it, and in which topic of that name.
-	noteForm = "connect epoch=%d topic=%s"
 	// keepTime outlasts the time after which a group without members loses its positions.
 	keepTime = 100 * 365 * 24 * time.Hour
 	// doubtTime passes before a sink believes that its position lies behind the end, and reads all again.
@@ -26,9 +25,22 @@ const (
 	commitParts = 2000
 )
 
-func parseNote(note string) (epoch uint64, topic string, ok bool) {
-	_, err := fmt.Sscanf(note, noteForm, &epoch, &topic)
-	return epoch, topic, err == nil
+// note stands beside a position. A sink commits without a generation, since one would keep every tool from resetting its group.
+type note struct {
+	epoch   uint64 // of the life that has committed
+	topic   string // its id
+	reading uint64
+	offset  record.Offset // a tool may keep the note when it moves the position
+}
+
+const noteForm = "connect epoch=%d topic=%s reading=%x offset=%d"
+
+func (n note) String() string { return fmt.Sprintf(noteForm, n.epoch, n.topic, n.reading, n.offset) }
+
+// noteOf reads the note of a position; false where no sink has committed that.
+func noteOf(o broker.CommitOffset) (n note, ours bool) {
+	_, err := fmt.Sscanf(o.Metadata, noteForm, &n.epoch, &n.topic, &n.reading, &n.offset)
+	return n, err == nil && n.offset == o.Offset
 }
 
 // committed reads positions of a group, in the order asked; nil asks for all.
@@ -89,12 +101,34 @@ func (k *sink) resume(ctx context.Context) error {
 			}
 		}
 		p.stored, p.next, p.end = stored[i], stored[i].Offset, bounds.End
-		if _, id, ours := parseNote(p.stored.Metadata); p.next < 0 || p.next > bounds.End || ours && id != p.topic.ID.String() {
-			p.next = bounds.Start
+		switch n, ours := noteOf(p.stored); {
+		case p.next < 0 || p.next > bounds.End || ours && n.topic != p.topic.ID.String():
+			p.next, p.reading = bounds.Start, rand.Uint64()
+		case ours:
+			p.reading = n.reading
+		default:
+			p.reading = rand.Uint64()
 		}
 		p.done, p.durable = p.next, p.next
 		return err
 	})
+}
+
+// tellReadings gives a Bookkeeper their names. Those are durable first, or the next life would make up others.
+func (k *sink) tellReadings(ctx context.Context) error {
+	b, ok := k.plugin.(connect.Bookkeeper)
+	if !ok {
+		return nil
+	}
+	if err := k.commit(ctx, false); err != nil {
+		return err
+	}
+	names := map[connect.Partition]string{}
+	for _, p := range k.parts {
+		names[p.name()] = strconv.FormatUint(p.reading, 16)
+	}
+	b.Readings(names)
+	return nil
 }
 
 // commit stores what is durable. It looks first at what others have stored since: a former life is overwritten, a newer one ends
@@ -109,25 +143,27 @@ func (k *sink) commit(ctx context.Context, last bool) error {
 		parts   []*part
 		moved   error
 	)
+	_, books := k.plugin.(connect.Bookkeeper)
 	for i, p := range k.parts {
 		now := stored[i]
 		if _, there := k.Port.Table().TopicByID(p.topic.ID); !there {
 			continue
 		}
 		if now.Offset != p.stored.Offset || now.Metadata != p.stored.Metadata {
-			switch epoch, _, ours := parseNote(now.Metadata); {
-			case ours && epoch > k.Epoch:
+			switch n, ours := noteOf(now); {
+			case ours && n.epoch > k.Epoch:
 				return fmt.Errorf("%w: it has committed in %s/%d", ErrFenced, p.topic.Name, p.number)
 			case now.Offset < 0 && last: // deleted since the connector was stopped
 				continue
-			case now.Offset >= 0 && (!ours || epoch == k.Epoch):
+			case now.Offset >= 0 && !ours:
 				moved = errAnew
 				continue
 			}
 		}
-		if p.stored = now; now.Offset != p.durable && (now.Offset >= 0 || p.durable > 0) {
+		p.stored = now
+		if n, ours := noteOf(now); max(now.Offset, 0) != p.durable || books && (!ours || n.reading != p.reading) {
 			o := offsetOf(p.name(), p.durable)
-			o.Metadata = fmt.Sprintf(noteForm, k.Epoch, p.topic.ID)
+			o.Metadata = note{k.Epoch, p.topic.ID.String(), p.reading, p.durable}.String()
 			offsets, parts = append(offsets, o), append(parts, p)
 		}
 	}

@@ -93,7 +93,11 @@ func (e *encoder) bury(ctx context.Context, r record.Record, f flaw, where strin
 		return connect.Fatal(fmt.Errorf("write a dead letter: %w", to.refusal))
 	}
 	t := to.topic
-	reason := clip(f.err.Error(), min(maxReasonBytes, t.Config.MaxMessageBytes/8))
+	reason := f.err.Error()
+	if e.Scrub != nil {
+		reason = e.Scrub(reason)
+	}
+	reason = clip(reason, min(maxReasonBytes, t.Config.MaxMessageBytes/8))
 	ours = append(ours, textHeader(errorHeaders+"connector.name", e.name), textHeader(errorHeaders+"task.id", strconv.Itoa(e.Task.Number)),
 		textHeader(errorHeaders+"stage", f.stage), textHeader(errorHeaders+"exception.message", reason), textHeader(plan.HeaderError, reason))
 	r.TimestampMs, r.Headers = e.nowMs, append(without(r.Headers, ours), ours...)

@@ -44,6 +44,8 @@ type Life struct {
 	// Allow is asked before a topic or a group is first used, but for the topic of positions. nil allows all. Its error ends the life;
 	// a topic that only matches Pattern is left out instead.
 	Allow func(use Use, name string) error
+	// Scrub takes secrets out of the reason of a dead letter. It may be nil.
+	Scrub func(string) string
 	// Progress may be nil, and may serve one life after the other.
 	Progress *Progress
 }

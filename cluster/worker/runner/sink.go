@@ -73,6 +73,9 @@ func (k *sink) run() error {
 		names[i] = p.name()
 	}
 	k.plugin = k.Plugin.Sink(k.Task)
+	if err := k.tellReadings(k.life); err != nil {
+		return err
+	}
 	end, err := k.open(k.site, func(ctx context.Context) error { return k.plugin.Open(ctx, names) })
 	defer end()
 	defer k.closePlugin(k.plugin.Close)

@@ -249,12 +249,12 @@ func TestPositionsOfASinkFromOutside(t *testing.T) {
 	caughtUp := func() { w.until("all is committed", func() bool { return w.committed(l) == 10 }) }
 	caughtUp()
 	id := member.Table().Topics[w.name].ID.String()
-	w.commit(1, "connect epoch=0 topic="+id)
+	w.commit(1, "connect epoch=0 topic="+id+" reading=1 offset=1")
 	caughtUp()
-	w.commit(7, "")
+	w.commit(7, "connect epoch=1 topic="+id+" reading=1 offset=10") // a tool may keep the note
 	w.until("it follows the tool", there.has(10, 13))
 	caughtUp()
-	w.commit(10, "connect epoch=2 topic="+id)
+	w.commit(10, "connect epoch=2 topic="+id+" reading=1 offset=10")
 	if err := life.wait(); !errors.Is(err, runner.ErrFenced) {
 		t.Fatal(err)
 	}
@@ -272,6 +272,39 @@ func TestPositionsOfASinkFromOutside(t *testing.T) {
 	w.must(errors.Join(alter(0, 3), runner.DeletePositions(t.Context(), l), runner.DeletePositions(t.Context(), l)))
 	if w.committed(l) != 0 {
 		t.Error("the positions are not deleted")
+	}
+}
+
+type bookkeeper struct {
+	taker
+	told *map[connect.Partition]string
+}
+
+func (b bookkeeper) Readings(names map[connect.Partition]string) { *b.told = names }
+
+// Goal: the name of a reading lasts until its position is set or deleted, or its topic is made again. Method: two lives after each of
+// those; each fails at its first Write, so that it has no record to commit.
+func TestReadingsKeepTheirNames(t *testing.T) {
+	w := newWorld(t, 1)
+	var told map[connect.Partition]string
+	p := connect.Plugin{Sink: func(connect.Task) connect.Sink {
+		return bookkeeper{taker{&target{refuse: func([]connect.Record) error { return errCrash }}}, &told}
+	}}
+	name := func() string {
+		w.ends(w.life(p), errCrash)
+		return told[connect.Partition{Topic: w.name}]
+	}
+	seen := map[string]bool{"": true}
+	for i, change := range []func(){
+		func() {}, func() { w.commit(0, "") }, func() { w.must(runner.DeletePositions(t.Context(), w.life(p))) }, w.remake,
+	} {
+		change()
+		w.fill(w.name, 0, 1, 1)
+		first, second := name(), name()
+		if seen[first] || first != second {
+			t.Errorf("after change %d the names are %q and %q; before: %v", i, first, second, seen)
+		}
+		seen[first] = true
 	}
 }
 
@@ -360,4 +393,27 @@ func TestClusterOfATask(t *testing.T) {
 	if topic := member.Table().Topics[out]; len(topic.Partitions) != 2 || topic.Config.RetentionMs != 6000000 || w.committed(l) != 5 {
 		t.Errorf("topic %+v, committed %d", topic, w.committed(l))
 	}
+}
+
+// drain is a sink that costs next to nothing, and ends its life after so many records.
+type drain struct {
+	taker
+	left int
+}
+
+func (d *drain) Write(_ context.Context, records []connect.Record) error {
+	if d.left -= len(records); d.left <= 0 {
+		return errCrash
+	}
+	return nil
+}
+
+func BenchmarkSink(b *testing.B) {
+	w := newWorld(b, 1)
+	w.ends(w.lines(b.N), nil)
+	l := w.life(connect.Plugin{Sink: func(connect.Task) connect.Sink { return &drain{taker{&target{}}, b.N} }})
+	b.ReportAllocs()
+	b.SetBytes(100)
+	b.ResetTimer()
+	w.ends(l, errCrash)
 }

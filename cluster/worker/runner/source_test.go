@@ -362,12 +362,16 @@ func (l *lines) Read(context.Context) ([]connect.Record, error) {
 	return records, nil
 }
 
+func (w *world) lines(count int) runner.Life {
+	line := connect.Record{Topic: w.name, Value: data.Text(strings.Repeat("x", 100)), Position: connect.Position{Where: "file"}}
+	return w.life(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
+		return &lines{Source: &counter{script: w.script(0, 0)}, records: slices.Repeat([]connect.Record{line}, 4096), to: uint64(count)}
+	}})
+}
+
 func BenchmarkSource(b *testing.B) {
 	w := newWorld(b, 1)
-	line := connect.Record{Topic: w.name, Value: data.Text(strings.Repeat("x", 100)), Position: connect.Position{Where: "file"}}
-	l := w.life(connect.Plugin{Guarantee: connect.ExactlyOnce, Source: func(connect.Task) connect.Source {
-		return &lines{Source: &counter{script: w.script(0, 0)}, records: slices.Repeat([]connect.Record{line}, 4096), to: uint64(b.N)}
-	}})
+	l := w.lines(b.N)
 	b.ReportAllocs()
 	b.SetBytes(100)
 	b.ResetTimer()

@@ -280,8 +280,8 @@ type script struct {
 
 func (s *script) plugin() connect.Plugin {
 	p := connect.Plugin{Name: "script", Source: func(t connect.Task) connect.Source { return &counter{script: s, task: t} }}
-	if !s.atLeastOnce {
-		p.Guarantee = connect.ExactlyOnce
+	if p.Guarantee = connect.ExactlyOnce; s.atLeastOnce {
+		p.GuaranteeOf = func(connect.Config) connect.Guarantee { return connect.AtLeastOnce }
 	}
 	return p
 }

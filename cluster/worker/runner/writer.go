@@ -21,6 +21,7 @@ type writer struct {
 	hatch     *hatch
 	positions *placement.Topic
 	ledger    *origin.Ledger
+	exact     bool // it writes spans
 }
 
 // run returns after the last load and the last row.
@@ -49,10 +50,9 @@ func (w *writer) run(ctx context.Context) (err error) {
 }
 
 func (w *writer) write(ctx context.Context, l *load) error {
-	exact := w.Plugin.Guarantee == connect.ExactlyOnce
 	var fresh []*placement.Topic
 	for _, n := range l.lanes {
-		if t := n.topic; exact && !slices.Contains(fresh, t) && !w.ledger.Knows(t.Name, t.ID.String(), len(t.Partitions)) {
+		if t := n.topic; w.exact && !slices.Contains(fresh, t) && !w.ledger.Knows(t.Name, t.ID.String(), len(t.Partitions)) {
 			fresh = append(fresh, t)
 		}
 	}
@@ -70,7 +70,7 @@ func (w *writer) write(ctx context.Context, l *load) error {
 			if b.base < 0 {
 				continue
 			}
-			if exact {
+			if w.exact {
 				w.ledger.Wrote(n.topic.Name, n.partition, b.base+record.Offset(b.Count()))
 			}
 			for _, f := range b.followed {
