@@ -1,4 +1,4 @@
-<!-- Names what tests/foreign/fetch copies: Apache Kafka Connect in a version given by kafka.version, with connectors. -->
+<!-- Names what tests/foreign/fetch copies: Apache Kafka Connect in a version given by kafka.version, with Debezium. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.millstream.tests</groupId>
@@ -13,11 +13,6 @@
       <groupId>org.apache.kafka</groupId>
       <artifactId>connect-runtime</artifactId>
       <version>${kafka.version}</version>
-    </dependency>
-    <dependency>
-      <groupId>org.apache.kafka</groupId>
-      <artifactId>connect-file</artifactId>
-      <version>4.3.1</version> <!-- that of 4.4.0 could not be had -->
     </dependency>
     <dependency>
       <groupId>io.debezium</groupId>

@@ -11,12 +11,14 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/servers"
 )
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "4") // clients of a cluster wait most of the time
 	flag.Parse()
 	code := m.Run()
+	servers.StopAll()
 	harness.Remove()
 	removeClasses()
 	os.Exit(code)

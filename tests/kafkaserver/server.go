@@ -6,12 +6,10 @@ import (
 	_ "embed" // the launcher
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -75,11 +73,8 @@ type Server struct {
 	// includes compiling its launcher.
 	Ready time.Duration
 
-	begin time.Time
-	dir   string
-	cmd   *exec.Cmd // nil where it is somebody else's
-	alive io.Closer // the JVM halts when this closes, as it does when this process dies
-	ended chan struct{}
+	dir  string
+	java *Java // nil where it is somebody else's
 }
 
 // Start returns the address of a Kafka that ends with the test. It skips the test, with the reason, where none can be had.
@@ -106,7 +101,7 @@ func Launch(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{ended: make(chan struct{})}
+	s := &Server{}
 	if s.dir, err = os.MkdirTemp(o.Dir, "millstream-kafka-"); err != nil {
 		return nil, err
 	}
@@ -121,8 +116,8 @@ func Launch(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Jars returns the class path of a part of $FOREIGN_CLIENTS: "kafka" is the server, "java" the clients with Kafka Streams. The
-// version is as in Options. Errors: ErrMissing, also where there is no Java to run them.
+// Jars returns the class path of a part of $FOREIGN_CLIENTS: "kafka" is the server, "java" the clients with Kafka Streams, and
+// "connect" Kafka Connect. The version is as in Options. Errors: ErrMissing, also where there is no Java to run them.
 func Jars(part, version string) (string, error) {
 	base := os.Getenv("FOREIGN_CLIENTS")
 	if base == "" {
@@ -142,10 +137,8 @@ func Jars(part, version string) (string, error) {
 
 // Stop ends the process, waits for its end and removes its folder. It is idempotent.
 func (s *Server) Stop() {
-	if s.cmd != nil {
-		_ = s.cmd.Process.Kill() // it may have ended
-		<-s.ended
-		_ = s.alive.Close()
+	if s.java != nil {
+		s.java.Kill()
 	}
 	if s.dir != "" {
 		_ = os.RemoveAll(s.dir)
@@ -154,10 +147,10 @@ func (s *Server) Stop() {
 
 // Pid is the id of its process; 0 where it is somebody else's.
 func (s *Server) Pid() int {
-	if s.cmd == nil {
+	if s.java == nil {
 		return 0
 	}
-	return s.cmd.Process.Pid
+	return s.java.Pid()
 }
 
 // Data is the folder of its partitions. It must be one that Launch has started.
@@ -180,40 +173,8 @@ func (s *Server) launch(jars string, o Options) error {
 	s.Address = addresses[0]
 	settings := fmt.Appendf(nil, properties, addresses[0], addresses[1])
 	settings = append(settings, strings.Join(o.Properties, "\n")...)
-	err = errors.Join(os.WriteFile(filepath.Join(s.dir, "server.properties"), settings, 0o600),
-		os.WriteFile(filepath.Join(s.dir, "Server.java"), launcher, 0o600))
-	if err != nil {
-		return err
-	}
-	log, err := os.Create(filepath.Join(s.dir, "log"))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = log.Close() }() // the child has its own
-	flags := []string{"-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
-	program := []string{"-cp", jars, "Server.java"}
-	if o.Fast { // the compiler is no part of the time and the memory that are measured
-		if said, err := exec.Command("javac", "-proc:none", "-cp", jars, filepath.Join(s.dir, "Server.java")).CombinedOutput(); err != nil {
-			return fmt.Errorf("javac: %w\n%s", err, said)
-		}
-		flags, program = []string{"-Xmx1g"}, []string{"-cp", jars + string(os.PathListSeparator) + ".", "Server"}
-	}
-	flags = append(flags, "-XX:-UsePerfData", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
-	cmd := exec.Command("java", slices.Concat(flags, o.JVM, program, []string{"server.properties"})...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
-	if s.alive, err = cmd.StdinPipe(); err != nil {
-		return err
-	}
-	s.begin = time.Now()
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	s.cmd = cmd
-	go func() {
-		_ = cmd.Wait() // why it ended is in its log
-		close(s.ended)
-	}()
-	return nil
+	s.java, err = StartJava(s.dir, "Server", launcher, settings, jars, o)
+	return err
 }
 
 // await waits until the broker names coordinators of groups and of transactions. Their topics are made when somebody first asks,
@@ -231,7 +192,7 @@ func (s *Server) await() error {
 		q.CoordinatorType, q.CoordinatorKey = kind, "ready"
 		answer, err := q.RequestWith(ctx, client)
 		if err == nil && s.Ready == 0 {
-			s.Ready = time.Since(s.begin)
+			s.Ready = time.Since(s.java.begin)
 		}
 		if err == nil && answer.ErrorCode == 0 {
 			kind++
@@ -239,7 +200,7 @@ func (s *Server) await() error {
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):
-		case <-s.ended:
+		case <-s.java.Ended():
 			return errors.New("it ended before it was ready")
 		case <-ctx.Done():
 			return fmt.Errorf("it was not ready within %s", startLimit)
