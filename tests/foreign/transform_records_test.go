@@ -63,7 +63,8 @@ func structOf(name, schemaName string, columns ...column) column {
 }
 
 func (s sampler) text() any {
-	return oneOf(s, "", "Ada", " two  words ", "Zoë 東京 🚀", `a "quote" and \ back`, "line\nbreak\ttab\x00", "null", "TRUE", "$1 ${topic}", "[1,2]")()
+	return oneOf(s, "", "Ada", " two  words ", "Zoë 東京 🚀", `a "quote" and \ back`,
+		"line\nbreak\ttab\x00", "null", "TRUE", "$1 ${topic}", "[1,2]")()
 }
 
 func (s sampler) millis() any {

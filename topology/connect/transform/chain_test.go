@@ -182,7 +182,8 @@ func TestAnyChain(t *testing.T) {
 		t.Fatal("a member without a field fits")
 	}
 	words := strings.Fields("id name address address.zip address.geo.lat address.geo address.new at tags.x shop.name " +
-		"`address`.`a.b` . ` a.` id:string address:int8,address.zip:string address.zip:geo id,address.geo.by op,lsn (.*) $1 yyyy'x ip 7 false string")
+		"`address`.`a.b` . ` a.` id:string address:int8,address.zip:string address.zip:geo " +
+		"id,address.geo.by op,lsn (.*) $1 yyyy'x ip 7 false string")
 	c, kinds, random, ran := newComparison(t), transform.BuiltIn(), rand.New(rand.NewPCG(1, 2)), 0
 	for range 1500 {
 		var links []string

@@ -157,8 +157,8 @@ public class Expected {
             default -> "";
         };
         Map<String, String> parameters = new TreeMap<>(s.parameters() == null ? Map.of() : s.parameters());
-        return "<" + String.join(" ", s.type().getName(), "" + s.isOptional(), Objects.toString(s.name(), ""), Objects.toString(s.version(), "0"),
-            Objects.toString(s.doc(), ""), value(null, parameters), value(s, s.defaultValue()), inner) + ">";
+        return "<" + String.join(" ", s.type().getName(), "" + s.isOptional(), Objects.toString(s.name(), ""),
+            Objects.toString(s.version(), "0"), Objects.toString(s.doc(), ""), value(null, parameters), value(s, s.defaultValue()), inner) + ">";
     }
 
     static String value(Schema s, Object v) {
