@@ -35,7 +35,6 @@ type slot struct {
 	receivers sync.Pool // of a webhook
 
 	mu      sync.Mutex
-	scrub   *scrubber
 	began   time.Time     // of the life that runs; zero: none does
 	before  runner.Status // when that began
 	held    string        // the right that it waits for
@@ -62,7 +61,7 @@ func (b *board) slot(d *defined, task int) *slot {
 	}
 	s := b.slots[d.name][task]
 	if s == nil || s.id != d.ID {
-		s = &slot{id: d.ID, scrub: &scrubber{}}
+		s = &slot{id: d.ID}
 		b.slots[d.name][task] = s
 	}
 	return s
@@ -165,7 +164,7 @@ func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
 	p := s.progress.Status()
 	t.TaskState = report.TaskState{Reason: s.held, Records: p.Out, DeadLetters: p.Dead, LastRecord: p.LastRecord, Figures: p.Figures}
 	if p.LastDead != "" {
-		t.LastError = "dead letter: " + s.scrub.text(p.LastDead)
+		t.LastError = "dead letter: " + p.LastDead
 	}
 	if s.trouble != "" {
 		t.LastError, t.LastErrorAt, t.FailingSince = s.trouble, s.troubleAt, s.troubleSince
@@ -186,10 +185,10 @@ func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
 	return t, !s.began.IsZero() && (done(p) > done(s.before) || idle)
 }
 
-func (s *slot) begin(now time.Time, scrub *scrubber) {
+func (s *slot) begin(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.began, s.before, s.scrub = now, s.progress.Status(), scrub
+	s.began, s.before = now, s.progress.Status()
 	if s.samples[0].at.IsZero() {
 		s.samples = [2]sample{{now, s.before.Out}, {now, s.before.Out}}
 	}

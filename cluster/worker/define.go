@@ -82,10 +82,10 @@ func (w *Worker) define(
 		if err != nil {
 			return nil, err
 		}
-		info, created, operation, detail = d.info(), was == nil, "AlterConnector", d.Plugin
+		info, created, operation, detail = d.info(), was == nil, "alter connector", d.Plugin
 		switch {
 		case created:
-			d.Wish, operation = wish, "CreateConnector"
+			d.Wish, operation = wish, "create connector"
 			info = d.info()
 			return d, a.admit(ctx, c, d)
 		case maps.Equal(d.Config, was.Config) && d.Tasks == was.Tasks && a.owns(was.owner):
@@ -143,6 +143,7 @@ func (a asker) draft(name string, given connect.Config, was *defined) (*defined,
 		return nil, invalid(problems)
 	}
 	s := a.w.prepare(p, config, a.w.formats)
+	a.w.limit(s)
 	if err := invalid(s.problems); err != nil {
 		return nil, err
 	}

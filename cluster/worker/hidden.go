@@ -3,7 +3,6 @@ package worker
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -102,15 +101,8 @@ const leastSecretBytes = 4
 
 // scrubber takes secrets out of text. The zero value knows none. Once it is sealed it is safe for concurrent use.
 type scrubber struct {
-	secrets    []string
-	referenced []string
-	replacer   *strings.Replacer
-}
-
-func (s *scrubber) addReferenced(v string) {
-	if s.add(v); len(v) >= leastSecretBytes {
-		s.referenced = append(s.referenced, v)
-	}
+	secrets  []string
+	replacer *strings.Replacer
 }
 
 func (s *scrubber) addSetting(v string, secret bool) {
@@ -159,38 +151,12 @@ func (s *scrubber) text(v string) string {
 	return s.replacer.Replace(v)
 }
 
-func (s *scrubber) fromReference(v string) bool {
-	return slices.ContainsFunc(s.referenced, func(secret string) bool { return strings.Contains(v, secret) })
-}
-
 // maxErrorRunes bounds what is kept of an error: the other side may have answered with a page.
 const maxErrorRunes = 4000
 
 // told is an error as it may be shown and kept.
 func (s *scrubber) told(err error) string {
 	return fmt.Sprintf("%.*s", maxErrorRunes, s.text(err.Error()))
-}
-
-// scrubbed is an error with another text.
-type scrubbed struct {
-	text  string
-	cause error
-}
-
-// Error implements error.
-func (e scrubbed) Error() string { return e.text }
-
-// Is tells the marks of the cause without giving its text away.
-func (e scrubbed) Is(target error) bool { return errors.Is(e.cause, target) }
-
-func (s *scrubber) err(err error) error {
-	if err == nil || s.replacer == nil {
-		return err
-	}
-	if text := s.text(err.Error()); text != err.Error() {
-		return scrubbed{text, err}
-	}
-	return err
 }
 
 // clip returns a short copy: the text may be part of a large request, which must not stay in memory for it.

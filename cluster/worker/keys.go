@@ -41,7 +41,7 @@ func commonKeys(p *connect.Plugin) []connect.Key {
 	keys := []connect.Key{
 		{Name: keyName, Doc: "the name of the connector"},
 		{Name: keyClass, Required: true, Doc: "the name of its plugin"},
-		{Name: keyTasks, Type: connect.Int, Default: "1", Min: 1, Doc: "how many tasks it may have"},
+		{Name: keyTasks, Type: connect.Int, Default: "1", Min: 1, Max: placement.MaxPartitions, Doc: "how many tasks it may have"},
 		{Name: keyKeyConverter, Default: converter(p.KeyConverter), Doc: "the form of keys in topics"},
 		{Name: keyValueConverter, Default: converter(p.ValueConverter), Doc: "the form of values in topics"},
 		{Name: "transforms", Type: connect.List, Doc: "the aliases of the transforms, in their order"},

@@ -23,7 +23,7 @@ func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
 	p, slot := w.newPermit(d.owner, end), w.board.slot(d, l.Task)
 	s := p.prepare(d)
 	log := w.logger(s).With("task", l.Task)
-	slot.begin(w.ports.Now(), &s.scrub)
+	slot.begin(w.ports.Now())
 	err := guarded(func() error { return w.run(running, l, p, slot) })
 	outcome := connector.Outcome{Advanced: slot.end()}
 	switch lacks, why := p.lacking(); {
@@ -57,7 +57,7 @@ func (p *permit) prepare(d *defined) *setup {
 func (w *Worker) run(ctx context.Context, l connector.Life, p *permit, slot *slot) error {
 	s := p.setup
 	if err := invalid(s.problems); err != nil {
-		if s.unresolved || len(s.scrub.referenced) > 0 { // somebody may mend the file
+		if s.referring { // somebody may mend the file
 			return err
 		}
 		return connect.Fatal(err)

@@ -131,7 +131,7 @@ func (w *Worker) SetLevel(ctx context.Context, who caller.Who, name, level strin
 		return nil, fault.New(fault.InvalidRequest, "%.40q is no level", level).WithHint("use TRACE, DEBUG, INFO, WARN, ERROR, FATAL or OFF")
 	}
 	now := w.ports.Now().UnixMilli()
-	a.note("SetConnectorLevel", name, level, nil)
+	a.note("set connector level", name, level, nil)
 	return w.levels.put(name, report.Level{Level: level, LastModified: &now}), nil
 }
 

@@ -3,6 +3,7 @@ package worker
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -65,7 +66,7 @@ func (w *Worker) Offsets(ctx context.Context, who caller.Who, name string) (repo
 
 // AlterOffsets implements API.
 func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, o report.Offsets) (string, error) {
-	return w.whileStopped(ctx, who, name, "AlterConnectorOffsets", func(ctx context.Context, d *defined) (string, error) {
+	return w.whileStopped(ctx, who, name, "alter connector offsets", func(ctx context.Context, d *defined) (string, error) {
 		to, err := readOffsets(o.Offsets, d.Way)
 		if err != nil {
 			return "", fault.New(fault.InvalidRequest, "%w", err).WithHint("write them as they are shown")
@@ -76,7 +77,7 @@ func (w *Worker) AlterOffsets(ctx context.Context, who caller.Who, name string, 
 
 // ResetOffsets implements API. What the other side keeps goes first: it would have the connector go on instead of begin anew.
 func (w *Worker) ResetOffsets(ctx context.Context, who caller.Who, name string) (string, error) {
-	return w.whileStopped(ctx, who, name, "ResetConnectorOffsets", func(ctx context.Context, d *defined) (string, error) {
+	return w.whileStopped(ctx, who, name, "reset connector offsets", func(ctx context.Context, d *defined) (string, error) {
 		message := "The offsets for this connector have been reset successfully"
 		if err := w.forget(ctx, d); err != nil {
 			message = "The offsets for this connector have been reset, but " + err.Error()
@@ -142,7 +143,7 @@ func (w *Worker) forget(ctx context.Context, d *defined) error {
 
 func readOffsets(given []report.Offset, way string) (to runner.Positions, err error) {
 	if len(given) == 0 || way == wayWebhook {
-		return to, fmt.Errorf("no offsets of this connector are given")
+		return to, errors.New("no offsets of this connector are given")
 	}
 	for i, o := range given {
 		if way == waySink {

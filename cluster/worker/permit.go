@@ -91,13 +91,9 @@ func (p *permit) needKnown() error {
 	return nil
 }
 
-var errOwnDeadLetters = errors.New("a sink does not read its own dead letters")
-
 // allow is runner.Life.Allow.
 func (p *permit) allow(use runner.Use, name string) error {
 	switch own := runner.DeadLetterTopic(p.setup.name); {
-	case use == runner.ReadTopic && name == p.setup.deadLetters():
-		return errOwnDeadLetters
 	case use == runner.ReadTopic:
 		return p.need(right{access.Read, topicNamed(name)})
 	case use == runner.ReadGroup && name == runner.Group(p.setup.name) && p.setup.plugin.IsSink():

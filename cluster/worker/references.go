@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -22,9 +23,10 @@ var reference = regexp.MustCompile(`\$\{(env|file):([^{}]*)\}`)
 // maxSecretBytes bounds a file of secrets, and what all references of a connector stand for.
 const maxSecretBytes = 1 << 20
 
-// resolveAll puts in what references stand for, and teaches s.scrub all secrets.
-func (w *Worker) resolveAll(s *setup, given connect.Config) connect.Config {
-	resolved, room := maps.Clone(given), maxSecretBytes
+// resolveAll puts in what references stand for, and teaches s.scrub all secrets. whole is false where one stands for nothing.
+func (w *Worker) resolveAll(s *setup, given connect.Config) (resolved connect.Config, whole bool) {
+	resolved, whole = maps.Clone(given), true
+	room := maxSecretBytes
 	for _, key := range sortedKeys(given) {
 		k := findKey(s.keys, key)
 		switch {
@@ -35,6 +37,7 @@ func (w *Worker) resolveAll(s *setup, given connect.Config) connect.Config {
 			s.problemf(key, "takes no reference: its value may end up in topics or in their names")
 		default:
 			var failed error
+			s.referring = true
 			resolved[key] = reference.ReplaceAllStringFunc(given[key], func(ref string) (v string) {
 				if failed == nil {
 					v, failed = w.resolve(ref)
@@ -42,31 +45,24 @@ func (w *Worker) resolveAll(s *setup, given connect.Config) connect.Config {
 				if room -= len(v); room < 0 {
 					v, failed = "", fmt.Errorf("the references stand for more than %d bytes", maxSecretBytes)
 				}
-				s.scrub.addReferenced(v)
+				s.scrub.add(v)
 				return v
 			})
 			if failed != nil {
-				s.unresolved = true
+				whole = false
 				s.problemf(key, "%v", failed)
 			}
 		}
 		s.scrub.addSetting(resolved[key], k.Type == connect.Secret)
 	}
 	s.scrub.seal()
-	return resolved
+	return resolved, whole
 }
 
 // takesReferences is false for settings that are likely to be written where others can read them.
 func takesReferences(p *connect.Plugin, k *connect.Key) bool {
-	return k.Type == connect.Secret || findKey(p.Keys, k.Name+suffixOf(k)) != nil && !strings.Contains(k.Name, "topic")
-}
-
-// suffixOf makes the name of a Prefix that of one of its settings.
-func suffixOf(k *connect.Key) string {
-	if k.Prefix {
-		return "x"
-	}
-	return ""
+	own := slices.ContainsFunc(p.Keys, func(o connect.Key) bool { return o.Name == k.Name })
+	return k.Type == connect.Secret || own && !strings.Contains(k.Name, "topic")
 }
 
 func (w *Worker) resolve(ref string) (string, error) {

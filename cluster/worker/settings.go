@@ -29,8 +29,8 @@ type setup struct {
 	config connect.Config // with defaults and with secrets
 	scrub  scrubber
 
-	problems   []connect.Problem // what follows is not whole if there are any
-	unresolved bool              // a reference is among them, which may be mended without other settings
+	problems  []connect.Problem // what follows is not whole if there are any
+	referring bool              // they have references
 
 	chain      *transform.Chain
 	key, value connect.Converter
@@ -114,8 +114,7 @@ func (w *Worker) prepare(p connect.Plugin, given connect.Config, formats []conne
 		return s
 	}
 	s.keys = w.keysOf(&p, given)
-	resolved := w.resolveAll(s, given)
-	if !s.unresolved {
+	if resolved, whole := w.resolveAll(s, given); whole {
 		if err := guarded(func() error { w.build(s, resolved, formats); return nil }); err != nil {
 			s.problemf(keyClass, "%v", err)
 		}
@@ -146,7 +145,7 @@ func (w *Worker) build(s *setup, resolved connect.Config, formats []connect.Form
 	if len(s.problems) > 0 {
 		return
 	}
-	limit := max(1, min(c.Int(keyTasks), w.config.Limits.Tasks))
+	limit := max(1, c.Int(keyTasks))
 	switch s.tasks = 1; {
 	case p.Receive != nil:
 	case p.Tasks != nil:
@@ -154,14 +153,15 @@ func (w *Worker) build(s *setup, resolved connect.Config, formats []connect.Form
 	case p.IsSink():
 		s.tasks = limit
 	}
-	if s.tasks == limit && c.Int(keyTasks) > limit && limit > 1 {
-		s.problemf(keyTasks, "takes at most %d on this member", limit)
-	}
 	if p.Writes != nil {
 		s.writes = p.Writes(c)
 	}
-	if slices.ContainsFunc(s.writes, func(topic string) bool { return s.scrub.fromReference(topic) }) {
-		s.problemf(keyClass, "would write to a topic whose name has what a reference stands for: write that name itself")
+}
+
+// limit refuses too many tasks. Those of a connector that is there already run on every member, whatever its limit.
+func (w *Worker) limit(s *setup) {
+	if most := w.config.Limits.Tasks; s.tasks > most {
+		s.problemf(keyTasks, "takes at most %d, which is connect-max-tasks of this member", most)
 	}
 }
 
@@ -306,6 +306,7 @@ func (s *setup) life(port runner.Port, t connect.Task) runner.Life {
 	return runner.Life{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,
 		Errors: runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters]}, Creation: s.creation(),
+		Scrub: s.scrub.text,
 	}
 }
 

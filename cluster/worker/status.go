@@ -245,7 +245,7 @@ func (w *Worker) ResetTopics(ctx context.Context, who caller.Who, name string) e
 		return err
 	}
 	w.ask(w.present(), glanceTime, connector.ForgetTopics{Connector: name}) // who does not answer tells of none either
-	a.note("ResetConnectorTopics", name, "", nil)
+	a.note("reset connector topics", name, "", nil)
 	return nil
 }
 

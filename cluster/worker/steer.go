@@ -18,17 +18,17 @@ import (
 
 // Pause implements API.
 func (w *Worker) Pause(ctx context.Context, who caller.Who, name string) error {
-	return w.wish(ctx, who, name, report.Paused, "PauseConnector")
+	return w.wish(ctx, who, name, report.Paused, "pause connector")
 }
 
 // Resume implements API.
 func (w *Worker) Resume(ctx context.Context, who caller.Who, name string) error {
-	return w.wish(ctx, who, name, report.Running, "ResumeConnector")
+	return w.wish(ctx, who, name, report.Running, "resume connector")
 }
 
 // Stop implements API.
 func (w *Worker) Stop(ctx context.Context, who caller.Who, name string) error {
-	return w.wish(ctx, who, name, report.Stopped, "StopConnector")
+	return w.wish(ctx, who, name, report.Stopped, "stop connector")
 }
 
 func (w *Worker) wish(ctx context.Context, who caller.Who, name string, wish report.State, operation string) error {
@@ -69,7 +69,7 @@ func (w *Worker) Restart(ctx context.Context, who caller.Who, name string, r rep
 		s.Connector.State = report.Restarting
 	}
 	err = w.restart(d, tasks)
-	a.note("RestartConnector", name, "", err)
+	a.note("restart connector", name, "", err)
 	return s, err
 }
 
@@ -83,7 +83,7 @@ func (w *Worker) RestartTask(ctx context.Context, who caller.Who, name string, t
 		return noTask(name, task, d.taskCount())
 	}
 	err = w.restart(d, []int{task})
-	a.note("RestartConnector", name, "task "+strconv.Itoa(task), err)
+	a.note("restart connector", name, "task "+strconv.Itoa(task), err)
 	return err
 }
 
@@ -142,7 +142,7 @@ func (w *Worker) Delete(ctx context.Context, who caller.Who, name string, keepPo
 		deleted.Warnings, err = w.clearAway(ctx, &d, keepPositions)
 	}
 	err = w.refusal(err)
-	a.note("DeleteConnector", name, "keep positions: "+strconv.FormatBool(keepPositions), err)
+	a.note("delete connector", name, "keep positions: "+strconv.FormatBool(keepPositions), err)
 	return deleted, err
 }
 

@@ -38,7 +38,8 @@ func (w *Worker) Receive(ctx context.Context, name string, r connect.Request) (i
 	to, _ := slot.receivers.Get().(*receiver)
 	if to == nil || to.generation != d.Generation || now.Sub(to.made) > freshTime {
 		to = &receiver{permit: w.newPermit(d.owner, nil), generation: d.Generation, made: now}
-		slot.begin(now, &to.prepare(d).scrub)
+		to.prepare(d)
+		slot.begin(now)
 	}
 	ctx, cancel := w.request(ctx, requestTime)
 	defer cancel()

@@ -1,0 +1,209 @@
+package worker_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Goal: records pass a source, a topic and a sink once each, whatever is done to the connectors or to their member.
+// Method: one more number after each of pause, stop, restart, other settings and a new start.
+func TestSteering(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.far.last.Store(2)
+		w.create("in", "class=Numbers topic=n")
+		w.create("out", "class=list topics=n tasks.max=2")
+		w.taken("1 2")
+		w.is("out", "RUNNING RUNNING RUNNING")
+		w.equal(w.far.opened.Load(), "1") // the second connector has not disturbed the first
+		w.equal(w.json(w.api().Topics(w.ctx, w.who, "in")), `{"topics":["n"]}`)
+		w.ok(w.api().ResetTopics(w.ctx, w.who, "in"))
+		w.equal(w.json(w.api().Topics(w.ctx, w.who, "in")), `{"topics":[]}`)
+
+		w.ok(w.api().Pause(w.ctx, w.who, "in"))
+		w.is("in", "PAUSED PAUSED")
+		w.far.last.Store(3)
+		w.equal(w.status("in").Tasks[0].Records, "2")
+		w.start()
+		w.is("in", "PAUSED PAUSED")
+		w.holds("n", "1 2")
+		w.ok(w.api().Resume(w.ctx, w.who, "in"))
+		w.taken("1 2 3")
+
+		w.ok(w.api().Stop(w.ctx, w.who, "out"))
+		w.is("out", "STOPPED")
+		w.equal(w.json(w.api().Tasks(w.ctx, w.who, "out")), "[]")
+		s, err := w.api().Restart(w.ctx, w.who, "in", report.Restart{IncludeTasks: true})
+		w.equal(fmt.Sprint(s.Tasks[0].State, " ", err), "RESTARTING <nil>")
+		w.becomes(func() any { return w.far.opened.Load() }, "3")
+		w.ok(w.api().RestartTask(w.ctx, w.who, "in", 0))
+		w.becomes(func() any { return w.far.opened.Load() }, "4")
+		w.refused(w.api().RestartTask(w.ctx, w.who, "in", 1), fault.ResourceNotFound)
+		w.refused(failed(w.api().TaskStatus(w.ctx, w.who, "in", -1)), fault.ResourceNotFound)
+
+		w.ok(w.put("in", settings("class=Numbers topic=n"))) // the same
+		w.ok(w.patch("in", "say", "n"))
+		w.becomes(func() any { return w.far.opened.Load() }, "5")
+		w.far.last.Store(4)
+		w.ok(w.patch("out", "tasks.max", "1"))
+		w.is("out", "STOPPED")
+		w.ok(w.api().Resume(w.ctx, w.who, "out"))
+		w.taken("1 2 3 n4")
+		w.start()
+		w.far.last.Store(5)
+		w.far.ends.Store(true)
+		w.taken("1 2 3 n4 n5")
+		w.becomes(func() any { return w.status("in").Tasks[0].Finished }, "true")
+		w.has(w.json(w.api().List(w.ctx, w.who, true, true)), `"name":"in"`, `"say":"n"`, `"guarantee":"exactly once"`, `"type":"sink"`)
+		w.equal(w.m.ListApps(), "[]")
+	})
+}
+
+// Goal: positions can be read, and changed while a connector is stopped; a connector that is made again begins anew unless they were
+// kept. Method: what arrives in the topic and at the sink after each change.
+func TestPositions(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.far.last.Store(2)
+		w.create("in", "class=numbers topic=n")
+		w.create("out", "class=list topics=n")
+		w.taken("1 2")
+		w.refused(failed(w.api().ResetOffsets(w.ctx, w.who, "in")), fault.InvalidRequest, "STOPPED")
+		alter := func(name string, partition, offset map[string]any) error {
+			w.ok(w.api().Stop(w.ctx, w.who, name))
+			defer func() { w.ok(w.api().Resume(w.ctx, w.who, name)) }()
+			return failed(w.api().AlterOffsets(w.ctx, w.who, name, report.Offsets{Offsets: []report.Offset{{Partition: partition, Offset: offset}}}))
+		}
+		offsets := func(name string) func() any { return func() any { return w.json(w.api().Offsets(w.ctx, w.who, name)) } }
+		w.becomes(offsets("in"), `{"offsets":[{"partition":{"where":"n"},"offset":{"at":"2.0.0"}}]}`)
+		w.becomes(offsets("out"), `{"offsets":[{"partition":{"kafka_partition":0,"kafka_topic":"n"},"offset":{"kafka_offset":2}}]}`)
+		w.refused(alter("in", map[string]any{"where": "n"}, map[string]any{"at": "1.2.3.4"}), fault.InvalidRequest, "three numbers")
+		w.refused(alter("out", map[string]any{"kafka_topic": "n", "kafka_partition": 0.5}, nil), fault.InvalidRequest, "kafka_partition")
+		w.ok(alter("out", map[string]any{"kafka_topic": "n", "kafka_partition": 0.0}, map[string]any{"kafka_offset": "1"}))
+		w.taken("1 2 2")
+		w.ok(alter("in", map[string]any{"where": "n"}, map[string]any{"at": "1"}))
+		w.taken("1 2 2 2")
+
+		w.remove("out", true)
+		w.remove("in", true)
+		w.refused(failed(w.api().Get(w.ctx, w.who, "in")), fault.ResourceNotFound)
+		w.far.last.Store(3)
+		w.create("in", "class=numbers topic=n")
+		w.create("out", "class=list topics=n")
+		w.taken("1 2 2 2 3")
+		w.equal(w.far.forgotten.Load(), "0")
+
+		w.remove("out", false)
+		w.far.away.Store(true)
+		w.has(w.remove("in", false), "stays there: no answer")
+		w.far.away.Store(false)
+		w.equal(slices.Contains(w.topics(), "connect-in-positions"), "false")
+		w.create("in", "class=numbers topic=n")
+		w.holds("n", "1 2 2 3 1 2 3")
+		w.ok(w.api().Stop(w.ctx, w.who, "in"))
+		w.ok(failed(w.api().ResetOffsets(w.ctx, w.who, "in")))
+		w.equal(fmt.Sprint(offsets("in")(), w.far.forgotten.Load()), `{"offsets":[]}2`)
+		w.create("out", "class=list topics=n")
+		w.taken("1 2 2 2 3 1 2 2 3 1 2 3")
+	})
+}
+
+// Goal: while the other side is away for ten minutes, tasks stay RUNNING and say since when and why, are tried less and less often,
+// and lose nothing; a panic is such an error too. Method: fake time.
+func TestOtherSideAway(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.far.last.Store(1)
+		w.create("in", "class=numbers topic=n")
+		w.create("out", "class=list topics=n")
+		w.taken("1")
+		since := time.Now()
+		w.far.away.Store(true)
+		w.far.last.Store(2)
+		w.produce("n", "by hand")
+		<-time.After(10 * time.Minute)
+		for _, name := range []string{"in", "out"} {
+			w.is(name, "RUNNING RUNNING")
+			task := w.status(name).Tasks[0]
+			if after := task.FailingSince.Sub(since); after < 0 || after > time.Second || task.Retries < 20 || task.Retries > 40 {
+				t.Errorf("%s fails since %v, and was tried %d times", name, after, task.Retries)
+			}
+			w.has(task.LastError, "no answer")
+		}
+		w.far.panics.Store(true)
+		w.far.away.Store(false)
+		<-time.After(time.Minute)
+		w.has(w.status("in").Tasks[0].LastError, "panic")
+		w.far.panics.Store(false)
+		w.taken("1 by hand 2")
+		w.equal(w.status("in").Tasks[0].FailingSince.IsZero() && w.status("out").Tasks[0].FailingSince.IsZero(), "true")
+	})
+}
+
+// Goal: a bad record is a dead letter, or fails its task until a restart or other settings. Method: errors.tolerance=none at first.
+func TestFailedTask(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.produce("t", "bad")
+		w.create("out", "class=list topics=t errors.tolerance=none tasks.max=2")
+		failing := func() any {
+			return slices.IndexFunc(w.status("out").Tasks, func(t report.TaskState) bool { return t.State == report.Failed }) >= 0
+		}
+		w.becomes(failing, "true")
+		<-time.After(time.Minute)
+		s, err := w.api().Restart(w.ctx, w.who, "out", report.Restart{IncludeTasks: true, OnlyFailed: true})
+		w.has(w.json(s, err), `"state":"RESTARTING"`, `"state":"RUNNING"`, "refused with")
+		w.becomes(failing, "true")
+		w.has(w.json(w.status("out"), nil), `"trace":"the record at offset 0`)
+		w.ok(w.patch("out", "errors.tolerance", "all"))
+		w.produce("t", "good")
+		w.taken("good")
+		w.holds("connect-out-dead-letter", "bad")
+		w.is("out", "RUNNING RUNNING RUNNING")
+	})
+}
+
+// Goal: a webhook lets in whom its plugin does, only while it runs. Method: requests in each state.
+func TestWebhook(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		post := func(name, password, body string) error {
+			return failed(w.api().Receive(w.ctx, name, connect.Request{Query: map[string][]string{"password": {password}}, Body: []byte(body)}))
+		}
+		w.create("h", "class=hook topic=t password=sesame value.converter=string")
+		w.create("in", "class=numbers topic=n")
+		w.ok(post("h", "sesame", "a"))
+		w.refused(post("h", "guess", "b"), fault.AuthenticationFailed)
+		w.refused(post("h", "sesame", ""), fault.InvalidRecord, "no body for [hidden]")
+		w.refused(post("in", "sesame", "b"), fault.ResourceNotFound)
+		w.ok(w.api().Pause(w.ctx, w.who, "h"))
+		w.refused(post("h", "sesame", "b"), fault.TaskNotRunning)
+		w.ok(w.api().Resume(w.ctx, w.who, "h"))
+		w.ok(w.patch("h", "password", "another"))
+		w.refused(post("h", "sesame", "b"), fault.AuthenticationFailed)
+		w.ok(post("h", "another", "c"))
+		w.holds("t", "a c")
+		w.is("h", "RUNNING RUNNING")
+		w.equal(w.status("h").Tasks[0].Records, "2")
+		w.equal(w.remove("h", false), "[]")
+	})
+}
+
+// Goal: a member without the plugin answers for a connector, keeps its secrets, and can delete it. Method: a start without plugins.
+func TestPluginGone(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.far.last.Store(1)
+		w.create("in", "class=numbers topic=n password=sesame")
+		w.holds("n", "1")
+		w.config.Connect = &worker.Config{}
+		w.start()
+		w.is("in", "RUNNING UNASSIGNED")
+		w.becomes(func() any { return w.status("in").Tasks[0].Reason }, "it waits for a member that has the plugin numbers")
+		w.has(w.json(w.api().Get(w.ctx, w.who, "in")), `"password":"[hidden]"`, `"type":"source"`)
+		w.has(w.remove("in", false), "has not the plugin")
+		w.equal(slices.Contains(w.topics(), "connect-in-positions"), "false")
+	})
+}
