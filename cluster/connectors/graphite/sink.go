@@ -1,12 +1,14 @@
 package graphite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
+	"os"
 	"strings"
 	"time"
 
@@ -146,11 +148,27 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 	if s.conn == nil || s.task.Now().Sub(s.since) < s.task.Config.Duration("confirm.interval") {
 		return maps.Clone(s.held), nil
 	}
-	if err := errors.Join(s.bounded(ctx, confirm), s.Close()); err != nil {
+	err := stillOpen(s.conn)
+	if err == nil {
+		err = s.bounded(ctx, confirm)
+	}
+	if err = errors.Join(err, s.Close()); err != nil {
 		return nil, fmt.Errorf("learn that Graphite has read all: %w", err)
 	}
 	clear(s.held)
 	return nil, nil
+}
+
+// stillOpen looks whether the server has closed its side unasked, which says nothing of what it has read.
+func stillOpen(conn halfCloser) error {
+	err := conn.SetReadDeadline(time.Now().Add(time.Millisecond))
+	if err == nil {
+		err = awaitEnd(conn)
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return nil
+	}
+	return cmp.Or(err, errors.New("the server has closed the connection"))
 }
 
 // confirm waits for the server to close its side. One that goes away with bytes unread resets the connection instead.
@@ -158,14 +176,15 @@ func confirm(conn halfCloser) error {
 	if err := conn.CloseWrite(); err != nil {
 		return err
 	}
-	switch _, err := conn.Read(make([]byte, 1)); err {
-	case io.EOF:
+	return awaitEnd(conn)
+}
+
+func awaitEnd(conn halfCloser) error {
+	_, err := conn.Read(make([]byte, 1))
+	if errors.Is(err, io.EOF) {
 		return nil
-	case nil:
-		return errors.New("the server answers, which Carbon never does: look at graphite.port")
-	default:
-		return err
 	}
+	return cmp.Or(err, errors.New("the server answers, which Carbon never does: look at graphite.port"))
 }
 
 func (s *sink) Close() error {

@@ -1,0 +1,28 @@
+<!-- Names what tests/foreign/fetch copies: the OpenSearch server, and its module for HTTP. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>io.millstream.tests</groupId>
+  <artifactId>opensearch</artifactId>
+  <version>1</version>
+  <packaging>pom</packaging>
+  <properties>
+    <opensearch.version>2.19.1</opensearch.version>
+  </properties>
+  <dependencies>
+    <dependency>
+      <groupId>org.opensearch</groupId>
+      <artifactId>opensearch</artifactId>
+      <version>${opensearch.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.opensearch.plugin</groupId>
+      <artifactId>transport-netty4-client</artifactId>
+      <version>${opensearch.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.logging.log4j</groupId>
+      <artifactId>log4j-core</artifactId>
+      <version>2.21.0</version>
+    </dependency>
+  </dependencies>
+</project>

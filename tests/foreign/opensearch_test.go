@@ -1,0 +1,110 @@
+package foreign
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/connectors/opensearch"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/connecttest"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// startOpenSearch returns the address of a new server, and what asks it.
+func startOpenSearch(t *testing.T) (string, func(method, path, body string) string) {
+	java, jars := program(t, "java"), library(t, "opensearch", "2.19.1")
+	program(t, "javac")
+	_, port, _ := net.SplitHostPort(harness.FreeAddress(t))
+	_, transport, _ := net.SplitHostPort(harness.FreeAddress(t))
+	server := play(t, "OpenSearch", exec.Command(java, "-Xmx400m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+		"-cp", filepath.Join(jars, "*"), script(t, "opensearch", "Server.java"), t.TempDir(), port, transport), nil)
+	harness.Await(t, 4*limit, func() bool { return len(server.facts("ready")) > 0 || !server.running() }, "OpenSearch to be ready")
+	base := "http://127.0.0.1:" + port
+	return base, func(method, path, body string) string {
+		t.Helper()
+		request, _ := http.NewRequestWithContext(t.Context(), method, base+path, strings.NewReader(body))
+		request.Header.Set("Content-Type", "application/json")
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatalf("%v\n%s", err, server.log())
+		}
+		defer func() { _ = response.Body.Close() }()
+		answer, err := io.ReadAll(response.Body)
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatalf("%s %s: %s, %v", method, path, answer, err)
+		}
+		return string(answer)
+	}
+}
+
+// documents makes records of keys and values in turn, both as JSON.
+func documents(topic string, from int, pairs ...string) (all []connect.Record) {
+	for i := 0; i < len(pairs); i += 2 {
+		key, _ := data.ParseJSON([]byte(pairs[i]))
+		value, _ := data.ParseJSON([]byte(pairs[i+1]))
+		all = append(all, connect.Record{
+			Topic: topic, Key: data.Value{Tree: key}, Value: data.Value{Tree: value},
+			Place: connect.Place{Partition: connect.Partition{Topic: topic}, Offset: record.Offset(from + i/2)},
+		})
+	}
+	return all
+}
+
+// Goal: the index holds the last state of each key however often records are written, a bad document costs only itself, and the
+// troubles of an index cost nothing. Method: the sink against the real server.
+func TestOpenSearch(t *testing.T) {
+	base, ask := startOpenSearch(t)
+	ask("GET", "/", "")
+	plugin := opensearch.Sink()
+	task := connecttest.Task(t, plugin, connect.Config{"connection.url": base})
+	sink := plugin.Sink(task)
+	defer func() { _ = sink.Close() }()
+	if problems, err := plugin.Check(t.Context(), task), sink.Open(t.Context(), nil); problems != nil || err != nil {
+		t.Fatal(problems, err)
+	}
+	batch := documents("Shop", 0, `1`, `{"n":1}`, `2`, `{"n":2}`, `3`, `{"n":"private"}`, `1`, `{"op":"u","after":{"n":3}}`, `2`, ``,
+		``, `{"n":4}`, `9`, ``, `"`+strings.Repeat("é", 300)+`"`, `{"n":5}`)
+	for _, records := range [][]connect.Record{batch, batch, batch[:3]} {
+		err := sink.Write(t.Context(), records)
+		if refused, _ := errors.AsType[connect.Refused](err); len(refused) != 1 || refused[0].Index != 2 ||
+			!strings.Contains(err.Error(), "field [n] of type [long]") || strings.Contains(err.Error(), "private") {
+			t.Fatalf("refused: %v", err)
+		}
+	}
+	ask("POST", "/shop/_refresh", "")
+	const want = `{"hits":{"hits":[{"_source":{"n":3}},{"_source":{"n":4}},{"_source":{"n":5}}]}}`
+	if got := ask("GET", "/shop/_search?sort=n&filter_path=hits.hits._source", ""); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if err := sink.Write(t.Context(), documents(`-<A "b">*`+strings.Repeat("Ü", 200), 0, `1`, ``, `1`, `{}`)); err != nil {
+		t.Errorf("an awkward name: %v", err)
+	}
+	if err := sink.Write(t.Context(), documents("Shop", 20, `1`, `{"s":"`+strings.Repeat("x", 1<<20)+`"}`)); !errors.Is(err, connect.ErrUnfit) {
+		t.Errorf("a request that is too large: %v", err)
+	}
+	for i, trouble := range [][6]string{
+		{"PUT", "/shop/_settings", `{"index.blocks.write":true}`, "PUT", "/shop/_settings", `{"index.blocks.write":false}`},
+		{"POST", "/shop/_close", "", "POST", "/shop/_open", ""},
+		{"PUT", "/shop/_settings", `{"index.default_pipeline":"none"}`, "PUT", "/shop/_settings", `{"index.default_pipeline":null}`},
+	} {
+		next := documents("Shop", 30+i, `1`, fmt.Sprintf(`{"n":%d}`, i))
+		ask(trouble[0], trouble[1], trouble[2])
+		err := sink.Write(t.Context(), next)
+		if _, refused := errors.AsType[connect.Refused](err); err == nil || refused || errors.Is(err, connect.ErrUnfit) {
+			t.Errorf("after %v: %v", trouble[:3], err)
+		}
+		ask(trouble[3], trouble[4], trouble[5])
+		if err := sink.Write(t.Context(), next); err != nil {
+			t.Errorf("after %v: %v", trouble[3:], err)
+		}
+	}
+}
