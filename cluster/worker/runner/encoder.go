@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -105,7 +106,9 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 	}
 	r := in
 	if e.step != nil {
-		e.record, r = *in, &e.record
+		if e.record, r = *in, &e.record; r.Time.IsZero() { // TimestampRouter needs the time that it will have
+			r.Time = time.UnixMilli(e.nowMs)
+		}
 		switch keep, err := e.step(r); {
 		case err != nil:
 			return e.buryRead(ctx, in, &in.Position, flaw{stageTransform, err})
