@@ -10,11 +10,13 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/cluster/worker"
 )
 
 // restRoutes are what the HTTP door serves beside its own.
 func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 	o := rest.Options{Who: who, Note: m.note}
+	healthy := func() bool { return !m.closing() && len(m.unhealthy()) == 0 }
 	if len(m.config.Schemas) > 0 {
 		guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
 		o.Behind = func() (broker.Access, *registry.Registry) {
@@ -26,12 +28,23 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 	}
 	if m.config.SQL != nil {
 		o.SQL = &rest.SQL{
-			Closing: m.closed, Healthy: func() bool { return !m.closing() && len(m.unhealthy()) == 0 },
+			Closing: m.closed, Healthy: healthy,
 			Behind: func() (rest.Engine, string) {
 				if !m.ready.Load() {
 					return nil, ""
 				}
 				return m.SQL(), m.id.cluster
+			},
+		}
+	}
+	if m.config.Connect != nil {
+		o.Connect = &rest.Connect{
+			Healthy: healthy, Logins: m.config.asksLogins(),
+			Behind: func() (worker.API, string) {
+				if !m.ready.Load() {
+					return nil, ""
+				}
+				return m.Connect(), m.id.cluster
 			},
 		}
 	}

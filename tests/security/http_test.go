@@ -63,7 +63,7 @@ func (w *world) httpAsk(t *testing.T, c *tls.Config, authorization, method, path
 
 // Goal: every route takes a login and the rule of its row, and who lacks it does not learn what exists. Method: the routes are
 // the promised ones. Each is asked for without a login, without a rule, and with its rule, which is the control. Those of the
-// registry and of SQL have tables and tests of their own.
+// registry, of SQL and of connectors have tables and tests of their own.
 func TestHTTPEveryRoute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -72,6 +72,7 @@ func TestHTTPEveryRoute(t *testing.T) {
 	for line := range strings.Lines(string(promised)) {
 		if line[0] != '#' && !slices.ContainsFunc(routeTable, func(r routeRow) bool { return "GET "+r.route+"\n" == line }) &&
 			!slices.ContainsFunc(registryTable, func(r registryRow) bool { return r.route+"\n" == line }) &&
+			!slices.ContainsFunc(connectRouteTable, func(r connectRouteRow) bool { return r.route+"\n" == line }) &&
 			!slices.ContainsFunc(sqlRouteTable, func(r sqlRouteRow) bool { return r.route+"\n" == line }) {
 			t.Errorf("%q has no row: say who may ask for it", line)
 		}

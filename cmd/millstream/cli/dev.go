@@ -20,7 +20,7 @@ func (s *shell) devCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "dev", Usage: "everything in one command: a member to try things on",
 		Description: "Topics are made on first use. Without --data everything is gone when the command ends.",
-		Flags: []urfave.Flag{
+		Flags: append([]urfave.Flag{
 			&urfave.BoolFlag{Name: "demo", Usage: "show a topology at work on a book"},
 			&urfave.IntFlag{Name: "nodes", Value: 1, Usage: "`N` members that are one cluster, each a process that you can kill: 1, or 3 and more"},
 			&urfave.StringFlag{Name: "data", Usage: "keep the log in `DIR`"},
@@ -32,12 +32,12 @@ func (s *shell) devCommand() *urfave.Command {
 			&urfave.StringFlag{Name: "nats", Aliases: []string{"nats-listen"}, Value: defaultNATS,
 				Usage: "`ADDRESS` of the NATS door, or nothing; it stays closed if the default one is in use"},
 			&urfave.StringFlag{Name: "http", Value: defaultHTTP,
-				Usage: "`ADDRESS` of SQL, schemas, metrics, health and profiles, or nothing; a free port as with kafka"},
+				Usage: "`ADDRESS` of SQL, connectors, schemas, metrics, health and profiles, or nothing; a free port as with kafka"},
 			&urfave.BoolFlag{Name: "insecure",
 				Usage: "allow an address beyond loopback: anybody may then read and write"},
 			&urfave.BoolFlag{Name: "secure", Usage: "ask for TLS and a login, as a server does with this option"},
 			&urfave.BoolFlag{Name: "verbose", Usage: "also log what changes inside"},
-		},
+		}, devConnectFlags()...),
 		Action: s.dev,
 	}
 }
@@ -49,11 +49,16 @@ func (s *shell) dev(c *urfave.Context) error {
 	if err := checkNodes(c); err != nil {
 		return err
 	}
+	given, reach, err := devConnectSettings(c)
+	if err != nil {
+		return err
+	}
 	if c.Int("nodes") > 1 {
-		return s.devNodes(c)
+		return s.devNodes(c, given)
 	}
 	begin := time.Now()
 	config := s.devConfig(c)
+	config.Connect = s.connectors(reach)
 	if err := s.headless(config.SQL, c.String("sql-file")); err != nil {
 		return err
 	}
@@ -180,8 +185,11 @@ func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Durati
 		s.notef("  NATS   %s", addr)
 	}
 	if addr := m.HTTPAddr(); addr != "" {
-		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/  /subjects (schemas)  /query (SQL)",
+		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/  /subjects (schemas)  /query (SQL)  /connectors",
 			scheme(config.Security.TLS.Cert != ""), addr)
+	}
+	if config.Connect != nil {
+		s.noteConnectFiles("files  ", config.Connect.Files)
 	}
 	s.notef("  data   %s (%s)\n", m.DataDir(), kept)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -43,6 +44,8 @@ type node struct {
 	known                   bool   // the directory belongs to a cluster
 	sqlFile                 string // empty: none
 	insecure, verbose       bool
+
+	shared map[string]string // further settings, by their keys
 
 	process atomic.Int64
 	ready   chan struct{} // closed when it was there for the first time
@@ -121,11 +124,13 @@ func (n *node) environment() (env []string) {
 	if n.verbose {
 		level = "debug"
 	}
-	for key, value := range map[string]string{
+	all := map[string]string{
 		"data": n.dir, "kafka.listen": n.kafka, "grpc.listen": n.grpc, "http.listen": n.http, "link.listen": n.link, "join": n.join,
 		natsKey: n.nats, "insecure": strconv.FormatBool(n.insecure), "topics.auto_create": "true", "log.level": level, "log.format": "text",
 		sqlFileKey: n.sqlFile,
-	} {
+	}
+	maps.Copy(all, n.shared)
+	for key, value := range all {
 		env = append(env, setting{key: key}.env()+"="+value)
 	}
 	return env

@@ -50,8 +50,9 @@ func hasLinks(dir string) bool {
 	return dir != "" && err == nil
 }
 
-// devNodes runs members as processes of their own, so that one can be killed, until the command is interrupted.
-func (s *shell) devNodes(c *urfave.Context) error {
+// devNodes runs members as processes of their own, so that one can be killed, until the command is interrupted. All of them get the
+// settings in shared.
+func (s *shell) devNodes(c *urfave.Context, shared map[string]string) error {
 	begin := time.Now()
 	dir := c.String("data")
 	if dir == "" {
@@ -64,6 +65,9 @@ func (s *shell) devNodes(c *urfave.Context) error {
 	nodes, err := s.planNodes(c, dir)
 	if err != nil {
 		return err
+	}
+	for _, n := range nodes {
+		n.shared = shared
 	}
 	ctx, end := context.WithCancelCause(c.Context)
 	var running sync.WaitGroup
@@ -247,6 +251,7 @@ func (s *shell) greetNodes(nodes []*node, dir string, keeps bool, took time.Dura
 	for _, n := range nodes {
 		s.notef("  member %d  %s", n.number, n.doors())
 	}
+	s.noteConnectFiles("files     ", nodes[0].shared[connectFilesKey])
 	s.notef("  data      %s (%s)\n", dir, kept)
 	s.notef("Kill any one of them. Nothing is lost, the others go on, and it is started again after %s:", restartPause)
 	for _, n := range nodes {

@@ -57,11 +57,15 @@ func (s *shell) server(c *urfave.Context) error {
 	})
 }
 
-// configured is typed, with the file of SQL that the settings name.
+// configured is typed, with the file of SQL that the settings name, and with the connectors of this program.
 func (s *shell) configured(all []origin) (*serverConfig, error) {
 	config, err := typed(all)
 	if err != nil {
 		return nil, err
+	}
+	config.member.Connect = s.connectors(config.connect)
+	if err := config.member.Validate(); err != nil {
+		return nil, usage("the configuration does not hold").because("%v", err)
 	}
 	return config, s.headless(config.member.SQL, config.sqlFile)
 }

@@ -13,6 +13,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -138,6 +139,9 @@ func (s *shell) connectors(c connectConfig) *worker.Config {
 	}
 	config := *s.Connect
 	config.Files, config.Secrets, config.Limits = c.files, c.secrets, c.limits
+	if config.Formats == nil {
+		config.Formats = schemaconvert.All
+	}
 	allowed := s.variables(c.variables)
 	config.Env = func(name string) (string, bool) {
 		v, ok := allowed[name]

@@ -62,3 +62,10 @@ sql:
   session_bytes: 268435456
   session_time: 24h
   scan_rows: 100000
+connect:
+  files: ""
+  secrets: ""
+  env: CONNECT_*
+  programs: ""
+  max_connectors: 1000
+  max_tasks: 256

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/connectors/generator"
+	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// unreachable is a source whose other side is away, and tells that with a sign that steers a terminal.
+type unreachable struct{ connect.Source }
+
+func (unreachable) Open(context.Context, connect.Resume) error {
+	return errors.New("it is \x1b[2J away")
+}
+func (unreachable) Close() error { return nil }
+
+// connectUser returns what runs `millstream connect` against a new member, wants an exit code, and gives the standard input.
+func connectUser(t *testing.T) func(code int, stdin, words string) outcome {
+	away := connect.Plugin{
+		Name: "away", Keys: []connect.Key{{Name: "password", Type: connect.Secret}},
+		Check: func(context.Context, connect.Task) []connect.Problem {
+			return connect.Problemf("password", "is \x1b[2J not taken")
+		},
+		Source: func(connect.Task) connect.Source { return unreachable{} },
+	}
+	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Connect: &worker.Config{
+		Plugins: []connect.Plugin{generator.Source(), away}, Elsewhere: map[string]string{"heavy": "millstream-full"},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = m.Close() })
+	return func(code int, stdin, words string) outcome {
+		t.Helper()
+		args := strings.Split("connect "+words, " ")
+		if strings.HasSuffix(words, " ") {
+			args = append([]string{"__complete"}, args...)
+		}
+		o := commandLine(t, stdin, []string{httpDoor.variable + "=" + m.HTTPAddr()}, args...).must(t, code)
+		if all := o.stdout + o.stderr; strings.Contains(all, "\x1b") || strings.Contains(all, "hush") {
+			t.Errorf("%s prints %q", words, all)
+		}
+		return o
+	}
+}
+
+// Goal: a connector lives through all commands, with the exit codes that scripts need. Method: command lines, and a pattern for what
+// each prints.
+func TestConnectLife(t *testing.T) {
+	do := connectUser(t)
+	const numbers = "name: n.1\nconnector.class: generator\ntopic: t\nfields: id:sequence\nrate: 0\ncount: 3\n"
+	for _, step := range []struct {
+		code               int
+		stdin, words, says string
+	}{
+		{0, "", "plugins", `generator\tsource\texactly once`},
+		{0, "", "plugins --all --output name", `\njson\n`},
+		{0, "", "plugins generator", `\ntopic\tstring\t\(needed\)`},
+		{0, numbers, "preview - -n 2", `^TOPIC.*\nt\tnull\t{"id":0}\t\nt\tnull\t{"id":1}\t\n$`},
+		{0, numbers, "validate -", "the settings hold"},
+		{exitFailure, numbers + "seed: x", "validate -", `seed\ttakes a whole number`},
+		{exitFailure, numbers + "seed: x", "create -", "seed: takes a whole number"},
+		{exitNotFound, "connector.class=heavy", "create - --name h", "millstream-full"},
+		{exitUsage, "connector.class=generator", "create -", "has no name"},
+		{0, "", "ls --output json", `^\[\]\n$`},
+		{0, numbers, "create -", "^created connector n.1\nRUNNING: 1 of 1 task running\n$"},
+		{exitConflict, numbers, "create -", "--replace"},
+		{0, "", "ls", `\nn.1\tgenerator\tRUNNING\t1/1\t`},
+		{0, "", "describe ", "^n.1\n$"},
+		{0, "", "describe n.1", `(?s)guarantee +exactly once.*\n0\tRUNNING\t.*\ncount\t3\n`},
+		{0, "", "restart n.1", "restarted 1 task"},
+		{0, "", "restart n.1 --only-failed", "restarted 0 tasks"},
+		{exitNotFound, "", "restart n.1 --task 1", "no task 1"},
+		{exitNotFound, "", "pause n.1 ..", "nothing was paused"},
+		{0, "", "pause n.1", "paused connector n.1"},
+		{0, "", "resume n.1", "resumed connector n.1"},
+		{exitFailure, "", "offsets n.1 --reset --yes", "STOPPED"},
+		{0, "", "stop n.1", "stopped connector n.1"},
+		{0, `{"offsets":[{"partition":{"where":"number"},"offset":{"at":"2"}}]}`, "offsets n.1 --set -", ""},
+		{0, "", "offsets n.1", `where=number\tat=2`},
+		{exitUsage, "", "offsets n.1 --reset", "--yes"},
+		{0, "", "offsets n.1 --reset --yes", "reset"},
+		{exitUsage, "", "delete n.1", "--yes"},
+		{0, "", "delete n.1 --dry-run", "would delete connector n.1 and its positions"},
+		{0, "", "rm n.1 --yes --keep-positions", "^deleted connector n.1\n$"},
+		{exitNotFound, "", "describe n.1", "not found"},
+	} {
+		if o := do(step.code, step.stdin, step.words); !regexp.MustCompile(step.says).MatchString(o.stdout + o.stderr) {
+			t.Errorf("%s does not say %s:\n%s%s", step.words, step.says, o.stdout, o.stderr)
+		}
+	}
+}
+
+// Goal: create tells of another side that is away, before or after it makes the connector, and what describe prints is a file that it
+// takes. Method: a plugin that reaches nothing.
+func TestConnectOtherSideIsAway(t *testing.T) {
+	do := connectUser(t)
+	const file = "name=a\nconnector.class=away\npassword=hush"
+	do(exitFailure, file, "create -").says(t, "not taken", "--no-check")
+	do(exitPartial, file, "create - --no-check").says(t, "its tasks have not come up", " away")
+	do(0, "", "ls")
+	do(0, "", "describe a")
+	do(0, "", "stop a")
+	for _, form := range []string{"json", "yaml"} {
+		if o := do(0, do(0, "", "describe a --output "+form).stdout, "create - --no-check --replace"); !strings.Contains(o.stdout, "STOPPED") {
+			t.Error(o.stdout)
+		}
+	}
+	commandLine(t, "", nil, "connect", "ls", "--http", doorWithoutConnectors(t)).must(t, exitUnreachable).says(t, "runs no connectors")
+}
+
+func doorWithoutConnectors(t *testing.T) string {
+	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = m.Close() })
+	return m.HTTPAddr()
+}
