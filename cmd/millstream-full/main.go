@@ -3,9 +3,17 @@ package main
 import (
 	"os"
 
+	"github.com/millstream-io/millstream/cluster/connectors/mongodb"
+	"github.com/millstream-io/millstream/cluster/connectors/mysql"
+	"github.com/millstream-io/millstream/cluster/connectors/s3"
+	"github.com/millstream-io/millstream/cluster/connectors/sql"
+	sqlmysql "github.com/millstream-io/millstream/cluster/connectors/sql/mysql"
+	"github.com/millstream-io/millstream/cluster/connectors/sql/postgresql"
+	"github.com/millstream-io/millstream/cluster/connectors/sql/sqlite"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cmd/millstream/cli"
 	"github.com/millstream-io/millstream/cmd/millstream/plugins"
+	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
 
 func main() {
@@ -17,6 +25,9 @@ func main() {
 
 func everything() worker.Config {
 	c := plugins.Light()
-	c.Elsewhere = nil
+	dialects := []sql.Dialect{postgresql.Dialect(), sqlmysql.Dialect(), sqlite.Dialect()}
+	c.Plugins = append(c.Plugins,
+		sql.Source(dialects...), sql.Sink(dialects...), mysql.Source(), mongodb.Source(), mongodb.Sink(), s3.Source(), s3.Sink())
+	c.Transforms, c.Elsewhere = append(c.Transforms, expression.Expr()), nil
 	return c
 }

@@ -4,17 +4,33 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/exec"
 	"github.com/millstream-io/millstream/cluster/connectors/file"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
+	"github.com/millstream-io/millstream/cluster/connectors/graphite"
+	"github.com/millstream-io/millstream/cluster/connectors/http"
+	"github.com/millstream-io/millstream/cluster/connectors/influxdb"
+	"github.com/millstream-io/millstream/cluster/connectors/kafka"
+	"github.com/millstream-io/millstream/cluster/connectors/mqtt"
+	"github.com/millstream-io/millstream/cluster/connectors/nats"
+	"github.com/millstream-io/millstream/cluster/connectors/opensearch"
+	"github.com/millstream-io/millstream/cluster/connectors/postgres"
+	"github.com/millstream-io/millstream/cluster/connectors/redis"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
 // Heavy names the connectors and transforms that only millstream-full has.
-var Heavy = []string{}
+var Heavy = []string{
+	"sql-source", "io.confluent.connect.jdbc.JdbcSourceConnector", "io.aiven.connect.jdbc.JdbcSourceConnector",
+	"sql-sink", "io.confluent.connect.jdbc.JdbcSinkConnector", "io.aiven.connect.jdbc.JdbcSinkConnector",
+	"mysql-cdc", "io.debezium.connector.mysql.MySqlConnector", "io.debezium.connector.mariadb.MariaDbConnector",
+	"mongodb-source", "mongodb-sink", "s3-source", "s3-sink", "Expr",
+}
 
 // Light are the connectors of millstream.
 func Light() worker.Config {
 	c := worker.Config{Elsewhere: map[string]string{}, Plugins: []connect.Plugin{
-		file.Source(), file.Sink(), generator.Source(), exec.Source(), exec.Sink(), exec.Task(),
+		file.Source(), file.Sink(), generator.Source(), exec.Source(), exec.Sink(), exec.Task(), postgres.Source(),
+		http.Source(), http.Sink(), http.Webhook(), kafka.Source(), kafka.Sink(), nats.Source(), nats.Sink(), mqtt.Source(), mqtt.Sink(),
+		redis.Source(), redis.Sink(), opensearch.Sink(), influxdb.Sink(), graphite.Sink(),
 	}}
 	for _, name := range Heavy {
 		c.Elsewhere[name] = "millstream-full"
