@@ -49,7 +49,9 @@ func open(ctx context.Context, t connect.Task, a sql.Address, writing bool) (sql
 	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{host}, nil } // Dial has to see the name
 	config.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) { return t.Dial(ctx, "tcp", a.Server) }
 	config.MaxProtocolMessageBodyLen = messageBytes
-	config.RuntimeParams = map[string]string{"application_name": "millstream", "client_encoding": "UTF8", "timezone": "UTC", "datestyle": "ISO"}
+	config.RuntimeParams = map[string]string{
+		"application_name": "millstream", "client_encoding": "UTF8", "timezone": "UTC", "datestyle": "ISO",
+	}
 	if a.Schema != "" {
 		config.RuntimeParams["search_path"] = a.Schema
 	}
