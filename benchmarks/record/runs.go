@@ -41,6 +41,7 @@ var runs = []run{
 	{"taskstate", "taskstate", nil},
 	{"taskstate-exact", "taskstate", []string{"-parts", "words,killed"}},
 	{"jobs", "jobs", nil},
+	{"connect", "connect", nil},
 	{"groups", "groups", nil},
 	{"nexmark", "nexmark", nil},
 }
