@@ -44,6 +44,7 @@ type effects struct {
 	begin     []Life           // each answered by ended
 	stop      []int            // tasks
 	abandoned []int
+	unheard   error     // why no offer was taken for a while
 	wake      time.Time // zero: never
 	news      bool      // standings has changed
 }

@@ -28,6 +28,9 @@ type offers struct {
 	heard bool      // … has been taken
 	again time.Time // not before
 
+	unheard time.Time // since then none was taken; zero: the last one was
+	warned  bool      // … and that was told
+
 	farewell time.Time // until then the end waits to be heard
 	lease    time.Time // until then the tasks are this member's
 	granted  time.Time // the next lease, which counts once the table here has revision
@@ -102,6 +105,14 @@ func (h *hosting) emptied() bool {
 func (h *hosting) takeAnswer(a offered) {
 	o := &h.offers
 	o.open, o.heard = false, a.err == nil
+	switch {
+	case a.err == nil:
+		o.unheard, o.warned = time.Time{}, false
+	case o.unheard.IsZero():
+		o.unheard = h.now
+	case !o.warned && h.now.Sub(o.unheard) > AbandonTime: // others take up to that long to give up former settings
+		o.warned, h.out.unheard = true, a.err
+	}
 	switch {
 	case a.err == nil:
 		o.granted, o.revision = o.sent.Add(placement.HostTrust), a.revision

@@ -159,6 +159,9 @@ func (s *shell) step(c actors.Context, h *hosted, in any) {
 	for _, n := range e.abandoned {
 		s.p.Logger.Error("task of a connector does not end, and is left behind", "connector", h.name, "task", n)
 	}
+	if e.unheard != nil {
+		s.p.Logger.Warn("tasks of a connector are not placed yet", "connector", h.name, "err", e.unheard)
+	}
 	if e.news {
 		s.p.Publish(h.name, h.runs.Generation, h.standings())
 	}

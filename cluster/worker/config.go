@@ -35,8 +35,8 @@ type Config struct {
 
 // Limits bound connectors. 0 stands for the default.
 type Limits struct {
-	Connectors int // in the cluster: connect-max-connectors
-	Tasks      int // of one connector: connect-max-tasks
+	Connectors int // in the cluster: connect.max_connectors
+	Tasks      int // of one connector: connect.max_tasks
 }
 
 // The defaults of Limits.

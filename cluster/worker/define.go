@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -104,9 +105,14 @@ func (w *Worker) define(
 
 // admit refuses a new connector for what lies outside its settings.
 func (a asker) admit(ctx context.Context, c *catalog, d *defined) error {
+	for _, other := range c.from {
+		if config.Collide(other.Name, d.name) {
+			return invalid(connect.Problemf(keyName, "would give topics names that collide with those of connector %s: choose another", other.Name))
+		}
+	}
 	if limit := a.w.config.Limits.Connectors; len(c.from) >= limit {
 		return fault.New(fault.PolicyViolation, "the cluster has %d connectors, and may have %d", len(c.from), limit).
-			WithHint("delete some, or raise connect-max-connectors")
+			WithHint("delete some, or raise connect.max_connectors")
 	}
 	ctx, cancel := a.w.request(ctx, requestTime)
 	defer cancel()
@@ -147,7 +153,7 @@ func (a asker) draft(name string, given connect.Config, was *defined) (*defined,
 	if err := invalid(s.problems); err != nil {
 		return nil, err
 	}
-	d.Form, d.Generation, d.Plugin, d.Way, d.Guarantee = storedForm, rand.Uint64()|1, p.Name, wayOf(&p), p.Guarantee.String()
+	d.Form, d.Generation, d.Plugin, d.Way, d.Guarantee = storedForm, rand.Uint64()|1, p.Name, wayOf(&p), s.guarantee.String()
 	if p.GuaranteeOf != nil {
 		d.Guarantee = p.GuaranteeOf(s.config).String()
 	}

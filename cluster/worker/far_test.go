@@ -27,7 +27,7 @@ type far struct {
 
 func (f *far) plugins() []connect.Plugin {
 	keys := []connect.Key{{Name: "password", Type: connect.Secret}, {Name: "url"}, {Name: "port", Type: connect.Int}}
-	source := append([]connect.Key{{Name: "topic", Required: true}, {Name: "say"}}, keys...)
+	source := append([]connect.Key{{Name: "topic", Required: true}, {Name: "say"}, {Name: "user"}}, keys...)
 	check := func(_ context.Context, t connect.Task) []connect.Problem {
 		if err := f.reach(t); err != nil {
 			return connect.Problemf("url", "%v", err)
@@ -77,8 +77,9 @@ func (n *numbers) Read(ctx context.Context) (all []connect.Record, err error) {
 	for n.at < n.last.Load() {
 		n.at++
 		r := connect.Record{Topic: n.task.Config["topic"], Position: connect.Position{Where: "n", At: connect.Mark{n.at}}}
-		if r.Value = (data.Value{Tree: int64(n.at)}); n.task.Config["say"] != "" {
-			r.Value = data.Text(n.task.Config["say"] + strconv.FormatUint(n.at, 10))
+		r.Value = data.Value{Tree: int64(n.at)}
+		if word := n.task.Config["say"] + n.task.Config["user"]; word != "" {
+			r.Value = data.Text(word + strconv.FormatUint(n.at, 10))
 		}
 		all = append(all, r)
 	}

@@ -34,7 +34,8 @@ func TestFilesOfSecrets(t *testing.T) {
 	above := t.TempDir()
 	folder := filepath.Join(above, "secrets")
 	files := map[string]string{
-		"outside": "no", "secrets/plain": "\ufeffa b\r\n", "secrets/wide": "\xff\xfea\x00", "secrets/large": strings.Repeat("x", maxSecretBytes+1),
+		"outside": "no", "secrets/plain": "\ufeffa b\r\n", "secrets/wide": "\xff\xfea\x00",
+		"secrets/large": strings.Repeat("x", maxSecretBytes+1),
 		"secrets/sub/p": "\ufeffa=1\r\n ! b=0\rb : 2 \nc 3\nd=4\\\n   5\ne\\:f=\\u00e4\\n\\\\\nempty\na==6",
 	}
 	for name, text := range files {

@@ -46,7 +46,7 @@ func commonKeys(p *connect.Plugin) []connect.Key {
 		{Name: keyValueConverter, Default: converter(p.ValueConverter), Doc: "the form of values in topics"},
 		{Name: "transforms", Type: connect.List, Doc: "the aliases of the transforms, in their order"},
 		{Name: "predicates", Type: connect.List, Doc: "the aliases of the predicates that transforms name"},
-		{Name: keyTolerance, Default: "all", Choices: []string{"all", "none"}, Doc: "all: a bad record is a dead letter; none: it fails the task"},
+		{Name: keyTolerance, Default: "all", Choices: []string{"all", "none"}, Doc: "a bad record is a dead letter (all), or fatal (none)"},
 		{Name: keyDeadLetters, Doc: "where dead letters go, instead of connect-NAME-dead-letter"},
 		{Name: keyCreate, Type: connect.Bool, Default: "true", Doc: "make the topics that it writes where they are missing"},
 		{Name: keyPartitions, Type: connect.Int, Min: -1, Max: placement.MaxPartitions, Doc: "of the topics that it makes; -1: the default"},

@@ -34,7 +34,7 @@ func (w *Worker) resolveAll(s *setup, given connect.Config) (resolved connect.Co
 			continue
 		case !reference.MatchString(given[key]):
 		case !takesReferences(&s.plugin, k):
-			s.problemf(key, "takes no reference: its value may end up in topics or in their names")
+			s.problemf(key, "takes no reference, since its value may end up in records: secrets, addresses and users take one")
 		default:
 			var failed error
 			s.referring = true
@@ -59,10 +59,13 @@ func (w *Worker) resolveAll(s *setup, given connect.Config) (resolved connect.Co
 	return resolved, whole
 }
 
-// takesReferences is false for settings that are likely to be written where others can read them.
+// ofConnection matches the settings that say where to connect, or as whom.
+var ofConnection = regexp.MustCompile(`(^|\.)(tls|ssl|(url|uri|host|hostname|port|servers|endpoint|region|user|username|dbname|key\.id)$)`)
+
+// takesReferences is false for settings that may end up in records or in names, where no scrubber looks.
 func takesReferences(p *connect.Plugin, k *connect.Key) bool {
 	own := slices.ContainsFunc(p.Keys, func(o connect.Key) bool { return o.Name == k.Name })
-	return k.Type == connect.Secret || own && !strings.Contains(k.Name, "topic")
+	return k.Type == connect.Secret || own && ofConnection.MatchString(k.Name)
 }
 
 func (w *Worker) resolve(ref string) (string, error) {

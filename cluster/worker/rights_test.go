@@ -94,7 +94,8 @@ func TestRightsOfAConnector(t *testing.T) {
 	})
 }
 
-// Goal: a connector is its owner's and the administrators'; who changes it gets neither the secrets nor the rights of another. Method: three users.
+// Goal: a connector is its owner's and the administrators'; who changes it gets neither the secrets nor the rights of another.
+// Method: three users.
 func TestWhoseAConnectorIs(t *testing.T) {
 	withMember(t, withLogins, func(w world) {
 		ann, eve, boss := w.as("ann"), w.as("eve"), w.as("boss")

@@ -38,6 +38,7 @@ type setup struct {
 	pattern    *regexp.Regexp
 	writes     []string // as far as they are known
 	tasks      int
+	guarantee  connect.Guarantee
 }
 
 // plugin finds one by its name, an alias, or the last part of an alias that is a class of Java, with or without "Connector".
@@ -153,6 +154,9 @@ func (w *Worker) build(s *setup, resolved connect.Config, formats []connect.Form
 	case p.IsSink():
 		s.tasks = limit
 	}
+	if s.guarantee = p.Guarantee; p.GuaranteeOf != nil {
+		s.guarantee = p.GuaranteeOf(c)
+	}
 	if p.Writes != nil {
 		s.writes = p.Writes(c)
 	}
@@ -161,7 +165,7 @@ func (w *Worker) build(s *setup, resolved connect.Config, formats []connect.Form
 // limit refuses too many tasks. Those of a connector that is there already run on every member, whatever its limit.
 func (w *Worker) limit(s *setup) {
 	if most := w.config.Limits.Tasks; s.tasks > most {
-		s.problemf(keyTasks, "takes at most %d, which is connect-max-tasks of this member", most)
+		s.problemf(keyTasks, "takes at most %d, which is connect.max_tasks of this member", most)
 	}
 }
 

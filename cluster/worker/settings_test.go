@@ -16,7 +16,7 @@ import (
 
 // Goal: what is wrong with a connector is refused with its key and a way out, and files of Kafka Connect are taken. Method: a table.
 func TestRefusals(t *testing.T) {
-	c := &worker.Config{Elsewhere: map[string]string{"s3-sink": "the-full-one"}, Limits: worker.Limits{Connectors: 1, Tasks: 4}}
+	c := &worker.Config{Elsewhere: map[string]string{"s3-sink": "the-full-one"}, Limits: worker.Limits{Connectors: 2, Tasks: 4}}
 	withMember(t, cluster.Config{Connect: c}, func(w world) {
 		const in = "class=numbers topic=n "
 		for text, want := range map[string]string{
@@ -35,6 +35,7 @@ func TestRefusals(t *testing.T) {
 			in + "password=${file:x}":                          "no folder of secrets",
 			in + "password=[hidden]":                           "give it again",
 			"class=numbers topic=${env:X}":                     "takes no reference",
+			in + "say=${env:X}":                                "takes no reference",
 			"class=list":                                       "topics: is needed",
 			"class=list topics=a/b":                            "holds the character",
 			"class=list topics.regex=a)|(b":                    "no regular expression",
@@ -58,7 +59,9 @@ func TestRefusals(t *testing.T) {
 			"value.converter.schema.registry.url=http://r topic.creation.default.partitions=3 topic.creation.default.retention.ms=77000")})))
 		w.is("c", "PAUSED PAUSED")
 		w.refused(w.try("c", in), fault.TopicAlreadyExists)
-		w.refused(w.try("d", in), fault.PolicyViolation, "connect-max-connectors")
+		w.create("a.b", "class=hook topic=h")
+		w.refused(w.try("a_b", in), fault.InvalidConfig, "a.b")
+		w.refused(w.try("d", in), fault.PolicyViolation, "connect.max_connectors")
 		w.refused(w.put("c", settings("class=list topics=a")), fault.InvalidConfig, "cannot change")
 		w.refused(w.patch("d", "say", "x"), fault.ResourceNotFound)
 		w.far.last.Store(1)
@@ -112,14 +115,14 @@ func TestSecretsStayHidden(t *testing.T) {
 	}
 	c := &worker.Config{Secrets: folder, Env: func(name string) (string, bool) { return "s3cret-env", name == "X" }}
 	withMember(t, cluster.Config{Connect: c}, func(w world) {
-		const in = "class=numbers topic=n port=31337 password=s3cret-literal url=db://ann:s3cret%2Furl@host/x say=${env:X}"
+		const in = "class=numbers topic=n port=31337 password=s3cret-literal url=db://ann:s3cret%2Furl@host/x user=${env:X}"
 		w.create("in", in)
 		w.create("out", "class=list topics=t port=31337 password=${file:db:ann} url=db://h?password=s3cret-query&user=${env:X}")
 		w.produce("t", "bad")
 		w.holds("connect-out-dead-letter", "bad")
 		w.has(w.far.seen.String(), "s3cret-literal db://ann:s3cret%2Furl@host/x")
 		shown, err := w.api().Get(w.ctx, w.who, "in")
-		w.has(w.json(shown, err), `"password":"[hidden]"`, `"url":"db://ann:[hidden]@host/x"`, `"say":"${env:X}"`)
+		w.has(w.json(shown, err), `"password":"[hidden]"`, `"url":"db://ann:[hidden]@host/x"`, `"user":"${env:X}"`)
 		shown.Config["url"] = "db://ann:[hidden]@other/x"
 		w.ok(w.put("in", shown.Config))
 		w.becomes(func() any {

@@ -118,7 +118,9 @@ func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, co
 }
 
 // Preview implements API.
-func (w *Worker) Preview(ctx context.Context, who caller.Who, plugin string, config map[string]string, records int) (report.Preview, error) {
+func (w *Worker) Preview(
+	ctx context.Context, who caller.Who, plugin string, config map[string]string, records int,
+) (report.Preview, error) {
 	shown := report.Preview{Records: []report.Record{}}
 	t, err := w.newTrial(ctx, who, plugin, config)
 	if err != nil {
