@@ -114,6 +114,9 @@ func (p *preview) sink(ctx context.Context) error {
 func (p *preview) transform(r connect.Record, bad error) Previewed {
 	v := Previewed{Before: r, After: r, Err: bad}
 	if bad == nil && p.Transform != nil {
+		if r.Time.IsZero() && !p.Plugin.IsSink() { // as in a task
+			v.After.Time = p.Task.Now()
+		}
 		keep, err := p.Transform(&v.After)
 		v.Filtered, v.Err = !keep && err == nil, err
 	}
