@@ -46,7 +46,12 @@ func newPostgres(t testing.TB) *Database {
 func postgresSession(url string) (*Session, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), startLimit)
 	defer cancel()
-	conn, err := pgconn.Connect(ctx, url)
+	config, err := pgconn.ParseConfig(url)
+	if err != nil {
+		return nil, err
+	}
+	clear(config.RuntimeParams) // of PG*, which a test may have set to mislead a connector
+	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,136 @@
+package capture
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	whereLog    = "log"
+	tablePrefix = "table/"
+)
+
+// inherits is the first number of a pass that goes on from those before it. One that begins at 0 says that they count no more.
+const inherits = 1
+
+// hash stands for a key.
+type hash [2]uint64
+
+func hashOf(key Row) hash {
+	text := make([]byte, 0, 64)
+	for _, v := range key {
+		text = append(binary.AppendUvarint(text, uint64(len(v))), v...)
+	}
+	sum := sha256.Sum256(text)
+	return hash{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
+}
+
+// progress is how much of one table is in its topic.
+type progress struct {
+	done bool
+	id   string // of a table that is done, as Database.Tables had it
+
+	pass    uint64          // the highest there has been
+	passes  map[string]bool // Wheres that are still to be forgotten
+	layout  string          // of the table that cursor and written are about
+	cursor  Row
+	written map[hash]bool // behind the cursor
+	begun   bool          // rows may be in the topic
+
+	table *Table // in the current view
+}
+
+func (n Name) where() string {
+	return tablePrefix + url.QueryEscape(n.Space) + "/" + url.QueryEscape(n.Table)
+}
+
+func (n Name) wherePass(pass uint64) string { return n.where() + "/" + strconv.FormatUint(pass, 10) }
+
+// parseWhere reads the Where of a table, whose pass is 0, or of a pass.
+func parseWhere(where string) (n Name, pass uint64, ok bool) {
+	parts := append(strings.Split(where, "/"), "", "", "")
+	n.Space, _ = url.QueryUnescape(parts[1]) // it is written again below, and compared
+	n.Table, _ = url.QueryUnescape(parts[2])
+	pass, _ = strconv.ParseUint(parts[3], 10, 32)
+	return n, pass, where == n.where() || pass > 0 && where == n.wherePass(pass)
+}
+
+// layoutOf changes when a cursor in the table means something else.
+func layoutOf(t *Table, id string) string {
+	parts := Row{[]byte(id), []byte(t.Collation)}
+	for _, i := range t.Order {
+		parts = append(parts, []byte(t.Columns[i].Name))
+	}
+	return strconv.FormatUint(hashOf(parts)[0], 36)
+}
+
+func cursorNote(layout string, key Row) string {
+	var note strings.Builder
+	note.Grow(len(layout) + 24)
+	note.WriteString(layout)
+	for _, v := range key {
+		note.WriteByte(' ')
+		note.WriteString(url.QueryEscape(string(v)))
+	}
+	return note.String()
+}
+
+func parseCursor(note string) (layout string, key Row, ok bool) {
+	parts := strings.Split(note, " ")
+	for _, part := range parts[1:] {
+		v, err := url.QueryUnescape(part)
+		if err != nil {
+			return "", nil, false
+		}
+		key = append(key, []byte(v))
+	}
+	return parts[0], key, true
+}
+
+// progresses has all tables of which something is known.
+type progresses map[Name]*progress
+
+func (ps progresses) of(n Name) *progress {
+	if ps[n] == nil {
+		ps[n] = &progress{passes: map[string]bool{}, written: map[hash]bool{}}
+	}
+	return ps[n]
+}
+
+func readProgress(from connect.Resume) (progresses, error) {
+	ps := progresses{}
+	for where, at := range from.Positions {
+		if where == whereLog {
+			continue
+		}
+		n, pass, known := parseWhere(where)
+		layout, cursor, legible := parseCursor(at.Note)
+		if !known || !legible {
+			return nil, connect.Fatal(fmt.Errorf("the offset %q is none of this connector: stop it and delete that offset", where))
+		}
+		p := ps.of(n)
+		if pass == 0 {
+			p.done, p.id = true, at.Note
+		} else if p.passes[where] = true; pass > p.pass {
+			p.pass, p.layout, p.cursor = pass, layout, cursor
+		}
+	}
+	goesOn := map[Name]bool{}
+	for n, p := range ps {
+		goesOn[n] = from.Positions[n.wherePass(p.pass)].At[0] >= inherits
+		p.begun = p.done || goesOn[n]
+	}
+	for _, at := range from.Written {
+		// Each pass is acknowledged before its first row, so what belongs to no known one is from a pass that is over.
+		if n, pass, _ := parseWhere(at.Where); ps[n] != nil && ps[n].passes[at.Where] && (goesOn[n] || pass == ps[n].pass) {
+			ps[n].begun, ps[n].written[hash{at.At[1], at.At[2]}] = true, true
+		}
+	}
+	return ps, nil
+}

@@ -1,0 +1,114 @@
+package capture
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	queueBytes = 1 << 20
+	readWait   = 200 * time.Millisecond
+)
+
+// queue lies between the goroutine that reads the database and Read.
+type queue struct {
+	filled, moved chan struct{} // each wakes the one that waits: for records, and for room or an acknowledgement
+
+	sync.Mutex
+	records []connect.Record
+	bytes   int
+	err     error
+	acked   connect.Mark // of the log
+}
+
+func newQueue() *queue { return &queue{filled: make(chan struct{}, 1), moved: make(chan struct{}, 1)} }
+
+func wake(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// put adds records, and then waits while the queue is full.
+func (q *queue) put(ctx context.Context, bytes int, records ...connect.Record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	q.Lock()
+	if n := len(q.records); n == 0 {
+		wake(q.filled)
+	} else if last := &q.records[n-1]; last.Topic == "" && !last.Position.Gone && last.Position.Where == records[0].Position.Where {
+		q.records = q.records[:n-1] // the later position says it all
+	}
+	q.records, q.bytes = append(q.records, records...), q.bytes+bytes
+	full := q.bytes >= queueBytes
+	q.Unlock()
+	if !full {
+		return nil
+	}
+	return q.await(ctx, func() bool { return q.bytes < queueBytes })
+}
+
+func (q *queue) move(ctx context.Context, p connect.Position) error {
+	return q.put(ctx, 0, connect.Record{Position: p})
+}
+
+// await looks at a fact under the lock.
+func (q *queue) await(ctx context.Context, fact func() bool) error {
+	for {
+		q.Lock()
+		ok := fact()
+		q.Unlock()
+		if ok {
+			return nil
+		}
+		select {
+		case <-q.moved:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// end has take return an error behind the last record.
+func (q *queue) end(err error) {
+	q.Lock()
+	defer q.Unlock()
+	q.err = err
+	wake(q.filled)
+}
+
+func (q *queue) acknowledge(at connect.Mark) {
+	q.Lock()
+	defer q.Unlock()
+	q.acked = at
+	wake(q.moved)
+}
+
+func (q *queue) take(ctx context.Context) ([]connect.Record, error) {
+	timer := time.NewTimer(readWait)
+	defer timer.Stop()
+	for {
+		q.Lock()
+		records, err := q.records, q.err
+		q.records, q.bytes = make([]connect.Record, 0, len(records)), 0
+		q.Unlock()
+		if len(records) > 0 {
+			wake(q.moved)
+			return records, nil
+		} else if err != nil {
+			return nil, err
+		}
+		select {
+		case <-q.filled:
+		case <-timer.C:
+			return nil, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package capture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+)
+
+// previewRows is how many rows of each table a preview is offered.
+const previewRows = 100
+
+// errEnough ends a Follow or a Scan that is not needed any more.
+var errEnough = errors.New("enough is read")
+
+// source reads a database in a goroutine of its own, since the libraries block for longer than Read may.
+type source struct {
+	task     connect.Task
+	settings *Settings
+	db       Database
+	queue    *queue
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+
+	// The rest is that goroutine's.
+	tables  progresses
+	ids     map[Name]string
+	at      connect.Position // of the log, behind all that was put into the queue
+	records []connect.Record // used again for each event
+}
+
+// NewSource is one life of a task that captures a database.
+func NewSource(task connect.Task, settings *Settings, db Database) connect.Source {
+	return &source{task: task, settings: settings, db: db, queue: newQueue(), cancel: func() {}}
+}
+
+// Open connects. What may take long, such as waiting for open transactions, is done behind it.
+func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
+	ctx, s.cancel = context.WithCancel(ctx)
+	if s.task.Preview {
+		from = connect.Resume{}
+	}
+	var point *Point
+	if s.at = from.Positions[whereLog]; s.at.Where != "" {
+		point = &Point{s.at.At[0], s.at.Note}
+	} else if len(from.Positions) > 0 {
+		return Lost("the offsets have none for %q", whereLog)
+	}
+	if s.tables, err = readProgress(from); err != nil {
+		return err
+	}
+	if err := s.db.Connect(ctx, point); err != nil {
+		return err
+	}
+	s.db.Durable(s.at.At[0])
+	s.running.Go(func() {
+		defer func() {
+			if r := recover(); r != nil { // libraries trust what the server sends
+				s.queue.end(fmt.Errorf("what the database has sent cannot be read: %v", r))
+			}
+		}()
+		if err := s.run(ctx); err != nil {
+			s.queue.end(fmt.Errorf("capture: %w", err)) // never a bare io.EOF, which says that all is read
+		} else {
+			s.queue.end(io.EOF)
+		}
+	})
+	return nil
+}
+
+// Read takes what has gathered.
+func (s *source) Read(ctx context.Context) ([]connect.Record, error) { return s.queue.take(ctx) }
+
+// Acked lets the database forget.
+func (s *source) Acked(_ context.Context, up []connect.Position) error {
+	for _, p := range up {
+		if p.Where == whereLog {
+			s.db.Durable(p.At[0])
+			s.queue.acknowledge(p.At)
+		}
+	}
+	return nil
+}
+
+// Figures are the database's.
+func (s *source) Figures() map[string]int64 { return s.db.Figures() }
+
+// Close waits for the goroutine.
+func (s *source) Close() error {
+	s.cancel()
+	s.running.Wait()
+	s.db.Close()
+	return nil
+}
+
+// run ends without an error only in a preview.
+func (s *source) run(ctx context.Context) (err error) {
+	if s.ids, err = s.db.Tables(ctx); err != nil {
+		return err
+	}
+	if s.task.Preview {
+		return s.preview(ctx)
+	}
+	if s.at.Where == "" {
+		start, err := s.db.Start(ctx)
+		if err != nil {
+			return err
+		}
+		s.at = connect.Position{Where: whereLog, At: connect.Mark{start.At}, Note: start.Note}
+		if err := s.settle(ctx); err != nil {
+			return err
+		}
+	}
+	for {
+		if err := s.snapshot(ctx); err != nil {
+			return err
+		}
+		if err := s.follow(ctx, nil); err != nil {
+			return err
+		}
+	}
+}
+
+// settle waits until all that was put into the queue is durable. The last number of a Mark, of which records need little, counts up,
+// so that the position has moved and is acknowledged.
+func (s *source) settle(ctx context.Context) error {
+	s.at.At[2]++
+	if err := s.queue.move(ctx, s.at); err != nil {
+		return err
+	}
+	return s.queue.await(ctx, func() bool { return s.queue.acked.Compare(s.at.At) >= 0 })
+}
+
+func (s *source) preview(ctx context.Context) error {
+	names := Sorted(s.ids)
+	if problems := s.settings.CheckTables(names); len(names) == 0 {
+		return problems[0]
+	}
+	view, err := s.db.View(ctx, names)
+	if err != nil {
+		return err
+	}
+	defer view.Close()
+	for _, name := range names {
+		t, err := view.Table(ctx, name)
+		if err != nil {
+			return err
+		}
+		n := 0
+		err = view.Scan(ctx, t, nil, func(row Row) error {
+			if n++; n > previewRows {
+				return errEnough
+			}
+			e := Event{Op: change.OpRead, After: row, Time: s.task.Now(), Origin: view.Origin(t)}
+			return s.queue.put(ctx, e.weight(), t.appendRecords(nil, s.settings, e, e.Time)...)
+		})
+		if errors.Is(err, errEnough) {
+			break // a view is of no use behind a scan that was cut off
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,171 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/millstream-io/millstream/cluster/connectors/capture"
+)
+
+const (
+	answerLimit     = 2 * time.Minute // for all but scans and the making of slots, which take as long as they take
+	closeLimit      = time.Second
+	maxMessageBytes = 512 << 20
+	maxAnswerBytes  = maxMessageBytes
+)
+
+// blank gives pgconn, which has no other way to make a configuration, a value for all that it would take from PG* or from files.
+const blank = "host=localhost port=5432 dbname=- user=- password=- passfile='' connect_timeout=0 sslmode=disable sslkey='' sslcert='' " +
+	"sslrootcert='' sslpassword='' sslcertmode=allow sslsni=1 sslnegotiation=postgres target_session_attrs=any " +
+	"min_protocol_version=3.0 max_protocol_version=3.0 channel_binding=prefer require_auth=''"
+
+func (d *database) connect(ctx context.Context, replication bool) (*pgconn.PgConn, error) {
+	c, err := pgconn.ParseConfig(blank)
+	if err != nil {
+		return nil, errors.New("the client of PostgreSQL cannot start: take PGSERVICE out of the member's environment")
+	}
+	s := d.task.Config
+	c.Host, c.Port, c.Database = s["database.hostname"], uint16(s.Int("database.port")), s["database.dbname"]
+	c.User, c.Password, c.DialFunc, c.MaxProtocolMessageBodyLen = s["database.user"], s["database.password"], d.task.Dial, maxMessageBytes
+	c.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil } // Dial has to see the name
+	c.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend { return pgproto3.NewFrontend(buffered(r), w) }
+	// Values must be written the same way on all connections, whatever the user's or the database's defaults are.
+	c.RuntimeParams = map[string]string{
+		"application_name": "millstream " + d.slot, "client_encoding": "UTF8", "DateStyle": "ISO", "TimeZone": "UTC",
+		"IntervalStyle": "iso_8601", "bytea_output": "hex", "extra_float_digits": "3", "lc_monetary": "C", "search_path": "pg_catalog",
+		"standard_conforming_strings": "on", "statement_timeout": "0", "idle_in_transaction_session_timeout": "0", "row_security": "off",
+		"default_transaction_isolation": "read committed", "jit": "off",
+	}
+	if replication {
+		c.RuntimeParams["replication"], c.RuntimeParams["wal_sender_timeout"] = "database", "60s"
+	}
+	if mode := s["database.sslmode"]; mode != "disable" {
+		c.TLSConfig = d.settings.Secure(mode == "verify-ca" || s["tls.ca"] != "", mode == "verify-full")
+		if mode == "prefer" && s["tls.ca"] == "" {
+			c.Fallbacks = []*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port}}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
+	return pgconn.ConnectConfig(ctx, c)
+}
+
+// hangUp also waits for the cancellation of a statement that was under way.
+func hangUp(conn *pgconn.PgConn) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+	defer cancel()
+	_ = conn.Close(ctx) // nothing is written that could be lost
+	select {
+	case <-conn.CleanupDone():
+	case <-ctx.Done():
+	}
+}
+
+// answer is rows of text.
+type answer []capture.Row
+
+// text is "" for null, and for what is not there.
+func (a answer) text(row, column int) string {
+	if row >= len(a) || column >= len(a[row]) {
+		return ""
+	}
+	return string(a[row][column])
+}
+
+func (a answer) yes(row, column int) bool { return a.text(row, column) == "t" }
+
+func (a answer) number(row, column int) int64 {
+	n, _ := strconv.ParseInt(a.text(row, column), 10, 64) // null counts as 0
+	return n
+}
+
+// ask runs one statement.
+func ask(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string) (answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
+	var values [][]byte
+	for _, arg := range args {
+		values = append(values, []byte(arg))
+	}
+	return gather(conn.ExecParams(ctx, sql, values, nil, nil, nil))
+}
+
+// command runs statements by the simple protocol, the only one of a replication connection, and returns the rows of the last.
+func command(ctx context.Context, conn *pgconn.PgConn, sql string) (rows answer, err error) {
+	results := conn.Exec(ctx, sql)
+	for results.NextResult() {
+		if rows, err = gather(results.ResultReader()); err != nil {
+			return nil, err
+		}
+	}
+	return rows, results.Close()
+}
+
+func gather(r *pgconn.ResultReader) (rows answer, err error) {
+	for size := 0; r.NextRow(); {
+		row := make(capture.Row, len(r.Values()))
+		for i, v := range r.Values() {
+			if size += 24 + len(v); v != nil {
+				row[i] = append([]byte{}, v...)
+			}
+		}
+		if size += 24; size > maxAnswerBytes {
+			return nil, fmt.Errorf("an answer has more than %d bytes", maxAnswerBytes)
+		}
+		rows = append(rows, row)
+	}
+	_, err = r.Close()
+	return rows, err
+}
+
+// query asks on the connection that all goroutines share.
+func (d *database) query(ctx context.Context, sql string, args ...string) (answer, error) {
+	d.asking.Lock()
+	defer d.asking.Unlock()
+	return ask(ctx, d.control, sql, args...)
+}
+
+// whenFree tries again for some seconds while the slot is in use: the server takes a moment to see that a connection has ended.
+func whenFree(ctx context.Context, try func() error) error {
+	for wait := 5 * time.Millisecond; ; wait *= 2 {
+		if err := try(); code(err) != objectInUse || wait > 5*time.Second {
+			return err
+		}
+		if err := pause(ctx, wait); err != nil {
+			return err
+		}
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func quote(name string) string { return capture.Quote(name, `"`) }
+
+func qualified(n capture.Name) string { return quote(n.Space) + "." + quote(n.Table) }
+
+func formatLSN(at uint64) string { return fmt.Sprintf("%X/%X", at>>32, uint32(at)) }
+
+func parseLSN(text string) (uint64, error) {
+	high, low, _ := strings.Cut(text, "/")
+	h, errHigh := strconv.ParseUint(high, 16, 32)
+	l, errLow := strconv.ParseUint(low, 16, 32)
+	if errHigh != nil || errLow != nil {
+		return 0, fmt.Errorf("%.40q is no position in the log", text)
+	}
+	return h<<32 | l, nil
+}

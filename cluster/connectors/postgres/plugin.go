@@ -1,0 +1,152 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// maxName is the longest name that PostgreSQL keeps whole, in bytes.
+const maxName = 63
+
+var unfitForSlot = regexp.MustCompile(`[^a-z0-9_]`)
+
+// Source is the plugin postgres-cdc.
+func Source() connect.Plugin {
+	return connect.Plugin{
+		Name: "postgres-cdc", Aliases: []string{"io.debezium.connector.postgresql.PostgresConnector"},
+		Doc:       "Reads the tables of PostgreSQL, and then each of their changes.",
+		Guarantee: connect.ExactlyOnce,
+		Keys: append(capture.Keys("5432"), []connect.Key{
+			{Name: "database.dbname", Required: true, Doc: "the database"},
+			{Name: "database.sslmode", Default: "prefer", Choices: []string{"disable", "prefer", "require", "verify-ca", "verify-full"},
+				Doc: "whether TLS is used, and what is checked of the certificate"},
+			{Name: "schema.include.list", Type: connect.List, Doc: "patterns of schemas; none: all"},
+			{Name: "schema.exclude.list", Type: connect.List, Doc: "patterns of schemas that are left out"},
+			{Name: "plugin.name", Default: "pgoutput", Choices: []string{"pgoutput"}, Doc: "the decoder in the server"},
+			{Name: "slot.name", Doc: "the replication slot; millstream_ and the connector's name where it is not set"},
+			{Name: "publication.name", Doc: "the publication; called as the slot where it is not set"},
+			{Name: "publication.autocreate.mode", Default: "filtered", Choices: []string{"filtered", "disabled"},
+				Doc: "filtered: a missing publication is made, of the tables that the settings name"},
+			{Name: "reselect.unavailable.values", Type: connect.Bool, Default: "true",
+				Doc: "a long value that an update has not changed, and that the log lacks, is read from the table"},
+		}...),
+		Validate: validate, Check: check, Forget: forget,
+		Source: func(t connect.Task) connect.Source {
+			d := newDatabase(t)
+			return capture.NewSource(t, d.settings, d)
+		},
+	}
+}
+
+func validate(c connect.Config) []connect.Problem {
+	_, problems := capture.ReadSettings(c, "schema")
+	if slot := c["slot.name"]; len(slot) > maxName || unfitForSlot.MatchString(slot) {
+		problems = append(problems, connect.Problemf("slot.name", "takes up to %d small letters, digits and '_'", maxName)...)
+	}
+	for _, key := range []string{"publication.name", "database.dbname"} {
+		if len(c[key]) > maxName || strings.Contains(c[key], "\x00") {
+			problems = append(problems, connect.Problemf(key, "takes up to %d bytes, none of them zero", maxName)...)
+		}
+	}
+	return problems
+}
+
+// slotOf is another one for each name of a connector.
+func slotOf(connector string) string {
+	name := "millstream_" + connector
+	plain := unfitForSlot.ReplaceAllString(strings.ToLower(name), "_")
+	if plain == name && len(name) <= maxName {
+		return name
+	}
+	return fmt.Sprintf("%.*s_%08x", maxName-9, plain, crc32.ChecksumIEEE([]byte(connector)))
+}
+
+func check(ctx context.Context, t connect.Task) []connect.Problem {
+	d := newDatabase(t)
+	defer d.Close()
+	problems, err := d.check(ctx)
+	if err == nil {
+		return problems
+	}
+	if p := (connect.Problem{}); errors.As(err, &p) {
+		return append(problems, p)
+	}
+	key := "database.hostname"
+	switch code(err) {
+	case "28P01":
+		key = "database.password"
+	case "28000", insufficientPrivilege:
+		key = "database.user"
+	case "3D000":
+		key = "database.dbname"
+	}
+	return append(problems, connect.Problem{Key: key, Message: err.Error()})
+}
+
+func (d *database) check(ctx context.Context) (problems []connect.Problem, err error) {
+	if err := d.open(ctx); err != nil {
+		return nil, err
+	}
+	found, err := d.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	problems = append(found.problems, d.settings.CheckTables(found.names)...)
+	if _, err := d.identify(ctx); err != nil {
+		return problems, err
+	}
+	slot, err := d.findSlot(ctx)
+	if err != nil || slot != nil {
+		return problems, err
+	}
+	free, err := d.query(ctx, "SELECT current_setting('max_replication_slots')::int - count(*) >= 2 FROM pg_replication_slots")
+	if err == nil && !free.yes(0, 0) {
+		problems = append(problems, connect.Problemf("slot.name", "two free replication slots are needed, one of them for a moment: "+
+			"raise max_replication_slots, or drop a slot that is not used")...)
+	}
+	return problems, err
+}
+
+// forget drops the slot, and the publication if the connector has made it.
+func forget(ctx context.Context, t connect.Task) (err error) {
+	d := newDatabase(t)
+	defer d.Close()
+	if d.control, err = d.connect(ctx, false); err != nil {
+		return err
+	}
+	err = whenFree(ctx, func() error {
+		_, err := d.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
+			"WHERE slot_name = $1 AND database = current_database() AND plugin = 'pgoutput'", d.slot)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("drop the slot %s: %w", d.slot, err)
+	}
+	_, own, err := d.findPublication(ctx)
+	if own {
+		_, err = d.query(ctx, "DROP PUBLICATION "+quote(d.publication))
+	}
+	return err
+}
+
+// Codes of the server's errors.
+const (
+	insufficientPrivilege = "42501"
+	objectInUse           = "55006"
+)
+
+func code(err error) string {
+	if e := (*pgconn.PgError)(nil); errors.As(err, &e) {
+		return e.Code
+	}
+	return ""
+}

@@ -1,0 +1,159 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// keyIndex is the condition for i to be the index by whose columns the log names the rows of the table l.
+const keyIndex = `i.indrelid = l.oid AND i.indimmediate AND i.indisvalid
+	AND CASE l.relreplident WHEN 'i' THEN i.indisreplident WHEN 'n' THEN false ELSE i.indisprimary END
+	AND NOT EXISTS (SELECT FROM pg_attribute g WHERE g.attrelid = l.oid AND g.attnum = ANY (i.indkey) AND g.attgenerated <> '')`
+
+// allTables tells of each table: schema, name, what changes when it is made or published anew, and whether it is in the publication,
+// may be read, is the user's own, and can be published together with all its partitions.
+const allTables = `WITH published AS MATERIALIZED (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1)
+SELECT n.nspname, c.relname, concat_ws('.', c.oid, r.oid), p.tablename IS NOT NULL,
+	has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT'), pg_has_role(c.relowner, 'USAGE'),
+	p.tablename IS NOT NULL OR NOT EXISTS (SELECT FROM pg_class l
+		WHERE l.oid = ANY (c.oid || CASE WHEN c.relkind = 'p' THEN ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)) END)
+		AND l.relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index i WHERE ` + keyIndex + `))
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+LEFT JOIN published p ON p.schemaname = n.nspname AND p.tablename = c.relname
+LEFT JOIN pg_publication_rel r ON r.prrelid = c.oid AND r.prpubid = (SELECT oid FROM pg_publication WHERE pubname = $1)
+WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND c.oid >= 16384 AND (NOT c.relispartition OR p.tablename IS NOT NULL)
+ORDER BY 1, 2`
+
+// findings is what the catalog has for the settings.
+type findings struct {
+	exists    bool
+	names     []capture.Name          // all that the settings name
+	ids       map[capture.Name]string // those of them that are captured, or will be when they are added
+	add, drop []string
+	problems  []connect.Problem // why the others are left out
+}
+
+// signature is the comment by which the connector knows its own publication.
+func (d *database) signature() string { return "made by Millstream for the slot " + d.slot }
+
+func (d *database) findPublication(ctx context.Context) (exists, own bool, err error) {
+	a, err := d.query(ctx, "SELECT obj_description(oid, 'pg_publication') FROM pg_publication WHERE pubname = $1", d.publication)
+	return len(a) > 0, a.text(0, 0) == d.signature(), err
+}
+
+// survey changes nothing.
+func (d *database) survey(ctx context.Context) (f findings, err error) {
+	var own bool
+	if f.exists, own, err = d.findPublication(ctx); err != nil {
+		return f, err
+	}
+	if !f.exists {
+		if err := d.mayPublish(ctx); err != nil {
+			return f, err
+		}
+	}
+	ours := !f.exists || own && d.task.Config["publication.autocreate.mode"] != "disabled"
+	a, err := d.query(ctx, allTables, d.publication)
+	f.ids = map[capture.Name]string{}
+	for i := range a {
+		n, published, why := capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}, a.yes(i, 3), ""
+		switch {
+		case !d.settings.Takes(n):
+			if published && ours {
+				f.drop = append(f.drop, "ONLY "+qualified(n))
+			}
+			continue
+		case !published && !ours && d.task.Config["table.include.list"] == "":
+			continue
+		case !published && !ours:
+			why = "is not in the publication " + quote(d.publication) + ": add it there"
+		case !a.yes(i, 4) && d.task.Config["snapshot.mode"] == "initial" && (!published || !d.begun):
+			why = "may not be read by the user: grant SELECT on it and USAGE on its schema"
+		case published:
+		case !a.yes(i, 6):
+			why = "has no key that the log can name its rows by, and publishing it would make its UPDATEs and DELETEs fail: give it a " +
+				"primary key or REPLICA IDENTITY FULL, its partitions too"
+		case !a.yes(i, 5):
+			why = "can be published by its owner only: have a publication made, and name it in publication.name"
+		default:
+			f.add = append(f.add, "ONLY "+qualified(n))
+		}
+		if f.names = append(f.names, n); why == "" {
+			f.ids[n] = a.text(i, 2)
+		} else {
+			f.problems = append(f.problems, connect.Problemf("table.include.list", "%q %s, or leave it out", n, why)...)
+		}
+	}
+	return f, err
+}
+
+func (d *database) mayPublish(ctx context.Context) error {
+	if d.begun {
+		return capture.Lost("the publication %q is gone", d.publication)
+	}
+	if d.task.Config["publication.autocreate.mode"] == "disabled" {
+		return connect.Problem{Key: "publication.name", Message: fmt.Sprintf("there is no publication %q: make it, or let the "+
+			"connector by publication.autocreate.mode=filtered", d.publication)}
+	}
+	a, err := d.query(ctx, "SELECT has_database_privilege(current_database(), 'CREATE')")
+	if err == nil && !a.yes(0, 0) {
+		return connect.Problem{Key: "database.user", Message: "may not make a publication: grant CREATE on the database, or have one " +
+			"made and name it in publication.name"}
+	}
+	return err
+}
+
+// Tables keeps the connector's own publication as the settings want it. A table that cannot be captured stops no other.
+func (d *database) Tables(ctx context.Context) (map[capture.Name]string, error) {
+	f, err := d.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(f.ids) == 0 && !d.begun {
+		return nil, append(f.problems, d.settings.CheckTables(nil)...)[0]
+	}
+	d.leftOut.Store(int64(len(f.problems)))
+	for _, p := range f.problems {
+		if !d.told[p] {
+			d.told[p] = true
+			d.task.Logger.Warn("table is left out", "err", p.Message)
+		}
+	}
+	if d.task.Preview || len(f.add)+len(f.drop) == 0 {
+		return f.ids, nil
+	}
+	if err := d.publish(ctx, f); err != nil {
+		return nil, fmt.Errorf("publication %q: %w", d.publication, err)
+	}
+	f, err = d.survey(ctx)
+	// One that was made this very moment waits for the next time: no view may have a table before the log has.
+	maps.DeleteFunc(f.ids, func(n capture.Name, _ string) bool { return slices.Contains(f.add, "ONLY "+qualified(n)) })
+	return f.ids, err
+}
+
+func (d *database) publish(ctx context.Context, f findings) error {
+	var sql []string
+	publication := "PUBLICATION " + quote(d.publication)
+	if !f.exists {
+		sql = []string{"CREATE " + publication + " WITH (publish_via_partition_root = true)",
+			"COMMENT ON " + publication + " IS " + capture.Quote(d.signature(), "'")}
+	}
+	if len(f.drop) > 0 {
+		sql = append(sql, "ALTER "+publication+" DROP TABLE "+strings.Join(f.drop, ", "))
+	}
+	if len(f.add) > 0 {
+		sql = append(sql, "ALTER "+publication+" ADD TABLE "+strings.Join(f.add, ", "))
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
+	d.asking.Lock()
+	defer d.asking.Unlock()
+	_, err := command(ctx, d.control, strings.Join(sql, "; ")) // one transaction
+	return err
+}

@@ -1,0 +1,223 @@
+package postgres
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/topology/connect/change"
+)
+
+// statusEvery is far below wal_sender_timeout. Each such status asks for a keep-alive, so a silent server is gone.
+const statusEvery = 10 * time.Second
+
+var errBroken = errors.New("the server has sent a message that is not of pgoutput")
+
+func buffered(r io.Reader) io.Reader { return bufio.NewReaderSize(r, 64<<10) }
+
+// impatient is a connection whose reads and writes do not wait for ever.
+type impatient struct{ net.Conn }
+
+func (c impatient) Read(b []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(answerLimit)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(b)
+}
+
+func (c impatient) send(m pgproto3.FrontendMessage) error {
+	b, err := m.Encode(nil)
+	if err == nil {
+		err = c.SetWriteDeadline(time.Now().Add(answerLimit))
+	}
+	if err == nil {
+		_, err = c.Write(b)
+	}
+	return err
+}
+
+// stream is the state of one Follow.
+type stream struct {
+	d      *database
+	log    *capture.Log
+	tables map[uint32]*table // nil: the settings do not name it
+
+	within bool // a transaction
+	xid    uint32
+	time   time.Time
+	room   [2]capture.Row
+	origin [4]any
+}
+
+// Follow reads the slot. The server has put each transaction together, on its disk if need be, and sends it change by change.
+func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.Log) error {
+	return whenFree(ctx, func() error {
+		conn, err := d.connect(ctx, true)
+		if err != nil {
+			return err
+		}
+		// From here on one goroutine reads and one writes, which pgconn does not allow.
+		taken, err := conn.Hijack()
+		if err != nil {
+			hangUp(conn)
+			return err
+		}
+		s := &stream{d: d, log: to, tables: map[uint32]*table{}}
+		return s.read(ctx, impatient{taken.Conn}, from.At)
+	})
+}
+
+func (s *stream) read(ctx context.Context, conn impatient, from uint64) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	defer cancel()
+	helpers.Go(func() {
+		<-ctx.Done()
+		_ = conn.Close() // ends a read or a write that waits
+	})
+	err := conn.send(&pgproto3.Query{String: fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names %s)",
+		quote(s.d.slot), formatLSN(from), capture.Quote(quote(s.d.publication), "'"))})
+	in := pgproto3.NewFrontend(buffered(conn), io.Discard)
+	in.SetMaxBodyLen(maxMessageBytes)
+	for reporting := false; err == nil; {
+		var m pgproto3.BackendMessage
+		if m, err = in.Receive(); err != nil {
+			return fmt.Errorf("read the slot %s: %w", s.d.slot, err)
+		}
+		switch m := m.(type) {
+		case *pgproto3.CopyData:
+			err = s.handle(ctx, &wire{rest: m.Data})
+		case *pgproto3.CopyBothResponse:
+			if !reporting {
+				reporting = true
+				helpers.Go(func() { s.d.sendStatuses(ctx, conn) })
+			}
+		case *pgproto3.ErrorResponse:
+			err = pgconn.ErrorResponseToPgError(m)
+		case *pgproto3.CopyDone, *pgproto3.CommandComplete, *pgproto3.ReadyForQuery:
+			err = errors.New("the server has ended the replication")
+		}
+	}
+	return err
+}
+
+// sendStatuses goes on while the reader waits for room, or the server would end the connection.
+func (d *database) sendStatuses(ctx context.Context, conn impatient) {
+	tick := time.NewTicker(statusEvery)
+	defer tick.Stop()
+	for wantsReply := true; ; {
+		if conn.send(&pgproto3.CopyData{Data: standbyStatus(d.durable.Load(), d.task.Now(), wantsReply)}) != nil {
+			return // the reader learns of it too
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			wantsReply = true
+		case <-d.report:
+			wantsReply = false
+		}
+	}
+}
+
+func (s *stream) handle(ctx context.Context, w *wire) error {
+	kind, at, _ := w.byte(), w.uint64(), w.uint64()
+	switch {
+	case w.broken:
+		return errBroken
+	case kind == 'k':
+		if w.byte() != 0 {
+			s.d.askForStatus()
+		}
+		if s.within {
+			return nil
+		}
+		// This moves the slot while only other tables and databases are written.
+		return s.log.Passed(ctx, capture.Point{At: at, Note: s.d.system})
+	case kind != 'w':
+		return errBroken
+	}
+	w.uint64() // when it was sent
+	s.origin[3] = int64(at)
+	switch kind := w.byte(); kind {
+	case 'B':
+		commit := w.uint64()
+		if s.time, s.xid, s.within = w.time(), w.uint32(), true; !w.broken {
+			s.origin[2] = int64(s.xid)
+			return s.log.Begin(capture.Point{At: commit, Note: s.d.system})
+		}
+	case 'C':
+		_, _, end := w.byte(), w.uint64(), w.uint64()
+		if s.within = false; !w.broken {
+			return s.log.Passed(ctx, capture.Point{At: end, Note: s.d.system})
+		}
+	case 'R':
+		if r := w.relation(); !w.broken {
+			return s.learn(ctx, r)
+		}
+	case 'I':
+		return s.change(ctx, w, change.OpCreate)
+	case 'U':
+		return s.change(ctx, w, change.OpUpdate)
+	case 'D':
+		return s.change(ctx, w, change.OpDelete)
+	case 'T':
+		for n, _ := w.uint32(), w.byte(); n > 0; n-- {
+			if err := s.change(ctx, w, change.OpTruncate); err != nil {
+				return err
+			}
+		}
+		return nil
+	case 'Y', 'O', 'M': // names of types, where a transaction is from, and messages
+		return nil
+	}
+	return errBroken
+}
+
+func (s *stream) learn(ctx context.Context, r relation) (err error) {
+	if s.tables[r.oid] = nil; !s.d.settings.Takes(r.name) {
+		return nil
+	}
+	t, err := s.d.describe(ctx, r)
+	if err == nil && r.full {
+		var key answer
+		key, err = s.d.query(ctx, keyColumns, strconv.FormatUint(uint64(r.oid), 10))
+		t.takeKey(key)
+	}
+	s.tables[r.oid] = t
+	return err
+}
+
+func (s *stream) change(ctx context.Context, w *wire, op string) error {
+	t, known := s.tables[w.uint32()]
+	if !known || w.broken || !s.within {
+		return errBroken
+	} else if t == nil {
+		s.log.Skip(1)
+		return nil
+	}
+	s.origin[0], s.origin[1] = t.db, t.schema
+	e := capture.Event{Op: op, Time: s.time, Origin: s.origin[:]}
+	if op != change.OpTruncate {
+		if e.Before, e.After = w.rows(&s.room, len(t.Columns)); w.broken || (e.After == nil) != (op == change.OpDelete) {
+			return errBroken
+		}
+	}
+	if op == change.OpUpdate && s.d.settings.Bool("reselect.unavailable.values") {
+		if err := s.d.reselect(ctx, t, e.After, s.xid); err != nil {
+			return fmt.Errorf("read a long value of %q: %w", t.Name, err)
+		}
+	}
+	return s.log.Change(ctx, &t.Table, e)
+}

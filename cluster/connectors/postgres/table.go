@@ -1,0 +1,128 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/topology/connect/data"
+)
+
+// origin is what "source" has of PostgreSQL.
+var origin = []data.Field{
+	{Name: "db", Schema: &data.Schema{Type: data.TypeString}},
+	{Name: "schema", Schema: &data.Schema{Type: data.TypeString}},
+	{Name: "txId", Schema: &data.Schema{Type: data.TypeInt64, Optional: true}},
+	{Name: "lsn", Schema: &data.Schema{Type: data.TypeInt64, Optional: true}},
+}
+
+// keyColumns has the names of a table's key, in the order of its index.
+const keyColumns = `SELECT a.attname FROM pg_class l, pg_index i, unnest(i.indkey::int2[]) WITH ORDINALITY k (number, place), pg_attribute a
+	WHERE l.oid = $1 AND ` + keyIndex + ` AND k.place <= i.indnkeyatts AND a.attrelid = l.oid AND a.attnum = k.number ORDER BY k.place`
+
+// table is a table with what it takes to ask for its rows.
+type table struct {
+	capture.Table
+
+	types      []*pgType
+	db, schema any // for origin, made into trees once
+}
+
+// describe makes a table of what the log or the catalog has told. Its key is that which the columns are marked with.
+func (d *database) describe(ctx context.Context, r relation) (*table, error) {
+	t := &table{Table: capture.Table{Name: r.name, Connector: "postgresql", Origin: origin}}
+	t.db, t.schema = d.task.Config["database.dbname"], r.name.Space
+	for i, a := range r.columns {
+		kind, err := d.typeOf(ctx, a.kind, 0)
+		if err != nil {
+			return nil, err
+		}
+		c := kind.column(a.modifier)
+		c.Name = a.name
+		if t.Columns, t.types = append(t.Columns, c), append(t.types, kind); a.key {
+			t.Order = append(t.Order, i)
+		}
+	}
+	return t, nil
+}
+
+// takeKey sets the key to an answer of keyColumns, or to none if one of them is not published.
+func (t *table) takeKey(names answer) {
+	t.Order = nil
+	for i := range names {
+		t.Order = append(t.Order, slices.IndexFunc(t.Columns, func(c capture.Column) bool { return c.Name == names.text(i, 0) }))
+	}
+	if slices.Contains(t.Order, -1) {
+		t.Order = nil
+	}
+}
+
+// reselect fills in the values that the log has left out, as the table has them now. If they have changed since, a later record says
+// so too. They stay unsent where the row, the column or the right to read is gone.
+func (d *database) reselect(ctx context.Context, t *table, row capture.Row, xid uint32) error {
+	var wanted []int
+	var names, conditions, args []string
+	for i, v := range row {
+		if capture.IsUnsent(v) {
+			wanted, names = append(wanted, i), append(names, quote(t.Columns[i].Name))
+		}
+	}
+	if len(wanted) == 0 || len(t.Order) == 0 || slices.ContainsFunc(t.Key(row), capture.IsUnsent) {
+		return nil
+	}
+	for n, i := range t.Order {
+		kind := t.types[i]
+		conditions, args = append(conditions, fmt.Sprintf("%s::%s OPERATOR(%s.=) $%d::%[2]s", quote(t.Columns[i].Name), kind.name,
+			quote(kind.space), n+1)), append(args, string(row[i]))
+	}
+	sql := "SELECT txid_current_snapshot(), r.* FROM (SELECT) one LEFT JOIN (SELECT true, " + strings.Join(names, ", ") + " FROM " +
+		qualified(t.Name) + " WHERE " + strings.Join(conditions, " AND ") + " LIMIT 1) r ON true"
+	for wait := time.Millisecond; ; wait = min(2*wait, time.Second) {
+		a, err := d.query(ctx, sql, args...)
+		if class := code(err); strings.HasPrefix(class, "42") || strings.HasPrefix(class, "22") || class == "3F000" {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		// A commit is in the log before others see it, for long where it waits for a synchronous standby.
+		if visible(a.text(0, 0), xid) {
+			for n := 0; a.yes(0, 1) && n < len(wanted); n++ {
+				row[wanted[n]] = a[0][2+n]
+			}
+			return nil
+		}
+		if err := pause(ctx, wait); err != nil {
+			return err
+		}
+	}
+}
+
+// visible reports whether a snapshot, written xmin:xmax:running,running, has a transaction. The log has the low half of its number.
+func visible(snapshot string, xid uint32) bool {
+	for i, text := range strings.FieldsFunc(snapshot, func(r rune) bool { return r == ':' || r == ',' }) {
+		n, _ := strconv.ParseUint(text, 10, 64) // the server has written it
+		if i == 1 && int32(xid-uint32(n)) >= 0 || i > 1 && uint32(n) == xid {
+			return false
+		}
+	}
+	return true
+}
+
+// lock keeps a table as it is. A view finds nothing in a table that was written anew after it was taken, so that is an error.
+func lock(ctx context.Context, conn *pgconn.PgConn, from string) error {
+	if _, err := ask(ctx, conn, "LOCK "+from+" IN ACCESS SHARE MODE"); err != nil {
+		return err
+	}
+	a, err := ask(ctx, conn, `SELECT FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
+		WHERE l.pid = pg_backend_pid() AND c.relkind = 'r' AND c.oid >= 16384 AND c.relfilenode <> pg_relation_filenode(c.oid)`)
+	if err == nil && len(a) > 0 {
+		return errChanged
+	}
+	return err
+}
