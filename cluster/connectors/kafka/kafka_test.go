@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -21,14 +22,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
 )
 
-// Goal: records go out and come back as they are; one that is too large costs only itself, and nothing is repeated for it.
+// Goal: old records go out and come back as they are; one that is too large costs only itself, and nothing is repeated for it.
 // Method: the source reads what the sink wrote, as a third cluster.
 func TestRecordsAsTheyAre(t *testing.T) {
 	w := newWorld(t)
 	w.create("out.t", 2, map[string]*string{"max.message.bytes": new("2000"), "cleanup.policy": new("compact")})
 	batch := connecttest.Batch("t", 0, "a=\x00\xff", "b="+strings.Repeat("x", 3000), "c", "d=", "e="+strings.Repeat("x", 2<<20), "f=1")
 	for i := range batch {
-		batch[i].Place.Number = 1
+		batch[i].Place.Number, batch[i].Time = 1, time.Now().Add(-time.Hour).Truncate(time.Millisecond)
 	}
 	batch[0].Headers = []record.Header{{Key: "null"}, {Key: "empty", Value: []byte{}}}
 	c := connect.Config{"topic.prefix": "out.", "keep.partitions": "true", "compression.type": "none"}

@@ -56,7 +56,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
 	}[c["compression.type"]]
 	options := []kgo.Opt{
 		kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(int32(c.Int("max.request.size"))),
-		kgo.AllowIdempotentProduceCancellation(), kgo.RecordDeliveryTimeout(messages.Patience),
+		kgo.AllowIdempotentProduceCancellation(),
 	}
 	if c.Bool("keep.partitions") {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -65,7 +65,6 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
 }
 
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
-	defer context.AfterFunc(ctx, s.end)() // the client waits for a request that is under way, whatever the context says
 	var refused connect.Refused
 	var indexes []int
 	for i := range records {
@@ -92,18 +91,13 @@ func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int
 	for i, index := range indexes {
 		batch[i] = s.record(&records[index])
 	}
-	failures := map[*kgo.Record]error{}
-	for _, result := range s.client.ProduceSync(ctx, batch...) {
-		if result.Err != nil {
-			failures[result.Record] = result.Err
-		}
-	}
+	failures := s.produce(ctx, batch)
 	var again []int
 	for i, r := range batch {
 		switch err := failures[r]; {
 		case err == nil:
 		case !slices.ContainsFunc(ofRecords, func(kind error) bool { return errors.Is(err, kind) }):
-			return fmt.Errorf("write %s of the other cluster: %w", r.Topic, cmp.Or(ctx.Err(), err))
+			return fmt.Errorf("write %s of the other cluster: %w", r.Topic, err)
 		case len(batch) == 1:
 			*refused = append(*refused, connect.Refusal{Index: indexes[i], Err: err})
 		default:
@@ -116,6 +110,20 @@ func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int
 		}
 	}
 	return nil
+}
+
+// produce keeps the time itself: the client's own limit counts from a record's time, so it would refuse every old record.
+func (s *sink) produce(ctx context.Context, batch []*kgo.Record) map[*kgo.Record]error {
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*messages.Patience, errors.New("it has not taken the records within a minute"))
+	defer cancel()
+	defer context.AfterFunc(ctx, s.end)() // the client waits for a request that is under way, whatever the context says
+	failures := map[*kgo.Record]error{}
+	for _, result := range s.client.ProduceSync(ctx, batch...) {
+		if result.Err != nil {
+			failures[result.Record] = cmp.Or(context.Cause(ctx), result.Err)
+		}
+	}
+	return failures
 }
 
 // ofRecords are the refusals that a record is the cause of.
