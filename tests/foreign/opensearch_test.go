@@ -88,7 +88,8 @@ func TestOpenSearch(t *testing.T) {
 	if err := sink.Write(t.Context(), documents(`-<A "b">*`+strings.Repeat("Ü", 200), 0, `1`, ``, `1`, `{}`)); err != nil {
 		t.Errorf("an awkward name: %v", err)
 	}
-	if err := sink.Write(t.Context(), documents("Shop", 20, `1`, `{"s":"`+strings.Repeat("x", 1<<20)+`"}`)); !errors.Is(err, connect.ErrUnfit) {
+	large := documents("Shop", 20, `1`, `{"s":"`+strings.Repeat("x", 1<<20)+`"}`)
+	if err := sink.Write(t.Context(), large); !errors.Is(err, connect.ErrUnfit) {
 		t.Errorf("a request that is too large: %v", err)
 	}
 	for i, trouble := range [][6]string{

@@ -54,7 +54,8 @@ func (l *life) write(t *testing.T, at time.Time, values ...string) error {
 	var all []connect.Record
 	for i, text := range values {
 		tree, _ := data.ParseJSON([]byte(text))
-		all = append(all, connect.Record{Topic: "t", Value: data.Value{Tree: tree}, Time: at, Place: connect.Place{Offset: record.Offset(10 + i)}})
+		place := connect.Place{Offset: record.Offset(10 + i)}
+		all = append(all, connect.Record{Topic: "t", Value: data.Value{Tree: tree}, Time: at, Place: place})
 	}
 	return l.Write(t.Context(), all)
 }

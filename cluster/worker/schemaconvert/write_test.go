@@ -82,7 +82,8 @@ func TestRoundTrip(t *testing.T) {
 				}
 				got, err := auto.Decode("", b)
 				if err != nil || !reflect.DeepEqual(got, v) {
-					t.Fatalf("%v\nwrote %s %s\nread  %s %s", err, schemaText(s), data.AppendJSON(nil, v), schemaText(got.Schema), data.AppendJSON(nil, got))
+					t.Fatalf("%v\nwrote %s %s\nread  %s %s", err, schemaText(s), data.AppendJSON(nil, v),
+						schemaText(got.Schema), data.AppendJSON(nil, got))
 				}
 				if len(b) > 5 {
 					_, _ = auto.Decode("", b[:5+r.IntN(len(b)-5)])
@@ -203,7 +204,8 @@ func TestAsking(t *testing.T) {
 
 // Goal: a setting of Confluent's converters that would have no effect is refused. Method: the address of another registry.
 func TestSettingsNotBuilt(t *testing.T) {
-	_, problems := schemaconvert.All(nil)[0].New(connect.Config{"schema.registry.url": "http://localhost", "use.latest.version": "false"}, true)
+	c := connect.Config{"schema.registry.url": "http://localhost", "use.latest.version": "false"}
+	_, problems := schemaconvert.All(nil)[0].New(c, true)
 	if len(problems) != 1 || problems[0].Key != "schema.registry.url" {
 		t.Error(problems)
 	}
