@@ -1,0 +1,91 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	protocol "github.com/go-mysql-org/go-mysql/mysql"
+
+	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// Source is the plugin mysql-cdc.
+func Source() connect.Plugin {
+	return connect.Plugin{
+		Name:      "mysql-cdc",
+		Aliases:   []string{"io.debezium.connector.mysql.MySqlConnector", "io.debezium.connector.mariadb.MariaDbConnector"},
+		Doc:       "Reads the tables of MySQL or MariaDB, and then each of their changes.",
+		Guarantee: connect.ExactlyOnce,
+		Keys: append(capture.Keys("3306"), []connect.Key{
+			{Name: "database.ssl.mode", Default: "preferred", Choices: []string{"disabled", "preferred", "required", "verify_ca", "verify_identity"},
+				Doc: "whether TLS is used, and what is checked of the certificate"},
+			{Name: "database.server.id", Type: connect.Int, Min: 1, Max: math.MaxUint32,
+				Doc: "a number that no other replica of the server has; made of the connector's name where it is not set"},
+			{Name: "database.include.list", Type: connect.List, Doc: "patterns of databases; none: all but the server's own"},
+			{Name: "database.exclude.list", Type: connect.List, Doc: "patterns of databases that are left out"},
+		}...),
+		Validate: func(c connect.Config) []connect.Problem {
+			_, problems := capture.ReadSettings(c, "database")
+			return problems
+		},
+		Check: check,
+		Source: func(t connect.Task) connect.Source {
+			d := newDatabase(t)
+			return capture.NewSource(t, d.settings, d)
+		},
+	}
+}
+
+func check(ctx context.Context, t connect.Task) []connect.Problem {
+	d := newDatabase(t)
+	defer d.Close()
+	problems, err := d.check(ctx)
+	if err == nil {
+		return problems
+	}
+	if p := (connect.Problem{}); errors.As(err, &p) {
+		return append(problems, p)
+	}
+	p := connect.Problem{Key: "database.hostname", Message: err.Error()}
+	switch code(err) {
+	case protocol.ER_ACCESS_DENIED_ERROR:
+		p.Key = "database.password"
+	case protocol.ER_SPECIFIC_ACCESS_DENIED_ERROR, protocol.ER_DBACCESS_DENIED_ERROR, protocol.ER_TABLEACCESS_DENIED_ERROR:
+		p.Key = "database.user"
+	}
+	return append(problems, p)
+}
+
+func (d *database) check(ctx context.Context) ([]connect.Problem, error) {
+	if err := d.Connect(ctx, nil); err != nil {
+		return nil, err
+	}
+	all, problems, err := d.survey()
+	if err != nil {
+		return nil, err
+	}
+	problems = append(problems, d.settings.CheckTables(capture.Sorted(all))...)
+	end, err := d.end(d.control)
+	if err != nil {
+		return problems, err
+	}
+	// As replica 0, which leaves a running task's connection alone.
+	c, err := d.dump(ctx, end, 0)
+	if err != nil {
+		return problems, err
+	}
+	defer c.close()
+	if _, err = c.event(); code(err) == protocol.ER_ACCESS_DENIED_ERROR || code(err) == protocol.ER_SPECIFIC_ACCESS_DENIED_ERROR {
+		err = connect.Problem{Key: "database.user", Message: "may not read the log: grant REPLICATION SLAVE ON *.*"}
+	}
+	return problems, err
+}
+
+func code(err error) uint16 {
+	if e := (*protocol.MyError)(nil); errors.As(err, &e) {
+		return e.Code
+	}
+	return 0
+}
