@@ -90,7 +90,8 @@ type TaskState struct {
 	WorkerID string `json:"worker_id"`
 	Trace    string `json:"trace,omitempty"` // why it is Failed
 
-	Reason       string           `json:"reason,omitempty"` // why it is Unassigned or Paused
+	Reason       string           `json:"reason,omitempty"`  // why it is Unassigned or Paused
+	Opening      bool             `json:"opening,omitempty"` // it is Running, and has not reached the other side yet
 	Finished     bool             `json:"finished,omitempty"`
 	Records      int64            `json:"records"`
 	DeadLetters  int64            `json:"dead_letters"`

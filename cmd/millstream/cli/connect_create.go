@@ -18,7 +18,7 @@ import (
 
 const (
 	statusPause = 50 * time.Millisecond
-	// quietRun is how long tasks run without an error before they count as having come up: the first thing that one does may fail.
+	// quietRun is how long tasks are open without an error before they count as having come up: their first read may fail.
 	quietRun = 500 * time.Millisecond
 )
 
@@ -121,7 +121,9 @@ func (s *shell) tellStart(c *urfave.Context, name, done string) error {
 // settled reports whether no task is on its way.
 func settled(st report.Status) bool {
 	moving := func(state report.State) bool { return state == report.Unassigned || state == report.Restarting }
-	return !moving(st.Connector.State) && !slices.ContainsFunc(st.Tasks, func(t report.TaskState) bool { return moving(t.State) })
+	return !moving(st.Connector.State) && !slices.ContainsFunc(st.Tasks, func(t report.TaskState) bool {
+		return moving(t.State) || t.Opening && t.FailingSince.IsZero()
+	})
 }
 
 func problemListing(v report.Validation) listing {

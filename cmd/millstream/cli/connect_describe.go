@@ -149,7 +149,8 @@ func (s *shell) connectDescribe(c *urfave.Context) error {
 		return err
 	}
 	name := c.Args().First()
-	return s.askConnect(c, fmt.Sprintf("connector %q could not be described", name), func(ctx context.Context, cl *connectors.Client) (err error) {
+	what := fmt.Sprintf("connector %q could not be described", name)
+	return s.askConnect(c, what, func(ctx context.Context, cl *connectors.Client) (err error) {
 		var d describedConnector
 		if d.Info, err = cl.Get(ctx, name); err == nil {
 			d.Status, err = cl.Status(ctx, name)
@@ -205,6 +206,9 @@ func taskNote(t report.TaskState) string {
 		notes = append(notes, oneLine(why))
 	} else if t.LastError != "" {
 		notes = append(notes, fmt.Sprintf("last error at %s: %s", t.LastErrorAt.Format(time.RFC3339), oneLine(t.LastError)))
+	}
+	if t.Opening {
+		notes = append(notes, "connecting")
 	}
 	if t.Finished {
 		notes = append(notes, "finished")

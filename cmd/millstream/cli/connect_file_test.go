@@ -15,9 +15,11 @@ func TestConnectorFiles(t *testing.T) {
 	want := map[string]string{"connector.class": "c", "name": "n", "pass": "007", "rate": "1.50", "topics": "a,b", "x.on": "true"}
 	for _, tt := range [][2]string{
 		{".json", `{"name": "n", "config": {"name": "n", "connector.class": "c", "pass": "007", "rate": 1.50, "topics": "a,b", "x.on": true}}`},
-		{".json", "\n" + `{"name": "n", "connector.class": " c", "pass": "007", "rate": 1.50, "topics": ["a", "b"], "x": {"on": true, "y": null}}`},
+		{".json", "\n" + `{"name": "n", "connector.class": " c", "pass": "007", "rate": 1.50,
+			"topics": ["a", "b"], "x": {"on": true, "y": null}}`},
 		{".yaml", "# a=b\n---\nname: n\nconnector.class: c\npass: 007\nrate: 1.50\ntopics: [a, b]\nx:\n  on: true # so\n"},
-		{".yml", "name: n\nconfig:\n  'name': \"n\"\n  connector: {class: c}\n  pass: 007\n  rate: >-\n    1.50\n  topics:\n  - a\n  - b\n  x.on: true"},
+		{".yml", "name: n\nconfig:\n  'name': \"n\"\n  connector: {class: c}\n  pass: 007\n" +
+			"  rate: >-\n    1.50\n  topics:\n  - a\n  - b\n  x.on: true"},
 		{".properties", "! so\n\n# a: b\nname=n\nconnector.class = c  \n  pass:00\\u0037\nrate 1.50\ntopics=a,\\\n   b\nx\\.on=true\\"},
 	} {
 		for _, lineEnd := range []string{"\n", "\r\n", "\r"} {

@@ -13,12 +13,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// unreachable is a source whose other side is away, and tells that with a sign that steers a terminal.
+// unreachable is a source whose other side is away. It tells that late, and with a sign that steers a terminal.
 type unreachable struct{ connect.Source }
 
-func (unreachable) Open(context.Context, connect.Resume) error {
+func (unreachable) Open(ctx context.Context, _ connect.Resume) error {
+	waitOr(ctx, 2*quietRun)
 	return errors.New("it is \x1b[2J away")
 }
+
 func (unreachable) Close() error { return nil }
 
 // connectUser returns what runs `millstream connect` against a new member, wants an exit code, and gives the standard input.
