@@ -29,6 +29,7 @@ var doors = map[string][]string{
 		"cluster/registry", // the schemas, which it reads and writes as a client
 		// SQL, and its JSON
 		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax",
+		"cluster/worker", "cluster/worker/report", "topology/connect", // connectors, their JSON, and the request to a webhook
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
 	"cluster/gateway/nats/jetstream": {

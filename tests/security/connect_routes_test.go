@@ -92,8 +92,8 @@ func TestConnectEveryRoute(t *testing.T) {
 		a, body = w.httpAsk(t, nobody, "", method, path, r.body)
 		_, ghost := w.httpAsk(t, nobody, "", method, strings.ReplaceAll(path, "there", "ghost"), r.body)
 		if a.StatusCode != cmp.Or(map[string]int{aLogin: 200, toOwn: 404}[r.needs], 403) || strings.Contains(body, `"hook"`) ||
-			strings.ReplaceAll(body, "there", "ghost") != ghost {
-			t.Errorf("%s without a rule: %s %q, and of what does not exist %q", r.route, a.Status, body, ghost)
+			strings.ReplaceAll(body, "there", "ghost") != strings.ReplaceAll(ghost, "there", "ghost") {
+			t.Errorf("%s without a rule: %s %.300q, and of what does not exist %.300q", r.route, a.Status, body, ghost)
 		}
 		who := owner
 		if r.needs == "alter cluster" {

@@ -86,7 +86,8 @@ func (c *Client) Stop(ctx context.Context, name string) error {
 
 // Restart has the tasks of a connector begin anew: all, or those that have failed.
 func (c *Client) Restart(ctx context.Context, name string, onlyFailed bool) (report.Status, error) {
-	return ask[report.Status](ctx, c, http.MethodPost, fmt.Sprintf("%s/restart?includeTasks=true&onlyFailed=%t", connector(name), onlyFailed), nil)
+	path := fmt.Sprintf("%s/restart?includeTasks=true&onlyFailed=%t", connector(name), onlyFailed)
+	return ask[report.Status](ctx, c, http.MethodPost, path, nil)
 }
 
 // RestartTask has one task begin anew.

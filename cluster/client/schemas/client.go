@@ -68,9 +68,10 @@ func (c *Client) exchange(ctx context.Context, method, url string, body []byte, 
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
+	host := resp.Request.URL.Host
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
 	if err != nil {
-		return fmt.Errorf("read the answer of %s: %w", resp.Request.URL.Host, err)
+		return fmt.Errorf("read the answer of %s: %w", host, err)
 	}
 	var refusal schema.Error
 	switch {
@@ -79,5 +80,5 @@ func (c *Client) exchange(ctx context.Context, method, url string, body []byte, 
 	case json.Unmarshal(text, &refusal) == nil && refusal.Code != 0:
 		return &refusal
 	}
-	return fmt.Errorf("%s does not answer as a registry does: status %d, %.200q", resp.Request.URL.Host, resp.StatusCode, bytes.TrimSpace(text))
+	return fmt.Errorf("%s does not answer as a registry does: status %d, %.200q", host, resp.StatusCode, bytes.TrimSpace(text))
 }

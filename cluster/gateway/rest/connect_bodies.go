@@ -76,7 +76,8 @@ func (c *connectCall) creation() (report.Create, error) {
 		return report.Create{}, err
 	}
 	config, err := set(body.Config.texts(likeCreation))
-	return report.Create{Name: strings.TrimSpace(body.Name), Config: config, InitialState: report.State(strings.ToUpper(body.InitialState))}, err
+	state := report.State(strings.ToUpper(body.InitialState))
+	return report.Create{Name: strings.TrimSpace(body.Name), Config: config, InitialState: state}, err
 }
 
 // positions keeps numbers as they are written: an offset may have more digits than a float.

@@ -36,7 +36,7 @@ var connectRoutes = map[string]func(*connectCall) (any, error){
 	"PUT /connectors/{name}/stop":     func(c *connectCall) (any, error) { return done, c.api.Stop(c.Context(), c.who, c.name()) },
 	"POST /connectors/{name}/restart": (*connectCall).restart,
 
-	"GET /connectors/{name}/tasks":                 func(c *connectCall) (any, error) { return some(c.api.Tasks(c.Context(), c.who, c.name())) },
+	"GET /connectors/{name}/tasks":                 (*connectCall).tasks,
 	"GET /connectors/{name}/tasks/{task}/status":   (*connectCall).taskStatus,
 	"POST /connectors/{name}/tasks/{task}/restart": (*connectCall).restartTask,
 
@@ -48,7 +48,7 @@ var connectRoutes = map[string]func(*connectCall) (any, error){
 
 	"GET /connector-plugins":                        (*connectCall).plugins,
 	"GET /connector-plugins/{$}":                    (*connectCall).plugins,
-	"GET /connector-plugins/{name}/config":          func(c *connectCall) (any, error) { return some(c.api.Keys(c.Context(), c.who, c.name())) },
+	"GET /connector-plugins/{name}/config":          (*connectCall).keys,
 	"PUT /connector-plugins/{name}/config/validate": (*connectCall).validate,
 	"POST /connector-plugins/{name}/preview":        (*connectCall).preview,
 
@@ -97,7 +97,7 @@ func (c *connectCall) create() (any, error) {
 }
 
 func (c *connectCall) created(info report.Info) reply {
-	c.header.Set("Location", "/connectors/"+url.PathEscape(info.Name))
+	c.header.Set("Location", (&url.URL{Path: "/connectors"}).JoinPath(url.PathEscape(info.Name)).String())
 	return reply{http.StatusCreated, info}
 }
 
@@ -147,6 +147,8 @@ func (c *connectCall) restart() (any, error) {
 	}
 	return reply{http.StatusAccepted, status}, err
 }
+
+func (c *connectCall) tasks() (any, error) { return some(c.api.Tasks(c.Context(), c.who, c.name())) }
 
 func (c *connectCall) task() (int, error) {
 	n, err := strconv.Atoi(c.PathValue("task"))
@@ -203,6 +205,8 @@ func (c *connectCall) plugins() (any, error) {
 	}
 	return all, err
 }
+
+func (c *connectCall) keys() (any, error) { return some(c.api.Keys(c.Context(), c.who, c.name())) }
 
 func (c *connectCall) validate() (any, error) {
 	config, err := c.settings()

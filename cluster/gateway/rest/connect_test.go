@@ -42,7 +42,9 @@ func (echo) AlterOffsets(_ context.Context, _ broker.Who, _ string, o report.Off
 }
 
 func (echo) Pause(_ context.Context, _ broker.Who, name string) error {
-	return map[string]error{"late": context.DeadlineExceeded, "odd": errors.New("odd"), "gone": fault.New(fault.ResourceNotFound, "gone")}[name]
+	return map[string]error{
+		"late": context.DeadlineExceeded, "odd": errors.New("odd"), "gone": fault.New(fault.ResourceNotFound, "gone"),
+	}[name]
 }
 
 func (echo) Receive(_ context.Context, _ string, r connect.Request) (int, error) {
@@ -78,13 +80,16 @@ func TestConnectRequests(t *testing.T) {
 	for _, tt := range [][3]string{
 		{"POST /connectors/", "\ufeff" + `{"name":" a ","initial_state":"paused","config":{"n": 1.50, "b": true, "z": null, "s": "\u0041"}}`,
 			`201 {"name":"a","config":{"b":"true","n":"1.50","s":"A"},"tasks":null,"type":"PAUSED"}`},
-		{"POST /connectors", `{"name":"a","config":{"topics":["a"]}}`, `400 {"error_code":400,"message":"the body cannot be read: the setting \"top`},
-		{"POST /connectors", `{"name":"a","connector.class":"b"}`, `400 {"error_code":400,"message":"the body cannot be read: it has no settings`},
+		{"POST /connectors", `{"name":"a","config":{"topics":["a"]}}`,
+			`400 {"error_code":400,"message":"the body cannot be read: the setting \"top`},
+		{"POST /connectors", `{"name":"a","connector.class":"b"}`,
+			`400 {"error_code":400,"message":"the body cannot be read: it has no settings`},
 		{"POST /connectors", strings.Repeat("[", 1<<20), "400 "},
 		{"POST /connectors", strings.Repeat(" ", 9<<20), `413 {"error_code":413,"message":"the body has more than 8388608 bytes; send less`},
 		{"PATCH /connectors/a/config", `{"a":null,"b":2}`, `200 {"name":"{'a':null,'b':'2'}"`},
 		{"PUT /connectors/a/config", "null", "400 "},
-		{"PATCH /connectors/a/offsets", `{"offsets":[{"partition":{},"offset":{"n":9007199254740993}}]}`, `200 {"message":"[{map[] map[n:9007199254740993]}]`},
+		{"PATCH /connectors/a/offsets", `{"offsets":[{"partition":{},"offset":{"n":9007199254740993}}]}`,
+			`200 {"message":"[{map[] map[n:9007199254740993]}]`},
 		{"PATCH /connectors/a/offsets", `{"offsets":[]}`, "400 "},
 		{"DELETE /connectors/a%2Fb", "", `200 {"warnings":["a/b"]}`},
 		{"DELETE /connectors/a?keep=positions", "", "204 "},
