@@ -71,10 +71,12 @@ func write(t *testing.T, c connect.Config, status func(r *nethttp.Request, body 
 func TestRequests(t *testing.T) {
 	records := batch(t, `a={"n":1}`, `a="x y"`, `b=3`, `b=null`)
 	for want, c := range map[string]connect.Config{
-		`POST / {"n":1}|POST / "x y"|POST / 3`:                 {},
-		`PUT / [{"n":1},"x y"]|PUT / [3]`:                      {"method": "PUT", "batch.size": "2"},
-		"POST /out/2 {\"n\":1}\n\"x y\"\n3\n":                  {"format": "lines", "batch.size": "9", "url": "/{topic}/{partition}"},
-		"POST /a {\"n\":1}\nx y\n|POST /b 3\n|DELETE /b ":      {"format": "text", "batch.size": "9", "url": "/{key}", "behavior.on.null.values": "delete"},
+		`POST / {"n":1}|POST / "x y"|POST / 3`: {},
+		`PUT / [{"n":1},"x y"]|PUT / [3]`:      {"method": "PUT", "batch.size": "2"},
+		"POST /out/2 {\"n\":1}\n\"x y\"\n3\n":  {"format": "lines", "batch.size": "9", "url": "/{topic}/{partition}"},
+		"POST /a {\"n\":1}\nx y\n|POST /b 3\n|DELETE /b ": {
+			"format": "text", "batch.size": "9", "url": "/{key}", "behavior.on.null.values": "delete",
+		},
 		`POST /?o=0 {"n":1}|POST /?o=1 x y|POST /?o=2 3`:       {"format": "text", "url": "?o={offset}"},
 		`POST /1 {"n":1}|2 refused: it has nothing for {value`: {"url": "/{value.n}"},
 		`POST / {"n":1}|POST / "x y"|POST / 3|1 refused`:       {"behavior.on.null.values": "fail"},
@@ -162,7 +164,8 @@ func TestRepeatsOneRequest(t *testing.T) {
 // Goal: whatever a key is, it stays one step of the path and one value of the query, or is refused. Method: random keys from a seed.
 func TestPlaceholdersStayText(t *testing.T) {
 	to, problems := parseTemplate("https://h/a/{key}/b?q={key}&z=1")
-	random, signs := rand.New(rand.NewPCG(3, 4)), []string{".", "/", "?", "#", "&", "=", "%2e", "+", " ", "@", "\\", "\n", "\xff", "é", "{key}"}
+	random := rand.New(rand.NewPCG(3, 4))
+	signs := []string{".", "/", "?", "#", "&", "=", "%2e", "+", " ", "@", "\\", "\n", "\xff", "é", "{key}"}
 	for range 5000 {
 		key := ""
 		for range random.IntN(4) {

@@ -117,7 +117,8 @@ func TestPollsWithoutCursor(t *testing.T) {
 func TestUselessAnswers(t *testing.T) {
 	for _, tt := range []struct{ body, mode, want string }{
 		{"", "link", "401 Unauthorized: look at"}, {"<html>hush", "link", "is no JSON"}, {`{"hush":1}`, "link", "nothing at records.pointer"},
-		{`{"items":[{"hush":1}]}`, "record", "none of its records"}, {`{"items":[],"next":"http://elsewhere.test/hush"}`, "link", "another origin"},
+		{`{"items":[{"hush":1}]}`, "record", "none of its records"},
+		{`{"items":[],"next":"http://elsewhere.test/hush"}`, "link", "another origin"},
 		{`{"items":[],"next":"` + strings.Repeat("hush", 9000) + `"}`, "answer", "its cursor has more"},
 	} {
 		at := serve(t, func(w nethttp.ResponseWriter, _ *nethttp.Request) {
