@@ -80,6 +80,7 @@ func TestApacheKafkaConnect(t *testing.T) {
 		answer, _ := connectworker.Call(worker.HTTP, http.MethodGet, "/connectors/file-out/offsets", nil) // it may be rebalancing
 		return strings.Contains(string(answer), `"kafka_offset"`)
 	}, "the worker to tell the positions of a sink")
+	t.Logf("the worker answers again after %s", time.Since(begin))
 }
 
 func fromFile(t *testing.T, dir string) *pipeline {
