@@ -154,9 +154,6 @@ func (a asker) draft(name string, given connect.Config, was *defined) (*defined,
 		return nil, err
 	}
 	d.Form, d.Generation, d.Plugin, d.Way, d.Guarantee = storedForm, rand.Uint64()|1, p.Name, wayOf(&p), s.guarantee.String()
-	if p.GuaranteeOf != nil {
-		d.Guarantee = p.GuaranteeOf(s.config).String()
-	}
 	d.Tasks, d.Config, d.Secret = s.tasks, config, secretKeys(s.keys, config)
 	return d, a.need(s.rights()...)
 }
