@@ -270,5 +270,8 @@ func (k *sink) write(records []connect.Record, raw []fetched) error {
 		}
 	}
 	k.tally.out += int64(len(records) - len(refused))
+	if _, books := k.plugin.(connect.Bookkeeper); books && len(refused) > 0 {
+		return k.letters.flush(k.calls) // once it has written what follows, it would not refuse these again
+	}
 	return nil
 }
