@@ -50,7 +50,7 @@ var _ = scenario("exec", func(t *testing.T, w *world) {
 	w.topic(t, "exec-in")
 	w.underKills(t, nil,
 		settings{"name": "exec-source", "connector.class": "exec-source", "program": "count", "topic": "exec-in"},
-		settings{"name": "exec-task", "connector.class": "exec-task", "program": "copy", "topics": "exec-in", "topic": "exec-out", "tasks.max": "2"})
+		settings{"name": "exec-task", "connector.class": "exec-task", "program": "copy", "topics": "exec-in", "topic": "exec-out"})
 	atLeastOnce(t, counted, func() []int { return w.numbers(t, "exec-out", counted) })
 })
 

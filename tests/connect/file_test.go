@@ -32,8 +32,8 @@ var _ = scenario("file", func(t *testing.T, w *world) {
 			"last.line.after.ms": "1h",
 		},
 		settings{
-			"name": "file-sink", "connector.class": "file-sink", "file": "out/{topic}-{partition}.txt", "topics": "file-lines", "tasks.max": "2",
-			"roll.bytes": "20000",
+			"name": "file-sink", "connector.class": "file-sink", "file": "out/${topic}-${partition}.txt", "topics": "file-lines",
+			"tasks.max": "2", "roll.bytes": "20000",
 		})
 	exactlyOnce(t, n, func() []int { return w.numbers(t, "file-lines", n) })
 	var last []int
@@ -63,7 +63,8 @@ func numbersIn(pattern string) (all []int) {
 var _ = scenario("generator", func(t *testing.T, w *world) {
 	n := 2000 * (*kills + 1)
 	w.underKills(t, nil, settings{
-		"name": "generator", "connector.class": "generator", "topic": "generator", "key.field": "customer", "rate": "3000", "count": fmt.Sprint(n),
+		"name": "generator", "connector.class": "generator", "topic": "generator", "key.field": "customer", "rate": "3000",
+		"count": fmt.Sprint(n),
 	})
 	exactlyOnce(t, n, func() (ids []int) {
 		for _, r := range w.records(t, "generator", n) {

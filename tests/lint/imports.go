@@ -22,6 +22,9 @@ var testPackages = []string{
 	"tests/kafkaserver", "cluster/security/login/logintest", "topology/connect/connecttest", "tests/servers",
 }
 
+// realServers start the real binary and other systems, and check what those hold. Any test and any benchmark may use them.
+var realServers = []string{"tests/harness", "tests/servers", "tests/kafkaserver", "tests/connectworker", "tests/capturing"}
+
 // clientState is what topology may know of state: it links no engine.
 var clientState = []string{"state", "state/serde", "state/mem"}
 
@@ -59,7 +62,9 @@ var owners = []owner{
 	{what: "github.com/jackc", tests: true, may: []string{
 		"cluster/connectors/postgres", "cluster/connectors/sql/...", "cmd/examples/...", "tests/...", "benchmarks/...",
 	}},
-	{what: "github.com/go-sql-driver/mysql", tests: true, may: []string{"cluster/connectors/sql/...", "cluster/connectors/mysql", "tests/..."}},
+	{what: "github.com/go-sql-driver/mysql", tests: true, may: []string{
+		"cluster/connectors/sql/...", "cluster/connectors/mysql", "tests/...",
+	}},
 	{what: "github.com/go-mysql-org/go-mysql", may: []string{"cluster/connectors/mysql"}},
 	{what: "modernc.org", tests: true, may: []string{"cluster/connectors/sql/...", "cmd/examples/..."}},
 	{what: "go.mongodb.org", tests: true, may: []string{"cluster/connectors/mongodb", "tests/servers"}},
@@ -135,7 +140,7 @@ func importOrder(s *source) []finding {
 	var out []finding
 	for _, to := range sortedImports(s) {
 		dir, ok := local(to)
-		if !ok {
+		if !ok || (s.test || s.under("benchmarks")) && slices.Contains(realServers, dir) {
 			continue
 		}
 		if why := wrongWay(s.dir, dir); why != "" {

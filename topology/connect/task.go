@@ -41,7 +41,7 @@ type Program struct {
 
 // Cluster is the cluster that a connector belongs to, with the rights of the connector's owner. Its calls block.
 type Cluster interface {
-	// Emit writes records of a sink to topics, through the sink's converters (json for auto), and returns when they are durable.
+	// Emit writes records of a sink to topics, through the sink's converters, and returns when they are durable.
 	Emit(ctx context.Context, records []Record) error
 	// Shape makes a topic, or brings it to at least as many partitions and to these settings. Unknown settings are left out.
 	Shape(ctx context.Context, topic string, partitions int, settings map[string]string) error

@@ -168,7 +168,8 @@ func TestTextStaysText(t *testing.T) {
 		}
 		line := appendRecord(nil, &connect.Record{Topic: text, Key: data.Text(text), Value: data.Text(text)})
 		back, err := parseLine(line)
-		if err != nil || strings.Count(string(line), "\n") != 1 || back[0].Topic != text || back[0].Key.Tree != text || back[0].Value.Tree != text {
+		if err != nil || strings.Count(string(line), "\n") != 1 ||
+			back[0].Topic != text || back[0].Key.Tree != text || back[0].Value.Tree != text {
 			t.Fatalf("%q: %s, %v", text, line, err)
 		}
 	}

@@ -14,7 +14,9 @@ import (
 // table is the shape of a CSV file. encoding/csv can neither go on behind a broken quote nor tell a row that is half written.
 type table struct {
 	delimiter byte
+	spaced    bool // the header has a space behind each delimiter, so cells have one too
 	schema    *data.Schema
+	doubt     error // which row the header is
 }
 
 // topRows are looked at for the header, which may stand below a title.
@@ -42,8 +44,16 @@ func tableOf(c connect.Config, text, newline string, last bool) (t table, skip i
 	}
 	names := c.List("csv.columns")
 	if names == nil {
-		header := headerOf(top)
+		at := c.Int("csv.header.row") - 1
+		if at >= len(top) {
+			return t, skip, false
+		} else if at < 0 {
+			at = headerOf(top)
+			t.doubt = doubtOf(top, at)
+		}
+		header := top[at]
 		names, skip = header.cells, skip+header.end
+		t.spaced = len(names) > 1 && !slices.ContainsFunc(names[1:], func(name string) bool { return !strings.HasPrefix(name, " ") })
 	}
 	t.schema = schemaOf(names)
 	return t, skip, true
@@ -80,15 +90,30 @@ func usualWidth(rows []topRow) (width, count int) {
 }
 
 // headerOf passes titles: rows of one cell above a table that has more.
-func headerOf(rows []topRow) topRow {
+func headerOf(rows []topRow) int {
 	if width, _ := usualWidth(rows); width > 1 {
-		for _, r := range rows {
+		for i, r := range rows {
 			if filled(r.cells) > 1 && len(r.cells) >= width {
-				return r
+				return i
 			}
 		}
 	}
-	return rows[0]
+	return 0
+}
+
+// doubtOf is about a header with gaps above a row of nothing but words: the first may only name groups of columns.
+func doubtOf(rows []topRow, at int) error {
+	names := rows[at].cells
+	for len(names) > 0 && filled(names[len(names)-1:]) == 0 {
+		names = names[:len(names)-1]
+	}
+	if at+1 == len(rows) || filled(names[1:]) == len(names[1:]) || slices.ContainsFunc(rows[at+1].cells, func(cell string) bool {
+		_, number := data.ParseDecimal(strings.TrimSpace(cell))
+		return number || strings.TrimSpace(cell) == ""
+	}) {
+		return nil
+	}
+	return fmt.Errorf("its row %d has gaps, so row %d may be the header: say which in csv.header.row, and reset the offsets", at+1, at+2)
 }
 
 func filled(cells []string) (n int) {
@@ -166,7 +191,9 @@ func (t table) cells(row string) (cells []string, err error) {
 	for more := true; more; {
 		var cell, behind string
 		if rest := strings.TrimLeft(row, " "); !strings.HasPrefix(rest, `"`) {
-			cell, row, more = strings.Cut(row, string(t.delimiter))
+			if cell, row, more = strings.Cut(row, string(t.delimiter)); t.spaced {
+				cell = strings.TrimLeft(cell, " ")
+			}
 		} else if end := closingQuote(rest); end < 0 {
 			return nil, errQuote
 		} else {

@@ -23,7 +23,7 @@ type layout struct {
 	encoding encoding
 	newline  string
 	start    int64 // of the first row
-	refusal  error // it is no text
+	refusal  error // why nothing of it is read
 
 	spread bool // JSON whose values do not have a line each
 	table  table
@@ -59,6 +59,7 @@ func layoutOf(c connect.Config, head []byte, last, full bool) *layout {
 		l.spread, skip = jsonLayout(text, l.newline)
 	case "csv":
 		l.table, skip, told = tableOf(c, text, l.newline, last)
+		l.refusal = l.table.doubt
 	}
 	if !told && !full {
 		return nil

@@ -116,7 +116,9 @@ func (s *source) bad(c *cursor, at int64, row string, why error) connect.Record 
 }
 
 // passLongRow makes one dead letter of a line that is longer than any record, once its end is there.
-func (s *source) passLongRow(c *cursor, f *os.File, from, size int64, closed bool, records []connect.Record) ([]connect.Record, int64, error) {
+func (s *source) passLongRow(
+	c *cursor, f *os.File, from, size int64, closed bool, records []connect.Record,
+) ([]connect.Record, int64, error) {
 	l, shown, at, ended := c.layout, "", from, false
 	for at < size && !ended {
 		raw, err := s.bytesAt(f, at, min(enough, size-at))
@@ -136,6 +138,6 @@ func (s *source) passLongRow(c *cursor, f *os.File, from, size int64, closed boo
 	if !ended && !closed {
 		return records, from, nil
 	}
-	why := fmt.Errorf("the row at byte %d has %d bytes, and %d are the most: see to it that the setting format fits", from, at-from, maxRowBytes)
+	why := fmt.Errorf("the row at byte %d has %d bytes, and %d are the most: look at the setting format", from, at-from, maxRowBytes)
 	return append(records, s.bad(c, at, shown, why)), at, nil
 }

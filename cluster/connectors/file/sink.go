@@ -25,7 +25,7 @@ func Sink() connect.Plugin {
 		Name: "file-sink", Aliases: []string{"org.apache.kafka.connect.file.FileStreamSinkConnector", "FileStreamSink"},
 		Doc: "Adds a line for each record to a file.", Guarantee: connect.ExactlyOnce,
 		Keys: []connect.Key{
-			{Name: "file", Required: true, Doc: "a file below the member's connect.files; {topic} and {partition} are filled in"},
+			{Name: "file", Required: true, Doc: "a file below the member's connect.files; ${topic} and ${partition} are filled in"},
 			{Name: "format", Default: "lines", Choices: []string{"lines", "json"}, Doc: "lines writes text as it is, json quotes it"},
 			{Name: "roll.bytes", Type: connect.Int, Doc: "a file of this size gets a number in its name, and a new one begins"},
 		},
@@ -58,7 +58,7 @@ func plainOrMissing(root *os.Root, name string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is no plain file: name one, such as %s/{topic}.txt", name, name)
+		return fmt.Errorf("%s is no plain file: name one, such as %s/${topic}.txt", name, name)
 	}
 	return err
 }
@@ -73,6 +73,7 @@ type sink struct {
 
 func (s *sink) Open(context.Context, []connect.Partition) (err error) {
 	s.root, s.pattern, err = openRoot(s.task)
+	s.pattern = strings.ReplaceAll(s.pattern, "${", "{") // people leave the dollar out
 	return err
 }
 

@@ -100,7 +100,7 @@ func TestSinkAndOthers(t *testing.T) {
 // Goal: a topic that transforms have made is one name in the folder, or costs its record only.
 // Method: topics that look like paths, and one that is too long.
 func TestTopicStaysAName(t *testing.T) {
-	f := newFolder(t, Sink(), connect.Config{"file": "{topic}/{partition}.json", "format": "json"})
+	f := newFolder(t, Sink(), connect.Config{"file": "${topic}/{partition}.json", "format": "json"})
 	s, records := f.sink(), numbered(0, 3, 1)
 	records[0].Topic, records[1].Topic, records[2].Topic = "..", strings.Repeat("x", 300), "a/b"
 	var refused connect.Refused

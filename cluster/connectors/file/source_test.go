@@ -107,6 +107,8 @@ func TestFormats(t *testing.T) {
 		"UTF-16":          {"csv", "", utf16Of(table, unicode.LittleEndian, unicode.UseBOM), rows},
 		"UTF-16, no mark": {"csv", "", utf16Of(table, unicode.BigEndian, unicode.IgnoreBOM), rows},
 		"semicolons":      {"csv", "", "id;name\r\n1;a\r\n;\r\n\r\n2;", plain},
+		"spaces":          {"csv", "", "id, name\n1, a\n2, \n", plain},
+		"two headers":     {"csv", "", "A,,B\nid,name,x\n1,a,b\n", []string{"bad: csv.header.row"}},
 		"sep":             {"csv", "", "sep=|\nid|name\n1|a\n2\n", plain},
 		"title":           {"csv", "", "Report\t\n\nid\t name\t\n1\ta\t\nid\tname\n2\t\t\n", plain},
 		"one column":      {"csv", "", "id\n1\n2\n", []string{`{"id":"1"}`, `{"id":"2"}`}},
@@ -174,6 +176,16 @@ func TestGrowthAndRotation(t *testing.T) {
 		if life(); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: %d lines of %d, or others", seed, len(got), len(want))
 		}
+	}
+}
+
+// Goal: the setting says which row is the header.
+// Method: a file with the names of groups above those of its columns.
+func TestHeaderRow(t *testing.T) {
+	f := newFolder(t, Source(), connect.Config{"file": "a.csv", "topic": "t", "format": "csv", "csv.header.row": "2"})
+	f.add("a.csv", "A,,B\n\na,b,c\n1,2,3\n")
+	if got, _ := f.drain(map[string]connect.Position{}); !slices.Equal(got, []string{`{"a":"1","b":"2","c":"3"}`}) {
+		t.Fatal(got)
 	}
 }
 

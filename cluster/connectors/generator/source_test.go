@@ -27,7 +27,8 @@ func TestSameBehindAPosition(t *testing.T) {
 		"fields": "n:sequence, i:int -1 1, d:decimal 1 2.50, c:choice a b|c, s:text 3, b:bool, u:uuid",
 	})
 	all := connecttest.Read(t, Source(), task, nil).Next(3000)
-	shape := regexp.MustCompile(`^\d+ {"n":\d+,"i":(-1|0|1),"d":[12]\.\d\d,"c":"(a b|c)","s":"[a-z]{3}","b":(true|false),"u":"[-0-9a-f]{36}"}$`)
+	shape := regexp.MustCompile(`^\d+ {"n":\d+,"i":(-1|0|1),"d":[12]\.\d\d,` +
+		`"c":"(a b|c)","s":"[a-z]{3}","b":(true|false),"u":"[-0-9a-f]{36}"}$`)
 	for _, text := range texts(all) {
 		if !shape.MatchString(text) {
 			t.Fatal(text)

@@ -36,7 +36,7 @@ func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "http-sink", Doc: "Sends records to a URL, one or several in a request, in order by key.",
 		Keys: append([]connect.Key{
-			{Name: "url", Required: true, Doc: "where to; path and query may have {topic}, {partition}, {offset}, {key} and {value.FIELD}"},
+			{Name: "url", Required: true, Doc: "where to; path and query may have ${topic}, ${partition}, ${offset}, ${key} and ${value.FIELD}"},
 			{Name: "method", Default: "post", Choices: []string{"post", "put", "patch"}, Doc: "the method of the requests"},
 			{Name: "format", Default: "json", Choices: []string{"json", "lines", "text"},
 				Doc: "a body is JSON, an array if batch.size is above 1; JSON lines; or the values as they are"},
@@ -57,7 +57,7 @@ func validateSink(c connect.Config) []connect.Problem {
 	byKey := func(name string) bool { return strings.HasPrefix(name, "key") }
 	if c["behavior.on.null.values"] == "delete" && !slices.ContainsFunc(t.names, byKey) {
 		problems = append(problems, connect.Problem{
-			Key: "behavior.on.null.values", Message: "delete needs {key} in url: without it a tombstone would delete what all records go to",
+			Key: "behavior.on.null.values", Message: "delete needs ${key} in url: without it a tombstone would delete what all records go to",
 		})
 	}
 	return append(problems, web.Validate(c)...)

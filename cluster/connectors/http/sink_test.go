@@ -73,7 +73,7 @@ func TestRequests(t *testing.T) {
 	for want, c := range map[string]connect.Config{
 		`POST / {"n":1}|POST / "x y"|POST / 3`: {},
 		`PUT / [{"n":1},"x y"]|PUT / [3]`:      {"method": "PUT", "batch.size": "2"},
-		"POST /out/2 {\"n\":1}\n\"x y\"\n3\n":  {"format": "lines", "batch.size": "9", "url": "/{topic}/{partition}"},
+		"POST /out/2 {\"n\":1}\n\"x y\"\n3\n":  {"format": "lines", "batch.size": "9", "url": "/${topic}/{partition}"},
 		"POST /a {\"n\":1}\nx y\n|POST /b 3\n|DELETE /b ": {
 			"format": "text", "batch.size": "9", "url": "/{key}", "behavior.on.null.values": "delete",
 		},

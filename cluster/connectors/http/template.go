@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	placeholder      = regexp.MustCompile(`\{[^{}]*\}`)
+	placeholder      = regexp.MustCompile(`\$?\{[^{}]*\}`) // people leave the dollar out
 	knownPlaceholder = regexp.MustCompile(`^(topic|partition|offset|key|(key|value)(\.[^.]+)+)$`)
 	behindHost       = regexp.MustCompile(`^[^/]*//[^/?#]*[/?]`)
 )
@@ -28,7 +28,7 @@ func parseTemplate(text string) (t template, problems []connect.Problem) {
 	text = strings.TrimSpace(text)
 	t.texts = placeholder.Split(text, -1)
 	for _, found := range placeholder.FindAllString(text, -1) {
-		t.names = append(t.names, found[1:len(found)-1])
+		t.names = append(t.names, strings.Trim(found, "${}"))
 	}
 	if len(t.names) > 0 && !behindHost.MatchString(t.texts[0]) {
 		return t, connect.Problemf("url", "has a placeholder before its path: a record may not choose the host")

@@ -14,11 +14,11 @@ import (
 // Decoder is the half of a connect.Converter that reads.
 type Decoder func(topic string, b []byte) (data.Value, error)
 
-// Auto is the format that looks at the bytes, and writes as json does. registered makes what reads those that begin with the id of a
+// Auto is the format that looks at the bytes. registered makes what reads those that begin with the id of a
 // schema; with nil they are refused.
 func Auto(registered func(isKey bool) Decoder) connect.Format {
 	return connect.Format{
-		Name: "auto", Doc: "Reads what the bytes look like: a schema of the registry, an envelope, JSON, text or bytes. Writes JSON.",
+		Name: "auto", Doc: "Reads what the bytes look like: a schema of the registry, an envelope, JSON, text or bytes.",
 		New: func(_ connect.Config, isKey bool) (connect.Converter, []connect.Problem) {
 			a := &auto{plain: plain{isKey}, envelopes: envelope{isKey: isKey}}
 			if registered != nil {
@@ -33,6 +33,15 @@ type auto struct {
 	plain
 	envelopes  envelope
 	registered Decoder
+}
+
+// Append leaves text and bytes as they are, so a key that was read is written as it came, and goes to the same partition.
+func (a *auto) Append(dst []byte, topic string, v data.Value) ([]byte, error) {
+	switch v.Tree.(type) {
+	case string, []byte:
+		return data.AppendText(dst, v), nil
+	}
+	return a.plain.Append(dst, topic, v)
 }
 
 func (a *auto) Decode(topic string, b []byte) (data.Value, error) {

@@ -1,0 +1,10 @@
+// Command pythondetector runs a Python program between two topics. The member starts it, and starts it again when it crashes: one
+// reading makes it crash, and goes to the dead letters. It needs python3.
+//
+//	readings (JSON) → detector.py → alerts
+//
+// A server does the same with the files of this folder:
+//
+//	millstream dev --connect-program 'detector=python3 detector.py'
+//	millstream connect create detector.json
+package main
