@@ -114,14 +114,14 @@ func ReadSchema(tree any, budget *Budget) (_ *data.Schema, err error) {
 		Type: data.Type(t), Optional: Get[bool](o, "optional"), Name: Get[string](o, "name"), Version: int(Get[int64](o, "version")),
 		Doc: Get[string](o, "doc"), Parameters: FromParameters(Get[data.Object](o, "parameters")),
 	}
-	switch {
-	case s.Type == data.TypeArray:
+	switch s.Type {
+	case data.TypeArray:
 		s.Element, err = ReadSchema(Get[any](o, "items"), budget)
-	case s.Type == data.TypeMap:
+	case data.TypeMap:
 		if s.Key, err = ReadSchema(Get[any](o, "keys"), budget); err == nil {
 			s.Element, err = ReadSchema(Get[any](o, "values"), budget)
 		}
-	case s.Type == data.TypeStruct:
+	case data.TypeStruct:
 		s.Fields, err = readFields(Get[[]any](o, "fields"), budget)
 	}
 	if err == nil {
