@@ -42,6 +42,7 @@ var runs = []run{
 	{"taskstate-exact", "taskstate", []string{"-parts", "words,killed"}},
 	{"jobs", "jobs", nil},
 	{"connect", "connect", nil},
+	{"capture", "capture", nil},
 	{"groups", "groups", nil},
 	{"nexmark", "nexmark", nil},
 }

@@ -165,7 +165,8 @@ func TestKeysOfEachType(t *testing.T) {
 	var names []capture.Name
 	for i, c := range typesOf(t, db) {
 		if c.other != "" {
-			s.Rows(t, fmt.Sprintf(lenient+"CREATE TABLE t%d (k %s PRIMARY KEY); INSERT INTO t%[1]d VALUES (%[3]s), (%s)", i, c.kind, c.value, c.other))
+			const sql = lenient + "CREATE TABLE t%d (k %s PRIMARY KEY); INSERT INTO t%[1]d VALUES (%[3]s), (%s)"
+			s.Rows(t, fmt.Sprintf(sql, i, c.kind, c.value, c.other))
 			names = append(names, capture.Name{Space: db.Name, Table: fmt.Sprint("t", i)})
 		}
 	}
@@ -262,7 +263,8 @@ func TestCheckAndPreview(t *testing.T) {
 func TestPlacesAndStatements(t *testing.T) {
 	const server = "3e11fa47-71ca-11e1-9e33-c80aa9429562"
 	for note, at := range map[string]uint64{
-		"mariadb ": 0, "mariadb 0-1-5,2-7-10": 15, "gtids ": 0, "gtids " + server + ":1-5:8": 6, "file " + server + " a.b.000003": 3<<offsetBits | 4,
+		"mariadb ": 0, "mariadb 0-1-5,2-7-10": 15, "gtids ": 0, "gtids " + server + ":1-5:8": 6,
+		"file " + server + " a.b.000003": 3<<offsetBits | 4,
 	} {
 		if p, err := parsePlace(capture.Point{At: at, Note: note}); err != nil || p.point() != (capture.Point{At: at, Note: note}) {
 			t.Errorf("%q is read as %v: %v", note, p, err)

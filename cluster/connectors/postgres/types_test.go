@@ -26,7 +26,8 @@ func TestTypes(t *testing.T) {
 		{"jsonb", `'{"a":1}'`, `Json {"a": 1}`}, {"uuid", "'" + strings.Repeat("A", 32) + "'", "Uuid aaaaaaaa-aaaa-aaaa-aaaa-aaaaaaaaaaaa"},
 		{"date", "'1969-12-31'", "Date -1"}, {"date", "'0001-12-31 BC'", "Date -719163"}, {"date", "'infinity'", "Date 2147483647"},
 		{"time", "'24:00'", "MicroTime 86400000000"}, {"timestamp(3)", "'1970-01-01 00:00:01.5'", "MicroTimestamp 1500000"},
-		{"timestamp", "'-infinity'", "MicroTimestamp -9223372036832400000"}, {"timestamp", "'294276-01-01'", "MicroTimestamp 9223372036825200000"},
+		{"timestamp", "'-infinity'", "MicroTimestamp -9223372036832400000"},
+		{"timestamp", "'294276-01-01'", "MicroTimestamp 9223372036825200000"},
 		{"timestamptz", "'2024-02-29 01:00:00.25+02'", "ZonedTimestamp 2024-02-28T23:00:00.25Z"},
 		{"timestamptz", "'infinity'", "ZonedTimestamp infinity"}, {"interval", "'1 day 2 hours'", "string P1DT2H"},
 		{"text[]", `ARRAY['a,"b\', 'NULL', NULL, '']`, `array [a,"b\ NULL <nil> ]`}, {"int[]", "'[0:1][1:1]={{1},{2}}'", "array [1 2]"},
@@ -63,7 +64,8 @@ func TestTypes(t *testing.T) {
 			}
 		}
 	}
-	if a, b := k.Records[0], k.Records[1]; !reflect.DeepEqual(a.Value.Schema, b.Value.Schema) || !reflect.DeepEqual(a.Key.Schema, b.Key.Schema) {
+	a, b := k.Records[0], k.Records[1]
+	if !reflect.DeepEqual(a.Value.Schema, b.Value.Schema) || !reflect.DeepEqual(a.Key.Schema, b.Key.Schema) {
 		t.Error("the snapshot and the log have different schemas")
 	}
 }

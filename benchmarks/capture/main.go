@@ -1,0 +1,72 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/millstream-io/millstream/benchmarks/measure"
+	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/tests/servers"
+)
+
+// The subjects.
+const (
+	ours     = "postgres-cdc"
+	snapshot = "postgres-cdc/snapshot"
+	alone    = "pg_recvlogical"
+)
+
+type settings struct {
+	measure.Settings
+	rows int
+
+	binary string
+}
+
+func main() {
+	var c settings
+	c.Register(flag.CommandLine)
+	flag.IntVar(&c.rows, "rows", 1_000_000, "rows that are inserted, a multiple of 100")
+	measure.Main(func(out io.Writer) error { return run(c, out) })
+}
+
+func run(c settings, w io.Writer) error {
+	restore, err := c.Prepare()
+	if err != nil {
+		return err
+	}
+	defer restore()
+	if c.Quick {
+		c.rows = 2000
+	}
+	if c.rows < perTransaction || c.rows%perTransaction != 0 {
+		return errors.New("-rows takes a multiple of 100")
+	}
+	dir, err := os.MkdirTemp(c.Dir, "capture-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // what stays is in a temporary place
+	if dir, err = filepath.Abs(dir); err == nil && c.binary == "" {
+		c.binary, err = server.Build(dir, "./cmd/millstream")
+	}
+	if err != nil {
+		return err
+	}
+	defer servers.StopAll()
+	out := measure.NewResults(w, "the changes of a table into a topic, beside pg_recvlogical", c.Dir)
+	for n := range c.Repetitions {
+		if err := outsideTests(func(t *outside) error { return c.repetition(t, out, n, dir) }); errors.Is(err, errMissing) {
+			out.Note("left out: %v", err)
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	out.Table()
+	out.Ratio("rows_per_s", ours, alone, "")
+	return nil
+}
