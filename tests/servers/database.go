@@ -39,6 +39,8 @@ func (d Database) fresh(t testing.TB, options string) *Database {
 // Again starts the server after Stop, with its data and on its port. Tests that stop it must not be parallel.
 func (d *Database) Again(t testing.TB) {
 	t.Helper()
+	d.starting.Lock()
+	defer d.starting.Unlock()
 	if d.cmd == nil {
 		d.start(t)
 	}

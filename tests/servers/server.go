@@ -64,8 +64,9 @@ type Server struct {
 	// StopWith ends it quickly and with its children. nil: it is killed.
 	StopWith os.Signal
 
-	cmd   *exec.Cmd
-	ended chan struct{}
+	starting sync.Mutex // tests that run side by side may all find it stopped
+	cmd      *exec.Cmd
+	ended    chan struct{}
 }
 
 // New makes the folder and finds the port. Both last until StopAll.

@@ -154,15 +154,23 @@ func (s *shell) connectRestart(c *urfave.Context) error {
 	name := c.Args().First()
 	return s.askConnect(c, fmt.Sprintf("connector %q was not restarted", name), func(ctx context.Context, cl *connectors.Client) (err error) {
 		var status report.Status
-		if c.IsSet("task") {
-			status.Tasks, err = []report.TaskState{{ID: c.Int("task"), State: report.Restarting}}, cl.RestartTask(ctx, name, c.Int("task"))
-		} else {
-			status, err = cl.Restart(ctx, name, c.Bool("only-failed"))
+		n := 1
+		switch {
+		case c.IsSet("task"):
+			err = cl.RestartTask(ctx, name, c.Int("task"))
+		case c.Bool("only-failed"): // counted before, since the answer also has those that an earlier restart is still at
+			if status, err = cl.Status(ctx, name); err == nil {
+				n = tasksIn(status, report.Failed)
+				_, err = cl.Restart(ctx, name, true)
+			}
+		default:
+			status, err = cl.Restart(ctx, name, false)
+			n = tasksIn(status, report.Restarting)
 		}
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(s.Stdout, "restarted %s of connector %s\n", count(int64(tasksIn(status, report.Restarting)), "task"), printable(name))
+		fmt.Fprintf(s.Stdout, "restarted %s of connector %s\n", count(int64(n), "task"), printable(name))
 		return nil
 	})
 }

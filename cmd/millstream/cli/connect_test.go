@@ -100,6 +100,22 @@ func TestConnectLife(t *testing.T) {
 	}
 }
 
+// Goal: the JSON of the commands stays as scripts know it. Method: a golden file, with a connector that is stopped, so that nothing moves.
+func TestConnectJSON(t *testing.T) {
+	do := connectUser(t)
+	const file = `{"name":"n","initial_state":"STOPPED","config":{"connector.class":"generator","topic":"t","fields":"id:sequence"}}`
+	var all strings.Builder
+	show := func(words string) {
+		all.WriteString("$ connect " + words + "\n" + do(0, file, words+" --output json").stdout)
+	}
+	for _, words := range []string{"plugins", "validate -", "preview - -n 1", "create -", "ls", "describe n"} {
+		show(words)
+	}
+	do(0, `{"offsets":[{"partition":{"where":"number"},"offset":{"at":"2"}}]}`, "offsets n --set -")
+	show("offsets n")
+	golden(t, "connect.txt", regexp.MustCompile(`"(time|timestamp)": ?[^,\n]+`).ReplaceAllString(all.String(), `"$1": TIME`))
+}
+
 // Goal: create tells of another side that is away, before or after it makes the connector, and what describe prints is a file that it
 // takes. Method: a plugin that reaches nothing.
 func TestConnectOtherSideIsAway(t *testing.T) {

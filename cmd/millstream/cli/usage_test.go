@@ -232,6 +232,8 @@ func TestEveryJSONIsGolden(t *testing.T) {
 		"debug dump-log": "debug_dump_log.txt",
 		"app ls":         "app.txt", "app describe": "app.txt", "app tasks": "app.txt", "app reset": "app.txt", "app query": "app.txt",
 		"app diff": "app_diff.txt", "app skip": "app_skip.txt", "cluster ls": "cluster.txt", "cluster health": "cluster.txt",
+		"connect plugins": "connect.txt", "connect ls": "connect.txt", "connect create": "connect.txt", "connect describe": "connect.txt",
+		"connect validate": "connect.txt", "connect preview": "connect.txt", "connect offsets": "connect.txt",
 		"txn ls": "txn.txt", "txn describe": "txn.txt",
 		"schema ls": "schema_life.txt", "schema get": "schema_life.txt", "schema register": "schema_life.txt", "sql": "sql.json",
 		"user ls": "access.txt", "user whoami": "access.txt", "acl ls": "access.txt", "acl why": "access.txt", "quota ls": "access.txt",
