@@ -8,9 +8,9 @@ import (
 	"net/url"
 	"os"
 	"path"
-	"strconv"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -29,15 +29,26 @@ func Sink() connect.Plugin {
 			{Name: "format", Default: "lines", Choices: []string{"lines", "json"}, Doc: "lines writes text as it is, json quotes it"},
 			{Name: "roll.bytes", Type: connect.Int, Doc: "a file of this size gets a number in its name, and a new one begins"},
 		},
-		Check: checkSink,
+		Validate: validateSink, Check: checkSink,
 		Tasks: func(c connect.Config, limit int) int {
-			if strings.Contains(c["file"], "{topic}") && strings.Contains(c["file"], "{partition}") {
+			if t, _ := nameTemplate(c["file"]); t.Has("topic") && t.Has("partition") {
 				return limit
 			}
 			return 1
 		},
 		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, files: map[string]*output{}} },
 	}
+}
+
+func nameTemplate(text string) (messages.Template, error) {
+	return messages.ParseTemplateOf(text, "topic", "partition")
+}
+
+func validateSink(c connect.Config) []connect.Problem {
+	if _, err := nameTemplate(c["file"]); err != nil {
+		return connect.Problemf("file", "%v", err)
+	}
+	return nil
 }
 
 func checkSink(_ context.Context, t connect.Task) []connect.Problem {
@@ -66,15 +77,20 @@ func plainOrMissing(root *os.Root, name string) error {
 type sink struct {
 	task    connect.Task
 	root    *os.Root
-	pattern string
+	pattern messages.Template
 	files   map[string]*output
 	line    []byte
 }
 
 func (s *sink) Open(context.Context, []connect.Partition) (err error) {
-	s.root, s.pattern, err = openRoot(s.task)
-	s.pattern = strings.ReplaceAll(s.pattern, "${", "{") // people leave the dollar out
-	return err
+	var name string
+	if s.root, name, err = openRoot(s.task); err != nil {
+		return err
+	}
+	if s.pattern, err = nameTemplate(name); err != nil {
+		return connect.Fatal(connect.Problem{Key: "file", Message: err.Error()})
+	}
+	return nil
 }
 
 // Write takes records of one topic and partition at a time, since they share a file.
@@ -102,15 +118,19 @@ func (s *sink) Write(_ context.Context, records []connect.Record) error {
 
 func (s *sink) nameOf(r *connect.Record) (string, error) {
 	const longest = 230 // with room for the names of ledger and rolled files
-	topic := url.PathEscape(r.Topic)
-	if rest, hidden := strings.CutPrefix(topic, "."); hidden {
-		topic = "%2E" + rest
+	fits := true
+	name, err := s.pattern.FillWith(r, func(_, _, text string) (string, error) {
+		text = url.PathEscape(text)
+		if rest, hidden := strings.CutPrefix(text, "."); hidden {
+			text = "%2E" + rest
+		}
+		fits = fits && text != "" && len(text) <= longest
+		return text, nil
+	})
+	if !fits || s.pattern.Has("topic") && len(path.Base(name)) > longest {
+		return "", fmt.Errorf("a topic of %d bytes makes no name of a file: shorten it with a RegexRouter", len(r.Topic))
 	}
-	name := strings.NewReplacer("{topic}", topic, "{partition}", strconv.Itoa(int(r.Place.Number))).Replace(s.pattern)
-	if strings.Contains(s.pattern, "{topic}") && (topic == "" || len(topic) > longest || len(path.Base(name)) > longest) {
-		return "", fmt.Errorf("a topic of %d bytes makes no name of a file: shorten it with a RegexRouter", len(topic))
-	}
-	return name, nil
+	return name, err
 }
 
 func (s *sink) add(name string, records []connect.Record) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/connecttest"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -100,7 +101,7 @@ func TestSinkAndOthers(t *testing.T) {
 // Goal: a topic that transforms have made is one name in the folder, or costs its record only.
 // Method: topics that look like paths, and one that is too long.
 func TestTopicStaysAName(t *testing.T) {
-	f := newFolder(t, Sink(), connect.Config{"file": "${topic}/{partition}.json", "format": "json"})
+	f := newFolder(t, Sink(), connect.Config{"file": "${topic}/${partition}.json", "format": "json"})
 	s, records := f.sink(), numbered(0, 3, 1)
 	records[0].Topic, records[1].Topic, records[2].Topic = "..", strings.Repeat("x", 300), "a/b"
 	var refused connect.Refused
@@ -109,5 +110,12 @@ func TestTopicStaysAName(t *testing.T) {
 	}
 	if f.must(s.Close()); f.text("%2E./0.json")+f.text("a%2Fb/0.json") != "\"0\"\n\"2\"\n" {
 		t.Fatal("other lines")
+	}
+}
+
+// Goal: a placeholder that is not filled in does not become a part of the name. Method: unknown ones, and one without its dollar.
+func TestUnknownPlaceholders(t *testing.T) {
+	for _, name := range []string{"${date}.txt", "${key}.txt", "{topic}.txt", "${topic.txt"} {
+		connecttest.Blames(t, Sink(), connect.Config{"file": name}, "file")
 	}
 }

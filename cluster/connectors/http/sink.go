@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/connectors/web"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -54,8 +55,7 @@ func Sink() connect.Plugin {
 
 func validateSink(c connect.Config) []connect.Problem {
 	t, problems := parseTemplate(c["url"])
-	byKey := func(name string) bool { return strings.HasPrefix(name, "key") }
-	if c["behavior.on.null.values"] == "delete" && !slices.ContainsFunc(t.names, byKey) {
+	if c["behavior.on.null.values"] == "delete" && problems == nil && !t.Has("key") {
 		problems = append(problems, connect.Problem{
 			Key: "behavior.on.null.values", Message: "delete needs ${key} in url: without it a tombstone would delete what all records go to",
 		})
@@ -129,11 +129,10 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	for _, l := range lanes {
 		refused = append(refused, l.refused...)
 	}
-	if err := context.Cause(ctx); err != nil || len(refused) == 0 {
+	if err := context.Cause(ctx); err != nil {
 		return err
 	}
-	slices.SortFunc(refused, func(a, b connect.Refusal) int { return a.Index - b.Index })
-	return refused
+	return messages.Refusals(refused)
 }
 
 // spread gives all records of a key one lane. Those without a key have no order, and fill request after request.
@@ -171,8 +170,7 @@ func (s *sink) item(r *connect.Record) (it item, err error) {
 	case r.Value.Tree == nil:
 		it.method = nethttp.MethodDelete
 	case c["format"] != "text":
-		// JSON that a record holds as text may have line ends, but only between its parts.
-		it.body = bytes.ReplaceAll(data.AppendJSON(nil, r.Value), []byte("\n"), []byte(" "))
+		it.body = data.AppendJSON(nil, r.Value)
 	default:
 		if it.body = data.AppendText(nil, r.Value); c.Int("batch.size") > 1 && bytes.IndexByte(it.body, '\n') >= 0 {
 			return it, errors.New("it has a line end, and would be two records of a batch: try format lines")

@@ -73,13 +73,13 @@ func TestRequests(t *testing.T) {
 	for want, c := range map[string]connect.Config{
 		`POST / {"n":1}|POST / "x y"|POST / 3`: {},
 		`PUT / [{"n":1},"x y"]|PUT / [3]`:      {"method": "PUT", "batch.size": "2"},
-		"POST /out/2 {\"n\":1}\n\"x y\"\n3\n":  {"format": "lines", "batch.size": "9", "url": "/${topic}/{partition}"},
+		"POST /out/2 {\"n\":1}\n\"x y\"\n3\n":  {"format": "lines", "batch.size": "9", "url": "/${topic}/${partition}"},
 		"POST /a {\"n\":1}\nx y\n|POST /b 3\n|DELETE /b ": {
-			"format": "text", "batch.size": "9", "url": "/{key}", "behavior.on.null.values": "delete",
+			"format": "text", "batch.size": "9", "url": "/${key}", "behavior.on.null.values": "delete",
 		},
-		`POST /?o=0 {"n":1}|POST /?o=1 x y|POST /?o=2 3`:       {"format": "text", "url": "?o={offset}"},
-		`POST /1 {"n":1}|2 refused: it has nothing for {value`: {"url": "/{value.n}"},
-		`POST / {"n":1}|POST / "x y"|POST / 3|1 refused`:       {"behavior.on.null.values": "fail"},
+		`POST /?o=0 {"n":1}|POST /?o=1 x y|POST /?o=2 3`:    {"format": "text", "url": "?o=${offset}"},
+		`POST /1 {"n":1}|2 refused: the record has nothing`: {"url": "/${value.n}"},
+		`POST / {"n":1}|POST / "x y"|POST / 3|1 refused`:    {"behavior.on.null.values": "fail"},
 	} {
 		c["max.in.flight.requests"] = "1"
 		took, err := write(t, c, nil, records)
@@ -102,7 +102,7 @@ func TestLanes(t *testing.T) {
 	var mu sync.Mutex
 	inFlight, most, all := 0, 0, make(chan struct{})
 	full := sync.OnceFunc(func() { close(all) })
-	took, err := write(t, connect.Config{"url": "/{key}"}, func(r *nethttp.Request, _ string) int {
+	took, err := write(t, connect.Config{"url": "/${key}"}, func(r *nethttp.Request, _ string) int {
 		mu.Lock()
 		if inFlight++; inFlight == 4 {
 			full()
@@ -151,7 +151,7 @@ func TestStatuses(t *testing.T) {
 // Method: a server that refuses one request once.
 func TestRepeatsOneRequest(t *testing.T) {
 	keys := make(chan string, 9)
-	c := connect.Config{"url": "/{key}", "behavior.on.null.values": "delete"}
+	c := connect.Config{"url": "/${key}", "behavior.on.null.values": "delete"}
 	_, err := write(t, c, func(r *nethttp.Request, _ string) int {
 		keys <- r.Header.Get("Idempotency-Key")
 		return []int{200, 429, 200, 404}[len(keys)-1]
@@ -163,7 +163,7 @@ func TestRepeatsOneRequest(t *testing.T) {
 
 // Goal: whatever a key is, it stays one step of the path and one value of the query, or is refused. Method: random keys from a seed.
 func TestPlaceholdersStayText(t *testing.T) {
-	to, problems := parseTemplate("https://h/a/{key}/b?q={key}&z=1")
+	to, problems := parseTemplate("https://h/a/${key}/b?q=${key}&z=1")
 	random := rand.New(rand.NewPCG(3, 4))
 	signs := []string{".", "/", "?", "#", "&", "=", "%2e", "+", " ", "@", "\\", "\n", "\xff", "é", "{key}"}
 	for range 5000 {

@@ -200,9 +200,9 @@ func TestSettings(t *testing.T) {
 	}{
 		{Source, "url=ftp://h"}, {Source, "url=http://u:hush@h"}, {Source, "key.pointer=id"}, {Source, "cursor.pointer=/id"},
 		{Source, "cursor.parameter= cursor.mode=record cursor.pointer=/id"}, {Source, "records.pointer=/a format=lines"},
-		{Sink, "url=http://{key}/a"}, {Sink, "url=http://h{key}"}, {Sink, "url=http://h/{hush}"}, {Sink, "url=http://h/{key"},
+		{Sink, "url=http://${key}/a"}, {Sink, "url=http://h${key}"}, {Sink, "url=http://h/${hush}"}, {Sink, "url=http://h/${key"},
 		{Sink, "behavior.on.null.values=delete"}, {Webhook, "secret=\n"}, {Webhook, "copy.headers=X-A,authorization"},
-		{Webhook, "auth.header=a:b"},
+		{Webhook, "auth.header=a:b"}, {Sink, "url=http://h/{key}"}, {Sink, "url=http://h/#${key}"},
 	} {
 		c := connect.Config{"url": "http://h", "topic": "t", "secret": "hush"}
 		for pair := range strings.SplitSeq(tt.given, " ") {

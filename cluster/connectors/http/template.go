@@ -1,81 +1,49 @@
 package http
 
 import (
-	"fmt"
+	"errors"
 	"net/url"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/topology/connect"
-	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-var (
-	placeholder      = regexp.MustCompile(`\$?\{[^{}]*\}`) // people leave the dollar out
-	knownPlaceholder = regexp.MustCompile(`^(topic|partition|offset|key|(key|value)(\.[^.]+)+)$`)
-	behindHost       = regexp.MustCompile(`^[^/]*//[^/?#]*[/?]`)
-)
+var behindHost = regexp.MustCompile(`^[^/]*//[^/?#]*[/?]`)
 
-// template is a URL with placeholders: texts[0], names[0], texts[1] and so on.
+// template is a URL with placeholders.
 type template struct {
-	texts, names []string
-	origin       *url.URL
+	messages.Template
+
+	origin *url.URL
 }
 
 func parseTemplate(text string) (t template, problems []connect.Problem) {
 	text = strings.TrimSpace(text)
-	t.texts = placeholder.Split(text, -1)
-	for _, found := range placeholder.FindAllString(text, -1) {
-		t.names = append(t.names, strings.Trim(found, "${}"))
-	}
-	if len(t.names) > 0 && !behindHost.MatchString(t.texts[0]) {
+	var err error
+	t.Template, err = messages.ParseTemplateOf(text, "topic", "partition", "offset", "key", "key.FIELD", "value.FIELD")
+	switch before, _, found := strings.Cut(text, "${"); {
+	case err != nil:
+		return t, connect.Problemf("url", "%v", err)
+	case found && !behindHost.MatchString(before):
 		return t, connect.Problemf("url", "has a placeholder before its path: a record may not choose the host")
+	case strings.Contains(t.Sample(), "#"):
+		return t, connect.Problemf("url", "takes no #, since what follows it is not sent: write %%23")
 	}
-	if strings.ContainsAny(strings.Join(t.texts, ""), "{}#") || slices.ContainsFunc(t.names, unknownPlaceholder) {
-		return t, connect.Problemf("url", "takes no #, and in braces only topic, partition, offset, key, key.FIELD and value.FIELD")
-	}
-	t.origin, problems = address(strings.Join(t.texts, "x"))
+	t.origin, problems = address(t.Sample())
 	return t, problems
 }
 
-func unknownPlaceholder(name string) bool { return !knownPlaceholder.MatchString(name) }
-
 // fill is the URL for a record. What the record gives stays one step of the path, or one value of the query.
 func (t template) fill(r *connect.Record) (string, error) {
-	filled, inQuery := t.texts[0], false
-	for i, name := range t.names {
-		text, ok := placeholderText(r, name)
-		inQuery = inQuery || strings.Contains(t.texts[i], "?")
+	return t.FillWith(r, func(before, _, text string) (string, error) {
 		switch {
-		case !ok:
-			return "", fmt.Errorf("it has nothing for {%s} of url", name)
-		case !inQuery && strings.Trim(text, ".") == "" && len(text) < 3:
-			return "", fmt.Errorf("its {%s} is empty, . or .., which would lead to another path", name)
-		case len(filled)+len(text) > maxURLBytes:
-			return "", fmt.Errorf("its {%s} is too long for a URL", name)
+		case !strings.Contains(before, "?") && strings.Trim(text, ".") == "" && len(text) < 3:
+			return "", errors.New("it would lead to another path, with nothing, . or ..")
+		case len(before)+len(text) > maxURLBytes:
+			return "", errors.New("a URL has no room")
 		}
-		filled += strings.ReplaceAll(url.QueryEscape(text), "+", "%20") + t.texts[i+1]
-	}
-	return filled, nil
-}
-
-func placeholderText(r *connect.Record, name string) (text string, ok bool) {
-	steps := strings.Split(name, ".")
-	v := r.Value
-	switch steps[0] {
-	case "topic":
-		return r.Topic, true
-	case "partition":
-		return strconv.Itoa(int(r.Place.Number)), true
-	case "offset":
-		return strconv.FormatInt(int64(r.Place.Offset), 10), true
-	case "key":
-		v = r.Key
-	}
-	for _, step := range steps[1:] {
-		v, _ = v.Field(step) // what is not there is null
-	}
-	return string(data.AppendText(nil, v)), v.Tree != nil
+		return strings.ReplaceAll(url.QueryEscape(text), "+", "%20"), nil
+	})
 }

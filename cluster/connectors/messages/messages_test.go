@@ -22,7 +22,7 @@ func TestTemplates(t *testing.T) {
 	for text, want := range map[string]string{
 		"x.${topic}.${partition}": "x.a.b.0", "${key.id}$": "7$", "${value.at.city}": "St%2E%20Gallen", "${header.h.1}": "new",
 		"${value.none}": "nothing for ${value.none}", "${header.x}": "nothing for", "${value}": "unknown", "${key": "not closed",
-		"${topic.x}": "unknown", "${key.}": "unknown",
+		"${topic.x}": "unknown", "${key.}": "unknown", "${offset}": "unknown", "{${key.id}}": "{7}",
 	} {
 		template, err := ParseTemplate(text, func(s string) string { return Escape(s, ". ") })
 		var got string

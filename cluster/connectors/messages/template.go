@@ -26,23 +26,43 @@ type part struct{ text, of, below string }
 
 // ParseTemplate reads text with Placeholders. What they stand for goes through escape, a topic piece by piece between its dots.
 func ParseTemplate(text string, escape func(string) string) (Template, error) {
-	t := Template{escape: escape}
+	parts, ok := parse(text, []string{"topic", "partition", "key", "key.FIELD", "value.FIELD", "header.NAME"})
+	if !ok {
+		return Template{}, errors.New("has a placeholder that is unknown or not closed: " + Placeholders)
+	}
+	return Template{parts, escape}, nil
+}
+
+// ParseTemplateOf reads text that has only the known placeholders, written as in Placeholders, such as "key.FIELD", or "offset". It
+// takes no other braces, since those are a placeholder without its dollar. The error reads well behind the name of a setting.
+func ParseTemplateOf(text string, known ...string) (Template, error) {
+	parts, ok := parse(text, known)
+	if t := (Template{parts, func(s string) string { return s }}); ok && !strings.ContainsAny(t.Sample(), "{}") {
+		return t, nil
+	}
+	return Template{}, errors.New("takes braces only in ${" + strings.Join(known, "}, ${") + "}")
+}
+
+func parse(text string, known []string) (parts []part, ok bool) {
 	for text != "" {
 		before, rest, found := strings.Cut(text, "${")
 		if !found {
-			t.parts = append(t.parts, part{text: before})
-			break
+			return append(parts, part{text: before}), true
 		}
 		name, rest, closed := strings.Cut(rest, "}")
 		of, below, dotted := strings.Cut(name, ".")
-		whole := !dotted && (of == "topic" || of == "partition" || of == "key")
-		inner := below != "" && (of == "key" || of == "value" || of == "header")
-		if !closed || !whole && !inner {
-			return Template{}, errors.New("has a placeholder that is unknown or not closed: " + Placeholders)
+		fits := func(k string) bool { return !dotted && k == of || below != "" && strings.HasPrefix(k, of+".") }
+		if !closed || !slices.ContainsFunc(known, fits) {
+			return nil, false
 		}
-		t.parts, text = append(t.parts, part{before, of, below}), rest
+		parts, text = append(parts, part{before, of, below}), rest
 	}
-	return t, nil
+	return parts, true
+}
+
+// Has reports whether it has a placeholder of this, such as "key" for ${key} and ${key.id}.
+func (t Template) Has(of string) bool {
+	return slices.ContainsFunc(t.parts, func(p part) bool { return p.of == of })
 }
 
 // Sample is a name with a letter for each placeholder, to check the text around them.
@@ -58,52 +78,70 @@ func (t Template) Sample() string {
 
 // Fill makes the name. Error: something that the template asks for is missing or empty in the record.
 func (t Template) Fill(r *connect.Record) (string, error) {
+	return t.FillWith(r, func(_, of, text string) (string, error) {
+		switch {
+		case text == "":
+			return "", errNothing
+		case of != "topic":
+			return t.escape(text), nil
+		}
+		pieces := strings.Split(text, ".")
+		for i := range pieces {
+			pieces[i] = t.escape(pieces[i])
+		}
+		return strings.Join(pieces, "."), nil
+	})
+}
+
+var errNothing = errors.New("the record has nothing")
+
+// FillWith makes a name whose escapes depend on the place. escape gets the name so far, what the placeholder is of, and its text, which
+// may be empty. Errors: the record has nothing for a placeholder, or that of escape with "for ${…}" behind it.
+func (t Template) FillWith(r *connect.Record, escape func(before, of, text string) (string, error)) (string, error) {
 	var name strings.Builder
 	for _, p := range t.parts {
 		if name.WriteString(p.text); p.of == "" {
 			continue
 		}
-		text := p.lookUp(r)
-		switch {
-		case text == "":
-			return "", fmt.Errorf("the record has nothing for ${%s}", strings.TrimSuffix(p.of+"."+p.below, "."))
-		case p.of == "topic":
-			pieces := strings.Split(text, ".")
-			for i := range pieces {
-				pieces[i] = t.escape(pieces[i])
-			}
-			name.WriteString(strings.Join(pieces, "."))
-		default:
-			name.WriteString(t.escape(text))
+		text, ok := p.lookUp(r)
+		err := errNothing
+		if ok {
+			text, err = escape(name.String(), p.of, text)
 		}
+		if err != nil {
+			return "", fmt.Errorf("%w for ${%s}", err, strings.TrimSuffix(p.of+"."+p.below, "."))
+		}
+		name.WriteString(text)
 	}
 	return name.String(), nil
 }
 
-func (p part) lookUp(r *connect.Record) string {
+func (p part) lookUp(r *connect.Record) (text string, ok bool) {
 	v := r.Key
 	switch p.of {
 	case "topic":
-		return r.Topic
+		return r.Topic, true
 	case "partition":
-		return strconv.Itoa(int(r.Place.Number))
+		return strconv.Itoa(int(r.Place.Number)), true
+	case "offset":
+		return strconv.FormatInt(int64(r.Place.Offset), 10), true
 	case "header":
 		for _, h := range slices.Backward(r.Headers) {
 			if h.Key == p.below {
-				return string(h.Value)
+				return string(h.Value), true
 			}
 		}
-		return ""
+		return "", false
 	case "value":
 		v = r.Value
 	}
 	if p.below != "" {
 		v = Tree(v)
 		for field := range strings.SplitSeq(p.below, ".") {
-			v, _ = v.Field(field)
+			v, _ = v.Field(field) // what is not there is null
 		}
 	}
-	return string(Bytes(v))
+	return string(Bytes(v)), v.Tree != nil
 }
 
 // Escape writes as %XX the bytes of the characters in special, and of all that is not printable text.
