@@ -34,6 +34,7 @@ func Sink() connect.Plugin {
 			},
 			{Name: "timeout", Type: connect.Duration, Default: "30s", Min: 1, Max: 3_600_000, Doc: "how long the server may keep the task waiting"},
 		}, series.Keys()...),
+		Validate: series.Validate,
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
 			s := &sink{task: t}
 			if err := errors.Join(s.dial(ctx), s.Close()); err != nil {
@@ -42,15 +43,17 @@ func Sink() connect.Plugin {
 			return nil
 		},
 		Sink: func(t connect.Task) connect.Sink {
-			return &sink{task: t, points: series.New(t.Config), held: map[connect.Partition]record.Offset{}}
+			s := &sink{task: t, held: map[connect.Partition]record.Offset{}}
+			s.Lines = series.Lines{Points: series.New(t.Config), Append: s.add, Send: s.send, SendBytes: sendBytes}
+			return s
 		},
 	}
 }
 
 type sink struct {
-	task   connect.Task
-	points *series.Reader
-	lines  []byte
+	series.Lines
+
+	task connect.Task
 
 	conn  halfCloser // nil while there is nothing to confirm
 	since time.Time
@@ -83,38 +86,13 @@ func (s *sink) dial(ctx context.Context) error {
 	return nil
 }
 
-func (s *sink) Write(ctx context.Context, records []connect.Record) error {
-	var refused connect.Refused
-	s.lines = s.lines[:0]
-	for i := range records {
-		whole := len(s.lines)
-		if err := s.add(&records[i]); err != nil {
-			s.lines, refused = s.lines[:whole], append(refused, connect.Refusal{Index: i, Err: err})
-		}
-		if len(s.lines) >= sendBytes || len(s.lines) > 0 && i == len(records)-1 {
-			if err := s.send(ctx); err != nil {
-				return err
-			}
-		}
-	}
-	if refused != nil {
-		return refused
-	}
-	return nil
-}
-
-func (s *sink) add(r *connect.Record) error {
-	p, ok, err := s.points.Point(r)
-	if !ok {
-		return err
-	}
-	if s.lines, err = appendLines(s.lines, p); err != nil {
-		return err
-	}
-	if _, ok := s.held[r.Place.Partition]; !ok {
+// add holds the record of the lines that it appends.
+func (s *sink) add(dst []byte, p series.Point, r *connect.Record) ([]byte, error) {
+	dst, err := appendLines(dst, p)
+	if _, ok := s.held[r.Place.Partition]; !ok && err == nil {
 		s.held[r.Place.Partition] = r.Place.Offset
 	}
-	return nil
+	return dst, err
 }
 
 // bounded runs f with the connection, until the timeout or the end of ctx at most.
@@ -127,17 +105,17 @@ func (s *sink) bounded(ctx context.Context, f func(halfCloser) error) error {
 	return f(conn)
 }
 
-func (s *sink) send(ctx context.Context) error {
+func (s *sink) send(ctx context.Context, lines []byte) error {
 	if s.conn == nil {
 		if err := s.dial(ctx); err != nil {
 			return err
 		}
 	}
 	err := s.bounded(ctx, func(conn halfCloser) error {
-		_, err := conn.Write(s.lines)
+		_, err := conn.Write(lines)
 		return err
 	})
-	if s.lines = s.lines[:0]; err != nil {
+	if err != nil {
 		return fmt.Errorf("write to Graphite: %w", err)
 	}
 	return nil

@@ -41,7 +41,7 @@ func Sink() connect.Plugin {
 }
 
 func validate(c connect.Config) []connect.Problem {
-	problems := web.Validate(c)
+	problems := append(web.Validate(c), series.Validate(c)...)
 	refuse := func(key, message string) { problems = append(problems, connect.Problem{Key: key, Message: message}) }
 	if u, err := web.ParseURL(c["influxdb.url"]); err != nil {
 		refuse("influxdb.url", err.Error())
@@ -65,7 +65,7 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 	defer func() { _ = s.Close() }()
 	err := s.Open(ctx, nil)
 	if err == nil {
-		err = s.send(ctx)
+		err = s.send(ctx, nil)
 	}
 	if p, ok := errors.AsType[connect.Problem](err); ok {
 		return []connect.Problem{p}
@@ -77,11 +77,11 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 }
 
 type sink struct {
+	series.Lines
+
 	task    connect.Task
 	client  *web.Client
 	address string
-	points  *series.Reader
-	lines   []byte
 }
 
 func (s *sink) Open(context.Context, []connect.Partition) error {
@@ -101,7 +101,7 @@ func (s *sink) Open(context.Context, []connect.Partition) error {
 	}
 	u = u.JoinPath(path)
 	u.RawQuery = query.Encode()
-	s.address, s.points = u.String(), series.New(c)
+	s.address, s.Lines = u.String(), series.Lines{Points: series.New(c), Append: s.add, Send: s.send, SendBytes: requestBytes}
 	var problems []connect.Problem
 	if s.client, problems = web.New(s.task); problems != nil {
 		return connect.Fatal(problems[0])
@@ -109,43 +109,18 @@ func (s *sink) Open(context.Context, []connect.Partition) error {
 	return nil
 }
 
-func (s *sink) Write(ctx context.Context, records []connect.Record) error {
-	var refused connect.Refused
-	s.lines = s.lines[:0]
-	for i := range records {
-		whole := len(s.lines)
-		if err := s.add(&records[i]); err != nil {
-			s.lines, refused = s.lines[:whole], append(refused, connect.Refusal{Index: i, Err: err})
-		}
-		if len(s.lines) >= requestBytes || len(s.lines) > 0 && i == len(records)-1 {
-			if err := s.send(ctx); err != nil {
-				return err
-			}
-		}
-	}
-	if refused != nil {
-		return refused
-	}
-	return nil
-}
-
-func (s *sink) add(r *connect.Record) error {
-	p, ok, err := s.points.Point(r)
-	if !ok {
-		return err
-	}
+func (s *sink) add(dst []byte, p series.Point, r *connect.Record) ([]byte, error) {
 	if s.task.Config["time.field"] == "" {
 		// A point replaces another of its series and time, and many records share a millisecond. Their places tell them apart.
 		const spread = 65_537
 		p.Time = p.Time.Add(time.Duration((int64(r.Place.Offset) + spread*int64(r.Place.Number)) % int64(time.Millisecond)))
 	}
-	s.lines, err = appendLine(s.lines, p, s.task.Config["whole.numbers"])
-	return err
+	return appendLine(dst, p, s.task.Config["whole.numbers"])
 }
 
-func (s *sink) send(ctx context.Context) error {
-	a, err := s.client.Do(ctx, http.MethodPost, s.address, http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, s.lines)
-	if s.lines = s.lines[:0]; err != nil || a.Status == http.StatusNoContent {
+func (s *sink) send(ctx context.Context, lines []byte) error {
+	a, err := s.client.Do(ctx, http.MethodPost, s.address, http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, lines)
+	if err != nil || a.Status == http.StatusNoContent {
 		return err
 	}
 	var said struct{ Error, Message string }

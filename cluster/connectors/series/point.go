@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -49,17 +50,31 @@ type Field struct {
 
 // Reader makes points. It is for one goroutine.
 type Reader struct {
-	name, nameField, keyTag, timeField string
-	tagFields                          []string
-	nanoDigits                         int // that a number of time.unit lacks
+	name                         messages.Template
+	nameField, keyTag, timeField string
+	tagFields                    []string
+	nanoDigits                   int // that a number of time.unit lacks
 
 	point Point
 }
 
-// New takes settled settings.
+// Validate finds what is wrong with the settings of Keys, for a plugin's Validate.
+func Validate(c connect.Config) []connect.Problem {
+	if _, err := nameTemplate(c); err != nil {
+		return connect.Problemf("measurement.name.format", "%v", err)
+	}
+	return nil
+}
+
+func nameTemplate(c connect.Config) (messages.Template, error) {
+	return messages.ParseTemplateOf(c["measurement.name.format"], "topic")
+}
+
+// New takes settled settings that Validate has no problem with.
 func New(c connect.Config) *Reader {
+	name, _ := nameTemplate(c)
 	return &Reader{
-		name: c["measurement.name.format"], nameField: c["measurement.field"], keyTag: c["tag.key"], timeField: c["time.field"],
+		name: name, nameField: c["measurement.field"], keyTag: c["tag.key"], timeField: c["time.field"],
 		tagFields: c.List("tag.fields"), nanoDigits: map[string]int{"s": 9, "ms": 6, "us": 3}[c["time.unit"]],
 	}
 }
@@ -71,7 +86,10 @@ func (r *Reader) Point(record *connect.Record) (p Point, ok bool, err error) {
 	if deleted || row.Tree == nil {
 		return p, false, nil
 	}
-	r.point = Point{Name: strings.ReplaceAll(r.name, "${topic}", record.Topic), Tags: r.point.Tags[:0], Fields: r.point.Fields[:0]}
+	r.point = Point{Tags: r.point.Tags[:0], Fields: r.point.Fields[:0]}
+	if r.point.Name, err = r.name.Fill(record); err != nil {
+		return p, false, err
+	}
 	if r.keyTag != "" {
 		r.tag(r.keyTag, record.Key)
 	}

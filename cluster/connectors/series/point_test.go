@@ -54,3 +54,12 @@ func TestPoint(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a placeholder that is not filled in does not become a part of the name. Method: an unknown one, and one without its dollar.
+func TestUnknownPlaceholders(t *testing.T) {
+	for _, name := range []string{"${key}", "plant.{topic}"} {
+		if series.Validate(connect.Config{"measurement.name.format": name}) == nil {
+			t.Errorf("%s is taken", name)
+		}
+	}
+}
