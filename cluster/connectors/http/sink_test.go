@@ -183,3 +183,11 @@ func TestPlaceholdersStayText(t *testing.T) {
 		}
 	}
 }
+
+// Goal: a space or a letter of another alphabet in url leaves the escapes of a key as they are. Method: a key with slashes.
+func TestURLAsPeopleWriteIt(t *testing.T) {
+	took, err := write(t, connect.Config{"url": "/größe x/${key}?q=a b"}, nil, batch(t, "a/../b=1"))
+	if want := "[POST /gr%C3%B6%C3%9Fe%20x/a%2F..%2Fb?q=a%20b 1]"; err != nil || fmt.Sprint(took) != want {
+		t.Errorf("%v, %v; want %s", took, err, want)
+	}
+}

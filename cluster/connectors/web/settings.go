@@ -3,6 +3,7 @@ package web
 import (
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -36,7 +37,22 @@ func ParseURL(text string) (*url.URL, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return nil, errors.New("takes a URL such as https://host:port/path, with %XX for the signs that a URL does not allow")
 	}
+	// net/url sends a query as it is, and forgets all escapes of a path that lacks one: %2F would become a slash.
+	u.RawPath, u.RawQuery = escapeStrays(u.RawPath), escapeStrays(u.RawQuery)
 	return u, nil
+}
+
+// escapeStrays writes as %XX the bytes that no URL may have.
+func escapeStrays(text string) string {
+	var out []byte
+	for _, b := range []byte(text) {
+		if b <= ' ' || b >= 0x7f || strings.IndexByte("\"<>\\^`{|}", b) >= 0 {
+			out = fmt.Appendf(out, "%%%02X", b)
+		} else {
+			out = append(out, b)
+		}
+	}
+	return string(out)
 }
 
 // headers are those that each request has.
