@@ -32,11 +32,11 @@ func tableOf(c connect.Config, text, newline string, last bool) (t table, skip i
 		delimiters = ",;\t|"
 	}
 	var top []topRow
-	best := -1
+	var best []int
 	for _, d := range []byte(delimiters) {
 		rows := table{delimiter: d}.top(text[skip:], newline[0], last)
-		if width, count := usualWidth(rows); (width-1)*count*count > best {
-			best, t.delimiter, top = (width-1)*count*count, d, rows
+		if fit := fitOf(rows); slices.Compare(fit, best) > 0 {
+			best, t.delimiter, top = fit, d, rows
 		}
 	}
 	if len(top) == 0 {
@@ -65,13 +65,15 @@ type topRow struct {
 }
 
 func (t table) top(text string, newline byte, last bool) (rows []topRow) {
-	for end := 0; end < len(text) && len(rows) < topRows; {
+	for end, broken := 0, 0; end < len(text) && len(rows)+broken < topRows; {
 		row, taken := t.next(text[end:], newline, last)
 		if taken == 0 {
 			break
 		}
 		end += taken
-		if cells, err := t.cells(row); err == nil && filled(cells) > 0 {
+		if cells, err := t.cells(row); err != nil {
+			broken++ // or a wrong delimiter would make up for it with a later row
+		} else if filled(cells) > 0 {
 			rows = append(rows, topRow{cells, end})
 		}
 	}
@@ -89,11 +91,31 @@ func usualWidth(rows []topRow) (width, count int) {
 	return max(width, 1), count
 }
 
-// headerOf passes titles: rows of one cell above a table that has more.
+// fitOf tells how well a delimiter has cut rows; the first number counts most. That is how many rows in a run have it: a sign within
+// cells, such as a decimal comma, may be more frequent than the delimiter, but the header lacks it.
+func fitOf(rows []topRow) []int {
+	width, count := usualWidth(rows)
+	longest, run := 0, 0
+	for _, r := range rows {
+		if run++; len(r.cells) == 1 || width == 1 {
+			run = 0
+		}
+		longest = max(longest, run)
+	}
+	return []int{longest, (width - 1) * count * count}
+}
+
+// headerOf passes titles: rows of one cell above a table that has more, and rows that are too short to name its columns.
 func headerOf(rows []topRow) int {
-	if width, _ := usualWidth(rows); width > 1 {
+	width, _ := usualWidth(rows)
+	used := 0 // less than width where rows end in a delimiter
+	for _, r := range rows {
+		used = max(used, min(width, extent(r.cells)))
+	}
+	if width > 1 {
 		for i, r := range rows {
-			if filled(r.cells) > 1 && len(r.cells) >= width {
+			// The first column may lack a name, as an index does.
+			if n := filled(r.cells); extent(r.cells) == used && n >= used-1 || n > 1 && len(r.cells) >= width {
 				return i
 			}
 		}
@@ -101,19 +123,34 @@ func headerOf(rows []topRow) int {
 	return 0
 }
 
-// doubtOf is about a header with gaps above a row of nothing but words: the first may only name groups of columns.
+// doubtOf is about a header with numbers below a shorter row, which may be the first row of data, and about one with gaps above a row
+// of nothing but words, which may only name groups of columns.
 func doubtOf(rows []topRow, at int) error {
-	names := rows[at].cells
-	for len(names) > 0 && filled(names[len(names)-1:]) == 0 {
-		names = names[:len(names)-1]
+	names := rows[at].cells[:extent(rows[at].cells)]
+	if at > 0 && filled(rows[at-1].cells) > 1 && slices.ContainsFunc(names, isNumber) {
+		return fmt.Errorf("its row %d has numbers, so the shorter row %d may be the header: say which in csv.header.row, or name the "+
+			"columns in csv.columns, and reset the offsets", at+1, at)
 	}
 	if at+1 == len(rows) || filled(names[1:]) == len(names[1:]) || slices.ContainsFunc(rows[at+1].cells, func(cell string) bool {
-		_, number := data.ParseDecimal(strings.TrimSpace(cell))
-		return number || strings.TrimSpace(cell) == ""
+		return isNumber(cell) || strings.TrimSpace(cell) == ""
 	}) {
 		return nil
 	}
 	return fmt.Errorf("its row %d has gaps, so row %d may be the header: say which in csv.header.row, and reset the offsets", at+1, at+2)
+}
+
+func isNumber(cell string) bool {
+	_, ok := data.ParseDecimal(strings.TrimSpace(cell))
+	return ok
+}
+
+// extent is how many cells there are up to the last that is filled.
+func extent(cells []string) int {
+	n := len(cells)
+	for n > 0 && strings.TrimSpace(cells[n-1]) == "" {
+		n--
+	}
+	return n
 }
 
 func filled(cells []string) (n int) {
@@ -127,9 +164,7 @@ func filled(cells []string) (n int) {
 
 // schemaOf drops empty columns at the end, and gives a name to others that have none or that of another.
 func schemaOf(names []string) *data.Schema {
-	for len(names) > 1 && strings.TrimSpace(names[len(names)-1]) == "" {
-		names = names[:len(names)-1]
-	}
+	names = names[:max(1, extent(names))]
 	s, taken := &data.Schema{Type: data.TypeStruct, Name: "row"}, map[string]bool{"": true}
 	for i, name := range names {
 		if name = strings.Clone(strings.TrimSpace(name)); name == "" {

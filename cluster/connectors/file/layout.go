@@ -106,7 +106,7 @@ func (l *layout) value(row string) (data.Value, error) {
 	case strings.TrimSpace(row) == "":
 		return data.Value{}, errEmpty
 	case l.format == "csv":
-		return l.table.value(row)
+		return l.table.value(strings.TrimPrefix(row, "\ufeff")) // where files with marks were joined
 	}
 	tree, err := data.ParseJSON([]byte(row))
 	return data.Value{Tree: tree}, err
