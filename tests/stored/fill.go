@@ -27,6 +27,8 @@ type Written struct {
 	Thinned    []Thinned
 	Permitted  *Permitted // nil: there was no user, rule or quota
 	Registered []byte     // what the schema registry has listed, in JSON; nil: there was none
+
+	Files map[string][]byte // those of connectors, by name
 }
 
 // Permitted is users, rules and quotas: the lists of package proto/access in JSON, and the passwords by user.

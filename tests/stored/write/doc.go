@@ -10,5 +10,6 @@
 // With the word streams there is one with removed records, and a queue that has some out. The word markers adds a stream
 // with a subject delete marker to that. The word erasure adds erased records, and a topic that keeps two records of a key.
 // With the word access there are users, rules and quotas. With the word schemas the registry has some of each language.
-// With the word sql there are declarations and persistent queries that have state.
+// With the word sql there are declarations and persistent queries that have state. With the word connect a source and a sink
+// have copied a file.
 package main

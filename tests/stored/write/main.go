@@ -11,9 +11,12 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/connectors/file"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/tests/stored"
+	"github.com/millstream-io/millstream/topology/connect"
 )
 
 func main() {
@@ -33,8 +36,10 @@ func main() {
 		name, c.Schemas = os.Args[1]+"-schemas", languages.All()
 	case len(os.Args) == 3 && os.Args[2] == "sql":
 		name, c.SQL = os.Args[1]+"-sql", &statements.Config{}
+	case len(os.Args) == 3 && os.Args[2] == "connect":
+		name, c.Connect = os.Args[1]+"-connect", &worker.Config{Plugins: []connect.Plugin{file.Source(), file.Sink()}}
 	default:
-		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure|access|schemas|sql]")
+		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure|access|schemas|sql|connect]")
 		os.Exit(2)
 	}
 	if err := write(name, c); err != nil {
@@ -54,6 +59,12 @@ func write(name string, c cluster.Config) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	c.DataDir = dir
+	if c.Connect != nil {
+		c.Connect.Files = filepath.Join(temp, "files")
+		if err := os.Mkdir(c.Connect.Files, 0o700); err != nil {
+			return err
+		}
+	}
 	m, err := cluster.Start(ctx, c)
 	if err != nil {
 		return err
@@ -79,6 +90,9 @@ func write(name string, c cluster.Config) error {
 	}
 	if err == nil && c.SQL != nil {
 		err = define(ctx, m)
+	}
+	if err == nil && c.Connect != nil {
+		err = copyLines(ctx, m, c.Connect.Files, &w)
 	}
 	switch {
 	case err != nil:
