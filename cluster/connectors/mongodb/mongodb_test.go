@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
@@ -143,7 +144,8 @@ func TestSourceCopiesAndFollows(t *testing.T) {
 }
 
 // Goal: latest copies nothing, a stream outlives its collection, and a position before the oplog is fatal.
-// Method: a collection that is dropped and made again; the time in a real token is set back by years.
+// Method: a collection that is dropped and made again; the time in the token of an event is set back by years. The source's own token
+// will not do: it may name a mere time, and a server whose oplog is whole rightly goes on from any.
 func TestSourceAtTheEdgesOfItsStream(t *testing.T) {
 	d := newDatabase(t)
 	d.insert("a", `{"_id":1}`)
@@ -151,22 +153,28 @@ func TestSourceAtTheEdgesOfItsStream(t *testing.T) {
 	c := connect.Config{"collection": "a", "startup.mode": "latest"}
 	r := d.begin(c)
 	d.must(nil, d.Collection("a").Drop(t.Context()))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	events, err := d.Watch(ctx, bson.A{bson.M{"$match": bson.M{"operationType": "insert"}}})
+	d.must(nil, err)
 	d.insert("a", `{"_id":2}`)
 	comes(t, r, `a c{"_id":2}{"_id":2}`)
+	if !events.Next(ctx) {
+		t.Fatal(events.Err())
+	}
 
 	p := r.Positions[d.Name()]
 	var note struct{ Token []byte }
-	d.must(nil, json.Unmarshal([]byte(p.Note), &note))
-	token, err := hex.DecodeString(bson.Raw(note.Token).Lookup("_data").StringValue())
+	token, err := hex.DecodeString(events.Current.Lookup("_id", "_data").StringValue())
 	d.must(nil, err)
 	token[1] -= 8
 	note.Token, _ = bson.Marshal(bson.M{"_data": strings.ToUpper(hex.EncodeToString(token))})
 	old, _ := json.Marshal(note)
 	for _, p.Note = range []string{string(old), "nonsense"} {
 		s := source.Source(d.task(source, c))
-		err := s.Open(t.Context(), connect.Resume{Positions: map[string]connect.Position{p.Where: p}})
-		for i := 0; err == nil && i < 10; i++ {
-			_, err = s.Read(t.Context())
+		err := s.Open(ctx, connect.Resume{Positions: map[string]connect.Position{p.Where: p}})
+		for err == nil {
+			_, err = s.Read(ctx)
 		}
 		if d.must(nil, s.Close()); !errors.Is(err, connect.ErrFatal) {
 			t.Errorf("%s: %v", p.Note, err)
