@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +47,26 @@ func TestRecordsAsTheyAre(t *testing.T) {
 	}
 	if w.partitions["in.out.t"] != 2 || w.settings["in.out.t"]["cleanup.policy"] != "compact" {
 		t.Error(w.partitions, w.settings)
+	}
+}
+
+// Goal: the records of a batch that the other cluster refuses are not overtaken by those behind them.
+// Method: many small batches, of which the first has a record that is too large, so that its answer may come before the last is made.
+func TestOrderBehindARefusal(t *testing.T) {
+	w := newWorld(t)
+	w.create("t", 1, map[string]*string{"max.message.bytes": new("60000")})
+	var pairs []string
+	for i := range 4000 {
+		pairs = append(pairs, fmt.Sprintf("k=%0400d", i))
+	}
+	out := connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{"compression.type": "none", "max.request.size": "64000"}))
+	out.Put(connecttest.Batch("t", 0, pairs[0]))
+	out.Put(connecttest.Batch("t", 1, slices.Insert(slices.Clone(pairs[1:]), 1, "k="+strings.Repeat("x", 61000))...), 1)
+	task := w.task(Source(), connect.Config{"source.topics": "t", "drop.returning": "false"})
+	for i, r := range connecttest.Read(t, Source(), task, nil).Next(len(pairs)) {
+		if got := string(r.Value.Tree.([]byte)); got != pairs[i][2:] {
+			t.Fatalf("record %s is in place %d", strings.TrimLeft(got, "0"), i)
+		}
 	}
 }
 

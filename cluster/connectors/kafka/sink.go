@@ -1,11 +1,12 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,13 +40,14 @@ func Sink() connect.Plugin {
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
 			return check(ctx, t, func(*connection) []connect.Problem { return nil })
 		},
-		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
+		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, known: map[string]bool{}} },
 	}
 }
 
 type sink struct {
 	connection
 	task     connect.Task
+	known    map[string]bool // topics of which the client has the partitions
 	returned int64
 }
 
@@ -56,7 +58,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
 	}[c["compression.type"]]
 	options := []kgo.Opt{
 		kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(int32(c.Int("max.request.size"))),
-		kgo.AllowIdempotentProduceCancellation(),
+		kgo.AllowIdempotentProduceCancellation(), kgo.ManualFlushing(), kgo.MaxBufferedRecords(math.MaxInt32), // a Write is bounded
 	}
 	if c.Bool("keep.partitions") {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -66,7 +68,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
 
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	var refused connect.Refused
-	var indexes []int
+	var firsts, others []int
 	for i := range records {
 		switch r := &records[i]; {
 		case s.isOwn(s.task) && s.task.Config["topic.prefix"]+r.Topic == r.Place.Topic:
@@ -75,26 +77,36 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 			s.returned++
 		case !topicName.MatchString(s.task.Config["topic.prefix"] + r.Topic):
 			refused = append(refused, connect.Refusal{Index: i, Err: kerr.InvalidTopicException})
+		case !s.known[r.Topic]: // it goes ahead: the client would queue the records of a new topic one by one while it sends
+			s.known[r.Topic], firsts = true, append(firsts, i)
 		default:
-			indexes = append(indexes, i)
+			others = append(others, i)
 		}
 	}
-	if err := s.send(ctx, records, indexes, &refused); err != nil {
-		return err
+	for _, indexes := range [][]int{firsts, others} {
+		if err := s.send(ctx, records, indexes, &refused); err != nil {
+			return err
+		}
 	}
 	return messages.Refusals(refused)
 }
 
 // send halves by itself what a cluster has refused as a batch: to have the whole Write halved would repeat the other partitions.
 func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int, refused *connect.Refused) error {
+	if len(indexes) == 0 {
+		return nil
+	}
 	batch := make([]*kgo.Record, len(indexes))
 	for i, index := range indexes {
 		batch[i] = s.record(&records[index])
 	}
-	failures := s.produce(ctx, batch)
+	failures, err := s.produce(ctx, batch)
+	if err != nil {
+		return fmt.Errorf("write to the other cluster: %w", err)
+	}
 	var again []int
 	for i, r := range batch {
-		switch err := failures[r]; {
+		switch err := failures[i]; {
 		case err == nil:
 		case !slices.ContainsFunc(ofRecords, func(kind error) bool { return errors.Is(err, kind) }):
 			return fmt.Errorf("write %s of the other cluster: %w", r.Topic, err)
@@ -112,18 +124,25 @@ func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int
 	return nil
 }
 
-// produce keeps the time itself: the client's own limit counts from a record's time, so it would refuse every old record.
-func (s *sink) produce(ctx context.Context, batch []*kgo.Record) map[*kgo.Record]error {
+// produce queues all records before it sends one. A refusal fails what is queued for its partition, and a record that came later would
+// overtake those. It keeps the time itself: the client's own limit counts from a record's time, so it would refuse every old record.
+func (s *sink) produce(ctx context.Context, batch []*kgo.Record) ([]error, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*messages.Patience, errors.New("it has not taken the records within a minute"))
 	defer cancel()
 	defer context.AfterFunc(ctx, s.end)() // the client waits for a request that is under way, whatever the context says
-	failures := map[*kgo.Record]error{}
-	for _, result := range s.client.ProduceSync(ctx, batch...) {
-		if result.Err != nil {
-			failures[result.Record] = cmp.Or(context.Cause(ctx), result.Err)
-		}
+	failures := make([]error, len(batch))
+	var answers sync.WaitGroup
+	answers.Add(len(batch))
+	for i, r := range batch {
+		s.client.Produce(ctx, r, func(_ *kgo.Record, err error) {
+			failures[i] = err
+			answers.Done()
+		})
 	}
-	return failures
+	if s.client.Flush(ctx) == nil {
+		answers.Wait()
+	}
+	return failures, context.Cause(ctx)
 }
 
 // ofRecords are the refusals that a record is the cause of.
