@@ -14,10 +14,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-const (
-	pullBytes  = 8 << 20
-	quietLimit = 5 * time.Second // then the server is asked whether the consumer is still there
-)
+// After quietLimit the server is asked whether the consumer is still there.
+const quietLimit = 5 * time.Second
 
 // streamSource reads a stream in its order. A position is {generation, sequence, time of the message in nanoseconds}.
 type streamSource struct {
@@ -27,7 +25,6 @@ type streamSource struct {
 
 	stream   jetstream.Stream
 	consumer jetstream.Consumer
-	pulling  jetstream.ConsumeContext
 
 	start       messages.Start
 	heard       time.Time
@@ -117,22 +114,7 @@ func (s *streamSource) consume(ctx context.Context, created time.Time) (err erro
 	} else if !info.Created.Equal(created) {
 		return errors.New("it has just been made again")
 	}
-	var delivered uint64
-	s.pulling, err = s.consumer.Consume(func(m jetstream.Msg) {
-		meta, err := m.Metadata()
-		if delivered++; err != nil || meta.Sequence.Consumer != delivered {
-			s.inbox.Fail(errors.New("a message of the stream got lost on its way, and has to be asked for again"))
-			return
-		}
-		s.inbox.Put(stored{jetstream.RawStreamMsg{
-			Subject: m.Subject(), Sequence: meta.Sequence.Stream, Header: m.Headers(), Data: m.Data(), Time: meta.Timestamp,
-		}, meta.NumPending})
-	},
-		jetstream.PullMaxBytes(max(pullBytes, 4*int(s.client.MaxPayload()))),
-		jetstream.ConsumeErrHandler(func(_ jetstream.ConsumeContext, err error) {
-			s.inbox.Fail(fmt.Errorf("read stream %s: %w", s.task.Config["stream"], err))
-		}))
-	return err
+	return startPulling(s.client, s.consumer.CachedInfo(), s.inbox)
 }
 
 func (s *streamSource) Read(ctx context.Context) ([]connect.Record, error) {
@@ -199,9 +181,6 @@ func (s *streamSource) Figures() map[string]int64 {
 // Close asks for the consumer to be deleted, since a stream may allow few, but does not wait long: it ends by itself too.
 func (s *streamSource) Close() error {
 	s.inbox.Fail(net.ErrClosed)
-	if s.pulling != nil {
-		s.pulling.Stop()
-	}
 	if s.consumer != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
