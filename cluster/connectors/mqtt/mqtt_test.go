@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/eclipse/paho.golang/paho"
+
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -104,6 +106,29 @@ func TestTasksComeAndGo(t *testing.T) {
 	got := withoutKeys(connecttest.Read(t, Source(), task, positions).Next(40))
 	slices.SortFunc(got, func(a, b connect.Record) int { return slices.Compare(a.Value.Tree.([]byte), b.Value.Tree.([]byte)) })
 	connecttest.Pairs(t, got, numbered(0, 40)...)
+}
+
+// Goal: a source opens though the broker sends it far more than receive.maximum before the last subscription is answered.
+// Method: retained messages with QoS 0, which no window holds back, for the first of two filters.
+func TestManyRetained(t *testing.T) {
+	_, task := ends(t, "x")
+	c, err := visit(t.Context(), task, passingID(task))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	const count = 50
+	for i := range count {
+		m := &paho.Publish{Topic: fmt.Sprint(t.Name(), "/", i), Retain: true, Payload: []byte("on")}
+		if i == count-1 {
+			m.QoS = 1 // its answer says that the broker has all
+		}
+		if _, err := c.client.Publish(t.Context(), m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	task.Config["mqtt.topics"], task.Config["receive.maximum"] = t.Name()+"/#,other/#", "5"
+	connecttest.Read(t, Source(), task, nil).Next(count)
 }
 
 // Goal: a key is one level of the topic whatever it has, and what the broker would hang up for costs only its record.

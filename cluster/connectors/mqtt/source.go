@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
@@ -20,6 +21,7 @@ import (
 const (
 	sessionPrefix = "session-" // and its number is a Where
 	maxSessions   = 1024
+	maxEarlyBytes = 64 << 20
 )
 
 // Source is the plugin mqtt-source.
@@ -45,7 +47,6 @@ func Source() connect.Plugin {
 		Writes:   func(c connect.Config) []string { return []string{c["topic"]} },
 		Forget:   forget,
 		Source: func(t connect.Task) connect.Source {
-			// What a session has kept comes before the answers to its subscriptions, while nobody reads: it needs room.
 			inbox := messages.NewInbox[arrival](t.Config.Int("receive.maximum"))
 			return &source{task: t, inbox: inbox, sessions: map[string]*session{}}
 		},
@@ -92,6 +93,7 @@ type source struct {
 	inbox    *messages.Inbox[arrival]
 	sessions map[string]*session
 	first    []connect.Record // tell which sessions there are, before any message has come
+	early    early
 	lost     int64
 }
 
@@ -106,6 +108,39 @@ type arrival struct {
 	session *session
 	message *paho.Publish
 }
+
+// early has what comes while the source opens, when nobody reads: in a full inbox it would hold up the answers to subscriptions.
+type early struct {
+	mu       sync.Mutex
+	arrivals []arrival
+	bytes    int
+	over     bool
+}
+
+func (e *early) keep(a arrival) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.over || e.bytes >= maxEarlyBytes {
+		return false
+	}
+	e.arrivals, e.bytes = append(e.arrivals, a), e.bytes+a.size()
+	return true
+}
+
+// take returns about a megabyte of them. Nothing is kept from then on.
+func (e *early) take() []arrival {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	n := 0
+	for size := 0; n < len(e.arrivals) && size < messages.ReadBytes; n++ {
+		size += e.arrivals[n].size()
+	}
+	some := slices.Clone(e.arrivals[:n])
+	e.arrivals, e.over = slices.Delete(e.arrivals, 0, n), true
+	return some
+}
+
+func (a arrival) size() int { return len(a.message.Topic) + len(a.message.Payload) + 200 }
 
 func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	count := s.task.Count
@@ -143,7 +178,11 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 // join opens a session, and brings it from the filters that it had before to these.
 func (s *source) join(ctx context.Context, hello paho.Connect, at connect.Position, filters []string, before string) (err error) {
 	one := &session{position: at}
-	receive := func(m *paho.Publish) { s.inbox.Put(arrival{one, m}) }
+	receive := func(m *paho.Publish) {
+		if a := (arrival{one, m}); !s.early.keep(a) {
+			s.inbox.Put(a)
+		}
+	}
 	if one.connection, err = dial(ctx, s.task, hello, receive, s.inbox.Fail); err != nil {
 		return err
 	}
@@ -175,9 +214,13 @@ func (s *source) join(ctx context.Context, hello paho.Connect, at connect.Positi
 }
 
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
-	if first := s.first; first != nil {
-		s.first = nil
-		return first, nil
+	records := s.first
+	for _, a := range s.early.take() {
+		r, _ := s.record(a)
+		records = append(records, r)
+	}
+	if s.first = nil; records != nil {
+		return records, nil
 	}
 	return s.inbox.Read(ctx, s.record)
 }
