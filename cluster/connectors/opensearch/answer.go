@@ -18,6 +18,10 @@ const wanted = "filter_path=items.*.status,items.*.error.type,items.*.error.reas
 
 var errForeign = connect.Problem{Key: "connection.url", Message: "the server does not answer as OpenSearch and Elasticsearch do"}
 
+const onlyCreate = "only write ops with an op_type"
+
+var errDataStream = errors.New("it is a deletion, which a data stream does not take: set behavior.on.null.values to ignore")
+
 type cause struct{ Type, Reason string }
 
 type item struct {
@@ -29,6 +33,7 @@ type item struct {
 type sent struct {
 	index   int // in the batch
 	deletes bool
+	creates bool // write.method is create, as it has to be for a data stream
 }
 
 // refusals reads the answer to a request with these actions.
@@ -51,8 +56,10 @@ func refusals(a web.Answer, actions []sent) (refused connect.Refused, err error)
 			case it.Status == http.StatusNotFound && actions[i].deletes:
 			case it.Status == http.StatusBadRequest && it.Error.isDocuments():
 				refused = append(refused, connect.Refusal{Index: actions[i].index, Err: it.Error.refusal()})
+			case actions[i].deletes && actions[i].creates && strings.HasPrefix(it.Error.Reason, onlyCreate):
+				refused = append(refused, connect.Refusal{Index: actions[i].index, Err: errDataStream})
 			default:
-				return nil, fmt.Errorf("the server cannot take a document now: status %d, %v", it.Status, it.Error)
+				return nil, fmt.Errorf("the server cannot take a document now: status %d, %s", it.Status, it.Error.shown())
 			}
 		}
 	}
@@ -77,11 +84,19 @@ func (c cause) String() string { return fmt.Sprintf("%.300q", c.Type+": "+c.Reas
 // With the status 400, these types speak of an index or a cluster, and so do these words in a reason.
 var (
 	indexTypes = []string{"index_closed_exception", "validation_exception", "invalid_index_name_exception", "cluster_block_exception"}
-	indexWords = regexp.MustCompile(`^(no write index is defined|only write ops with an op_type|pipeline with id|Validation Failed)`)
+	indexWords = regexp.MustCompile(`^(no write index is defined|` + onlyCreate + `|pipeline with id|Validation Failed)`)
 )
 
 func (c cause) isDocuments() bool {
 	return c.Type != "" && !slices.Contains(indexTypes, c.Type) && !indexWords.MatchString(c.Reason)
+}
+
+// shown has the reason only where that is of the index or the login. A server that is busy or lacks a shard quotes the request.
+func (c cause) shown() string {
+	if c.isDocuments() && c.Type != "index_not_found_exception" && c.Type != "security_exception" {
+		return fmt.Sprintf("%.300q", c.Type)
+	}
+	return c.String()
 }
 
 // harmless are the parts of a reason that say where the fault is, and have no value in them.

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"slices"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/connectors/web"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -134,7 +134,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		if err != nil {
 			refused = append(refused, connect.Refusal{Index: i, Err: err})
 		} else if len(body) > len(s.body) {
-			s.body, s.sent = body, append(s.sent, sent{i, deletes})
+			s.body, s.sent = body, append(s.sent, sent{i, deletes, s.actions.method == "create"})
 		}
 		if len(s.body) >= requestBytes || len(s.body) > 0 && i == len(records)-1 {
 			more, err := s.send(ctx)
@@ -144,11 +144,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 			refused = append(refused, more...)
 		}
 	}
-	if refused == nil {
-		return nil
-	}
-	slices.SortFunc(refused, func(a, b connect.Refusal) int { return a.Index - b.Index })
-	return refused
+	return messages.Refusals(refused)
 }
 
 func (s *sink) send(ctx context.Context) (connect.Refused, error) {

@@ -96,11 +96,14 @@ func TestAnswers(t *testing.T) {
 		{200, item(400, "mapper_parsing_exception", "failed to parse field [a] of type [long] in document with id 'private'"),
 			`refused 1 the server refuses the document: "mapper_parsing_exception field [a] of type [long]"`},
 		{200, item(400, "illegal_argument_exception", "For input string: private"), "refused 1"},
-		{200, item(400, "illegal_argument_exception", "no write index is defined for alias [t]"), "passes"},
+		{200, item(400, "illegal_argument_exception", "no write index is defined for alias [t]"),
+			`passes the server cannot take a document now: status 400, "illegal_argument_exception: no write index`},
 		{200, item(400, "index_closed_exception", "closed"), "passes"},
 		{200, item(403, "cluster_block_exception", "read-only"), "passes"},
 		{200, item(404, "index_not_found_exception", "no such index"), "passes"},
 		{200, item(429, "rejected_execution_exception", ""), "passes"},
+		{200, item(503, "unavailable_shards_exception", `primary shard is not active, request: [index {[t], source[{"a":"private"}]}]`),
+			`passes the server cannot take a document now: status 503, "unavailable_shards_exception"`},
 		{200, `{"items":[]}`, "passes"}, {200, `{"items":[{}]}`, "passes"}, {200, "<html>", "passes"},
 		{400, "", "passes"}, {401, "", "passes username"}, {429, "", "passes"}, {503, "", "passes"}, {413, "", "halves"},
 	} {
@@ -115,6 +118,19 @@ func TestAnswers(t *testing.T) {
 		}
 		if !strings.HasPrefix(got, c.want) || strings.Contains(got, "private") || errors.Is(err, connect.ErrFatal) {
 			t.Errorf("%d %s: %s; want %s", c.status, c.answer, got, c.want)
+		}
+	}
+}
+
+// Goal: a deletion, which no data stream takes, costs only itself; a sink with the wrong write.method for one gives nothing up.
+// Method: the servers' answer to both.
+func TestDataStream(t *testing.T) {
+	const answer = `{"items":[{"delete":{"status":400,"error":{"type":"illegal_argument_exception",` +
+		`"reason":"only write ops with an op_type of create are allowed in data streams"}}}]}`
+	for method, want := range map[string]bool{"create": true, "versioned": false} {
+		_, err := write(t, connect.Config{"write.method": method}, 200, answer, rec("t", `1`, ``))
+		if _, refused := errors.AsType[connect.Refused](err); err == nil || refused != want {
+			t.Errorf("%s: %v", method, err)
 		}
 	}
 }
