@@ -46,11 +46,15 @@ func appendField(dst []byte, name string, b []byte) []byte {
 	case b == nil:
 		return append(dst, `":null`...)
 	case !utf8.Valid(b):
-		return append(base64.StdEncoding.AppendEncode(append(dst, `_base64":"`...), b), '"')
 	case embeds(b):
 		return append(append(dst, `":`...), b...)
+	default:
+		// A control character takes six bytes in a string. Millions of them would make a line that is too long to be read back.
+		if quoted := data.AppendQuoted(append(dst, `":`...), string(b)); len(quoted) <= maxLineBytes/2+len(b)/2 {
+			return quoted
+		}
 	}
-	return data.AppendJSON(append(dst, `":`...), data.Text(string(b)))
+	return append(base64.StdEncoding.AppendEncode(append(dst, `_base64":"`...), b), '"')
 }
 
 func embeds(b []byte) bool {

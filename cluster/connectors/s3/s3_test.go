@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -212,6 +213,54 @@ func TestLinesKeepAll(t *testing.T) {
 		if got.Value = data.Bytes(value); err != nil || bytes.IndexByte(line, '\n') != len(line)-1 || !reflect.DeepEqual(got, r) {
 			t.Fatalf("%s gives %+v, %v; want %+v", line, got, err, r)
 		}
+	}
+}
+
+// Goal: a large record of control characters, each of which takes six bytes in JSON, is a line that the source reads.
+// Method: zeros that would be just too many.
+func TestLineOfControlCharacters(t *testing.T) {
+	line := appendRecord(make([]byte, 0, maxLineBytes+1024), &connect.Record{Value: data.Bytes(make([]byte, maxLineBytes/6+1))})
+	if len(line) > maxLineBytes || !bytes.Contains(line[:200], []byte(`"key":null,"value_base64":"AAAA`)) {
+		t.Fatalf("%d bytes: %.200s", len(line), line)
+	}
+}
+
+// Goal: one Read is about a megabyte of records, also where each is far larger than its line.
+// Method: short lines in an object with a long name, which each record has in a header.
+func TestShortLines(t *testing.T) {
+	w := newWorld(t)
+	w.put(strings.Repeat("n", 500), strings.Repeat("1\n", 10_000))
+	r := w.source(nil)
+	for total := 0; total < 10_000; {
+		got, err := r.Read(t.Context())
+		if total += len(got); err != nil || len(got) > 2500 {
+			t.Fatal(len(got), err)
+		}
+	}
+}
+
+// Goal: a folder of the sink that has been emptied and written again is not passed over in silence.
+// Method: its objects end before the position; another folder, whose old objects have expired, is the control.
+func TestChainBeginsAgain(t *testing.T) {
+	w := newWorld(t)
+	w.put(fmt.Sprintf("again/0/%020d%s", 0, suffixValues), "new\n")
+	w.put(fmt.Sprintf("same/0/%020d%s", 3, suffixValues), "read\n")
+	w.put(fmt.Sprintf("same/0/%020d%s", 7, suffixValues), "read\n")
+	from := map[string]connect.Position{}
+	for _, where := range []string{"topics/again/0/", "topics/same/0/", "topics/expired/0/"} {
+		from[where] = connect.Position{Where: where, At: connect.Mark{7, whole}}
+	}
+	var log strings.Builder
+	task := w.task(Source(), connect.Config{"topic": "back"})
+	task.Logger, task.Now = slog.New(slog.NewTextHandler(&log, nil)), func() time.Time { return w.now }
+	r := connecttest.Read(t, Source(), task, from)
+	for range 2 {
+		w.now = w.now.Add(time.Minute)
+		_, err := r.Read(t.Context())
+		must(t, err)
+	}
+	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "topics/again/0/") {
+		t.Errorf("the log has %q", log.String())
 	}
 }
 

@@ -73,6 +73,7 @@ type source struct {
 	logs    messages.Logs
 	known   map[string]connect.Mark // the last positions that were returned or acknowledged
 	touched map[string]bool         // those of this life
+	short   map[string]bool         // chains that ended before their positions in the last listing
 	listed  time.Time
 	planned []planned
 	object  *object // of planned[0]
@@ -120,6 +121,7 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 // plan lists the folder. It returns records that have the positions of deleted objects forgotten.
 func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 	unseen, limit := maps.Clone(s.known), maxPlanned
+	short := map[string]bool{} // chains whose last object so far lies before their position
 	if s.task.Preview {
 		limit = 100
 	}
@@ -137,11 +139,10 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		at := connect.Mark{uint64(first)}
 		if last, ok := s.known[where]; !chained {
 			at = s.resume(where, messages.Hash(o.ETag))
-		} else if ok && last[0] >= at[0] {
+		} else if short[where] = ok && last[0] > at[0]; short[where] {
+			continue
+		} else if ok && last[0] == at[0] {
 			at[1] = last[1]
-			if last[0] > at[0] {
-				continue
-			}
 		}
 		if at[1] < whole {
 			s.planned = append(s.planned, planned{o.Key, o.ETag, o.Size, connect.Position{Where: where, At: at}})
@@ -151,6 +152,7 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		}
 	}
 	s.listed = s.task.Now()
+	s.warnOfShort(short)
 	var gone []connect.Record
 	for where, at := range unseen {
 		if !strings.HasSuffix(where, "/") { // a chain goes on behind objects that have expired
@@ -161,6 +163,16 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		}
 	}
 	return gone, nil
+}
+
+// warnOfShort tells of chains that may have been written again. Their marks cannot begin anew, so they are not read again unasked.
+func (s *source) warnOfShort(short map[string]bool) {
+	for where, is := range short {
+		if is && !s.short[where] {
+			s.task.Logger.Warn("a folder ends before what has been read of it: if it has been written again, delete its offset", "identity", where)
+		}
+	}
+	s.short = short
 }
 
 // resume reads an object that has been replaced as a new one.
@@ -182,7 +194,8 @@ func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
 	}
 	defer context.AfterFunc(ctx, s.object.cancel)()
 	defer func(at *connect.Position) { s.known[at.Where], s.touched[at.Where] = at.At, true }(&p.position)
-	for begun := s.object.bytes; s.object.bytes-begun < messages.ReadBytes; {
+	// Each record has the object's name in a header, which may be far longer than its line.
+	for begun := s.object.bytes; s.object.bytes-begun+int64(len(records)*(len(p.name)+100)) < messages.ReadBytes; {
 		line, err := s.object.next()
 		_, bad := errors.AsType[unreadable](err)
 		switch {
