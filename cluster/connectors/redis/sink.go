@@ -174,11 +174,7 @@ func setHash(key string, v data.Value) ([]command, error) {
 	}
 	set, remove := cmd("HSET", key), cmd("HDEL", key)
 	for i, m := range members {
-		field := data.Value{Tree: m.Value}
-		if row.Schema != nil && i < len(row.Schema.Fields) {
-			field.Schema = row.Schema.Fields[i].Schema
-		}
-		if text := messages.Bytes(field); text == nil {
+		if text := messages.Bytes(row.Member(i)); text == nil {
 			remove.args = append(remove.args, m.Name)
 		} else if string(text) != change.Unavailable {
 			set.args = append(set.args, m.Name, text)
