@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -61,6 +62,27 @@ func TestJSONSettings(t *testing.T) {
 			t.Errorf("got %s, %v\nwant %s", got, err, want)
 		}
 	}
+}
+
+// Goal: a schema that is remembered does not keep the record in memory that it came with. Method: large records, each with a schema of
+// its own, and the size of the heap.
+func TestSchemasKeepNoRecords(t *testing.T) {
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	c, large, before := converter(t, "auto", nil), strings.Repeat("x", 1<<20), heap()
+	for i := range 16 {
+		if _, err := c.Decode("t", fmt.Appendf(nil, `{"schema":{"type":"string","name":"n%d"},"payload":"%s"}`, i, large)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if kept := heap() - before; kept > 4<<20 {
+		t.Errorf("%d bytes are kept", kept)
+	}
+	runtime.KeepAlive(c)
 }
 
 // Goal: schema and value come back from an envelope, equal schemas at one address, and damage is no panic. Method: random ones, each

@@ -147,7 +147,11 @@ func (e *envelope) open(o data.Object, size int) (v data.Value, err error) {
 	budget := typed.BudgetOf(size)
 	begin := append(data.AppendJSON([]byte(beforeSchema), data.Value{Tree: described}), beforePayload...)
 	if v.Schema = e.read.known[string(begin)]; v.Schema == nil {
-		if v.Schema, err = typed.ReadSchema(described, &budget); err != nil {
+		// It is parsed again by itself: names that are parts of the record's text would keep all of that in memory.
+		if described, err = data.ParseJSON(begin[len(beforeSchema) : len(begin)-len(beforePayload)]); err == nil {
+			v.Schema, err = typed.ReadSchema(described, &budget)
+		}
+		if err != nil {
 			return data.Value{}, fmt.Errorf("the schema of its envelope: %w; %s=json takes it as plain JSON", err, Setting(e.isKey))
 		}
 		e.read.put(string(begin), v.Schema, len(begin))
