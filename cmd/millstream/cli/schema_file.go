@@ -4,16 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	urfave "github.com/urfave/cli/v2"
 
@@ -69,35 +64,11 @@ func (s *shell) readSchema(c *urfave.Context) (offered schema.Schema, err error)
 }
 
 func (s *shell) schemaText(name string) (string, error) {
-	in, bad := s.Stdin, fail(exitFailure, "standard input cannot be read as a schema")
-	if name != "-" {
-		bad.what = name + " cannot be read as a schema"
-		f, err := os.Open(name)
-		if errors.Is(err, fs.ErrNotExist) {
-			bad.code = exitNotFound
-		}
-		if err != nil {
-			return "", bad.because("%v", errors.Unwrap(err))
-		}
-		defer func() { _ = f.Close() }() // it was only read
-		in = f
+	text, err := s.readAtMost(schema.MaxSchemaBytes, name, "a schema", "register its parts, and name them with --ref")
+	if err == nil && strings.TrimSpace(text) == "" {
+		return "", cannotRead(name, "a schema").because("it is empty")
 	}
-	in, _, err := textEncoding{}.open(in)
-	if err != nil {
-		return "", bad.because("it looks like UTF-16 without a byte-order mark").hint("save it as UTF-8")
-	}
-	text, err := io.ReadAll(io.LimitReader(in, schema.MaxSchemaBytes+1))
-	switch {
-	case err != nil:
-		return "", bad.because("%v", err)
-	case len(text) > schema.MaxSchemaBytes:
-		return "", bad.because("it has more than %d MiB", schema.MaxSchemaBytes>>20).hint("register its parts, and name them with --ref")
-	case len(bytes.TrimSpace(text)) == 0:
-		return "", bad.because("it is empty")
-	case !utf8.Valid(text):
-		return "", bad.because("it is not text in UTF-8").hint("save it as UTF-8")
-	}
-	return string(text), nil
+	return text, err
 }
 
 var protobufLine = regexp.MustCompile(`(?m)^\s*(syntax|edition|package|import|message|enum)\b`)

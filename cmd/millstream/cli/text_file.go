@@ -21,6 +21,11 @@ func cannotRead(name, what string) *failure {
 
 // readWhole reads a file of text, or with "-" standard input. what says what it should be, and ifLarge what to try for one too large.
 func (s *shell) readWhole(name, what, ifLarge string) (string, error) {
+	return s.readAtMost(maxTextBytes, name, what, ifLarge)
+}
+
+// readAtMost is readWhole for a text of at most so many bytes, which are whole MiB.
+func (s *shell) readAtMost(most int, name, what, ifLarge string) (string, error) {
 	in, bad := s.Stdin, cannotRead(name, what)
 	if name != "-" {
 		f, err := os.Open(name)
@@ -37,12 +42,12 @@ func (s *shell) readWhole(name, what, ifLarge string) (string, error) {
 	if err != nil {
 		return "", bad.because("it looks like UTF-16 without a byte-order mark").hint("save it as UTF-8")
 	}
-	b, err := io.ReadAll(io.LimitReader(in, maxTextBytes+1))
+	b, err := io.ReadAll(io.LimitReader(in, int64(most)+1))
 	switch {
 	case err != nil:
 		return "", bad.because("%v", err)
-	case len(b) > maxTextBytes:
-		return "", bad.because("it has more than %d MiB", maxTextBytes>>20).hint("%s", ifLarge)
+	case len(b) > most:
+		return "", bad.because("it has more than %d MiB", most>>20).hint("%s", ifLarge)
 	}
 	number := int64(0)
 	for line := range strings.Lines(string(b)) {
