@@ -1,7 +1,6 @@
 package file
 
 import (
-	"bytes"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -10,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
+
+	"github.com/millstream-io/millstream/proto/bom"
 )
 
 // encoding turns bytes into UTF-8 so that the way back can be measured. The zero value is UTF-8.
@@ -26,12 +27,10 @@ var encodings = map[string]encoding{
 
 func encodingNames() []string { return slices.Sorted(maps.Keys(encodings)) }
 
-// encodingOf lets a byte order mark overrule the setting, and tells its length.
+// encodingOf lets a byte order mark overrule the setting, and tells its length. It is not asked for UTF-32.
 func encodingOf(name string, head []byte) (e encoding, mark int) {
-	for bom, name := range map[string]string{"\xef\xbb\xbf": "utf-8", "\xff\xfe": "utf-16le", "\xfe\xff": "utf-16be"} {
-		if bytes.HasPrefix(head, []byte(bom)) {
-			return encodings[name], len(bom)
-		}
+	if m, ok := bom.Of(head); ok {
+		return encoding{order: m.Order}, len(m.Bytes)
 	}
 	if name == "auto" && len(head) >= 4 {
 		switch {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/millstream-io/millstream/proto/bom"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -31,7 +32,7 @@ type layout struct {
 
 var packed = map[string]string{
 	"\x1f\x8b": "gzip", "PK\x03\x04": "a zip archive or a spreadsheet", "\x28\xb5\x2f\xfd": "zstd", "\xd0\xcf\x11\xe0": "a spreadsheet",
-	"PAR1\x15": "Parquet", "Obj\x01": "Avro", "\xff\xfe\x00\x00": "UTF-32", "\x00\x00\xfe\xff": "UTF-32",
+	"PAR1\x15": "Parquet", "Obj\x01": "Avro",
 }
 
 // layoutOf is nil while the head does not tell yet. last: it is all of the file. full: no more will be looked at.
@@ -42,6 +43,10 @@ func layoutOf(c connect.Config, head []byte, last, full bool) *layout {
 			l.refusal = fmt.Errorf("the file is %s: unpack it, or save it as text in UTF-8", what)
 			return l
 		}
+	}
+	if m, _ := bom.Of(head); m.Name == bom.UTF32 {
+		l.refusal = errors.New("the file is UTF-32: save it as text in UTF-8")
+		return l
 	}
 	var mark int
 	l.encoding, mark = encodingOf(c["encoding"], head)

@@ -100,6 +100,7 @@ func TestFormats(t *testing.T) {
 		"carriage return":    {"lines", "", "a\rb\r", []string{"a", "b"}},
 		"windows-1252":       {"lines", "windows-1252", "\x80 caf\xe9\nb\n", []string{"€ café", "b"}},
 		"not UTF-8":          {"lines", "", "caf\xe9\nb\n", []string{"bad: such as windows-1252", "b"}},
+		"UTF-32":             {"lines", "", "\xff\xfe\x00\x00a\x00\x00\x00", []string{"bad: UTF-32"}},
 		"gzip":               {"lines", "", "\x1f\x8babc\ndef\n", []string{"bad: gzip"}},
 		"too long":           {"lines", "", "a\n" + strings.Repeat("x", maxRowBytes+9) + "\nb\n", []string{"a", "bad: the most", "b"}},
 		"csv":                {"csv", "", table, rows},

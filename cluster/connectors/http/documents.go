@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/text/encoding/htmlindex"
 
+	"github.com/millstream-io/millstream/proto/bom"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -137,14 +138,14 @@ func documentLines(body []byte) (all []document, err error) {
 
 // inUTF8 decodes a body by its byte-order mark, or else by the charset of its type.
 func inUTF8(body []byte, contentType string) ([]byte, error) {
+	if m, ok := bom.Of(body); ok {
+		if body = body[len(m.Bytes):]; m.Encoding == nil {
+			return body, nil
+		}
+		return m.Encoding.NewDecoder().Bytes(body)
+	}
 	_, parameters, _ := mime.ParseMediaType(contentType) // one that cannot be read names no charset
 	charset := cmp.Or(parameters["charset"], "utf-8")
-	for mark, name := range map[string]string{"\xef\xbb\xbf": "utf-8", "\xff\xfe": "utf-16le", "\xfe\xff": "utf-16be"} {
-		if rest, ok := bytes.CutPrefix(body, []byte(mark)); ok {
-			body, charset = rest, name
-			break
-		}
-	}
 	e, err := htmlindex.Get(charset)
 	if err != nil {
 		return nil, fmt.Errorf("its charset %.40q is not known", charset)

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
 	"golang.org/x/text/transform"
+
+	"github.com/millstream-io/millstream/proto/bom"
 )
 
 // textEncoding is how the bytes of text input are read. Text that is marked says it itself; the option
@@ -27,18 +27,6 @@ type textEncoding struct {
 
 // asItIs is the name of no encoding at all.
 const asItIs = "none"
-
-// marked are the byte-order marks; the longer one goes first where two begin alike.
-var marked = []struct {
-	mark string
-	is   textEncoding
-}{
-	{"\xef\xbb\xbf", textEncoding{name: "UTF-8"}},
-	{"\xff\xfe\x00\x00", textEncoding{name: "UTF-32", decoder: utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM)}},
-	{"\x00\x00\xfe\xff", textEncoding{name: "UTF-32", decoder: utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)}},
-	{"\xff\xfe", textEncoding{name: "UTF-16", decoder: unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)}},
-	{"\xfe\xff", textEncoding{name: "UTF-16", decoder: unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)}},
-}
 
 // parseEncoding reads the option --encoding.
 func parseEncoding(name string) (textEncoding, error) {
@@ -65,14 +53,10 @@ func (e textEncoding) open(in io.Reader) (io.Reader, textEncoding, error) {
 		return in, e, nil
 	}
 	b := bufio.NewReaderSize(in, 64<<10)
-	head := beginning(b)
-	for _, m := range marked {
-		if strings.HasPrefix(string(head), m.mark) && (m.is.name != "UTF-16" || !halfACharacter(b)) {
-			e = m.is
-			if _, err := b.Discard(len(m.mark)); err != nil {
-				return nil, e, fmt.Errorf("read the mark: %w", err)
-			}
-			break
+	if m, ok := bom.Of(beginning(b)); ok && (m.Name != bom.UTF16 || !halfACharacter(b)) {
+		e = textEncoding{name: m.Name, decoder: m.Encoding}
+		if _, err := b.Discard(len(m.Bytes)); err != nil {
+			return nil, e, fmt.Errorf("read the mark: %w", err)
 		}
 	}
 	if e.name == "" && looksLikeUTF16(b) {
@@ -109,15 +93,8 @@ func halfACharacter(b *bufio.Reader) bool {
 // beginning reads as much as is needed to tell which mark stands at the beginning, so that a line that
 // somebody has just typed does not wait for the next one.
 func beginning(b *bufio.Reader) (head []byte) {
-	for n, open := 1, true; open; n++ {
-		var err error
-		if head, err = b.Peek(n); err != nil {
-			return head
-		}
-		open = false
-		for _, m := range marked {
-			open = open || len(m.mark) > n && strings.HasPrefix(m.mark, string(head))
-		}
+	for err := error(nil); err == nil && bom.Undecided(head); {
+		head, err = b.Peek(len(head) + 1)
 	}
 	return head
 }
