@@ -117,6 +117,25 @@ func TestNATSStream(t *testing.T) {
 	}
 }
 
+// Goal: a stream drops the repeats of one reading, and not what another connector or a topic made again has at the same offsets.
+// Method: three lives write offset 0; two of them have the same reading.
+func TestNATSReadings(t *testing.T) {
+	n := newNATS(t)
+	stream := n.stream(jetstream.StreamConfig{Name: "s"})
+	batch := connecttest.Batch("s.a", 0, "k=v")
+	for _, reading := range []string{"a", "a", "b"} {
+		task := n.task(nats.Sink(), plugin.Config{})
+		s := nats.Sink().Sink(task)
+		s.(plugin.Bookkeeper).Readings(map[plugin.Partition]string{batch[0].Place.Partition: reading})
+		succeed(t, s.Open(t.Context(), nil))
+		succeed(t, s.Write(t.Context(), batch))
+		succeed(t, s.Close())
+	}
+	if info, err := stream.Info(t.Context()); err != nil || info.State.Msgs != 2 {
+		t.Fatal(info, err)
+	}
+}
+
 // Goal: more than one window of the sink and one pull of the source pass without a failure.
 // Method: 20 MB in one Write.
 func TestNATSManyPulls(t *testing.T) {

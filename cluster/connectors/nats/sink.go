@@ -87,6 +87,18 @@ type sink struct {
 	js      jetstream.JetStream // nil for core NATS
 	life    context.Context     // ends with the connection, and knows why
 	end     context.CancelCauseFunc
+
+	readings map[connect.Partition]string
+}
+
+func (s *sink) Readings(names map[connect.Partition]string) { s.readings = names }
+
+// id has the reading, or a stream would take for repeats what another connector, or a topic made again, has at the same offsets.
+func (s *sink) id(r *connect.Record) string {
+	if reading := s.readings[r.Place.Partition]; reading != "" {
+		return messages.Place(r) + "/" + reading
+	}
+	return messages.Place(r)
 }
 
 func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
@@ -177,7 +189,7 @@ func (s *sink) message(r *connect.Record) (*natsgo.Msg, error) {
 	if !validSubject(subject, false) {
 		return nil, fmt.Errorf("the subject would have an empty token, or more than %d bytes", maxSubjectBytes)
 	}
-	m := &natsgo.Msg{Subject: subject, Data: messages.Bytes(r.Value), Header: natsgo.Header{jetstream.MsgIDHeader: {messages.Place(r)}}}
+	m := &natsgo.Msg{Subject: subject, Data: messages.Bytes(r.Value), Header: natsgo.Header{jetstream.MsgIDHeader: {s.id(r)}}}
 	for _, h := range r.Headers {
 		if h.Key != "" && !obeyed(h.Key) {
 			m.Header.Add(headerName(h.Key), headerValue(h.Value))
