@@ -51,9 +51,9 @@ func (c *connection) open(ctx context.Context, t connect.Task) error {
 	}
 	c.socket = &guarded{Conn: conn}
 	c.client = redigo.NewConn(c.socket, messages.Patience, messages.Patience)
-	if password := t.Config["password"]; password != "" {
+	if user, password := t.Config["username"], t.Config["password"]; user != "" || password != "" {
 		login := cmd("AUTH", password)
-		if user := t.Config["username"]; user != "" {
+		if user != "" {
 			login = cmd("AUTH", user, password)
 		}
 		if _, err := c.do(ctx, login); code(err) != "" { // a server may repeat the arguments in its answer

@@ -123,6 +123,26 @@ func TestIdleEntriesAreClaimed(t *testing.T) {
 	}
 }
 
+// Goal: latest counts once for a stream, so a group that Redis has lost skips nothing. Method: Redis forgets all between two lives,
+// and the second has one more stream.
+func TestLostGroupSkipsNothing(t *testing.T) {
+	w := newWorld(t)
+	c := connect.Config{"streams": "s", "topic": "t", "value.field": "n", "start": "latest"}
+	w.do("XADD", "s", "*", "n", "old")
+	first := connecttest.Read(t, Source(), w.task(Source(), c), nil)
+	w.do("XADD", "s", "*", "n", 1)
+	connecttest.Pairs(t, first.Next(1), "=1")
+	first.Ack()
+
+	w.do("FLUSHALL")
+	w.do("XADD", "s", "*", "n", 2)
+	w.do("XADD", "more", "*", "n", "old")
+	c["streams"] = "s,more"
+	second := connecttest.Read(t, Source(), w.task(Source(), c), first.Positions)
+	w.do("XADD", "s", "*", "n", 3)
+	connecttest.Pairs(t, second.Next(1), "=2")
+}
+
 // Goal: records go through a stream as they are, and a key of another type costs only its record.
 // Method: the source reads what the sink wrote.
 func TestThroughAStream(t *testing.T) {
@@ -177,6 +197,7 @@ func TestCheck(t *testing.T) {
 		maps.Copy(c, fault)
 		connecttest.Blames(t, Source(), c, key)
 	}
+	connecttest.Blames(t, Sink(), connect.Config{"url": "redis://" + w.Address, "username": "nobody"}, "password")
 	connecttest.Blames(t, Sink(), connect.Config{"url": "redis://" + w.Address, "redis.key": "${nothing}"}, "redis.key")
 }
 

@@ -95,7 +95,8 @@ type source struct {
 	group, name string
 	streams     []string
 
-	scans   []scan // come before new entries
+	joined  []connect.Record // positions to be given first
+	scans   []scan           // come before new entries
 	claimed time.Time
 
 	at      connect.Mark // {life, entries read in it}
@@ -117,19 +118,28 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	for _, stream := range s.streams {
 		if s.task.Preview {
 			s.scans = append(s.scans, scan{stream: stream, cursor: "0"})
-		} else if err := s.join(ctx, stream); err != nil {
+		} else if err := s.join(ctx, stream, s.start(from, stream)); err != nil {
 			return fmt.Errorf("join group %q of stream %q: %w", s.group, stream, err)
 		}
 	}
 	return nil
 }
 
-// join plans to read what is pending for this task, and for its share of the tasks that are no more.
-func (s *source) join(ctx context.Context, stream string) error {
-	start := "0"
-	if s.task.Config["start"] == "latest" {
-		start = "$"
+// start is where the group begins if it is not there. Only the first one may begin at the end: Redis can lose a group, and what has
+// been added since is new. So a position says that there has been one.
+func (s *source) start(from connect.Resume, stream string) string {
+	where := "joined:" + stream
+	if s.task.Config["start"] != "latest" || from.Positions[where].Note == s.group {
+		return "0"
 	}
+	if s.task.Number == 0 {
+		s.joined = append(s.joined, connect.Record{Position: connect.Position{Where: where, At: s.at, Note: s.group}})
+	}
+	return "$"
+}
+
+// join plans to read what is pending for this task, and for its share of the tasks that are no more.
+func (s *source) join(ctx context.Context, stream, start string) error {
 	if _, err := s.do(ctx, cmd("XGROUP", "CREATE", stream, s.group, start, "MKSTREAM")); err != nil && code(err) != "BUSYGROUP" {
 		return err
 	}
@@ -147,6 +157,10 @@ func (s *source) join(ctx context.Context, stream string) error {
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 	if s.task.Preview {
 		return s.peek(ctx)
+	}
+	if joined := s.joined; joined != nil {
+		s.joined = nil
+		return joined, nil
 	}
 	// A life that has been replaced may take entries after this one has looked for them.
 	if now := s.task.Now(); len(s.scans) == 0 && now.Sub(s.claimed) >= s.task.Config.Duration("claim.idle.ms") {
