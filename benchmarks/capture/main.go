@@ -4,8 +4,6 @@ import (
 	"errors"
 	"flag"
 	"io"
-	"os"
-	"path/filepath"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
@@ -45,17 +43,11 @@ func run(c settings, w io.Writer) error {
 	if c.rows < perTransaction || c.rows%perTransaction != 0 {
 		return errors.New("-rows takes a multiple of 100")
 	}
-	dir, err := os.MkdirTemp(c.Dir, "capture-")
+	dir, remove, err := server.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // what stays is in a temporary place
-	if dir, err = filepath.Abs(dir); err == nil && c.binary == "" {
-		c.binary, err = server.Build(dir, "./cmd/millstream")
-	}
-	if err != nil {
-		return err
-	}
+	defer remove()
 	defer servers.StopAll()
 	out := measure.NewResults(w, "the changes of a table into a topic, beside pg_recvlogical", c.Dir)
 	for n := range c.Repetitions {

@@ -51,16 +51,13 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.records = 5000
 	}
-	dir, err := os.MkdirTemp(c.Dir, "connect-")
+	dir, remove, err := server.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // what stays is in a temporary place
-	if dir, err = filepath.Abs(dir); err == nil && c.binary == "" {
-		c.binary, err = server.Build(dir, "./cmd/millstream")
-	}
+	defer remove()
 	files := filepath.Join(dir, "files")
-	if err = errors.Join(err, os.Mkdir(files, 0o755)); err != nil {
+	if err := os.Mkdir(files, 0o755); err != nil {
 		return err
 	}
 	if err := writeLines(filepath.Join(files, inputName), c.records); err != nil {

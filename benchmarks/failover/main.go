@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -39,16 +38,11 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.rounds, c.idle = 1, 100*time.Millisecond
 	}
-	dir, err := os.MkdirTemp(c.Dir, "failover-")
+	dir, remove, err := server.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	if c.binary == "" {
-		if c.binary, err = server.Build(dir, "./cmd/millstream"); err != nil {
-			return err
-		}
-	}
+	defer remove()
 	out := measure.NewResults(w, "three members, one of which goes", c.Dir)
 	t, err := startTrio(c.binary, dir)
 	if err != nil {

@@ -3,7 +3,6 @@ package main
 import (
 	"flag"
 	"io"
-	"os"
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
@@ -38,16 +37,11 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.partitions, c.megabytes, c.idle = 4, 1, 50*time.Millisecond
 	}
-	if c.binary == "" {
-		dir, err := os.MkdirTemp("", "footprint-bin-")
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(dir)
-		if c.binary, err = server.Build(dir, "./cmd/millstream"); err != nil {
-			return err
-		}
+	_, remove, err := server.Scratch("", &c.binary)
+	if err != nil {
+		return err
 	}
+	defer remove()
 	out := measure.NewResults(w, "footprint of one member", c.Dir)
 	if err := c.size(out); err != nil {
 		return err

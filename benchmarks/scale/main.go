@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -82,16 +81,11 @@ func run(c settings, w io.Writer) error {
 		c.partitions, c.clients, c.records, c.large, c.rate, c.rounds = 20, 10, 2000, 2000, 20_000, 2
 		c.flow, c.tail = 50*time.Millisecond, 10*time.Millisecond
 	}
-	dir, err := os.MkdirTemp(c.Dir, "scale-")
+	dir, remove, err := server.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	if c.binary == "" {
-		if c.binary, err = server.Build(dir, "./cmd/millstream"); err != nil {
-			return err
-		}
-	}
+	defer remove()
 	g := &growth{out: measure.NewResults(w, "whether costs grow faster than the work", c.Dir)}
 	for _, name := range names {
 		if err := c.repeat(g, dir, name); err != nil {

@@ -59,16 +59,11 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.warmUp, c.seconds, c.users, c.valueBytes = time.Millisecond, 20*time.Millisecond, 4, 100
 	}
-	dir, err := os.MkdirTemp("", "security-")
+	dir, remove, err := server.Scratch("", &c.binary)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	if c.binary == "" {
-		if c.binary, err = server.Build(dir, "./cmd/millstream"); err != nil {
-			return err
-		}
-	}
+	defer remove()
 	if c.keys, err = newKeys(dir); err != nil {
 		return err
 	}

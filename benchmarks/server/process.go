@@ -29,6 +29,24 @@ func Build(dir, pkg string) (string, error) {
 	return path, nil
 }
 
+// Scratch makes a new directory in parent, or among the temporary files if that is "", and returns its absolute path. Unless binary
+// names a program already, the member is built there and binary is set. remove takes it all away.
+func Scratch(parent string, binary *string) (dir string, remove func(), err error) {
+	made, err := os.MkdirTemp(parent, "benchmark-")
+	if err != nil {
+		return "", nil, err
+	}
+	remove = func() { _ = os.RemoveAll(made) } // what stays is in a temporary place
+	if dir, err = filepath.Abs(made); err == nil && *binary == "" {
+		*binary, err = Build(dir, "./cmd/millstream")
+	}
+	if err != nil {
+		remove()
+		return "", nil, err
+	}
+	return dir, remove, nil
+}
+
 // FreeAddresses are ports on loopback that nobody listens on, for servers that must know each other's before they start. They
 // are below those that systems give to outgoing connections: one of these could have a port while its server is down.
 func FreeAddresses(n int) (free []string, err error) {

@@ -49,16 +49,11 @@ func run(c settings, w io.Writer) error {
 	if c.Quick {
 		c.warmUp, c.seconds, c.every = time.Millisecond, 30*time.Millisecond, 10*time.Millisecond
 	}
-	if c.binary == "" {
-		dir, err := os.MkdirTemp("", "transactions-bin-")
-		if err != nil {
-			return err
-		}
-		defer func() { _ = os.RemoveAll(dir) }()
-		if c.binary, err = server.Build(dir, "./cmd/millstream"); err != nil {
-			return err
-		}
+	_, remove, err := server.Scratch("", &c.binary)
+	if err != nil {
+		return err
 	}
+	defer remove()
 	out := measure.NewResults(w, "transactions at the Kafka door beside none, fsync before acknowledge", c.Dir)
 	for n := range c.Repetitions {
 		for i := range loads {
