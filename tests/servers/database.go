@@ -23,7 +23,8 @@ type Database struct {
 
 	scheme  string
 	connect func(database string) (*Session, error)
-	start   func(testing.TB)
+	start   func(t testing.TB, more ...string)
+	secured []string // the options that have it offer TLS
 }
 
 // fresh makes a database on the server of d.
@@ -44,6 +45,20 @@ func (d *Database) Again(t testing.TB) {
 	if d.cmd == nil {
 		d.start(t)
 	}
+}
+
+// WithTLS starts the server anew so that it offers TLS until the end of the test, which must not be parallel. It returns the
+// certificate, in PEM, of who has signed the server's, which is for 127.0.0.1.
+func (d *Database) WithTLS(t testing.TB) (ca string) {
+	t.Helper()
+	ca = d.secure(t).CA
+	d.Stop()
+	d.start(t, d.secured...)
+	t.Cleanup(func() {
+		d.Stop()
+		d.Again(t)
+	})
+	return ca
 }
 
 func (d *Database) answers() bool {

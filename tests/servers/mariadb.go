@@ -43,10 +43,11 @@ max-allowed-packet=64M
 		c.MultiStatements, c.Logger, c.Timeout = true, &mysql.NopLogger{}, startLimit
 		return mysqlSession(c)
 	}
-	d.start = func(t testing.TB) {
+	d.secured = []string{"--ssl-cert=" + filepath.Join(d.Dir, "server.pem"), "--ssl-key=" + filepath.Join(d.Dir, "server.key")}
+	d.start = func(t testing.TB, more ...string) {
 		t.Helper()
-		d.Start(t, d.answers, mariadbd, options, "--init-file="+users, "--server-id=1", "--log-bin=binlog", "--binlog-format=ROW",
-			"--binlog-row-metadata=FULL")
+		d.Start(t, d.answers, mariadbd, append([]string{options, "--init-file=" + users, "--server-id=1", "--log-bin=binlog",
+			"--binlog-format=ROW", "--binlog-row-metadata=FULL"}, more...)...)
 	}
 	return d
 }

@@ -2,6 +2,7 @@ package servers
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -21,6 +22,20 @@ func Postgres(t testing.TB) *Database {
 	return Shared("postgres", func() *Database { return newPostgres(t) }).fresh(t, "")
 }
 
+// OfferPassword puts DatabasePassword wherever PostgreSQL's clients look for one by themselves, until the end of the test.
+func OfferPassword(t testing.TB) {
+	t.Helper()
+	home := t.TempDir()
+	for name, text := range map[string]string{".pgpass": "*:*:*:*:", ".pg_service.conf": "[member]\npassword="} {
+		if err := os.WriteFile(filepath.Join(home, name), []byte(text+DatabasePassword+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("HOME", home)
+	t.Setenv("PGSERVICE", "member")
+	t.Setenv("PGPASSWORD", DatabasePassword)
+}
+
 func newPostgres(t testing.TB) *Database {
 	t.Helper()
 	initdb, postgres := PostgresProgram(t, "initdb"), PostgresProgram(t, "postgres")
@@ -34,11 +49,12 @@ func newPostgres(t testing.TB) *Database {
 		at.Name = database
 		return postgresSession(at.URL() + "?sslmode=disable")
 	}
-	d.start = func(t testing.TB) {
+	d.secured = []string{"--ssl=on", "--ssl_cert_file=../server.pem", "--ssl_key_file=../server.key"}
+	d.start = func(t testing.TB, more ...string) {
 		t.Helper()
-		d.Start(t, d.answers, postgres, "-D", folder, "-h", "127.0.0.1", "-p", d.Port, "--unix_socket_directories=", "--wal_level=logical",
-			"--fsync=off", "--full_page_writes=off", "--max_replication_slots=64", "--max_wal_senders=32", "--shared_buffers=32MB",
-			"--dynamic_shared_memory_type=mmap")
+		d.Start(t, d.answers, postgres, append([]string{"-D", folder, "-h", "127.0.0.1", "-p", d.Port, "--unix_socket_directories=",
+			"--wal_level=logical", "--fsync=off", "--full_page_writes=off", "--max_replication_slots=64", "--max_wal_senders=32",
+			"--shared_buffers=32MB", "--dynamic_shared_memory_type=mmap"}, more...)...)
 	}
 	return d
 }

@@ -304,3 +304,26 @@ func TestSettings(t *testing.T) {
 		seen[slotOf(name)] = true
 	}
 }
+
+// Goal: the snapshot and the log come over TLS, each mode checks what it says, and a password is the settings' or none.
+// Method: a certificate for 127.0.0.1, which a second name leads to; the right password in the environment and the home folder.
+func TestTLSAndPasswords(t *testing.T) {
+	db, k := captured(t, orders, connect.Config{"database.sslmode": "verify-full"})
+	ca := db.WithTLS(t)
+	k.Task.Config["tls.ca"] = ca
+	k.Expect(firstOrder)
+	db.Exec(t, "INSERT INTO orders VALUES (2, 'b')")
+	k.Expect(`orders {"id":2} c {"id":2,"note":"b"}`)
+	k.Stop()
+	servers.OfferPassword(t)
+	for _, c := range []struct{ key, mode, host, ca, password string }{
+		{"", "require", "localhost", "", servers.DatabasePassword},
+		{"", "verify-ca", "localhost", ca, servers.DatabasePassword},
+		{"database.hostname", "verify-ca", "127.0.0.1", "", servers.DatabasePassword},
+		{"database.hostname", "verify-full", "localhost", ca, servers.DatabasePassword},
+		{"database.password", "prefer", "127.0.0.1", "", ""},
+	} {
+		wrong := connect.Config{"database.sslmode": c.mode, "database.hostname": c.host, "tls.ca": c.ca, "database.password": c.password}
+		connecttest.Blames(t, Source(), settings(db, wrong), c.key)
+	}
+}

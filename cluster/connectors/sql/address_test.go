@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millstream-io/millstream/tests/servers"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -90,16 +91,14 @@ func TestSettings(t *testing.T) {
 }
 
 // Goal: servers are reached through the task only, with the settings' password and TLS as it is asked for, whatever the environment says.
-// Method: a name that only the task's Dial knows; variables that would break the connection.
+// Method: a name that only the task's Dial knows; variables that would break the connection, and the right password in the
+// environment and the home folder; the server without TLS, and then with a certificate for another name.
 func TestConnectionsAreTheTasks(t *testing.T) {
 	for _, kind := range []string{"postgres", "mariadb"} {
 		t.Run(kind, func(t *testing.T) {
 			d := newDatabase(t, kind)
 			login, rest, _ := strings.Cut(d.url, "@")
 			address, name, _ := strings.Cut(rest, "/")
-			for _, variable := range []string{"PGOPTIONS", "PGSSLMODE", "PGSSLROOTCERT", "PGREQUIREAUTH", "PGTZ", "PGTARGETSESSIONATTRS"} {
-				t.Setenv(variable, "nonsense")
-			}
 			check := func(options string, c connect.Config) []connect.Problem {
 				c["connection.url"] = "jdbc:" + login + "@db.invalid:1/" + name + options
 				task := d.task(sink, c)
@@ -114,9 +113,20 @@ func TestConnectionsAreTheTasks(t *testing.T) {
 			}
 			says(t, check("", connect.Config{}), "[]")
 			says(t, check("?sslmode=require", connect.Config{}), "TLS")
+			ca := d.server.WithTLS(t)
+			servers.OfferPassword(t)
+			for _, variable := range []string{"OPTIONS", "SSLMODE", "SSLROOTCERT", "SSLCERT", "SSLKEY", "REQUIREAUTH", "TZ", "TARGETSESSIONATTRS"} {
+				t.Setenv("PG"+variable, "nonsense")
+			}
+			says(t, check("?sslmode=require", connect.Config{}), "[]")
+			says(t, check("?sslmode=verify-ca", connect.Config{"tls.ca": ca}), "[]")
+			says(t, check("", connect.Config{"tls.ca": ca}), "x509")
+			says(t, sink.Check(t.Context(), d.task(sink, connect.Config{"tls.ca": ca})), "[]")
 			if got := check("", connect.Config{"connection.password": "hush"}); got == nil || strings.Contains(got[0].Message, "hush") {
 				t.Error(got)
 			}
+			login = strings.TrimSuffix(login, ":"+servers.DatabasePassword)
+			says(t, check("", connect.Config{}), d.pick("28P01", "1045", ""))
 		})
 	}
 }

@@ -35,6 +35,7 @@ type database struct {
 	kind, url string
 	dir       string // of the connectors' files
 	query     func(string) [][]string
+	server    *servers.Database
 }
 
 func onEach(t *testing.T, test func(*testing.T, *database)) {
@@ -70,6 +71,7 @@ func newDatabase(t *testing.T, kind string) *database {
 	}
 	db := start(t)
 	s := db.Session(t)
+	d.server = db
 	d.url, d.query = db.URL(), func(text string) [][]string { t.Helper(); return s.Rows(t, text) }
 	d.query(d.pick("SET timezone = 'UTC'", "SET sql_mode = 'ANSI_QUOTES', time_zone = '+00:00', NAMES utf8mb4", ""))
 	return d
