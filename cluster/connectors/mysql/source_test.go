@@ -3,6 +3,7 @@ package mysql
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -279,5 +280,39 @@ func TestPlacesAndStatements(t *testing.T) {
 		if got := truncated(sql+pick("", ";", " NOWAIT"), "other"); got != want {
 			t.Fatalf("%q truncates %q", sql, got)
 		}
+	}
+}
+
+// Goal: the snapshot and the log come over TLS, and each mode checks what it says.
+// Method: a certificate for 127.0.0.1, which a second name leads to.
+func TestTLS(t *testing.T) {
+	db, k := captured(t, orders, connect.Config{"database.ssl.mode": "verify_identity"})
+	ca := db.WithTLS(t)
+	k.Task.Config["tls.ca"] = ca
+	k.Expect(firstOrder)
+	db.Exec(t, "INSERT INTO orders VALUES (2, 'b')")
+	k.Expect(`orders {"id":2} c {"id":2,"note":"b"}`)
+	k.Stop()
+	for _, c := range []struct{ key, mode, host, ca string }{
+		{"", "required", "localhost", ""}, {"", "verify_ca", "localhost", ca},
+		{"database.hostname", "verify_ca", "127.0.0.1", ""}, {"database.hostname", "verify_identity", "localhost", ca},
+	} {
+		more := connect.Config{"database.ssl.mode": c.mode, "database.hostname": c.host, "tls.ca": c.ca}
+		connecttest.Blames(t, Source(), settings(db, more), c.key)
+	}
+}
+
+// Goal: changes that the server has logged and then undone do not pass in silence.
+// Method: a temporary table keeps a transaction in the log that is rolled back; one of them has no captured change.
+func TestLoggedRollbackIsTold(t *testing.T) {
+	db, k := captured(t, orders+"CREATE TABLE other (n int)", connect.Config{"table.exclude.list": ".*other"})
+	var log strings.Builder
+	k.Task.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	k.Expect(firstOrder)
+	db.Exec(t, "BEGIN; INSERT INTO orders VALUES (2, ''); CREATE TEMPORARY TABLE a (n int); ROLLBACK;"+
+		"BEGIN; INSERT INTO other VALUES (1); CREATE TEMPORARY TABLE b (n int); ROLLBACK; INSERT INTO orders VALUES (3, '')")
+	k.Expect(`orders {"id":2} c {"id":2,"note":""}`, `orders {"id":3} c {"id":3,"note":""}`)
+	if k.Stop(); strings.Count(log.String(), "rolled back") != 1 {
+		t.Errorf("the log has: %s", &log)
 	}
 }

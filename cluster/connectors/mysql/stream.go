@@ -37,6 +37,7 @@ type stream struct {
 	gtid   any  // of the transaction, for origin
 	within bool // a transaction
 	open   bool // which ends with a commit, not with its only statement
+	taken  bool // it has changed a table that the settings name
 }
 
 // Follow reads the log as a replica does, event by event.
@@ -161,7 +162,7 @@ func (s *stream) begin(ctx context.Context, h *replication.EventHeader, gtid any
 			return err
 		}
 	}
-	s.gtid, s.within, s.open = gtid, true, open
+	s.gtid, s.within, s.open, s.taken = gtid, true, open, false
 	s.d.lag.Store(max(0, s.d.task.Now().Unix()-int64(h.Timestamp)))
 	if err := count(); err != nil {
 		return err
@@ -211,6 +212,7 @@ func (s *stream) rows(ctx context.Context, h *replication.EventHeader, e *replic
 		s.log.Skip(len(e.Rows) / step)
 		return nil
 	}
+	s.taken = true
 	event := s.event(h, t, op)
 	for i := 0; i+step <= len(e.Rows); i += step {
 		var rows [2]capture.Row
@@ -249,6 +251,10 @@ func (s *stream) statement(ctx context.Context, h *replication.EventHeader, e *r
 		s.open = s.open && !strings.EqualFold(words[1], "COMMIT") || strings.EqualFold(words[1], "START")
 	case "COMMIT", "ROLLBACK":
 		s.open = s.open && strings.EqualFold(words[1], "TO")
+		if verb == "ROLLBACK" && s.taken { // the server keeps undone rows in its log where it cannot undo all of a transaction
+			s.d.task.Logger.Warn("topics may have changes that were rolled back: their transaction used a temporary table, or one "+
+				"without transactions", "gtid", s.gtid, "file", s.file)
+		}
 	case "INSERT", "UPDATE", "DELETE", "REPLACE":
 		s.unread()
 	case "TRUNCATE":
