@@ -151,6 +151,8 @@ func (a *Address) take(options url.Values) (sslMode string, err error) {
 func (a *Address) protect(mode string, secure *tls.Config) error {
 	if mode == "" && secure.RootCAs != nil {
 		mode = "verify-full"
+	} else if (mode == "prefer" || mode == "preferred") && secure.RootCAs != nil {
+		mode = "require" // who names an authority wants it asked, as in change capture
 	}
 	switch mode {
 	case "disable", "disabled", "false":

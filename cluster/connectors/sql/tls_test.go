@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/connectors/sql"
+	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
 )
@@ -23,6 +24,10 @@ func TestModesOfTLS(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+	stranger, err := certs.NewAuthority("stranger")
+	if err != nil {
+		t.Fatal(err)
+	}
 	plugin := sql.Sink(sql.Dialect{
 		Schemes: []string{"db"}, Port: "1",
 		Open: func(_ context.Context, _ connect.Task, a sql.Address, _ bool) (sql.Conn, error) {
@@ -40,6 +45,8 @@ func TestModesOfTLS(t *testing.T) {
 		{"other/d?sslmode=verify-ca", "", "x509"},
 		{"other/d?sslmode=verify-ca", ca, "shaken"},
 		{"other/d", ca, "x509"},
+		{"other/d?sslmode=prefer", ca, "shaken"},
+		{"other/d?sslmode=prefer", string(stranger.Pair().Cert), "x509"},
 		{"example.com/d", ca, "shaken"},
 		{"example.com/d?ssl=true", "", "x509"},
 	} {
