@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"regexp"
 	"slices"
 	"time"
@@ -35,7 +36,8 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	if s.sourceSettings, problems = readSourceSettings(s.task.Config); problems != nil {
 		return connect.Fatal(problems[0])
 	}
-	s.from = from.Positions
+	s.from = map[string]connect.Position{}
+	maps.Copy(s.from, from.Positions)
 	if err := s.db.open(ctx, s.dialects, s.task, false); err != nil {
 		return err
 	}
@@ -53,7 +55,13 @@ func (s *source) list() error {
 	for _, f := range s.feeds {
 		known[f.name] = f
 	}
-	s.feeds = slices.DeleteFunc(s.feeds, func(f *feed) bool { return !slices.Contains(names, f.name) })
+	s.feeds = slices.DeleteFunc(s.feeds, func(f *feed) bool {
+		gone := !slices.Contains(names, f.name)
+		if gone { // it may come back
+			s.from[f.where] = connect.Position{At: connect.Mark{f.count}, Note: f.note}
+		}
+		return gone
+	})
 	for _, name := range names {
 		if known[name] == nil {
 			if known[name], err = s.newFeed(name); err != nil {

@@ -199,3 +199,23 @@ func TestSourceIsConfined(t *testing.T) {
 		}
 	})
 }
+
+// Goal: a table that was away goes on where it was, so its position does not go back.
+// Method: it has another name while tables are looked for, by the test's clock.
+func TestSourceRemembersATableThatWasAway(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, "sqlite")
+	d.query("CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1), (2)")
+	task, now := d.task(source, connect.Config{"table.include.list": "t"}), time.Now()
+	task.Now = func() time.Time { return now }
+	r := connecttest.Read(t, source, task, nil)
+	comes(t, r, 1, 2)
+	d.query("ALTER TABLE t RENAME TO away")
+	now = now.Add(time.Hour)
+	if got, err := r.Read(t.Context()); len(got) > 0 || err != nil {
+		t.Fatal(got, err)
+	}
+	d.query("ALTER TABLE away RENAME TO t; INSERT INTO t VALUES (3)")
+	now = now.Add(time.Hour)
+	comes(t, r, 3)
+}
