@@ -135,19 +135,26 @@ func textOf(v data.Value) string {
 	return string(data.AppendText(nil, v))
 }
 
+// number gives all keys of a column one type: MariaDB compares a list of text and numbers as floats, and would delete their neighbours.
 func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
+	whole := func(n int64) (any, error) {
+		if kind == Decimal {
+			return strconv.FormatInt(n, 10), nil
+		}
+		return n, nil
+	}
 	switch tree := v.Tree.(type) {
 	case int64:
-		return tree, nil
+		return whole(tree)
 	case int32:
-		return int64(tree), nil
+		return whole(int64(tree))
 	}
 	text := strings.TrimSpace(textOf(v))
 	switch text { // MySQL's BOOLEAN is a number
 	case "true":
-		return int64(1), nil
+		return whole(1)
 	case "false":
-		return int64(0), nil
+		return whole(0)
 	}
 	f, err := strconv.ParseFloat(text, 64)
 	if special := err == nil && (math.IsNaN(f) || math.IsInf(f, 0)); special && (!d.NaN || kind.whole()) {
@@ -162,9 +169,10 @@ func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
 	if kind.whole() {
 		if n, ok = n.Rescaled(0); !ok {
 			return nil, errors.New("is no whole number")
-		} else if n.Unscaled.IsInt64() {
-			return n.Unscaled.Int64(), nil
+		} else if !n.Unscaled.IsInt64() { // SQLite would round it
+			return nil, errors.New("is out of range")
 		}
+		return n.Unscaled.Int64(), nil
 	}
 	return n.String(), nil
 }

@@ -33,6 +33,7 @@ type Dialect struct {
 	Values       string // stands between the columns and the rows of an INSERT
 	Excluded     string // in an upsert, the new value of the column {}
 	Conflict     string // begins the end of an upsert whose key is {}
+	Keep         string // if it is set, ends an upsert of nothing but the key {}, where that may not be assigned to
 	TableOptions string // ends a CREATE TABLE
 }
 

@@ -100,16 +100,16 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 // Write refuses with Unfit only. With Refused, the offset would move past a record that is to be tried again when its table is mended.
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return s.db.bounded(ctx, func() error {
-		err := s.write(records)
+		err := s.write(records, false)
 		if len(records) == 1 && errors.Is(err, connect.ErrUnfit) { // somebody may have altered the table to take it
 			clear(s.tables)
-			err = s.write(records)
+			err = s.write(records, true)
 		}
 		return err
 	})
 }
 
-func (s *sink) write(records []connect.Record) error {
+func (s *sink) write(records []connect.Record, again bool) error {
 	targets, err := s.sort(records)
 	if err != nil {
 		return err
@@ -117,6 +117,10 @@ func (s *sink) write(records []connect.Record) error {
 	for _, t := range targets {
 		if err := s.prepare(t); err != nil {
 			return fmt.Errorf("table %q: %w", t.name, err)
+		}
+		// An upsert is refused for a missing column that may not be null, also where the row is there and has a value in it.
+		if e := &t.edits[0]; again && e.verb == upsert && e.keys < len(e.columns) && len(e.columns) < len(s.tables[t.name].columns) {
+			e.verb = patch
 		}
 	}
 	return s.book.write(records, func() error {

@@ -142,7 +142,9 @@ func (d *Dialect) insertion(table string, edits []*edit) *statement {
 	for i, e := range edits {
 		st.add(between(i, ", ")).list(e.cells)
 	}
-	if first.verb == upsert {
+	if first.verb == upsert && first.keys == len(first.columns) && d.Keep != "" {
+		st.add(fill(d.Keep, d.quoteAll(first.columns)))
+	} else if first.verb == upsert {
 		st.add(fill(d.Conflict, d.quoteAll(first.columns[:first.keys])))
 		for i, name := range first.columns[first.firstSet():] {
 			st.add(between(i, ", "), d.quote(name), " = ", fill(d.Excluded, d.quote(name)))

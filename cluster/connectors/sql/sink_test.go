@@ -259,3 +259,48 @@ func TestSinkFillsTypesOfPostgreSQL(t *testing.T) {
 		`"grid":[[1,2],[3,4]],"moods":["ok"],"raws":["aGk="],"doc":"12","at":"infinity","f":"-Infinity","ip":"10.0.0.1"}`)
 	d.has("SELECT * FROM s.t", `1,{"a\"\\,",NULL,"NULL"},{{1,2},{3,4}},{ok},{"\\x6869"},"12",infinity,-Infinity,10.0.0.1`)
 }
+
+// Goal: a deletion takes its own row and no other, also where a float cannot tell their keys apart.
+// Method: neighbours among large numbers, deleted in one batch with a small one; a key that is too large for its column.
+func TestSinkDeletesExactly(t *testing.T) {
+	onEach(t, func(t *testing.T, d *database) {
+		d.query("CREATE TABLE t (k " + d.pick("NUMERIC(30)", "DECIMAL(30)", "TEXT") + " PRIMARY KEY); CREATE TABLE whole (k BIGINT PRIMARY KEY)")
+		w := d.writer("", nil)
+		w.write("t", `{"k":18446744073709551614} {}`, `{"k":18446744073709551615} {}`, `{"k":1} {}`)
+		w.write("t", `{"k":18446744073709551615} null`, `{"k":1} null`)
+		d.has("SELECT k FROM t", "18446744073709551614")
+		w.refuses("whole", `{"k":9223372036854775809} {}`, "out of range")
+		w.refuses("whole", `{"k":9223372036854775809} null`, "out of range")
+	})
+}
+
+// Goal: a row that has only some columns leaves the others as they are, also where they may not be null or are the database's to set.
+// Method: a row without a needed column, for a key that is there and one that is not; a row that is only its key.
+func TestSinkWritesPartsOfRows(t *testing.T) {
+	onEach(t, func(t *testing.T, d *database) {
+		id := "id INT " + d.pick("GENERATED ALWAYS AS IDENTITY", "", "") + " PRIMARY KEY"
+		d.query("CREATE TABLE t (" + id + ", a INT NOT NULL, b INT); CREATE TABLE bare (" + id + ")")
+		w := d.writer("", nil)
+		w.write("t", `{"id":1} {"a":1,"b":1}`)
+		w.write("t", `{"id":1} {"b":2}`)
+		w.refuses("t", `{"id":2} {"b":2}`, d.pick("null", "no value", "NULL"))
+		d.has("SELECT * FROM t", "1,1,2")
+		w.write("bare", `{"id":1} {}`)
+		w.write("bare", `{"id":1} {}`, `{"id":2} {}`)
+		d.has("SELECT * FROM bare ORDER BY 1", "1; 2")
+	})
+}
+
+// Goal: a key that its column's character set cannot have costs its record, and does not hold up the task.
+// Method: deletions alone and in lists, for which the server has other errors.
+func TestSinkRefusesForeignCharacters(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t, "mariadb")
+	d.query("CREATE TABLE t (k VARCHAR(9) CHARACTER SET latin1 PRIMARY KEY)")
+	w, lines := d.writer("", nil), []string{`{"k":"😀"} null`, `{"k":"a"} null`, `{"k":"b"} null`}
+	for n := range lines {
+		if err := w.try(w.parse("t", lines[:n+1]...)...); !errors.Is(err, connect.ErrUnfit) {
+			t.Error(err)
+		}
+	}
+}

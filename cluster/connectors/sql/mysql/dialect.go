@@ -136,6 +136,7 @@ const (
 	badName  = "the database does not take the name of a table or a column"
 	tooLarge = "the row, its key or its table is too large"
 	broken   = "the row breaks a constraint"
+	foreign  = "text cannot be compared with its column, whose character set or collation is another"
 )
 
 // refusals say in own words what the server says with the value in it, by its number and else by the class of its SQLSTATE.
@@ -144,7 +145,7 @@ var (
 		1048: "a column may not be null", 1062: "another row has the same unique value", 1264: "a number is out of range",
 		1364: "a column without a default has no value", 1406: "a value is too long for its column", 1644: "a trigger has refused the row",
 		1265: misfit, 1366: misfit, 1411: misfit, 3819: broken, 1059: badName, 1103: badName, 1166: badName, 1300: badName, 1060: badName,
-		1071: tooLarge, 1117: tooLarge, 1118: tooLarge,
+		1071: tooLarge, 1117: tooLarge, 1118: tooLarge, 1267: foreign, 1270: foreign, 1271: foreign, 3988: foreign,
 	}
 	refusedClasses = map[string]string{"22": misfit, "23": broken}
 	// culprit is anchored at the end or the beginning of a message, where no value stands.

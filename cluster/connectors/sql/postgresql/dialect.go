@@ -22,7 +22,7 @@ func Dialect() sql.Dialect {
 			WHERE c.conrelid = to_regclass(concat_ws('.', quote_ident(nullif($1::text, '')), quote_ident($2::text))) AND c.contype = 'p'
 			AND a.attrelid = c.conrelid AND a.attnum = k.number ORDER BY k.place`,
 		Now: "now()", Instant: "{}", Begin: "BEGIN", Values: " OVERRIDING SYSTEM VALUE VALUES ",
-		Excluded: "excluded.{}", Conflict: " ON CONFLICT ({}) DO UPDATE SET ",
+		Excluded: "excluded.{}", Conflict: " ON CONFLICT ({}) DO UPDATE SET ", Keep: " ON CONFLICT ({}) DO NOTHING",
 	}
 }
 
