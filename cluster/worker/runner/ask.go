@@ -137,9 +137,9 @@ func (s *site) look(ctx context.Context, t *placement.Topic, p int) (broker.Fenc
 }
 
 // scan shows the batches of a partition from an offset on, until it has come to where end says, which is told the high watermark.
-// What retention has taken is passed over.
+// What retention has taken is passed over; cut says that there was some.
 func (s *site) scan(ctx context.Context, t *placement.Topic, p int, from record.Offset, end func(high record.Offset) record.Offset,
-	see func(record.Batch) error) error {
+	see func(record.Batch) error) (cut bool, err error) {
 	for high := from; from < end(high); {
 		got, err := ask(ctx, s, func(deadline time.Time, done func(broker.FetchedPartition, error)) {
 			f := broker.Fetch{
@@ -155,19 +155,19 @@ func (s *site) scan(ctx context.Context, t *placement.Topic, p int, from record.
 		})
 		switch {
 		case fault.CodeOf(err) == fault.OffsetOutOfRange && got.LogStart > from:
-			from = got.LogStart
+			from, cut = got.LogStart, true
 		case err != nil:
-			return fmt.Errorf("read %s/%d: %w", t.Name, p, err)
+			return cut, fmt.Errorf("read %s/%d: %w", t.Name, p, err)
 		}
 		for _, b := range got.Batches {
 			if err := see(b); err != nil {
-				return fmt.Errorf("read %s/%d at offset %d: %w", t.Name, p, record.Batch(b).BaseOffset(), err)
+				return cut, fmt.Errorf("read %s/%d at offset %d: %w", t.Name, p, record.Batch(b).BaseOffset(), err)
 			}
 			from = record.Batch(b).LastOffset() + 1
 		}
 		high = got.HighWatermark
 	}
-	return nil
+	return cut, nil
 }
 
 func fetchOf(t *placement.Topic, p int, from record.Offset) broker.FetchPartition {

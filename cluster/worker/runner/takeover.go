@@ -105,7 +105,8 @@ func (t *takeover) end(ctx context.Context, topic *placement.Topic, p int) (reco
 // It goes beyond end as far as there are rows: compaction may have taken an earlier row for the sake of one of those.
 func (t *takeover) readRows(ctx context.Context, end record.Offset) (map[record.ProducerID]record.ProducerEpoch, error) {
 	news := map[record.ProducerID]record.ProducerEpoch{}
-	err := t.scan(ctx, t.positions, 0, t.next, func(high record.Offset) record.Offset { return max(end, high) }, func(b record.Batch) error {
+	until := func(high record.Offset) record.Offset { return max(end, high) }
+	_, err := t.scan(ctx, t.positions, 0, t.next, until, func(b record.Batch) error {
 		t.next = b.LastOffset() + 1
 		if b.Control() || b.Count() == 0 {
 			return nil
@@ -157,14 +158,20 @@ func (t *takeover) recover(ctx context.Context) (*origin.Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
+	trimmed := map[string]bool{}
 	for i, trail := range r.Trails {
 		for p := 0; topics[i] != nil && p < len(trail.From); p++ {
-			err := t.scan(ctx, topics[i], p, trail.From[p], func(record.Offset) record.Offset { return trail.To[p] },
+			cut, err := t.scan(ctx, topics[i], p, trail.From[p], func(record.Offset) record.Offset { return trail.To[p] },
 				func(b record.Batch) error { return r.See(trail, record.Partition(p), b) })
 			if err != nil {
 				return nil, err
 			}
+			trimmed[trail.Topic] = trimmed[trail.Topic] || cut
 		}
+	}
+	// Retention may have taken all of one life and nothing of the next, whose marks then have to stand for both, as after compaction.
+	for _, trail := range r.Trails {
+		trail.Compacted = trail.Compacted || trimmed[trail.Topic]
 	}
 	return r, nil
 }
