@@ -200,7 +200,7 @@ func (s *slot) end() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.began = time.Time{}
-	return done(s.progress.Status()) > done(s.before)
+	return s.progress.Status().Settled > s.before.Settled
 }
 
 func (s *slot) hold(why string) {

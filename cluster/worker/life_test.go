@@ -1,15 +1,19 @@
 package worker_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -205,5 +209,45 @@ func TestPluginGone(t *testing.T) {
 		w.has(w.json(w.api().Get(w.ctx, w.who, "in")), `"password":"[hidden]"`, `"type":"source"`)
 		w.has(w.remove("in", false), "has not the plugin")
 		w.equal(slices.Contains(w.topics(), "connect-in-positions"), "false")
+	})
+}
+
+// hoarder is a sink that gathers records, and fails when it is to make them durable.
+type hoarder struct {
+	list
+	has bool
+}
+
+func (h *hoarder) Write(context.Context, []connect.Record) error {
+	h.has = true
+	return nil
+}
+
+func (h *hoarder) Held(context.Context) (map[connect.Partition]record.Offset, error) {
+	if h.has {
+		return nil, errors.New("no answer")
+	}
+	return nil, nil
+}
+
+// Goal: what the next life has to do again is no progress: the task is tried less and less often, and says since when it fails.
+// Method: for a minute of fake time, each life of one sink filters a record before it fails, and each of another gathers two.
+func TestWorkInVainIsNoProgress(t *testing.T) {
+	hoard := connect.Plugin{Name: "hoard", Sink: func(connect.Task) connect.Sink { return &hoarder{} }}
+	withMember(t, cluster.Config{Connect: &worker.Config{Plugins: []connect.Plugin{hoard}}}, func(w world) {
+		w.produce("t", "kept")
+		w.ok(failed(w.m.Client().Produce(w.ctx, client.Record{Topic: "t"})))
+		w.far.away.Store(true)
+		since := time.Now()
+		w.create("filters", "class=list topics=t transforms=f transforms.f.type=Filter transforms.f.predicate=p "+
+			"predicates=p predicates.p.type=RecordIsTombstone")
+		w.create("gathers", "class=hoard topics=t")
+		<-time.After(time.Minute)
+		for _, name := range []string{"filters", "gathers"} {
+			w.becomes(func() any { return w.status(name).Tasks[0].FailingSince.IsZero() }, "false")
+			if task := w.status(name).Tasks[0]; task.FailingSince.Sub(since) > 2*time.Second || task.Retries > 15 {
+				t.Errorf("%s fails since %v, and was tried %d times", name, task.FailingSince.Sub(since), task.Retries)
+			}
+		}
 	})
 }

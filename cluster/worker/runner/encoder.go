@@ -113,7 +113,7 @@ func (e *encoder) put(ctx context.Context, in *connect.Record) error {
 		case err != nil:
 			return e.buryRead(ctx, in, &in.Position, flaw{stageTransform, err})
 		case !keep:
-			e.tally.filtered++
+			e.load.tally.filtered++
 			return nil
 		}
 	}

@@ -27,6 +27,7 @@ type Status struct {
 	Dead     int64
 	Filtered int64 // by transforms
 	LeftOut  int64 // since a former life has written them
+	Settled  int64 // that are durable, dead or filtered for good: a life that adds none has worked in vain
 
 	LastRecord time.Time // when one was last read; zero: never
 	LastDead   string    // why the last dead letter is one

@@ -144,8 +144,8 @@ func (s *site) measure(plugin any, lag int64) {
 
 // tally is what some records add to a Status.
 type tally struct {
-	in, out, dead, filtered, leftOut int64
-	lastDead                         string
+	in, out, dead, filtered, leftOut, settled int64
+	lastDead                                  string
 }
 
 // tell adds t to the progress, and empties it.
@@ -157,6 +157,7 @@ func (s *site) tell(t *tally) {
 	s.Progress.change(func(st *Status) {
 		st.In, st.Out, st.Dead = st.In+t.in, st.Out+t.out, st.Dead+t.dead
 		st.Filtered, st.LeftOut, st.LastDead = st.Filtered+t.filtered, st.LeftOut+t.leftOut, cmp.Or(t.lastDead, st.LastDead)
+		st.Settled += t.settled
 		if t.in > 0 {
 			st.LastRecord = now
 		}

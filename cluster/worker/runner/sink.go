@@ -88,7 +88,7 @@ func (k *sink) run() error {
 		err = cmp.Or(k.settle(), err)
 	} else if !holds { // a Holder that has failed is not asked: what it said last counts
 		for _, p := range k.parts {
-			p.durable = p.done
+			k.advance(p, p.done)
 		}
 	}
 	if errors.Is(err, ErrFenced) {
@@ -159,11 +159,19 @@ func (k *sink) settle() error {
 		if first, ok := held[p.name()]; ok {
 			to = min(to, first)
 		}
-		p.durable = max(p.durable, to)
+		k.advance(p, to)
 		lag += int64(max(0, p.end-p.done))
 	}
 	k.measure(k.plugin, lag)
 	return nil
+}
+
+// advance says that a partition is durable up to an offset.
+func (k *sink) advance(p *part, to record.Offset) {
+	if to > p.durable {
+		k.tell(&tally{settled: int64(to - p.durable)})
+		p.durable = to
+	}
 }
 
 // pass takes fetched records to the sink.

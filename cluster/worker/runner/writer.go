@@ -61,6 +61,7 @@ func (w *writer) write(ctx context.Context, l *load) error {
 			return err
 		}
 	}
+	l.tally.settled = l.tally.out + l.tally.dead + l.tally.filtered
 	if err := w.send(ctx, l); err != nil {
 		return err
 	}
