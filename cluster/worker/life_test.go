@@ -14,7 +14,10 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // Goal: records pass a source, a topic and a sink once each, whatever is done to the connectors or to their member.
@@ -193,6 +196,30 @@ func TestWebhook(t *testing.T) {
 		w.is("h", "RUNNING RUNNING")
 		w.equal(w.status("h").Tasks[0].Records, "2")
 		w.equal(w.remove("h", false), "[]")
+	})
+}
+
+// unusable is a converter for which no record will do.
+type unusable struct{ connect.Converter }
+
+func (unusable) Append([]byte, string, data.Value) ([]byte, error) { return nil, serde.ErrUnusable }
+
+// Goal: a webhook does not blame the sender, who would give its records up, for what is wrong with the connector. Method: a converter
+// that takes no record, with either tolerance; the control is a record that is bad itself.
+func TestWebhookThatTakesNoRecord(t *testing.T) {
+	format := connect.Format{Name: "unusable"}
+	format.New = func(connect.Config, bool) (connect.Converter, []connect.Problem) { return unusable{}, nil }
+	c := &worker.Config{Formats: func(registered.Registry) []connect.Format { return []connect.Format{format} }}
+	withMember(t, cluster.Config{Connect: c}, func(w world) {
+		post := func(name, text string) error {
+			w.create(name, "class=hook topic=t password=sesame "+text)
+			return failed(w.api().Receive(w.ctx, name, connect.Request{Query: map[string][]string{"password": {"sesame"}}, Body: []byte("a")}))
+		}
+		for _, tolerance := range []string{"all", "none"} {
+			w.refused(post(tolerance, "value.converter=unusable errors.tolerance="+tolerance), fault.TaskNotRunning)
+			w.has(w.status(tolerance).Tasks[0].LastError, serde.ErrUnusable.Error())
+		}
+		w.refused(post("control", "value.converter=long errors.tolerance=none"), fault.InvalidRecord)
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -80,7 +81,7 @@ func (w *Worker) deliver(ctx context.Context, p *permit, slot *slot, r connect.R
 		err = runner.Deliver(ctx, life, records)
 	}
 	switch {
-	case errors.Is(err, connect.ErrFatal):
+	case errors.Is(err, connect.ErrFatal) && life.Errors.Fatal && !errors.Is(err, serde.ErrUnusable): // else no record is at fault
 		return 0, fault.New(fault.InvalidRecord, "%s", s.scrub.told(err))
 	case err != nil:
 		return 0, errors.New(err.Error())
