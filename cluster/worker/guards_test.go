@@ -36,7 +36,7 @@ func TestFilesOfSecrets(t *testing.T) {
 	files := map[string]string{
 		"outside": "no", "secrets/plain": "\ufeffa b\r\n", "secrets/wide": "\xff\xfea\x00",
 		"secrets/large": strings.Repeat("x", maxSecretBytes+1),
-		"secrets/sub/p": "\ufeffa=1\r\n ! b=0\rb : 2 \nc 3\nd=4\\\n   5\ne\\:f=\\u00e4\\n\\\\\nempty\na==6",
+		"secrets/sub/p": "\ufeffa=1\r\n ! b=0\rb : 2 \nc 3\nd=4\\\n   5\ne\\:f=\\u00e4\\n\\\\\nempty\na==6\ng=\\uD83D\\ude00!",
 	}
 	for name, text := range files {
 		path := filepath.Join(above, name)
@@ -53,7 +53,7 @@ func TestFilesOfSecrets(t *testing.T) {
 	w := &Worker{config: Config{Secrets: folder}}
 	for name, want := range map[string]string{
 		"plain": "a b", folder + "/plain": "a b", "sub/p:a": "=6", "sub/p:b": "2 ", "sub/p:c": "3", "sub/p:d": "45", "sub/p:e:f": "ä\n\\",
-		"sub/p:empty": "",
+		"sub/p:empty": "", "sub/p:g": "😀!",
 	} {
 		if got, err := w.resolve("${file:" + name + "}"); got != want || err != nil {
 			t.Errorf("%s: %q, %v", name, got, err)

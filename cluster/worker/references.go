@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/topology/connect"
@@ -168,6 +169,20 @@ func property(text, key string) (value string, found bool) {
 	return value, found
 }
 
+const unitBytes = len(`\uXXXX`)
+
+// unitsAt reads all \uXXXX that s begins with: Java writes some characters as two.
+func unitsAt(s string) (units []uint16) {
+	for ; len(s) >= unitBytes && strings.HasPrefix(s, `\u`); s = s[unitBytes:] {
+		n, err := strconv.ParseUint(s[2:unitBytes], 16, 16)
+		if err != nil {
+			break
+		}
+		units = append(units, uint16(n))
+	}
+	return units
+}
+
 // unescape reads up to the first of ends that has no backslash before it.
 func unescape(s, ends string) (text, rest string) {
 	var b strings.Builder
@@ -181,9 +196,9 @@ func unescape(s, ends string) (text, rest string) {
 			c = s[i]
 			if at := strings.IndexByte("tnrf", c); at >= 0 {
 				c = "\t\n\r\f"[at]
-			} else if n, err := strconv.ParseUint(s[i+1:min(i+5, len(s))], 16, 16); c == 'u' && err == nil && i+5 <= len(s) {
-				b.WriteRune(rune(n))
-				i += 4
+			} else if units := unitsAt(s[i-1:]); len(units) > 0 {
+				b.WriteString(string(utf16.Decode(units)))
+				i += len(units)*unitBytes - 2
 				continue
 			}
 		}
