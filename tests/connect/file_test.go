@@ -15,17 +15,10 @@ var _ = scenario("file", func(t *testing.T, w *world) {
 	w.topic(t, "file-lines")
 	n := 0
 	w.underKills(t, func(step int) {
-		var text []byte
-		for range 100 {
-			text, n = fmt.Appendln(text, n), n+1
-		}
-		f, err := os.OpenFile(filepath.Join(w.files, fmt.Sprintf("in-%d.txt", step%3)), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-		if err == nil {
-			_, err = f.Write(text)
-		}
-		if err != nil || f.Close() != nil {
+		if err := appendNumbers(filepath.Join(w.files, fmt.Sprintf("in-%d.txt", step%3)), n, 100); err != nil {
 			t.Fatal(err)
 		}
+		n += 100
 	},
 		settings{
 			"name": "file-source", "connector.class": "file-source", "file": "in-*.txt", "topic": "file-lines", "tasks.max": "2",
