@@ -143,6 +143,16 @@ func TestTask(t *testing.T) {
 	}
 }
 
+// Goal: a record that crashes the program does not hold up a task whose batch ends with it. Method: the record before it shows that
+// the program works, and is answered once.
+func TestCrashAtTheEndOfABatch(t *testing.T) {
+	got, err := write(t, connect.Config{}, "echo", "crash")
+	refused, _ := errors.AsType[connect.Refused](err)
+	if len(refused) != 1 || refused[0].Index != 1 || !slices.Equal(got, []string{`out "k" "echo"`}) {
+		t.Fatal(got, err)
+	}
+}
+
 // Goal: a program that fails at every record, or hangs, refuses none: the fault may pass.
 // Method: batches in which nothing succeeds after the first failure.
 func TestProgramAtFault(t *testing.T) {

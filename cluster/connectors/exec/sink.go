@@ -57,11 +57,12 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		s.task.Logger.Warn("a program has failed, and is started again", "error", err)
 		if crashes++; crashes == strikes {
 			suspected, next, crashes = append(suspected, connect.Refusal{Index: next, Err: err}), next+1, 0
-			if len(suspected) > suspects || next == len(records) {
+			if len(suspected) > suspects || next == len(records) && !s.works(ctx, records[:suspected[0].Index]) {
 				return err
 			}
 		}
 	}
+	o.refused = append(o.refused, suspected...)
 	if len(o.answers) > 0 {
 		if err := s.task.Cluster.Emit(ctx, o.answers); err != nil {
 			return fmt.Errorf("writing the program's answers: %w", err)
@@ -72,6 +73,16 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		return o.refused
 	}
 	return nil
+}
+
+// works gives a new program the last of the records that were answered once more. That is for suspects at the end of a batch, behind
+// which no record can show that the fault is theirs.
+func (s *sink) works(ctx context.Context, answered []connect.Record) bool {
+	if len(answered) == 0 || s.Open(ctx, nil) != nil {
+		return false
+	}
+	_, err := s.exchange(ctx, answered, len(answered)-1, new(outcome))
+	return err == nil
 }
 
 // exchange gives the program the records from one on, and tells how many it has answered. After an error the program is gone.
