@@ -34,6 +34,8 @@ func (s *source) readOn(c *cursor, f *os.File, size int64, closed bool, records 
 	at := max(c.at, l.start)
 	if l.refusal != nil {
 		at, records = size, append(records, s.bad(c, size, c.name, l.refusal))
+	} else if at, err = s.behindLateEnd(l, f, at, size); err != nil {
+		return records, err
 	}
 	for want := int64(enough); len(records) == first && at < size; want *= 4 {
 		raw, err := s.bytesAt(f, at, min(want, size-at))
@@ -68,6 +70,24 @@ func (s *source) readOn(c *cursor, f *os.File, size int64, closed bool, records 
 		records = append(records, connect.Record{Position: p})
 	}
 	return records, nil
+}
+
+// behindLateEnd passes the end of a line that was counted before it had one.
+func (s *source) behindLateEnd(l *layout, f *os.File, at, size int64) (int64, error) {
+	one := l.encoding.width(l.newline)
+	if l.format != "lines" || at-one < l.start || at >= size {
+		return at, nil
+	}
+	raw, err := s.bytesAt(f, at-one, min(3*one, size-at+one))
+	if err != nil || l.encoding.decode(raw[:one]) == l.newline {
+		return at, err
+	}
+	for _, end := range []string{"\r\n", l.newline} {
+		if strings.HasPrefix(l.encoding.decode(raw[one:]), end) {
+			return at + l.encoding.width(end), nil
+		}
+	}
+	return at, nil
 }
 
 func (s *source) bytesAt(f *os.File, at, n int64) ([]byte, error) {
