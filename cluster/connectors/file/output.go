@@ -29,16 +29,15 @@ type written struct {
 	Topic     string           `json:"topic"`
 	Partition record.Partition `json:"partition"`
 	Next      record.Offset    `json:"next"`
-	LatestMs  int64            `json:"latest_ms"`
+	Reading   string           `json:"reading"` // in which Next counts; "": in any
 }
 
-// take is false for a record that is there. One that is younger than all of those is of a new topic of that name.
-func (w *written) take(r *connect.Record) bool {
-	ms := r.Time.UnixMilli()
-	if r.Place.Offset < w.Next && ms <= w.LatestMs {
+// take is false for a record that is there.
+func (w *written) take(r *connect.Record, reading string) bool {
+	if r.Place.Offset < w.Next && (w.Reading == reading || w.Reading == "") {
 		return false
 	}
-	w.Next, w.LatestMs = r.Place.Offset+1, max(ms, w.LatestMs)
+	w.Next, w.Reading = r.Place.Offset+1, reading
 	return true
 }
 

@@ -80,7 +80,11 @@ type sink struct {
 	pattern messages.Template
 	files   map[string]*output
 	line    []byte
+
+	readings map[connect.Partition]string
 }
+
+func (s *sink) Readings(names map[connect.Partition]string) { s.readings = names }
 
 func (s *sink) Open(context.Context, []connect.Partition) (err error) {
 	var name string
@@ -142,10 +146,10 @@ func (s *sink) add(name string, records []connect.Record) error {
 	if s.task.Config["format"] == "json" {
 		write = data.AppendJSON
 	}
-	at := out.partition(records[0].Place.Partition)
+	at, reading := out.partition(records[0].Place.Partition), s.readings[records[0].Place.Partition]
 	for i := range records {
 		r := &records[i]
-		if !at.take(r) {
+		if !at.take(r, reading) {
 			continue
 		}
 		if s.line = append(s.line[:0], "null"...); r.Value.Tree != nil {

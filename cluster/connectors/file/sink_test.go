@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -16,10 +15,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-func numbered(from, to int, ms int64) (records []connect.Record) {
+func numbered(from, to int) (records []connect.Record) {
 	for i := from; i < to; i++ {
 		records = append(records, connect.Record{
-			Topic: "t", Value: data.Text(fmt.Sprint(i)), Time: time.UnixMilli(ms),
+			Topic: "t", Value: data.Text(fmt.Sprint(i)),
 			Place: connect.Place{Partition: connect.Partition{Topic: "t"}, Offset: record.Offset(i)},
 		})
 	}
@@ -28,6 +27,7 @@ func numbered(from, to int, ms int64) (records []connect.Record) {
 
 func (f *folder) sink() *sink {
 	s := Sink().Sink(f.task).(*sink)
+	s.Readings(map[connect.Partition]string{{Topic: "t"}: f.reading})
 	f.must(s.Open(f.t.Context(), nil))
 	return s
 }
@@ -37,11 +37,11 @@ func (f *folder) crashes(seed uint64, between func()) (text string) {
 	random := rand.New(rand.NewPCG(seed, 3))
 	for durable := 0; durable < 1000; between() {
 		s, held := f.sink(), min(1000, durable+random.IntN(300))
-		f.must(s.Write(f.t.Context(), numbered(max(0, durable-random.IntN(50)), held, 1)))
+		f.must(s.Write(f.t.Context(), numbered(max(0, durable-random.IntN(50)), held)))
 		_, err := s.Held(f.t.Context())
 		f.must(err)
 		durable = held
-		f.must(s.Write(f.t.Context(), numbered(held, min(1000, held+random.IntN(100)), 1)))
+		f.must(s.Write(f.t.Context(), numbered(held, min(1000, held+random.IntN(100)))))
 		for _, out := range s.files {
 			f.must(errors.Join(out.buffer.Flush(), out.file.Close()))
 		}
@@ -73,16 +73,17 @@ func TestSinkOverCrashes(t *testing.T) {
 	}
 }
 
-// Goal: what others have written stays, a new topic of the old name is written, and a removed file is written again.
+// Goal: what others have written stays, a new reading of the topic is written, and a removed file is written again.
 // Method: lives that end well, with those changes between them.
 func TestSinkAndOthers(t *testing.T) {
 	f := newFolder(t, Sink(), connect.Config{"file": "out.txt"})
-	life := func(ms int64, want string) {
+	life := func(reading, want string) {
 		t.Helper()
+		f.reading = reading
 		s := f.sink()
-		f.must(s.Write(t.Context(), numbered(0, 2, ms)))
+		f.must(s.Write(t.Context(), numbered(0, 2)))
 		second := f.sink()
-		if err := second.Write(t.Context(), numbered(0, 2, ms)); err == nil || !strings.Contains(err.Error(), "another task") {
+		if err := second.Write(t.Context(), numbered(0, 2)); err == nil || !strings.Contains(err.Error(), "another task") {
 			t.Errorf("a second writer: %v", err)
 		}
 		if f.must(errors.Join(s.Close(), second.Close())); f.text("out.txt") != want {
@@ -90,19 +91,19 @@ func TestSinkAndOthers(t *testing.T) {
 		}
 	}
 	f.add("out.txt", "before\n")
-	life(1, "before\n0\n1\n")
+	life("a", "before\n0\n1\n")
 	f.add("out.txt", "between\n")
-	life(1, "before\n0\n1\nbetween\n")
-	life(2, "before\n0\n1\nbetween\n0\n1\n")
+	life("a", "before\n0\n1\nbetween\n")
+	life("b", "before\n0\n1\nbetween\n0\n1\n")
 	f.must(os.Remove(f.path("out.txt")))
-	life(2, "0\n1\n")
+	life("b", "0\n1\n")
 }
 
 // Goal: a topic that transforms have made is one name in the folder, or costs its record only.
 // Method: topics that look like paths, and one that is too long.
 func TestTopicStaysAName(t *testing.T) {
 	f := newFolder(t, Sink(), connect.Config{"file": "${topic}/${partition}.json", "format": "json"})
-	s, records := f.sink(), numbered(0, 3, 1)
+	s, records := f.sink(), numbered(0, 3)
 	records[0].Topic, records[1].Topic, records[2].Topic = "..", strings.Repeat("x", 300), "a/b"
 	var refused connect.Refused
 	if err := s.Write(t.Context(), records); !errors.As(err, &refused) || len(refused) != 1 || refused[0].Index != 1 {

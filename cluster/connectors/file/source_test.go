@@ -23,6 +23,8 @@ type folder struct {
 	t    *testing.T
 	task connect.Task
 	dir  string
+
+	reading string // that its sinks are told of
 }
 
 func newFolder(t *testing.T, p connect.Plugin, c connect.Config) *folder {
@@ -151,6 +153,22 @@ func TestFormats(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Goal: the end of a line that was counted without it is no empty line. Method: a program that begins each line with the end of the
+// one before, and a life after each write.
+func TestLateEndOfALine(t *testing.T) {
+	f := newFolder(t, Source(), connect.Config{"file": "in", "topic": "t", "last.line.after.ms": "0"})
+	positions := map[string]connect.Position{}
+	var got []string
+	for _, text := range []string{"a", "\nb", "\r\nc", "\n", "\nd\n"} {
+		f.add("in", text)
+		more, _ := f.drain(positions)
+		got = append(got, more...)
+	}
+	if want := []string{"a", "b", "c", "", "d"}; !slices.Equal(got, want) {
+		t.Fatalf("got %q, want %q", got, want)
 	}
 }
 
