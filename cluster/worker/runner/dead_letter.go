@@ -19,6 +19,9 @@ import (
 // HeaderCut is on a dead letter that is only the beginning of its record. It has the size of the whole in bytes.
 const HeaderCut = "millstream-cut"
 
+// HeaderRefusedBy is on a dead letter of a dead letter, once for each connector that has refused the record before.
+const HeaderRefusedBy = "millstream-refused-by"
+
 const (
 	errorHeaders   = "__connect.errors." // Kafka Connect's
 	maxReasonBytes = 2000
@@ -77,10 +80,28 @@ func (e *encoder) buryFetched(ctx context.Context, r *fetched, f flaw) error {
 	if err := e.verdict(f, func() string { return fmt.Sprintf("the record at offset %d of %s/%d", r.Offset, name, p) }); err != nil {
 		return err
 	}
-	return e.bury(ctx, r.Record, f, name+"/"+strconv.Itoa(p), []record.Header{
+	letter := r.Record
+	if last := lastRefuser(letter.Headers); last != "" && last != e.name {
+		mine := func(h record.Header) bool { return h.Key == HeaderRefusedBy && string(h.Value) == e.name }
+		if slices.ContainsFunc(letter.Headers, mine) {
+			return nil // it has come round, and is among this connector's dead letters
+		}
+		letter.Headers = append(slices.Clip(letter.Headers), textHeader(HeaderRefusedBy, last))
+	}
+	return e.bury(ctx, letter, f, name+"/"+strconv.Itoa(p), []record.Header{
 		textHeader(errorHeaders+"topic", name), textHeader(errorHeaders+"partition", strconv.Itoa(p)),
 		textHeader(errorHeaders+"offset", strconv.FormatInt(int64(r.Offset), 10)),
 	})
+}
+
+// lastRefuser is the connector whose dead letter a record is; "" for any other record.
+func lastRefuser(headers []record.Header) string {
+	for _, h := range headers {
+		if h.Key == errorHeaders+"connector.name" {
+			return string(h.Value)
+		}
+	}
+	return ""
 }
 
 // bury adds a dead letter. ours are the headers that say where it is from; they replace those of the record.

@@ -167,6 +167,27 @@ func TestBadRecordsOfASink(t *testing.T) {
 	}
 }
 
+// Goal: sinks that read each other's dead letters do not pass a bad record back and forth. Method: two that refuse all take turns,
+// each until it has read what there is.
+func TestDeadLettersDoNotGoRound(t *testing.T) {
+	a := newWorld(t, 1)
+	b := &world{TB: t, name: a.name + "-b"}
+	a.fill(a.name, 0, 1, 1)
+	turn := func(w, other *world, read int) {
+		l := w.life((&target{refuse: func([]connect.Record) error { return connect.Unfit(errBad) }}).plugin())
+		l.Topics = append(l.Topics, runner.DeadLetterTopic(other.name))
+		life := w.start(l)
+		w.until("all is committed", func() bool { return w.committed(l) == read })
+		w.must(life.stop())
+	}
+	turn(a, b, 1)
+	turn(b, a, 1)
+	turn(a, b, 2)
+	if first, second := a.deadLetters(), b.deadLetters(); len(first) != 1 || len(second) != 1 {
+		t.Errorf("there are %d and %d dead letters, want one of each", len(first), len(second))
+	}
+}
+
 // Goal: no commit passes a record that is neither over there nor a dead letter. Method: lives meet a target that is away, one that
 // panics, a bad record that is not tolerated, and a dead letter that cannot be written.
 func TestWhatEndsASink(t *testing.T) {
