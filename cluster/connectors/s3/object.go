@@ -9,6 +9,8 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/minio/minio-go/v7"
+
+	"github.com/millstream-io/millstream/proto/bom"
 )
 
 // maxLineBytes is above a record of 16 MiB in base64, and bounds the memory for an object without lines.
@@ -68,14 +70,15 @@ func (o *object) begin() (err error) {
 		}
 		o.text = bufio.NewReaderSize(unpacked, 64<<10)
 	}
-	switch first, err := o.text.Peek(3); {
-	case err != nil && err != io.EOF:
+	first, err := o.text.Peek(4)
+	if err != nil && err != io.EOF {
 		return err
-	case bytes.HasPrefix(first, []byte("\xff\xfe")) || bytes.HasPrefix(first, []byte("\xfe\xff")):
-		return unreadable("the object is in UTF-16, and is left out: save it as UTF-8")
-	case string(first) == "\xef\xbb\xbf":
-		_, _ = o.text.Discard(3) // they have been seen
 	}
+	mark, marked := bom.Of(first)
+	if marked && mark.Name != bom.UTF8 {
+		return unreadable("the object is in " + mark.Name + ", and is left out: save it as UTF-8")
+	}
+	_, _ = o.text.Discard(len(mark.Bytes)) // they have been seen
 	return nil
 }
 
