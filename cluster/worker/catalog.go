@@ -21,8 +21,8 @@ const (
 	leftKind       = "connector-left"
 )
 
-// storedForm goes up when a build may not run what it finds without understanding all of it.
-const storedForm = 1
+// bodyVersion goes up when a build may not run what it finds without understanding all of it.
+const bodyVersion = 1
 
 // The ways of a plugin.
 const (
@@ -77,7 +77,7 @@ func (w *Worker) catalog() *catalog {
 			d = readDefinition(raw)
 		}
 		c.byName[d.name] = d
-		if _, linked := w.plugin(d.Plugin); linked && d.Form == storedForm && d.Wish == report.Running && d.Way != wayWebhook {
+		if _, linked := w.plugin(d.Plugin); linked && d.Form == bodyVersion && d.Wish == report.Running && d.Way != wayWebhook {
 			c.wishes[d.name] = connector.Wish{Generation: d.Generation, Tasks: d.Tasks, Fenced: d.Way == waySource, Spec: d}
 		}
 	}
@@ -88,7 +88,7 @@ func (w *Worker) catalog() *catalog {
 // readDefinition keeps nothing of a form that it does not know: it could not tell the secrets in it.
 func readDefinition(raw definition.Definition) *defined {
 	d := &defined{name: raw.Name, owner: raw.Owner, version: raw.Version}
-	if json.Unmarshal(raw.Body, &d.stored) != nil || d.Form != storedForm {
+	if json.Unmarshal(raw.Body, &d.stored) != nil || d.Form != bodyVersion {
 		d.stored = stored{Wish: report.Unassigned}
 	}
 	return d
@@ -148,7 +148,7 @@ func (d *defined) changeable() error {
 }
 
 func (d *defined) readable() error {
-	if d.Form != storedForm {
+	if d.Form != bodyVersion {
 		return fault.New(fault.UnsupportedVersion, "connector %s was made by a later build", d.name).WithHint("ask a member that runs that one")
 	}
 	return nil

@@ -153,7 +153,7 @@ func (a asker) draft(name string, given connect.Config, was *defined) (*defined,
 	if err := invalid(s.problems); err != nil {
 		return nil, err
 	}
-	d.Form, d.Generation, d.Plugin, d.Way, d.Guarantee = storedForm, rand.Uint64()|1, p.Name, wayOf(&p), s.guarantee.String()
+	d.Form, d.Generation, d.Plugin, d.Way, d.Guarantee = bodyVersion, rand.Uint64()|1, p.Name, wayOf(&p), s.guarantee.String()
 	d.Tasks, d.Config, d.Secret = s.tasks, config, secretKeys(s.keys, config)
 	return d, a.need(s.rights()...)
 }
