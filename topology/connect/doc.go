@@ -9,7 +9,8 @@
 //   - After an error that is no refusal of records, a Source or a Sink is closed and a new one begins where the durable position is. So
 //     a plugin neither tries again nor connects again by itself.
 //   - A plugin reaches the network, files and programs through its Task only.
-//   - No error, log line or record shows the value of a secret setting, and no error or log line shows a record's data.
+//   - No error, log line or record shows the value of a secret setting, and no error or log line of a plugin shows a
+//     record's data.
 //
 // It must not know a member, nor any system that is connected to.
 package connect
