@@ -40,7 +40,7 @@ func (t template) fill(r *connect.Record) (string, error) {
 	return t.FillWith(r, func(before, _, text string) (string, error) {
 		switch {
 		case !strings.Contains(before, "?") && strings.Trim(text, ".") == "" && len(text) < 3:
-			return "", errors.New("it would lead to another path, with nothing, . or ..")
+			return "", errors.New(`a step that is empty, "." or ".." would lead to another path`)
 		case len(before)+len(text) > maxURLBytes:
 			return "", errors.New("a URL has no room")
 		}
