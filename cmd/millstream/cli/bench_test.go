@@ -90,7 +90,7 @@ func TestBenchNATS(t *testing.T) {
 	} {
 		o := cmd("bench "+line+at+" --timeout 1m --output json").must(t, 0)
 		var r benchReport
-		if err := json.Unmarshal([]byte(o.stdout), &r); err != nil || r.Door != "nats" || r.Records == 0 && r.TargetRate == 0 {
+		if err := json.Unmarshal([]byte(o.stdout), &r); err != nil || r.Door != "nats" || r.Records == 0 {
 			t.Errorf("%s: %v\n%s", line, err, o.stdout)
 		}
 	}

@@ -163,6 +163,23 @@ func TestOpenLoad(t *testing.T) {
 	}
 }
 
+// Goal: an open load has a rate also where no answer comes in the measured time. Method: a server that answers 100 ms late; one
+// record is meant for each millisecond, two in the warm-up and three behind it.
+func TestOpenLoadAnsweredLate(t *testing.T) {
+	m := newMemory()
+	m.slow = 100 * time.Millisecond
+	w := &Writing{
+		Writers: []Writer{m}, ValueBytes: 64, InFlight: 10, Rate: 1000, WarmUp: 1500 * time.Microsecond, For: 3 * time.Millisecond,
+	}
+	out, err := w.Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out.Records == 0 || out.Took <= 0 || out.Acked[0] != 5 {
+		t.Errorf("%d of %d records were measured in %s", out.Records, out.Acked[0], out.Took)
+	}
+}
+
 // Goal: an open load sends close to the intended moments. Method: a server that answers at once: where the
 // machine has time, most records are early enough to show that no timer of a millisecond is in the way.
 func TestPacer(t *testing.T) {

@@ -20,7 +20,7 @@ type Writing struct {
 	// Rate is how many records all producers together send in a second, whatever the server does, so latencies
 	// count from the intended moment. 0: as many as go.
 	Rate float64
-	// WarmUp is not measured, For is: longer where nothing was acknowledged meanwhile, unless there is a Rate. With
+	// WarmUp is not measured, For is: longer where nothing was acknowledged meanwhile. With
 	// Records each producer sends so many instead and all is measured.
 	WarmUp, For time.Duration
 	Records     int64
@@ -33,7 +33,6 @@ type Writing struct {
 	begin time.Time
 	lanes []*lane
 	fails atomic.Pointer[error]
-	some  atomic.Bool // something that was sent behind the warm-up was acknowledged
 }
 
 // Written is what a run of Writing did.
@@ -50,6 +49,7 @@ type lane struct {
 	source    *source
 	window    *window
 	acked     atomic.Int64
+	counted   atomic.Int64 // those of acked that were meant to be sent in the measured time
 	latencies *Latencies
 }
 
@@ -83,6 +83,14 @@ func (w *Writing) measured(at time.Duration) bool {
 func (w *Writing) Acked() (n int64) {
 	for _, l := range w.lanes {
 		n += l.acked.Load()
+	}
+	return n
+}
+
+// counted is how many of them were meant to be sent in the measured time.
+func (w *Writing) counted() (n int64) {
+	for _, l := range w.lanes {
+		n += l.counted.Load()
 	}
 	return n
 }
@@ -135,11 +143,15 @@ func (w *Writing) sample(ctx context.Context, out *Written, all *sync.WaitGroup)
 	begin, first := time.Now(), w.Acked()
 	until(ctx, w.begin.Add(w.WarmUp+w.For))
 	if w.Rate == 0 { // of nothing there is no rate
-		for (!w.some.Load() || w.Acked() == first) && w.fails.Load() == nil && ctx.Err() == nil {
+		for (w.counted() == 0 || w.Acked() == first) && w.fails.Load() == nil && ctx.Err() == nil {
 			until(ctx, time.Now().Add(time.Millisecond))
 		}
 	}
 	out.Records, out.Took = w.Acked()-first, time.Since(begin)
+	if out.Records == 0 && w.Rate > 0 && ctx.Err() == nil { // the answers are late, or this goroutine was
+		all.Wait()
+		out.Records, out.Took = w.counted(), time.Since(w.begin)-w.WarmUp
+	}
 	return errors.Join(err1, called(w.Ended))
 }
 
@@ -236,7 +248,5 @@ func (w *Writing) answered(l *lane, due time.Duration, err error) {
 	if w.Timed {
 		l.latencies.Add(time.Since(w.begin) - due)
 	}
-	if !w.some.Load() {
-		w.some.Store(true)
-	}
+	l.counted.Add(1)
 }
