@@ -18,6 +18,7 @@ type Language struct{}
 type Schema struct {
 	Compiled *avro.Schema
 	text     string
+	bare     bool // the schema is "bytes", which serializers write without their length
 }
 
 // Parse is that of schema.Language.
@@ -43,7 +44,7 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	if err != nil {
 		return nil, err
 	}
-	return &Schema{compiled, compact}, nil
+	return &Schema{compiled, compact, string(compiled.Canonical()) == `"bytes"`}, nil
 }
 
 // Text is that of schema.Parsed.

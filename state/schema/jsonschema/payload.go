@@ -1,0 +1,39 @@
+package jsonschema
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"github.com/millstream-io/millstream/state/schema/jsontext"
+)
+
+// maxValidationSteps bounds the validation of one value. The estimate that is held against it has each part of the value meet all
+// of the schema, so it is far above what is done.
+const maxValidationSteps = 100 * maxSteps
+
+// AppendPayload is that of schema.Transcoder. It validates the value.
+func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
+	compact, tree, err := jsontext.Read(string(text))
+	if err != nil {
+		return dst, err
+	}
+	c := comparison{efforts: map[validation]int{}}
+	parts, depth := measure(tree)
+	if effort := c.effort(s.Compiled, depth); effort >= endless || int64(parts)*int64(effort/unitsOfStep) > maxValidationSteps {
+		return dst, errors.New("the schema has too many choices in each other for a value of this size to be validated")
+	}
+	if err := s.Compiled.Validate(tree); err != nil {
+		_, why, _ := strings.Cut(err.Error(), "\n") // the first line names only the schema's address
+		return dst, errors.New(strings.Join(strings.Fields(strings.TrimPrefix(why, "- ")), " "))
+	}
+	return append(dst, compact...), nil
+}
+
+// PayloadJSON is that of schema.Transcoder. It does not validate.
+func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
+	if !json.Valid(payload) {
+		return nil, errors.New("it is no JSON")
+	}
+	return payload, nil
+}
