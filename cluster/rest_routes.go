@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/registry"
@@ -49,12 +50,28 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 		}
 	}
 	rest.Mount(mux, o)
+	x := m.exchange(mux, who)
+	x.MountDocument()
 }
 
-// httpConnections has one for each query on top of the usual ones, so that queries leave room for probes and the registry.
+// exchange is where the routes that the OpenAPI document describes are mounted.
+func (m *Member) exchange(mux *nethttp.ServeMux, who http.Who) *exchange.Door {
+	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
+	return exchange.New(mux, exchange.Options{
+		Who: who, Pace: exchange.Pace{Closing: m.closed},
+		Port: func() broker.Port {
+			if !m.ready.Load() {
+				return nil
+			}
+			return guarded()
+		},
+	})
+}
+
+// httpConnections has one for each stream and query on top of the usual ones, so that those leave room for probes and the registry.
 func (m *Member) httpConnections() int {
 	if m.config.SQL == nil {
-		return http.DefaultMaxConnections
+		return http.DefaultMaxConnections + exchange.DefaultStreams
 	}
-	return http.DefaultMaxConnections + cmp.Or(m.config.SQL.Limits.Sessions, transient.DefaultSessions)
+	return http.DefaultMaxConnections + exchange.DefaultStreams + cmp.Or(m.config.SQL.Limits.Sessions, transient.DefaultSessions)
 }

@@ -1,10 +1,12 @@
 package compatibility
 
 import (
+	"encoding/json"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,7 +32,7 @@ func TestRoutesStay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var have []string
+	have := described(t, m.HTTPAddr())
 	for _, name := range sources {
 		text, err := os.ReadFile(name)
 		if err != nil {
@@ -47,7 +49,25 @@ func TestRoutesStay(t *testing.T) {
 			}
 		}
 	}
-	promise.Keep(t, "testdata/promised_routes.txt", have)
+	slices.Sort(have)
+	promise.Keep(t, "testdata/promised_routes.txt", slices.Compact(have))
+}
+
+// described is the routes of the OpenAPI document, which the member lists itself.
+func described(t *testing.T, addr string) []string {
+	t.Helper()
+	a, err := http.Get("http://" + addr + "/api/openapi.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = a.Body.Close() }()
+	var document struct {
+		Mounted []string `json:"x-mounted"`
+	}
+	if err := json.NewDecoder(a.Body).Decode(&document); err != nil {
+		t.Fatal(err)
+	}
+	return document.Mounted
 }
 
 // methods returns what a route takes, without HEAD, which comes with GET; "" where there is no route.

@@ -16,6 +16,7 @@ var doors = map[string][]string{
 	"cluster/gateway/http": {
 		"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/visit", "proto/access", "proto/fault",
 	},
+	"cluster/gateway/exchange": {"cluster/broker", "proto/access", "proto/fault"},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",
@@ -25,7 +26,7 @@ var doors = map[string][]string{
 		"proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
 	"cluster/gateway/rest": {
-		"cluster/broker", "cluster/security/audit", "proto/access", "proto/fault", "state/schema",
+		"cluster/broker", "cluster/gateway/exchange", "cluster/security/audit", "proto/access", "proto/fault", "state/schema",
 		"cluster/registry", // the schemas, which it reads and writes as a client
 		// SQL, and its JSON
 		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax",

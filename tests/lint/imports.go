@@ -20,6 +20,7 @@ var testPackages = []string{
 	"tests/stateful", "proto/promise", "actors/link/linktest", "actors/link/mem", "topology/batchtest",
 	"tests/connectworker",
 	"tests/kafkaserver", "cluster/security/login/logintest", "topology/connect/connecttest", "tests/servers",
+	"cluster/gateway/exchange/exchangetest",
 }
 
 // realServers start the real binary and other systems, and check what those hold. Any test and any benchmark may use them.
@@ -80,7 +81,7 @@ var owners = []owner{
 	{what: "github.com/twmb/avro", may: []string{"state/schema/avro", "state/serde/avro"}},
 	{what: "github.com/bufbuild/protocompile", may: []string{"state/schema/protobuf"}},
 	{what: "github.com/santhosh-tekuri/jsonschema", may: []string{
-		"state/schema/jsonschema", "state/serde/jsonschema", "cluster/statements/schemaformat",
+		"state/schema/jsonschema", "state/serde/jsonschema", "cluster/statements/schemaformat", "cluster/gateway/exchange/exchangetest",
 	}},
 	{what: "github.com/prometheus", may: []string{"cluster/observe/..."}},
 	{what: "go.opentelemetry.io", may: []string{"cluster/observe/..."}},

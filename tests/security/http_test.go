@@ -3,6 +3,7 @@ package security
 import (
 	"crypto/tls"
 	"encoding/base64"
+	"encoding/json"
 	"io"
 	"net/http"
 	"os"
@@ -61,16 +62,36 @@ func (w *world) httpAsk(t *testing.T, c *tls.Config, authorization, method, path
 	return a, string(body)
 }
 
+// describedRoutes are those of the OpenAPI document.
+func (w *world) describedRoutes(t *testing.T) []string {
+	t.Helper()
+	_, body := w.httpGet(t, w.certificateOf(t, "reader"), "", "/api/openapi.json")
+	var document struct {
+		Mounted []string `json:"x-mounted"`
+	}
+	check(t, json.Unmarshal([]byte(body), &document))
+	return document.Mounted
+}
+
 // Goal: every route takes a login and the rule of its row, and who lacks it does not learn what exists. Method: the routes are
 // the promised ones. Each is asked for without a login, without a rule, and with its rule, which is the control. Those of the
-// registry, of SQL and of connectors have tables and tests of their own.
+// registry, of SQL and of connectors have tables and tests of their own. Those of the OpenAPI document are asked for without a login
+// here, and without their rules in the packages that have them.
 func TestHTTPEveryRoute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	promised, err := os.ReadFile("../compatibility/testdata/promised_routes.txt")
 	check(t, err)
+	described := w.describedRoutes(t)
+	for _, route := range described {
+		method, path, _ := strings.Cut(strings.NewReplacer("{$}", "", "...}", "", "{", "", "}", "").Replace(route), " ")
+		if a, body := w.httpAsk(t, w.trust(), "", method, path, ""); a.StatusCode != http.StatusUnauthorized {
+			t.Errorf("%s without a login: %s %q", route, a.Status, body)
+		}
+	}
 	for line := range strings.Lines(string(promised)) {
-		if line[0] != '#' && !slices.ContainsFunc(routeTable, func(r routeRow) bool { return "GET "+r.route+"\n" == line }) &&
+		if line[0] != '#' && !slices.Contains(described, strings.TrimSpace(line)) &&
+			!slices.ContainsFunc(routeTable, func(r routeRow) bool { return "GET "+r.route+"\n" == line }) &&
 			!slices.ContainsFunc(registryTable, func(r registryRow) bool { return r.route+"\n" == line }) &&
 			!slices.ContainsFunc(connectRouteTable, func(r connectRouteRow) bool { return r.route+"\n" == line }) &&
 			!slices.ContainsFunc(sqlRouteTable, func(r sqlRouteRow) bool { return r.route+"\n" == line }) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
@@ -55,7 +56,7 @@ func (d *door) mountConnect(mux *http.ServeMux) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			v, err := d.serveConnect(w, r, answer)
 			if err != nil {
-				v = connectRefusal(w, err, askForLogin)
+				v = connectRefusal(w, err, exchange.AskForLogin)
 			}
 			sendConnect(w, v)
 		})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -18,7 +19,10 @@ import (
 // patience bounds a request. It is shorter than the time that the HTTP door gives an answer.
 const patience = 10 * time.Second
 
-const contentType = "application/vnd.schemaregistry.v1+json"
+const (
+	contentType = "application/vnd.schemaregistry.v1+json"
+	jsonType    = exchange.JSONType
+)
 
 // Options is what the routes work with.
 type Options struct {
@@ -103,11 +107,6 @@ func (d *door) serve(w http.ResponseWriter, r *http.Request, answer func(*call) 
 	return answer(c)
 }
 
-func askForLogin(w http.ResponseWriter) {
-	w.Header().Add("WWW-Authenticate", `Basic realm="millstream", charset="UTF-8"`)
-	w.Header().Add("WWW-Authenticate", `Bearer realm="millstream"`)
-}
-
 // text is an answer that is sent as it is.
 type text string
 
@@ -116,7 +115,7 @@ func respond(w http.ResponseWriter, v any, err error) {
 	if err != nil {
 		refusal := refusalOf(err)
 		if refusal.Code == schema.NoLogin {
-			askForLogin(w)
+			exchange.AskForLogin(w)
 		}
 		w.WriteHeader(refusal.Code.Status())
 		v = refusal

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -41,27 +41,24 @@ type inserter struct {
 }
 
 func (c *sqlCall) inserts() error {
-	_ = c.out.control.EnableFullDuplex() // HTTP/2 is so anyway
-	c.out.w.Header().Set("Connection", "close")
+	c.out.Duplex()
 	c.ContentLength = 0 // the limit is that of a line
-	c.out.timed(func() { c.out.reading = true })
 	n := &inserter{sqlCall: c, in: bufio.NewReaderSize(c.call, insertBytes)}
 	if err := n.findTarget(); err != nil {
 		return err
 	}
-	_ = c.out.control.SetReadDeadline(time.Time{}) // rows come when there are some
-	c.out.timed(func() {})                         // unless the request has ended meanwhile
-	if c.out.begin(delimited.contentType, nil) != nil {
+	c.out.AwaitBody() // rows come when there are some
+	if c.out.Begin(delimited.contentType, nil) != nil {
 		return nil // the client has gone
 	}
-	stop := c.out.beat(delimited.keepAlive)
+	stop := c.out.Beat(delimited.keepAlive)
 	err := n.run()
 	stop()
 	if err != nil {
 		if c.Context().Err() != nil {
 			err = context.Cause(c.Context())
 		}
-		_ = c.out.send(append(appendJSON(nil, struct {
+		_ = c.out.Send(append(exchange.AppendJSON(nil, struct {
 			Status string `json:"status"`
 			Seq    int    `json:"seq"`
 			*ksql.Error
@@ -160,7 +157,7 @@ func (n *inserter) write() error {
 			acks = append(strconv.AppendInt(append(acks, `{"status":"ok","seq":`...), int64(n.seq), 10), "}\n"...)
 			n.seq++
 		}
-		if err := n.out.send(acks); err != nil {
+		if err := n.out.Send(acks); err != nil {
 			return err
 		}
 		waiting = waiting[size:]

@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
@@ -47,7 +48,7 @@ type sqlCall struct {
 	*call
 	engine    Engine
 	clusterID string
-	out       *outlet
+	out       *exchange.Outlet
 }
 
 // sqlRoutes are ksqlDB's. One that returns an error has sent nothing.
@@ -61,16 +62,17 @@ var sqlRoutes = map[string]func(*sqlCall) error{
 }
 
 func (d *door) mountSQL(mux *http.ServeMux) {
+	pace := exchange.Pace{Closing: d.o.SQL.Closing, KeepAlive: d.o.SQL.KeepAlive, Stall: d.o.SQL.Stall}
 	for pattern, answer := range sqlRoutes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			ctx, out := openOutlet(w, r, d.o.SQL)
-			defer out.close()
-			if err := d.serveSQL(out, r.WithContext(ctx), answer); err != nil {
+			ctx, out := exchange.OpenOutlet(w, r, pace)
+			defer out.Close()
+			if err := d.serveSQL(w, out, r.WithContext(ctx), answer); err != nil {
 				refusal := sqlRefusal(ctx, err)
 				if refusal.Code/100 == http.StatusUnauthorized {
-					askForLogin(w)
+					exchange.AskForLogin(w)
 				}
-				out.document(refusal.Code/100, refusal)
+				out.Document(refusal.Code/100, refusal)
 			}
 		})
 	}
@@ -86,9 +88,9 @@ func (d *door) mountSQL(mux *http.ServeMux) {
 	})
 }
 
-func (d *door) serveSQL(out *outlet, r *http.Request, answer func(*sqlCall) error) (err error) {
+func (d *door) serveSQL(w http.ResponseWriter, out *exchange.Outlet, r *http.Request, answer func(*sqlCall) error) (err error) {
 	c := &sqlCall{out: out}
-	if c.call, err = d.admit(out.w, r); err != nil {
+	if c.call, err = d.admit(w, r); err != nil {
 		return err
 	}
 	if c.engine, c.clusterID = d.o.SQL.Behind(); c.engine == nil {
@@ -119,7 +121,7 @@ func (c *sqlCall) statements(f *framing) error {
 		refusal.Entities = entities(results)
 		return refusal
 	}
-	c.out.document(http.StatusOK, entities(results))
+	c.out.Document(http.StatusOK, entities(results))
 	return nil
 }
 
@@ -181,7 +183,7 @@ func (c *sqlCall) closeQuery() error {
 	if err := c.engine.CloseQuery(c.who, body.QueryID); err != nil {
 		return err
 	}
-	c.out.document(http.StatusOK, struct{}{})
+	c.out.Document(http.StatusOK, struct{}{})
 	return nil
 }
 
@@ -189,7 +191,7 @@ func (c *sqlCall) closeQuery() error {
 const dialect = "0.29.0"
 
 func (c *sqlCall) info() error {
-	c.out.document(http.StatusOK, map[string]any{"KsqlServerInfo": map[string]string{
+	c.out.Document(http.StatusOK, map[string]any{"KsqlServerInfo": map[string]string{
 		"version": dialect, "kafkaClusterId": c.clusterID, "ksqlServiceId": "millstream", "serverStatus": "RUNNING",
 	}})
 	return nil

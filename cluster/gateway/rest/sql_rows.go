@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -62,7 +63,7 @@ func (c *sqlCall) framing(usual *framing) *framing {
 
 // rows is the answer to a query on its way.
 type rows struct {
-	out     *outlet
+	out     *exchange.Outlet
 	f       *framing
 	columns []row.Column
 	held    []byte
@@ -89,7 +90,7 @@ func (c *sqlCall) query(r statements.Request, f *framing) error {
 }
 
 func (a *rows) add(f frame, v any) {
-	a.held = append(appendJSON(append(a.held, f.before...), v), f.behind...)
+	a.held = append(exchange.AppendJSON(append(a.held, f.before...), v), f.behind...)
 }
 
 // Begin implements statements.Rows.
@@ -100,8 +101,8 @@ func (a *rows) Begin(h statements.Header) error {
 	}
 	told.Schema, a.columns = strings.Join(each(h.Columns, columnName), ", "), h.Columns
 	a.add(a.f.header, told)
-	err := a.out.begin(a.f.contentType, a.held)
-	a.held, a.stop = a.held[:0], a.out.beat(a.f.keepAlive)
+	err := a.out.Begin(a.f.contentType, a.held)
+	a.held, a.stop = a.held[:0], a.out.Beat(a.f.keepAlive)
 	return err
 }
 
@@ -118,7 +119,7 @@ func (a *rows) Row(r row.Row, deleted bool) error {
 		}
 		b = row.AppendJSON(b, c.Type, r[i])
 	}
-	if a.held = append(append(b, ']'), f.behind...); len(a.held) < pieceBytes {
+	if a.held = append(append(b, ']'), f.behind...); len(a.held) < exchange.PieceBytes {
 		return nil
 	}
 	return a.Flush()
@@ -129,7 +130,7 @@ func (a *rows) Flush() error {
 	if len(a.held) == 0 {
 		return nil
 	}
-	err := a.out.send(a.held)
+	err := a.out.Send(a.held)
 	a.held = a.held[:0]
 	return err
 }

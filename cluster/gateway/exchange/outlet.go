@@ -1,4 +1,4 @@
-package rest
+package exchange
 
 import (
 	"cmp"
@@ -12,18 +12,16 @@ import (
 )
 
 const (
-	jsonType = "application/json"
-
 	defaultKeepAlive = 15 * time.Second
 	defaultStall     = 30 * time.Second
 	// lastWords is how long a client has to take what is sent after its request was ended.
 	lastWords = 500 * time.Millisecond
-	// pieceBytes is what a client has to take within one Stall.
-	pieceBytes = 32 << 10
+	// PieceBytes is what a client has to take within one Stall.
+	PieceBytes = 32 << 10
 )
 
-// outlet is an answer that may go on for ever. Each write has a deadline of its own in the place of the door's.
-type outlet struct {
+// Outlet is an answer that may go on for ever. Each write has a deadline of its own in the place of the door's.
+type Outlet struct {
 	w                http.ResponseWriter
 	control          *http.ResponseController
 	keepAlive, stall time.Duration
@@ -38,9 +36,18 @@ type outlet struct {
 	reading bool
 }
 
-// openOutlet returns the context of the request, which also ends with the member and with a write that fails.
-func openOutlet(w http.ResponseWriter, r *http.Request, s *SQL) (context.Context, *outlet) {
-	o := &outlet{
+// Pace says when an outlet speaks and ends.
+type Pace struct {
+	// Closing is closed when the member begins to close, which ends all answers that go on.
+	Closing <-chan struct{}
+	// KeepAlive is how often Beat sends something, Stall how long a client may take nothing. Zero is 15 s and 30 s.
+	KeepAlive, Stall time.Duration
+}
+
+// OpenOutlet returns the context of the request, which also ends with the member and with a write that fails. The caller closes
+// the outlet. Routes of a Set use Call.Stream instead.
+func OpenOutlet(w http.ResponseWriter, r *http.Request, s Pace) (context.Context, *Outlet) {
+	o := &Outlet{
 		w: w, control: http.NewResponseController(w), keepAlive: cmp.Or(s.KeepAlive, defaultKeepAlive), stall: cmp.Or(s.Stall, defaultStall),
 	}
 	ctx, end := context.WithCancelCause(r.Context())
@@ -59,7 +66,7 @@ func openOutlet(w http.ResponseWriter, r *http.Request, s *SQL) (context.Context
 
 // timed changes what the deadlines follow from, and sets them. None stands while nothing is sent: HTTP/2 would end the stream.
 // A connection that takes no deadline is closed, which the next write tells.
-func (o *outlet) timed(change func()) {
+func (o *Outlet) timed(change func()) {
 	o.timing.Lock()
 	defer o.timing.Unlock()
 	change()
@@ -76,21 +83,21 @@ func (o *outlet) timed(change func()) {
 	}
 }
 
-// close leaves a deadline for what the server sends behind the answer.
-func (o *outlet) close() {
+// Close leaves a deadline for what the server sends behind the answer.
+func (o *Outlet) Close() {
 	o.end(nil)
 	o.watchers.Wait()
 	o.timed(func() { o.sending = true })
 }
 
-// send hands bytes to the client. An error has ended the request.
-func (o *outlet) send(b []byte) (err error) {
+// Send hands bytes to the client. An error has ended the request.
+func (o *Outlet) Send(b []byte) (err error) {
 	o.writing.Lock()
 	defer o.writing.Unlock()
 	defer o.timed(func() { o.sending = false })
 	for first := true; err == nil && (first || len(b) > 0); first = false {
 		o.timed(func() { o.sending = true })
-		n := min(len(b), pieceBytes)
+		n := min(len(b), PieceBytes)
 		if _, err = o.w.Write(b[:n]); err == nil {
 			err = o.control.Flush()
 		}
@@ -102,15 +109,28 @@ func (o *outlet) send(b []byte) (err error) {
 	return err
 }
 
-// begin sends the head of an answer that goes on.
-func (o *outlet) begin(contentType string, first []byte) error {
-	o.w.Header().Set("Content-Type", contentType)
-	o.w.Header().Set("X-Accel-Buffering", "no") // or nginx holds rows back
-	return o.send(first)
+// Duplex lets the body be read while the answer goes on, and has the end of the request end a read. The connection is not used again.
+func (o *Outlet) Duplex() {
+	_ = o.control.EnableFullDuplex() // HTTP/2 is so anyway
+	o.w.Header().Set("Connection", "close")
+	o.timed(func() { o.reading = true })
 }
 
-// beat sends something that says nothing, now and then, so that no proxy takes the connection for dead. stop waits for its end.
-func (o *outlet) beat(nothing string) (stop func()) {
+// AwaitBody takes the door's deadline from the rest of the body, after Duplex.
+func (o *Outlet) AwaitBody() {
+	_ = o.control.SetReadDeadline(time.Time{})
+	o.timed(func() {}) // unless the request has ended meanwhile
+}
+
+// Begin sends the head of an answer that goes on.
+func (o *Outlet) Begin(contentType string, first []byte) error {
+	o.w.Header().Set("Content-Type", contentType)
+	o.w.Header().Set("X-Accel-Buffering", "no") // or nginx holds rows back
+	return o.Send(first)
+}
+
+// Beat sends something that says nothing, now and then, so that no proxy takes the connection for dead. stop waits for its end.
+func (o *Outlet) Beat(nothing string) (stop func()) {
 	done := make(chan struct{})
 	var beating sync.WaitGroup
 	beating.Go(func() {
@@ -121,7 +141,7 @@ func (o *outlet) beat(nothing string) (stop func()) {
 			case <-done:
 				return
 			case <-t.C:
-				_ = o.send([]byte(nothing)) // it has ended the request
+				_ = o.Send([]byte(nothing)) // it has ended the request
 			}
 		}
 	})
@@ -131,15 +151,15 @@ func (o *outlet) beat(nothing string) (stop func()) {
 	}
 }
 
-// document is a whole answer.
-func (o *outlet) document(status int, v any) {
-	o.w.Header().Set("Content-Type", jsonType)
+// Document is a whole answer.
+func (o *Outlet) Document(status int, v any) {
+	o.w.Header().Set("Content-Type", JSONType)
 	o.w.WriteHeader(status)
-	_ = o.send(append(appendJSON(nil, v), '\n')) // the client has gone
+	_ = o.Send(append(AppendJSON(nil, v), '\n')) // the client has gone
 }
 
-// appendJSON writes one line, without its end. v is one of ours, which all can be written.
-func appendJSON(dst []byte, v any) []byte {
+// AppendJSON writes one line, without its end. v is one of ours, which all can be written.
+func AppendJSON(dst []byte, v any) []byte {
 	w := appender{dst}
 	e := json.NewEncoder(&w)
 	e.SetEscapeHTML(false)

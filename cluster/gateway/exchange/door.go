@@ -1,0 +1,123 @@
+package exchange
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
+)
+
+const (
+	// DefaultStreams is how many answers may go on at one time.
+	DefaultStreams = 256
+	// DefaultPatience bounds a request. It is shorter than the time that the HTTP door gives an answer.
+	DefaultPatience = 10 * time.Second
+
+	maxClientIDBytes = 255
+)
+
+// Options is what all routes work with.
+type Options struct {
+	// Who tells who a request is from, or why they are not let in.
+	Who func(http.ResponseWriter, *http.Request) (broker.Who, error)
+	// Port returns the guarded port; nil while the member starts.
+	Port func() broker.Port
+	// Pace is that of answers that go on, and Streams how many there may be; zero is DefaultStreams.
+	Pace    Pace
+	Streams int
+}
+
+// Route answers one request. The error that it returns becomes the answer, or the last line of one that goes on.
+type Route func(*Call) error
+
+// Set is routes that belong together.
+type Set struct {
+	// Routes are by the patterns of http.ServeMux, each with its method.
+	Routes map[string]Route
+	// OpenAPI is the part of the document that describes them.
+	OpenAPI []byte
+	// Refuse answers with an error in a form of the set's own, by Call.JSON; nil is this package's. Refusal helps with it. It is
+	// not called once the head is sent.
+	Refuse func(*Call, error)
+	// Patience is when the context of a call ends; zero is DefaultPatience.
+	Patience time.Duration
+}
+
+// Door is where sets are mounted, all before the first request.
+type Door struct {
+	mux     *http.ServeMux
+	o       Options
+	sets    []Set
+	origins http.CrossOriginProtection
+	held    atomic.Int64 // bytes of the bodies in hand
+	streams atomic.Int64
+}
+
+// New makes a door that adds routes to mux.
+func New(mux *http.ServeMux, o Options) *Door {
+	o.Streams = cmp.Or(o.Streams, DefaultStreams)
+	return &Door{mux: mux, o: o}
+}
+
+// Mount adds the routes of a set.
+func (d *Door) Mount(s Set) {
+	d.sets = append(d.sets, s)
+	for pattern, route := range s.Routes {
+		d.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, s, route) })
+	}
+}
+
+func (d *Door) serve(w http.ResponseWriter, r *http.Request, s Set, route Route) {
+	patience := cmp.Or(s.Patience, DefaultPatience)
+	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	defer cancel()
+	c := &Call{Request: r.WithContext(ctx), Writer: w, d: d, unhurried: r}
+	defer c.release()
+	err := d.admit(c)
+	if err == nil {
+		// A connection that takes no deadline is closed, which the answer finds out.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience + defaultStall))
+		err = route(c)
+	}
+	if err == nil {
+		return
+	}
+	if c.Context().Err() != nil && fault.CodeOf(err) == fault.Unknown {
+		err = context.Cause(c.Context())
+	}
+	if c.stream != nil {
+		c.stream.fail(err)
+		return
+	}
+	status, body := Refusal(err)
+	if status == http.StatusUnauthorized {
+		AskForLogin(w)
+	}
+	if s.Refuse != nil {
+		s.Refuse(c, err)
+		return
+	}
+	_ = c.JSON(status, failure{body})
+}
+
+// admit looks at where a request comes from, and from whom.
+func (d *Door) admit(c *Call) (err error) {
+	if d.origins.Check(c.Request) != nil {
+		return fault.New(fault.PolicyViolation, "a page of another origin may change nothing here").
+			WithHint("let its server ask, or use curl")
+	}
+	if c.Who, err = d.o.Who(c.Writer, c.Request); err != nil {
+		return err
+	}
+	id := cmp.Or(c.Header.Get("X-Client-Id"), c.Who.ClientID)
+	c.Who.ClientID = strings.ToValidUTF8(id[:min(len(id), maxClientIDBytes)], "")
+	if c.Port = d.o.Port(); c.Port == nil {
+		return fault.New(fault.LeaderNotAvailable, "the member is starting").WithHint("try again in a moment, /readyz says how far it is")
+	}
+	return nil
+}
