@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/actors/leaders"
 	"github.com/millstream-io/millstream/actors/plain"
+	"github.com/millstream-io/millstream/cluster/inquiry"
 	"github.com/millstream-io/millstream/cluster/relay"
 	"github.com/millstream-io/millstream/partition"
 )
@@ -16,7 +17,7 @@ import (
 // 24 are used up.
 func (m *Member) registerCodecs() {
 	now := m.config.Now
-	for _, c := range slices.Concat(relay.Codecs(now), connector.Codecs(now), []actors.Codec{
+	for _, c := range slices.Concat(relay.Codecs(now), connector.Codecs(now), inquiry.Codecs(now), []actors.Codec{
 		plain.Message[partition.Dismissed](1, now),
 		plain.Message[partition.ChangeMembers](2, now),
 		plain.Message[partition.Reply](3, now),

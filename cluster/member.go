@@ -20,6 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/cluster/inquiry"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/registry"
@@ -65,7 +66,8 @@ type Member struct {
 	table         atomic.Pointer[placement.Table]
 	news          tableNews
 	broker        *broker.Broker
-	cluster       broker.Inner // leads to all members; the broker where there is one
+	cluster       broker.Inner  // leads to all members; the broker where there is one
+	inquiry       *inquiry.Desk // Offer a report at any time; AskAll members for theirs once the member is ready
 	client        *client.Client
 	clients       clients
 	registry      *registry.Registry // of schemas; nil: there is none
@@ -113,6 +115,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)
 	m.damage.tell = m.tellReplica
+	m.inquiry = inquiry.New(inquiry.Options{Now: m.config.Now, Logger: m.config.Logger})
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	m.stopStart = stop
@@ -305,6 +308,7 @@ func (m *Member) shutdown() error {
 	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()
 	faults := []error{m.closeDoors()}
 	m.closeSecurity()
+	m.inquiry.Close()
 	if m.router != nil {
 		m.router.Close()
 	}

@@ -9,11 +9,15 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// openRelay makes what leads clients to other members, and serves those of the others. A member alone has none of it.
+// openRelay makes what leads clients to other members, and serves those of the others. A member alone has only
+// itself to ask.
 func (m *Member) openRelay() (err error) {
 	m.cluster = m.broker
 	if !m.config.linked() {
-		return nil
+		return m.inquiry.Open(m.id.member, m.table.Load, nil)
+	}
+	if err := m.inquiry.Open(m.id.member, m.table.Load, m.system); err != nil {
+		return err
 	}
 	r, err := relay.New(relay.Options{Self: m.id.member, Port: m.broker, System: m.system, Now: m.config.Now})
 	if err == nil {
