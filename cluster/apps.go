@@ -49,10 +49,10 @@ var ErrClosed = host.ErrClosed
 func (m *Member) Run(ctx context.Context, t *topology.Topology) error { return m.apps.Run(ctx, t) }
 
 // AppReports tells of the applications that this member runs now, by name, with the tasks that live here.
-// It does not block.
+// It waits for no task; every few seconds it looks at the sizes of their files.
 func (m *Member) AppReports() []AppReport { return m.apps.Apps(localWho) }
 
-// AppReport tells of one application that this member runs. It does not block. Error: fault.UnknownApp where it runs
+// AppReport tells of one application that this member runs, as AppReports does. Error: fault.UnknownApp where it runs
 // none of that name; the offsets of one that ran before are those of the group of the same name.
 func (m *Member) AppReport(name string) (AppReport, error) { return m.apps.App(localWho, name) }
 
@@ -66,7 +66,7 @@ func (m *Member) Apps() []AppReport { return m.AppReports() }
 // Deprecated: use AppReport.
 func (m *Member) App(name string) (AppReport, error) { return m.AppReport(name) }
 
-// ListApps lists the applications that this member runs, by name. It does not block.
+// ListApps lists the applications that this member runs, by name, as AppReports does.
 func (m *Member) ListApps() []app.Listing { return m.apps.ListApps(localWho) }
 
 // Graph is the plan of an application that this member runs. It is immutable. Error: fault.UnknownApp.

@@ -13,9 +13,19 @@ func (m *Member) newApps(port *broker.HostPort) *host.Host {
 		CommitInterval: m.config.CommitInterval, RequestTime: localTimeout, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		Self: m.id.member, Shared: port.Shared, Workers: m.config.TaskWorkers, CleanupDelay: m.config.StateCleanupDelay,
 		TaskPorts: m.config.taskPorts, MaxTransactionTimeout: m.config.MaxTransactionTimeout,
+		StateMemory: m.stateMemory,
 		Observer: host.Observer{
 			Task:       func(id task.ID, next task.Observer) task.Observer { return m.metrics.Task(id, next) },
 			QueriedRow: m.metrics.QueriedRow, QueriedPage: m.metrics.QueriedPage, Moved: m.metrics.TaskMoved, Fenced: m.metrics.TaskFenced,
 		},
 	})
+}
+
+// stateMemory is what the state databases have in memory, by application.
+func (m *Member) stateMemory() map[string]int64 {
+	bytes := map[string]int64{}
+	for _, d := range m.states.InMemory() {
+		bytes[appOf(d.Task)] += d.MemTable + d.CacheBytes
+	}
+	return bytes
 }

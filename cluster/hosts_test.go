@@ -222,6 +222,9 @@ func TestQuestionsToAnyMember(t *testing.T) {
 		w.stop(1)
 		w.until("all tasks, paused", func() bool {
 			all, _ := c.Apps(w.ctx)
+			for i := range all {
+				all[i].Usage = app.Usage{}
+			}
 			return slices.Equal(all, []app.Listing{{Name: "app", State: app.Paused, Tasks: salesTasks, Running: salesTasks}})
 		})
 		<-time.After(time.Second)

@@ -36,6 +36,7 @@ type foreignLeft[K, L, F, R, O any] struct {
 	keyInfo, foreignInfo, rowInfo serde.Info
 	sent                          record.Record
 	change                        change[K, O]
+	asked, heard                  *int64 // count subscriptions and responses
 }
 
 func newForeignLeft[K, L, F, R, O any](in *instance, j *foreignJoin[K, L, F, R, O]) *foreignLeft[K, L, F, R, O] {
@@ -44,6 +45,7 @@ func newForeignLeft[K, L, F, R, O any](in *instance, j *foreignJoin[K, L, F, R, 
 		key: newEncoder(j.l.key), oldForeign: newEncoder(j.r.key), newForeign: newEncoder(j.r.key),
 		keyInfo: serde.Info{Topic: j.responses.Topic, IsKey: true}, rowInfo: serde.Info{Topic: j.responses.Topic},
 		foreignInfo: serde.Info{Topic: j.subscriptions.Topic, IsKey: true},
+		asked:       in.counter(j.asks.Node, j.subscriptions.Sink), heard: in.counter(j.responses.Source, j.joins.Node),
 	}
 }
 
@@ -84,6 +86,7 @@ func (j *foreignLeft[K, L, F, R, O]) take(c *change[K, L]) error {
 
 func (j *foreignLeft[K, L, F, R, O]) subscribe(foreign []byte, s join.Subscription, m *Meta) error {
 	j.sent = record.Record{Key: foreign, Value: s.Append(j.sent.Value[:0]), TimestampMs: m.Time.UnixMilli(), Headers: m.Headers}
+	*j.asked++
 	return j.in.rt.Send(j.subscriptions.Sink, j.subscriptions.Topic, &j.sent)
 }
 
@@ -109,6 +112,7 @@ func (j *foreignLeft[K, L, F, R, O]) Process(raw *record.Record) error {
 	if err := j.in.begin(m.Time, source, raw.Offset); err != nil {
 		return err
 	}
+	*j.heard++
 	if err := j.answered(k, response.Foreign, r, &m); err != nil {
 		return err
 	}
@@ -186,6 +190,7 @@ type foreignRight[F, R any] struct {
 	rest             []byte // the subscription with which the next walk begins; empty: none
 	failed           error  // within a walk
 	visit            func(key, row []byte) bool
+	heard, told      *int64 // count subscriptions and responses
 }
 
 func newForeignRight[K, L, F, R, O any](in *instance, j *foreignJoin[K, L, F, R, O]) *foreignRight[F, R] {
@@ -194,7 +199,7 @@ func newForeignRight[K, L, F, R, O any](in *instance, j *foreignJoin[K, L, F, R,
 		store: j.subscribed, rows: in.rows(j.subscribed), look: j.r.look(in), key: newEncoder(j.r.key), value: newEncoder(j.right),
 		keyInfo: serde.Info{Topic: j.subscriptions.Topic, IsKey: true}, rowInfo: serde.Info{Topic: j.responses.Topic},
 	}
-	r.visit = r.tell
+	r.visit, r.heard, r.told = r.tell, in.counter(r.source, r.node), in.counter(r.node, r.sink)
 	return r
 }
 
@@ -212,6 +217,7 @@ func (j *foreignRight[F, R]) Process(raw *record.Record) error {
 	if err := j.in.begin(time.Time{}, j.source, raw.Offset); err != nil {
 		return err
 	}
+	*j.heard++
 	if s.GoOn {
 		err = j.goOn(k, s.Left, raw)
 	} else {
@@ -248,7 +254,7 @@ func (j *foreignRight[F, R]) note(k F, s join.Subscription, raw *record.Record) 
 		return err
 	}
 	j.sent.Key = s.Left
-	return j.in.rt.Send(j.sink, j.sink.Topic, &j.sent)
+	return j.send(j.sink.Topic)
 }
 
 // prepare makes sent a response, but for its key. A value that has no encoding, and that the policy lets go, is no row.
@@ -301,7 +307,12 @@ func (j *foreignRight[F, R]) tellFrom(foreign, from []byte) error {
 		return j.failed
 	}
 	j.sent.Key, j.sent.Value = foreign, join.Subscription{GoOn: true, Left: j.rest[len(j.row):]}.Append(j.sent.Value[:0])
-	return j.in.rt.Send(j.sink, j.source.Topic, &j.sent)
+	return j.send(j.source.Topic)
+}
+
+func (j *foreignRight[F, R]) send(topic string) error {
+	*j.told++
+	return j.in.rt.Send(j.sink, topic, &j.sent)
 }
 
 func (j *foreignRight[F, R]) tell(row, _ []byte) bool {
@@ -314,6 +325,6 @@ func (j *foreignRight[F, R]) tell(row, _ []byte) bool {
 	for _, h := range j.sent.Headers {
 		j.room -= len(h.Key) + len(h.Value)
 	}
-	j.failed = j.in.rt.Send(j.sink, j.sink.Topic, &j.sent)
+	j.failed = j.send(j.sink.Topic)
 	return j.failed == nil
 }

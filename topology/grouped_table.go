@@ -25,8 +25,9 @@ type groupedTable[K, V any] struct {
 
 // changes is what comes out of the repartition topic of a grouped table.
 type changes[K, V any] struct {
-	from *node
-	outs []func(*instance) tableFlow[K, V]
+	from   *node
+	outs   []func(*instance) tableFlow[K, V]
+	outlet outlet
 }
 
 // GroupTableBy gathers the rows of a table by another key, with another value: f tells both for a row, and
@@ -61,7 +62,7 @@ func GroupTableBy[K, V, K2, V2 any](
 	g.spill = func(sink *node) {
 		t.b.connect(n, sink)
 		toSink = func(in *instance) func(*regroup[K2, V2]) error {
-			return newChangeSink(in, sink.Node, g.key, g.value).write
+			return counted(in, n, &outlet{readers: []*plan.Node{sink.Node}}, newChangeSink(in, sink.Node, g.key, g.value).write)
 		}
 	}
 	return GroupedTable[K2, V2]{g}
@@ -105,7 +106,7 @@ func (c *changes[K, V]) flow(in *instance) tableFlow[K, V] {
 	for i, o := range c.outs {
 		outs[i] = o(in)
 	}
-	return toAll(outs)
+	return counted(in, c.from, &c.outlet, toAll(outs))
 }
 
 // Count counts the rows of each group. As in Kafka Streams, a group that has lost all of them has the count
@@ -203,6 +204,7 @@ func aggregateTable[K, V, A any](
 	t, open := resultsIn(g.b, n, store)
 	if !g.b.built {
 		g.b.connect(c.from, n)
+		c.outlet.add(n)
 		c.outs = append(c.outs, func(in *instance) tableFlow[K, V] {
 			a := &tableAggregator[K, V, A]{results: open(in), fold: f}
 			return a.take

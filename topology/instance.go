@@ -37,6 +37,7 @@ type instance struct {
 	timersAt  int64                          // stream time of their last call
 	failed    error                          // of a Forward, whose caller cannot return it
 	clock
+	counts
 }
 
 // flow takes records of one stream. The record belongs to the caller, is read-only, and is valid until flow
@@ -45,9 +46,11 @@ type flow[K, V any] func(r *Record[K, V]) error
 
 func open(b *Builder, rt plan.Runtime, sources []*node) (*instance, error) {
 	in := &instance{app: b.app, rt: rt, ctx: rt.Context(), made: map[int]any{}, clock: clock{maxAhead: b.maxAhead}}
+	in.own, in.given = map[int]*int64{}, make([]int64, len(b.nodes))
 	for _, s := range sources {
 		in.chains = append(in.chains, s.chain(in))
 	}
+	slices.SortStableFunc(in.gauges, func(a, b gauge) int { return a.from.ID - b.from.ID })
 	slices.SortFunc(in.releases, func(a, b lastTimer) int { return a.node - b.node })
 	for _, t := range in.releases {
 		in.timers = append(in.timers, t.run)
@@ -125,6 +128,7 @@ func (in *instance) undo() error {
 func (in *instance) end() error {
 	if len(in.timers) > 0 {
 		if now := in.streamTime.UnixMilli(); now > in.timersAt {
+			in.timersBegin()
 			in.holdForTimers()
 			for _, f := range in.timers {
 				if err := f(now); err != nil {
@@ -135,6 +139,7 @@ func (in *instance) end() error {
 		}
 	}
 	if len(in.schedules) > 0 {
+		in.timersBegin()
 		if err := in.punctuateStreamTime(); err != nil {
 			return err
 		}

@@ -159,6 +159,7 @@ func (s Stream[K, V]) attachSide(n *node, compile func(*instance) flow[K, V]) {
 		return // add has noted it; what was built stays as it is
 	}
 	s.b.connect(s.from, n)
+	s.outlet.add(n)
 	s.outs = append(s.outs, compile)
 }
 

@@ -39,7 +39,7 @@ func read[K, V any](b *Builder, n *node, t Topic[K, V]) *stream[K, V] {
 	n.chain = func(in *instance) plan.Chain {
 		c := &sourceChain[K, V]{
 			in: in, node: n.Node, key: serde.Remembering(s.key), value: serde.Remembering(s.value),
-			eventTime: t.eventTime, next: s.flow(in),
+			eventTime: t.eventTime, next: s.flow(in), emitted: in.emitted(n.Node),
 			keyInfo:   serde.Info{Topic: t.Name, IsKey: true},
 			valueInfo: serde.Info{Topic: t.Name},
 			partition: in.rt.Partition(),
@@ -140,6 +140,7 @@ type sourceChain[K, V any] struct {
 	keysOnly  bool // nobody looks at values, and they were written by this topology: they need no decoding
 	rec       Record[K, V]
 	next      flow[K, V]
+	emitted   *int64
 }
 
 // Process implements plan.Chain.
@@ -151,6 +152,7 @@ func (c *sourceChain[K, V]) Process(raw *record.Record) error {
 	if err := c.in.begin(rec.Time, c.node, raw.Offset); err != nil {
 		return err
 	}
+	*c.emitted++
 	if err := c.next(rec); err != nil {
 		return err
 	}

@@ -20,6 +20,8 @@ type stream[K, V any] struct {
 	outs  []func(*instance) flow[K, V]
 	blind int // how many of outs look at no value, but whether it is null
 
+	outlet outlet
+
 	rekeyed bool          // the key may be another than the one that decided the partition
 	spread  *stream[K, V] // itself behind a repartition topic, once somebody has asked for it
 }
@@ -37,11 +39,13 @@ func (s Stream[K, V]) FilterNot(drop func(K, V) bool, opts ...Option) Stream[K, 
 func filter[K, V any](s Stream[K, V], kind string, f func(K, V) bool, want bool, opts []Option) Stream[K, V] {
 	n := s.operator(kind, opts)
 	s.b.needs(n, f)
-	return derive(s, n, s.key, s.value, func(_ *instance, next flow[K, V]) flow[K, V] {
+	return derive(s, n, s.key, s.value, func(in *instance, next flow[K, V]) flow[K, V] {
+		kept := in.emitted(n.Node)
 		return func(r *Record[K, V]) error {
 			if f(r.Key, r.Value) != want {
 				return nil
 			}
+			*kept++
 			return next(r)
 		}
 	})
@@ -142,6 +146,7 @@ func appendField(line []byte, v any, null bool) []byte {
 func (s Stream[K, V]) WithSerdes(key serde.Serde[K], value serde.Serde[V]) Stream[K, V] {
 	must(s.stream != nil, "WithSerdes is called on a Stream that no source made")
 	out := s.emittedBy(s.from)
+	out.outlet.of = &s.outlet
 	if key != nil {
 		out.key = key
 	}
@@ -185,6 +190,7 @@ func (s Stream[K, V]) attach(n *node, compile func(*instance) flow[K, V]) {
 		return // add has noted it; what was built stays as it is
 	}
 	s.b.connect(s.from, n)
+	s.outlet.add(n)
 	s.outs = append(s.outs, func(in *instance) flow[K, V] {
 		return once(in, n, func() flow[K, V] { return compile(in) })
 	})
@@ -212,7 +218,7 @@ func (s *stream[K, V]) flow(in *instance) flow[K, V] {
 	for i, o := range s.outs {
 		outs[i] = o(in)
 	}
-	return toAll(outs)
+	return countedStream(in, s.from, &s.outlet, toAll(outs))
 }
 
 // toAll returns what calls all of outs in turn, up to the first error.

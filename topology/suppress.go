@@ -113,6 +113,7 @@ func (t Table[K, V]) WithValue(value serde.Serde[V]) Table[K, V] {
 	must(t.table != nil, "WithValue is called on a Table that no operator made")
 	out := *t.table
 	out.value, out.outs, out.old, out.ask = value, nil, false, t.wantOld
+	out.outlet = outlet{of: &t.outlet}
 	if !t.b.built {
 		t.outs = append(t.outs, out.flow)
 	}

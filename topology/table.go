@@ -18,6 +18,8 @@ type table[K, V any] struct {
 	name  string         // of the store that it comes from, for what is named after it
 	outs  []func(*instance) tableFlow[K, V]
 
+	outlet outlet
+
 	// look makes the function that finds the current row of a key.
 	look func(*instance) lookup[K, V]
 	past *pastRows[K, V] // nil: it keeps no versions
@@ -94,6 +96,7 @@ func (t *table[K, V]) attach(n *node, compile func(*instance) tableFlow[K, V]) {
 		return // add has noted it; what was built stays as it is
 	}
 	t.b.connect(t.from, n)
+	t.outlet.add(n)
 	t.outs = append(t.outs, compile)
 }
 
@@ -103,10 +106,11 @@ func (t *table[K, V]) flow(in *instance) tableFlow[K, V] {
 	for i, o := range t.outs {
 		outs[i] = o(in)
 	}
+	next := counted(in, t.from, &t.outlet, toAll(outs))
 	if len(t.from.gates) > 0 {
-		return holding(in, t.from, toAll(outs))
+		return holding(in, t.from, next)
 	}
-	return toAll(outs)
+	return next
 }
 
 // operator makes a node that t feeds.

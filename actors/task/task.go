@@ -27,6 +27,15 @@ type Ports struct {
 
 	// Abandoned hears, on any goroutine, how many calls have not returned a second after the end of the life. May be nil.
 	Abandoned func(calls int)
+
+	// Stopwatch runs while Steps do. May be nil.
+	Stopwatch Stopwatch
+}
+
+// Stopwatch measures the time that a life works. It is called by one goroutine at a time.
+type Stopwatch interface {
+	Start()
+	Stop()
 }
 
 // Crash is how a life ended that another one may follow: user code panicked, or the rows on disk were lost. Who
@@ -188,7 +197,7 @@ func (s *shell) run(c actors.Context) {
 	queue, now, post := append(s.urgent, s.queue...), c.Now(), s.post
 	s.queue, s.urgent = nil, nil
 	err := s.submit(func() {
-		done, core := steps(s.core.Load(), s.p.Config, now, queue)
+		done, core := s.timed(now, queue)
 		s.core.Store(core)
 		if !s.owner.CompareAndSwap(ownedByJob, ownedByShell) {
 			closeCore(core) // the life is over: nobody else will
@@ -203,6 +212,15 @@ func (s *shell) run(c actors.Context) {
 		return
 	}
 	s.slice = c.After(slice, sliceOver{})
+}
+
+// timed is steps with the stopwatch running.
+func (s *shell) timed(now time.Time, queue []task.Input) (stepped, *task.Core) {
+	if w := s.p.Stopwatch; w != nil {
+		w.Start()
+		defer w.Stop()
+	}
+	return steps(s.core.Load(), s.p.Config, now, queue)
 }
 
 // steps feeds a core with inputs until one fails. The first job of a life makes the core: that calls user code

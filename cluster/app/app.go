@@ -28,6 +28,12 @@ type Report struct {
 	Name   string `json:"name"`
 	Paused bool   `json:"paused"`
 	Tasks  []Task `json:"tasks"` // by name; never null
+
+	// What its tasks have counted since it began to run on their members: the figures fall when a member leaves.
+	Usage     Usage      `json:"usage"`
+	Operators []Operator `json:"operators"` // in the order of the plan; never null
+	Inputs    []Traffic  `json:"inputs"`    // by topic; never null
+	Outputs   []Traffic  `json:"outputs"`   // likewise; changelogs are left out, and the dead-letter topic until it has a record
 }
 
 // Task is one task. Topic, Partition and Offset name the record at which its last life ended with an error, where
@@ -98,6 +104,7 @@ type Listing struct {
 	Tasks   int    `json:"tasks"`
 	Running int    `json:"running"` // tasks that are running or paused
 	Failed  int    `json:"failed"`
+	Usage   Usage  `json:"usage"`
 }
 
 // Description is all that is told of an application that runs.

@@ -23,6 +23,8 @@ const (
 	maxRoutes  = 64  // of the HTTP door
 	maxMethods = 64  // of the gRPC door
 
+	maxAppParts = 2048 // operators and topics, over all applications
+
 	maxScrapes = 4 // answered at the same time
 )
 
@@ -85,7 +87,9 @@ func New(o Options) *Metrics {
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), buildInfo(),
 	)
 	if o.Snapshot != nil {
-		r.MustRegister(&snapshotCollector{ask: o.Snapshot, partitions: m.partitions, state: m.state, transactions: m.transactions})
+		r.MustRegister(&snapshotCollector{
+			ask: o.Snapshot, partitions: m.partitions, state: m.state, transactions: m.transactions, appParts: newAppParts(),
+		})
 	}
 	return m
 }

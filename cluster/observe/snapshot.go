@@ -4,10 +4,12 @@ import (
 	"iter"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -38,6 +40,9 @@ type Snapshot struct {
 
 	// Connectors are the tasks of connectors that live here.
 	Connectors []ConnectorTask
+
+	// Apps are the applications that run here, with what was counted here.
+	Apps []app.Report
 }
 
 // Partition is one replica that lives on the member.
@@ -63,6 +68,7 @@ type snapshotCollector struct {
 	ask        func() Snapshot
 	partitions *partitionMeters
 	state      *stateMeter
+	appParts   *bounded[appPart, appPart]
 
 	transactions *Transactions
 }
@@ -139,7 +145,7 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	} {
 		to <- d
 	}
-	for _, d := range connectMetrics {
+	for _, d := range slices.Concat(connectMetrics, appMetrics) {
 		to <- d
 	}
 }
@@ -177,6 +183,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.gauge(free, float64(s.FreeBytes))
 	out.gauge(ranges, float64(s.DamagedRanges))
 	c.transactions.collect(out, s.NowMs)
+	c.collectApps(out, s.Apps)
 	for _, t := range s.Connectors {
 		out.connectorTask(t, s.NowMs)
 	}

@@ -37,7 +37,7 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 	whole := map[string]app.Report{}
 	for name, a := range t.Apps {
 		if _, connector := placement.ConnectorOf(name); len(a.Hosts) > 0 && !connector {
-			to, whole[name] = append(to, r.hosts(a)...), app.Report{Name: name, Paused: a.Paused, Tasks: untold(a)}
+			to, whole[name] = append(to, r.hosts(a)...), uncounted(name, a.Paused, untold(a))
 		}
 	}
 	slices.Sort(to)
@@ -46,9 +46,10 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 		for _, part := range o.a.All {
 			is, ok := whole[part.Name]
 			if !ok { // it has only begun
-				is = app.Report{Name: part.Name, Tasks: []app.Task{}}
+				is = uncounted(part.Name, false, []app.Task{})
 			}
 			is.Paused = is.Paused || part.Paused
+			is.AddCounts(part)
 			for _, task := range part.Tasks {
 				if i, ok := owned(is.Tasks, task.Task, m); ok {
 					is.Tasks[i] = host.Located(task, t.App(part.Name))
@@ -60,6 +61,13 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 	all := slices.AppendSeq([]app.Report{}, maps.Values(whole))
 	slices.SortFunc(all, func(a, b app.Report) int { return cmp.Compare(a.Name, b.Name) })
 	return all
+}
+
+// uncounted is the report of an application before any host has told of it.
+func uncounted(name string, paused bool, tasks []app.Task) app.Report {
+	return app.Report{
+		Name: name, Paused: paused, Tasks: tasks, Operators: []app.Operator{}, Inputs: []app.Traffic{}, Outputs: []app.Traffic{},
+	}
 }
 
 // untold are the tasks of an application by name, as they are shown where their hosts tell nothing of them.

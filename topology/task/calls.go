@@ -81,6 +81,9 @@ func (c *Core) finishCalls() error {
 		c.begin()
 		err := c.undone(c.calls.Finish(c.now))
 		c.current, c.raw = nil, nil
+		if c.tracer.present != nil {
+			c.leave(err)
+		}
 		if _, again := err.(*plan.RetryError); err != nil && !again {
 			return err
 		}
@@ -188,6 +191,9 @@ func (r runtimeOf) Resume(o plan.Origin) {
 	if i := c.inputOf(o.Topic); i >= 0 {
 		c.current = c.inputs[i]
 	}
+	if c.tracer.busy {
+		c.followResult()
+	}
 }
 
 // LetGo implements plan.CallRuntime.
@@ -196,7 +202,9 @@ func (r runtimeOf) LetGo(n *plan.Node) error {
 	e := c.recordError(c.current, c.raw.Offset, errSkipped)
 	e.Stage, e.Node, e.Record = plan.StageProcess, n, c.raw
 	c.cfg.Observer.Refused(e, plan.DeadLetter)
-	return c.out.add(c.cfg.Graph.DeadLetter, deadLetter(e), &origin{node: n, input: c.current, offset: c.raw.Offset, dead: true})
+	from := origin{node: n, input: c.current, offset: c.raw.Offset, dead: true, trace: c.tracer.present}
+	from.trace.note(n, FateDeadLetter, errSkipped.Error())
+	return c.out.add(c.cfg.Graph.DeadLetter, deadLetter(e), &from)
 }
 
 // CountRetried implements plan.CallRuntime.

@@ -182,7 +182,7 @@ func (c *Core) takeCommitted(a Committed) error {
 			in.skips = openSpans(in.skips, in.finished)
 		}
 	}
-	k.retry = time.Time{}
+	k.retry, c.tracer.committed = time.Time{}, true
 	c.trim()
 	if c.transacts {
 		return c.endTransaction(k.waiting)

@@ -59,6 +59,7 @@ type Config struct {
 	FrameRoom      int           // bytes left free in front of every output batch
 	Codec          record.Codec  // compression of output batches
 	Observer       Observer      // nil: nobody looks
+	Watcher        Watcher       // nil: nobody counts or follows records
 
 	// MaxTaskIdle is for tasks that read several topics and keep state. They take records in the order of their
 	// times over all topics, so one that has nothing to offer holds up the others while records of it are known

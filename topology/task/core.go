@@ -18,6 +18,8 @@ type Core struct {
 	inputs  []*inputPartition // one per source, in the order of Sub.Sources
 	out     *outbox
 	commits committer
+	tally   tally
+	tracer  tracer
 
 	transacts bool // its commits are transactions
 	takeOver  takeOver
@@ -83,7 +85,7 @@ func New(cfg Config) (*Core, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open task %s: %w", cfg.ID, err)
 	}
-	c.inst = inst
+	c.inst, c.tally = inst, newTally(&c.cfg, inst)
 	if calling, ok := inst.(plan.Calling); ok {
 		c.calls = calling.Calls()
 	}
@@ -112,11 +114,13 @@ func (c *Core) Step(now time.Time, in Input) (Effects, error) {
 		c.now = now
 	}
 	c.effects, c.taken, c.out.written, c.cut = Effects{}, 0, 0, false
+	c.askTracing()
 	err := c.take(in)
 	if err == nil {
 		err = c.work()
 	}
 	c.cfg.Observer.Stepped(c.cfg.ID, c.taken, c.out.written)
+	c.tell()
 	if err != nil {
 		return Effects{}, c.fail(err)
 	}
@@ -333,7 +337,10 @@ func (c *Core) process() error {
 		if in == nil {
 			return c.goOn()
 		}
-		if err := c.run(in, until); err != nil {
+		before := c.taken
+		err := c.run(in, until)
+		c.tally.Nodes[in.source.ID].In += int64(c.taken - before)
+		if err != nil {
 			return err
 		}
 	}

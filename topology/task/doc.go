@@ -26,6 +26,9 @@
 // Calls of an Async are effects, and their ends inputs. Positions go on past their records: a snapshot puts those that are unfinished
 // into a store, and notes the oldest with the position.
 //
+// A Watcher is told what the operators have counted. The trace of a record is what they count while it is processed, with where its
+// outputs were acknowledged.
+//
 // Global is a core of its own, which keeps a global table for all tasks of a host; these wait for it before they locate. Run is what
 // the tasks and hosts of a bounded run know of each other.
 //

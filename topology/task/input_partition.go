@@ -445,6 +445,9 @@ func (c *Core) run(in *inputPartition, until int64) error {
 		}
 		c.current, c.raw = in, &in.head
 		c.begin()
+		if c.tracer.busy {
+			c.follow(in)
+		}
 		var err error
 		if in.skips != nil && in.skipped(in.head.Offset) {
 			err = c.undone(c.letGo(in))
@@ -452,6 +455,9 @@ func (c *Core) run(in *inputPartition, until int64) error {
 			err = c.undone(in.chain.Process(&in.head))
 		}
 		c.current, c.raw = nil, nil
+		if c.tracer.present != nil {
+			c.leave(err)
+		}
 		if err != nil {
 			if retry, ok := err.(*plan.RetryError); ok {
 				in.again = c.now.Add(retry.After)

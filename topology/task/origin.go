@@ -14,6 +14,7 @@ type origin struct {
 	input  *inputPartition // nil: a punctuation made it
 	offset record.Offset   // of the input record
 	dead   bool            // it is a dead letter
+	trace  *lead           // nil: the input record has none
 }
 
 // origins are those of the records of a batch. Records in a row differ in nothing but the offset, nearly always: what
@@ -35,7 +36,7 @@ func (o *origins) add(from *origin) {
 	o.offsets = append(o.offsets, from.offset)
 	if last := len(o.runs) - 1; last >= 0 {
 		r := &o.runs[last]
-		if r.node == from.node && r.store == from.store && r.input == from.input && r.dead == from.dead {
+		if r.node == from.node && r.store == from.store && r.input == from.input && r.dead == from.dead && r.trace == from.trace {
 			r.to++
 			return
 		}

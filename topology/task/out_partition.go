@@ -208,6 +208,10 @@ func (o *outbox) takeSent(c *Core, a Sent) error {
 			l.next = a.Base + record.Offset(b.origins.len())
 		}
 	}
+	c.tally.acknowledged(p.topic, &b.origins)
+	if c.tracer.busy {
+		c.tracer.acknowledged(p, &b.origins, a.Base)
+	}
 	o.bytes -= b.bytes
 	o.inTransaction = o.inTransaction || p.within
 	o.ready = o.ready || p.next(o) >= 0

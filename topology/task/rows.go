@@ -33,6 +33,8 @@ type storeRows struct {
 	prefix [prefixBytes]byte
 	key    []byte // scratch
 	value  []byte // what Get returned last, where it came from the database
+
+	written bool // since the tracer last looked
 }
 
 func newStores(sub *plan.Sub, maxBytes int) *stores {
@@ -179,12 +181,14 @@ func (r *storeRows) Put(key, value []byte) error {
 		return fmt.Errorf("write a row of store %s: %w", r.plan.Name, err)
 	}
 	r.in.dirty.put(full, value)
+	r.written = true
 	return nil
 }
 
 // Delete implements plan.Rows.
 func (r *storeRows) Delete(key []byte) error {
 	r.in.dirty.put(r.prefixed(key), nil)
+	r.written = true
 	return nil
 }
 

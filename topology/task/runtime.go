@@ -31,7 +31,7 @@ func (r runtimeOf) Now() time.Time { return r.c.now }
 func (r runtimeOf) Send(n *plan.Node, topic string, rec *record.Record) error {
 	c := r.c
 	from := &c.from
-	from.node, from.input, from.offset = n, c.current, 0
+	from.node, from.input, from.offset, from.trace = n, c.current, 0, c.tracer.present
 	if c.current != nil {
 		from.offset = c.raw.Offset
 	}
@@ -43,7 +43,7 @@ func (r runtimeOf) Send(n *plan.Node, topic string, rec *record.Record) error {
 
 // Refuse implements plan.Runtime.
 func (r runtimeOf) Refuse(s plan.Stage, n *plan.Node, err error) error {
-	from := origin{node: n}
+	from := origin{node: n, trace: r.c.tracer.present}
 	if c := r.c; c.current != nil {
 		from.input, from.offset = c.current, c.raw.Offset
 	}
@@ -60,11 +60,15 @@ func (r runtimeOf) Rows(s *plan.Store) (plan.Rows, error) {
 }
 
 // CountLate implements plan.Runtime.
-func (r runtimeOf) CountLate(n *plan.Node) { r.c.cfg.Observer.Late(r.c.cfg.ID, n) }
+func (r runtimeOf) CountLate(n *plan.Node) {
+	r.c.cfg.Observer.Late(r.c.cfg.ID, n)
+	r.c.tracer.present.note(n, FateLate, "")
+}
 
 // CountSkipped implements plan.Runtime.
 func (r runtimeOf) CountSkipped(n *plan.Node, why string) {
 	r.c.cfg.Observer.Skipped(r.c.cfg.ID, n, why)
+	r.c.tracer.present.note(n, FateSkipped, why)
 }
 
 // registryPause is how long a record waits whose serde could not reach its registry.
@@ -89,6 +93,7 @@ func (c *Core) refuse(s plan.Stage, from origin, raw *record.Record, err error) 
 		decision = plan.Fail
 	}
 	c.cfg.Observer.Refused(e, decision)
+	from.trace.refused(from.node, s, decision)
 	switch decision.Kind() {
 	case plan.Skip:
 		return nil

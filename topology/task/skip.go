@@ -121,7 +121,8 @@ func (c *Core) letGo(in *inputPartition) error {
 	e := c.recordError(in, in.head.Offset, errSkipped)
 	e.Record = c.raw
 	c.cfg.Observer.Refused(e, plan.DeadLetter)
-	from := origin{node: in.source, input: in, offset: in.head.Offset, dead: true}
+	from := origin{node: in.source, input: in, offset: in.head.Offset, dead: true, trace: c.tracer.present}
+	from.trace.note(in.source, FateDeadLetter, errSkipped.Error())
 	return c.out.add(c.cfg.Graph.DeadLetter, deadLetter(e), &from)
 }
 

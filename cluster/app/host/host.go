@@ -26,6 +26,9 @@ type Config struct {
 	System *actors.System // has the kinds of tasks and standbys, with Host.Open and OpenStandby, and tells Host.Stopped
 	States state.States   // the rows of tasks
 
+	// StateMemory tells, by application, what States has in memory of rows that are on the disk. May be nil.
+	StateMemory func() map[string]int64
+
 	Self         record.MemberID
 	Shared       bool          // others may host the same applications
 	Job          bool          // it is a process of its own, which no command of a member reaches
@@ -95,7 +98,8 @@ type Host struct {
 	roster atomic.Pointer[roster]
 	closed chan struct{} // closed when every Run is to end
 
-	keepers atomic.Uint64 // of global tables, that have begun
+	keepers  atomic.Uint64 // of global tables, that have begun
+	measured atomic.Pointer[measured]
 }
 
 // roster is who runs here, and who did. It is immutable.

@@ -23,6 +23,8 @@ type life struct {
 
 	rows atomic.Pointer[task.View] // the committed ones; nil until it runs
 	said atomic.Pointer[clocked]   // nil until a record has come
+
+	memoryBytes atomic.Int64
 }
 
 func newLife(v *view, p Placed, paused bool) *life {
@@ -51,8 +53,9 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 		leave = h.shelf.Put
 	}
 	common := task.Common{Globals: v.globals, Run: v.run.Load()}
+	w := &watcher{view: v, life: l}
 	return taskactor.Ports{
-		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)),
+		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w,
 		Abandoned: func(calls int) {
 			h.c.Logger.Error("calls outlive their task: they do not return when their context ends", "task", id.Name, "calls", calls)
 		},
@@ -60,6 +63,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States,
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom, MaxTransactionTimeout: h.c.MaxTransactionTimeout,
 			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared, LeaveRows: leave,
+			Watcher: w,
 		})),
 	}
 }

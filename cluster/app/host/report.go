@@ -13,32 +13,33 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Apps tells of the applications that run here now, by name. It does not block.
+// Apps tells of the applications that run here now, by name. It waits for nobody, but may look at the sizes of files.
 func (h *Host) Apps(caller.Who) []app.Report {
 	reports := []app.Report{}
+	stored := h.stored()
 	for _, v := range h.all() {
-		reports = append(reports, v.report())
+		reports = append(reports, v.counted(stored))
 	}
 	return reports
 }
 
-// App tells of one application that runs here. It does not block. Error: fault.UnknownApp.
+// App tells of one application that runs here, as Apps does. Error: fault.UnknownApp.
 func (h *Host) App(_ caller.Who, name string) (app.Report, error) {
 	v, err := h.running(name)
 	if err != nil {
 		return app.Report{}, err
 	}
-	return v.report(), nil
+	return v.counted(h.stored()), nil
 }
 
-// ListApps lists the applications that run here, by name. It does not block.
+// ListApps lists the applications that run here, by name, as Apps does.
 func (h *Host) ListApps(who caller.Who) []app.Listing { return Listings(h.Apps(who)) }
 
 // Listings sums reports up.
 func Listings(reports []app.Report) []app.Listing {
 	out := []app.Listing{}
 	for _, r := range reports {
-		l := app.Listing{Name: r.Name, State: stateOf(r.Paused), Tasks: len(r.Tasks)}
+		l := app.Listing{Name: r.Name, State: stateOf(r.Paused), Tasks: len(r.Tasks), Usage: r.Usage}
 		for _, t := range r.Tasks {
 			switch t.State {
 			case app.TaskRunning, app.TaskPaused:

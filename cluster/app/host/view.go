@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -23,6 +24,9 @@ type view struct {
 	ctx    context.Context // ends when its user code should give up
 	revoke context.CancelFunc
 	jobs   chan job // for the goroutine of Run, which has one at a time, and then the last one
+
+	meter  *meter // the Steps of its tasks count there
+	traces *trace.Book
 
 	globals task.GlobalCopies            // immutable
 	keepers atomic.Pointer[[]actors.Ref] // of those; nil until they have begun
@@ -59,6 +63,7 @@ type shown struct {
 
 func newView(who caller.Who, g *plan.Graph) *view {
 	v := &view{graph: g, who: who, jobs: make(chan job, 2), globals: task.NewGlobalCopies(g)}
+	v.meter, v.traces = newMeter(g), new(trace.Book)
 	v.ctx, v.revoke = context.WithCancel(context.Background())
 	v.tasks.Store(&map[string]*atomic.Pointer[shown]{})
 	v.table.Store(&placement.App{})

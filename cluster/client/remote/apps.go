@@ -20,6 +20,7 @@ func (t *transport) ListApps(ctx context.Context) ([]app.Listing, error) {
 	return convert(a.Apps, func(l *apiv1.ListedApp) app.Listing {
 		return app.Listing{
 			Name: l.Name, State: l.State, Tasks: int(l.Tasks), Running: int(l.Running), Failed: int(l.Failed),
+			Usage: app.Usage{CPUSeconds: l.CpuSeconds, MemoryBytes: l.MemoryBytes, DiskBytes: l.DiskBytes},
 		}
 	}), nil
 }

@@ -29,6 +29,7 @@ func (s *apps) ListApps(ctx context.Context, _ *apiv1.ListAppsRequest) (*apiv1.L
 	for _, a := range s.d.port.ListApps(whoOf(ctx)) {
 		out.Apps = append(out.Apps, &apiv1.ListedApp{
 			Name: a.Name, State: a.State, Tasks: int32(a.Tasks), Running: int32(a.Running), Failed: int32(a.Failed),
+			CpuSeconds: a.Usage.CPUSeconds, MemoryBytes: a.Usage.MemoryBytes, DiskBytes: a.Usage.DiskBytes,
 		})
 	}
 	return out, nil

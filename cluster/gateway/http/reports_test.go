@@ -64,8 +64,8 @@ var documents = map[string]string{
 		`"last_index":4,"error":"torn"}],"unlisted":0}`,
 	"/groups/a%2Fb%20%3F": `{"name":"a/b?","state":"","type":"","protocol":"","generation":3,"members":0,` +
 		`"assignments":null,"positions":0,"journal":null}`,
-	"/apps":             `[{"name":"a/b?","paused":false,"tasks":null}]`,
-	"/apps/a%2Fb%20%3F": `{"name":"a/b?","paused":false,"tasks":null}`,
+	"/apps":             "[" + emptyReport + "]",
+	"/apps/a%2Fb%20%3F": emptyReport,
 }
 
 // Goal: what the port reports is told as JSON, by a name whatever that holds; the port learns who asks; a refusal has its
@@ -107,3 +107,6 @@ func TestReportsOfAStartingMember(t *testing.T) {
 		t.Errorf("health: %d", code)
 	}
 }
+
+const emptyReport = `{"name":"a/b?","paused":false,"tasks":null,"usage":{"cpu_seconds":0,"memory_bytes":0,"disk_bytes":0},` +
+	`"operators":null,"inputs":null,"outputs":null}`

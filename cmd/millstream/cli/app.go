@@ -45,7 +45,7 @@ func (s *shell) appList(c *urfave.Context) error {
 		if err != nil {
 			return refused("the applications could not be listed", err)
 		}
-		l := listing{columns: []string{"name", "state", "tasks", "running", "failed"}, value: apps}
+		l := listing{columns: []string{"name", "state", "tasks", "running", "failed", "cpu", "memory", "disk"}, value: apps}
 		if len(apps) == 0 {
 			l.value = []app.Listing{} // an empty list is [] in JSON
 		}
@@ -53,10 +53,19 @@ func (s *shell) appList(c *urfave.Context) error {
 			l.names = append(l.names, a.Name)
 			l.rows = append(l.rows, []string{
 				a.Name, a.State, strconv.Itoa(a.Tasks), strconv.Itoa(a.Running), strconv.Itoa(a.Failed),
+				fmt.Sprintf("%.2fs", a.Usage.CPUSeconds), smallVolume(a.Usage.MemoryBytes), smallVolume(a.Usage.DiskBytes),
 			})
 		}
 		return s.show(c.String("output"), l)
 	})
+}
+
+// smallVolume is volume for what may be little.
+func smallVolume(bytes int64) string {
+	if bytes < 10<<20 {
+		return fmt.Sprintf("%dKiB", (bytes+1023)>>10)
+	}
+	return volume(bytes)
 }
 
 func (s *shell) appPauseCommand(name, usage string, do func(*client.Client, context.Context, string) error) *urfave.Command {

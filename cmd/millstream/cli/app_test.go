@@ -95,6 +95,7 @@ func TestAppCommands(t *testing.T) {
 	masks := []*regexp.Regexp{
 		regexp.MustCompile(`(app_test\.go:)\d+`),
 		regexp.MustCompile(`("state_bytes": )\d+`), regexp.MustCompile(`(?m)(^\d_\d\t[a-z]+\t\d+\t\d+\t\d+\t)\d+`),
+		regexp.MustCompile(`(\t)\d+\.\d\ds\t\d+[KM]iB\t\d+[KM]iB`), regexp.MustCompile(`("(?:cpu_seconds|memory_bytes|disk_bytes)": )[-.e\d]+`),
 		regexp.MustCompile(`(repartition/\d@)\d+`), regexp.MustCompile(`("offset": )\d+`),
 		regexp.MustCompile(`(repartition",\s+"partition": 0,\s+"committed": )\d+,\s+"end": \d+`), // each commit in front adds a marker
 		regexp.MustCompile(`(?m)("epoch": )\d+`), regexp.MustCompile(`(?m)(^\d_\d\t[a-z]+\t)\d+`),

@@ -108,8 +108,14 @@ type ListedApp struct {
 	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Tasks int32  `protobuf:"varint,3,opt,name=tasks,proto3" json:"tasks,omitempty"`
 	// Tasks that are running or paused.
-	Running       int32 `protobuf:"varint,4,opt,name=running,proto3" json:"running,omitempty"`
-	Failed        int32 `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
+	Running int32 `protobuf:"varint,4,opt,name=running,proto3" json:"running,omitempty"`
+	Failed  int32 `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`
+	// The time that its tasks have worked, since it began to run on their members.
+	CpuSeconds float64 `protobuf:"fixed64,6,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"`
+	// What its tasks have in memory of rows and outputs.
+	MemoryBytes int64 `protobuf:"varint,7,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	// What the rows of its tasks take on the disk.
+	DiskBytes     int64 `protobuf:"varint,8,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -175,6 +181,27 @@ func (x *ListedApp) GetRunning() int32 {
 func (x *ListedApp) GetFailed() int32 {
 	if x != nil {
 		return x.Failed
+	}
+	return 0
+}
+
+func (x *ListedApp) GetCpuSeconds() float64 {
+	if x != nil {
+		return x.CpuSeconds
+	}
+	return 0
+}
+
+func (x *ListedApp) GetMemoryBytes() int64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *ListedApp) GetDiskBytes() int64 {
+	if x != nil {
+		return x.DiskBytes
 	}
 	return 0
 }
@@ -2275,13 +2302,18 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x17proto/api/v1/apps.proto\x12\x11millstream.api.v1\"\x11\n" +
 	"\x0fListAppsRequest\"D\n" +
 	"\x10ListAppsResponse\x120\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"}\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\xe0\x01\n" +
 	"\tListedApp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
 	"\x05tasks\x18\x03 \x01(\x05R\x05tasks\x12\x18\n" +
 	"\arunning\x18\x04 \x01(\x05R\arunning\x12\x16\n" +
-	"\x06failed\x18\x05 \x01(\x05R\x06failed\"G\n" +
+	"\x06failed\x18\x05 \x01(\x05R\x06failed\x12\x1f\n" +
+	"\vcpu_seconds\x18\x06 \x01(\x01R\n" +
+	"cpuSeconds\x12!\n" +
+	"\fmemory_bytes\x18\a \x01(\x03R\vmemoryBytes\x12\x1d\n" +
+	"\n" +
+	"disk_bytes\x18\b \x01(\x03R\tdiskBytes\"G\n" +
 	"\x12DescribeAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +

@@ -1,0 +1,159 @@
+package host
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// meter is what the tasks of an application have counted here. Each adds to it at the end of a Step.
+type meter struct {
+	worked  atomic.Int64 // nanoseconds
+	nodes   []struct{ in, out atomic.Int64 }
+	written atomic.Pointer[map[string]*atomic.Int64] // by topic; replaced when it grows
+	most    int                                      // of these
+}
+
+// maxChosenTopics is how many output topics are counted one by one beside those that a plan names.
+const maxChosenTopics = 256
+
+func newMeter(g *plan.Graph) *meter {
+	m := &meter{nodes: make([]struct{ in, out atomic.Int64 }, len(g.Nodes))}
+	written := map[string]*atomic.Int64{}
+	for _, sub := range g.Subs {
+		for _, topic := range sub.SinkTopics() {
+			written[topic] = new(atomic.Int64)
+		}
+	}
+	m.written.Store(&written)
+	m.most = len(written) + maxChosenTopics
+	return m
+}
+
+// topic is the counter of an output topic.
+func (m *meter) topic(name string) *atomic.Int64 {
+	for {
+		have := m.written.Load()
+		if (*have)[name] == nil && len(*have) >= m.most {
+			name = app.OtherTopics
+		}
+		if n := (*have)[name]; n != nil {
+			return n
+		}
+		grown := maps.Clone(*have)
+		grown[name] = new(atomic.Int64)
+		m.written.CompareAndSwap(have, &grown)
+	}
+}
+
+// watcher counts for one life of a task, and passes its traces on. The Steps of that life call it.
+type watcher struct {
+	view  *view
+	life  *life
+	began time.Time
+	now   time.Time // of the Step
+}
+
+// Start implements the Stopwatch of a task. The host's clock may be set; this one only goes on.
+func (w *watcher) Start() { w.began = time.Now() }
+
+// Stop implements the Stopwatch of a task.
+func (w *watcher) Stop() { w.view.meter.worked.Add(int64(time.Since(w.began))) }
+
+// Counted implements task.Watcher.
+func (w *watcher) Counted(c *task.Counts) {
+	m := w.view.meter
+	for id, n := range c.Nodes {
+		if n.In != 0 {
+			m.nodes[id].in.Add(n.In)
+		}
+		if n.Out != 0 {
+			m.nodes[id].out.Add(n.Out)
+		}
+	}
+	if c.Records > 0 {
+		m.topic(c.Topic).Add(int64(c.Records))
+	}
+	w.life.memoryBytes.Store(c.MemoryBytes)
+}
+
+// Tracing implements task.Watcher.
+func (w *watcher) Tracing(now time.Time) bool {
+	w.now = now
+	return w.view.traces.On(now)
+}
+
+// Traced implements task.Watcher.
+func (w *watcher) Traced(t *task.Trace) { w.view.traces.Put(w.now, t, w.life.ctx.Done()) }
+
+// measured is what the state databases took on the disk at one time, by application. It is immutable.
+type measured struct {
+	at    time.Time
+	of    *roster
+	bytes map[string]int64
+}
+
+// measureEvery is how long sizes on the disk count: to find them, every file is looked at.
+const measureEvery = 5 * time.Second
+
+// stored is what the state databases take, by application.
+type stored struct{ memory, disk map[string]int64 }
+
+func (h *Host) stored() (s stored) {
+	now, here := h.c.Now(), h.roster.Load()
+	if len(here.running) == 0 {
+		return s
+	}
+	if h.c.StateMemory != nil {
+		s.memory = h.c.StateMemory()
+	}
+	m := h.measured.Load()
+	if m == nil || m.of != here || now.Sub(m.at).Abs() >= measureEvery {
+		m = &measured{at: now, of: here, bytes: map[string]int64{}}
+		databases, _ := h.c.States.List() // the tasks tell of a disk that fails
+		for _, d := range databases {
+			if of, _, global := task.ParseGlobalName(d.Task); global {
+				m.bytes[of] += d.Bytes
+			} else if id, err := task.ParseID(d.Task); err == nil {
+				m.bytes[id.App] += d.Bytes
+			}
+		}
+		h.measured.Store(m)
+	}
+	s.disk = m.bytes
+	return s
+}
+
+// counted is the report of an application with what was counted here.
+func (v *view) counted(s stored) app.Report {
+	r, g, m := v.report(), v.graph, v.meter
+	r.Usage = app.Usage{CPUSeconds: time.Duration(m.worked.Load()).Seconds(), MemoryBytes: s.memory[g.App], DiskBytes: s.disk[g.App]}
+	for _, t := range v.each {
+		if t.life != nil {
+			r.Usage.MemoryBytes += t.life.memoryBytes.Load()
+		}
+	}
+	r.Operators, r.Inputs, r.Outputs = make([]app.Operator, len(g.Nodes)), []app.Traffic{}, []app.Traffic{}
+	for i, n := range g.Nodes {
+		r.Operators[i] = app.Operator{Node: n.Name, In: m.nodes[i].in.Load(), Out: m.nodes[i].out.Load()}
+	}
+	for _, sub := range g.Subs {
+		for _, n := range sub.Sources {
+			r.Inputs = append(r.Inputs, app.Traffic{Topic: n.Topic, Records: r.Operators[n.ID].In, Internal: n.Internal})
+		}
+	}
+	for topic, n := range *m.written.Load() {
+		internal := slices.ContainsFunc(g.Repartitions, func(r *plan.Repartition) bool { return r.Topic == topic })
+		r.Outputs = append(r.Outputs, app.Traffic{Topic: topic, Records: n.Load(), Internal: internal})
+	}
+	for _, list := range [][]app.Traffic{r.Inputs, r.Outputs} {
+		slices.SortFunc(list, func(a, b app.Traffic) int { return cmp.Compare(a.Topic, b.Topic) })
+	}
+	return r
+}

@@ -1,0 +1,178 @@
+package task
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// TracesPerSecond is how many records of a task get a trace while tracing is on: the first ones of each second, and as many again of
+// those that are alone in their batches, so that a flood does not crowd out what is written by hand.
+const TracesPerSecond = 1000
+
+// maxFollowed bounds the traces of a task that are not done, of each of the two sorts.
+const maxFollowed = 4 * TracesPerSecond
+
+// tracer follows single records. The operators know nothing of it: a trace is what their counters say of one record.
+type tracer struct {
+	busy    bool  // records may have traces in this Step
+	on      bool  // new ones are begun
+	present *lead // of what is being processed; nil: it has no trace
+
+	followed  []*following // that are not done, oldest first
+	byRecord  map[tracedRecord]*following
+	allowance [2]allowance // of all records, and of those that are alone
+	second    time.Time    // when the allowances began
+	committed bool         // in this Step
+	counts    []plan.Count // scratch
+}
+
+type tracedRecord struct {
+	input  *inputPartition
+	offset record.Offset
+}
+
+type allowance struct{ begun, open int }
+
+// askTracing begins a Step for the tracer.
+func (c *Core) askTracing() {
+	if c.tally.inst == nil {
+		return
+	}
+	t := &c.tracer
+	t.on = c.cfg.Watcher.Tracing(c.now)
+	if t.busy = t.on || len(t.followed) > 0; t.on && c.now.Sub(t.second) >= time.Second {
+		t.second, t.allowance[0].begun, t.allowance[1].begun = c.now, 0, 0
+	}
+}
+
+// follow begins the trace of the next record of an input, if that is to have one.
+func (c *Core) follow(in *inputPartition) {
+	t := &c.tracer
+	var f *following
+	if n := len(t.followed); n > 0 && !in.again.IsZero() {
+		f = t.byRecord[tracedRecord{in, in.head.Offset}] // it is tried again
+	}
+	if f == nil {
+		if f = t.admit(in); f == nil {
+			return
+		}
+		f.Partition = c.cfg.ID.Partition
+	}
+	f.Visits, f.Stores = f.Visits[:0], nil
+	f.own.visit(in.source).In = 1
+	c.enter(f)
+}
+
+// admit returns a new trace, or nil where there are enough.
+func (t *tracer) admit(in *inputPartition) *following {
+	alone := in.batch.BaseOffset() == in.batch.LastOffset()
+	a := t.allowanceOf(alone)
+	if !t.on || a.begun >= TracesPerSecond || a.open >= maxFollowed {
+		return nil
+	}
+	a.begun, a.open = a.begun+1, a.open+1
+	f := &following{Trace: Trace{Topic: in.source.Topic, Offset: in.head.Offset, Alone: alone}, input: in}
+	f.own, f.released = lead{of: f}, lead{of: f, released: true}
+	if t.byRecord == nil {
+		t.byRecord = map[tracedRecord]*following{}
+	}
+	t.followed, t.byRecord[tracedRecord{in, f.Offset}] = append(t.followed, f), f
+	return f
+}
+
+func (t *tracer) allowanceOf(alone bool) *allowance {
+	if alone {
+		return &t.allowance[1]
+	}
+	return &t.allowance[0]
+}
+
+// followResult goes on with the trace of a record whose call has ended, if it has one.
+func (c *Core) followResult() {
+	if f := c.tracer.byRecord[tracedRecord{c.current, c.raw.Offset}]; f != nil {
+		c.enter(f)
+	}
+}
+
+// enter has all that the operators do from now on belong to f.
+func (c *Core) enter(f *following) {
+	t := &c.tracer
+	if t.counts == nil {
+		t.counts = make([]plan.Count, len(c.tally.Nodes))
+	}
+	c.tally.inst.TakeCounts(c.tally.Nodes)
+	for _, s := range c.stores.all {
+		s.written = false
+	}
+	t.present, f.changed = &f.own, true
+	c.tally.inst.BeforeTimers(func() {
+		c.gather(true)
+		t.present = &f.released
+	})
+}
+
+// leave ends what enter began. err is what the operators ended with: then their changes of rows were taken back.
+func (c *Core) leave(err error) {
+	c.gather(err == nil)
+	c.tracer.present = nil
+	c.tally.inst.BeforeTimers(nil)
+}
+
+// gather puts what was counted into the present trace.
+func (c *Core) gather(kept bool) {
+	l, counts := c.tracer.present, c.tracer.counts
+	c.tally.inst.TakeCounts(counts)
+	for _, n := range c.sub.Nodes {
+		if by := counts[n.ID]; by != (plan.Count{}) {
+			v, all := l.visit(n), &c.tally.Nodes[n.ID]
+			v.In, v.Out, all.In, all.Out = v.In+by.In, v.Out+by.Out, all.In+by.In, all.Out+by.Out
+		}
+	}
+	clear(counts)
+	for _, s := range c.stores.all {
+		if s.written && kept && !l.released {
+			l.stored(s.plan)
+		}
+	}
+}
+
+// acknowledged tells the traces of the records of a batch where these are.
+func (t *tracer) acknowledged(p *outPartition, o *origins, base record.Offset) {
+	from := 0
+	for _, r := range o.runs {
+		for i := from; r.trace != nil && i < r.to; i++ {
+			out := Output{Node: r.node, Topic: p.topic, Partition: p.number, Offset: NoBase, Dead: r.dead}
+			if base != NoBase {
+				out.Offset = base + record.Offset(i)
+			}
+			r.trace.written(out)
+		}
+		from = r.to
+	}
+}
+
+// tellTraces tells the watcher of the traces that have changed, and forgets those that are done.
+func (c *Core) tellTraces() {
+	t := &c.tracer
+	committed := t.committed
+	if t.committed = false; !t.busy {
+		return
+	}
+	t.followed = slices.DeleteFunc(t.followed, func(f *following) bool {
+		if f.Done = committed && f.Offset < f.input.finished; f.Done || f.changed {
+			f.changed = false
+			c.cfg.Watcher.Traced(f.told(c.tally.inst))
+		}
+		if f.Done {
+			t.allowanceOf(f.Alone).open--
+			delete(t.byRecord, tracedRecord{f.input, f.Offset})
+		}
+		return f.Done
+	})
+	if len(t.followed) == 0 && !t.on {
+		*t = tracer{}
+	}
+}
