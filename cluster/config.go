@@ -30,7 +30,7 @@ type Config struct {
 	// means a temporary directory that is removed at Close.
 	DataDir string
 
-	// Logger takes what the member has to say. Nil is silent.
+	// Logger takes what the member has to say. Nil is silent. The newest lines are also kept in memory: see Member.Logger.
 	Logger *slog.Logger
 
 	// Kafka is the address on which the Kafka protocol is served, "host:port". Empty keeps the door closed;

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -21,6 +22,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/inquiry"
+	"github.com/millstream-io/millstream/cluster/logbook"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/registry"
@@ -79,6 +81,7 @@ type Member struct {
 	nats, http    *door
 	router        *router.Router // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
+	logbook       *logbook.Book // has what config.Logger was told
 	protection    protection
 
 	stage    atomic.Pointer[string] // of the start
@@ -110,12 +113,15 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 		return nil, err
 	}
 	m := &Member{config: c.withDefaults(), closed: make(chan struct{}), over: make(chan struct{})}
+	m.logbook = logbook.New()
+	m.config.Logger = slog.New(m.logbook.Handler(m.config.Logger.Handler()))
 	m.inFlight = budget.New(m.config.RequestBytes)
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Logger: m.config.Logger})
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)
 	m.damage.tell = m.tellReplica
 	m.inquiry = inquiry.New(inquiry.Options{Now: m.config.Now, Logger: m.config.Logger})
+	m.offerCentral()
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	m.stopStart = stop

@@ -52,6 +52,7 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 	rest.Mount(mux, o)
 	x := m.exchange(mux, who)
 	x.MountDocument()
+	m.centralRoutes(x)
 }
 
 // exchange is where the routes that the OpenAPI document describes are mounted.

@@ -81,7 +81,7 @@ func (e *Engine) tidy(c *catalog, chases map[string]*chase) (busy bool) {
 			err = e.follow(q, chases[name])
 		}
 		if busy = true; err != nil && e.life.Err() == nil {
-			e.ports.Logger.Debug("query is looked at again", "query", q.ID, "err", err)
+			e.ports.Logger.Debug("query is looked at again", "query", q.ID, "app", q.App, "err", err)
 		}
 	}
 	return busy
@@ -150,7 +150,7 @@ func (e *Engine) follow(q *query, c *chase) error {
 	return e.change(e.life, func(draft *catalog) error {
 		if now := draft.queries[q.App]; now != nil && now.Beside {
 			draft.promote(now)
-			e.ports.Logger.Info("query has caught up, and gets its name", "query", q.ID, "topic", q.Sink.Topic)
+			e.ports.Logger.Info("query has caught up, and gets its name", "query", q.ID, "app", q.App, "topic", q.Sink.Topic)
 		}
 		return nil
 	})
@@ -209,6 +209,6 @@ func (e *Engine) weigh(c *catalog) {
 			}
 			return nil
 		})
-		e.ports.Logger.Warn("query paused: its state is above sql-query-state-bytes", "query", q.ID, "bytes", bytes, "err", err)
+		e.ports.Logger.Warn("query paused: its state is above sql-query-state-bytes", "query", q.ID, "app", q.App, "bytes", bytes, "err", err)
 	}
 }

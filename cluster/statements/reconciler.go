@@ -82,7 +82,7 @@ func (e *Engine) compileAll(c *catalog) {
 			why := fmt.Sprintf("this member cannot compile it: %v", err)
 			h.plan = nil
 			h.trouble.Store(&why)
-			e.ports.Logger.Error("query does not compile", "query", q.ID, "err", err)
+			e.ports.Logger.Error("query does not compile", "query", q.ID, "app", q.App, "err", err)
 		}
 		all[q.App] = h
 	}
@@ -128,13 +128,13 @@ func (e *Engine) permitted(q *query, h *hosted) bool {
 		if err := e.ports.Allows(q.owner, r.op, topicNamed(r.topic)); err != nil {
 			why := "until its owner has the right again: " + err.Error()
 			if h.held.Swap(&why) == nil {
-				e.ports.Logger.Warn("query paused: its owner lacks a right", "query", q.ID, "user", q.owner.Name, "err", err)
+				e.ports.Logger.Warn("query paused: its owner lacks a right", "query", q.ID, "app", q.App, "user", q.owner.Name, "err", err)
 			}
 			return false
 		}
 	}
 	if h.held.Swap(nil) != nil {
-		e.ports.Logger.Info("query has its rights again", "query", q.ID, "user", q.owner.Name)
+		e.ports.Logger.Info("query has its rights again", "query", q.ID, "app", q.App, "user", q.owner.Name)
 	}
 	return true
 }
@@ -153,7 +153,7 @@ func (e *Engine) keepRunning(ctx context.Context, q *query, h *hosted) {
 		}
 		why := fmt.Sprintf("%v; it is tried again", err)
 		h.trouble.Store(&why)
-		e.ports.Logger.Warn("query has ended, and is tried again", "query", q.ID, "in", retry, "err", err)
+		e.ports.Logger.Warn("query has ended, and is tried again", "query", q.ID, "app", q.App, "in", retry, "err", err)
 		if !pause(ctx, retry) {
 			break
 		}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/logbook"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -75,7 +76,7 @@ func (w *Worker) level(ctx context.Context, name string) report.Level {
 		return level
 	}
 	for _, level := range []string{"DEBUG", "INFO", "WARN", "ERROR"} {
-		if w.ports.Logger.Enabled(ctx, levelsByName[level]) {
+		if logbook.Behind(w.ports.Logger.Handler()).Enabled(ctx, levelsByName[level]) {
 			return report.Level{Level: level}
 		}
 	}
@@ -162,6 +163,9 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 		clean.AddAttrs(h.clean(a))
 		return true
 	})
+	if _, own := h.levels.of(h.name); own {
+		ctx = logbook.Insist(ctx)
+	}
 	return h.next.Handle(ctx, clean)
 }
 

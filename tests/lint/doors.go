@@ -17,6 +17,10 @@ var doors = map[string][]string{
 		"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/visit", "proto/access", "proto/fault",
 	},
 	"cluster/gateway/exchange": {"cluster/broker", "proto/access", "proto/fault"},
+	"cluster/gateway/central": {
+		"cluster/gateway/exchange", "proto/access", "proto/fault", "proto/record",
+		"cluster/inquiry", "cluster/logbook", // the lines of all members, which it holds to the rights that the port tells
+	},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",

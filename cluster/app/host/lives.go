@@ -75,7 +75,7 @@ func (a *application) windDown(name string, t *hostedTask) {
 		a.wakeAt(t.limit)
 	case a.due(t.limit):
 		late := fmt.Errorf("task %s did not stop within %s: what it had not committed is repeated", a.full(name), stopTimeout)
-		a.log.Warn("task is ended as it is", "err", late)
+		a.log.Warn("task is ended as it is", "task", a.full(name), "err", late)
 		if a.cutOff(name, t); a.phase == leaving {
 			a.end = errors.Join(a.end, late)
 		}

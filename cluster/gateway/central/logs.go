@@ -1,0 +1,177 @@
+package central
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/inquiry"
+	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// followPause is how long who follows waits before members are asked again.
+const followPause = 500 * time.Millisecond
+
+var theCluster = access.Resource{Kind: access.Cluster, Name: access.ClusterName}
+
+// application is what stands for one in rules, as in package security.
+func application(name string) access.Resource {
+	return access.Resource{Kind: access.Topic, Name: name + "-"}
+}
+
+// reading is one request for lines.
+type reading struct {
+	o       Options
+	c       *exchange.Call
+	request request
+	silent  map[record.MemberID]bool // who was named as not telling, and has not told since
+}
+
+// round is what all members have said to one request.
+type round struct {
+	lines, warnings []logbook.Line
+	cursors         map[record.MemberID]logbook.Cursor
+	cut             bool     // a member has more
+	hidden          []string // applications that were searched, and that who asks may not see
+}
+
+func (o Options) logs(c *exchange.Call) error {
+	q, err := parseRequest(c.URL.Query(), o.Now())
+	if err != nil {
+		return err
+	}
+	r := &reading{o: o, c: c, request: q, silent: map[record.MemberID]bool{}}
+	got, err := r.newest()
+	if err != nil {
+		return err
+	}
+	out, err := c.Lines()
+	if err != nil {
+		return err
+	}
+	r.request.Cursors, r.request.Lines = map[record.MemberID]logbook.Cursor{}, maxLines
+	for {
+		if err := r.send(out, got); err != nil || !c.Flag("follow") {
+			return err
+		}
+		if !got.cut {
+			select {
+			case <-c.Context().Done():
+			case <-time.After(followPause):
+			}
+		}
+		if got, err = r.ask(); err != nil {
+			return err
+		}
+	}
+}
+
+// newest is the last lines of all members together.
+func (r *reading) newest() (round, error) {
+	got, err := r.ask()
+	if err == nil && got.cut && len(got.hidden) > 0 { // what is not theirs may have taken the room
+		r.request.Hidden = got.hidden
+		got, err = r.ask()
+		r.request.Hidden = nil
+	}
+	got.lines = got.lines[max(0, len(got.lines)-r.request.Lines):]
+	return got, err
+}
+
+// admit says in the request whose lines who asks may have now, and refuses one for an owner that they may not see. Connectors
+// are hidden from all who may not alter the cluster.
+func (r *reading) admit() error {
+	c, q := r.c, &r.request
+	switch {
+	case q.Only == "":
+		may := c.Port.Operations(c.Who, theCluster)
+		q.Own, q.Apps, q.Connectors = may.Has(access.Describe), true, may.Has(access.Alter)
+		return nil
+	case c.URL.Query().Get("app") != "":
+		q.Apps = true
+		return c.Port.Authorize(c.Who, access.Describe, application(q.Only))
+	}
+	q.Connectors = true
+	return c.Need(access.Alter)
+}
+
+// ask asks all members once.
+func (r *reading) ask() (round, error) {
+	if err := r.admit(); err != nil {
+		return round{}, err
+	}
+	asked, err := json.Marshal(r.request)
+	if err != nil {
+		return round{}, err
+	}
+	ctx, cancel := context.WithTimeout(r.c.Context(), inquiry.UsualTime)
+	defer cancel()
+	answers := r.o.Logs(ctx, asked)
+	if err := r.c.Context().Err(); err != nil {
+		return round{}, err
+	}
+	if id := r.request.Member; id != 0 {
+		if answers = slices.DeleteFunc(answers, func(a inquiry.Answer) bool { return a.Member != id }); len(answers) == 0 {
+			return round{}, fault.New(fault.ResourceNotFound, "the cluster has no member %d", id).WithHint("`millstream cluster ls` has the ids")
+		}
+	}
+	return r.merge(answers), nil
+}
+
+func (r *reading) merge(answers []inquiry.Answer) round {
+	got, visible := round{cursors: map[record.MemberID]logbook.Cursor{}}, map[string]bool{}
+	for _, a := range answers {
+		var p logbook.Page
+		if a.Err == nil {
+			a.Err = json.Unmarshal(a.Report, &p)
+		}
+		if a.Err != nil {
+			got.warnings = append(got.warnings, logbook.Line{
+				TimeMs: r.o.Now().UnixMilli(), Member: a.Member, Level: slog.LevelWarn, Message: "member does not tell its lines",
+				Attrs: map[string]string{"err": a.Err.Error()},
+			})
+			continue
+		}
+		for _, name := range p.Apps {
+			if _, known := visible[name]; known {
+				continue
+			}
+			if visible[name] = r.c.Port.Operations(r.c.Who, application(name)).Has(access.Describe); !visible[name] {
+				got.hidden = append(got.hidden, name)
+			}
+		}
+		for _, l := range p.Lines {
+			if l.Member = a.Member; l.App == "" || visible[l.App] {
+				got.lines = append(got.lines, l)
+			}
+		}
+		got.cursors[a.Member], got.cut = p.Next, got.cut || p.Cut
+	}
+	slices.SortStableFunc(got.lines, func(x, y logbook.Line) int { return cmp.Compare(x.TimeMs, y.TimeMs) })
+	return got
+}
+
+// send hands a round to the client, and notes how far it has read. A member that stays silent is named once.
+func (r *reading) send(out *exchange.Stream, got round) error {
+	for id, at := range got.cursors {
+		r.request.Cursors[id], r.silent[id] = at, false
+	}
+	for _, w := range got.warnings {
+		if !r.silent[w.Member] {
+			r.silent[w.Member], got.lines = true, append(got.lines, w)
+		}
+	}
+	for _, l := range got.lines {
+		if err := out.Add("", l); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}

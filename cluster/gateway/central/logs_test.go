@@ -1,0 +1,119 @@
+package central_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/topology"
+)
+
+// doubler fails at a record that is no number.
+func doubler(t *testing.T, name string) *topology.Topology {
+	b := topology.NewBuilder(name)
+	numbers, doubled := topology.NewTopic[string, int64]("numbers", nil, nil), topology.NewTopic[string, int64]("doubled", nil, nil)
+	topology.MapValues(topology.From(b, numbers), func(n int64) int64 { return 2 * n }).To(doubled)
+	topo, err := b.Build()
+	check(t, err)
+	return topo
+}
+
+func (d door) sendNoNumber() {
+	check(d.t, client.SendPairs(d.ctx, d.Client(), topology.NewTopic[string, string]("numbers", nil, nil), client.P("k", "two")))
+}
+
+func refusal(l logbook.Line) bool { return l.Message == "record refused" && l.Task == "0_0" }
+
+// Goal: a member without a logger tells what it and its tasks have logged, as much as is asked for. Method: an application that
+// fails, lines of the program's own, and a request for each parameter, good and bad.
+func TestLogsOfAMember(t *testing.T) {
+	t.Parallel()
+	d := open(t, cluster.Config{DefaultPartitions: 1})
+	d.sendNoNumber()
+	if d.Run(d.ctx, doubler(t, "doubler")) == nil {
+		t.Fatal("the application has not failed")
+	}
+	if lines := d.lines("app=doubler"); !slices.ContainsFunc(lines, refusal) || lines[0].Member != d.ID() {
+		t.Errorf("of the application: %+v", lines)
+	}
+	log := d.Logger().With("app", "shop")
+	log.Info("one", "colour", "Red")
+	log.Warn("two")
+	log.Error("three")
+	d.Logger().Info("four", "connector", "shop")
+	for query, want := range map[string]string{
+		"app=shop": "one,two,three", "app=shop&level=warn": "two,three", "app=shop&limit=1": "three", "app=shop&limit=0": "",
+		"contains=colour%3Dred": "one", "contains=member+ready&member=1": "member ready", "app=sho": "", "connector=shop": "four",
+		"app=shop&since=1h": "one,two,three", "since=2999-01-01T00:00:00+01:00": "", "limit=2": "three,four",
+	} {
+		if got := d.says(query); got != want {
+			t.Errorf("%s: %q, want %q", query, got, want)
+		}
+	}
+	for _, query := range []string{
+		"level=loud", "limit=-1", "limit=10001", "since=yesterday", "member=x", "app=a&connector=b", "contains=" + strings.Repeat("x", 2000),
+	} {
+		if status, body := d.get("/api/v1/logs?" + query); status != http.StatusBadRequest || !strings.Contains(body, `"hint"`) {
+			t.Errorf("%.40s: %d %s", query, status, body)
+		}
+	}
+	if status, body := d.get("/api/v1/logs?member=7"); status != http.StatusNotFound {
+		t.Errorf("of no member: %d %s", status, body)
+	}
+	next := d.follow("app=shop&limit=0&follow")
+	log.Info("five")
+	if l, _ := next(); l.Message != "five" {
+		t.Errorf("who follows gets %+v", l)
+	}
+	check(t, d.Close())
+	if l, ok := next(); ok {
+		t.Errorf("after Close: %+v", l)
+	}
+}
+
+// Goal: any member tells the lines of all, once each, and names one that has stopped. Method: three members over loopback; one
+// is followed while all log, and the third is closed.
+func TestLogsOfACluster(t *testing.T) {
+	t.Parallel()
+	first := open(t, cluster.Config{Link: "127.0.0.1:0"})
+	joins := cluster.Config{Link: "127.0.0.1:0", Join: []string{first.LinkAddr().String()}}
+	all := []door{first, start(t, joins), start(t, joins)}
+	say := func(message string, members ...door) {
+		for _, d := range members {
+			d.Logger().Info(message, "app", "shop")
+		}
+	}
+	say("a", all...)
+	first.until("a line of each", func() bool { return first.says("app=shop") == "a,a,a" })
+	if lines := first.lines("app=shop&member=2"); len(lines) != 1 || lines[0].Member != 2 {
+		t.Errorf("of member 2: %+v", lines)
+	}
+	next := first.follow("app=shop&follow")
+	expect := func(message string, members int) {
+		t.Helper()
+		for seen := map[uint64]bool{}; len(seen) < members; {
+			switch l, _ := next(); {
+			case l.Message == message && !seen[uint64(l.Member)]:
+				seen[uint64(l.Member)] = true
+			case l.Message != untold: // a machine under load may make any member late
+				t.Fatalf("got %+v, want %q", l, message)
+			}
+		}
+	}
+	expect("a", 3)
+	say("b", all...)
+	expect("b", 3)
+	check(t, all[2].Close())
+	say("c", all[:2]...)
+	expect("c", 2)
+	first.until("the lines of two, and a word of the third", func() bool {
+		lines := first.lines("app=shop")
+		return len(lines) == 7 && lines[6].Message == untold && lines[6].Member == all[2].ID() && lines[6].Level.String() == "WARN"
+	})
+}
+
+const untold = "member does not tell its lines"

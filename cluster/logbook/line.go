@@ -1,0 +1,105 @@
+package logbook
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The limits of a line. What is longer ends in "…".
+const (
+	MaxLineBytes    = 8 << 10 // message and attributes together: room for a stack
+	maxMessageBytes = 1 << 10
+	maxValueBytes   = 6 << 10
+	maxNameBytes    = 256 // of a key, and of who the line is about
+	maxAttrs        = 32
+)
+
+// Line is one line of a log. One that a Book has handed out is read-only.
+type Line struct {
+	TimeMs  int64           `json:"time_ms"`
+	Member  record.MemberID `json:"member"` // that keeps it
+	Level   slog.Level      `json:"level"`  // "INFO" in JSON
+	Message string          `json:"message"`
+	// App or Connector is whom it is about; none of them: the member. Task is one of theirs, as in "0_3".
+	App       string `json:"app,omitempty"`
+	Connector string `json:"connector,omitempty"`
+	Task      string `json:"task,omitempty"`
+	// Instance is the copy of a job that has sent it; see host.Host.ID.
+	Instance string            `json:"instance,omitempty"`
+	Attrs    map[string]string `json:"attrs"` // never nil; those in groups are "group.key"
+}
+
+// pair is an attribute as text.
+type pair struct{ key, value string }
+
+// fill gives the line its texts, within the limits. It shares no memory with them.
+func (l *Line) fill(message string, attrs []pair) {
+	l.Message = clip(message, maxMessageBytes)
+	l.App, l.Connector, l.Task = clip(l.App, maxNameBytes), clip(l.Connector, maxNameBytes), clip(l.Task, maxNameBytes)
+	l.Attrs = make(map[string]string, min(len(attrs), maxAttrs))
+	room := MaxLineBytes - len(l.Message)
+	for _, a := range attrs {
+		key := clip(a.key, maxNameBytes)
+		if room -= len(key); room < len(ellipsis) || len(l.Attrs) == maxAttrs {
+			return
+		}
+		l.Attrs[key] = clip(a.value, min(room, maxValueBytes))
+		room -= len(l.Attrs[key])
+	}
+}
+
+func pairsOf(attrs map[string]string) []pair {
+	all := make([]pair, 0, len(attrs))
+	for _, key := range slices.Sorted(maps.Keys(attrs)) {
+		all = append(all, pair{key, attrs[key]})
+	}
+	return all
+}
+
+const ellipsis = "…"
+
+// clip makes valid text of at most n bytes, in memory of its own.
+func clip(s string, n int) string {
+	if s = strings.ToValidUTF8(s[:min(len(s), n+utf8.UTFMax)], "?"); len(s) <= n {
+		return strings.Clone(s)
+	}
+	return strings.ToValidUTF8(s[:n-len(ellipsis)], "") + ellipsis
+}
+
+// weight is more than the bytes of the line in JSON, and about those in memory.
+func (l *Line) weight() int {
+	n := 400 + weigh(l.Message) + weigh(l.App) + weigh(l.Connector) + weigh(l.Task) + weigh(l.Instance)
+	for key, value := range l.Attrs {
+		n += 16 + weigh(key) + weigh(value)
+	}
+	return n
+}
+
+func weigh(s string) int {
+	n := len(s)
+	for i := range len(s) {
+		switch c := s[i]; {
+		case c == '"', c == '\\', c == '\n', c == '\t':
+			n++
+		case c < ' ', c == '<', c == '>', c == '&', c == 0xe2: // the last begins U+2028
+			n += 5
+		}
+	}
+	return n
+}
+
+// contains reports whether any text of the line has a word, which is in lower case.
+func (l *Line) contains(word string) bool {
+	has := func(s string) bool { return strings.Contains(strings.ToLower(s), word) }
+	for key, value := range l.Attrs {
+		if has(key + "=" + value) {
+			return true
+		}
+	}
+	return slices.ContainsFunc([]string{l.Message, l.App, l.Connector, l.Task, l.Instance}, has)
+}
