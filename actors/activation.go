@@ -33,18 +33,20 @@ type activation struct {
 	id      Identity // incarnation 0
 	pidName string
 	gate    *gate // nil when nobody held the name before
+	since   time.Time
 
 	// life is the one that takes messages: nil between two lives, and once the activation is leaving.
 	life atomic.Pointer[life]
 	done chan struct{} // closed when ended
 
-	mu      sync.Mutex
-	phase   phase
-	current *life // from its start until the library stopped it
-	quits   bool  // stop was called while crashing
-	history supervise.History
-	timer   *time.Timer
-	after   map[*func()]struct{} // run when ended
+	mu       sync.Mutex
+	phase    phase
+	current  *life // from its start until the library stopped it
+	quits    bool  // stop was called while crashing
+	history  supervise.History
+	restarts int
+	timer    *time.Timer
+	after    map[*func()]struct{} // run when ended
 }
 
 // begin starts a life. The caller holds a.mu, for which the life waits before its first message: it finds
@@ -53,11 +55,12 @@ func (a *activation) begin() {
 	s := a.sys
 	id := a.id
 	id.Incarnation = s.incarnations.Add(1)
-	l := &life{act: a, id: id, shard: &s.shards[id.Incarnation%shards]}
+	l := &life{act: a, id: id, shard: &s.shards[id.Incarnation%shards], queue: actor.Unbounded()()}
 	a.current, a.phase = l, running
 	opts := []actor.PropsOption{
 		actor.WithGuardian(s.strategy),
 		actor.WithDispatcher(a.dispatcher()),
+		actor.WithMailbox(func() actor.Mailbox { return l.queue }),
 	}
 	s.lives.Store(a.pidName, l)
 	pid, err := s.lib.Root.SpawnNamed(actor.PropsFromProducer(func() actor.Actor { return shell{l} }, opts...), a.pidName)
@@ -149,6 +152,7 @@ func (a *activation) lifeEnded(l *life) {
 			return
 		}
 		a.phase = resting
+		a.restarts++
 		a.timer = time.AfterFunc(pause, a.wake)
 		a.mu.Unlock()
 		a.sys.o.Observer.restarted(a.id.Kind)

@@ -15,6 +15,7 @@ type life struct {
 	act   *activation
 	id    Identity
 	shard *shard
+	queue actor.Mailbox // the library's, which knows its length
 
 	// Set by begin, before anybody sees the life.
 	pid     *actor.PID

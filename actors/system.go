@@ -137,7 +137,7 @@ func (s *System) claim(id Identity) (a, old *activation, err error) {
 		}
 	}
 	a, fresh, err := s.directory.Claim(id, func(holder *activation) *activation {
-		n := &activation{sys: s, kind: k, id: id, pidName: id.String(), done: make(chan struct{})}
+		n := &activation{sys: s, kind: k, id: id, pidName: id.String(), since: s.o.Now(), done: make(chan struct{})}
 		if holder != nil {
 			old = holder
 			n.gate = &gate{pool: s.pool}
