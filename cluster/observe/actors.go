@@ -2,6 +2,7 @@ package observe
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/millstream-io/millstream/actors"
 )
@@ -15,6 +16,7 @@ type actorsMeter struct {
 // kindMeter is one kind of actors.
 type kindMeter struct {
 	received, restarts, timeouts prometheus.Counter
+	kind                         string
 	dropped                      [4]prometheus.Counter // by actors.Drop
 }
 
@@ -24,6 +26,23 @@ func (m *Metrics) Actors() actors.Observer {
 	return actors.Observer{
 		Received: a.received, Dropped: a.dropped, Restarted: a.restarted, TimedOut: a.timedOut, PoolWaiting: a.poolWaiting,
 	}
+}
+
+// KindTotals is what all actors of a kind have done since the member started.
+type KindTotals struct{ Received, Restarts int64 }
+
+// ActorTotals tells of every kind that has had an actor.
+func (m *Metrics) ActorTotals() map[string]KindTotals {
+	total := func(c prometheus.Counter) int64 {
+		var is dto.Metric
+		_ = c.Write(&is) // a counter cannot fail
+		return int64(is.GetCounter().GetValue())
+	}
+	all := map[string]KindTotals{}
+	for _, k := range m.actors.kinds.all() {
+		all[k.kind] = KindTotals{total(k.received), total(k.restarts)}
+	}
+	return all
 }
 
 func newActorsMeter(r *prometheus.Registry) *actorsMeter {
@@ -41,7 +60,7 @@ func newActorsMeter(r *prometheus.Registry) *actorsMeter {
 				kind = otherValue
 			}
 			k := &kindMeter{
-				received: received.WithLabelValues(kind), restarts: restarts.WithLabelValues(kind),
+				kind: kind, received: received.WithLabelValues(kind), restarts: restarts.WithLabelValues(kind),
 				timeouts: timeouts.WithLabelValues(kind),
 			}
 			for why := range k.dropped {
