@@ -127,7 +127,7 @@ func (m *Machine) Apply(e state.Entry) error {
 }
 
 // Query answers a Question with an Answer of its own, Load with Stored, List with a []Listed, Aged with a
-// []string and TopicsRead with a map[string][]string.
+// []string, TopicsRead with a map[string][]string and Standings with Stood.
 func (m *Machine) Query(question any) any {
 	switch q := question.(type) {
 	case Question:
@@ -140,6 +140,8 @@ func (m *Machine) Query(question any) any {
 		return m.aged(q)
 	case TopicsRead:
 		return m.topicsRead()
+	case Standings:
+		return m.standings(q)
 	}
 	must(false, "question of type %T", question)
 	return nil
