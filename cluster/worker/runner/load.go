@@ -46,6 +46,13 @@ type lane struct {
 	sequence  record.Sequence // of the next batch that is sent
 }
 
+func (n *lane) records() (sum int64) {
+	for _, b := range n.batches {
+		sum += int64(b.Count())
+	}
+	return sum
+}
+
 type batch struct {
 	record.Builder
 	most     int           // the largest size that it has had
@@ -139,7 +146,7 @@ func (s *sender) send(ctx context.Context, l *load) error {
 			s.next[laneKey{n.topic.ID, n.partition}] = n.sequence
 		}
 		if n.topic.Name != PositionsTopic(s.name) {
-			s.Progress.used(n.topic.Name)
+			s.Progress.used(n.topic.Name, moved{written: n.records()})
 		}
 	}
 	s.tell(&l.tally)

@@ -14,8 +14,11 @@ const maxTopicsTold = 10_000
 type Progress struct {
 	mu     sync.Mutex
 	status Status
-	topics map[string]bool
+	topics map[string]moved
 }
+
+// moved is how many records were written to a topic, and read of it.
+type moved struct{ written, read int64 }
 
 // Status is a Progress at one moment. Counts go on from life to life.
 type Status struct {
@@ -56,19 +59,34 @@ func (p *Progress) ForgetTopics() {
 	p.topics = nil
 }
 
+// AddRecords adds to sum how many records were read of each topic, or else how many were written to it.
+func (p *Progress) AddRecords(sum map[string]int64, read bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for topic, m := range p.topics {
+		n := m.written
+		if read {
+			n = m.read
+		}
+		if n > 0 {
+			sum[topic] += n
+		}
+	}
+}
+
 func (p *Progress) change(f func(*Status)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	f(&p.status)
 }
 
-func (p *Progress) used(topic string) {
+func (p *Progress) used(topic string, more moved) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.topics == nil {
-		p.topics = map[string]bool{}
+		p.topics = map[string]moved{}
 	}
-	if len(p.topics) < maxTopicsTold {
-		p.topics[topic] = true
+	if was, known := p.topics[topic]; known || len(p.topics) < maxTopicsTold {
+		p.topics[topic] = moved{was.written + more.written, was.read + more.read}
 	}
 }

@@ -181,7 +181,7 @@ func (k *sink) pass(hauls []haul) error {
 	}
 	k.letters.restart()
 	for _, h := range hauls {
-		k.Progress.used(h.part.topic.Name)
+		k.Progress.used(h.part.topic.Name, moved{read: int64(h.to - h.from)})
 		if err := h.walk(k.take); err != nil {
 			return err
 		}

@@ -1,0 +1,54 @@
+package worker
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+)
+
+// Tally is a connector, with what its tasks on this member have done.
+type Tally struct {
+	Name, Type, Plugin string
+	Group              string // of a sink
+	Wish               report.State
+	Tasks              int                // on all members
+	Here               []report.TaskState // those that live here, by number
+	// Records are those that a source has written, or a sink has read, by topic. They stay when a task leaves.
+	Records map[string]int64
+}
+
+// Tallies tells of all connectors, by name. It does not block, and asks for no right.
+func (w *Worker) Tallies() []Tally {
+	var all []Tally
+	now := w.ports.Now()
+	for _, d := range w.catalog().sorted() {
+		t := Tally{Name: d.name, Type: d.kind(), Plugin: d.Plugin, Wish: d.Wish, Tasks: d.Tasks, Records: w.board.records(d)}
+		if d.Way == waySink {
+			t.Group = runner.Group(d.name)
+		}
+		tasks := w.board.tasks(now, d, false)
+		for _, n := range slices.Sorted(maps.Keys(tasks)) {
+			if is := tasks[n]; is.Placed {
+				is.ID = n
+				t.Here = append(t.Here, is.TaskState)
+			}
+		}
+		all = append(all, t)
+	}
+	return all
+}
+
+// records sums up what the tasks of a connector have moved here, by topic.
+func (b *board) records(d *defined) map[string]int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	sum := map[string]int64{}
+	for _, s := range b.slots[d.name] {
+		if s.id == d.ID {
+			s.progress.AddRecords(sum, d.Way == waySink)
+		}
+	}
+	return sum
+}
