@@ -9,6 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/traffic"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -16,7 +17,10 @@ import (
 )
 
 // local is the client.Transport inside the process: the broker without a wire between.
-type local struct{ m *Member }
+type local struct {
+	m    *Member
+	name string // under which its records are counted; "": it is the engine's own, and they are not
+}
 
 var _ client.Transport = local{}
 
@@ -24,6 +28,14 @@ var _ client.Transport = local{}
 const localTimeout = 30 * time.Second
 
 var localWho = broker.Who{ClientID: "embedded", Remote: "local"}
+
+// mover is who writes and reads records.
+func (l local) mover() broker.Who {
+	if l.name == "" {
+		return localWho
+	}
+	return broker.Who{ClientID: l.name, Remote: traffic.InProcess}
+}
 
 // by is the deadline of a request: the context's, or localTimeout from now.
 func (m *Member) by(ctx context.Context) time.Time {
@@ -90,7 +102,7 @@ func (l local) describe(t *placement.Topic) client.TopicMetadata {
 // Produce implements client.Transport.
 func (l local) Produce(b client.Outgoing, done func(client.Produced)) {
 	l.m.cluster.Produce(broker.Produce{
-		Who: localWho, Topic: b.Topic, TopicID: b.TopicID, Partition: b.Partition,
+		Who: l.mover(), Topic: b.Topic, TopicID: b.TopicID, Partition: b.Partition,
 		Acks: int8(b.Acks), Frame: b.Frame, Deadline: b.Deadline,
 		TransactionalID: b.TransactionalID, Enlist: b.TransactionalID != "",
 	}, func(p broker.Produced) {
@@ -99,7 +111,7 @@ func (l local) Produce(b client.Outgoing, done func(client.Produced)) {
 }
 
 // localReader reads from the broker; nothing is read ahead.
-type localReader struct{ m *Member }
+type localReader local
 
 // OpenReader implements client.Transport.
 func (l local) OpenReader() client.Reader { return localReader(l) }
@@ -110,7 +122,7 @@ func (l localReader) Close() {}
 // Fetch implements client.Reader. A wait whose context ends is given up at the partitions too.
 func (l localReader) Fetch(ctx context.Context, r client.FetchRequest) (client.FetchResult, error) {
 	f := broker.Fetch{
-		Who: localWho, MinBytes: r.MinBytes, MaxBytes: r.MaxBytes, ReadCommitted: r.ReadCommitted,
+		Who: local(l).mover(), MinBytes: r.MinBytes, MaxBytes: r.MaxBytes, ReadCommitted: r.ReadCommitted,
 		Deadline: l.m.config.Now().Add(r.MaxWait), Partitions: make([]broker.FetchPartition, len(r.Partitions)),
 	}
 	for i, p := range r.Partitions {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 
@@ -10,8 +11,20 @@ import (
 // NewClient makes another client of this member inside the process, with options of its own. The caller closes it;
 // where that is left out it is closed with the member. A client of a member that is closed is closed too.
 func (m *Member) NewClient(opts ...client.Option) *client.Client {
-	t := &tracked{local: local{m}, of: &m.clients}
+	t := &tracked{local: local{m: m}, of: &m.clients}
 	c := client.New(t, opts...)
+	t.name = cmp.Or(c.ID(), localWho.ClientID) // a client asks nothing before it is used
+	return m.keep(t, c)
+}
+
+// ownClient makes a client for a part of the engine: what it writes and reads is not counted as a program's.
+func (m *Member) ownClient() *client.Client {
+	t := &tracked{local: local{m: m}, of: &m.clients}
+	return m.keep(t, client.New(t))
+}
+
+// keep has a client closed with the member.
+func (m *Member) keep(t *tracked, c *client.Client) *client.Client {
 	if !m.clients.add(t, c) {
 		_ = c.Close() // nothing was produced
 	}

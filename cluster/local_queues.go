@@ -16,7 +16,7 @@ var (
 )
 
 func (l local) queues() queues.Caller {
-	return queues.Caller{Port: l.m.cluster, Who: localWho, Now: l.m.config.Now}
+	return queues.Caller{Port: l.m.cluster, Who: l.mover(), Now: l.m.config.Now}
 }
 
 // PutQueue implements client.QueueTransport.
@@ -73,7 +73,7 @@ func (l local) ProduceAt(ctx context.Context, at client.Position, records []reco
 		return err
 	}
 	p := broker.Produce{
-		Who: localWho, Topic: at.Topic, Partition: at.Partition, Acks: int8(client.AcksAll), Frame: frame, Deadline: l.m.by(ctx),
+		Who: l.mover(), Topic: at.Topic, Partition: at.Partition, Acks: int8(client.AcksAll), Frame: frame, Deadline: l.m.by(ctx),
 		ExpectEnd: &at.Offset,
 	}
 	a, err := broker.Await(ctx, func(done func(broker.Produced)) { l.m.cluster.Produce(p, done) })

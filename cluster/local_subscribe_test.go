@@ -86,7 +86,7 @@ func subscribe(t *testing.T, m *Member, k *consumed, r client.SubscribeRequest, 
 	if r.Credit == 0 {
 		r.Credit = 64 << 10
 	}
-	sub, err := local{m}.Subscribe(context.Background(), r)
+	sub, err := local{m: m}.Subscribe(context.Background(), r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -298,7 +298,7 @@ func TestSubscribe(t *testing.T) {
 func TestSubscribeToOtherType(t *testing.T) {
 	m := startGroups(t, Config{})
 	m.form("g")
-	sub, err := local{m.Member}.Subscribe(context.Background(), request("a"))
+	sub, err := local{m: m.Member}.Subscribe(context.Background(), request("a"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/subscription"
+	"github.com/millstream-io/millstream/cluster/traffic"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -81,7 +82,9 @@ type Member struct {
 	nats, http    *door
 	router        *router.Router // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
-	logbook       *logbook.Book // has what config.Logger was told
+	logbook       *logbook.Book  // has what config.Logger was told
+	traffic       *traffic.Table // who writes and reads what here
+	lookout       *lookout       // of the live feed
 	protection    protection
 
 	stage    atomic.Pointer[string] // of the start
@@ -115,13 +118,14 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m := &Member{config: c.withDefaults(), closed: make(chan struct{}), over: make(chan struct{})}
 	m.logbook = logbook.New()
 	m.config.Logger = slog.New(m.logbook.Handler(m.config.Logger.Handler()))
-	m.inFlight = budget.New(m.config.RequestBytes)
+	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Logger: m.config.Logger})
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)
 	m.damage.tell = m.tellReplica
 	m.inquiry = inquiry.New(inquiry.Options{Now: m.config.Now, Logger: m.config.Logger})
 	m.offerCentral()
+	m.lookout = newLookout(m)
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	m.stopStart = stop
@@ -213,6 +217,7 @@ func (m *Member) start(ctx context.Context) error {
 	if broker.QueuesTopic(m.table.Load()) != nil {
 		_ = m.jobs.Submit(m.directory.streams.dropCaches) // of replicas that left while the member was off
 	}
+	m.lookout.open()
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
 		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr())
@@ -314,6 +319,7 @@ func (m *Member) shutdown() error {
 	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()
 	faults := []error{m.closeDoors()}
 	m.closeSecurity()
+	m.lookout.close()
 	m.inquiry.Close()
 	if m.router != nil {
 		m.router.Close()

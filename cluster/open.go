@@ -122,7 +122,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		Self: m.id.member, Table: &m.table, Directory: m.directory, Store: m.reader, Submit: m.jobs.Submit,
 		Now: m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		MemberConfig: m.describe, Volume: m.volume, Logger: m.config.Logger,
-		Apps: m.apps, Runs: m.apps.Runs, Damage: m.Damage, Settle: m.settled,
+		Apps: m.apps, Runs: m.apps.Runs, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) },
 	})
 	if err := m.openRelay(); err != nil {
@@ -154,7 +154,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	if err := m.patiently(ctx, func() error { return m.awaitReplica(ctx, record.TopicPartition{}) }); err != nil {
 		return fmt.Errorf("read the metadata log: %w", m.blamed(err))
 	}
-	m.client = client.New(local{m})
+	m.client = client.New(local{m, localWho.ClientID})
 	return nil
 }
 

@@ -51,6 +51,7 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 	}
 	rest.Mount(mux, o)
 	x := m.exchange(mux, who)
+	m.feedRoutes(x)
 	x.MountDocument()
 	m.centralRoutes(x)
 }

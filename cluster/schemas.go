@@ -32,13 +32,13 @@ func (m *Member) schemasAs(who broker.Who, rules broker.Access) *schemas.Client 
 	})})
 }
 
-// openRegistry needs the member's client. It reads nothing yet.
+// openRegistry reads nothing yet.
 func (m *Member) openRegistry() {
 	if len(m.config.Schemas) == 0 {
 		return
 	}
 	m.registry = registry.New(registry.Options{
-		Client: m.client, Languages: m.config.Schemas, Shared: m.config.linked(), Logger: m.config.Logger, Now: m.config.Now,
+		Client: m.ownClient(), Languages: m.config.Schemas, Shared: m.config.linked(), Logger: m.config.Logger, Now: m.config.Now,
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		Confirm: func(ctx context.Context) error {
 			return m.patiently(ctx, func() error { return m.confirmLeader(ctx, registry.Topic) })

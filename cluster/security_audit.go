@@ -29,7 +29,7 @@ func (m *Member) startAudit() {
 		defer late.Stop()
 		defer context.AfterFunc(p.life, func() { late.Reset(auditGrace) })()
 
-		c := client.New(local{m}, client.WithClientID("audit"), client.WithCloseTimeout(time.Millisecond))
+		c := client.New(local{m: m}, client.WithClientID("audit"), client.WithCloseTimeout(time.Millisecond))
 		m.makeAuditTopic(ctx, c)
 		p.audit.Run(p.life, uint64(m.id.member), func(records [][]byte) int { return m.writeAudit(ctx, c, records) })
 		_ = c.Close() // what it has not written is counted

@@ -14,14 +14,14 @@ import (
 // own, and needs no right.
 func (m *Member) SQL() *statements.Engine { return m.sql }
 
-// openSQL needs the member's client and its registry.
+// openSQL needs the member's registry.
 func (m *Member) openSQL(ctx context.Context) error {
 	if m.config.SQL == nil {
 		return nil
 	}
 	m.reached("starting the queries of SQL")
 	m.sql = statements.New(*m.config.SQL, statements.Ports{
-		Port: m.port(), Guarded: m.guarded(m.port()), Client: m.client, Querier: m, Registry: m.Schemas(),
+		Port: m.port(), Guarded: m.guarded(m.port()), Client: m.ownClient(), Querier: m, Registry: m.Schemas(),
 		Definitions: m.definitions, Define: m.define, OwnerOf: m.ownerOf, Allows: m.allows, LetIn: m.loginHolds, Note: m.note,
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		Run:     m.Run, AppsWithRows: m.appsWithRows,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/cluster/traffic"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/segment"
@@ -56,6 +57,9 @@ type Config struct {
 	Ahead func(now time.Time) time.Duration
 
 	Damage func() DamageReport // must not block
+
+	// Traffic counts what clients write and read here. Nil: nobody does.
+	Traffic *traffic.Table
 
 	// Settle runs done when the table has what the controller has just answered, or time is up. It must not block. Nil:
 	// it has it at once, because the controller is always here.

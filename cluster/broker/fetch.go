@@ -208,6 +208,7 @@ func (r *read) finish(out []FetchedPartition, views []*segment.View, replicas []
 		if rest != nil {
 			r.layToRest(out, views, replicas)
 		}
+		r.count(out)
 		r.done(Fetched{Partitions: out, Release: r.loan.Release})
 		return
 	}

@@ -38,6 +38,7 @@ func (b *Broker) Produce(p Produce, done func(Produced)) {
 	if p.TransactionalID != "" {
 		m.Transaction = partition.Transaction{ID: p.TransactionalID, Add: p.Enlist, ClientID: p.Who.ClientID}
 	}
+	count, records := b.c.Traffic.Writer(p.Who, t.Name), recordsIn(p.Frame[FrameRoom:], 0)
 	r.Ref.Ask(p.Deadline, m, func(answer any, err error) {
 		a, err := replyOf(answer, err)
 		if fault.CodeOf(err) == fault.UnknownProducer {
@@ -48,6 +49,7 @@ func (b *Broker) Produce(p Produce, done func(Produced)) {
 			refuse(b.underWay(ofCoordinator(err), size))
 			return
 		}
+		count.Add(records, size-FrameRoom)
 		done(Produced{Base: a.Base, LogStart: a.LogStart, AppendTimeMs: a.AppendTimeMs})
 	})
 }

@@ -25,7 +25,11 @@ func (b *Broker) Publish(at At, p stream.Publish, done func(stream.Published, er
 		return
 	}
 	request := streamactor.Request{Body: stream.Publish{Records: admitted}, Deadline: s.deadline}
+	count := b.c.Traffic.Writer(at.Who, s.topic.Name)
 	Ask(s.ref, s.deadline, request, func(a stream.Published, err error) {
+		if n := stored(a.Receipts); n > 0 {
+			count.Add(n, size*n/len(a.Receipts))
+		}
 		if err != nil || refused == nil {
 			done(a, b.underWay(err, size))
 			return

@@ -19,7 +19,7 @@ func (b *Broker) Take(at At, t stream.Take, done func(Taken, error)) (cancel fun
 	if at.Deadline.IsZero() {
 		at.Deadline = b.by(at.Deadline).Add(t.Wait)
 	}
-	k := &taking{b: b, take: t, until: now.Add(t.Wait), ticket: b.watches.Add(1), done: done}
+	k := &taking{b: b, who: at.Who, take: t, until: now.Add(t.Wait), ticket: b.watches.Add(1), done: done}
 	b.awake(at, k.found)
 	return k.abandon
 }
@@ -27,6 +27,7 @@ func (b *Broker) Take(at At, t stream.Take, done func(Taken, error)) (cancel fun
 // taking is one Take under way. One goroutine works on it at a time, and any may abandon it.
 type taking struct {
 	b      *Broker
+	who    Who
 	s      streamAt
 	take   stream.Take
 	until  time.Time // its wait
@@ -84,7 +85,7 @@ func (k *taking) answered(a stream.Taken, err error) {
 	}
 	k.b.pick(k.s, offsets, k.mostBytes(), func(p *picker, err error) {
 		if ascending && len(p.records) == len(offsets) {
-			k.done(Taken{Taken: a, Records: p.records}, nil)
+			k.answer(Taken{Taken: a, Records: p.records})
 			return
 		}
 		k.join(a, p, err)
@@ -120,7 +121,7 @@ func (k *taking) join(a stream.Taken, p *picker, err error) {
 	}
 	switch {
 	case len(out.Records) > 0:
-		k.done(out, nil)
+		k.answer(out)
 	case err != nil:
 		k.done(Taken{}, err)
 	default:

@@ -52,6 +52,9 @@ func New(t Transport, opts ...Option) *Client {
 	return c
 }
 
+// ID is the name that WithClientID has given the client, or the default.
+func (c *Client) ID() string { return c.o.clientID }
+
 // spawn runs a job whose ctx ends with the client; Close waits for it. It reports false once the client is
 // closed.
 func (c *Client) spawn(job func(context.Context)) bool {

@@ -149,7 +149,7 @@ func WithTransactionTimeout(d time.Duration) Option {
 	return optionFunc(func(o *options) { o.transactionTimeout = max(d, time.Millisecond) })
 }
 
-// WithClientID names the client where groups describe their members; "millstream-go" is the default.
+// WithClientID names the client where groups describe their members, and in the console; "millstream-go" is the default.
 func WithClientID(id string) Option {
 	return optionFunc(func(o *options) { o.clientID = id })
 }

@@ -1,0 +1,107 @@
+package feed
+
+import (
+	"context"
+	_ "embed"
+	"net/http"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/live"
+	"github.com/millstream-io/millstream/proto/access"
+)
+
+//go:embed openapi.json
+var openAPI []byte
+
+// Source is where the figures come from. It asks for no right, and is called only when the member is ready.
+type Source interface {
+	// Watch begins a series of samples. It does not block.
+	Watch() Watch
+	// Lags is the history of a group, which is the caller's. Errors: fault.GroupIDNotFound, the end of ctx.
+	Lags(ctx context.Context, group string) (live.Lags, error)
+	// Actors lists those of all members, ascending by member; read-only. Error: the end of ctx.
+	Actors(ctx context.Context) ([]live.Actors, error)
+}
+
+// Watch is a series of samples, for one goroutine.
+type Watch interface {
+	// Sample takes the next one, within a fraction of a second whatever other members do.
+	Sample(ctx context.Context) *live.State
+	// Close waits for what was begun. The context of the samples has ended by then.
+	Close()
+}
+
+type routes struct {
+	source Source
+	hub    hub
+}
+
+// Mount adds the routes.
+func Mount(door *exchange.Door, source Source) {
+	r := &routes{source: source, hub: hub{watch: source.Watch}}
+	door.Mount(exchange.Set{OpenAPI: openAPI, Routes: map[string]exchange.Route{
+		"GET /api/v1/live":                       r.live,
+		"GET /api/v1/groups/{group}/lag-history": r.lagHistory,
+		"GET /api/v1/actors":                     r.actors,
+	}})
+}
+
+func (r *routes) live(c *exchange.Call) error {
+	may := func() error { return c.Need(access.Describe) }
+	if err := may(); err != nil {
+		return err
+	}
+	s, err := r.hub.join()
+	if err != nil {
+		return err
+	}
+	defer r.hub.leave()
+	if c.Accepts(exchange.JSONType) && !c.Accepts(exchange.EventsType) {
+		f, err := s.after(c.Context(), 1) // the first has no rates
+		if err != nil {
+			return err
+		}
+		c.Writer.Header().Set("Content-Type", exchange.JSONType)
+		_, _ = c.Writer.Write(append(slices.Clip(f.document()), '\n')) // the client has gone
+		return nil
+	}
+	out, err := c.Stream(exchange.EventsType)
+	if err != nil {
+		return err
+	}
+	return s.play(c.Context(), may, out.Send)
+}
+
+// lagHistory shows what committed offsets would: a group that who asks may describe, in the topics that they may.
+func (r *routes) lagHistory(c *exchange.Call) error {
+	name := c.PathValue("group")
+	if err := c.Port.Authorize(c.Who, access.Describe, access.Resource{Kind: access.Group, Name: name}); err != nil {
+		return err
+	}
+	lags, err := r.source.Lags(c.Context(), name)
+	if err != nil {
+		return err
+	}
+	seen := map[string]bool{}
+	lags.Rows = slices.DeleteFunc(lags.Rows, func(row live.LagsRow) bool {
+		if _, known := seen[row.Topic]; !known {
+			seen[row.Topic] = c.Port.Operations(c.Who, access.Resource{Kind: access.Topic, Name: row.Topic}).Has(access.Describe)
+		}
+		return !seen[row.Topic]
+	})
+	return c.JSON(http.StatusOK, lags)
+}
+
+func (r *routes) actors(c *exchange.Call) error {
+	if err := c.Need(access.Describe); err != nil {
+		return err
+	}
+	all, err := r.source.Actors(c.Context())
+	if err != nil {
+		return err
+	}
+	return c.JSON(http.StatusOK, struct {
+		Members []live.Actors `json:"members"`
+	}{all})
+}

@@ -1,0 +1,95 @@
+package live
+
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/traffic"
+)
+
+// Part is what one member knows by itself. It travels as JSON, also between builds: keys are only added.
+type Part struct {
+	Uptime     time.Duration   `json:"uptime"` // by a clock that never jumps
+	FreeBytes  int64           `json:"free_bytes"`
+	Reasons    []string        `json:"reasons,omitempty"`
+	Notes      []string        `json:"notes,omitempty"`
+	Damaged    int64           `json:"damaged,omitempty"`
+	Troubled   int64           `json:"troubled,omitempty"` // of the partitions that it leads
+	Logs       []Log           `json:"logs,omitempty"`     // ascending by topic
+	Groups     []GroupPart     `json:"groups,omitempty"`   // that it coordinates, ascending by name
+	Apps       []AppPart       `json:"apps,omitempty"`
+	Connectors []ConnectorPart `json:"connectors,omitempty"`
+	Flows      []traffic.Flow  `json:"flows,omitempty"`
+}
+
+// Log is the partitions of a topic that a member leads, ascending. Each is its number, its start and its high watermark.
+type Log struct {
+	Topic  string     `json:"topic"`
+	Life   uint64     `json:"life"` // tells it from other topics that have had the name
+	Bounds [][3]int64 `json:"bounds"`
+}
+
+// GroupPart is a group as its coordinator has it.
+type GroupPart struct {
+	Name    string      `json:"name"` // valid UTF-8
+	State   string      `json:"state"`
+	Members int64       `json:"members,omitempty"`
+	Topics  []Positions `json:"topics,omitempty"` // ascending
+}
+
+// Positions are those of a group in a topic, ascending. Each is the partition, the offset or -1, and when that was committed, in
+// milliseconds since 1970.
+type Positions struct {
+	Topic string     `json:"topic"`
+	At    [][3]int64 `json:"at"`
+}
+
+// AppPart is what the tasks of an application on one member are and have done.
+type AppPart struct {
+	Name        string         `json:"name"`
+	Paused      bool           `json:"paused,omitempty"`
+	Tasks       int64          `json:"tasks"`
+	Running     int64          `json:"running"`
+	Failed      int64          `json:"failed,omitempty"`
+	CPUSeconds  float64        `json:"cpu_seconds"`
+	MemoryBytes int64          `json:"memory_bytes"`
+	DiskBytes   int64          `json:"disk_bytes"`
+	Inputs      []TopicPart    `json:"inputs,omitempty"`
+	Outputs     []TopicPart    `json:"outputs,omitempty"`
+	Operators   []OperatorPart `json:"operators,omitempty"`
+}
+
+// TopicPart is how many records tasks have read of a topic, or written to it.
+type TopicPart struct {
+	Topic    string `json:"topic"`
+	Records  int64  `json:"records"`
+	Internal bool   `json:"internal,omitempty"`
+}
+
+// OperatorPart is how many records have come to a node, and left it.
+type OperatorPart struct {
+	Node string `json:"node"`
+	In   int64  `json:"in"`
+	Out  int64  `json:"out"`
+}
+
+// ConnectorPart is a connector, and what its tasks on one member are and have done.
+type ConnectorPart struct {
+	Name    string           `json:"name"`
+	Type    string           `json:"type"`
+	Class   string           `json:"class"`
+	Group   string           `json:"group,omitempty"` // of a sink
+	Wish    string           `json:"wish"`
+	Tasks   int64            `json:"tasks"` // on all members
+	Failed  int64            `json:"failed,omitempty"`
+	Held    int64            `json:"held,omitempty"` // tasks that wait for a right
+	Error   string           `json:"error,omitempty"`
+	Records map[string]int64 `json:"records,omitempty"` // by topic, from 0 on
+}
+
+// Shape is a topic as the metadata has it.
+type Shape struct {
+	Name                 string
+	Life                 uint64
+	Partitions, Replicas int
+	Internal             bool
+}

@@ -1,0 +1,116 @@
+package live
+
+// State is the cluster at one moment. Rates are records a second, with three digits. Its JSON keys are stable.
+type State struct {
+	AtMs       int64                `json:"at_ms"`
+	Cluster    string               `json:"cluster"`
+	Member     int64                `json:"member"` // who tells
+	Health     Health               `json:"health"`
+	Members    map[string]Member    `json:"members"`
+	Topics     map[string]Topic     `json:"topics"`
+	Groups     map[string]Group     `json:"groups"`
+	Apps       map[string]App       `json:"apps"`
+	Connectors map[string]Connector `json:"connectors"`
+	Clients    map[string]Client    `json:"clients"`
+}
+
+// Health is that of all members. OK means that there are no Reasons.
+type Health struct {
+	OK       bool     `json:"ok"`
+	Reasons  []string `json:"reasons"`
+	Notes    []string `json:"notes"`
+	Damaged  int64    `json:"damaged"`  // ranges, classes and partitions
+	Troubled int64    `json:"troubled"` // partitions without a leader, with replicas that are behind, or on the move
+}
+
+// Member is one member.
+type Member struct {
+	Address     string `json:"address"`
+	Controller  bool   `json:"controller"`
+	Up          bool   `json:"up"`
+	GoneSinceMs int64  `json:"gone_since_ms,omitempty"`
+	Error       string `json:"error,omitempty"` // why it tells nothing although it is up
+	Leads       int64  `json:"leads"`
+	Replicas    int64  `json:"replicas"`
+	FreeBytes   int64  `json:"free_bytes"` // -1: not known
+}
+
+// Topic is one topic. Records and Rate count offsets, so also the markers of transactions and what compaction has taken.
+type Topic struct {
+	Partitions int64   `json:"partitions"`
+	Replicas   int64   `json:"replicas"`
+	Internal   bool    `json:"internal"`
+	Records    int64   `json:"records"`
+	Rate       float64 `json:"rate"`
+	Offline    int64   `json:"offline"` // partitions without a leader
+}
+
+// Group is one group of consumers, or the positions of an application or a sink.
+type Group struct {
+	State   string             `json:"state"`
+	Members int64              `json:"members"`
+	Lag     int64              `json:"lag"`
+	Rate    float64            `json:"rate"`
+	Owner   string             `json:"owner,omitempty"` // "app:NAME" or "connector:NAME"
+	Topics  map[string]Reading `json:"topics"`
+}
+
+// Reading is how fast a topic is read, and how many records wait.
+type Reading struct {
+	Lag  int64   `json:"lag"`
+	Rate float64 `json:"rate"`
+}
+
+// App is one application. Its Rate is that of its inputs without repartition topics.
+type App struct {
+	State       string              `json:"state"`
+	Tasks       int64               `json:"tasks"`
+	Running     int64               `json:"running"`
+	Failed      int64               `json:"failed"`
+	Lag         int64               `json:"lag"`
+	Rate        float64             `json:"rate"`
+	CPU         float64             `json:"cpu"` // cores
+	MemoryBytes int64               `json:"memory_bytes"`
+	DiskBytes   int64               `json:"disk_bytes"`
+	Inputs      map[string]Edge     `json:"inputs"`
+	Outputs     map[string]Edge     `json:"outputs"`
+	Operators   map[string]Operator `json:"operators"`
+}
+
+// Edge is a topic of an application or a connector.
+type Edge struct {
+	Rate     float64 `json:"rate"`
+	Lag      *int64  `json:"lag,omitempty"`      // nil where it is written
+	Internal bool    `json:"internal,omitempty"` // a repartition topic
+}
+
+// Operator is one node of a topology: its rates, and how many records have come in since its tasks began.
+type Operator struct {
+	In      float64 `json:"in"`
+	Out     float64 `json:"out"`
+	Records int64   `json:"records"`
+}
+
+// Connector is one connector.
+type Connector struct {
+	Type   string          `json:"type"`
+	Class  string          `json:"class"`
+	State  string          `json:"state"`
+	Tasks  int64           `json:"tasks"`
+	Failed int64           `json:"failed"`
+	Error  string          `json:"error,omitempty"`
+	Rate   float64         `json:"rate"`
+	Topics map[string]Edge `json:"topics"`
+}
+
+// Client is all clients of one id, by topic.
+type Client struct {
+	Writes map[string]Transfer `json:"writes"`
+	Reads  map[string]Transfer `json:"reads"`
+}
+
+// Transfer is records and bytes a second. Bytes are those of batches as they travel, compressed or not.
+type Transfer struct {
+	Rate      float64 `json:"rate"`
+	BytesRate float64 `json:"bytes_rate"`
+}

@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/millstream-io/millstream/cluster/live"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// standingsLimits bound what the feed takes of one partition of the offsets topic.
+var standingsLimits = group.Standings{MaxGroups: 1000, MaxPositions: 20_000}
+
+// standings keeps what the partitions of the offsets topic have said of their groups. One is asked again only when its log has
+// grown, and it is the log's machine that answers: no group is woken.
+type standings struct {
+	mu sync.Mutex
+	of map[record.Partition]*standing
+}
+
+// standing is one partition in one term. Its fields change under standings.mu.
+type standing struct {
+	epoch   record.Epoch
+	end     record.Offset // the high watermark that groups is good for
+	groups  []live.GroupPart
+	leftOut int
+	asked   chan struct{} // closed with the answer; nil: no question is open
+}
+
+// storedGroups are those that this member coordinates, as the log has them, ascending. What has not come when ctx ends is
+// told as it was.
+func (l *lookout) storedGroups(ctx context.Context) (all []live.GroupPart, leftOut int) {
+	t := l.m.table.Load().Topics[config.OffsetsTopic]
+	if t == nil {
+		return nil, 0
+	}
+	var led []*standing
+	var open []<-chan struct{}
+	here := l.m.directory.here.Load()
+	for n := range record.Partition(len(t.Partitions)) {
+		if s, asked := l.refresh(n, here.at[record.TopicPartition{Topic: t.ID, Partition: n}]); s != nil {
+			led, open = append(led, s), append(open, asked)
+		}
+	}
+	for _, asked := range open {
+		if asked != nil {
+			receive(ctx, asked)
+		}
+	}
+	l.standings.mu.Lock()
+	for _, s := range led {
+		all, leftOut = append(all, s.groups...), leftOut+s.leftOut
+	}
+	l.standings.mu.Unlock()
+	slices.SortFunc(all, groupsByName)
+	return all, leftOut
+}
+
+func groupsByName(a, b live.GroupPart) int { return cmp.Compare(a.Name, b.Name) }
+
+// refresh asks a partition that has news. s is nil where it is not led here, asked where there is nothing to wait for.
+func (l *lookout) refresh(n record.Partition, p *placed) (s *standing, asked <-chan struct{}) {
+	all := &l.standings
+	all.mu.Lock()
+	if p == nil || !p.serving() || p.ref.Load() == nil {
+		p = &placed{} // which has no view
+	}
+	v := p.view.Load()
+	if v == nil || !v.Leader {
+		delete(all.of, n)
+		all.mu.Unlock()
+		return nil, nil
+	}
+	if all.of == nil {
+		all.of = map[record.Partition]*standing{}
+	}
+	if s = all.of[n]; s == nil || s.epoch != v.Epoch {
+		s = &standing{epoch: v.Epoch}
+		all.of[n] = s
+	}
+	if asked = s.asked; asked != nil || s.end == v.HighWatermark {
+		all.mu.Unlock()
+		return s, asked
+	}
+	answered := make(chan struct{})
+	s.asked = answered
+	all.mu.Unlock()
+	askMachine(*p.ref.Load(), standingsLimits, l.m.config.Now().Add(localTimeout), func(a group.Stood, err error) {
+		groups := groupParts(a.Groups)
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		if err == nil {
+			s.end, s.groups, s.leftOut = v.HighWatermark, groups, a.LeftOut
+		}
+		s.asked = nil
+		close(answered)
+	})
+	return s, answered
+}
+
+func groupParts(stood []group.Standing) []live.GroupPart {
+	all := make([]live.GroupPart, len(stood))
+	for i, s := range stood {
+		g := live.GroupPart{Name: validName(s.Group), State: group.Empty.String(), Members: int64(s.Members)}
+		if s.Members > 0 {
+			g.State = group.Stable.String()
+		}
+		for _, p := range s.Positions {
+			if n := len(g.Topics); n == 0 || g.Topics[n-1].Topic != p.Topic {
+				g.Topics = append(g.Topics, live.Positions{Topic: p.Topic})
+			}
+			if p.Generation > 0 { // a task's
+				p.Offset = task.Finished(p.Metadata, p.Offset)
+			}
+			t := &g.Topics[len(g.Topics)-1]
+			t.At = append(t.At, [3]int64{int64(p.Partition), int64(p.Offset), p.TimeMs})
+		}
+		all[i] = g
+	}
+	return all
+}
+
+// withAwake adds what the roster knows of the groups that have an actor. It takes groups over.
+func (l *lookout) withAwake(ctx context.Context, groups []live.GroupPart) []live.GroupPart {
+	if l.m.table.Load().Topics[config.OffsetsTopic] == nil {
+		return groups
+	}
+	answer := make(chan map[string]group.Summary, 1)
+	l.m.directory.Groups(l.m.config.Now().Add(reportPatience), func(awake map[string]group.Summary, _ error) { answer <- awake })
+	awake, _ := receive(ctx, answer)
+	stored := len(groups)
+	for name, s := range awake {
+		is := live.GroupPart{Name: validName(name), State: s.State.String(), Members: int64(s.Members)}
+		switch i, ok := slices.BinarySearchFunc(groups[:stored], is, groupsByName); {
+		case s.State == group.Dead:
+		case ok:
+			groups[i].State, groups[i].Members = is.State, is.Members
+		default:
+			groups = append(groups, is)
+		}
+	}
+	if len(groups) > stored {
+		slices.SortFunc(groups, groupsByName)
+	}
+	return groups
+}
