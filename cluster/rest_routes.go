@@ -54,6 +54,7 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 	m.feedRoutes(x)
 	x.MountDocument()
 	m.centralRoutes(x)
+	m.insightRoutes(x)
 }
 
 // exchange is where the routes that the OpenAPI document describes are mounted.

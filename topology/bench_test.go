@@ -54,12 +54,25 @@ func BenchmarkChain(b *testing.B) {
 // BenchmarkTask measures the text transformer through a whole task: a fetched batch of 1000 records is
 // checked, read, processed, encoded and built into a batch, which is acknowledged at once. It reports time
 // per record.
-func BenchmarkTask(b *testing.B) {
+func BenchmarkTask(b *testing.B) { benchTask(b, nil) }
+
+// BenchmarkTaskWatched is BenchmarkTask with a watcher, as a host gives one. With tracing a second passes between two batches, so
+// that every record has a trace.
+func BenchmarkTaskWatched(b *testing.B) {
+	b.Run("tracing=off", func(b *testing.B) { benchTask(b, &totals{}) })
+	b.Run("tracing=all", func(b *testing.B) { benchTask(b, &totals{tracing: true}) })
+}
+
+func benchTask(b *testing.B, watcher *totals) {
 	topo, err := textTransformer()
 	if err != nil {
 		b.Fatal(err)
 	}
-	core, err := task.New(task.Config{ID: task.ID{App: topo.App()}, Graph: topo.Graph()})
+	cfg := task.Config{ID: task.ID{App: topo.App()}, Graph: topo.Graph()}
+	if watcher != nil {
+		cfg.Watcher = watcher
+	}
+	core, err := task.New(cfg)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -107,7 +120,9 @@ func BenchmarkTask(b *testing.B) {
 			b.Fatal("the task wants no more records")
 		}
 		record.Batch(batch).SetBaseOffset(from)
-		from = -1
+		if from = -1; watcher != nil && watcher.tracing {
+			now = now.Add(time.Second)
+		}
 		answer(step(task.Fetched{Topic: Lines.Name, Batches: [][]byte{batch}}))
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/records, "ns/record")

@@ -22,6 +22,10 @@ var doors = map[string][]string{
 		"cluster/inquiry", "cluster/logbook", // the lines of all members, which it holds to the rights that the port tells
 	},
 	"cluster/gateway/feed": {"cluster/gateway/exchange", "cluster/live", "proto/access", "proto/fault"},
+	"cluster/gateway/insight": {
+		"cluster/app", "cluster/app/trace", "cluster/broker", "cluster/gateway/exchange", "proto/access", "proto/fault", "proto/record",
+		"topology/plan",
+	},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",

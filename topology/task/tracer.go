@@ -133,7 +133,7 @@ func (c *Core) gather(kept bool) {
 	}
 	clear(counts)
 	for _, s := range c.stores.all {
-		if s.written && kept && !l.released {
+		if s.written && kept && !l.released && s.plan.Node.Kind != kindAsync { // which only forgets that the record has waited
 			l.stored(s.plan)
 		}
 	}

@@ -96,6 +96,7 @@ func (w *watcher) Traced(t *task.Trace) { w.view.traces.Put(w.now, t, w.life.ctx
 type measured struct {
 	at    time.Time
 	of    *roster
+	tasks int // that had rows
 	bytes map[string]int64
 }
 
@@ -113,9 +114,9 @@ func (h *Host) stored() (s stored) {
 	if h.c.StateMemory != nil {
 		s.memory = h.c.StateMemory()
 	}
-	m := h.measured.Load()
-	if m == nil || m.of != here || now.Sub(m.at).Abs() >= measureEvery {
-		m = &measured{at: now, of: here, bytes: map[string]int64{}}
+	m, tasks := h.measured.Load(), here.tasksWithRows()
+	if m == nil || m.of != here || m.tasks != tasks || now.Sub(m.at).Abs() >= measureEvery {
+		m = &measured{at: now, of: here, tasks: tasks, bytes: map[string]int64{}}
 		databases, _ := h.c.States.List() // the tasks tell of a disk that fails
 		for _, d := range databases {
 			if of, _, global := task.ParseGlobalName(d.Task); global {
@@ -128,6 +129,17 @@ func (h *Host) stored() (s stored) {
 	}
 	s.disk = m.bytes
 	return s
+}
+
+func (r *roster) tasksWithRows() (n int) {
+	for _, v := range r.running {
+		for _, t := range *v.tasks.Load() {
+			if t.Load().rows() != nil {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // counted is the report of an application with what was counted here.

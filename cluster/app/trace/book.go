@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,14 +16,15 @@ const (
 	Kept  = 10 * time.Minute
 )
 
-// shelfBytes bounds each of the two shelves of a book.
-const shelfBytes = 4 << 20
+// MaxBytes bounds the traces in all books of a member. One book takes half of it at most.
+const MaxBytes = 64 << 20
 
 // Book has the traces of one application. The zero value is empty and off. It is safe for concurrent use.
 type Book struct {
 	until atomic.Int64 // milliseconds since 1970; 0: it is off and empty
 
 	mu      sync.Mutex
+	shares  int // books among which MaxBytes is shared
 	entries map[key]*entry
 	shelves [2]shelf // records that were alone in their batches have the second, where a flood does not push them out
 }
@@ -58,6 +60,17 @@ func (b *Book) SwitchOn(now time.Time) {
 	b.until.Store(now.Add(While).UnixMilli())
 }
 
+// Share divides MaxBytes among those of a member's books that are in use. It is called when one has been switched on.
+func Share(now time.Time, books []*Book) {
+	books = slices.DeleteFunc(slices.Clone(books), func(b *Book) bool { return !b.On(now) && b.until.Load() == 0 })
+	for _, b := range books {
+		b.mu.Lock()
+		b.shares = len(books)
+		b.trim()
+		b.mu.Unlock()
+	}
+}
+
 // On reports whether records are to be traced. It forgets the traces when they have been Kept.
 func (b *Book) On(now time.Time) bool {
 	until := b.until.Load()
@@ -72,14 +85,6 @@ func (b *Book) On(now time.Time) bool {
 		}
 	}
 	return now.UnixMilli() < until
-}
-
-// Left is how long tracing is still on; 0: it is off.
-func (b *Book) Left(now time.Time) time.Duration {
-	if !b.On(now) {
-		return 0
-	}
-	return max(0, time.UnixMilli(b.until.Load()).Sub(now))
 }
 
 // Put keeps a trace in place of an earlier one of its record. ended is closed when the life that tells it is over.
@@ -106,11 +111,19 @@ func (b *Book) Put(now time.Time, t *task.Trace, ended <-chan struct{}) {
 		e.shelf.bytes -= sizeOf(e.trace)
 	}
 	e.trace, e.ended = t, ended
-	s := e.shelf
-	for s.bytes += sizeOf(t); s.bytes > shelfBytes; s.entries[0], s.entries = nil, s.entries[1:] {
-		oldest := s.entries[0].trace
-		s.bytes -= sizeOf(oldest)
-		delete(b.entries, keyOf(oldest))
+	e.shelf.bytes += sizeOf(t)
+	b.trim()
+}
+
+// trim forgets the oldest traces of each shelf that has too many.
+func (b *Book) trim() {
+	most := MaxBytes / max(2, b.shares) / len(b.shelves)
+	for i := range b.shelves {
+		for s := &b.shelves[i]; s.bytes > most; s.entries = s.entries[1:] {
+			oldest := s.entries[0].trace
+			s.bytes, s.entries[0] = s.bytes-sizeOf(oldest), nil
+			delete(b.entries, keyOf(oldest))
+		}
 	}
 }
 

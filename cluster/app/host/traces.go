@@ -1,0 +1,23 @@
+package host
+
+import "github.com/millstream-io/millstream/cluster/app/trace"
+
+// Traces answers a question for those of its applications that run here. Where it switches tracing on, that holds for every record
+// that is written after it has returned. It does not block.
+func (h *Host) Traces(q trace.Question) (all []trace.Told) {
+	for _, name := range q.Apps {
+		if v := h.find(name); v != nil {
+			t := v.traces.Answer(h.c.Now(), q)
+			t.App = name
+			all = append(all, t)
+		}
+	}
+	if q.SwitchOn {
+		var books []*trace.Book
+		for _, v := range h.all() {
+			books = append(books, v.traces)
+		}
+		trace.Share(h.c.Now(), books)
+	}
+	return all
+}

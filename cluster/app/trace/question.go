@@ -1,0 +1,141 @@
+package trace
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/task"
+)
+
+// Question is what a member is asked about the traces of some applications. It travels as JSON, like Told.
+type Question struct {
+	Apps     []string `json:"apps"`
+	SwitchOn bool     `json:"switch_on,omitempty"`
+	Topic    string   `json:"topic,omitempty"`
+	Record   *Place   `json:"record,omitempty"` // of Topic; nil: which of its records have a trace
+}
+
+// Place is a record of a topic.
+type Place struct {
+	Partition record.Partition `json:"partition"`
+	Offset    record.Offset    `json:"offset"`
+}
+
+// Told is what a member answers for one application that it runs.
+type Told struct {
+	App    string   `json:"app"`
+	LeftMs int64    `json:"left_ms"`          // for which tracing is still on; 0: it is off
+	Kept   bool     `json:"kept"`             // it has been on, and its traces are not forgotten yet
+	Record *Record  `json:"record,omitempty"` // nil: it has no trace here
+	Newest []Recent `json:"newest,omitempty"` // at most MaxRecent of each shelf
+}
+
+// Recent is a record that has a trace.
+type Recent struct {
+	Place
+	AgeMs int64 `json:"age_ms"`
+}
+
+// MaxRecent is how many records of a topic are listed.
+const MaxRecent = 100
+
+// The states of a Record.
+const (
+	Done    = "done"    // its position is committed: all is told
+	Pending = "pending" // more may come, and what is told may be taken back
+	Unknown = "unknown"
+)
+
+// Record is what has become of a record in one application. Its lists are never null.
+type Record struct {
+	State       string   `json:"state"`
+	Why         string   `json:"why,omitempty"` // it is not done
+	Steps       []Step   `json:"steps"`
+	Stores      []string `json:"stores"` // in which it has changed rows
+	Outputs     []Output `json:"outputs"`
+	MoreOutputs int      `json:"more_outputs,omitempty"`
+}
+
+// Untraced is a Record of which no step is known.
+func Untraced(state, why string) *Record {
+	return &Record{State: state, Why: why, Steps: []Step{}, Stores: []string{}, Outputs: []Output{}}
+}
+
+// Step is a task.Visit by names.
+type Step struct {
+	Node     string    `json:"node"`
+	Kind     string    `json:"kind"`
+	Place    string    `json:"place"`
+	Fate     task.Fate `json:"fate"`
+	Why      string    `json:"why,omitempty"`
+	In       int64     `json:"in"`
+	Out      int64     `json:"out"`
+	Released bool      `json:"released,omitempty"`
+}
+
+// Failed reports whether the task has ended at this step.
+func (s Step) Failed() bool { return s.Fate == task.FateFailed }
+
+// Output is a task.Output by names.
+type Output struct {
+	Node  string `json:"node"`
+	Topic string `json:"topic"`
+	Place
+	Internal   bool `json:"internal,omitempty"` // the topic is a repartition topic
+	DeadLetter bool `json:"dead_letter,omitempty"`
+	Released   bool `json:"released,omitempty"`
+}
+
+// Answer answers a question for the book's application, whose name it leaves empty.
+func (b *Book) Answer(now time.Time, q Question) (t Told) {
+	if q.SwitchOn {
+		b.SwitchOn(now)
+	}
+	if b.On(now) {
+		t.LeftMs = b.until.Load() - now.UnixMilli()
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t.Kept = b.until.Load() != 0
+	if q.Record != nil {
+		if e := b.entries[key{q.Topic, q.Record.Partition, q.Record.Offset}]; e != nil {
+			t.Record = e.record()
+		}
+		return t
+	}
+	for _, s := range b.shelves {
+		most := len(t.Newest) + MaxRecent
+		for i := len(s.entries) - 1; i >= 0 && len(t.Newest) < most; i-- {
+			if e := s.entries[i]; e.trace.Topic == q.Topic {
+				t.Newest = append(t.Newest, Recent{Place{e.trace.Partition, e.trace.Offset}, now.Sub(e.at).Milliseconds()})
+			}
+		}
+	}
+	return t
+}
+
+func (e *entry) record() *Record {
+	t, r := e.trace, Untraced(Done, "")
+	switch {
+	case t.Done:
+	case slices.ContainsFunc(t.Visits, func(v task.Visit) bool { return v.Fate == task.FateFailed }):
+		r.State, r.Why = Pending, "its task has stopped at it; see `millstream app tasks`"
+	case over(e.ended):
+		return Untraced(Unknown, "the task that traced it has ended before it knew that the record was committed")
+	default:
+		r.State, r.Why = Pending, "it is not committed yet"
+	}
+	for _, v := range t.Visits {
+		n := v.Node
+		r.Steps = append(r.Steps, Step{n.Name, n.Kind, n.Place(), v.Fate, v.Why, v.In, v.Out, v.Released})
+	}
+	for _, s := range t.Stores {
+		r.Stores = append(r.Stores, s.Name)
+	}
+	for _, o := range t.Outputs {
+		r.Outputs = append(r.Outputs, Output{o.Node.Name, o.Topic, Place{o.Partition, o.Offset}, o.Node.Internal && !o.Dead, o.Dead, o.Released})
+	}
+	r.MoreOutputs = t.More
+	return r
+}

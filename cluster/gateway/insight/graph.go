@@ -1,0 +1,82 @@
+package insight
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+type drawing struct {
+	Nodes []node `json:"nodes"`
+	Edges []edge `json:"edges"`
+}
+
+type node struct {
+	Name     string   `json:"name"`
+	Kind     string   `json:"kind"`
+	Sub      int      `json:"subtopology"` // -1: a global table
+	Place    string   `json:"place"`
+	Topics   []string `json:"topics"`
+	Stores   []string `json:"stores"`
+	Internal bool     `json:"internal,omitempty"`
+	Dynamic  bool     `json:"dynamic,omitempty"`
+}
+
+type edge struct {
+	From  string `json:"from"`
+	To    string `json:"to"`
+	Topic string `json:"topic,omitempty"` // the repartition topic that it goes through
+}
+
+func graph(c *exchange.Call) error {
+	name := c.PathValue("app")
+	text, err := c.Port.DrawApp(c.Who, name, "json")
+	if err != nil {
+		return err
+	}
+	var g plan.GraphJSON
+	if err := json.Unmarshal([]byte(text), &g); err != nil {
+		return fmt.Errorf("read the plan of application %s: %w", name, err)
+	}
+	return c.JSON(http.StatusOK, draw(g))
+}
+
+func draw(g plan.GraphJSON) drawing {
+	d, names := drawing{Nodes: []node{}, Edges: []edge{}}, map[int]string{}
+	for _, sub := range g.Subs {
+		for _, n := range sub.Nodes {
+			names[n.ID] = n.Name
+		}
+	}
+	for _, t := range g.Globals {
+		d.Nodes = append(d.Nodes, node{
+			Name: globalNode(t.Store.Name), Kind: "globalTable", Sub: -1, Place: t.Place, Topics: []string{t.Topic}, Stores: []string{t.Store.Name},
+		})
+	}
+	for _, sub := range g.Subs {
+		for _, n := range sub.Nodes {
+			drawn := node{n.Name, n.Kind, sub.ID, n.Place, []string{}, append([]string{}, n.Stores...), n.Internal, n.Dynamic}
+			if n.Topic != "" {
+				drawn.Topics = []string{n.Topic}
+			}
+			d.Nodes = append(d.Nodes, drawn)
+			for _, store := range n.Globals {
+				d.Edges = append(d.Edges, edge{From: globalNode(store), To: n.Name})
+			}
+			for _, next := range slices.Compact(n.Next) { // a stream that is joined with itself feeds a node twice
+				d.Edges = append(d.Edges, edge{From: n.Name, To: names[next]})
+			}
+		}
+	}
+	for _, r := range g.Repartitions {
+		d.Edges = append(d.Edges, edge{names[r.Sink], names[r.Source], r.Topic})
+	}
+	return d
+}
+
+// globalNode names the node of a global table, which is no operator of any task.
+func globalNode(store string) string { return store + " (global)" }

@@ -1,0 +1,129 @@
+package insight
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/app/trace"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// tracing says for whom tracing is on, and until when for all of them.
+type tracing struct {
+	UntilMs int64    `json:"until_ms"` // 0: it is off, for one of them at least
+	Apps    []string `json:"applications"`
+	Untold  []untold `json:"untold"`
+}
+
+// untold is a member that has not answered.
+type untold struct {
+	Member record.MemberID `json:"member"`
+	Error  string          `json:"error"`
+}
+
+// readable returns the topic of the path, if who asks may read it.
+func readable(c *exchange.Call) (broker.Topic, error) {
+	name := c.PathValue("topic")
+	if err := c.Port.Authorize(c.Who, access.Read, access.Resource{Kind: access.Topic, Name: name}); err != nil {
+		return broker.Topic{}, err
+	}
+	return c.Port.Topic(c.Who, broker.TopicRef{Name: name})
+}
+
+// readers names the applications that read a topic.
+func readers(all []app.Report, topic string) []string {
+	names := []string{}
+	for _, a := range all {
+		if slices.ContainsFunc(a.Inputs, func(in app.Traffic) bool { return in.Topic == topic }) {
+			names = append(names, a.Name)
+		}
+	}
+	return names
+}
+
+// downstream names the applications that a record of a topic may come to, over however many others.
+func downstream(all []app.Report, topic string) []string {
+	reading := map[string][]*app.Report{}
+	for i, a := range all {
+		for _, in := range a.Inputs {
+			reading[in.Topic] = append(reading[in.Topic], &all[i])
+		}
+	}
+	names, seen := []string{}, map[string]bool{}
+	for topics := []string{topic}; len(topics) > 0; topics = topics[1:] {
+		for _, a := range reading[topics[0]] {
+			if seen[a.Name] {
+				continue
+			}
+			names, seen[a.Name] = append(names, a.Name), true
+			for _, out := range a.Outputs {
+				topics = append(topics, out.Topic)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func (o Options) switchOn(c *exchange.Call) error {
+	t, err := readable(c)
+	if err != nil {
+		return err
+	}
+	q := trace.Question{Apps: downstream(c.Port.Apps(c.Who), t.Name), SwitchOn: true}
+	return c.JSON(http.StatusOK, o.tracing(q.Apps, o.ask(c, q)))
+}
+
+func (o Options) tracing(apps []string, answers []Answer) tracing {
+	t, left := tracing{Apps: apps, Untold: []untold{}}, []int64{}
+	for _, a := range answers {
+		if a.Err != nil {
+			t.Untold = append(t.Untold, untold{a.Member, a.Err.Error()})
+		}
+		for _, told := range a.Apps {
+			left = append(left, told.LeftMs)
+		}
+	}
+	if len(left) > 0 && slices.Min(left) > 0 {
+		t.UntilMs = o.Now().UnixMilli() + slices.Min(left)
+	}
+	return t
+}
+
+func (o Options) list(c *exchange.Call) error {
+	t, err := readable(c)
+	if err != nil {
+		return err
+	}
+	q := trace.Question{Apps: readers(c.Port.Apps(c.Who), t.Name), Topic: t.Name}
+	answers := o.ask(c, q)
+	return c.JSON(http.StatusOK, struct {
+		tracing
+		Records []trace.Place `json:"records"`
+	}{o.tracing(q.Apps, answers), newest(answers)})
+}
+
+// newest returns the records that were traced last, the newest first and each once.
+func newest(answers []Answer) []trace.Place {
+	var all []trace.Recent
+	for _, a := range answers {
+		for _, told := range a.Apps {
+			all = append(all, told.Newest...)
+		}
+	}
+	slices.SortFunc(all, func(a, b trace.Recent) int {
+		return cmp.Or(cmp.Compare(a.AgeMs, b.AgeMs), cmp.Compare(b.Offset, a.Offset), cmp.Compare(a.Partition, b.Partition))
+	})
+	places := []trace.Place{}
+	for _, r := range all {
+		if len(places) < trace.MaxRecent && !slices.Contains(places, r.Place) {
+			places = append(places, r.Place)
+		}
+	}
+	return places
+}
