@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/traffic"
 	"github.com/millstream-io/millstream/partition/config"
-	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -20,6 +19,7 @@ import (
 type local struct {
 	m    *Member
 	name string // under which its records are counted; "": it is the engine's own, and they are not
+	as   *guest // nil: it asks as the member itself, which may do everything
 }
 
 var _ client.Transport = local{}
@@ -32,7 +32,7 @@ var localWho = broker.Who{ClientID: "embedded", Remote: "local"}
 // mover is who writes and reads records.
 func (l local) mover() broker.Who {
 	if l.name == "" {
-		return localWho
+		return l.who()
 	}
 	return broker.Who{ClientID: l.name, Remote: traffic.InProcess}
 }
@@ -59,33 +59,29 @@ func firstError(errs ...error) error {
 func (l local) Metadata(ctx context.Context, create bool, topics ...string) ([]client.TopicMetadata, error) {
 	var out []client.TopicMetadata
 	if len(topics) == 0 {
-		for _, t := range l.m.broker.Table().TopicsByName() {
+		for _, t := range l.port().Topics(l.who()) {
 			out = append(out, l.describe(t))
 		}
 		return out, nil
 	}
 	for _, name := range topics {
 		var refused error
-		if create && l.m.config.makesTopics() && l.m.broker.Table().Topics[name] == nil {
+		if create && l.as == nil && l.m.config.makesTopics() && l.m.broker.Table().Topics[name] == nil {
 			refused = l.m.createTopic(ctx, name)
 		}
-		switch t := l.m.broker.Table().Topics[name]; {
-		case t != nil:
+		if t, err := l.port().Topic(l.who(), broker.TopicRef{Name: name}); err == nil {
 			out = append(out, l.describe(t))
-		case refused != nil:
-			out = append(out, client.TopicMetadata{Name: name, Err: refused})
-		default:
-			out = append(out, client.TopicMetadata{Name: name, Err: fault.New(fault.UnknownTopicOrPartition,
-				"topic %q does not exist", name).WithHint("create it, or check the name with a topic listing")})
+		} else {
+			out = append(out, client.TopicMetadata{Name: name, Err: firstError(refused, err)})
 		}
 	}
 	return out, nil
 }
 
-func (l local) describe(t *placement.Topic) client.TopicMetadata {
+func (l local) describe(t broker.Topic) client.TopicMetadata {
 	d := client.TopicMetadata{Name: t.Name, ID: t.ID, Internal: t.Internal}
 	for n, p := range t.Partitions {
-		lead := l.m.cluster.Leader(localWho, broker.TopicRef{ID: t.ID}, record.Partition(n))
+		lead := l.port().Leader(l.who(), broker.TopicRef{ID: t.ID}, record.Partition(n))
 		part := client.PartitionMetadata{Leader: lead.Member, LeaderEpoch: lead.Epoch}
 		for _, r := range p.Replicas {
 			part.Replicas = append(part.Replicas, r.Member)
@@ -101,7 +97,7 @@ func (l local) describe(t *placement.Topic) client.TopicMetadata {
 
 // Produce implements client.Transport.
 func (l local) Produce(b client.Outgoing, done func(client.Produced)) {
-	l.m.cluster.Produce(broker.Produce{
+	l.port().Produce(broker.Produce{
 		Who: l.mover(), Topic: b.Topic, TopicID: b.TopicID, Partition: b.Partition,
 		Acks: int8(b.Acks), Frame: b.Frame, Deadline: b.Deadline,
 		TransactionalID: b.TransactionalID, Enlist: b.TransactionalID != "",
@@ -132,7 +128,7 @@ func (l localReader) Fetch(ctx context.Context, r client.FetchRequest) (client.F
 		}
 	}
 	answer := make(chan broker.Fetched, 1)
-	cancel := l.m.cluster.Fetch(f, func(a broker.Fetched) { answer <- a })
+	cancel := local(l).port().Fetch(f, func(a broker.Fetched) { answer <- a })
 	var a broker.Fetched
 	select {
 	case a = <-answer:
@@ -166,7 +162,7 @@ func (l local) ListOffsets(ctx context.Context, q []client.OffsetQuery) ([]clien
 		}
 	}
 	a, err := broker.Await(ctx, func(done func([]broker.OffsetAnswer)) {
-		l.m.cluster.ListOffsets(localWho, ask, l.m.by(ctx), done)
+		l.port().ListOffsets(l.who(), ask, l.m.by(ctx), done)
 	})
 	if err != nil {
 		return nil, err
@@ -180,8 +176,8 @@ func (l local) ListOffsets(ctx context.Context, q []client.OffsetQuery) ([]clien
 
 // InitProducer implements client.Transport.
 func (l local) InitProducer(ctx context.Context) (record.ProducerID, record.ProducerEpoch, error) {
-	p := broker.InitProducer{Who: localWho, ID: record.NoProducer, Epoch: -1, Deadline: l.m.by(ctx)}
-	a, err := broker.Await(ctx, func(done func(broker.InitedProducer)) { l.m.cluster.InitProducer(p, done) })
+	p := broker.InitProducer{Who: l.who(), ID: record.NoProducer, Epoch: -1, Deadline: l.m.by(ctx)}
+	a, err := broker.Await(ctx, func(done func(broker.InitedProducer)) { l.port().InitProducer(p, done) })
 	return a.ID, a.Epoch, firstError(err, a.Err)
 }
 
@@ -196,7 +192,7 @@ func (l local) CreateTopics(ctx context.Context, t []client.NewTopic) ([]client.
 		}
 	}
 	a, err := broker.Await(ctx, func(done func([]broker.CreatedTopic)) {
-		l.m.cluster.CreateTopics(localWho, topics, false, l.m.by(ctx), done)
+		l.port().CreateTopics(l.who(), topics, false, l.m.by(ctx), done)
 	})
 	if err != nil {
 		return nil, err
@@ -226,7 +222,7 @@ func (l local) DeleteTopics(ctx context.Context, names []string) ([]client.Topic
 		refs[i] = broker.TopicRef{Name: n}
 	}
 	a, err := broker.Await(ctx, func(done func([]broker.DeletedTopic)) {
-		l.m.cluster.DeleteTopics(localWho, refs, l.m.by(ctx), done)
+		l.port().DeleteTopics(l.who(), refs, l.m.by(ctx), done)
 	})
 	if err != nil {
 		return nil, err
@@ -245,7 +241,7 @@ func (l local) CreatePartitions(ctx context.Context, t []client.MorePartitions) 
 		more[i] = broker.MorePartitions{Topic: p.Topic, Count: int32(p.Total)}
 	}
 	a, err := broker.Await(ctx, func(done func([]broker.TopicResult)) {
-		l.m.cluster.CreatePartitions(localWho, more, false, l.m.by(ctx), done)
+		l.port().CreatePartitions(l.who(), more, false, l.m.by(ctx), done)
 	})
 	if err != nil {
 		return nil, err
@@ -264,7 +260,7 @@ func (l local) DescribeConfigs(_ context.Context, topics []string) ([]client.Top
 		ask[i] = broker.ConfigResource{Type: broker.ResourceTopic, Name: name}
 	}
 	out := make([]client.TopicConfigs, len(topics))
-	for i, d := range l.m.cluster.DescribeConfigs(localWho, ask) {
+	for i, d := range l.port().DescribeConfigs(l.who(), ask) {
 		out[i] = client.TopicConfigs{Topic: topics[i], Err: d.Err}
 		for _, e := range d.Entries {
 			out[i].Entries = append(out[i].Entries, client.ConfigEntry{

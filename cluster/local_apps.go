@@ -10,42 +10,47 @@ import (
 
 // QueryRow implements client.Transport.
 func (l local) QueryRow(ctx context.Context, g query.Get) (query.Got, error) {
-	return l.m.cluster.QueryRow(ctx, localWho, g)
+	return l.port().QueryRow(ctx, l.who(), g)
 }
 
 // QueryPage implements client.Transport.
 func (l local) QueryPage(ctx context.Context, s query.Scan) (query.Page, error) {
-	return l.m.cluster.QueryPage(ctx, localWho, s)
+	return l.port().QueryPage(ctx, l.who(), s)
 }
 
 // ListApps implements client.Transport.
 func (l local) ListApps(context.Context) ([]app.Listing, error) {
-	return l.m.cluster.ListApps(localWho), nil
+	return l.port().ListApps(l.who()), nil
 }
 
 // DescribeApp implements client.Transport.
 func (l local) DescribeApp(ctx context.Context, name string, countRows bool) (app.Description, error) {
-	return l.m.cluster.DescribeApp(ctx, localWho, name, countRows)
+	return l.port().DescribeApp(ctx, l.who(), name, countRows)
 }
 
 // DrawApp implements client.Transport.
 func (l local) DrawApp(_ context.Context, name, form string) (string, error) {
+	if l.as != nil {
+		if _, err := l.as.guarded.App(l.as.who, name); err != nil {
+			return "", err
+		}
+	}
 	return l.m.DrawApp(name, form)
 }
 
 // PauseApp implements client.Transport.
 func (l local) PauseApp(ctx context.Context, name string, paused bool) error {
-	return l.m.cluster.PauseApp(ctx, localWho, name, paused)
+	return l.port().PauseApp(ctx, l.who(), name, paused)
 }
 
 // ResetApp implements client.Transport.
 func (l local) ResetApp(ctx context.Context, name string, execute bool) (app.Reset, error) {
-	return l.m.cluster.ResetApp(ctx, localWho, name, execute)
+	return l.port().ResetApp(ctx, l.who(), name, execute)
 }
 
 // SkipRecord implements client.RecordSkipper.
 func (l local) SkipRecord(ctx context.Context, name, topic string, p record.Partition, at record.Offset, execute bool) (
 	app.Skip, error,
 ) {
-	return l.m.cluster.SkipRecord(ctx, localWho, name, topic, p, at, execute)
+	return l.port().SkipRecord(ctx, l.who(), name, topic, p, at, execute)
 }

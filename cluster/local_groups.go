@@ -24,7 +24,7 @@ func (l local) AlterConfigs(ctx context.Context, c []client.ConfigChange, valida
 		}
 	}
 	a, err := broker.Await(ctx, func(done func([]broker.AlteredConfig)) {
-		l.m.cluster.AlterConfigs(localWho, changes, validateOnly, l.m.by(ctx), done)
+		l.port().AlterConfigs(l.who(), changes, validateOnly, l.m.by(ctx), done)
 	})
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (l local) DeleteRecords(ctx context.Context, p []client.Position) ([]client
 		ask[i] = broker.DeleteRecords{Topic: r.Topic, Partition: r.Partition, To: r.Offset}
 	}
 	a, err := broker.Await(ctx, func(done func([]broker.DeletedRecords)) {
-		l.m.cluster.DeleteRecords(localWho, ask, l.m.by(ctx), done)
+		l.port().DeleteRecords(l.who(), ask, l.m.by(ctx), done)
 	})
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (l local) ListGroups(ctx context.Context) ([]client.GroupListing, error) {
 		err    error
 	}
 	a, err := broker.Await(ctx, func(done func(answer)) {
-		l.m.cluster.ListGroups(localWho, l.m.by(ctx), func(g []broker.ListedGroup, err error) { done(answer{g, err}) })
+		l.port().ListGroups(l.who(), l.m.by(ctx), func(g []broker.ListedGroup, err error) { done(answer{g, err}) })
 	})
 	if err = firstError(err, a.err); err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (l local) ListGroups(ctx context.Context) ([]client.GroupListing, error) {
 // DescribeGroups implements client.Transport.
 func (l local) DescribeGroups(ctx context.Context, names []string) ([]client.GroupDescription, error) {
 	a, err := broker.Await(ctx, func(done func([]broker.DescribedGroup)) {
-		l.m.cluster.DescribeGroups(localWho, names, l.m.by(ctx), done)
+		l.port().DescribeGroups(l.who(), names, l.m.by(ctx), done)
 	})
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func clientMember(protocolType string, m group.DescribedMember) client.GroupMemb
 // DeleteGroups implements client.Transport.
 func (l local) DeleteGroups(ctx context.Context, names []string) ([]error, error) {
 	return broker.Await(ctx, func(done func([]error)) {
-		l.m.cluster.DeleteGroups(localWho, names, l.m.by(ctx), done)
+		l.port().DeleteGroups(l.who(), names, l.m.by(ctx), done)
 	})
 }
 
@@ -132,11 +132,11 @@ func (l local) CommittedOffsets(ctx context.Context, name string, parts []client
 }
 
 func (l local) committed(ctx context.Context, name string, parts []client.TopicPartition, stable bool) ([]client.GroupOffset, error) {
-	q := broker.CommittedQuery{Who: localWho, Group: name, Deadline: l.m.by(ctx), Stable: stable}
+	q := broker.CommittedQuery{Who: l.who(), Group: name, Deadline: l.m.by(ctx), Stable: stable}
 	for _, p := range parts {
 		q.Partitions = append(q.Partitions, broker.CommitOffset{Topic: p.Topic, Partition: p.Partition})
 	}
-	a, err := broker.Await(ctx, func(done func(broker.Committed)) { l.m.cluster.Committed(q, done) })
+	a, err := broker.Await(ctx, func(done func(broker.Committed)) { l.port().Committed(q, done) })
 	if err = firstError(err, a.Err, a.Unstable(name)); err != nil {
 		return nil, err
 	}
@@ -156,13 +156,13 @@ func (l local) CommitOffsets(ctx context.Context, name string, o []client.GroupO
 }
 
 func (l local) commit(ctx context.Context, c broker.CommitGroup, o []client.GroupOffset) ([]error, error) {
-	c.Who, c.Deadline = localWho, l.m.by(ctx)
+	c.Who, c.Deadline = l.who(), l.m.by(ctx)
 	for _, p := range o {
 		c.Offsets = append(c.Offsets, broker.CommitOffset{
 			Topic: p.Topic, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
 		})
 	}
-	return broker.Await(ctx, func(done func([]error)) { l.m.cluster.CommitGroup(c, done) })
+	return broker.Await(ctx, func(done func([]error)) { l.port().CommitGroup(c, done) })
 }
 
 // DeleteOffsets implements client.Transport.
@@ -176,7 +176,7 @@ func (l local) DeleteOffsets(ctx context.Context, name string, parts []client.To
 		err  error
 	}
 	a, err := broker.Await(ctx, func(done func(answer)) {
-		l.m.cluster.DeleteGroupOffsets(localWho, name, ask, l.m.by(ctx), func(errs []error, err error) { done(answer{errs, err}) })
+		l.port().DeleteGroupOffsets(l.who(), name, ask, l.m.by(ctx), func(errs []error, err error) { done(answer{errs, err}) })
 	})
 	return a.errs, firstError(err, a.err)
 }

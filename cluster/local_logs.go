@@ -23,7 +23,7 @@ func (l local) DescribeLogs(ctx context.Context, topics []string) ([]client.Topi
 		}
 	}
 	logs, err := broker.Await(ctx, func(done func([]broker.PartitionLog)) {
-		broker.DescribeLogs(l.m.cluster, localWho, wanted, l.m.by(ctx), done)
+		broker.DescribeLogs(l.port(), l.who(), wanted, l.m.by(ctx), done)
 	})
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func (l local) DescribeLogs(ctx context.Context, topics []string) ([]client.Topi
 
 // DescribeCluster implements client.Transport.
 func (l local) DescribeCluster(context.Context) (client.ClusterDescription, error) {
-	c := l.m.cluster.Cluster(localWho)
+	c := l.port().Cluster(l.who())
 	d := client.ClusterDescription{ID: c.ID, Member: c.Self, Controller: c.Controller}
 	for _, m := range c.Members {
 		d.Members = append(d.Members, client.ClusterMember{ID: m.ID, Kafka: m.Address, Rack: m.Rack})

@@ -9,7 +9,7 @@ import (
 
 // Subscribe implements client.Transport.
 func (l local) Subscribe(_ context.Context, r client.SubscribeRequest) (client.Subscription, error) {
-	return l.m.memberships.Open(r, readingAs{l.m.cluster, l.mover()}, localWho)
+	return l.m.memberships.Open(r, readingAs{l.port(), l.mover()}, l.who())
 }
 
 // readingAs is a port that reads in somebody's name.

@@ -155,7 +155,7 @@ func (m *Member) openActors(ctx context.Context) error {
 	if err := m.patiently(ctx, func() error { return m.awaitReplica(ctx, record.TopicPartition{}) }); err != nil {
 		return fmt.Errorf("read the metadata log: %w", m.blamed(err))
 	}
-	m.client = client.New(local{m, localWho.ClientID})
+	m.client = client.New(local{m: m, name: localWho.ClientID})
 	return nil
 }
 
