@@ -68,6 +68,10 @@ type Config struct {
 	// HTTPListener, when not nil, is served instead of listening on HTTP. The member closes it.
 	HTTPListener net.Listener
 
+	// AdvertisedHTTP is the address in the URLs of the REST proxy's consumers, "host:port": one that leads to this member and to no
+	// other. Empty means the one that each request was sent to.
+	AdvertisedHTTP string
+
 	// Schemas are the languages of the schema registry, such as languages.All() of state/schema/languages. It is served by the HTTP
 	// door and by Member.Schemas. Empty means no registry, so that a program without schemas links none of their parsers.
 	Schemas map[schema.Type]schema.Language
@@ -296,6 +300,9 @@ func (c Config) Validate() error {
 		if c.Kafka == "" && c.KafkaListener == nil {
 			bad("AdvertisedKafka", "an address is advertised, but Kafka is empty: the door is closed")
 		}
+	}
+	if _, _, err := net.SplitHostPort(c.AdvertisedHTTP); c.AdvertisedHTTP != "" && err != nil {
+		bad("AdvertisedHTTP", "%q is not host:port", c.AdvertisedHTTP)
 	}
 	c.validateLink(bad)
 	if c.AutoCreateTopics && c.OnlyKnownTopics {

@@ -21,6 +21,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
+	"github.com/millstream-io/millstream/cluster/gateway/proxy"
 	"github.com/millstream-io/millstream/cluster/inquiry"
 	"github.com/millstream-io/millstream/cluster/logbook"
 	"github.com/millstream-io/millstream/cluster/membership"
@@ -77,6 +78,7 @@ type Member struct {
 	sql           *statements.Engine // nil: there is none
 	connect       *worker.Worker     // nil: there is none
 	memberships   *subscription.Host // of groups, for clients
+	instances     proxy.Instances    // the consumers of the REST proxy
 	inFlight      *budget.Bytes      // bytes of requests and answers, over all doors
 	kafka, grpc   *door              // closed doors are nil
 	nats, http    *door
@@ -329,6 +331,7 @@ func (m *Member) shutdown() error {
 	}
 	awaitSQL()
 	awaitConnect()
+	m.instances.Close()
 	m.memberships.Close(closeTimeout)
 	faults = append(faults, m.clients.close())
 	if m.client != nil {

@@ -53,6 +53,7 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 	x := m.exchange(mux, who)
 	m.feedRoutes(x)
 	x.MountDocument()
+	m.proxyRoutes(x)
 	m.centralRoutes(x)
 	m.insightRoutes(x)
 }

@@ -34,6 +34,10 @@ var doors = map[string][]string{
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
+	"cluster/gateway/proxy": {
+		"cluster/broker", "cluster/gateway/exchange", "partition/config", "proto/access", "proto/fault", "proto/record",
+		"cluster/client", "state/schema", "state/serde/registered", // clients of the guarded port and of the registry, as who asks
+	},
 	"cluster/gateway/rest": {
 		"cluster/broker", "cluster/gateway/exchange", "cluster/security/audit", "proto/access", "proto/fault", "state/schema",
 		"cluster/registry", // the schemas, which it reads and writes as a client

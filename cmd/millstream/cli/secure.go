@@ -121,7 +121,7 @@ func hostsOf(m *cluster.Config) []string {
 			hosts = append(hosts, n.IP.String())
 		}
 	}
-	for _, addr := range []string{m.AdvertisedKafka, m.AdvertisedLink, m.Kafka, m.GRPC, m.NATS, m.HTTP} {
+	for _, addr := range []string{m.AdvertisedKafka, m.AdvertisedLink, m.AdvertisedHTTP, m.Kafka, m.GRPC, m.NATS, m.HTTP} {
 		if host, _, err := net.SplitHostPort(addr); err == nil && !net.ParseIP(host).IsUnspecified() {
 			hosts = append(hosts, host)
 		}

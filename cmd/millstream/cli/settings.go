@@ -98,6 +98,11 @@ var placeSettings = []setting{
 			c.member.HTTP = v
 			return nil
 		}},
+	{"http.advertise", "", "address of this member that consumers of the REST proxy are told; empty is the one that they have asked",
+		func(c *serverConfig, v string) error {
+			c.member.AdvertisedHTTP = v
+			return nil
+		}},
 	{"join", "", "link addresses of a cluster's members, with commas; a new member joins them, or founds the cluster with them",
 		func(c *serverConfig, v string) error {
 			c.member.Join = strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
