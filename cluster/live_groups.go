@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/live"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -66,12 +67,12 @@ func groupsByName(a, b live.GroupPart) int { return cmp.Compare(a.Name, b.Name) 
 // refresh asks a partition that has news. s is nil where it is not led here, asked where there is nothing to wait for.
 func (l *lookout) refresh(n record.Partition, p *placed) (s *standing, asked <-chan struct{}) {
 	all := &l.standings
-	all.mu.Lock()
-	if p == nil || !p.serving() || p.ref.Load() == nil {
-		p = &placed{} // which has no view
+	var v *segment.View
+	if p != nil && p.ref.Load() != nil {
+		v = p.view.Load()
 	}
-	v := p.view.Load()
-	if v == nil || !v.Leader {
+	all.mu.Lock()
+	if v == nil || !v.Leader || !v.Ready {
 		delete(all.of, n)
 		all.mu.Unlock()
 		return nil, nil

@@ -15,7 +15,7 @@ var _ client.TransactionTransport = local{}
 
 // InitTransactions implements client.TransactionTransport.
 func (l local) InitTransactions(ctx context.Context, id string, timeout time.Duration) (client.Transactor, error) {
-	p := broker.InitProducer{Who: localWho, TransactionalID: &id, Timeout: timeout, ID: record.NoProducer, Epoch: -1, Deadline: l.m.by(ctx)}
+	p := broker.InitProducer{Who: l.mover(), TransactionalID: &id, Timeout: timeout, ID: record.NoProducer, Epoch: -1, Deadline: l.m.by(ctx)}
 	a, err := broker.Await(ctx, func(done func(broker.InitedProducer)) { l.m.cluster.InitProducer(p, done) })
 	return client.Transactor{ID: id, Producer: a.ID, Epoch: a.Epoch}, firstError(err, a.Err)
 }

@@ -35,7 +35,7 @@ type place struct {
 
 // row is one partition of a group. The lag of a step is at step % Steps.
 type row struct {
-	seen int64 // the last step that has a lag
+	seen int64 // the last step in which the group had the partition
 	lags [Steps]int64
 }
 
