@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/app/rows"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
@@ -160,10 +161,10 @@ func TestQueryKeys(t *testing.T) {
 		if err != nil || fmt.Sprintf("%x", b) != tt.hex {
 			t.Errorf("%s %s: %x, %v", tt.format, tt.text, b, err)
 		}
-		if got := string(jsonText(t, jsonOf(tt.format, b))); got != tt.json {
+		if got := string(jsonText(t, rows.JSON(tt.format, b))); got != tt.json {
 			t.Errorf("%s %s as JSON: %s", tt.format, tt.text, got)
 		}
-		if got := string(textOf(tt.format, b)); got != tt.text {
+		if got := string(rows.Text(tt.format, b)); got != tt.text {
 			t.Errorf("%s %s as text: %s", tt.format, tt.text, got)
 		}
 	}
@@ -173,7 +174,7 @@ func TestQueryKeys(t *testing.T) {
 		}
 	}
 	for format, b := range map[string]string{"string": "\xff", "json": "{", "int64": "1", "int32": "1", "float64": "1", "bool": "2"} {
-		if got := string(jsonText(t, jsonOf(format, []byte(b)))); !strings.HasPrefix(got, `{"hex":`) {
+		if got := string(jsonText(t, rows.JSON(format, []byte(b)))); !strings.HasPrefix(got, `{"hex":`) {
 			t.Errorf("%q as %s is %s", b, format, got)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -114,7 +115,7 @@ func (s *shell) consume(c *urfave.Context) error {
 }
 
 // place finds out where every partition begins and ends, and assigns those that have something to give.
-func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer, where position) error {
+func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer, where seek.Position) error {
 	ctx, cancel := context.WithTimeout(c.Context, c.Duration("timeout"))
 	defer cancel()
 	topics, err := topicsOf(ctx, cl, access.Read, c.Args().Slice())
@@ -129,7 +130,7 @@ func (r *reading) place(c *urfave.Context, cl *client.Client, k *client.Consumer
 			}
 		}
 	}
-	if r.spans, err = where.spans(ctx, cl, r.sees, c.Bool("exit-at-end"), topics); err != nil {
+	if r.spans, err = spansOf(ctx, cl, where, r.sees, c.Bool("exit-at-end"), topics); err != nil {
 		return err
 	}
 	begin := map[string]map[record.Offset][]record.Partition{}

@@ -9,6 +9,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -22,15 +23,15 @@ const (
 )
 
 // consumeGroup prints records as a member of a group, and commits what it has printed.
-func (s *shell) consumeGroup(c *urfave.Context, where position, r *reading) error {
+func (s *shell) consumeGroup(c *urfave.Context, where seek.Position, r *reading) error {
 	name, start := c.String("group"), client.FromEarliest()
 	switch {
 	case c.IsSet("partition"):
 		return usage("--partition and --group exclude each other").
 			because("a group shares the partitions out by itself").hint("leave --partition out")
-	case where.kind == fromEnd:
+	case where.Kind == seek.End:
 		start = client.FromLatest()
-	case where.kind != fromStart:
+	case where.Kind != seek.Start:
 		return usage("-o %s and --group exclude each other", c.String("offset")).
 			because("a group goes on where it has committed; start and end say where a new one begins").
 			hint("`millstream group reset %s`", name)

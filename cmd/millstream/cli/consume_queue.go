@@ -7,6 +7,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -16,7 +17,7 @@ import (
 const queueRecords = 256
 
 // consumeQueue prints records as a worker of a queue, which it makes where it is missing, and acknowledges what it has printed.
-func (s *shell) consumeQueue(c *urfave.Context, where position, r *reading) error {
+func (s *shell) consumeQueue(c *urfave.Context, where seek.Position, r *reading) error {
 	settings, err := queueToConsume(c, where)
 	if err != nil {
 		return err
@@ -62,7 +63,7 @@ func (s *shell) consumeQueue(c *urfave.Context, where position, r *reading) erro
 }
 
 // queueToConsume checks the command line, and returns the settings of a new queue.
-func queueToConsume(c *urfave.Context, where position) (settings client.QueueConfig, err error) {
+func queueToConsume(c *urfave.Context, where seek.Position) (settings client.QueueConfig, err error) {
 	switch {
 	case c.String("queue") == "":
 		return settings, usage("--queue needs a name").hint("--queue workers")
@@ -74,14 +75,14 @@ func queueToConsume(c *urfave.Context, where position) (settings client.QueueCon
 		return settings, usage("--partition and --queue exclude each other").
 			because("a queue hands out the records of all partitions").hint("leave --partition out")
 	}
-	switch where.kind {
-	case fromStart:
-	case fromEnd:
+	switch where.Kind {
+	case seek.Start:
+	case seek.End:
 		settings.Start = client.QueueFromNew
-	case fromOffset:
-		settings.Start, settings.StartOffset = client.QueueFromOffset, record.Offset(where.n)
-	case fromTime:
-		settings.Start, settings.StartTime = client.QueueFromTime, time.UnixMilli(where.n)
+	case seek.Offset:
+		settings.Start, settings.StartOffset = client.QueueFromOffset, record.Offset(where.N)
+	case seek.Time:
+		settings.Start, settings.StartTime = client.QueueFromTime, time.UnixMilli(where.N)
 	default:
 		return settings, usage("-o %s and --queue exclude each other", c.String("offset")).
 			because("a queue goes on where it is; -o says where a new one begins").hint("start, end, an offset or a time")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -16,23 +17,23 @@ func TestParsePosition(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000).UTC()
 	tests := []struct {
 		text string
-		want position
+		want seek.Position
 		bad  bool
 	}{
-		{text: "start", want: position{kind: fromStart}},
-		{text: "beginning", want: position{kind: fromStart}},
-		{text: "end", want: position{kind: fromEnd}},
-		{text: "earliest", want: position{kind: fromStart}},
-		{text: "latest", want: position{kind: fromEnd}},
-		{text: "0", want: position{kind: fromOffset}},
-		{text: "42", want: position{kind: fromOffset, n: 42}},
-		{text: "-10", want: position{kind: fromLast, n: 10}},
-		{text: "5:10", want: position{kind: fromRange, n: 5, until: 10}},
-		{text: "@-1h", want: position{kind: fromTime, n: 1_700_000_000_000 - 3_600_000}},
-		{text: "@1700000000", want: position{kind: fromTime, n: 1_700_000_000_000}},
-		{text: "@1700000000123", want: position{kind: fromTime, n: 1_700_000_000_123}},
-		{text: "@2023-11-14T22:13:20Z", want: position{kind: fromTime, n: 1_700_000_000_000}},
-		{text: "@2023-11-14", want: position{kind: fromTime, n: 1_699_920_000_000}},
+		{text: "start", want: seek.Position{Kind: seek.Start}},
+		{text: "beginning", want: seek.Position{Kind: seek.Start}},
+		{text: "end", want: seek.Position{Kind: seek.End}},
+		{text: "earliest", want: seek.Position{Kind: seek.Start}},
+		{text: "latest", want: seek.Position{Kind: seek.End}},
+		{text: "0", want: seek.Position{Kind: seek.Offset}},
+		{text: "42", want: seek.Position{Kind: seek.Offset, N: 42}},
+		{text: "-10", want: seek.Position{Kind: seek.Last, N: 10}},
+		{text: "5:10", want: seek.Position{Kind: seek.Range, N: 5, Until: 10}},
+		{text: "@-1h", want: seek.Position{Kind: seek.Time, N: 1_700_000_000_000 - 3_600_000}},
+		{text: "@1700000000", want: seek.Position{Kind: seek.Time, N: 1_700_000_000_000}},
+		{text: "@1700000000123", want: seek.Position{Kind: seek.Time, N: 1_700_000_000_123}},
+		{text: "@2023-11-14T22:13:20Z", want: seek.Position{Kind: seek.Time, N: 1_700_000_000_000}},
+		{text: "@2023-11-14", want: seek.Position{Kind: seek.Time, N: 1_699_920_000_000}},
 		{text: "", bad: true}, {text: "@", bad: true}, {text: "@1h", bad: true}, {text: "10:5", bad: true},
 		{text: "-1:5", bad: true}, {text: "ten", bad: true}, {text: "99999999999999999999", bad: true},
 	}
@@ -48,24 +49,24 @@ func TestParsePosition(t *testing.T) {
 // 20).
 func TestSpan(t *testing.T) {
 	tests := []struct {
-		p     position
+		p     seek.Position
 		atEnd bool
 		want  span
 	}{
-		{position{kind: fromStart}, false, span{5, -1}},
-		{position{kind: fromStart}, true, span{5, 20}},
-		{position{kind: fromEnd}, true, span{20, 20}},
-		{position{kind: fromOffset, n: 1}, false, span{5, -1}},
-		{position{kind: fromOffset, n: 99}, false, span{20, -1}},
-		{position{kind: fromLast, n: 3}, true, span{17, 20}},
-		{position{kind: fromLast, n: 300}, true, span{5, 20}},
-		{position{kind: fromRange, n: 1, until: 8}, false, span{5, 8}},
-		{position{kind: fromRange, n: 10, until: 99}, false, span{10, 99}},
-		{position{kind: fromRange, n: 10, until: 99}, true, span{10, 20}},
-		{position{kind: fromTime, n: 1}, true, span{12, 20}},
+		{seek.Position{Kind: seek.Start}, false, span{5, -1}},
+		{seek.Position{Kind: seek.Start}, true, span{5, 20}},
+		{seek.Position{Kind: seek.End}, true, span{20, 20}},
+		{seek.Position{Kind: seek.Offset, N: 1}, false, span{5, -1}},
+		{seek.Position{Kind: seek.Offset, N: 99}, false, span{20, -1}},
+		{seek.Position{Kind: seek.Last, N: 3}, true, span{17, 20}},
+		{seek.Position{Kind: seek.Last, N: 300}, true, span{5, 20}},
+		{seek.Position{Kind: seek.Range, N: 1, Until: 8}, false, span{5, 8}},
+		{seek.Position{Kind: seek.Range, N: 10, Until: 99}, false, span{10, 99}},
+		{seek.Position{Kind: seek.Range, N: 10, Until: 99}, true, span{10, 20}},
+		{seek.Position{Kind: seek.Time, N: 1}, true, span{12, 20}},
 	}
 	for _, tt := range tests {
-		if got := tt.p.span(extent{5, 20}, 12, tt.atEnd); got != tt.want {
+		if got := spanOf(tt.p, extent{5, 20}, 12, tt.atEnd); got != tt.want {
 			t.Errorf("%+v at end %v: %+v, want %+v", tt.p, tt.atEnd, got, tt.want)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -46,7 +47,7 @@ type resetRow struct {
 
 // target is where a reset moves to: a position, or a shift of what is committed.
 type target struct {
-	position
+	seek.Position
 	shift int64
 	moves bool
 }
@@ -67,27 +68,27 @@ func resetTarget(c *urfave.Context, now time.Time) (target, error) {
 	}
 	switch given {
 	case "to-start":
-		return target{position: position{kind: fromStart}}, nil
+		return target{Position: seek.Position{Kind: seek.Start}}, nil
 	case "to-end":
-		return target{position: position{kind: fromEnd}}, nil
+		return target{Position: seek.Position{Kind: seek.End}}, nil
 	case "to-offset":
 		n := c.Int64("to-offset")
 		if n < 0 {
 			return target{}, usage("--to-offset %d is negative", n).hint("--to-end, or --shift %d", n)
 		}
-		return target{position: position{kind: fromOffset, n: n}}, nil
+		return target{Position: seek.Position{Kind: seek.Offset, N: n}}, nil
 	case "to-time":
-		t, ok := parseTime(c.String("to-time"), now)
+		t, ok := seek.ParseTime(c.String("to-time"), now)
 		if !ok {
 			return target{}, usage("--to-time %q is no time", c.String("to-time")).hint("2026-01-31T12:00:00Z, 2026-01-31, or -1h")
 		}
-		return target{position: position{kind: fromTime, n: t.UnixMilli()}}, nil
+		return target{Position: seek.Position{Kind: seek.Time, N: t.UnixMilli()}}, nil
 	case "by-duration":
 		d := c.Duration("by-duration")
 		if d < 0 {
 			return target{}, usage("--by-duration %s is negative", d).hint("--by-duration %s", -d)
 		}
-		return target{position: position{kind: fromTime, n: now.Add(-d).UnixMilli()}}, nil
+		return target{Position: seek.Position{Kind: seek.Time, N: now.Add(-d).UnixMilli()}}, nil
 	case "shift":
 		return target{shift: c.Int64("shift"), moves: true}, nil
 	}
@@ -217,7 +218,7 @@ func resetRows(ctx context.Context, cl *client.Client, name string, to target, o
 func (to target) place(ctx context.Context, cl *client.Client, topics []client.TopicMetadata,
 	committed map[client.TopicPartition]client.GroupOffset, only map[string][]record.Partition,
 ) ([]resetRow, error) {
-	spans, err := to.spans(ctx, cl, client.ReadUncommitted, false, topics)
+	spans, err := spansOf(ctx, cl, to.Position, client.ReadUncommitted, false, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -243,7 +244,7 @@ func (to target) place(ctx context.Context, cl *client.Client, topics []client.T
 		}
 		if to.moves && int(p.Partition) < len(held[p.Topic]) {
 			e := held[p.Topic][p.Partition]
-			r.New = min(max(r.Old+to.by(), e.start), e.end)
+			r.New = seek.Shift(r.Old, to.shift, e.start, e.end)
 		}
 		if wanted(only, p, there) && (there || !to.moves) {
 			rows = append(rows, r)
@@ -253,12 +254,6 @@ func (to target) place(ctx context.Context, cl *client.Client, topics []client.T
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return rows, nil
-}
-
-// by is how far offsets are shifted: no farther than they can be counted.
-func (to target) by() record.Offset {
-	const most = 1 << 62
-	return record.Offset(min(max(to.shift, -most), most))
 }
 
 func noSuchPartition(topic string, p record.Partition) *failure {

@@ -11,6 +11,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
@@ -54,7 +55,7 @@ func (s *shell) replayCommand() *urfave.Command {
 // replaying is one run of replay.
 type replaying struct {
 	topic          string
-	from, until    position
+	from, until    seek.Position
 	only           []byte // the key; nil: all
 	keepTimestamps bool
 	pace           pace
@@ -94,13 +95,13 @@ func newReplaying(c *urfave.Context, now time.Time) (*replaying, error) {
 	if r.from, err = parsePosition(c.String("from"), now); err != nil {
 		return nil, usage("--from %q is no position", c.String("from")).hint(forms)
 	}
-	if r.until, err = parsePosition(c.String("until"), now); err != nil || r.until.kind == fromRange {
+	if r.until, err = parsePosition(c.String("until"), now); err != nil || r.until.Kind == seek.Range {
 		return nil, usage("--until %q is no position", c.String("until")).hint(forms)
 	}
 	switch {
-	case r.from.kind == fromRange && c.IsSet("until"):
+	case r.from.Kind == seek.Range && c.IsSet("until"):
 		return nil, usage("--from %s has an end already", c.String("from")).hint("leave --until out")
-	case r.from.kind == r.until.kind && (r.from.kind == fromTime || r.from.kind == fromOffset) && r.until.n < r.from.n:
+	case r.from.Kind == r.until.Kind && (r.from.Kind == seek.Time || r.from.Kind == seek.Offset) && r.until.N < r.from.N:
 		return nil, usage("--until %s lies before --from %s", c.String("until"), c.String("from")).hint("the other way round")
 	}
 	return r, nil
@@ -180,11 +181,11 @@ func (r *replaying) stretches(ctx context.Context, cl *client.Client, topics []c
 			return nil, noSuchPartition(r.topic, record.Partition(p))
 		}
 	}
-	begins, err := r.from.spans(ctx, cl, client.ReadCommitted, true, topics)
+	begins, err := spansOf(ctx, cl, r.from, client.ReadCommitted, true, topics)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := r.until.spans(ctx, cl, client.ReadCommitted, true, topics)
+	ends, err := spansOf(ctx, cl, r.until, client.ReadCommitted, true, topics)
 	if err != nil {
 		return nil, err
 	}

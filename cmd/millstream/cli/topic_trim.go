@@ -8,6 +8,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -76,7 +77,7 @@ func (s *shell) topicTrim(c *urfave.Context) error {
 const toEnd record.Offset = -1
 
 func trimTarget(text string) (record.Offset, error) {
-	if isEnd(text) {
+	if seek.IsEnd(text) {
 		return toEnd, nil
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
