@@ -106,6 +106,7 @@ func (b *budget) functions() []expr.Option {
 // metering rewrites an expression so that it pays, and notes the names in it.
 type metering struct {
 	names map[string]bool
+	steps func(pattern string) int // that a pattern may take for a byte; nil: its length
 	err   error
 }
 
@@ -150,6 +151,8 @@ func (m *metering) binary(n *ast.BinaryNode) {
 		pay(&n.Right)
 	case !isText:
 		m.err = errors.New("matches takes its pattern in quotes, not a computed one")
+	case m.steps != nil:
+		payText(&n.Left, 1+m.steps(pattern.Value)/2)
 	default:
 		payText(&n.Left, 1+len(pattern.Value)/8)
 	}

@@ -37,7 +37,8 @@ type scope struct {
 type machine struct {
 	vm    vm.VM
 	scope scope
-	named map[string]bool // by any expression: only that is made of a record
+	named map[string]bool          // by any expression: only that is made of a record
+	steps func(pattern string) int // for metering
 	budget
 }
 
@@ -60,7 +61,7 @@ func (m *machine) compile(key, source string) (*program, error) {
 	}
 	// Types are checked first, since metering hides them.
 	_, err := expr.Compile(source, append(slices.Clip(options), expr.Optimize(false))...)
-	meter := &metering{names: map[string]bool{}}
+	meter := &metering{names: map[string]bool{}, steps: m.steps}
 	var code *vm.Program
 	if err == nil {
 		code, err = expr.Compile(source, slices.Concat(options, m.functions(), []expr.Option{expr.Optimize(false), expr.Patch(meter)})...)
