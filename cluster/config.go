@@ -20,6 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -75,6 +76,10 @@ type Config struct {
 	// Schemas are the languages of the schema registry, such as languages.All() of state/schema/languages. It is served by the HTTP
 	// door and by Member.Schemas. Empty means no registry, so that a program without schemas links none of their parsers.
 	Schemas map[schema.Type]schema.Language
+
+	// Filter compiles the filter of a search in a topic over HTTP, as Filter of topology/connect/transform/expression does. Nil means
+	// searches by key and text only, so that a program without filters does not link their language.
+	Filter func(source string) (match func(*connect.Record) (bool, error), err error)
 
 	// SQL has the member take statements, by the HTTP door and by Member.SQL, and run the persistent queries of its cluster. Nil means
 	// no SQL. Members of a cluster should have the same.

@@ -54,6 +54,7 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 	m.feedRoutes(x)
 	x.MountDocument()
 	m.proxyRoutes(x)
+	m.apiRoutes(x)
 	m.centralRoutes(x)
 	m.insightRoutes(x)
 }

@@ -9,6 +9,12 @@ import (
 // doors is what each door knows of this module: the port, the words that its intents are made of, and where connections
 // come from. Whatever else there is lies behind the port, where a door has no way to ask who may see it.
 var doors = map[string][]string{
+	"cluster/gateway/api": {
+		"cluster/app/rows", "cluster/broker", "cluster/gateway/exchange", "cluster/seek", "partition/config", "partition/machine/group",
+		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
+		"cluster/registry", "state/schema", // the schemas of records, which it shows to who may know their subjects
+		"topology/connect", "topology/connect/data", // what a filter sees
+	},
 	"cluster/gateway/budget":   {},
 	"cluster/gateway/entrance": {"cluster/caller"},
 	"cluster/gateway/listener": {},

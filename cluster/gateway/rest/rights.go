@@ -3,27 +3,15 @@ package rest
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// resourceOf is what the rules for a subject name: its topic, or a topic of its own name. schema.Global is the cluster's.
-func resourceOf(subject string) access.Resource {
-	if subject == schema.Global {
-		return access.Resource{Kind: access.Cluster, Name: access.ClusterName}
-	}
-	topic, ok := strings.CutSuffix(subject, "-value")
-	if !ok {
-		topic = strings.TrimSuffix(subject, "-key")
-	}
-	return access.Resource{Kind: access.Topic, Name: topic}
-}
-
 func (c *call) need(op access.Operation, subject string) error {
-	return c.rules.Authorize(c.who, op, resourceOf(subject))
+	return c.rules.Authorize(c.who, op, registry.ResourceOf(subject))
 }
 
 // needToKnow lets everybody know the global settings.
@@ -35,7 +23,7 @@ func (c *call) needToKnow(subject string) error {
 }
 
 func (c *call) hidden(subject string) bool {
-	return !c.rules.Operations(c.who, resourceOf(subject)).Has(access.Describe)
+	return !c.rules.Operations(c.who, registry.ResourceOf(subject)).Has(access.Describe)
 }
 
 func (c *call) known(all []schema.Version) []schema.Version {

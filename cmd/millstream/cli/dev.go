@@ -14,6 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/state/schema/languages"
+	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
 
 func (s *shell) devCommand() *urfave.Command {
@@ -102,7 +103,7 @@ func (s *shell) devConfig(c *urfave.Context) cluster.Config {
 	return cluster.Config{
 		DataDir: c.String("data"), Kafka: c.String("kafka"), GRPC: c.String("grpc"), HTTP: c.String("http"),
 		NATS: c.String("nats"), NATSOptional: !c.IsSet("nats"),
-		Insecure: c.Bool("insecure"), AutoCreateTopics: true, Schemas: languages.All(), SQL: allSQL(),
+		Insecure: c.Bool("insecure"), AutoCreateTopics: true, Schemas: languages.All(), SQL: allSQL(), Filter: expression.Filter,
 		Logger: slog.New(slog.NewTextHandler(s.Stderr, &slog.HandlerOptions{Level: level})),
 	}
 }

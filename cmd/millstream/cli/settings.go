@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/proto/spelling"
 	"github.com/millstream-io/millstream/state/schema/languages"
+	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
 
 // setting is one key of a server's configuration. A key `kafka.listen` is `--kafka-listen` on the command
@@ -430,7 +431,7 @@ func (s *shell) envLayer() (layer, error) {
 // typed turns settings into the configuration of a member, and reports every fault at once.
 func typed(all []origin) (*serverConfig, error) {
 	c := &serverConfig{member: cluster.Defaults()}
-	c.member.Schemas, c.member.SQL = languages.All(), allSQL()
+	c.member.Schemas, c.member.SQL, c.member.Filter = languages.All(), allSQL(), expression.Filter
 	var faults []string
 	for _, o := range all {
 		if o.key == "tasks.workers" && o.given == "0" {
