@@ -132,7 +132,7 @@ func (s *shell) app() *urfave.App {
 			s.devCommand(), s.serverCommand(), s.topicCommand(), s.produceCommand(), s.consumeCommand(), s.replayCommand(),
 			s.groupCommand(), s.txnCommand(), s.appCommand(), s.sqlCommand(), s.schemaCommand(), s.connectCommand(), s.clusterCommand(),
 			s.userCommand(), s.aclCommand(), s.quotaCommand(), s.secureCommand(), s.benchCommand(), s.contextCommand(), s.doctorCommand(),
-			s.debugCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
+			s.debugCommand(), s.genCommand(), s.completionCommand(), s.versionCommand(), s.completeCommand(), s.nodeCommand(),
 		},
 	}
 	app.Action = func(c *urfave.Context) error { return urfave.ShowAppHelp(c) }
@@ -143,7 +143,7 @@ func (s *shell) app() *urfave.App {
 }
 
 // loud are the commands whose words are their work.
-var loud = []string{"dev", "server", "completion", "version", nodeCommand}
+var loud = []string{"dev", "server", "gen", "completion", "version", nodeCommand}
 
 // synonyms are other words for commands, as other tools have them.
 var synonyms = map[string][]string{"ls": {"list"}, "rm": {"remove", "delete"}, "delete": {"rm", "remove"}}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"runtime"
@@ -12,6 +13,9 @@ import (
 
 // release is the version of this tree, for builds that nothing else is known of.
 const release = "0.1.0-dev"
+
+// stamped is the version of a release. The linker sets it, for cmd/release.
+var stamped string
 
 func (s *shell) versionCommand() *urfave.Command {
 	return &urfave.Command{
@@ -55,6 +59,7 @@ func versionOf(info *debug.BuildInfo) string {
 	if version == "" || version == "(devel)" {
 		version = release
 	}
+	version = cmp.Or(stamped, version)
 	switch {
 	case revision == "":
 		return version

@@ -1,0 +1,87 @@
+package deploy_test
+
+import (
+	"encoding/json"
+	"maps"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+// Goal: the file of Compose starts a cluster that its health check finds well, and publishes on loopback only. Method: run the command
+// and the environment of each service, with ports of loopback for its addresses.
+func TestComposeStartsACluster(t *testing.T) {
+	t.Parallel()
+	var file struct {
+		Services map[string]struct {
+			Command, Ports, Volumes []string
+			Environment             map[string]string
+			Healthcheck             struct{ Test []string }
+		}
+	}
+	if err := yaml.Unmarshal([]byte(gen(t, "compose")), &file); err != nil || len(file.Services) != 3 {
+		t.Fatalf("%+v: %v", file, err)
+	}
+	var all []container
+	published := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(file.Services)) {
+		s := file.Services[name]
+		_, path, _ := strings.Cut(s.Volumes[0], ":")
+		c := container{host: name, args: s.Command, mounts: map[string]string{path: t.TempDir()}}
+		for key, value := range s.Environment {
+			c.env = append(c.env, key+"="+value)
+		}
+		for _, p := range s.Ports {
+			parts := strings.Split(p, ":")
+			if len(parts) != 3 || parts[0] != "127.0.0.1" || published[parts[0]+":"+parts[1]] != "" {
+				t.Fatalf("%s is not on loopback, or is taken", p)
+			}
+			published[parts[0]+":"+parts[1]] = name + ":" + parts[2]
+		}
+		all = append(all, c)
+	}
+	n := newNetwork(t, all, published)
+	for _, c := range all {
+		n.start(c)
+	}
+	inside := *n // a check does not see what the machine publishes
+	inside.published = nil
+	for _, c := range all {
+		check := inside.moved(c, file.Services[c.host].Healthcheck.Test[2:])
+		harness.Await(t, patience, func() bool {
+			_, _, err := try(t, n.moved(c, c.mounted(t)), "", harness.Binary(t), check...)
+			return err == nil
+		}, "%s is healthy", c.host)
+	}
+	n.oneCluster(all)
+}
+
+// Goal: Compose takes the file, and reads names as text. Method: its command config, which needs no engine, with a name that YAML could
+// take for nothing.
+func TestComposeTakesTheFile(t *testing.T) {
+	t.Parallel()
+	program, words := "docker", []string{"compose"}
+	if exec.Command(program, "compose", "version").Run() != nil {
+		program, words = outside(t, "docker-compose"), nil
+		if strings.HasPrefix(succeed(t, nil, "", program, "version", "--short"), "1.") {
+			t.Skip("docker-compose is older than version 2")
+		}
+	}
+	for options, members := range map[string]int{"": 3, "--members 1": 1, "--members 9 --kafka-clients containers": 9} {
+		file := save(t, t.TempDir(), "compose.yaml", gen(t, "compose --name null --image example.com/a/b:1 "+options))
+		var read struct {
+			Name     string
+			Services map[string]struct{ Image string }
+		}
+		out := succeed(t, nil, "", program, append(words, "--file", file, "config", "--format", "json")...)
+		if err := json.Unmarshal([]byte(out), &read); err != nil || read.Name != "null" || len(read.Services) != members ||
+			read.Services["null-1"].Image != "example.com/a/b:1" {
+			t.Errorf("%s: %+v: %v", options, read, err)
+		}
+	}
+}

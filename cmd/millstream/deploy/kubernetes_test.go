@@ -1,0 +1,176 @@
+package deploy_test
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+// object has what these tests read of any kind of object.
+type object struct {
+	Kind       string
+	Metadata   struct{ Name, Namespace string }
+	StringData map[string]string `yaml:"stringData"`
+	Spec       struct {
+		Type       string
+		ClusterIP  string `yaml:"clusterIP"`
+		NotReady   bool   `yaml:"publishNotReadyAddresses"`
+		Selector   map[string]any
+		Replicas   int
+		Service    string `yaml:"serviceName"`
+		Management string `yaml:"podManagementPolicy"`
+		Template   struct {
+			Metadata struct{ Labels map[string]any }
+			Spec     struct {
+				Containers []podContainer
+				Volumes    []struct {
+					Name   string
+					Secret map[string]string
+				}
+			}
+		}
+	}
+}
+
+type podContainer struct {
+	Args []string
+	Env  []struct {
+		Name, Value string
+		From        map[string]map[string]string `yaml:"valueFrom"`
+	}
+	Ports []struct {
+		Name string
+		Port int `yaml:"containerPort"`
+	}
+	Mounts []struct {
+		Name string
+		Path string `yaml:"mountPath"`
+	} `yaml:"volumeMounts"`
+	Readiness probe `yaml:"readinessProbe"`
+	Liveness  probe `yaml:"livenessProbe"`
+}
+
+type probe struct {
+	Get struct{ Path, Port string } `yaml:"httpGet"`
+}
+
+// objects returns what gen prints, by "Kind/name".
+func objects(t *testing.T, options string) map[string]object {
+	t.Helper()
+	all := map[string]object{}
+	for _, text := range strings.Split(gen(t, "k8s "+options), "\n---\n")[1:] {
+		var o object
+		if err := yaml.Unmarshal([]byte(text), &o); err != nil {
+			t.Fatal(err)
+		}
+		all[o.Kind+"/"+o.Metadata.Name] = o
+	}
+	return all
+}
+
+// pods does what Kubernetes does for a StatefulSet: names, variables and volumes.
+func pods(t *testing.T, all map[string]object, set object) (out []container) {
+	spec := set.Spec.Template.Spec
+	for i := range set.Spec.Replicas {
+		name := fmt.Sprint(set.Metadata.Name, "-", i)
+		fields := map[string]string{"metadata.name": name, "metadata.namespace": set.Metadata.Namespace}
+		c := container{host: name + "." + set.Spec.Service + "." + set.Metadata.Namespace + ".svc", args: spec.Containers[0].Args}
+		var earlier []string
+		for _, v := range spec.Containers[0].Env {
+			value := strings.NewReplacer(earlier...).Replace(v.Value) + fields[v.From["fieldRef"]["fieldPath"]]
+			c.env, earlier = append(c.env, v.Name+"="+value), append(earlier, "$("+v.Name+")", value)
+		}
+		c.mounts = map[string]string{}
+		for _, m := range spec.Containers[0].Mounts {
+			dir := t.TempDir()
+			c.mounts[m.Path] = dir
+			if err := os.Mkdir(filepath.Join(dir, "lost+found"), 0o700); err != nil { // as a new volume has
+				t.Fatal(err)
+			}
+			for _, v := range spec.Volumes {
+				for key, text := range all["Secret/"+v.Secret["secretName"]].StringData {
+					if v.Name == m.Name {
+						save(t, dir, key, text)
+					}
+				}
+			}
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+// Goal: the StatefulSet founds a cluster, also with more members than it names to them, and its probes let that happen. Method: run the
+// arguments and the environment of each pod, with ports of loopback for its addresses; the last pod comes first.
+func TestKubernetesStartsACluster(t *testing.T) {
+	t.Parallel()
+	all := objects(t, "--name log --namespace 007 --members 4")
+	set := all["StatefulSet/log"]
+	headless := all["Service/"+set.Spec.Service].Spec
+	if set.Spec.Management != "Parallel" || headless.ClusterIP != "None" || !headless.NotReady ||
+		!maps.Equal(headless.Selector, set.Spec.Template.Metadata.Labels) {
+		t.Fatalf("members would wait for each other for good: %+v, %+v", set, headless)
+	}
+	for name, o := range all {
+		if o.Metadata.Namespace != "007" || o.Spec.Type != "" && o.Spec.Type != "ClusterIP" {
+			t.Errorf("%s is in %q, of the type %q", name, o.Metadata.Namespace, o.Spec.Type)
+		}
+	}
+	members, said := pods(t, all, set), set.Spec.Template.Spec.Containers[0]
+	n := newNetwork(t, members, nil)
+	passes := func(c container, p probe) bool {
+		for _, port := range said.Ports {
+			if port.Name == p.Get.Port {
+				status, _ := get(n.at(c, fmt.Sprint("0.0.0.0:", port.Port)), p.Get.Path)
+				return status == http.StatusOK
+			}
+		}
+		return false
+	}
+	n.start(members[3])
+	harness.Await(t, patience, func() bool { return passes(members[3], said.Liveness) }, "a member that waits for others is alive")
+	if passes(members[3], said.Readiness) {
+		t.Error("a member that waits for others is ready")
+	}
+	for _, c := range members[:3] {
+		n.start(c)
+	}
+	for _, c := range members {
+		harness.Await(t, patience, func() bool { return passes(c, said.Readiness) }, "%s is ready", c.host)
+	}
+	n.oneCluster(members)
+}
+
+// Goal: each print has a secret of its own, and one that names a Secret has none and is the same each time. Method: print twice.
+func TestKubernetesSecret(t *testing.T) {
+	t.Parallel()
+	if a, b := objects(t, "")["Secret/millstream-link"], objects(t, "")["Secret/millstream-link"]; maps.Equal(a.StringData, b.StringData) {
+		t.Errorf("twice %v", a.StringData)
+	}
+	a := gen(t, "k8s --secret mine")
+	if a != gen(t, "k8s --secret mine") || strings.Contains(a, "kind: Secret") || !strings.Contains(a, `secretName: "mine"`) {
+		t.Error(a)
+	}
+}
+
+// Goal: the objects have no field that Kubernetes does not know, and none of a wrong type. Method: kubernetes-validate, which has the
+// schemas of its API; a misspelt field has to fail.
+func TestKubernetesSchemas(t *testing.T) {
+	t.Parallel()
+	validate, dir := outside(t, "kubernetes-validate"), t.TempDir()
+	usual := gen(t, "k8s")
+	succeed(t, nil, "", validate, "--strict", save(t, dir, "usual.yaml", usual),
+		save(t, dir, "odd.yaml", gen(t, "k8s --name no --namespace 1 --image 1 --secret 1.0 --storage-class null --members 1")))
+	wrong := save(t, dir, "wrong.yaml", strings.Replace(usual, "fsGroup:", "fsgroup:", 1))
+	if _, _, err := try(t, nil, "", validate, "--strict", wrong); err == nil {
+		t.Error("a misspelt field passes")
+	}
+}
