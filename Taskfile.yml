@@ -46,6 +46,14 @@ tasks:
     dir: proto/gen
     cmds: [go run .]
 
+  release:
+    desc: "archives, Debian packages and container images, in dist/; task release -- -version 1.2.3 -platforms linux/amd64"
+    cmds: ["go run -C cmd/release . {{.CLI_ARGS}}"]
+
+  release:test:
+    desc: make a release for this machine and install it, in a root of its own; wants root
+    cmds: [go test -count=1 -v ./tests/release -args -release]
+
   bench:
     desc: the packages' own benchmarks; task bench -- ./actors runs one package's
     cmds: ["go test -run '^$' -bench . -benchmem {{.CLI_ARGS | default \"./...\"}}"]

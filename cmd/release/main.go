@@ -1,0 +1,178 @@
+package main
+
+import (
+	"crypto/sha256"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+)
+
+const (
+	allPlatforms = "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64,windows/amd64,windows/arm64"
+	home         = "https://github.com/millstream-io/millstream"
+	summary      = "event streaming engine: a log, the jobs that process it, and the tools for both"
+)
+
+// release is one run. Paths are whole.
+type release struct {
+	root, out, work string // the checkout, where the files go, and a folder that is removed
+	version         string
+	platforms       []string // OS/ARCH
+	binary          string   // that is packed; empty builds one for each platform
+	full, trim      bool
+	image           string // its name without a tag
+	maintainer      string
+	at              time.Time // of the commit, for every file
+}
+
+func main() {
+	var r release
+	flag.StringVar(&r.version, "version", "", "such as 1.2.3 or 1.2.3-rc.1; else the tag of this commit, or the version of the tree")
+	flag.StringVar(&r.out, "out", "dist", "`folder` for the files; a relative path begins at the top of the checkout")
+	platforms := flag.String("platforms", "", "some of "+allPlatforms+"; else all")
+	flag.StringVar(&r.binary, "binary", "", "pack this `file` and build nothing; a relative path begins at the top of the checkout")
+	flag.BoolVar(&r.full, "full", false, "build the program with all connectors, cmd/millstream-full; its name stays millstream")
+	flag.BoolVar(&r.trim, "trimpath", true, "leave this machine's paths out; false uses what an ordinary build has compiled")
+	flag.StringVar(&r.image, "image", "millstream", "`name` of the image; its tag is the version")
+	flag.StringVar(&r.maintainer, "maintainer", "The Millstream authors <millstream@example.invalid>", "of the Debian package")
+	flag.Parse()
+	if err := r.run(*platforms); err != nil {
+		fmt.Fprintln(os.Stderr, "release:", err)
+		os.Exit(1)
+	}
+}
+
+func (r *release) run(platforms string) (err error) {
+	if err := r.settle(platforms); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(r.out, 0o755); err != nil {
+		return err
+	}
+	if r.work, err = os.MkdirTemp("", "millstream-release-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(r.work)) }()
+	for _, platform := range r.platforms {
+		if err := r.pack(platform); err != nil {
+			return fmt.Errorf("%s: %w", platform, err)
+		}
+	}
+	return r.write("checksums.txt", r.checksums)
+}
+
+// versions are those that Debian, images and file names all take.
+var versions = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z]+(\.[0-9A-Za-z]+)*)?$`)
+
+// settle fills in what the options leave open, and refuses what is wrong before anything is built.
+func (r *release) settle(platforms string) (err error) {
+	if flag.NArg() > 0 {
+		return fmt.Errorf("%q is no option; see -help", flag.Arg(0))
+	}
+	if r.root, err = filepath.Abs(filepath.Join("..", "..")); err != nil {
+		return err
+	}
+	if _, err := os.Stat(r.path(unitFile)); err != nil {
+		return errors.New("run it in cmd/release: go run -C cmd/release . OPTIONS")
+	}
+	r.out, r.version = r.path(r.out), strings.TrimPrefix(r.version, "v")
+	if r.binary != "" {
+		r.binary = r.path(r.binary)
+		err = r.askBinary(platforms)
+	} else {
+		err = r.askTree(platforms)
+	}
+	switch {
+	case err != nil:
+		return err
+	case !versions.MatchString(r.version):
+		return fmt.Errorf("%q is no version such as 1.2.3 or 1.2.3-rc.1: give -version", r.version)
+	case strings.ContainsAny(r.maintainer, "\r\n"):
+		return errors.New("-maintainer is not one line")
+	}
+	if _, err := name.NewTag(r.image + ":" + r.version); err != nil {
+		return fmt.Errorf("-image %q is no name of an image without a tag: %w", r.image, err)
+	}
+	r.at = time.Now() // outside of git nothing else is known
+	if out, err := r.output("git", "log", "-1", "--format=%ct"); err == nil {
+		if seconds, err := strconv.ParseInt(out, 10, 64); err == nil {
+			r.at = time.Unix(seconds, 0)
+		}
+	}
+	r.at = r.at.UTC().Truncate(time.Second)
+	return nil
+}
+
+// path makes a path whole, from the top of the checkout.
+func (r *release) path(p string) string {
+	if filepath.IsAbs(p) {
+		return p
+	}
+	return filepath.Join(r.root, p)
+}
+
+// pack makes the files of one platform.
+func (r *release) pack(platform string) error {
+	p, err := r.program(platform)
+	if err != nil {
+		return err
+	}
+	target := p.os + "_" + p.arch
+	if p.os == "windows" {
+		return r.write(target+".zip", func(w io.Writer) error { return r.zip(w, p) })
+	}
+	if err := r.write(target+".tar.gz", func(w io.Writer) error { return r.tarGz(w, p) }); err != nil || p.os != "linux" {
+		return err
+	}
+	if err := r.write(p.arch+".deb", func(w io.Writer) error { return r.debian(w, p) }); err != nil {
+		return err
+	}
+	return r.write(target+".image.tar", func(w io.Writer) error { return r.containerImage(w, p) })
+}
+
+// prefix begins the name of every file.
+func (r *release) prefix() string { return "millstream_" + r.version + "_" }
+
+// write makes a file whole or not at all, and names it.
+func (r *release) write(ending string, fill func(io.Writer) error) error {
+	path, part := filepath.Join(r.out, r.prefix()+ending), filepath.Join(r.out, "."+r.prefix()+ending)
+	f, err := os.Create(part)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(fill(f), f.Close()); err != nil {
+		return errors.Join(fmt.Errorf("write %s: %w", filepath.Base(path), err), os.Remove(part))
+	}
+	fmt.Println(path)
+	return os.Rename(part, path)
+}
+
+// checksums lists the files of this version as sha256sum does, also those of earlier runs for other platforms.
+func (r *release) checksums(w io.Writer) error {
+	all, err := os.ReadDir(r.out)
+	if err != nil {
+		return err
+	}
+	for _, f := range all {
+		if ending, ok := strings.CutPrefix(f.Name(), r.prefix()); !ok || f.IsDir() || strings.HasPrefix(ending, "checksums") {
+			continue
+		}
+		content, err := os.ReadFile(filepath.Join(r.out, f.Name()))
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintf(w, "%x  %s\n", sha256.Sum256(content), f.Name()); err != nil {
+			return err
+		}
+	}
+	return nil
+}

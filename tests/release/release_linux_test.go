@@ -1,0 +1,94 @@
+package release
+
+import (
+	"bytes"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+var wanted = flag.Bool("release", false, "make a release for this machine, and install it in a root of its own")
+
+// The versions are in this order for Debian too.
+const earlier, later = "1.2.3-rc.1", "1.2.3"
+
+func file(dist, version, ending string) string {
+	return filepath.Join(dist, "millstream_"+version+"_"+strings.ReplaceAll(ending, "ARCH", runtime.GOARCH))
+}
+
+// succeed runs a command that has to end well, and returns its standard output.
+func succeed(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
+	var errs bytes.Buffer
+	cmd.Stderr = &errs
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &errs)
+	}
+	return string(out)
+}
+
+func sh(t *testing.T, script string, args ...string) string {
+	t.Helper()
+	return succeed(t, exec.Command("sh", append([]string{"-ec", script, "sh"}, args...)...))
+}
+
+func has(t *testing.T, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) {
+		t.Errorf("%q is missing in:\n%s", want, got)
+	}
+}
+
+// Goal: a release has files that install and run, and that tell their version. Method: make two versions for this platform from
+// what the ordinary build has compiled, and use each file as the documents say.
+func TestRelease(t *testing.T) {
+	if !*wanted {
+		t.Skip("it needs the option -release")
+	}
+	dist, tool := t.TempDir(), filepath.Join(t.TempDir(), "release")
+	in := func(cmd *exec.Cmd) *exec.Cmd {
+		cmd.Dir = filepath.Join(harness.Root(), "cmd", "release")
+		return cmd
+	}
+	succeed(t, in(exec.Command("go", "build", "-o", tool, ".")))
+	for _, version := range []string{earlier, later} {
+		succeed(t, in(exec.Command(tool, "-version", version, "-platforms", "linux/"+runtime.GOARCH, "-trimpath=false", "-out", dist)))
+	}
+	unpacked := t.TempDir()
+	sh(t, `tar -xzf "$1" -C "$2" --strip-components 1`, file(dist, later, "linux_ARCH.tar.gz"), unpacked)
+	binary := filepath.Join(unpacked, "millstream")
+	t.Run("archive", func(t *testing.T) {
+		if checked := sh(t, `cd "$1" && sha256sum -c "$2"`, dist, file(dist, later, "checksums.txt")); strings.Count(checked, ": OK") != 3 {
+			t.Error(checked)
+		}
+		has(t, succeed(t, exec.Command(binary, "version")), "millstream "+later)
+		has(t, succeed(t, exec.Command(binary, "gen", "compose")), `image: "millstream:`+later+`"`)
+		has(t, sh(t, `cat "$1/THIRD_PARTY_LICENSES"`, unpacked), "======== go.etcd.io/raft/v3 ")
+	})
+	t.Run("the same bytes from a binary that is there", func(t *testing.T) {
+		again := t.TempDir()
+		succeed(t, in(exec.Command(tool, "-binary", binary, "-out", again)))
+		sh(t, `diff "$1" "$2"`, file(dist, later, "checksums.txt"), file(again, later, "checksums.txt"))
+	})
+	t.Run("wrong options", func(t *testing.T) {
+		for options, want := range map[string]string{
+			"-version 1.2": "no version", "-version 1.2.3/..": "no version", "-platforms linux": "none of", "-image A:b": "-image",
+			"-binary LICENSE": "-binary", "-version 2.0.0 -binary " + binary: "tells the version " + later, "linux": "no option",
+		} {
+			nowhere := filepath.Join(t.TempDir(), "dist")
+			said, err := in(exec.Command(tool, append([]string{"-out", nowhere}, strings.Fields(options)...)...)).CombinedOutput()
+			if _, made := os.Stat(nowhere); err == nil || made == nil || !strings.Contains(string(said), want) {
+				t.Errorf("%s: %v: %s", options, err, said)
+			}
+		}
+	})
+	t.Run("package", func(t *testing.T) { apart(t, "TestPackage", dist) })
+	t.Run("image", func(t *testing.T) { apart(t, "TestImage", dist) })
+}
