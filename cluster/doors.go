@@ -75,7 +75,7 @@ func (m *Member) openKafka(l net.Listener) {
 	m.kafka.advertised = m.advertised(l)
 	o := kafka.Options{
 		Logger: m.config.Logger, Advertised: m.kafka.advertised, Now: m.config.Now,
-		MemberBytes: m.inFlight, DrainTimeout: closeTimeout,
+		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.bulletins,
 		Observer: m.config.doorObserver, Entrance: m.entrance("kafka"),
 	}
 	if o.Observer == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/bulletin"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
@@ -84,9 +85,10 @@ type Member struct {
 	nats, http    *door
 	router        *router.Router // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
-	logbook       *logbook.Book  // has what config.Logger was told
-	traffic       *traffic.Table // who writes and reads what here
-	lookout       *lookout       // of the live feed
+	traffic       *traffic.Table  // who writes and reads what here
+	lookout       *lookout        // of the live feed
+	logbook       *logbook.Book   // has what config.Logger was told
+	bulletins     *bulletin.Board // of jobs in processes of their own
 	protection    protection
 
 	stage    atomic.Pointer[string] // of the start
@@ -119,6 +121,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	}
 	m := &Member{config: c.withDefaults(), closed: make(chan struct{}), over: make(chan struct{})}
 	m.logbook = logbook.New()
+	m.bulletins = bulletin.NewBoard(m.logbook)
 	m.config.Logger = slog.New(m.logbook.Handler(m.config.Logger.Handler()))
 	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Logger: m.config.Logger})

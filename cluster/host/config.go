@@ -56,6 +56,9 @@ type Config struct {
 
 	// Logger takes what the host has to say. Nil is silent.
 	Logger *slog.Logger
+	// NoReports keeps figures and log lines in this process. Otherwise a Millstream cluster gets them with the heartbeats, also
+	// without a Logger, for `millstream app logs` and /metrics/cluster. Apache Kafka never gets any.
+	NoReports bool
 
 	// For tests only.
 	cutOff   func() bool   // from the coordinators of its groups

@@ -40,6 +40,7 @@ type coordinator struct {
 	session    time.Duration // also the time of a rebalance: hosts join at once, whatever their tasks do
 	partitions func(topic string) int
 	cutOff     func() bool // may be nil
+	teller     *teller     // nil: heartbeats carry nothing
 
 	at atomic.Pointer[kgo.Broker] // nil: it has to be found
 }
@@ -119,11 +120,26 @@ func (c *coordinator) sync(ctx context.Context, s assignor.Sync) assignor.Synced
 func (c *coordinator) beat(ctx context.Context, who assignor.Who) error {
 	q := kmsg.NewPtrHeartbeatRequest()
 	q.Group, q.MemberID, q.InstanceID, q.Generation = c.group, who.ID, &c.instance, who.Generation
+	heard := c.teller.load(q)
 	a, err := ask[*kmsg.HeartbeatResponse](ctx, c, beatTime, q)
-	if err != nil {
+	if heard(a); err != nil {
 		return err
 	}
 	return c.refused(a.ErrorCode)
+}
+
+// farewell tells the last lines of a run that has left the group.
+func (c *coordinator) farewell() {
+	if c.teller == nil {
+		return
+	}
+	c.teller.farewell(func(ctx context.Context) {
+		q := kmsg.NewPtrHeartbeatRequest()
+		q.Group, q.Generation = c.group, -1
+		heard := c.teller.load(q)
+		a, _ := ask[*kmsg.HeartbeatResponse](ctx, c, farewellTime, q) // nobody is left to tell
+		heard(a)
+	})
 }
 
 // leave takes the member out. One that has no id yet is known by its instance.

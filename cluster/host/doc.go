@@ -8,6 +8,7 @@
 //	Host.Run → cluster/app/host: tasks and standbys → kafka.Port: records, positions, transactions
 //	                    ↕ offers, tables
 //	           assignor.Member → JoinGroup, SyncGroup, Heartbeat, LeaveGroup
+//	           teller → figures and log lines, in a tagged field of Heartbeat
 //
 // Invariants: it speaks only the Kafka protocol; it listens only where it is told to; Close returns when all that it has
 // started has ended.

@@ -5,10 +5,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
 	apphost "github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/cluster/host/kafka"
+	"github.com/millstream-io/millstream/cluster/logbook"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -21,17 +23,23 @@ type groups struct {
 	address string
 	kafka   *kafka.Port
 	changed func()
+	book    *logbook.Book // nil: nothing is told
+	report  func(name string) (app.Report, error)
 
 	mu      sync.Mutex
 	running map[string]*membership
 	held    map[string]*hold
-	floor   uint64 // the highest revision of the runs that have ended
+	told    map[string]logbook.Cursor // how far the runs that have ended got in book
+	floor   uint64                    // the highest revision of the runs that have ended
 	closed  bool
 	all     sync.WaitGroup // of running
 }
 
 func newGroups(c Config, self record.MemberID, address string) *groups {
-	return &groups{c: c, self: self, address: address, running: map[string]*membership{}, held: map[string]*hold{}}
+	return &groups{
+		c: c, self: self, address: address,
+		running: map[string]*membership{}, held: map[string]*hold{}, told: map[string]logbook.Cursor{},
+	}
 }
 
 // add makes the membership of an application, which joins with the first offer.
@@ -48,12 +56,23 @@ func (g *groups) add(app string) (*membership, error) {
 	if err != nil {
 		return nil, err
 	}
+	to.teller = g.tellerOf(app)
 	core := assignor.NewMember(assignor.Config{
 		App: app, Self: g.self, Address: g.address, Session: g.c.SessionTimeout, Patience: g.c.patience, Floor: g.floor,
 	})
 	g.running[app] = startMembership(core, to, g.c.Logger, g.changed)
 	g.all.Add(1)
 	return g.running[app], nil
+}
+
+func (g *groups) tellerOf(name string) *teller {
+	if g.book == nil {
+		return nil
+	}
+	return &teller{
+		app: name, self: g.self, book: g.book, log: g.c.Logger, startedMs: time.Now().UnixMilli(), read: g.told[name],
+		report: func() (app.Report, error) { return g.report(name) },
+	}
 }
 
 func (g *groups) coordinatorOf(app string) (*coordinator, error) {
@@ -77,6 +96,9 @@ func (g *groups) remove(m *membership) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.running, m.to.group)
+	if t := m.to.teller; t != nil {
+		g.told[t.app] = t.read
+	}
 	g.floor = max(g.floor, m.core.Floor())
 }
 

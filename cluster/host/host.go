@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/cluster/host/kafka"
+	"github.com/millstream-io/millstream/cluster/logbook"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/engine/statedb"
@@ -58,6 +61,7 @@ func notBegun(ctx context.Context, t *topology.Topology, err error) error {
 // Host runs topologies in this process. It is safe for concurrent use.
 type Host struct {
 	c       Config
+	book    *logbook.Book // has what c.Logger was told; nil with NoReports
 	home    *home
 	states  *statedb.States
 	kafka   *kafka.Port
@@ -80,6 +84,10 @@ func open(ctx context.Context, c Config, name string) (*Host, error) {
 		return nil, err
 	}
 	h := &Host{c: c.withDefaults()}
+	if !c.NoReports {
+		h.book = logbook.New()
+		h.c.Logger = slog.New(h.book.Handler(h.c.Logger.Handler()))
+	}
 	h.closing, h.shut = context.WithCancel(context.Background())
 	h.close = sync.OnceValue(h.shutdown)
 	if err := h.start(ctx, name); err != nil {
@@ -119,6 +127,7 @@ func (h *Host) start(ctx context.Context, name string) (err error) {
 		return err
 	}
 	h.groups.kafka, h.groups.changed = h.kafka, h.apps.Changed
+	h.groups.book, h.groups.report = h.book, h.Report
 	port.Port = h.kafka
 	h.peers.serve(h.closing, h.home.id, h.apps)
 	return nil
@@ -142,11 +151,21 @@ func (h *Host) startApps(p *port) error {
 	h.apps = apphost.New(apphost.Config{
 		Port: p, System: h.system, States: h.states, Self: h.home.id, Shared: true, Job: true, Workers: c.Workers,
 		Now: time.Now, Logger: c.Logger, CommitInterval: c.CommitInterval, RequestTime: requestTime,
-		CleanupDelay: c.StateCleanupDelay, OnlyKnownTopics: c.OnlyKnownTopics,
+		CleanupDelay: c.StateCleanupDelay, OnlyKnownTopics: c.OnlyKnownTopics, StateMemory: h.stateMemory,
 	})
 	h.system.Register(taskactor.Kind(h.apps.Open, h.newPool("task").Submit))
 	h.system.Register(standby.Kind(h.apps.OpenStandby, h.newPool("standby").Submit))
 	return h.apps.Start()
+}
+
+// stateMemory is what the state databases have in memory, by application: their names begin with it.
+func (h *Host) stateMemory() map[string]int64 {
+	bytes := map[string]int64{}
+	for _, d := range h.states.InMemory() {
+		of, _, _ := strings.Cut(d.Task, "/")
+		bytes[of] += d.MemTable + d.CacheBytes
+	}
+	return bytes
 }
 
 func (h *Host) newPool(name string) *pool.Pool {
@@ -225,6 +244,10 @@ func topicsOf(g *plan.Graph) []string {
 
 // ID is the number by which this copy is named in reports, logs and errors. It stays with Config.Dir.
 func (h *Host) ID() record.MemberID { return h.home.id }
+
+// Logger is the host's logger: what it is told goes to Config.Logger, and to a Millstream cluster unless Config.NoReports is set. With
+// the attribute "app" a line is one of that application, and without it one of all that run here.
+func (h *Host) Logger() *slog.Logger { return h.c.Logger }
 
 // Report tells of the tasks that an application has in this process. It does not block. Error: fault.UnknownApp.
 func (h *Host) Report(name string) (app.Report, error) { return h.apps.App(local, name) }

@@ -38,6 +38,9 @@ func startMembership(core *assignor.Member, to *coordinator, log *slog.Logger, c
 	ctx, end := context.WithCancel(context.Background())
 	m.end = end
 	m.work.Go(func() { m.run(ctx) })
+	if to.teller != nil {
+		m.work.Go(func() { to.teller.run(ctx) })
+	}
 	return m
 }
 
@@ -55,6 +58,7 @@ func (m *membership) offer(o placement.Offer, done func(uint64, error)) bool {
 func (m *membership) stop() {
 	m.end()
 	m.work.Wait()
+	m.to.farewell()
 	m.to.client.Close()
 }
 

@@ -26,7 +26,7 @@ func all() Query {
 
 func only(b *Book, name string) []Line {
 	q := all()
-	q.Only = name
+	q.Only, q.Own = name, name == ""
 	return b.Read(q, time.Now()).Lines
 }
 
@@ -120,7 +120,7 @@ func TestQuietOwnersKeepTheirLines(t *testing.T) {
 			t.Errorf("%d bytes, %d counted, %d applications, first %v", weight, b.bytes, len(p.Apps), p.Lines[0].Message)
 		}
 		q := all()
-		q.Only, q.After = "noisy0", &Cursor{}
+		q.Only, q.Own, q.After = "noisy0", false, &Cursor{}
 		if first := b.Read(q, time.Now()).Lines[0]; first.App != "noisy0" || !strings.HasPrefix(first.Message, "lines are missing") {
 			t.Errorf("a reader that is behind hears %.60q", first.Message)
 		}

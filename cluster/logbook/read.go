@@ -100,10 +100,10 @@ func (b *Book) look(q Query, now time.Time) (shelves []held, last uint64) {
 	}
 	wanted := func(o owner) bool {
 		switch {
-		case q.Only != "" && o.name != q.Only:
-			return false
 		case o.kind == ofMember:
 			return q.Own
+		case q.Only != "" && o.name != q.Only:
+			return false
 		case o.kind == ofConnector:
 			return q.Connectors
 		}

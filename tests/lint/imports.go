@@ -83,6 +83,7 @@ var owners = []owner{
 	{what: "github.com/santhosh-tekuri/jsonschema", may: []string{
 		"state/schema/jsonschema", "state/serde/jsonschema", "cluster/statements/schemaformat", "cluster/gateway/exchange/exchangetest",
 	}},
+	{what: "github.com/prometheus/common", tests: true, may: []string{"cluster/observe/..."}}, // its parser checks what is served
 	{what: "github.com/prometheus", may: []string{"cluster/observe/..."}},
 	{what: "go.opentelemetry.io", may: []string{"cluster/observe/..."}},
 	{what: "google.golang.org/grpc", tests: true, may: []string{

@@ -1,6 +1,7 @@
 package central_test
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -75,9 +76,9 @@ func TestLogsOfAMember(t *testing.T) {
 	}
 }
 
-// Goal: any member tells the lines of all, once each, and names one that has stopped. Method: three members over loopback; one
+// Goal: any member tells the metrics of all and their lines, once each, and names one that has stopped. Method: three members over loopback; one
 // is followed while all log, and the third is closed.
-func TestLogsOfACluster(t *testing.T) {
+func TestACluster(t *testing.T) {
 	t.Parallel()
 	first := open(t, cluster.Config{Link: "127.0.0.1:0"})
 	joins := cluster.Config{Link: "127.0.0.1:0", Join: []string{first.LinkAddr().String()}}
@@ -107,7 +108,19 @@ func TestLogsOfACluster(t *testing.T) {
 	expect("a", 3)
 	say("b", all...)
 	expect("b", 3)
+	told := func(want ...float64) {
+		first.until("the metrics of all that are there", func() bool {
+			m, same := first.scrape(), true
+			for i, d := range all {
+				up, named := m[fmt.Sprintf("millstream_cluster_member_up{member=%d}", d.ID())]
+				same = same && named && up == want[i] && m[fmt.Sprintf("millstream_member_ready{member=%d}", d.ID())] == want[i]
+			}
+			return same
+		})
+	}
+	told(1, 1, 1)
 	check(t, all[2].Close())
+	told(1, 1, 0)
 	say("c", all[:2]...)
 	expect("c", 2)
 	first.until("the lines of two, and a word of the third", func() bool {

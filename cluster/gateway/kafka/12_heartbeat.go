@@ -2,13 +2,15 @@ package kafka
 
 // Heartbeat, versions 0 to 4.
 //
-// v3 static members · v4 flexible.
+// v3 static members · v4 flexible. In a tagged field a job tells its figures and what it has logged: see package bulletin.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/bulletin"
 	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 func (c *conn) heartbeat(k *call, body []byte) error {
@@ -18,6 +20,11 @@ func (c *conn) heartbeat(k *call, body []byte) error {
 	}
 	r := kmsg.NewPtrHeartbeatResponse()
 	k.answer = func(o *output) { o.message(r) }
+	req.UnknownTags.Each(func(tag uint32, text []byte) {
+		if tag == bulletin.Tag {
+			c.takeBulletin(k, req.Group, text, r)
+		}
+	})
 	k.owe()
 	c.s.port.Heartbeat(broker.Heartbeat{
 		Who: k.who, Group: req.Group, Deadline: c.after(groupTimeoutMs),
@@ -27,4 +34,19 @@ func (c *conn) heartbeat(k *call, body []byte) error {
 		k.done()
 	})
 	return nil
+}
+
+// takeBulletin takes one from who may take part in the group, whether they do now or not: a run tells why it has ended when it
+// has left. Others get no word of it; the heartbeat itself is refused to them.
+func (c *conn) takeBulletin(k *call, app string, text []byte, r *kmsg.HeartbeatResponse) {
+	board := c.s.o.Bulletins
+	if board == nil || !c.s.port.Operations(k.who, access.Resource{Kind: access.Group, Name: app}).Has(access.Read) {
+		return
+	}
+	if r.UnknownTags.Set(bulletin.Tag, nil); len(text) == 0 {
+		return
+	}
+	if err := board.Take(app, text, c.s.o.Now()); err != nil {
+		r.UnknownTags.Set(bulletin.Tag, []byte(err.Error()))
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/bulletin"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 )
@@ -55,6 +56,8 @@ type Options struct {
 	DrainTimeout time.Duration
 	// Now is the clock of deadlines that go to the port; nil means time.Now.
 	Now func() time.Time
+	// Bulletins takes what jobs add to their heartbeats; nil passes over that.
+	Bulletins *bulletin.Board
 	// Observer is told what happens; nil means nobody.
 	Observer Observer
 }
