@@ -14,9 +14,9 @@ import (
 func (s *shell) appCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "app", Usage: "look into the applications that members run, pause and reset them, skip a record, query their stores",
-		Description: "An application is a topology that a program runs. Its member is asked at its gRPC door.",
+		Description: "An application is a topology that a program runs. Its member is asked at its gRPC door, for logs at its HTTP door.",
 		Subcommands: []*urfave.Command{
-			s.appListCommand(), s.appDescribeCommand(), s.appTopologyCommand(), s.appTasksCommand(), s.appDiffCommand(),
+			s.appListCommand(), s.appDescribeCommand(), s.appTopologyCommand(), s.appTasksCommand(), s.appLogsCommand(), s.appDiffCommand(),
 			s.appPauseCommand("pause", "have the tasks take no more records; their stores can be read",
 				(*client.Client).PauseApp),
 			s.appPauseCommand("resume", "end a pause", (*client.Client).ResumeApp),
