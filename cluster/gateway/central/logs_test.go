@@ -76,8 +76,8 @@ func TestLogsOfAMember(t *testing.T) {
 	}
 }
 
-// Goal: any member tells the metrics of all and their lines, once each, and names one that has stopped. Method: three members over loopback; one
-// is followed while all log, and the third is closed.
+// Goal: any member tells the metrics of all and their lines, once each, and names one that has stopped.
+// Method: three members over loopback; one is followed while all log, and the third is closed.
 func TestACluster(t *testing.T) {
 	t.Parallel()
 	first := open(t, cluster.Config{Link: "127.0.0.1:0"})

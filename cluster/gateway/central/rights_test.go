@@ -104,7 +104,8 @@ func TestSecretsStayScrubbed(t *testing.T) {
 		Name: "talker", Guarantee: connect.ExactlyOnce, Keys: []connect.Key{{Name: "password", Type: connect.Secret}}, ValueConverter: "string",
 		Source: func(t connect.Task) connect.Source { return talker{task: t} },
 	}}}})
-	_, _, err := d.Connect().Put(d.ctx, caller.Local("test"), "feed", map[string]string{"connector.class": "talker", "password": "open sesame"})
+	settings := map[string]string{"connector.class": "talker", "password": "open sesame"}
+	_, _, err := d.Connect().Put(d.ctx, caller.Local("test"), "feed", settings)
 	check(t, err)
 	d.until("its line", func() bool { return d.says("connector=feed&contains=logs+in") != "" })
 	if _, body := d.get("/api/v1/logs"); strings.Contains(body, "sesame") || !strings.Contains(body, `"connector":"feed","task":"0"`) {

@@ -1,0 +1,51 @@
+package host
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/bulletin"
+	"github.com/millstream-io/millstream/cluster/logbook"
+)
+
+// Goal: only a coordinator that has said so is sent bulletins, one that got lost comes again, and the farewell tells all that is
+// left. Method: the test answers the heartbeats, as Kafka, as a member, and not at all.
+func TestTeller(t *testing.T) {
+	book := logbook.New()
+	log := slog.New(book.Handler(slog.DiscardHandler))
+	teller := &teller{app: "shop", book: book, log: log, report: func() (app.Report, error) { return app.Report{}, nil }}
+	kafka, member := kmsg.NewPtrHeartbeatResponse(), kmsg.NewPtrHeartbeatResponse()
+	member.UnknownTags.Set(bulletin.Tag, nil)
+	beat := func(answer *kmsg.HeartbeatResponse) (sent string) {
+		q := kmsg.NewPtrHeartbeatRequest()
+		teller.load(q)(answer)
+		q.UnknownTags.Each(func(_ uint32, b []byte) { sent = string(b) })
+		return sent
+	}
+	log.Info("first")
+	log.Info("foreign", "app", "bank")
+	teller.prepare(false)
+	for i, step := range []struct {
+		answer  *kmsg.HeartbeatResponse
+		carries bool
+	}{{kafka, false}, {kafka, false}, {member, false}, {nil, true}, {member, false}, {member, true}, {member, false}} {
+		if sent := beat(step.answer); (sent != "") != step.carries || strings.Contains(sent, "foreign") {
+			t.Errorf("heartbeat %d carries %q", i, sent)
+		}
+	}
+	for range 2 * bulletin.MaxLines {
+		log.Info("last")
+	}
+	var all string
+	teller.farewell(func(context.Context) { all += beat(member) })
+	if n := strings.Count(all, `"last"`); n != 2*bulletin.MaxLines || strings.Contains(all, `"first"`) {
+		t.Errorf("the farewell has %d lines", n)
+	}
+	beat(kafka)
+	teller.farewell(func(context.Context) { t.Error("a farewell to Kafka") })
+}
