@@ -27,10 +27,14 @@ func (c Cluster) check(most int) error {
 	return errors.Join(clusterName.check("name", c.Name), imageName.check("image", c.Image), members)
 }
 
-// join lists the links of the founders, given the host of each member from 0 on.
+// join lists the links of the founders, given the host of each member from 0 on. A member alone is told none: it would
+// wait for others.
 func (c Cluster) join(host func(index int) string) string {
+	if c.Members < founders {
+		return ""
+	}
 	var links []string
-	for i := range min(c.Members, founders) {
+	for i := range founders {
 		links = append(links, host(i)+":7080")
 	}
 	return strings.Join(links, ",")

@@ -13,10 +13,10 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// Goal: the file of Compose starts a cluster that its health check finds well, and publishes on loopback only. Method: run the command
-// and the environment of each service, with ports of loopback for its addresses.
-func TestComposeStartsACluster(t *testing.T) {
-	t.Parallel()
+// services reads the containers of a file, the ports that it publishes, which have to be on loopback, and the arguments of its
+// health check.
+func services(t *testing.T, options string) (all []container, published map[string]string, check []string) {
+	t.Helper()
 	var file struct {
 		Services map[string]struct {
 			Command, Ports, Volumes []string
@@ -24,11 +24,10 @@ func TestComposeStartsACluster(t *testing.T) {
 			Healthcheck             struct{ Test []string }
 		}
 	}
-	if err := yaml.Unmarshal([]byte(gen(t, "compose")), &file); err != nil || len(file.Services) != 3 {
-		t.Fatalf("%+v: %v", file, err)
+	if err := yaml.Unmarshal([]byte(gen(t, "compose "+options)), &file); err != nil {
+		t.Fatal(err)
 	}
-	var all []container
-	published := map[string]string{}
+	published = map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(file.Services)) {
 		s := file.Services[name]
 		_, path, _ := strings.Cut(s.Volumes[0], ":")
@@ -43,22 +42,34 @@ func TestComposeStartsACluster(t *testing.T) {
 			}
 			published[parts[0]+":"+parts[1]] = name + ":" + parts[2]
 		}
-		all = append(all, c)
+		all, check = append(all, c), s.Healthcheck.Test[2:]
 	}
-	n := newNetwork(t, all, published)
-	for _, c := range all {
-		n.start(c)
+	return all, published, check
+}
+
+// Goal: the file of Compose starts a member, or a cluster, that its health check finds well. Method: run the command and the
+// environment of each service, with ports of loopback for its addresses.
+func TestComposeStartsACluster(t *testing.T) {
+	t.Parallel()
+	for options, members := range map[string]int{"": 3, "--members 1 --kafka-clients containers": 1} {
+		all, published, check := services(t, options)
+		if len(all) != members {
+			t.Fatalf("%s: %+v", options, all)
+		}
+		n := newNetwork(t, all, published)
+		for _, c := range all {
+			n.start(c)
+		}
+		inside := *n // a check does not see what the machine publishes
+		inside.published = nil
+		for _, c := range all {
+			harness.Await(t, patience, func() bool {
+				_, _, err := try(t, n.moved(c, c.mounted(t)), "", harness.Binary(t), inside.moved(c, check)...)
+				return err == nil
+			}, "%s is healthy", c.host)
+		}
+		n.oneCluster(all)
 	}
-	inside := *n // a check does not see what the machine publishes
-	inside.published = nil
-	for _, c := range all {
-		check := inside.moved(c, file.Services[c.host].Healthcheck.Test[2:])
-		harness.Await(t, patience, func() bool {
-			_, _, err := try(t, n.moved(c, c.mounted(t)), "", harness.Binary(t), check...)
-			return err == nil
-		}, "%s is healthy", c.host)
-	}
-	n.oneCluster(all)
 }
 
 // Goal: Compose takes the file, and reads names as text. Method: its command config, which needs no engine, with a name that YAML could

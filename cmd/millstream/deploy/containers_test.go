@@ -90,12 +90,12 @@ func (n *network) start(c container) *harness.Server {
 	return harness.LaunchProgram(n.t, cmd)
 }
 
-// oneCluster writes at the first member and reads at the last, of a topic with three replicas. Kafka's clients have to be told
+// oneCluster writes at the first member and reads at the last, of a topic that is on all. Kafka's clients have to be told
 // where each member is.
 func (n *network) oneCluster(all []container) {
 	t := n.t
 	first, last := n.at(all[0], "0.0.0.0:7070"), n.at(all[len(all)-1], "0.0.0.0:7070")
-	millstream(t, "", "topic", "create", "lines", "--replicas", "3", "--addr", first, "--timeout", "1m")
+	millstream(t, "", "topic", "create", "lines", "--replicas", fmt.Sprint(len(all)), "--addr", first, "--timeout", "1m")
 	millstream(t, "hello\n", "produce", "lines", "--addr", first)
 	harness.Await(t, patience, func() bool {
 		out, _, _ := try(t, bare, "", harness.Binary(t), "consume", "lines", "-o", "start", "--exit-at-end", "--addr", last)

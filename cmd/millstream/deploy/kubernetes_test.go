@@ -149,6 +149,27 @@ func TestKubernetesStartsACluster(t *testing.T) {
 	n.oneCluster(members)
 }
 
+// Goal: a member alone starts, and a later print makes a cluster of it. Method: leave its pod as it is, and add the other two of three.
+func TestKubernetesGrowsFromOne(t *testing.T) {
+	t.Parallel()
+	one, three := objects(t, "--namespace a --members 1"), objects(t, "--namespace a --secret millstream-link")
+	const set = "StatefulSet/millstream"
+	members := append(pods(t, one, one[set]), pods(t, one, three[set])[1:]...)
+	n := newNetwork(t, members, nil)
+	for _, added := range [][]container{members[:1], members[1:]} {
+		for _, c := range added {
+			n.start(c)
+		}
+		for _, c := range added {
+			harness.Await(t, patience, func() bool {
+				status, _ := get(n.at(c, "0.0.0.0:8080"), "/readyz")
+				return status == http.StatusOK
+			}, "%s is ready", c.host)
+		}
+	}
+	n.oneCluster(members)
+}
+
 // Goal: each print has a secret of its own, and one that names a Secret has none and is the same each time. Method: print twice.
 func TestKubernetesSecret(t *testing.T) {
 	t.Parallel()
