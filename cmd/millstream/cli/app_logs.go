@@ -21,6 +21,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client/httpway"
 	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -59,7 +60,7 @@ func logsQuery(c *urfave.Context, name string) (url.Values, error) {
 		return nil, usage("--level %q is no level", level).hint("debug, info, warn or error")
 	}
 	if _, err := time.ParseDuration(since); err != nil && since != "" { // an age is the member's to count back
-		t, ok := parseTime(since, time.Now())
+		t, ok := seek.ParseTime(since, time.Now())
 		if !ok {
 			return nil, usage("--since %q is no time", since).hint("an age such as 10m, or 2026-01-31T12:00:00Z")
 		}
