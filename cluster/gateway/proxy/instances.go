@@ -3,6 +3,7 @@ package proxy
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"sync"
 	"time"
 
@@ -16,6 +17,12 @@ const (
 	DefaultIdleTimeout  = 5 * time.Minute
 )
 
+// How long a client has to take an answer, while its instance waits; and how long once that is to end.
+const (
+	sendTimeout     = 30 * time.Second
+	lastSendTimeout = time.Second
+)
+
 // Instances are the consumers of one member. The zero value has none, and the default limits. It is safe for concurrent use, and
 // needs a Close.
 type Instances struct {
@@ -24,7 +31,7 @@ type Instances struct {
 	// IdleTimeout ends one that gets no request.
 	IdleTimeout time.Duration
 
-	mu     sync.Mutex // also of each instance's requests, idle and interrupt
+	mu     sync.Mutex // also of each instance's requests, idle, interrupt and sending
 	all    map[instanceName]*instance
 	closed bool
 	ending sync.WaitGroup // of those that are taken out, and have not left their groups yet
@@ -55,7 +62,8 @@ type instance struct {
 	urgent    int // those of them that wait and are no polls
 	idleSince time.Time
 	idle      *time.Timer
-	interrupt context.CancelFunc // ends the wait of the poll that has the turn
+	interrupt context.CancelFunc       // ends the wait of the poll that has the turn
+	sending   *http.ResponseController // of that poll, while it writes its answer
 }
 
 var errClosing = fault.New(fault.Closing, "the member is closing").WithHint("make an instance at another member")
@@ -161,6 +169,31 @@ func (s *Instances) wait(ctx context.Context, in *instance) (context.Context, co
 	return ctx, in.interrupt
 }
 
+// send runs write with a deadline, which is a near one once the instance is to end: a client that takes nothing must not keep
+// the member from closing.
+func (s *Instances) send(in *instance, control *http.ResponseController, write func()) {
+	set := func(to *http.ResponseController) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		in.sending = to
+		s.timeSending(in)
+	}
+	set(control)
+	defer set(nil)
+	write()
+}
+
+// timeSending sets the deadline of an answer that is being written. Call it with the lock held.
+func (s *Instances) timeSending(in *instance) {
+	within := sendTimeout
+	if s.all[in.name] != in {
+		within = lastSendTimeout
+	}
+	if in.sending != nil {
+		_ = in.sending.SetWriteDeadline(time.Now().Add(within)) // a connection that takes none fails the write
+	}
+}
+
 func (s *Instances) expire(in *instance) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,6 +218,7 @@ func (s *Instances) remove(in *instance) {
 	delete(s.all, in.name)
 	in.idle.Stop()
 	in.hurry()
+	s.timeSending(in)
 	s.ending.Go(func() {
 		in.turn <- struct{}{}
 		in.end()

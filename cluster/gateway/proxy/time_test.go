@@ -118,7 +118,7 @@ func TestClientsGoAway(t *testing.T) {
 }
 
 // Goal: a poll outlasts the timeouts of the door, and holds up neither other requests to its instance nor the member's end. Method:
-// polls of a minute, in fake time.
+// polls of a minute, and one whose answer nobody takes, in fake time.
 func TestLongPolls(t *testing.T) {
 	inBubble(t, func(w world, one string, connect func(string) net.Conn) {
 		poll := "GET " + one + "/records?timeout=60000"
@@ -133,6 +133,10 @@ func TestLongPolls(t *testing.T) {
 		w.ends(c, "[]")
 		w.ends(other, `["t"]}`)
 
+		two := w.instance("h", "two", "json", "")
+		w.want("POST "+two+"/subscription", `{"topics":["t"]}`, 204)
+		connect("GET " + two + "/records") // and takes nothing
+		<-time.After(time.Second)
 		c = connect(poll)
 		var closing sync.WaitGroup
 		closing.Go(func() { _ = w.Close() }) // the end of the test tells

@@ -26,12 +26,8 @@ const (
 	joinWait = 5 * time.Second
 )
 
-const (
-	// maxAnswerBytes bounds the keys and values of one answer, but for its first record.
-	maxAnswerBytes = 4 << 20
-	// sendTimeout is how long a client has to take an answer. Its instance waits meanwhile.
-	sendTimeout = 30 * time.Second
-)
+// maxAnswerBytes bounds the keys and values of one answer, but for its first record.
+const maxAnswerBytes = 4 << 20
 
 func (c *call) records() error {
 	if err := c.mayPoll(); err != nil {
@@ -62,13 +58,10 @@ func (c *call) records() error {
 			return err
 		}
 		answer, n, err := c.answerOf(in, int(most))
-		if err != nil {
-			return err
+		if err == nil {
+			c.send(in, answer, n)
 		}
-		if c.send(in.format, answer) {
-			in.sent(n)
-		}
-		return nil
+		return err
 	})
 }
 
@@ -156,15 +149,17 @@ func (s *schemas) texts(ctx context.Context, f format, r client.Record) (key, va
 	return key, value, err
 }
 
-// send reports whether the whole answer has gone to a client that was still there.
-func (c *call) send(f format, answer []byte) bool {
+// send answers with the first n records of the queue, and takes them out if all has gone to a client that was still there.
+func (c *call) send(in *instance, answer []byte, n int) {
 	if c.Context().Err() != nil {
-		answer = []byte("[]\n") // for one that has only closed its side of the connection
+		answer, n = []byte("[]\n"), 0 // for one that has only closed its side of the connection
 	}
-	control := http.NewResponseController(c.Writer)
-	_ = control.SetWriteDeadline(time.Now().Add(sendTimeout)) // a connection that takes none fails the write
-	c.Writer.Header().Set("Content-Type", f.mediaType())
+	c.Writer.Header().Set("Content-Type", in.format.mediaType())
 	c.Writer.Header().Set("Content-Length", strconv.Itoa(len(answer)))
-	_, err := c.Writer.Write(answer)
-	return err == nil && control.Flush() == nil && answer[1] != ']'
+	control := http.NewResponseController(c.Writer)
+	c.p.Instances.send(in, control, func() {
+		if _, err := c.Writer.Write(answer); err == nil && control.Flush() == nil {
+			in.sent(n)
+		}
+	})
 }
