@@ -64,7 +64,7 @@ func (w *watch) Sample(ctx context.Context) *live.State {
 	return w.core.Step(s)
 }
 
-// gather has what members have said since the last sample. It waits until soon ends, and only for those that it asks itself.
+// gather has what members have said since the last sample. It waits until soon ends, but not for those who owe an older answer.
 func (w *watch) gather(ctx, soon context.Context) map[record.MemberID]live.Seat {
 	seats, awaited, away := map[record.MemberID]live.Seat{}, []record.MemberID(nil), false
 	for _, is := range w.l.m.table.Load().MembersByID() {
@@ -72,13 +72,15 @@ func (w *watch) gather(ctx, soon context.Context) map[record.MemberID]live.Seat 
 			continue
 		}
 		away = away || is.Away
-		if late, open := w.asked[is.ID]; open {
+		late, open := w.asked[is.ID]
+		if open {
 			select {
 			case seats[is.ID] = <-late:
 			default:
 				continue
 			}
-		} else {
+		}
+		if !open || seats[is.ID].Part != nil {
 			awaited = append(awaited, is.ID)
 		}
 		answer := make(chan live.Seat, 1)
