@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/live"
+	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -122,7 +123,7 @@ func (l *lookout) connectors() (all []live.ConnectorPart) {
 	if l.m.connect == nil {
 		return nil
 	}
-	for _, t := range l.m.connect.Tallies() {
+	for _, t := range worker.Tallies(l.m.connect) {
 		c := live.ConnectorPart{
 			Name: t.Name, Type: t.Type, Class: t.Plugin, Group: t.Group, Wish: string(t.Wish), Tasks: int64(t.Tasks), Records: t.Records,
 		}

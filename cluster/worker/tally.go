@@ -19,8 +19,9 @@ type Tally struct {
 	Records map[string]int64
 }
 
-// Tallies tells of all connectors, by name. It does not block, and asks for no right.
-func (w *Worker) Tallies() []Tally {
+// Tallies tells of all connectors, by name. It does not block, and asks for no right. It is no method, since those are promised to
+// programs.
+func Tallies(w *Worker) []Tally {
 	var all []Tally
 	now := w.ports.Now()
 	for _, d := range w.catalog().sorted() {
