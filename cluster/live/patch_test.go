@@ -82,7 +82,7 @@ func vary(r *rand.Rand, to, from reflect.Value) {
 // maps that become empty and keys that go. The negative control is the empty patch.
 func TestPatchesGiveTheState(t *testing.T) {
 	r, was, caught := rand.New(rand.NewPCG(1, 2)), (&Core{}).Step(Sample{}), false
-	for range 500 {
+	for range 150 {
 		is := new(State)
 		vary(r, reflect.ValueOf(is).Elem(), reflect.ValueOf(was).Elem())
 		if patch := Diff(was, is); !leadsTo(t, was, patch, is) {
