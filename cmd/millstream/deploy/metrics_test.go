@@ -112,6 +112,8 @@ func TestMetricsAreThere(t *testing.T) {
 	}()
 	harness.Await(t, time.Minute, func() bool {
 		_, metrics = get(member.HTTP(), "/metrics")
+		_, ofAll := get(member.HTTP(), "/metrics/cluster")
+		metrics += strings.Join(regexp.MustCompile(`(?m)^millstream_cluster_.*\n`).FindAllString(ofAll, -1), "")
 		missing = nil
 		for _, q := range all {
 			missing = append(missing, q.lacking(metrics)...)

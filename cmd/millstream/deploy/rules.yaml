@@ -19,6 +19,14 @@ groups:
         annotations:
           summary: "Member {{ $labels.node }} was there within the last hour, and is not now."
           description: "Start it again; if it is gone for good, millstream cluster replace hands over what it kept."
+      # For those who read /metrics/cluster of one member instead.
+      - alert: MillstreamMemberSilent
+        expr: millstream_cluster_member_up == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Member {{ $labels.member }} does not tell its metrics."
+          description: "millstream cluster health says whether it is there."
       - alert: MillstreamMemberNotReady
         expr: millstream_member_ready == 0
         for: 5m
