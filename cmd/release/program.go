@@ -136,7 +136,7 @@ func (r *release) build(p program, to string) error {
 	return nil
 }
 
-var licenseFile = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice)([-.]|$)`)
+var licenseFile = regexp.MustCompile(`(?i)^((un)?licen[sc]e|copying|notice)([-.]|$)`)
 
 // notices are the licences of Go and of each module in a binary, which ask to go with it.
 func (r *release) notices(binary string) ([]byte, error) {

@@ -19,6 +19,7 @@ var (
 
 // apart runs a test of this binary with mounts, processes and a network of its own, which all end with it.
 func apart(t *testing.T, test, dist string) {
+	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+test+"$", "-test.v", "-test.timeout=10m",
 		"-released", dist, "-scratch", t.TempDir())
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/millstream-io/millstream/tests/harness"
@@ -58,8 +59,17 @@ func TestRelease(t *testing.T) {
 		return cmd
 	}
 	succeed(t, in(exec.Command("go", "build", "-o", tool, ".")))
+	var making sync.WaitGroup
 	for _, version := range []string{earlier, later} {
-		succeed(t, in(exec.Command(tool, "-version", version, "-platforms", "linux/"+runtime.GOARCH, "-trimpath=false", "-out", dist)))
+		making.Go(func() {
+			cmd := in(exec.Command(tool, "-version", version, "-platforms", "linux/"+runtime.GOARCH, "-trimpath=false", "-out", dist))
+			if said, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("%s: %v\n%s", cmd, err, said)
+			}
+		})
+	}
+	if making.Wait(); t.Failed() {
+		return
 	}
 	unpacked := t.TempDir()
 	sh(t, `tar -xzf "$1" -C "$2" --strip-components 1`, file(dist, later, "linux_ARCH.tar.gz"), unpacked)
@@ -73,6 +83,7 @@ func TestRelease(t *testing.T) {
 		has(t, sh(t, `cat "$1/THIRD_PARTY_LICENSES"`, unpacked), "======== go.etcd.io/raft/v3 ")
 	})
 	t.Run("the same bytes from a binary that is there", func(t *testing.T) {
+		t.Parallel()
 		again := t.TempDir()
 		succeed(t, in(exec.Command(tool, "-binary", binary, "-out", again)))
 		sh(t, `diff "$1" "$2"`, file(dist, later, "checksums.txt"), file(again, later, "checksums.txt"))
