@@ -70,7 +70,7 @@ func benchTask(b *testing.B, watcher *totals) {
 	}
 	cfg := task.Config{ID: task.ID{App: topo.App()}, Graph: topo.Graph()}
 	if watcher != nil {
-		cfg.Watcher = watcher
+		task.Watch(&cfg, watcher)
 	}
 	core, err := task.New(cfg)
 	if err != nil {

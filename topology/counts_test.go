@@ -78,7 +78,7 @@ func TestCountsOfOperators(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, c := range []*totals{{}, {tracing: true}} {
-			d := topologytest.New(t, topo, topologytest.Tune(func(cfg *task.Config) { cfg.Watcher = c }))
+			d := topologytest.New(t, topo, topologytest.Tune(func(cfg *task.Config) { task.Watch(cfg, c) }))
 			for _, to := range []topology.Topic[string, string]{left, right} {
 				topologytest.Send(d, to, "a", to.Name)
 				topologytest.Send(d, to, "b", to.Name)

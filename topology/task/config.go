@@ -59,7 +59,6 @@ type Config struct {
 	FrameRoom      int           // bytes left free in front of every output batch
 	Codec          record.Codec  // compression of output batches
 	Observer       Observer      // nil: nobody looks
-	Watcher        Watcher       // nil: nobody counts or follows records
 
 	// MaxTaskIdle is for tasks that read several topics and keep state. They take records in the order of their
 	// times over all topics, so one that has nothing to offer holds up the others while records of it are known
@@ -70,8 +69,9 @@ type Config struct {
 	// MaxTransactionTimeout is what the cluster allows: it counts where the graph asks for more. 0: any.
 	MaxTransactionTimeout time.Duration
 
-	warm   *Warm  // see Warm.Into
-	common Common // see Common.Into
+	warm    *Warm   // see Warm.Into
+	common  Common  // see Common.Into
+	watcher Watcher // see Watch
 }
 
 // Common is what the tasks of an application have in common on a host. It stands apart from Config, which users tune.

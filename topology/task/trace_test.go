@@ -26,7 +26,7 @@ func (f *follower) Traced(t *task.Trace)   { f.traces[t.Offset] = t }
 
 func followed(t *testing.T, topo func(*topology.Builder)) (*harness, *follower) {
 	f := &follower{on: true, traces: map[record.Offset]*task.Trace{}}
-	h := newHarness(t, build(t, topo), func(c *task.Config) { c.Watcher = f })
+	h := newHarness(t, build(t, topo), func(c *task.Config) { task.Watch(c, f) })
 	h.begin()
 	return h, f
 }

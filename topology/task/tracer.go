@@ -42,7 +42,7 @@ func (c *Core) askTracing() {
 		return
 	}
 	t := &c.tracer
-	t.on = c.cfg.Watcher.Tracing(c.now)
+	t.on = c.cfg.watcher.Tracing(c.now)
 	if t.busy = t.on || len(t.followed) > 0; t.on && c.now.Sub(t.second) >= time.Second {
 		t.second, t.allowance[0].begun, t.allowance[1].begun = c.now, 0, 0
 	}
@@ -164,7 +164,7 @@ func (c *Core) tellTraces() {
 	t.followed = slices.DeleteFunc(t.followed, func(f *following) bool {
 		if f.Done = committed && f.Offset < f.input.finished; f.Done || f.changed {
 			f.changed = false
-			c.cfg.Watcher.Traced(f.told(c.tally.inst))
+			c.cfg.watcher.Traced(f.told(c.tally.inst))
 		}
 		if f.Done {
 			t.allowanceOf(f.Alone).open--

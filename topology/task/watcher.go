@@ -19,6 +19,9 @@ type Watcher interface {
 	Traced(t *Trace)
 }
 
+// Watch has w watch the task of a Config. It stands apart from the fields, which users tune.
+func Watch(c *Config, w Watcher) { c.watcher = w }
+
 // Counts is what one Step has counted. A record that is tried again counts each time at the operators that it reaches.
 type Counts struct {
 	// Nodes are by ID. In of a source is the records that the task has got over, Out of a sink those that were acknowledged.
@@ -40,7 +43,7 @@ type tally struct {
 
 func newTally(cfg *Config, inst plan.Instance) (t tally) {
 	t.Nodes = make([]plan.Count, len(cfg.Graph.Nodes))
-	if cfg.Watcher != nil {
+	if cfg.watcher != nil {
 		t.inst, _ = inst.(plan.Counting)
 	}
 	return t
@@ -73,7 +76,7 @@ func (c *Core) tell() {
 		t.inst.TakeCounts(t.Nodes)
 	}
 	t.MemoryBytes = c.MemoryBytes() + int64(c.out.bytes)
-	c.cfg.Watcher.Counted(&t.Counts)
+	c.cfg.watcher.Counted(&t.Counts)
 	clear(t.Nodes)
 	t.Topic, t.Records = "", 0
 	c.tellTraces()

@@ -54,7 +54,7 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 	}
 	common := task.Common{Globals: v.globals, Run: v.run.Load()}
 	w := &watcher{view: v, life: l}
-	return taskactor.Ports{
+	p := taskactor.Ports{
 		Ports: h.c.tasks(h.Ports(l.ctx, l.Placed)), Stopwatch: w,
 		Abandoned: func(calls int) {
 			h.c.Logger.Error("calls outlive their task: they do not return when their context ends", "task", id.Name, "calls", calls)
@@ -63,9 +63,10 @@ func (h *Host) Open(id actors.Identity) taskactor.Ports {
 			ID: tid, Graph: v.graph, Epoch: record.Epoch(id.Epoch), Context: l.ctx, States: h.c.States,
 			CommitInterval: h.c.CommitInterval, FrameRoom: state.FrameRoom, MaxTransactionTimeout: h.c.MaxTransactionTimeout,
 			Observer: h.c.Observer.task(tid, o), Paused: l.paused, Publish: l.rows.Store, Shared: v.shared, LeaveRows: leave,
-			Watcher: w,
 		})),
 	}
+	task.Watch(&p.Config, w)
+	return p
 }
 
 // OpenStandby gives a life of a standby what it works with; it is for their kind.
