@@ -119,7 +119,9 @@ func TestApplications(t *testing.T) {
 	d.want(200, `{"key":"k3","value":"1",`, stores+"all/rows?key=k3", "")
 	d.want(200, `"window_end_ms":`, stores+"minutes/rows?since=-1h", "")
 	d.want(404, "UNKNOWN_STORE", stores+"none/rows", "")
-	for _, query := range []string{"all/rows?cursor=x", "all/rows?key=a&to=b", "all/rows?since=-1h", "minutes/rows?from=a", "minutes/rows?since=x"} {
+	for _, query := range []string{
+		"all/rows?cursor=x", "all/rows?key=a&to=b", "all/rows?since=-1h", "minutes/rows?from=a", "minutes/rows?since=x",
+	} {
 		d.want(400, "INVALID_REQUEST", stores+query, "")
 	}
 	d.want(204, "", "POST apps/shop/pause", "")

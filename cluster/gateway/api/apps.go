@@ -1,6 +1,9 @@
 package api
 
-import "net/http"
+import (
+	"net/http"
+	"slices"
+)
 
 func (c call) listApps() error {
 	return c.JSON(http.StatusOK, map[string]any{"apps": listed(c.Port.ListApps(c.Who))})
@@ -11,7 +14,7 @@ func (c call) showApp() error {
 	if err != nil {
 		return err
 	}
-	d.Subs, d.Stores, d.Tasks = listed(d.Subs), listed(d.Stores), listed(d.Tasks)
+	d.Subs, d.Stores, d.Tasks = listed(slices.Clone(d.Subs)), listed(d.Stores), listed(slices.Clone(d.Tasks))
 	for i := range d.Subs {
 		s := &d.Subs[i]
 		s.Inputs, s.Outputs, s.Stores = listed(s.Inputs), listed(s.Outputs), listed(s.Stores)

@@ -16,8 +16,12 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxRecords bounds the lines of one body.
-const maxRecords = 200_000
+const (
+	// maxRecords bounds the lines of one body.
+	maxRecords = 200_000
+	// maxRecordsBytes is more than a body, since the key and the headers of the query count for each line.
+	maxRecordsBytes = 4 * exchange.MaxBodyBytes
+)
 
 // linesTypes are the names under which programs send lines of JSON.
 var linesTypes = []string{exchange.LinesType, "application/ndjson", "application/jsonl", "application/x-jsonlines", "application/jsonlines"}
@@ -109,8 +113,8 @@ func (c call) place(t broker.Topic, records []outgoing) error {
 		} else if err != nil {
 			return err
 		}
-		if size += record.RecordSize(&r.Record); size > 4*exchange.MaxBodyBytes { // the key and headers of the query count for each line
-			return fault.New(fault.RecordListTooLarge, "the records have more than %d bytes", 4*exchange.MaxBodyBytes).WithHint("send fewer at a time")
+		if size += record.RecordSize(&r.Record); size > maxRecordsBytes {
+			return fault.New(fault.RecordListTooLarge, "the records have more than %d bytes", maxRecordsBytes).WithHint("send fewer at a time")
 		}
 	}
 	return nil

@@ -15,6 +15,8 @@ import (
 const (
 	// lanesAtOnce is how many partitions one request writes to at a time.
 	lanesAtOnce = 64
+	// tryPatience bounds one try of a batch, so that there is time for another when a leader has fallen silent.
+	tryPatience = 10 * time.Second
 	// maxIdleProducers bounds those that are kept for later requests.
 	maxIdleProducers = 1 << 16
 )
@@ -166,9 +168,10 @@ func (l *lane) send() (record.Offset, error) {
 }
 
 func (l *lane) sendOnce() (record.Offset, error) {
+	deadline := l.Now().Add(tryPatience)
 	if l.producer == nil {
 		a, err := broker.Await(l.Context(), func(done func(broker.InitedProducer)) {
-			l.Port.InitProducer(broker.InitProducer{Who: l.Who, ID: record.NoProducer, Epoch: -1, Deadline: l.deadline}, done)
+			l.Port.InitProducer(broker.InitProducer{Who: l.Who, ID: record.NoProducer, Epoch: -1, Deadline: deadline}, done)
 		})
 		if err = cmp.Or(err, a.Err); err != nil {
 			return -1, err
@@ -182,7 +185,7 @@ func (l *lane) sendOnce() (record.Offset, error) {
 	}
 	a, err := broker.Await(l.Context(), func(done func(broker.Produced)) {
 		l.Port.Produce(broker.Produce{
-			Who: l.Who, Topic: l.topic.Name, TopicID: l.topic.ID, Partition: l.partition, Acks: -1, Frame: frame, Deadline: l.deadline,
+			Who: l.Who, Topic: l.topic.Name, TopicID: l.topic.ID, Partition: l.partition, Acks: -1, Frame: frame, Deadline: deadline,
 		}, done)
 	})
 	return a.Base, cmp.Or(err, a.Err)

@@ -21,7 +21,8 @@ func TestTopics(t *testing.T) {
 	t.Parallel()
 	d := open(t, cluster.Config{})
 	d.want(200, `{"topics":[]}`, "GET topics", "")
-	d.want(201, `"partition":1,"leader":1,"replicas":[1],"start":0,"end":0`, "POST topics", `{"name":"a","partitions":2,"configs":{"retention.ms":5000}}`)
+	d.want(201, `"partition":1,"leader":1,"replicas":[1],"start":0,"end":0`,
+		"POST topics", `{"name":"a","partitions":2,"configs":{"retention.ms":5000}}`)
 	d.want(409, "TOPIC_ALREADY_EXISTS", "POST topics", `{"name":"a"}`)
 	d.want(400, "INVALID_TOPIC", "POST topics", `{"name":"a b"}`)
 	d.want(400, "names no topic", "POST topics", "")
@@ -31,7 +32,8 @@ func TestTopics(t *testing.T) {
 	d.want(400, "INVALID_CONFIG", "PATCH topics/a", `{"partitions":3,"configs":{"retention.ms":"soon"}}`)
 	d.want(200, `"name":"retention.ms","value":"5000","default":false`, "PATCH topics/a", `{"partitions":2}`)
 	d.want(200, `{"name":"a","partitions":2,"replicas":1,"internal":false}`, "GET topics", "")
-	if got := d.want(200, `"partition":2`, "PATCH topics/a", `{"partitions":3,"configs":{"retention.ms":null}}`); strings.Contains(got, `"default":false`) {
+	got := d.want(200, `"partition":2`, "PATCH topics/a", `{"partitions":3,"configs":{"retention.ms":null}}`)
+	if strings.Contains(got, `"default":false`) {
 		t.Errorf("a setting is left: %s", got)
 	}
 	d.want(403, "another origin", "DELETE topics/a", "", "Origin: http://elsewhere.example")
@@ -84,14 +86,15 @@ func TestProduce(t *testing.T) {
 		t.Errorf("%d records are there, and %d were answered for", n, len(answer.Records))
 	}
 
-	d.want(200, "", "POST topics/saved/records?partition=0", "\ufeff{\"value\":\"é\"}\r\n\r\n  \n{\"value\": {\"a\": 1.0}}\r\n\ufeff{\"value\":2}",
+	d.want(200, "", "POST topics/saved/records?partition=0",
+		"\ufeff{\"value\":\"é\"}\r\n\r\n  \n{\"value\": {\"a\": 1.0}}\r\n\ufeff{\"value\":2}",
 		lines+"; charset=utf-8")
 	d.finds(`é {"a": 1.0} 2`, "topics/saved/records")
 	d.want(200, `{"records":[]}`, "POST topics/saved/records", "", lines)
 	d.want(400, "no parameter", "POST topics/saved/records?kye=a", "")
 	d.want(400, "NAME=VALUE", "POST topics/saved/records?header=a", "")
 
-	check(t, d.Client().AlterConfigs(d.ctx, client.ConfigChange{Topic: "saved", Set: map[string]string{"message.timestamp.after.max.ms": "5"}}))
+	d.want(200, "", "PATCH topics/saved", `{"configs":{"message.timestamp.after.max.ms":60000}}`)
 	d.want(400, "line 1 is refused", "POST topics/saved/records", `{"value":1,"timestamp_ms":99999999999999}`, lines)
 	_, err := d.Client().DeleteRecords(d.ctx, "saved", 0, 3) // the partition may forget the producer
 	check(t, err)
@@ -107,10 +110,12 @@ func TestReadAndPostAgain(t *testing.T) {
 	d.want(201, "", "POST topics", `{"name":"two","partitions":2}`)
 	headers := []record.Header{{Key: "\xff", Value: []byte{0x80}}, {Key: ""}, {Key: "", Value: []byte{}}}
 	for i, b := range [][]byte{nil, {}, {0xff, 0}, []byte("null"), []byte("\ufeff<b>\u2028\x00\r\n\"\ufffd")} {
-		_, err := d.Client().Produce(d.ctx, client.Record{Topic: "one", Key: b, Value: b, Headers: headers[:i%4]}.At(record.Partition(i%2)).Timed(int64(i-1)))
+		r := client.Record{Topic: "one", Key: b, Value: b, Headers: headers[:i%4]}
+		_, err := d.Client().Produce(d.ctx, r.At(record.Partition(i%2)).Timed(int64(i-1)))
 		check(t, err)
 	}
-	d.want(200, "", "POST topics/two/records", d.want(200, `"value":"/wA=","value_encoding":"base64"`, "GET topics/one/records?progress", ""), lines)
+	read := d.want(200, `"value":"/wA=","value_encoding":"base64"`, "GET topics/one/records?progress", "")
+	d.want(200, "", "POST topics/two/records", read, lines)
 	for _, p := range []string{"0", "1"} {
 		original := d.want(200, `"topic":"one"`, "GET topics/one/records?partition="+p, "")
 		d.want(200, strings.ReplaceAll(original, `"topic":"one"`, `"topic":"two"`), "GET topics/two/records?partition="+p, "")
@@ -141,7 +146,8 @@ func TestSeekAndSearch(t *testing.T) {
 		d.want(400, "INVALID_REQUEST", "GET topics/t/records?"+query, "")
 	}
 	d.want(404, "no partition 2", "GET topics/t/records?partition=2", "")
-	got := d.want(200, `{"progress":{"read":0,"matched":0,"total":5,"cursor":"0:0,1:0","done":false}}`, "GET topics/t/records?progress&key=k1&limit=1", "")
+	got := d.want(200, `{"progress":{"read":0,"matched":0,"total":5,"cursor":"0:0,1:0","done":false}}`,
+		"GET topics/t/records?progress&key=k1&limit=1", "")
 	if !strings.HasSuffix(got, `{"progress":{"read":2,"matched":1,"total":5,"cursor":"0:2,1:0","done":true}}`+"\n") {
 		t.Errorf("the end of a search: %s", got)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
@@ -35,11 +36,12 @@ type world struct {
 	left     chan struct{} // has a value for each request for a stream that is over
 }
 
-func newWorld(t *testing.T, description string) *world {
+// newWorld serves with a timeout for answers; 0 is none. Keep-alives come after twice that.
+func newWorld(t *testing.T, description string, timeout time.Duration) *world {
 	w := &world{closing: make(chan struct{}), left: make(chan struct{}, 8)}
 	mux := http.NewServeMux()
 	d := exchange.New(mux, exchange.Options{
-		Streams: 1, Pace: exchange.Pace{Closing: w.closing},
+		Streams: 1, Pace: exchange.Pace{Closing: w.closing, KeepAlive: 2 * timeout},
 		Who: func(_ http.ResponseWriter, r *http.Request) (broker.Who, error) {
 			if r.Header.Get("Authorization") != "" {
 				return broker.Who{}, fault.New(fault.AuthenticationFailed, "wrong")
@@ -78,12 +80,14 @@ func newWorld(t *testing.T, description string) *world {
 			return c.Context().Err()
 		},
 	}})
-	s := httptest.NewServer(http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
 		mux.ServeHTTP(to, r)
 		if r.Pattern == "GET /things/{name}" {
 			w.left <- struct{}{}
 		}
 	}))
+	s.Config.WriteTimeout = timeout
+	s.Start()
 	t.Cleanup(s.Close)
 	w.url = s.URL
 	return w
@@ -113,7 +117,7 @@ func whole(a *http.Response) string {
 
 // Goal: requests are let in or refused with words that help. Method: one request for each way.
 func TestAdmissionAndBodies(t *testing.T) {
-	w := newWorld(t, described)
+	w := newWorld(t, described, 0)
 	client := exchangetest.Client(t, w.url, nil)
 	for _, c := range []struct{ body, header, want string }{
 		{"\ufeff{\"n\":1}\r\n", "", `200 {"n":1,"by":"agent"}`},
@@ -141,7 +145,7 @@ func TestAdmissionAndBodies(t *testing.T) {
 
 // Goal: streams are bounded, and end with their client and with the member. Method: a door with room for one.
 func TestStreams(t *testing.T) {
-	w := newWorld(t, described)
+	w := newWorld(t, described, 0)
 	client := exchangetest.Client(t, w.url, nil)
 	ctx, leave := context.WithCancel(t.Context())
 	defer leave()
@@ -160,6 +164,17 @@ func TestStreams(t *testing.T) {
 	close(w.closing)
 	if got := whole(a); !strings.HasPrefix(got, "200 data: {\"n\":2}\n\ndata: {\"error\":") || !strings.Contains(got, "is closing") {
 		t.Errorf("when the member closes: %s", got)
+	}
+}
+
+// Goal: the timeout of the door does not end a stream. Method: two keep-alives are awaited, which come after it.
+func TestAStreamOutlivesTheTimeout(t *testing.T) {
+	w := newWorld(t, described, 20*time.Millisecond)
+	in := bufio.NewReader(w.ask(t.Context(), t, exchangetest.Client(t, w.url, nil), "GET", "/things/a", "", "").Body)
+	for range 3 {
+		if _, err := in.ReadString('\n'); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
@@ -184,7 +199,7 @@ func TestTheCheckerComplains(t *testing.T) {
 		{"", "", "GET", "/things/long", "", "is not as described"},
 		{"x-ndjson", "xml", "GET", "/things/a", "", `the type "application/x-ndjson" is not described`},
 	} {
-		w, heard := newWorld(t, strings.Replace(described, c.old, c.new, 1)), &complaints{TB: t}
+		w, heard := newWorld(t, strings.Replace(described, c.old, c.new, 1), 0), &complaints{TB: t}
 		close(w.closing)
 		if client := exchangetest.Client(heard, w.url, nil); c.method != "" {
 			whole(w.ask(t.Context(), t, client, c.method, c.path, c.body, ""))
