@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// logbook is what was acknowledged, and what a group has read.
-type logbook struct {
+// annals are what was acknowledged, and what a group has read.
+type annals struct {
 	mu     sync.Mutex
 	acked  map[string]spot // by value
 	shared map[spot]string // the values that the group has read
@@ -26,15 +26,15 @@ type spot struct {
 	offset    int64
 }
 
-func newLogbook() *logbook { return &logbook{acked: map[string]spot{}, shared: map[spot]string{}} }
+func newAnnals() *annals { return &annals{acked: map[string]spot{}, shared: map[spot]string{}} }
 
-func (b *logbook) ack(r *kgo.Record) {
+func (b *annals) ack(r *kgo.Record) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.acked[string(r.Value)] = spot{r.Partition, r.Offset}
 }
 
-func (b *logbook) read(r *kgo.Record) {
+func (b *annals) read(r *kgo.Record) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.shared[spot{r.Partition, r.Offset}] = string(r.Value)
@@ -87,7 +87,7 @@ func (c *chaos) readAll(admin *kgo.Client) map[int32][]*kgo.Record {
 	return all
 }
 
-func (b *logbook) check(t *testing.T, all map[int32][]*kgo.Record) {
+func (b *annals) check(t *testing.T, all map[int32][]*kgo.Record) {
 	t.Helper()
 	for _, err := range b.compare(all) {
 		t.Error(err)
@@ -95,7 +95,7 @@ func (b *logbook) check(t *testing.T, all map[int32][]*kgo.Record) {
 }
 
 // compare says what is wrong with what the topic has, in the order in which it was read.
-func (b *logbook) compare(all map[int32][]*kgo.Record) (wrong []error) {
+func (b *annals) compare(all map[int32][]*kgo.Record) (wrong []error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	seen := map[string]spot{}
@@ -130,10 +130,10 @@ func (b *logbook) compare(all map[int32][]*kgo.Record) (wrong []error) {
 	return wrong
 }
 
-// Goal: the logbook finds what must never be. Method: three records that are as they should be, then one fault at a time.
+// Goal: the annals find what must never be. Method: three records that are as they should be, then one fault at a time.
 func TestLogbookFinds(t *testing.T) {
-	try := func(fault func(b *logbook, all map[int32][]*kgo.Record)) error {
-		b, all := newLogbook(), map[int32][]*kgo.Record{}
+	try := func(fault func(b *annals, all map[int32][]*kgo.Record)) error {
+		b, all := newAnnals(), map[int32][]*kgo.Record{}
 		for i := range 3 {
 			r := &kgo.Record{Value: fmt.Appendf(nil, "0/0/%d", i), Offset: int64(i)}
 			b.ack(r)
@@ -143,18 +143,18 @@ func TestLogbookFinds(t *testing.T) {
 		fault(b, all)
 		return errors.Join(b.compare(all)...)
 	}
-	if err := try(func(*logbook, map[int32][]*kgo.Record) {}); err != nil {
+	if err := try(func(*annals, map[int32][]*kgo.Record) {}); err != nil {
 		t.Errorf("found: %v", err)
 	}
-	for name, fault := range map[string]func(b *logbook, all map[int32][]*kgo.Record){
-		"a lost record":  func(_ *logbook, all map[int32][]*kgo.Record) { all[0] = all[0][:2] },
-		"a record twice": func(_ *logbook, all map[int32][]*kgo.Record) { all[0] = append(all[0], all[0][2]) },
-		"another order":  func(_ *logbook, all map[int32][]*kgo.Record) { all[0][0], all[0][1] = all[0][1], all[0][0] },
-		"a changed record": func(_ *logbook, all map[int32][]*kgo.Record) {
+	for name, fault := range map[string]func(b *annals, all map[int32][]*kgo.Record){
+		"a lost record":  func(_ *annals, all map[int32][]*kgo.Record) { all[0] = all[0][:2] },
+		"a record twice": func(_ *annals, all map[int32][]*kgo.Record) { all[0] = append(all[0], all[0][2]) },
+		"another order":  func(_ *annals, all map[int32][]*kgo.Record) { all[0][0], all[0][1] = all[0][1], all[0][0] },
+		"a changed record": func(_ *annals, all map[int32][]*kgo.Record) {
 			all[0][2] = &kgo.Record{Value: []byte("0/0/7"), Offset: 2}
 		},
-		"one nobody read":   func(b *logbook, _ map[int32][]*kgo.Record) { delete(b.shared, spot{0, 1}) },
-		"one read as other": func(b *logbook, _ map[int32][]*kgo.Record) { b.shared[spot{0, 1}] = "0/0/2" },
+		"one nobody read":   func(b *annals, _ map[int32][]*kgo.Record) { delete(b.shared, spot{0, 1}) },
+		"one read as other": func(b *annals, _ map[int32][]*kgo.Record) { b.shared[spot{0, 1}] = "0/0/2" },
 	} {
 		if try(fault) == nil {
 			t.Errorf("%s was not found", name)

@@ -59,7 +59,7 @@ type chaos struct {
 	*trio
 	seed    uint64
 	rng     *rand.Rand // of disturb
-	records *logbook
+	records *annals
 	group   *ledger
 	reigns  *reigns
 	changes *history
@@ -73,7 +73,7 @@ func newChaos(t *testing.T, seed uint64, changes *history) *chaos {
 	}
 	c := &chaos{
 		trio: newMembers(t, size, seed), seed: seed, rng: rand.New(rand.NewPCG(seed, 1)),
-		records: newLogbook(), group: newLedger(), reigns: newReigns(), changes: changes,
+		records: newAnnals(), group: newLedger(), reigns: newReigns(), changes: changes,
 	}
 	c.group.saw, c.group.several = c.records.read, true
 	return c
