@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/twmb/avro"
 
@@ -19,6 +20,8 @@ type Schema struct {
 	Compiled *avro.Schema
 	text     string
 	bare     bool // the schema is "bytes", which serializers write without their length
+	defaults int  // the most that they weigh in one record
+	outline  func() (outline, error)
 }
 
 // Parse is that of schema.Language.
@@ -31,7 +34,8 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	for _, s := range referenced {
 		texts = append(texts, s.Text)
 	}
-	if err := bounded(texts); err != nil {
+	defaults, err := bounded(texts)
+	if err != nil {
 		return nil, err
 	}
 	var named avro.SchemaCache
@@ -44,7 +48,8 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	if err != nil {
 		return nil, err
 	}
-	return &Schema{compiled, compact, string(compiled.Canonical()) == `"bytes"`}, nil
+	outlined := sync.OnceValues(func() (outline, error) { return outlineOf(compiled.Canonical()) })
+	return &Schema{compiled, compact, string(compiled.Canonical()) == `"bytes"`, defaults, outlined}, nil
 }
 
 // Text is that of schema.Parsed.

@@ -18,10 +18,12 @@ var errExpands = errors.New("its records or their defaults hold each other milli
 type expansion struct {
 	records      map[string][]map[string]any // the fields, by full name
 	steps, depth int
+	weight       int // of the defaults that were walked
 }
 
-// bounded refuses texts that expand beyond all use. What else is wrong with them is left to the parser.
-func bounded(texts []string) error {
+// bounded refuses texts that expand beyond all use. What else is wrong with them is left to the parser. defaults is the most
+// that they weigh in one record.
+func bounded(texts []string) (defaults int, _ error) {
 	e := expansion{records: map[string][]map[string]any{}}
 	for _, text := range texts {
 		if _, tree, err := jsontext.Read(text); err == nil {
@@ -30,14 +32,18 @@ func bounded(texts []string) error {
 	}
 	for name, fields := range e.records {
 		e.walk(name, nil, false)
+		e.weight = 0
 		for _, f := range fields {
-			e.walk(f["type"], f["default"], true)
+			if value, has := f["default"]; has {
+				e.walk(f["type"], value, true)
+			}
 		}
+		defaults = max(defaults, e.weight)
 	}
 	if e.steps > maxSteps {
-		return errExpands
+		return 0, errExpands
 	}
-	return nil
+	return defaults, nil
 }
 
 func (e *expansion) collect(t any) {
@@ -64,6 +70,8 @@ func (e *expansion) walk(t, value any, isDefault bool) {
 	if e.steps++; e.depth > maxDepth {
 		e.steps += maxSteps
 	}
+	text, _ := value.(string)
+	e.weight += valueWeight + len(text)
 	object, isObject := value.(map[string]any)
 	list, isList := value.([]any)
 	if e.steps > maxSteps || isDefault && !isObject && !isList {
@@ -94,7 +102,8 @@ func (e *expansion) walk(t, value any, isDefault bool) {
 		for i := 0; isDefault && i < len(list); i++ {
 			e.walk(t["items"], list[i], true)
 		}
-		for _, inner := range object {
+		for key, inner := range object {
+			e.weight += len(key)
 			e.walk(t["values"], inner, isDefault)
 		}
 	}

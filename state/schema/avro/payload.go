@@ -1,6 +1,7 @@
 package avro
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -10,6 +11,9 @@ import (
 
 // AppendPayload is that of schema.Transcoder. The value of a union may name its branch, as Avro's JSON does, or not.
 func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
+	if s.defaults > 0 && bytes.Count(text, []byte("{")) > maxWeight/s.defaults {
+		return dst, errHeavy
+	}
 	var v any
 	if err := s.Compiled.DecodeJSON(text, &v, avro.TaggedUnions()); err != nil {
 		return dst, err
@@ -29,6 +33,13 @@ func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 	if s.bare {
 		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
+	}
+	o, err := s.outline()
+	if err == nil {
+		err = o.weigh(payload)
+	}
+	if err != nil {
+		return nil, err
 	}
 	var v any
 	rest, err := s.Compiled.Decode(payload, &v, avro.TaggedUnions())

@@ -2,6 +2,7 @@ package languages
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -72,5 +73,52 @@ func TestValidationIsBounded(t *testing.T) {
 	codec := transcoder(t, schema.JSON, `{"$ref":"#/definitions/d0","definitions":{`+strings.Join(definitions, ",")+`,"d60":{}}}`)
 	if _, err := codec.AppendPayload(nil, []byte("1")); err == nil {
 		t.Error("it was validated")
+	}
+}
+
+// Goal: a small value that its schema blows up is refused, and a large plain one is not. Method: lists of items that take next to
+// no bytes, with long names or defaults.
+func TestTranscodingIsBounded(t *testing.T) {
+	long := strings.Repeat("n", 10_000)
+	list := func(items string) string { return `{"type":"array","items":` + items + `}` }
+	record := func(field string) string { return `{"type":"record","name":"a.R","fields":[` + field + `]}` }
+	counted := func(n int, item string) string {
+		return string(binary.AppendVarint(nil, int64(n))) + strings.Repeat(item, n) + "\x00"
+	}
+	for _, c := range []struct {
+		of              schema.Type
+		schema, payload string
+		told            bool
+	}{
+		{schema.Avro, list(list(`"null"`)), counted(1200, counted(4000, "")), false},
+		{schema.Avro, list(record(`{"name":"` + long + `","type":"int"}`)), counted(8000, "\x00"), false},
+		{schema.Avro, list(`{"type":"enum","name":"E","symbols":["` + long + `"]}`), counted(8000, "\x00"), false},
+		{schema.Avro, list(record(`{"name":"n","type":"int"}`)), counted(8000, "\x00"), true},
+		{schema.Avro, record(`{"name":"f","type":{"type":"fixed","name":"F","size":2}},{"name":"g","type":"F"},` +
+			`{"name":"r","type":["null","R"]},{"name":"m","type":{"type":"map","values":["boolean","float","double"]}}`),
+			"aabb\x02ccdd\x00\x00" + "\x01\x08\x02k\x00\x01" + "\x04\x02l\x02aaaa\x02m\x04aaaaaaaa\x00", true},
+		{schema.Protobuf, `syntax="proto3"; message A { repeated A a = 1; int32 ` + long + ` = 2; }`,
+			"\x00" + strings.Repeat("\n\x00", 8000), false},
+		{schema.Protobuf, `syntax="proto3"; message A { repeated A a = 1; map<int32,A> m = 2; }`,
+			"\x00" + strings.Repeat("\n\x02\x12\x00", 8000), true},
+	} {
+		if _, err := transcoder(t, c.of, c.schema).PayloadJSON([]byte(c.payload)); (err == nil) != c.told {
+			t.Errorf("%.100s: %v", c.schema, err)
+		}
+	}
+	other := schema.Source{Name: "a.R"}
+	other.Text = record(`{"name":"n","type":{"type":"int","logicalType":"date"}}`)
+	referring, err := All()[schema.Avro].Parse(list(`"a.R"`), []schema.Source{other})
+	if err == nil {
+		_, err = referring.(schema.Transcoder).PayloadJSON([]byte(counted(2, "\x02")))
+	}
+	if err != nil {
+		t.Errorf("with a reference: %v", err)
+	}
+	filled := transcoder(t, schema.Avro, list(record(`{"name":"n","type":"string","default":"`+long+`"}`)))
+	for n, fits := range map[int]bool{10: true, 8000: false} {
+		if _, err := filled.AppendPayload(nil, []byte("[{}"+strings.Repeat(",{}", n)+"]")); (err == nil) != fits {
+			t.Errorf("%d defaults: %v", n, err)
+		}
 	}
 }

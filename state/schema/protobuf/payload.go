@@ -3,6 +3,7 @@ package protobuf
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -32,7 +33,55 @@ func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 	if err := (proto.UnmarshalOptions{RecursionLimit: maxNesting}).Unmarshal(payload, m); err != nil {
 		return nil, err
 	}
+	var w weight
+	if !w.message(m) {
+		return nil, fmt.Errorf("with its names and defaults the value may come to more than %d bytes", maxWeight)
+	}
 	return protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
+}
+
+// A payload has no names and no defaults, so a small one may be gigabytes as JSON.
+const (
+	maxWeight   = 64 << 20
+	fieldWeight = 8
+)
+
+// weight is about what JSON has beside the bytes of a payload. Its methods add to it, and report whether it is within its bound.
+type weight int
+
+func (w *weight) message(m protoreflect.Message) bool {
+	fields, ok := m.Descriptor().Fields(), true
+	for i := 0; ok && i < fields.Len(); i++ {
+		f := fields.Get(i)
+		*w += weight(fieldWeight + len(f.JSONName()))
+		switch ok = *w <= maxWeight; {
+		case !m.Has(f) && (f.HasPresence() || f.Cardinality() == protoreflect.Repeated):
+		case f.IsMap():
+			m.Get(f).Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
+				ok = w.value(f.MapValue(), v)
+				return ok
+			})
+		case f.IsList():
+			for list, n := m.Get(f).List(), 0; ok && n < list.Len(); n++ {
+				ok = w.value(f, list.Get(n))
+			}
+		default:
+			ok = w.value(f, m.Get(f))
+		}
+	}
+	return *w <= maxWeight
+}
+
+func (w *weight) value(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+	switch {
+	case f.Message() != nil:
+		return w.message(v.Message())
+	case f.Enum() != nil:
+		if named := f.Enum().Values().ByNumber(v.Enum()); named != nil {
+			*w += weight(len(named.Name()))
+		}
+	}
+	return *w <= maxWeight
 }
 
 // message follows the path of indexes with which a payload begins. It returns nil where that leads nowhere.
