@@ -30,12 +30,7 @@ func (l local) DescribeApp(ctx context.Context, name string, countRows bool) (ap
 
 // DrawApp implements client.Transport.
 func (l local) DrawApp(_ context.Context, name, form string) (string, error) {
-	if l.as != nil {
-		if _, err := l.as.guarded.App(l.as.who, name); err != nil {
-			return "", err
-		}
-	}
-	return l.m.DrawApp(name, form)
+	return l.port().DrawApp(l.who(), name, form)
 }
 
 // PauseApp implements client.Transport.

@@ -42,7 +42,7 @@ var doors = map[string][]string{
 		"proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
 	"cluster/gateway/proxy": {
-		"cluster/broker", "cluster/gateway/exchange", "partition/config", "proto/access", "proto/fault", "proto/record",
+		"cluster/broker", "cluster/gateway/exchange", "partition/config", "proto/access", "proto/fault", "proto/pattern", "proto/record",
 		"cluster/client", "state/schema", "state/serde/registered", // clients of the guarded port and of the registry, as who asks
 	},
 	"cluster/gateway/rest": {

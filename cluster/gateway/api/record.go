@@ -76,24 +76,26 @@ type outgoing struct {
 
 // postedLine takes all that a read gives. What tells where a record was, or what it means, is passed over.
 type postedLine struct {
-	Partition     *record.Partition `json:"partition"`
-	TimestampMs   *int64            `json:"timestamp_ms"`
-	Key           json.RawMessage   `json:"key"`
-	KeyEncoding   string            `json:"key_encoding"`
-	Value         json.RawMessage   `json:"value"`
-	ValueEncoding string            `json:"value_encoding"`
-	Headers       []struct {
-		Key         json.RawMessage `json:"key"`
-		KeyEncoding string          `json:"key_encoding"`
-		Value       json.RawMessage `json:"value"`
-		Encoding    string          `json:"encoding"`
-	} `json:"headers"`
+	Partition     *record.Partition              `json:"partition"`
+	TimestampMs   *int64                         `json:"timestamp_ms"`
+	Key           json.RawMessage                `json:"key"`
+	KeyEncoding   string                         `json:"key_encoding"`
+	Value         json.RawMessage                `json:"value"`
+	ValueEncoding string                         `json:"value_encoding"`
+	Headers       exchange.List[json.RawMessage] `json:"headers"` // of postedHeader
 
 	Topic       string    `json:"topic"`
 	Offset      int64     `json:"offset"`
 	KeySchema   *decoded  `json:"key_schema"`
 	ValueSchema *decoded  `json:"value_schema"`
 	Progress    *progress `json:"progress"`
+}
+
+type postedHeader struct {
+	Key         json.RawMessage `json:"key"`
+	KeyEncoding string          `json:"key_encoding"`
+	Value       json.RawMessage `json:"value"`
+	Encoding    string          `json:"encoding"`
 }
 
 // readLines reads a body of lines. usual has what a line does not say.
@@ -147,7 +149,11 @@ func (l *postedLine) fill(r *outgoing) (err error) {
 	if l.Headers != nil {
 		r.Headers = nil
 	}
-	for _, h := range l.Headers {
+	for _, text := range l.Headers {
+		var h postedHeader
+		if err := exchange.Unmarshal(text, &h, true); err != nil {
+			return fmt.Errorf("a header cannot be read: %w", err)
+		}
 		key, keyErr := decode("key of a header", h.Key, h.KeyEncoding)
 		value, valueErr := decode("value of a header", h.Value, h.Encoding)
 		switch {

@@ -82,6 +82,8 @@ func TestProduce(t *testing.T) {
 			t.Errorf("%.60s: %d %s, want line 3 and %q", line, status, got, want)
 		}
 	}
+	d.want(400, "more than 100000 items", "POST topics/keyed/records", `{"value":1,"headers":[{}`+strings.Repeat(",{}", 1e5)+"]}", lines)
+	d.want(400, "valeu", "POST topics/keyed/records", `{"key":"a","value":1,"headers":[{"key":"a","valeu":1}]}`, lines)
 	if n := len(d.read("topics/keyed/records")); n != 3000 || len(answer.Records) != n {
 		t.Errorf("%d records are there, and %d were answered for", n, len(answer.Records))
 	}
@@ -145,6 +147,7 @@ func TestSeekAndSearch(t *testing.T) {
 	} {
 		d.want(400, "INVALID_REQUEST", "GET topics/t/records?"+query, "")
 	}
+	d.want(200, `"value":"0"`, "GET topics/t/records?until=1&follow=False", "") // as Python writes it
 	d.want(404, "no partition 2", "GET topics/t/records?partition=2", "")
 	got := d.want(200, `{"progress":{"read":0,"matched":0,"total":5,"cursor":"0:0,1:0","done":false}}`,
 		"GET topics/t/records?progress&key=k1&limit=1", "")
@@ -209,7 +212,8 @@ func (d door) register() {
 	d.want(200, "", "POST topics/t/records?partition=0", "\x00\x00\x00\x00\x09\x2a")
 }
 
-// Goal: framed bytes are shown and searched as their schema says. Method: a record of Avro, and one of an unknown schema.
+// Goal: framed bytes are shown and searched as their schema says. Method: a record of Avro, and one of an unknown schema; then
+// the first again, behind many keys that only look framed, as numbers of eight bytes do.
 func TestSchemas(t *testing.T) {
 	t.Parallel()
 	d := open(t, cluster.Config{AutoCreateTopics: true})
@@ -221,6 +225,9 @@ func TestSchemas(t *testing.T) {
 		}
 		d.want(200, "", "POST topics/copy/records", got, lines)
 	}
+	d.want(200, "", "POST topics/numbers/records?partition=0",
+		numbered(200, `{"key":"\u0000\u0000%03d...","value":1}`)+`{"value":"\u0000\u0000\u0000\u0000\u0001*"}`, lines)
+	d.want(200, `"offset":200`, "GET topics/numbers/records?filter=value.amount==21", "")
 }
 
 // Goal: a topic of many partitions is written, described, read and followed. Method: a record in each; -partitions says how many.

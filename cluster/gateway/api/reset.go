@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/access"
@@ -17,7 +18,7 @@ import (
 )
 
 type resetBody struct {
-	To         word               `json:"to"`
+	To         exchange.Word      `json:"to"`
 	Topic      string             `json:"topic"`
 	Partitions []record.Partition `json:"partitions"`
 	Execute    bool               `json:"execute"`

@@ -52,7 +52,8 @@ type schemas struct {
 	registry *registry.Registry // may be nil
 	known    map[schema.ID]transcoder
 	unknown  map[schema.ID]bool
-	since    time.Time // of unknown
+	there    map[schema.ID]bool // all that the registry has, once unknown is full: no others are asked for then
+	since    time.Time          // of unknown
 }
 
 type transcoder struct {
@@ -86,14 +87,20 @@ func (s *schemas) decode(b []byte) *decoded {
 func (s *schemas) find(id schema.ID) (t transcoder, ok bool) {
 	if time.Since(s.since) > forgetAfter {
 		clear(s.unknown)
-		s.since = time.Now()
+		s.there, s.since = nil, time.Now()
 	}
-	if id <= 0 || s.unknown[id] || len(s.unknown) == maxUnknown {
+	if id <= 0 || s.unknown[id] || len(s.unknown) >= maxUnknown && !s.there[id] {
 		return t, false
 	}
 	ctx, cancel := context.WithTimeout(s.c.Context(), lookPatience/4)
 	defer cancel()
 	err := s.registry.ReadLasting(ctx, func(r *schema.Registry) error {
+		if len(s.unknown) == maxUnknown-1 {
+			s.there = map[schema.ID]bool{}
+			for _, v := range r.Versions("", schema.AlsoDeleted) {
+				s.there[v.ID] = true
+			}
+		}
 		versions, err := r.VersionsWith(id, schema.AlsoDeleted)
 		if err != nil {
 			return err

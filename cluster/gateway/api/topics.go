@@ -2,13 +2,13 @@ package api
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -125,25 +125,13 @@ func (c call) answerWithTopic(status int, name string) error {
 	return c.JSON(status, s)
 }
 
-// word is a string, or a number or a boolean as it is written.
-type word string
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (w *word) UnmarshalJSON(b []byte) error {
-	if b[0] == '"' || b[0] == '{' || b[0] == '[' || b[0] == 'n' {
-		return json.Unmarshal(b, (*string)(w))
-	}
-	*w = word(b)
-	return nil
-}
-
 func (c call) createTopic() error {
 	const like = `{"name":"orders","partitions":3,"configs":{"retention.ms":"86400000"}}`
 	var body struct {
-		Name       string           `json:"name"`
-		Partitions int32            `json:"partitions"`
-		Replicas   int16            `json:"replicas"`
-		Configs    map[string]*word `json:"configs"`
+		Name       string                    `json:"name"`
+		Partitions int32                     `json:"partitions"`
+		Replicas   int16                     `json:"replicas"`
+		Configs    map[string]*exchange.Word `json:"configs"`
 	}
 	if err := c.Decode(&body, like); err != nil {
 		return err
@@ -182,8 +170,8 @@ func (c call) answerToChange(status int, name string) error {
 func (c call) alterTopic() error {
 	name := c.PathValue("topic")
 	var body struct {
-		Partitions *int32           `json:"partitions"`
-		Configs    map[string]*word `json:"configs"`
+		Partitions *int32                    `json:"partitions"`
+		Configs    map[string]*exchange.Word `json:"configs"`
 	}
 	if err := c.Decode(&body, `{"partitions":6,"configs":{"retention.ms":"86400000","cleanup.policy":null}}`); err != nil {
 		return err
@@ -215,7 +203,7 @@ func (c call) alterTopic() error {
 	return c.answerToChange(http.StatusOK, name)
 }
 
-func (c call) configure(name string, settings map[string]*word, try bool) error {
+func (c call) configure(name string, settings map[string]*exchange.Word, try bool) error {
 	if len(settings) == 0 {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/access"
@@ -38,10 +39,10 @@ func (c *Call) Need(op access.Operation) error {
 	return c.Port.Authorize(c.Who, op, access.Resource{Kind: access.Cluster, Name: access.ClusterName})
 }
 
-// Flag reports whether the query has a name alone, or with a value other than false and 0.
+// Flag reports whether the query has a name alone, or with a value other than 0 and false, in any case.
 func (c *Call) Flag(name string) bool {
 	v, ok := c.URL.Query()[name]
-	return ok && v[0] != "false" && v[0] != "0"
+	return ok && !strings.EqualFold(v[0], "false") && v[0] != "0"
 }
 
 // JSON is the whole answer, of the type application/json unless the header has one. It returns nil, for a route to return.

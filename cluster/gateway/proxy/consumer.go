@@ -23,6 +23,8 @@ const (
 	autoCommitTimeout = 5 * time.Second
 	// leaveTimeout is how long a consumer that ends waits for its group.
 	leaveTimeout = 5 * time.Second
+	// heedEvery is how often a member whose queue is full listens to its group, and heedWait for how long.
+	heedEvery, heedWait = 3 * time.Second, 20 * time.Millisecond
 )
 
 // source is a client.Group or a client.Consumer.
@@ -52,6 +54,7 @@ type consumer struct {
 	asks      *client.Client // nil: it does not read
 	source    source
 	member    *client.Group   // the source, of a subscription
+	heeded    time.Time       // when it has last listened to its group without reading
 	queue     []client.Record // read, and in no answer that was written; ascending in each partition
 	queued    int             // bytes
 	committed map[client.TopicPartition]record.Offset
@@ -112,7 +115,7 @@ func (k *consumer) join(ctx context.Context) error {
 		}),
 		client.OnLost(func(p []client.Position, _ error) { k.forget(p) }))
 	if err == nil {
-		k.source, k.member = g, g
+		k.source, k.member, k.heeded = g, g, time.Now()
 	}
 	return err
 }
@@ -176,8 +179,31 @@ func (k *consumer) poll(ctx context.Context) (bool, error) {
 	return false, err
 }
 
+// heed lets a member give partitions back without reading more. It does that only in Poll, and a client that takes little at a time
+// may live on the queue for longer than its group waits.
+func (k *consumer) heed(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, heedWait)
+	defer cancel()
+	k.heeded = time.Now()
+	for _, topic := range k.topics {
+		_ = k.member.Pause(topic) // it may have no partition of it
+	}
+	if _, err := k.poll(ctx); k.member == nil {
+		return err // any other refusal comes again
+	}
+	for _, topic := range k.topics {
+		_ = k.member.Resume(topic) // likewise
+	}
+	return nil
+}
+
 // fill waits for a record until ctx ends, and takes what else is there, until the queue has so many bytes.
 func (k *consumer) fill(ctx context.Context, bytes int) error {
+	if k.member != nil && k.queued >= bytes && time.Since(k.heeded) >= heedEvery {
+		if err := k.heed(ctx); err != nil {
+			return err
+		}
+	}
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
 	for k.queued < bytes {

@@ -1,10 +1,6 @@
 package proxy
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"strconv"
 	"time"
 
@@ -14,50 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxItems bounds a list in a body: an item may be three bytes there, and a hundred in memory.
-const maxItems = 100_000
-
-// list is an array in a body.
-type list[T any] []T
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (l *list[T]) UnmarshalJSON(text []byte) error {
-	if isNull(text) {
-		return nil
-	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	if open, err := d.Token(); err != nil || open != json.Delim('[') {
-		return fmt.Errorf("%.40s is no list", text)
-	}
-	for *l = (list[T]{}); d.More(); {
-		if len(*l) == maxItems {
-			return fmt.Errorf("a list has more than %d items", maxItems)
-		}
-		var item T
-		if err := d.Decode(&item); err != nil {
-			return err
-		}
-		*l = append(*l, item)
-	}
-	return nil
-}
-
 func isNull(text []byte) bool { return len(text) == 0 || string(text) == "null" }
-
-// setting is a value of a configuration: a string, or a number or a boolean as it is written.
-type setting string
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (s *setting) UnmarshalJSON(text []byte) error {
-	switch text[0] {
-	case '"', 'n':
-		return json.Unmarshal(text, (*string)(s))
-	case '{', '[':
-		return errors.New("the value of a setting is a string, a number or a boolean")
-	}
-	*s = setting(text)
-	return nil
-}
 
 // deadline is when the port has to answer. A request that goes on has none of its own.
 func (c *call) deadline() time.Time {

@@ -2,9 +2,11 @@ package proxy_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -143,6 +145,33 @@ func TestLongPolls(t *testing.T) {
 		w.ends(c, "[]")
 		if closing.Wait(); time.Since(began) > 5*time.Second {
 			w.t.Errorf("it has taken %s", time.Since(began))
+		}
+	})
+}
+
+// Goal: an instance that takes its records slowly holds up no rebalance, and no record is lost or read twice. Method: one takes a
+// record a second, of hundreds that it has in hand, while another joins; in fake time.
+func TestSlowInstancesGiveWay(t *testing.T) {
+	inBubble(t, func(w world, _ string, _ func(string) net.Conn) {
+		w.topic("u", 2)
+		var want, records []string
+		for i := range 400 {
+			want, records = append(want, fmt.Sprint(100+i)), append(records, fmt.Sprintf(`{"partition":%d,"value":%d}`, i%2, 100+i))
+		}
+		w.sending("json").want("POST /topics/u", `{"records":[`+strings.Join(records, ",")+`]}`, 200)
+		slow, other := w.instance("h", "slow", "json", ""), w.instance("h", "other", "json", "")
+		w.want("POST "+slow+"/subscription", `{"topics":["u"]}`, 204)
+		w.want("POST "+other+"/subscription", `{"topics":["u"]}`, 204)
+		got := w.poll(slow, "max_bytes=1")
+		for range 20 {
+			got = slices.Concat(got, w.poll(other, "timeout=1000"), w.poll(slow, "max_bytes=1"))
+		}
+		w.want("GET "+other+"/assignments", "", 200, `"topic":"u"`)
+		for range 3 {
+			got = slices.Concat(got, w.poll(other, ""), w.poll(slow, ""))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			w.t.Errorf("they have read %v", got)
 		}
 	})
 }

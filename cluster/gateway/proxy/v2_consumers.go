@@ -11,28 +11,31 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 const (
 	// maxNameBytes bounds the names of an instance, of its group and of its topics.
 	maxNameBytes = 255
-	// maxPatternBytes bounds the pattern of a subscription.
+	// maxPatternBytes bounds the pattern of a subscription, and maxPatternSteps what it is with its repetitions written out.
 	maxPatternBytes = 4 << 10
+	maxPatternSteps = 10_000
 	// maxNamed bounds the topics or partitions that one request to an instance names.
 	maxNamed = 10_000
 )
 
 type instanceSettings struct {
-	Name       string  `json:"name"`
-	ID         string  `json:"id"` // the older word
-	Format     format  `json:"format"`
-	Reset      string  `json:"auto.offset.reset"`
-	Isolation  string  `json:"isolation.level"`
-	AutoCommit setting `json:"auto.commit.enable"`
-	AsInKafka  setting `json:"enable.auto.commit"`
-	WaitMs     setting `json:"consumer.request.timeout.ms"`
+	Name       string        `json:"name"`
+	ID         string        `json:"id"` // the older word
+	Format     format        `json:"format"`
+	Reset      string        `json:"auto.offset.reset"`
+	Isolation  string        `json:"isolation.level"`
+	AutoCommit exchange.Word `json:"auto.commit.enable"`
+	AsInKafka  exchange.Word `json:"enable.auto.commit"`
+	WaitMs     exchange.Word `json:"consumer.request.timeout.ms"`
 }
 
 func (s instanceSettings) consumer(group string) (consumer, error) {
@@ -106,10 +109,10 @@ func (c *call) instanceName() instanceName {
 
 // order is the body of any request to an instance.
 type order struct {
-	Topics     list[string]      `json:"topics"`
-	Pattern    *string           `json:"topic_pattern"`
-	Partitions list[v2Partition] `json:"partitions"`
-	Offsets    list[v2Offset]    `json:"offsets"`
+	Topics     exchange.List[string]      `json:"topics"`
+	Pattern    *string                    `json:"topic_pattern"`
+	Partitions exchange.List[v2Partition] `json:"partitions"`
+	Offsets    exchange.List[v2Offset]    `json:"offsets"`
 }
 
 type v2Partition struct {
@@ -178,7 +181,7 @@ func (c *call) subscription(in *instance, _ order) error {
 }
 
 func (c *call) subscribe(in *instance, o order) error {
-	var pattern *regexp.Regexp
+	var compiled *regexp.Regexp
 	switch {
 	case len(in.assigned) > 0:
 		return refuse(illegalState, "the instance has partitions assigned; DELETE its subscription first, which takes them away")
@@ -188,18 +191,20 @@ func (c *call) subscribe(in *instance, o order) error {
 		return refuse(unprocessable, `a subscription is like {"topics":["orders"]} or {"topic_pattern":"orders-.*"}`)
 	case o.Pattern != nil && len(*o.Pattern) > maxPatternBytes:
 		return refuse(unprocessable, "topic_pattern may have %d bytes", maxPatternBytes)
+	case o.Pattern != nil && pattern.Steps(*o.Pattern) > maxPatternSteps:
+		return refuse(unprocessable, "topic_pattern repeats too much; write * or + in the place of large counts")
 	case o.Pattern != nil:
 		var err error
-		if pattern, err = regexp.Compile(*o.Pattern); err != nil {
+		if compiled, err = regexp.Compile(*o.Pattern); err != nil {
 			return refuse(unprocessable, "topic_pattern is no regular expression of RE2: %v", err)
 		}
-		pattern.Longest()
+		compiled.Longest()
 	}
 	topics := slices.Compact(slices.Sorted(slices.Values(o.Topics)))
 	if err := c.mayRead(topics...); err != nil {
 		return err
 	}
-	if in.pattern, in.matched = pattern, 0; pattern != nil {
+	if in.pattern, in.matched = compiled, 0; compiled != nil {
 		in.match(c)
 	} else if !slices.Equal(topics, in.topics) {
 		in.finish(c.Context())

@@ -27,11 +27,11 @@ const (
 )
 
 type v2Batch struct {
-	KeySchema     string         `json:"key_schema"`
-	KeySchemaID   schema.ID      `json:"key_schema_id"`
-	ValueSchema   string         `json:"value_schema"`
-	ValueSchemaID schema.ID      `json:"value_schema_id"`
-	Records       list[v2Record] `json:"records"`
+	KeySchema     string                  `json:"key_schema"`
+	KeySchemaID   schema.ID               `json:"key_schema_id"`
+	ValueSchema   string                  `json:"value_schema"`
+	ValueSchemaID schema.ID               `json:"value_schema_id"`
+	Records       exchange.List[v2Record] `json:"records"`
 }
 
 type v2Record struct {

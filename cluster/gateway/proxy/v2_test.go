@@ -199,6 +199,7 @@ func TestInstancesRefuse(t *testing.T) {
 	w.want("POST "+one+"/offsets", `{"offsets":[{"topic":"t","partition":0}]}`, 422)
 	w.want("POST "+one+"/subscription", `{}`, 422)
 	w.want("POST "+one+"/subscription", `{"topic_pattern":"("}`, 422)
+	w.want("POST "+one+"/subscription", `{"topic_pattern":"(`+strings.Repeat("ab", 50)+`){1000}"}`, 422, "repeats too much")
 	w.want("POST "+one+"/subscription", `{"topics":["t"],"topic_pattern":"t"}`, 40903)
 	w.want("POST "+one+"/subscription", `{"topics":["t"]}`, 204)
 	w.want("POST "+one+"/assignments", `{"partitions":[]}`, 40903)

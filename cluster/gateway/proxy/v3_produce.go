@@ -34,7 +34,7 @@ type v3Record struct {
 	Key       *v3Data           `json:"key"`
 	Value     *v3Data           `json:"value"`
 	Timestamp *time.Time        `json:"timestamp"`
-	Headers   list[struct {
+	Headers   exchange.List[struct {
 		Name  string `json:"name"`
 		Value []byte `json:"value"`
 	}] `json:"headers"`

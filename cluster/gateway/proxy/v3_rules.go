@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/proto/access"
 )
 
@@ -101,7 +102,7 @@ func (c *call) createRule() error {
 
 func (c *call) createRules() error {
 	var body struct {
-		Rules list[acl] `json:"data"`
+		Rules exchange.List[acl] `json:"data"`
 	}
 	if err := c.DecodeLoosely(&body, `{"data":[`+aclLike+`]}`); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
@@ -46,19 +47,19 @@ func (c *call) plannedTopic(name string, partitions, replicas int) object {
 }
 
 type configChange struct {
-	Name      string   `json:"name"`
-	Value     *setting `json:"value"`
-	Operation string   `json:"operation"`
+	Name      string         `json:"name"`
+	Value     *exchange.Word `json:"value"`
+	Operation string         `json:"operation"`
 }
 
 func (c *call) createTopic() error {
 	body := struct {
-		Name        string             `json:"topic_name"`
-		Partitions  int32              `json:"partitions_count"`
-		Replicas    int16              `json:"replication_factor"`
-		Configs     list[configChange] `json:"configs"`
-		Validate    bool               `json:"validate_only"`
-		Assignments list[struct {
+		Name        string                      `json:"topic_name"`
+		Partitions  int32                       `json:"partitions_count"`
+		Replicas    int16                       `json:"replication_factor"`
+		Configs     exchange.List[configChange] `json:"configs"`
+		Validate    bool                        `json:"validate_only"`
+		Assignments exchange.List[struct {
 			Partition record.Partition  `json:"partition_id"`
 			Members   []record.MemberID `json:"broker_ids"`
 		}] `json:"replicas_assignments"`
@@ -176,8 +177,8 @@ func (c *call) resetConfig() error {
 
 func (c *call) alterConfigs() error {
 	var body struct {
-		Changes  list[configChange] `json:"data"`
-		Validate bool               `json:"validate_only"`
+		Changes  exchange.List[configChange] `json:"data"`
+		Validate bool                        `json:"validate_only"`
 	}
 	const like = `{"data":[{"name":"retention.ms","value":"-1"},{"name":"cleanup.policy","operation":"DELETE"}]}`
 	if err := c.DecodeLoosely(&body, like); err != nil {

@@ -2,12 +2,12 @@ package expression
 
 import (
 	"errors"
-	"regexp/syntax"
 
 	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/parser"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -37,7 +37,7 @@ func Filter(source string) (match func(*connect.Record) (bool, error), err error
 	if all.steps > mostSteps {
 		return nil, refuse("the patterns of the filter repeat too much")
 	}
-	m := &machine{steps: stepsOf}
+	m := &machine{steps: pattern.Steps}
 	p, err := m.compile("the filter", source)
 	if err != nil {
 		return nil, refuse("the filter %v", err)
@@ -78,31 +78,8 @@ type patterns struct{ steps int }
 // Visit implements ast.Visitor.
 func (p *patterns) Visit(node *ast.Node) {
 	if n, ok := (*node).(*ast.BinaryNode); ok && n.Operator == "matches" {
-		if pattern, ok := n.Right.(*ast.StringNode); ok {
-			p.steps += stepsOf(pattern.Value)
+		if text, ok := n.Right.(*ast.StringNode); ok {
+			p.steps += pattern.Steps(text.Value)
 		}
 	}
-}
-
-// stepsOf is about the size of a pattern with its repetitions written out.
-func stepsOf(pattern string) int {
-	tree, err := syntax.Parse(pattern, syntax.Perl)
-	if err != nil {
-		return 0
-	}
-	return steps(tree)
-}
-
-func steps(r *syntax.Regexp) int {
-	n := 1
-	if r.Op == syntax.OpLiteral {
-		n = len(r.Rune)
-	}
-	for _, sub := range r.Sub {
-		n += steps(sub)
-	}
-	if r.Op == syntax.OpRepeat {
-		n *= max(r.Min, r.Max, 1)
-	}
-	return n
 }
