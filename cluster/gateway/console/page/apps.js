@@ -1,0 +1,97 @@
+// Applications: their topology at work, tasks, stores and logs.
+import {path, send, watch} from './api.js';
+import {line} from './chart.js';
+import {ask} from './dialog.js';
+import {h, redraw} from './dom.js';
+import {bytes, cores, count, many, moment, rate} from './format.js';
+import {graph} from './graph.js';
+import {all, live, trace} from './live.js';
+import {logsView} from './logs.js';
+import {badge, button, card, figures, heading, link, links, loaded, named, number, problem, search, table, tabs} from './parts.js';
+import {storesView} from './stores.js';
+
+export function appsPage(signal) {
+  let text = '', listed = null;
+  const list = table('Applications', a => a.name, [
+    ['Name', 'name', a => link('app', a.name)], ['State', 'state', a => badge(a.failed ? 'failed' : a.state)],
+    ['Tasks', 'tasks', a => `${a.running} of ${a.tasks}`, 'number minor'], number('Read', 'rate', rate, true), number('Lag', 'lag'),
+    number('Processor', 'cpu', cores, true), number('Memory', 'memory_bytes', bytes, true), number('Disk', 'disk_bytes', bytes, true),
+  ], 'No application to show. A topology in Go or a query in SQL is one.');
+  return () => [
+    heading('Applications'),
+    card('All applications', search('Find an application', v => text = v),
+      live.state ? list(named(all(live.state.apps), text)) : loaded(listed ??= watch('apps', signal), d => list(named(d.apps, text)))),
+  ];
+}
+
+function operatorView(node, counted, app) {
+  const passed = new Map();
+  for (const p of app?.tasks.flatMap(t => t.passed ?? []).filter(p => p.node === node.name) ?? []) {
+    passed.set(p.why, (passed.get(p.why) ?? 0) + p.records);
+  }
+  const fact = (name, value) => h('div', h('dt', name), h('dd', value));
+  return h('dl.facts', fact('Operator', node.name), fact('Written at', h('code', node.place || '–')),
+    fact('In', rate(counted?.in)), fact('Out', rate(counted?.out)), fact('Records', count(counted?.records ?? 0)),
+    node.topics.length > 0 && fact('Topics', links('topic', node.topics)), node.stores.length > 0 && fact('Stores', node.stores.join(', ')),
+    [...passed].map(([why, n]) => fact(`Let pass: ${why}`, count(n))));
+}
+
+function topologyView(signal, name, app) {
+  const plan = watch(path`apps/${name}/graph`, signal, 10000), draw = graph('Topology');
+  const [rates, lags] = ['rate', 'lag'].map(figure => trace(state => state.apps[name]?.[figure], signal));
+  let chosen = null;
+  const picture = ({nodes, edges}) => {
+    const counts = live.state?.apps[name]?.operators ?? {}, node = nodes.find(n => n.name === chosen);
+    // An edge carries what its end takes in, unless other edges end there too.
+    const rateOf = e => edges.some(o => o !== e && o.to === e.to) ? counts[e.from]?.out : counts[e.to]?.in;
+    return [
+      draw(nodes.map(n => ({
+        id: n.name, kind: n.kind, name: n.topics[0] ?? n.stores[0] ?? n.name, detail: n.place, look: n.topics.length ? 'topic' : 'app',
+        tone: n === node ? 'chosen' : '', onclick: () => (chosen = n.name, redraw()),
+      })), edges.map(e => ({...e, rate: rateOf(e) ?? 0}))),
+      node ? operatorView(node, counts[node.name], app.data) : h('footer', 'Choose an operator to see its figures and its line in the program'),
+    ];
+  };
+  return () => [
+    card('Topology', null, loaded(plan, picture)),
+    h('div.columns', card('Records read a second', null, line('Records read a second', rates)), card('Lag', null, line('Lag', lags))),
+  ];
+}
+
+function tasksView(signal, name, app) {
+  const restoring = t => t.restoring?.map(r => h('div.faint', `${r.store}: ${count(r.next)} of ${count(r.end)}`));
+  const list = table('Tasks', t => t.task, [
+    ['Task', 'task'], ['State', 'state', t => [badge(t.state), t.error && h('div.error', t.error), restoring(t)], 'wrap'],
+    ['Member', 'member', t => [t.member ?? live.state?.member, t.moves_to && ` → ${t.moves_to}`], 'minor'],
+    ['Stream time', t => t.clock?.stream_time_ms ?? -1, t => moment(t.clock?.stream_time_ms), 'minor'],
+    number('Restarts', 'restarts', count, true), number('Late', 'late', count, true), number('Skipped', 'skipped', count, true),
+    number('State size', 'state_bytes', bytes, true), number('Lag', 'lag_records'),
+  ]);
+  return () => card('Tasks', null, app.data && list(app.data.tasks));
+}
+
+const views = new Map([['tasks', tasksView], ['stores', storesView], ['logs', logsView]]);
+
+export function appPage(signal, name, tab = 'topology') {
+  const app = watch(path`apps/${name}`, signal), view = (views.get(tab) ?? topologyView)(signal, name, app);
+  const steer = (action, what) => button(action, () => ask({
+    title: `${action} ${name}`, action, body: h('p', what),
+    run: () => send('POST', path`apps/${name}/${action.toLowerCase()}`).then(app.refresh),
+  }));
+  return () => {
+    const now = live.state?.apps[name], paused = /paused/i.test(app.data?.state);
+    return [
+      heading(name, {
+        within: ['Applications', '#/apps'],
+        beside: app.data && [badge(app.data.state), now?.failed > 0 && badge(`${many(now.failed, 'task')} failed`, 'bad')],
+        actions: app.data && (paused ? steer('Resume', 'Its tasks go on where they stand.') :
+          steer('Pause', 'Its tasks take no more records until they are resumed. Its stores can still be read.')),
+      }),
+      problem(app.error),
+      figures(['Read', rate(now?.rate)], ['Lag', count(now?.lag ?? app.data?.lag_records)], ['Tasks', count(app.data?.tasks.length)],
+        ['Of a core', cores(now?.cpu)], ['Memory', bytes(now?.memory_bytes)], ['Disk', bytes(now?.disk_bytes)]),
+      tabs('app', name, tab, ['Topology', 'Tasks', 'Stores', 'Logs']),
+      h('div.page', {key: tab}, view()),
+    ];
+  };
+}

@@ -1,0 +1,56 @@
+// Connectors and their tasks, through the routes of Kafka Connect.
+import {path, send, watch} from './api.js';
+import {line} from './chart.js';
+import {ask} from './dialog.js';
+import {h} from './dom.js';
+import {count, rate} from './format.js';
+import {all, live, sum, trace} from './live.js';
+import {badge, button, card, empty, figures, heading, link, links, loaded, named, number, search, table} from './parts.js';
+
+export function connectorsPage() {
+  let text = '';
+  const list = table('Connectors', c => c.name, [
+    ['Name', 'name', c => link('connector', c.name)],
+    ['State', 'state', c => [badge(c.failed ? 'failed' : c.state), c.error && h('div.error', c.error)], 'wrap'],
+    ['Kind', c => `${c.class} (${c.type})`, null, 'minor'],
+    ['Topics', c => Object.keys(c.topics ?? {})[0], c => links('topic', Object.keys(c.topics ?? {}).slice(0, 5)), 'minor wrap'],
+    number('Tasks', 'tasks', count, true), number('Records', 'rate', rate),
+  ], ['No connector to show. ', h('code', 'millstream connect create'), ' makes one.']);
+  return () => [
+    heading('Connectors'),
+    card('All connectors', search('Find a connector', v => text = v),
+      live.state ? list(named(all(live.state.connectors), text)) : !live.refusal && empty('Asking …')),
+  ];
+}
+
+export function connectorPage(signal, name) {
+  const at = path`/connectors/${name}`, status = watch(`${at}/status`, signal), config = watch(`${at}/config`, signal, 10000);
+  const rates = trace(state => state.connectors[name]?.rate, signal);
+  const steer = (action, method, route, what) => button(action, () => ask({
+    title: `${action} ${name}`, action, body: h('p', what), run: () => send(method, at + route).then(status.refresh),
+  }));
+  const tasks = table('Tasks', t => t.id, [
+    ['Task', 'id'], ['State', 'state', t => [badge(t.state), t.trace && h('div.error', t.trace)], 'wrap'], ['Runs on', 'worker_id'],
+  ], 'It has no tasks now.');
+  const settings = table('Settings', s => s[0], [['Setting', s => s[0], null, 'wrap'], ['Value', s => s[1], s => h('code', s[1]), 'wrap']]);
+  return () => {
+    const now = live.state?.connectors[name], state = status.data?.connector.state;
+    return [
+      heading(name, {
+        within: ['Connectors', '#/connectors'], beside: state && badge(state),
+        actions: state && [
+          steer('Restart', 'POST', '/restart?includeTasks=true', 'The connector and its tasks begin again at their last positions.'),
+          /paused|stopped/i.test(state) ? steer('Resume', 'PUT', '/resume', 'Its tasks go on where they stand.') :
+            steer('Pause', 'PUT', '/pause', 'Its tasks move no records until they are resumed.'),
+        ],
+      }),
+      loaded(status, s => [
+        s.connector.trace && h('p.problem', s.connector.trace),
+        figures(['Direction', s.type], ['Records', rate(now?.rate)], ['Tasks', count(s.tasks.length)],
+          s.type === 'sink' ? ['Lag', count(sum(all(now?.topics), 'lag'))] : ['Topics', count(all(now?.topics).length)]),
+        h('div.columns', card('Tasks', null, tasks(s.tasks)), card('Records a second', null, line('Records a second', rates))),
+        card('Settings', null, loaded(config, c => settings(Object.entries(c)))),
+      ]),
+    ];
+  };
+}

@@ -1,0 +1,99 @@
+// Page one: clients, topics, applications, groups and connectors as one graph.
+import {line, legend} from './chart.js';
+import {h} from './dom.js';
+import {brief, count, cores, many, rate} from './format.js';
+import {graph} from './graph.js';
+import {all, live, sum, trace} from './live.js';
+import {address, card, changed, check, empty, figures, heading, named, search} from './parts.js';
+
+const mostNodes = 120; // more are not told apart by anybody
+const mostAlone = 12;
+
+const ownTopics = state => all(state.topics).filter(t => !t.internal);
+const written = state => sum(ownTopics(state), 'rate');
+const lagging = state => sum(all(state.apps), 'lag') + sum(all(state.groups).filter(g => !g.owner?.startsWith('app:')), 'lag');
+const [writtenTrace, lagTrace] = [trace(written), trace(lagging)];
+
+// flowOf lists all nodes and edges. A client that writes and reads is two nodes, so that the flow keeps its direction.
+function flowOf(state, internal) {
+  const nodes = [], edges = [];
+  const shown = name => state.topics[name] && (internal || !state.topics[name].internal);
+  const add = (node, reads, writes, hidden = () => false) => {
+    const before = edges.length, visible = map => named(all(map)).filter(t => shown(t.name) && !hidden(t.name));
+    for (const t of visible(reads)) edges.push({from: `topic ${t.name}`, to: node.id, rate: t.rate ?? 0, lag: t.lag});
+    for (const t of visible(writes)) edges.push({from: node.id, to: `topic ${t.name}`, rate: t.rate ?? 0});
+    if (edges.length > before || node.look === 'app' || node.look === 'connector') nodes.push(node);
+  };
+  const node = (look, kind, one, detail, bad) =>
+    ({id: `${look} ${one.name}`, look, kind, name: one.name, detail, href: address(look, one.name), tone: bad ? 'bad' : ''});
+  for (const t of named(all(state.topics)).filter(t => shown(t.name))) {
+    nodes.push({...node('topic', 'topic', t, t.offline ? `${t.offline} without a leader` : many(t.records, 'record'), t.offline), rate: t.rate});
+  }
+  for (const a of named(all(state.apps))) {
+    const detail = a.failed ? `${many(a.failed, 'task')} failed` : /paused/i.test(a.state) ? 'paused' : `${many(a.tasks, 'task')} · ${cores(a.cpu)}`;
+    // What an application writes to read it again is a repartition: its own page shows that.
+    add(node('app', 'application', a, detail, a.failed), a.inputs, a.outputs, name => !internal && a.inputs?.[name]?.internal);
+  }
+  for (const c of named(all(state.connectors))) {
+    const [reads, writes] = c.type === 'sink' ? [c.topics] : [null, c.topics], failed = c.failed || /failed/i.test(c.state);
+    add(node('connector', `${c.type} connector`, c, `${failed ? 'failed' : c.state.toLowerCase()} · ${c.class}`, failed), reads, writes);
+  }
+  for (const g of named(all(state.groups)).filter(g => !g.owner)) add(node('group', 'group', g, many(g.members, 'member')), g.topics);
+  for (const c of named(all(state.clients))) {
+    const client = (kind, map) => ({id: `${kind} ${c.name}`, look: 'client', kind, name: c.name, detail: `${brief(sum(all(map), 'bytes_rate'))} bytes/s`});
+    add(client('producer', c.writes), null, c.writes);
+    add(client('consumer', c.reads), c.reads);
+  }
+  return {nodes, edges};
+}
+
+// choose takes what is searched for, or else the busiest, each with its neighbours, until the picture is full.
+function choose({nodes, edges}, text) {
+  const weight = new Map(nodes.map(n => [n.id, n.tone ? 1e12 : n.rate ?? 0])), near = new Map(nodes.map(n => [n.id, []]));
+  for (const e of edges) {
+    for (const [id, other] of [[e.from, e.to], [e.to, e.from]]) {
+      weight.set(id, weight.get(id) + e.rate + 1);
+      near.get(id).push(other);
+    }
+  }
+  // By orders of magnitude, so that the choice does not change with each second.
+  const grade = n => Math.floor(Math.log10(1 + weight.get(n.id)));
+  const chosen = new Set(), take = id => chosen.size < mostNodes && chosen.add(id);
+  let alone = 0;
+  for (const n of nodes.filter(n => n.name.toLowerCase().includes(text)).sort((a, b) => grade(b) - grade(a))) {
+    if (!near.get(n.id).length && n.look === 'topic' && ++alone > mostAlone) continue;
+    take(n.id);
+    near.get(n.id).forEach(take);
+    if (text) near.get(n.id).flatMap(id => near.get(id)).forEach(take);
+  }
+  return nodes.filter(n => chosen.has(n.id));
+}
+
+export function flowPage() {
+  const draw = graph('Flow of records');
+  let text = '', internal = false;
+  const picture = state => {
+    const flow = flowOf(state, internal), chosen = choose(flow, text), left = flow.nodes.length - chosen.length;
+    if (!flow.nodes.length) return empty('Nothing flows yet. ', h('a', {href: '#/topics'}, 'Make a topic'), ' and write to it.');
+    return [
+      chosen.length ? draw(chosen, flow.edges) : empty('Nothing has such a name.'),
+      h('footer', legend(['accent', 'keeps up'], ['warn', 'behind'], ['bad', 'far behind']),
+        h('span', left > 0 ? `${count(left)} more are not drawn: search for them by name` : 'The wider an edge, the more records a second')),
+    ];
+  };
+  return () => {
+    const state = live.state;
+    if (!state) return [heading('Flow'), !live.refusal && empty('Asking …')];
+    const members = all(state.members);
+    return [
+      heading('Flow'),
+      figures(['Written', rate(written(state))], ['Lag', brief(lagging(state))], ['Topics', count(ownTopics(state).length)],
+        ['Applications', count(all(state.apps).length)], ['Connectors', count(all(state.connectors).length)],
+        ['Members up', `${members.filter(m => m.up).length} of ${members.length}`]),
+      card('Who writes and reads what', h('div.actions',
+        check('Internal topics', {onchange: changed(v => internal = v)}), search('Find in the flow', v => text = v)), picture(state)),
+      h('div.columns', card('Records written a second', null, line('Records written a second', writtenTrace)),
+        card('Records not read yet', null, line('Lag of all groups and applications', lagTrace))),
+    ];
+  };
+}

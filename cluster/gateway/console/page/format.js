@@ -1,0 +1,68 @@
+// Figures, times and bytes as people read them.
+
+const whole = new Intl.NumberFormat('en');
+const short = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3});
+
+export const count = n => n == null || n < 0 ? '–' : whole.format(Math.round(n));
+export const brief = n => n >= 10000 ? short.format(n) : n > 0 && n < 10 ? String(+n.toFixed(n < 0.1 ? 2 : 1)) : count(n ?? 0);
+export const rate = n => `${brief(n)}/s`;
+export const many = (n, word) => `${count(n)} ${word}${n === 1 ? '' : 's'}`;
+export const cores = n => `${(100 * (n ?? 0)).toFixed(1)} %`;
+
+export function bytes(n) {
+  if (n == null || n < 0) return '–';
+  const step = Math.min(Math.floor(Math.log2(n || 1) / 10), 4), scaled = n / 1024 ** step;
+  return `${scaled.toFixed(step && scaled < 100 ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][step]}`;
+}
+
+const pad = (n, width = 2) => String(n).padStart(width, '0');
+
+export function clock(ms) {
+  const d = new Date(ms);
+  return `${pad(d.getHours())}:${pad(d.getMinutes())}:${pad(d.getSeconds())}`;
+}
+
+// moment is a time in the browser's zone, with its day unless that is today.
+export function moment(ms) {
+  const d = new Date(ms);
+  if (ms == null || ms < 0 || isNaN(d)) return '–';
+  const day = d.toDateString() === new Date().toDateString() ? '' : `${d.getFullYear()}-${pad(d.getMonth() + 1)}-${pad(d.getDate())} `;
+  return `${day}${clock(ms)}.${pad(d.getMilliseconds(), 3)}`;
+}
+
+export function span(ms) {
+  const s = Math.max(0, Math.round(ms / 1000));
+  return s < 90 ? `${s} s` : s < 5400 ? `${Math.round(s / 60)} min` : s < 172800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86400)} days`;
+}
+
+export const cut = (text, most) => text.length > most ? `${text.slice(0, most - 1).toWellFormed()}…` : text;
+
+// indent lays JSON out without reading its numbers, which would round those beyond 2^53. It is null for what is no JSON.
+export function indent(text) {
+  try {
+    JSON.parse(text);
+  } catch {
+    return null;
+  }
+  let depth = 0;
+  const line = () => `\n${'  '.repeat(Math.min(depth, 40))}`;
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, token => {
+    if (token === '{' || token === '[') return depth++, token + line();
+    if (token === '}' || token === ']') return depth--, line() + token;
+    return token === ',' ? token + line() : token === ':' ? ': ' : token.trim();
+  });
+}
+
+export const octets = (text, encoding) =>
+  encoding === 'base64' ? Uint8Array.from(atob(text), c => c.charCodeAt(0)) : new TextEncoder().encode(text);
+
+export const hex = data => Array.from(data, b => pad(b.toString(16))).join(' ');
+
+export function hexDump(data) {
+  const rows = [];
+  for (let at = 0; at < data.length; at += 16) {
+    const row = data.subarray(at, at + 16), text = Array.from(row, b => b >= 32 && b < 127 ? String.fromCharCode(b) : '·').join('');
+    rows.push(`${pad(at.toString(16), 6)}  ${hex(row).padEnd(47)}  ${text}`);
+  }
+  return rows.join('\n');
+}

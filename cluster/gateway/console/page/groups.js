@@ -1,0 +1,98 @@
+// Consumer groups: their members, journal and lag, and moving their positions.
+import {path, send, watch} from './api.js';
+import {heat, legend} from './chart.js';
+import {ask, confirm} from './dialog.js';
+import {h} from './dom.js';
+import {count, moment, rate} from './format.js';
+import {all, live} from './live.js';
+import {
+  badge, button, card, changed, empty, field, figures, heading, input, link, loaded, named, number, search, select, table,
+} from './parts.js';
+
+const heatMs = 10 * 60 * 1000;
+
+function ownerOf(group) {
+  const [, kind, name] = /^(app|connector):(.*)$/s.exec(group?.owner ?? '') ?? [];
+  return kind ? link(kind, name) : '–';
+}
+
+export function groupsPage(signal) {
+  let text = '', listed = null;
+  const list = table('Groups', g => g.name, [
+    ['Name', 'name', g => link('group', g.name)], ['State', 'state', g => badge(g.state)], ['Belongs to', 'owner', ownerOf, 'minor'],
+    number('Members', 'members', count, true), number('Read', 'rate', n => n == null ? '–' : rate(n), true), number('Lag', 'lag'),
+  ], 'No group to show.');
+  return () => [
+    heading('Groups'),
+    card('All groups', search('Find a group', v => text = v),
+      live.state ? list(named(all(live.state.groups), text)) : loaded(listed ??= watch('groups', signal), d => list(named(d.groups, text)))),
+  ];
+}
+
+const targets = [['earliest', 'The oldest record'], ['latest', 'The end'], ['time', 'A time'], ['offset', 'An offset'], ['shift', 'By so many']];
+
+// reset shows what would move first. Any change of the form makes it a dry run again.
+function reset(name, group) {
+  let target = 'earliest', plan = null;
+  const moves = table('Positions that would move', o => `${o.topic} ${o.partition}`, [
+    ['Topic', 'topic'], number('Partition', 'partition'), number('From', 'from'), number('To', 'to'),
+  ], 'No position would move.');
+  const toOf = v => target === 'time' ? new Date(v.time).toISOString() : v.offset ?? v.shift?.replace(/^\d/, '+$&') ?? target;
+  ask({
+    title: 'Reset positions', action: () => plan ? 'Reset' : 'Dry run', danger: () => Boolean(plan),
+    body: () => [
+      h('div.fields', {oninput: changed(() => plan = null)},
+        h('div.row', field('To', select('target', targets, {onchange: changed(v => target = v)})),
+          field('Topic', select('topic', [['', 'All'], ...new Set(group.data?.offsets.map(o => o.topic))]))),
+        target === 'time' && field('Time', input('time', {type: 'datetime-local', step: 1, required: true})),
+        target === 'offset' && field('Offset', input('offset', {type: 'number', min: 0, required: true})),
+        target === 'shift' && field('Records; below 0 goes back', input('shift', {type: 'number', required: true}))),
+      plan ? h('div.plan', h('p', {role: 'status'}, 'Nothing has changed yet. This is what would:'), moves(plan.offsets)) :
+        h('p.faint', 'A dry run shows what would move. The group must have no members.'),
+    ],
+    async run(v) {
+      const answer = await send('POST', path`groups/${name}/reset`, {to: toOf(v), topic: v.topic || undefined, execute: Boolean(plan)});
+      if (answer.done) return group.refresh();
+      plan = answer;
+      return false;
+    },
+  });
+}
+
+function heatMap({rows, step_ms: step}) {
+  if (!rows.length) return empty('No lag has been seen yet.');
+  return heat('Lag of each partition over time', rows.map(r => ({name: `${r.topic}/${r.partition}`, values: r.lags})), heatMs / step, heatMs);
+}
+
+export function groupPage(signal, name) {
+  const group = watch(path`groups/${name}`, signal), history = watch(path`groups/${name}/lag-history`, signal, 3000);
+  const positions = table('Positions', o => `${o.topic} ${o.partition}`, [
+    ['Topic', 'topic', o => link('topic', o.topic)], number('Partition', 'partition'), number('Committed', 'committed', count, true),
+    number('End', 'end', count, true), number('Lag', 'lag'),
+  ], 'The group has committed no position.');
+  const members = table('Members', m => m.member, [
+    ['Member', 'member', null, 'wrap'], ['Client', 'client', null, 'minor'], ['Host', 'host', null, 'minor'],
+    ['Partitions', m => Object.entries(m.partitions ?? {}).map(([topic, list]) => `${topic}: ${list.join(', ')}`).join('; '), null, 'wrap'],
+  ], 'The group has no members now.');
+  const journal = table('Journal', e => e.line, [
+    ['Time', 'line', e => moment(Date.parse(e.at))], number('Generation', 'generation', count, true), ['What happened', 'what', null, 'wrap'],
+    ['Member', 'member', null, 'minor wrap'],
+  ], 'Nothing has happened since the coordinator began.');
+  const remove = () => confirm('Delete group', name, 'Its positions are lost.', async () => {
+    await send('DELETE', path`groups/${name}`);
+    location.hash = '#/groups';
+  });
+  return () => [
+    heading(name, {
+      within: ['Groups', '#/groups'], beside: group.data && badge(group.data.state),
+      actions: group.data && [button('Delete', remove, {class: 'danger'}), button('Reset positions', () => reset(name, group), {class: 'primary'})],
+    }),
+    loaded(group, g => [
+      figures(['Lag', count(g.lag)], ['Read', rate(live.state?.groups[name]?.rate)], ['Members', count(g.members)],
+        ['Generation', count(g.generation)]),
+      card('Lag over ten minutes', legend(['sunken', 'not known'], ['calm', 'none'], ['heat', 'most']), loaded(history, heatMap)),
+      h('div.columns', card('Positions', null, positions(g.offsets)), card('Members', null, members(g.assignments))),
+      card('Journal', null, journal(g.journal.map((e, line) => ({...e, line})).reverse())),
+    ]),
+  ];
+}

@@ -1,0 +1,47 @@
+// What needs care: members, partitions, applications, connectors and damage.
+import {watch} from './api.js';
+import {h} from './dom.js';
+import {count, many} from './format.js';
+import {all, live} from './live.js';
+import {stateOf} from './members.js';
+import {badge, card, empty, heading, link, loaded, number, table} from './parts.js';
+
+function findings(state) {
+  const {reasons = [], damaged, troubled} = state.health;
+  return [
+    ...reasons,
+    ...all(state.members).filter(m => !m.up).map(m => [`Member ${m.name} `, stateOf(m)]),
+    troubled > 0 && `${many(troubled, 'partition')} without a leader or with replicas that do not keep up`,
+    damaged > 0 && `${many(damaged, 'range')} of the log cannot be read`,
+    ...all(state.apps).filter(a => a.failed).map(a => [link('app', a.name), `: ${many(a.failed, 'task')} failed`]),
+    ...all(state.connectors).filter(c => c.failed || /failed/i.test(c.state)).map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
+  ].filter(Boolean);
+}
+
+export const troubles = state => findings(state).length;
+
+const damageOf = d => [
+  ...d.lost.map(c => ({what: `The class ${c.class} takes no writes`, why: c.reason})),
+  ...d.read_only.map(p => ({...p, what: 'Takes no writes', why: p.error})),
+  ...d.ranges.map(r => ({...r, what: r.from < 0 && r.to < 0 ? 'Entries cannot be read' : `Offsets ${count(r.from)} to ${count(r.to)}`, why: r.error})),
+].map((one, line) => ({...one, line}));
+
+export function healthPage(signal) {
+  const cluster = watch('cluster', signal), damage = watch('/damage', signal, 5000);
+  const place = [['Topic', 'topic', p => p.topic ? link('topic', p.topic) : '–'], number('Partition', 'partition')];
+  const partitions = table('Partitions in trouble', p => `${p.topic} ${p.partition}`, [...place, ['What is wrong', 'what', null, 'wrap']],
+    'Every partition has a leader, and its replicas keep up.');
+  const ranges = table('Damage', d => d.line, [...place, ['What', 'what', null, 'wrap'], ['Why', 'why', null, 'wrap']],
+    'This member has found no damage.');
+  const summary = state => {
+    const [found, notes] = [findings(state), state.health.notes ?? []];
+    return card('Now', found.length ? badge('needs care', 'warn') : badge('healthy'),
+      found.length + notes.length ? h('ul.findings', found.map(one => h('li.bad', one)), notes.map(note => h('li', note))) :
+        empty('All members answer, and no task or connector has failed.'));
+  };
+  return () => [
+    heading('Health'), live.state && summary(live.state),
+    card('Partitions', null, loaded(cluster, c => partitions(c.troubled))),
+    card('Damage', null, loaded(damage, d => [ranges(damageOf(d)), d.unlisted > 0 && h('footer', `${count(d.unlisted)} more are not listed`)])),
+  ];
+}

@@ -1,0 +1,75 @@
+// The state of the cluster as the live feed tells it, and its last five minutes for charts.
+import {Refusal, lines, persist} from './api.js';
+import {redraw} from './dom.js';
+
+const keptPoints = 300;
+const silenceMs = 5000; // a member tells something each second
+
+export const live = {
+  state: null,
+  goneSince: null, // ms since 1970, while the member does not answer
+  refusal: null,
+};
+
+// merge applies a JSON merge patch. Keys are users' names, so the objects have no prototype that one could meet.
+function merge(target, patch) {
+  if (patch === null || typeof patch !== 'object' || Array.isArray(patch)) return patch;
+  if (target === null || typeof target !== 'object' || Array.isArray(target)) target = Object.create(null);
+  for (const [key, value] of Object.entries(patch)) {
+    if (value === null) delete target[key];
+    else target[key] = merge(target[key], value);
+  }
+  return target;
+}
+
+// all lists one of the state's maps, each with its name.
+export const all = map => Object.entries(map ?? {}).map(([name, value]) => ({...value, name}));
+
+export const sum = (list, field) => list.reduce((total, one) => total + Math.max(one[field] ?? 0, 0), 0);
+
+const traces = new Set();
+
+// trace records a figure each second from now on, until signal ends.
+export function trace(figure, signal) {
+  const t = {figure, points: []};
+  traces.add(t);
+  signal?.addEventListener('abort', () => traces.delete(t));
+  if (live.state) note(t);
+  return t.points;
+}
+
+function note({figure, points}) {
+  points.push([live.state.at_ms, figure(live.state) ?? 0]);
+  if (points.length > keptPoints) points.shift();
+}
+
+async function listen(signal) {
+  const silent = new AbortController();
+  const wait = () => setTimeout(() => silent.abort(), silenceMs);
+  let timer = wait(), event = '';
+  try {
+    for await (const line of lines('live', AbortSignal.any([signal, silent.signal]), 'text/event-stream')) {
+      if (line.startsWith('event:')) event = line.slice(6).trim();
+      if (!line.startsWith('data:') || (event !== 'snapshot' && event !== 'change')) continue;
+      clearTimeout(timer);
+      timer = wait();
+      live.state = merge(event === 'snapshot' ? null : live.state, JSON.parse(line.slice(5)));
+      live.heardAt = Date.now();
+      live.goneSince = live.refusal = null;
+      traces.forEach(note);
+      redraw();
+    }
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+export function connect() {
+  persist(new AbortController().signal, listen, error => {
+    live.refusal = error instanceof Refusal ? error : null;
+    const denied = [401, 403].includes(live.refusal?.status);
+    if (!denied) live.goneSince ??= Math.max(live.heardAt ?? Date.now(), Date.now() - silenceMs);
+    redraw();
+    return !denied; // each try with a wrong login counts against its address
+  });
+}

@@ -1,0 +1,49 @@
+// What members and tasks log, as it comes, the newest first.
+import {Refusal, lasting, objects, persist, query} from './api.js';
+import {h, redraw} from './dom.js';
+import {moment} from './format.js';
+import {all, live} from './live.js';
+import {badge, card, empty, field, form, heading, input, link, named, problem, select, submit} from './parts.js';
+
+const mostKept = 200;
+const levels = [['', 'All'], ['info', 'Info and above'], ['warn', 'Warnings and errors'], ['error', 'Errors']];
+
+// logsView shows the lines of one application, or of everything if app is left out.
+export function logsView(signal, app) {
+  let reading = null, numbered = 0;
+  const begin = asked => {
+    reading?.stop.abort();
+    const r = reading = {stop: new AbortController(), lines: [], error: null};
+    persist(AbortSignal.any([signal, r.stop.signal]), async until => {
+      let fresh = true; // each try begins with the last lines again
+      for await (const line of objects(`logs${query({app, ...asked, limit: mostKept, follow: true})}`, until)) {
+        r.lines = [{...line, key: numbered++}, ...fresh ? [] : r.lines.slice(0, mostKept - 1)];
+        [fresh, r.error] = [false, null];
+        redraw();
+      }
+    }, error => {
+      r.error = error instanceof Refusal ? error : null;
+      redraw();
+      return !lasting(error);
+    });
+    redraw();
+  };
+  const origin = l => [l.member > 0 && `member ${l.member}`, l.task && `task ${l.task}`].filter(Boolean).join(' · ');
+  const row = l => h('li', {key: l.key}, h('span.time', moment(l.time_ms)), badge(l.level),
+    h('div', h('span.message', l.message), !app && l.app && link('app', l.app), h('span.faint', origin(l)),
+      h('code', Object.entries(l.attrs ?? {}).map(([k, v]) => [h('span.faint', `${k}=`), `${v} `]))));
+  const onchange = ({target}) => target.form.requestSubmit();
+  begin({});
+  return () => card('Log', h('span.tailing', 'Live'),
+    form('controls', begin,
+      !app && field('Application', select('app', [['', 'All, and the members'], ...named(all(live.state?.apps)).map(a => a.name)], {onchange}),
+        {class: 'wide'}),
+      field('Level', select('level', levels, {onchange}), {class: 'wide'}), field('Contains', input('contains'), {class: 'wide'}),
+      h('div.actions', submit('Show'))),
+    problem(reading.error), reading.lines.length ? h('ol.log', reading.lines.map(row)) : !reading.error && empty('No such line so far.'));
+}
+
+export function logsPage(signal) {
+  const view = logsView(signal);
+  return () => [heading('Logs'), view()];
+}

@@ -1,0 +1,143 @@
+// The records of a topic: the newest, a search that says how far it has read, a live tail; and writing one.
+import {Refusal, lasting, objects, path, persist, query, send} from './api.js';
+import {ask} from './dialog.js';
+import {h, redraw} from './dom.js';
+import {count, many, moment} from './format.js';
+import {address, button, card, changed, check, field, form, input, problem, select, submit} from './parts.js';
+import {formats, glance, payloadOf, whole} from './payload.js';
+import {pairs} from './topics.js';
+
+const mostKept = 100;
+const mostFetched = 2000; // to find the newest among those of many partitions
+
+const starts = [['newest', 'Newest'], ['earliest', 'Oldest'], ['offset', 'Offset'], ['time', 'Time']];
+const idOf = r => `${r.partition}:${r.offset}`;
+const older = (a, b) => a.timestamp_ms - b.timestamp_ms || a.partition - b.partition || a.offset - b.offset;
+
+export function writeRecord(topic, written) {
+  ask({
+    title: `Write to ${topic}`, action: 'Write',
+    body: [
+      h('div.row', field('Key', input('key', {placeholder: 'none'})),
+        field('Partition', input('partition', {type: 'number', min: 0, placeholder: 'by its key'}))),
+      field('Value', h('textarea', {name: 'value', rows: 5, spellcheck: 'false', autofocus: true})),
+      field('Headers, one a line', h('textarea', {name: 'headers', rows: 2, placeholder: 'name=value', spellcheck: 'false'})),
+      check('No value: a tombstone for the key', {name: 'tombstone'}), check('Follow it through the applications', {name: 'follow'}),
+    ],
+    async run(v) {
+      const record = {
+        key: v.key || null, value: v.tombstone ? null : v.value, partition: v.partition ? +v.partition : undefined,
+        headers: pairs(v.headers).map(([key, value]) => ({key, value})),
+      };
+      if (v.follow) await send('POST', path`topics/${topic}/trace`);
+      const {records: [at]} = await send('POST', path`topics/${topic}/records`, record, 'application/x-ndjson');
+      if (v.follow) location.hash = address('topic', topic, 'follow', at.partition, at.offset);
+      else written?.();
+    },
+  });
+}
+
+// A reading is one search or tail. asked has the parameters of the route.
+function read(signal, topic, asked) {
+  const stop = new AbortController(), both = AbortSignal.any([signal, stop.signal]), newestFirst = !asked.limit;
+  const r = {asked, found: new Map(), seen: 0, progress: null, error: null, running: true, stop: () => (stop.abort(), r.running = false)};
+  r.shown = () => {
+    const sorted = [...r.found.values()].sort(older), kept = newestFirst ? sorted.slice(-mostKept).reverse() : sorted;
+    r.found = new Map(kept.map(record => [idOf(record), record]));
+    return kept;
+  };
+  const run = async until => {
+    for await (const line of objects(path`topics/${topic}/records` + query({...asked, progress: true}), until)) {
+      r.error = null;
+      if (line.progress) r.progress = line.progress;
+      else if (!r.found.has(idOf(line))) r.seen += Boolean(r.found.set(idOf(line), line));
+      if (r.found.size > 10 * mostKept) r.shown();
+      redraw();
+    }
+  };
+  const failed = error => {
+    r.error = both.aborted ? null : error;
+    redraw();
+    return !lasting(error);
+  };
+  (asked.follow ? persist(both, run, failed) : run(both).catch(failed)).then(() => {
+    r.running = false;
+    redraw();
+  });
+  return r;
+}
+
+function standing(r, shown) {
+  const p = r.progress, searching = r.asked.key || r.asked.contains || r.asked.filter;
+  if (r.asked.follow) {
+    const tally = `${many(r.seen, 'record')}${r.seen > shown ? `, the newest ${shown} are shown` : ''}`;
+    return r.running ? `Live: ${tally}` : `Stopped after ${tally}`;
+  }
+  if (!p) return r.running ? 'Reading …' : 'Nothing was read.';
+  const end = r.running ? 'reading on …' : p.done && shown < (r.asked.limit ?? Infinity) ? 'that is all' : 'there may be more';
+  if (!r.asked.limit) return r.running ? 'Reading …' : shown ? `The newest ${many(shown, 'record')}` : 'The topic has no records yet.';
+  return `Read ${count(p.read)} of ${count(p.total)}${searching ? `, ${count(shown)} found` : ''}; ${end}`;
+}
+
+function recordRow(topic, r, format, opened) {
+  const ontoggle = event => {
+    opened[event.target.open ? 'add' : 'delete'](idOf(r));
+    redraw();
+  };
+  return h('details.record', {key: idOf(r), ontoggle},
+    h('summary', h('span.place', `${r.partition} · ${r.offset}`), h('span.time', moment(r.timestamp_ms)),
+      h('code.key', glance(payloadOf(r, 'key'), format)), h('code.value', glance(payloadOf(r, 'value'), format))),
+    opened.has(idOf(r)) && h('div.opened',
+      whole('Key', payloadOf(r, 'key'), format), whole('Value', payloadOf(r, 'value'), format),
+      r.headers.length > 0 && h('div.payload', h('h3', 'Headers'),
+        h('pre', {tabindex: 0}, r.headers.map(one => [glance({text: one.key}), ': ', glance({text: one.value, encoding: one.encoding}), '\n']))),
+      h('a.button', {href: address('topic', topic, 'follow', r.partition, r.offset)}, 'Follow this record')));
+}
+
+export function recordsView(signal, topic, described) {
+  const opened = new Set();
+  let reading = null, format = 'auto', start = 'newest';
+  const begin = asked => {
+    reading?.stop();
+    opened.clear();
+    reading = read(signal, topic, asked);
+    redraw();
+  };
+  const last = (n, partition) => `-${Math.max(1, Math.min(n, Math.floor(mostFetched / (partition ? 1 : described.data.partitions.length))))}`;
+  const conditions = ({partition, key, contains, filter}) => ({partition, key, contains, filter});
+  const find = (v, inputs) => {
+    // A search goes forward through all there is.
+    if (start === 'newest' && (v.key || v.contains || v.filter)) start = inputs.elements.start.value = 'earliest';
+    if (start === 'newest') return begin({...conditions(v), from: last(mostKept, v.partition)});
+    begin({...conditions(v), limit: mostKept, from: start === 'time' ? new Date(v.time).toISOString() : v.offset ?? start});
+  };
+  const tail = ({target}) => {
+    const v = Object.fromEntries(new FormData(target.form));
+    begin({...conditions(v), from: last(10, v.partition), follow: true});
+  };
+  const controls = () => form('controls', find,
+    field('Start at', select('start', starts, {onchange: changed(v => start = v)})),
+    start === 'offset' && field('Offset', input('offset', {type: 'number', min: 0, required: true})),
+    start === 'time' && field('Time', input('time', {type: 'datetime-local', step: 1, required: true}), {class: 'wide'}),
+    field('Partition', input('partition', {type: 'number', min: 0, max: described.data.partitions.length - 1, placeholder: 'all'})),
+    field('Key', input('key')), field('Contains', input('contains')),
+    field('Filter', input('filter', {placeholder: 'value.amount > 100'}), {class: 'wide'}),
+    h('div.actions', submit('Search'), reading.running && reading.asked.follow ? button('Stop the tail', () => (reading.stop(), redraw())) :
+      button('Live tail', tail)));
+  const view = () => {
+    if (!described.data) return card('Records', null, problem(described.error));
+    reading ??= read(signal, topic, {from: last(mostKept)});
+    const r = reading, shown = r.shown(), p = r.progress, more = !r.running && r.asked.limit && p && (!p.done || shown.length >= r.asked.limit);
+    return card('Records', field('Show as', select('format', formats, {onchange: changed(v => format = v)}), {class: 'inline'}),
+      controls(), (r.error instanceof Refusal || !r.asked.follow) && problem(r.error),
+      h('div.progress', h('span.told', {role: !r.running && 'status', class: r.running && r.asked.follow && 'tailing'}, standing(r, shown.length)),
+        r.running && !r.asked.follow && [h('progress', {max: p?.total || 1, value: p?.read, 'aria-label': 'Read so far'}),
+          button('Stop', () => (r.stop(), redraw()), {class: 'small'})],
+        more && button('Read on', () => begin({...r.asked, from: p.cursor}), {class: 'small'})),
+      shown.length > 0 && h('div.records',
+        h('div.record.head', {'aria-hidden': 'true'}, ['Partition · offset', 'Time', 'Key', 'Value'].map(title => h('span', title))),
+        shown.map(record => recordRow(topic, record, format, opened))));
+  };
+  view.refresh = () => reading && !reading.asked.follow && !reading.asked.limit && begin(reading.asked);
+  return view;
+}

@@ -1,0 +1,117 @@
+// The list of topics, and one topic with its partitions and settings.
+import {path, send, watch} from './api.js';
+import {ask, confirm} from './dialog.js';
+import {h} from './dom.js';
+import {bytes, count, rate} from './format.js';
+import {all, live, sum} from './live.js';
+import {
+  address, badge, button, card, changed, check, field, figures, heading, input, link, loaded, named, number, search, table, tabs,
+} from './parts.js';
+import {recordsView, writeRecord} from './records.js';
+import {traceView} from './trace.js';
+
+// pairs reads lines of name=value.
+export const pairs = text => text.split('\n').filter(line => line.trim()).map(line => {
+  const [name, ...value] = line.split('=');
+  return [name.trim(), value.join('=').trim()];
+});
+
+function createTopic() {
+  ask({
+    title: 'New topic', action: 'Create',
+    body: [
+      field('Name', input('name', {required: true})),
+      h('div.row', field('Partitions', input('partitions', {type: 'number', min: 1, value: 1, required: true})),
+        field('Replicas', input('replicas', {type: 'number', min: 1, placeholder: 'default'}))),
+      field('Settings, one a line', h('textarea', {name: 'configs', rows: 3, placeholder: 'retention.ms=86400000'})),
+    ],
+    async run({name, partitions, replicas, configs}) {
+      const topic = {name: name.trim(), partitions: +partitions, replicas: +replicas || undefined, configs: Object.fromEntries(pairs(configs))};
+      await send('POST', 'topics', topic);
+      location.hash = address('topic', topic.name);
+    },
+  });
+}
+
+export function topicsPage(signal) {
+  // Who may not see the feed still has their own topics.
+  let text = '', internal = false, listed = null;
+  const list = table('Topics', t => t.name, [
+    ['Name', 'name', t => [link('topic', t.name), t.internal && badge('internal'), t.offline > 0 && badge('offline')]],
+    number('Partitions', 'partitions', count, true), number('Replicas', 'replicas', count, true), number('Records', 'records'),
+    number('Written', 'rate', n => n == null ? '–' : rate(n)),
+  ], 'No topic to show.');
+  const shown = topics => list(named(topics.filter(t => internal || !t.internal), text));
+  return () => [
+    heading('Topics', {actions: button('New topic', createTopic, {class: 'primary'})}),
+    card('All topics', h('div.actions', check('Internal', {onchange: changed(v => internal = v)}), search('Find a topic', v => text = v)),
+      live.state ? shown(all(live.state.topics)) : loaded(listed ??= watch('topics', signal), data => shown(data.topics))),
+  ];
+}
+
+function partitionsView(name, topic) {
+  const list = table('Partitions', p => p.partition, [
+    ['Partition', 'partition'], ['Leader', 'leader', p => p.leader > 0 ? `member ${p.leader}` : badge('offline')],
+    ['Replicas', p => p.replicas.join(', '), null, 'minor'],
+    number('First offset', 'start', count, true), number('Next offset', 'end'), number('Size', 'bytes', bytes),
+  ]);
+  const add = () => ask({
+    title: 'More partitions', action: 'Add',
+    body: [
+      h('p', 'Keys go to other partitions from then on, and a topic never gets fewer.'),
+      field('Partitions in all', input('n', {type: 'number', min: topic.data.partitions.length + 1, required: true})),
+    ],
+    run: ({n}) => send('PATCH', path`topics/${name}`, {partitions: +n}).then(topic.refresh),
+  });
+  return () => card('Partitions', topic.data && button('Add partitions', add), loaded(topic, t => list(t.partitions)));
+}
+
+function readersView(name) {
+  const list = table('Readers', r => `${r.kind} ${r.name}`, [
+    ['Name', 'name', r => link(r.kind, r.name)], ['Kind', r => r.kind === 'app' ? 'application' : r.kind],
+    number('Read', 'rate', rate), number('Lag', 'lag'),
+  ], 'No group, application or connector reads this topic.');
+  const of = (kind, some, map) => some.filter(one => one[map]?.[name]).map(one => ({...one[map][name], kind, name: one.name}));
+  return () => card('Readers', null, live.state && list(named([
+    ...of('app', all(live.state.apps), 'inputs'), ...of('group', all(live.state.groups).filter(g => !g.owner), 'topics'),
+    ...of('connector', all(live.state.connectors).filter(c => c.type === 'sink'), 'topics'),
+  ])));
+}
+
+function settingsView(name, topic) {
+  const edit = setting => ask({
+    title: setting.name, action: 'Save',
+    body: [setting.doc && h('p', setting.doc), field('Value; empty for the default', input('value', {value: setting.value}))],
+    run: ({value}) => send('PATCH', path`topics/${name}`, {configs: {[setting.name]: value.trim() || null}}).then(topic.refresh),
+  });
+  const list = table('Settings', s => s.name, [
+    ['Setting', 'name', null, 'wrap'], ['Value', 'value', s => [h('code', s.value), !s.default && badge('set', 'info')], 'wrap'],
+    ['Change', null, s => button('Edit', () => edit(s), {class: 'small', 'aria-label': `Edit ${s.name}`}), 'number'],
+  ]);
+  const remove = () => confirm('Delete topic', name, 'All its records are lost.', async () => {
+    await send('DELETE', path`topics/${name}`);
+    location.hash = '#/topics';
+  });
+  return () => card('Settings', button('Delete topic', remove, {class: 'danger'}), loaded(topic, t => list(t.configs)));
+}
+
+const views = new Map([['partitions', partitionsView], ['readers', readersView], ['settings', settingsView]]);
+
+export function topicPage(signal, name, tab = 'records', ...place) {
+  const topic = watch(path`topics/${name}`, signal, 3000);
+  const records = !views.has(tab) && tab !== 'follow' && recordsView(signal, name, topic);
+  const view = records || (tab === 'follow' ? traceView(signal, name, ...place) : views.get(tab)(name, topic));
+  return () => {
+    const now = live.state?.topics[name], partitions = topic.data?.partitions;
+    return [
+      heading(name, {
+        within: ['Topics', '#/topics'], beside: topic.data?.internal && badge('internal'),
+        actions: button('Write a record', () => writeRecord(name, records?.refresh), {class: 'primary'}),
+      }),
+      figures(['Records', count(now?.records)], ['Written', rate(now?.rate)], ['Partitions', count(partitions?.length)],
+        ['Size', bytes(partitions && sum(partitions, 'bytes'))]),
+      tabs('topic', name, tab, ['Records', 'Follow', 'Partitions', 'Readers', 'Settings']),
+      h('div.page', {key: tab}, view()),
+    ];
+  };
+}

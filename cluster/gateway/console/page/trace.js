@@ -1,0 +1,78 @@
+// Follows one record: through which operators it went, what became of it, and on from there.
+import {get, objects, path, pause, query, send} from './api.js';
+import {h, redraw} from './dom.js';
+import {count, moment} from './format.js';
+import {address, badge, button, card, empty, link, problem} from './parts.js';
+import {glance, payloadOf} from './payload.js';
+
+const mostHops = 8; // a topology may write to what it reads
+const mostRecords = 40;
+const mostTries = 60; // of half a second, while an application has not come to the record
+
+// follow fills a hop {topic, partition, offset} with its record and with what applications made of it, as that comes to be known.
+async function follow(hop, signal, budget, depth) {
+  const {topic, partition, offset} = hop, onward = new Map();
+  try {
+    for await (const record of objects(path`topics/${topic}/records` + query({partition, from: offset, limit: 1}), signal)) {
+      if (record.offset === +offset) hop.record = record;
+    }
+    for (let tries = 0; tries < mostTries; tries++) {
+      ({applications: hop.apps} = await get(path`topics/${topic}/partitions/${partition}/records/${offset}/trace`, signal));
+      for (const app of hop.apps) {
+        app.outputs = app.outputs.map(output => {
+          const id = `${output.topic} ${output.partition} ${output.offset}`;
+          if (onward.has(id)) return onward.get(id);
+          onward.set(id, output);
+          if (depth < mostHops && budget.left-- > 0) follow(output, signal, budget, depth + 1);
+          return output;
+        });
+      }
+      redraw();
+      if (!hop.apps.some(app => app.state === 'pending')) break;
+      await pause(500);
+    }
+  } catch (e) {
+    hop.error = e;
+    redraw();
+  }
+}
+
+const stepView = step => h('li', h('span.name', step.node), badge(step.fate), h('code.faint', step.place));
+
+const hopView = hop => h('div.hop',
+  h('div.arrival',
+    h('div', link('topic', hop.topic), h('a.faint', {href: address('topic', hop.topic, 'follow', hop.partition, hop.offset)},
+      `partition ${hop.partition}, offset ${count(+hop.offset)}`), hop.record && h('span.faint', moment(hop.record.timestamp_ms))),
+    hop.record && h('code', hop.record.key != null && [glance(payloadOf(hop.record, 'key')), h('span.faint', ' → ')],
+      glance(payloadOf(hop.record, 'value')))),
+  problem(hop.error),
+  hop.apps?.map(app => h('div.through', {key: app.app},
+    h('div', link('app', app.app), app.state !== 'done' && badge(app.state), app.why && h('span.faint', app.why)),
+    app.steps.length > 0 && h('ol.steps', app.steps.map(stepView)), app.outputs.map(hopView))));
+
+export function traceView(signal, topic, partition, offset) {
+  const hop = offset === undefined ? null : {topic, partition, offset};
+  let waiting = false, error = null;
+  if (hop) follow(hop, signal, {left: mostRecords}, 0);
+  const next = async () => {
+    if (waiting) return;
+    [waiting, error] = [true, null];
+    redraw();
+    try {
+      const at = path`topics/${topic}/trace`, idOf = r => `${r.partition}:${r.offset}`;
+      const before = new Set((await get(at, signal)).records.map(idOf));
+      for (let tries = 0; !signal.aborted; tries++, await pause(500)) {
+        if (tries % 40 === 0) await send('POST', at);
+        const record = (await get(at, signal)).records.find(r => !before.has(idOf(r)));
+        if (record) return location.hash = address('topic', topic, 'follow', record.partition, record.offset);
+      }
+    } catch (e) {
+      [waiting, error] = [false, e];
+      redraw();
+    }
+  };
+  return () => card('Follow a record', button(waiting ? 'Waiting for a record …' : 'Follow the next record', next, {'aria-busy': String(waiting)}),
+    problem(error),
+    hop ? h('div.trace', hopView(hop), hop.apps?.length === 0 && h('p.faint', 'No application reads this topic.')) :
+      empty('See which operators a record passes and what becomes of it. Follow the next one that comes, or write one.'));
+}
