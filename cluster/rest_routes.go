@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/console"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
@@ -38,9 +39,13 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 			},
 		}
 	}
-	if m.config.Connect != nil {
+	page := console.Console{Who: who}
+	page.Mount(mux)
+	if m.config.Connect == nil {
+		mux.Handle("GET /{$}", page.Front(nethttp.HandlerFunc(toClusterRoute)))
+	} else {
 		o.Connect = &rest.Connect{
-			Healthy: healthy, Logins: m.config.asksLogins(),
+			Healthy: healthy, Logins: m.config.asksLogins(), Front: page.Front,
 			Behind: func() (worker.API, string) {
 				if !m.ready.Load() {
 					return nil, ""
@@ -57,6 +62,12 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 	m.apiRoutes(x)
 	m.centralRoutes(x)
 	m.insightRoutes(x)
+}
+
+// toClusterRoute sends a program that asks for the root to what tells of the cluster.
+func toClusterRoute(w nethttp.ResponseWriter, _ *nethttp.Request) {
+	w.Header().Set("Location", "api/v1/cluster") // relative, since a proxy may put the door below a path
+	w.WriteHeader(nethttp.StatusTemporaryRedirect)
 }
 
 // exchange is where the routes that the OpenAPI document describes are mounted.

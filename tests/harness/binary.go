@@ -60,12 +60,12 @@ func Remove() {
 	}
 }
 
-// Root is the top folder of the checkout: the first above the test's folder that has a go.mod. What the compiler knows of
+// Root is the top folder of the checkout: the first above the test's folder that has the program. What the compiler knows of
 // its files does not tell it under -trimpath.
 func Root() string {
 	folder, _ := filepath.Abs(".")
 	for above := filepath.Dir(folder); above != folder; folder, above = above, filepath.Dir(above) {
-		if _, err := os.Stat(filepath.Join(folder, "go.mod")); err == nil {
+		if _, err := os.Stat(filepath.Join(folder, "cmd", "millstream", "main.go")); err == nil {
 			break
 		}
 	}

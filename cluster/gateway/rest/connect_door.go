@@ -28,6 +28,8 @@ type Connect struct {
 	Healthy func() bool
 	// Logins says that the door asks for them. A connection without one is good for one answer then.
 	Logins bool
+	// Front stands before the handler of the root, which is not Connect's alone. Nil: nothing does.
+	Front func(http.Handler) http.Handler
 }
 
 // connectCall is one request about connectors that was let in.
@@ -53,13 +55,17 @@ type connectError struct {
 
 func (d *door) mountConnect(mux *http.ServeMux) {
 	for pattern, answer := range connectRoutes {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+		var handler http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			v, err := d.serveConnect(w, r, answer)
 			if err != nil {
 				v = connectRefusal(w, err, exchange.AskForLogin)
 			}
 			sendConnect(w, v)
 		})
+		if pattern == "GET /{$}" && d.o.Connect.Front != nil {
+			handler = d.o.Connect.Front(handler)
+		}
+		mux.Handle(pattern, handler)
 	}
 	// Strangers fill a bound of their own, and leave room for the bodies of those who have logged in.
 	strangers := &door{o: d.o}

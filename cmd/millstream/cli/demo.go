@@ -59,7 +59,7 @@ func (s *shell) demo(ctx context.Context, m *cluster.Member) error {
 		return fmt.Errorf("build the topology: %w", err)
 	}
 	d := &demoRun{shell: s}
-	d.cl = m.NewClient(client.WithLinger(5 * time.Millisecond))
+	d.cl = m.NewClient(client.WithClientID("demo"), client.WithLinger(5*time.Millisecond))
 	defer d.cl.Close()
 	d.from = d.cl.Consumer(client.WithMaxWait(250 * time.Millisecond))
 	defer d.from.Close()

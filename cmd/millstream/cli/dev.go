@@ -33,7 +33,7 @@ func (s *shell) devCommand() *urfave.Command {
 			&urfave.StringFlag{Name: "nats", Aliases: []string{"nats-listen"}, Value: defaultNATS,
 				Usage: "`ADDRESS` of the NATS door, or nothing; it stays closed if the default one is in use"},
 			&urfave.StringFlag{Name: "http", Value: defaultHTTP,
-				Usage: "`ADDRESS` of SQL, connectors, schemas, metrics, health and profiles, or nothing; a free port as with kafka"},
+				Usage: "`ADDRESS` of the console, the HTTP API, SQL, connectors, schemas, metrics, health and profiles, or nothing; a free port as with kafka"},
 			&urfave.BoolFlag{Name: "insecure",
 				Usage: "allow an address beyond loopback: anybody may then read and write"},
 			&urfave.BoolFlag{Name: "secure", Usage: "ask for TLS and a login, as a server does with this option"},
@@ -186,13 +186,21 @@ func (s *shell) greet(m *cluster.Member, config cluster.Config, took time.Durati
 		s.notef("  NATS   %s", addr)
 	}
 	if addr := m.HTTPAddr(); addr != "" {
-		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /debug/pprof/  /subjects (schemas)  /query (SQL)  /connectors",
+		s.notef("  HTTP   %s%s/metrics  /healthz  /readyz  /api/v1/topics  /subjects (schemas)  /query (SQL)  /connectors",
 			scheme(config.Security.TLS.Cert != ""), addr)
 	}
 	if config.Connect != nil {
 		s.noteConnectFiles("files  ", config.Connect.Files)
 	}
 	s.notef("  data   %s (%s)\n", m.DataDir(), kept)
+	s.noteConsole(m.HTTPAddr(), config.Security.TLS.Cert != "")
+}
+
+// noteConsole says where a browser finds the console, if the HTTP door is open.
+func (s *shell) noteConsole(address string, tls bool) {
+	if address != "" {
+		s.notef("See it at work in a browser:  %s%s/\n", scheme(tls), address)
+	}
 }
 
 // suggest prints commands as they can be typed here: with the addresses of the member's doors if they are not the usual

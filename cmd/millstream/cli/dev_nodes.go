@@ -253,6 +253,7 @@ func (s *shell) greetNodes(nodes []*node, dir string, keeps bool, took time.Dura
 	}
 	s.noteConnectFiles("files     ", nodes[0].shared[connectFilesKey])
 	s.notef("  data      %s (%s)\n", dir, kept)
+	s.noteConsole(nodes[0].http, false)
 	s.notef("Kill any one of them. Nothing is lost, the others go on, and it is started again after %s:", restartPause)
 	for _, n := range nodes {
 		s.notef("  %s", n.killLine())

@@ -1,0 +1,83 @@
+package browser
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// drawingTime is the time in ms that the page takes to draw itself again.
+const drawingTime = `new Promise(done => {
+	let began;
+	requestAnimationFrame(() => began = performance.now());
+	dispatchEvent(new Event('resize'));
+	requestAnimationFrame(() => done((document.body.offsetHeight, performance.now() - began)));
+})`
+
+// processorTime is how long the threads of a process have run.
+func processorTime(t *testing.T, pid int) (sum time.Duration) {
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
+	check(t, err)
+	for _, name := range threads {
+		var ran time.Duration
+		if text, err := os.ReadFile(name); err == nil {
+			_, _ = fmt.Sscan(string(text), &ran) // a thread that has just ended counts nothing
+		}
+		sum += ran
+	}
+	return sum
+}
+
+// cost tells the share of a core that a member takes by itself, and then how long it takes to acknowledge records.
+func cost(t *testing.T, address string, pid int) string {
+	const window = 20 * time.Second
+	before := processorTime(t, pid)
+	<-time.After(window)
+	share := 100 * float64(processorTime(t, pid)-before) / float64(window)
+	var took []time.Duration
+	pace := time.NewTicker(5 * time.Millisecond)
+	defer pace.Stop()
+	for range 3000 {
+		<-pace.C
+		began := time.Now()
+		answer, err := http.Post("http://"+address+"/api/v1/topics/probe/records", "text/plain", strings.NewReader("x"))
+		check(t, err)
+		_, err = io.Copy(io.Discard, answer.Body)
+		check(t, err)
+		check(t, answer.Body.Close())
+		if answer.StatusCode != http.StatusOK {
+			t.Fatal(answer.Status)
+		}
+		took = append(took, time.Since(began))
+	}
+	slices.Sort(took)
+	return fmt.Sprintf("%.2f %% of a core; a record is acknowledged in %v, p99 %v", share, took[len(took)/2], took[len(took)*99/100])
+}
+
+// Goal: figures for the first paint, and for what ten open pages cost a member. Method: `dev --demo` without pages, with them, and
+// without again. The pages do not animate, since the browser shares the processors with the member.
+func TestCosts(t *testing.T) {
+	if !*measure {
+		t.Skip("it takes minutes on a quiet machine: ask for it with -measure")
+	}
+	browser := startBrowser(t)
+	address, process := startDemo(t)
+	<-time.After(15 * time.Second) // the first reading of the book
+	t.Log("no page:", cost(t, address, process.Pid))
+	t.Run("ten pages", func(t *testing.T) {
+		for range 10 {
+			b := openTab(browser, t, address)
+			b.await("document.querySelector('.edge.moving')")
+			t.Logf("first paint after %.0f ms", eval[float64](b, "performance.getEntriesByName('first-contentful-paint')[0].startTime"))
+			eval[string](b, "document.querySelector('main').style.display = 'none'")
+		}
+		t.Log(cost(t, address, process.Pid))
+	})
+	t.Log("no page:", cost(t, address, process.Pid))
+}

@@ -1,0 +1,107 @@
+package browser
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/millstream-io/millstream/tests/harness"
+)
+
+// startDemo runs `millstream dev --demo`, and returns the address that it prints and its process.
+func startDemo(t *testing.T) (address string, process *os.Process) {
+	t.Helper()
+	said, err := os.Create(filepath.Join(t.TempDir(), "said"))
+	check(t, err)
+	const free = "127.0.0.1:0"
+	dev := exec.Command(harness.Binary(t), "dev", "--demo", "--data", t.TempDir(), "--kafka", free, "--grpc", free, "--nats", "", "--http", free)
+	dev.Stderr = said
+	check(t, dev.Start())
+	t.Cleanup(func() {
+		check(t, dev.Process.Kill())
+		_ = dev.Wait() // it was killed
+		check(t, said.Close())
+	})
+	harness.Await(t, patience, func() bool {
+		text, err := os.ReadFile(said.Name())
+		check(t, err)
+		if found := regexp.MustCompile(`in a browser: +http://(\S+)/\n`).FindSubmatch(text); found != nil {
+			address = string(found[1])
+		}
+		return address != ""
+	}, "dev prints the address of the console")
+	return address, dev.Process
+}
+
+// Goal: the graph of `dev --demo` moves within two seconds, from a client through the topology to a client. Method: the real binary,
+// with a browser that is open already. A machine that is busy with something else gets further tries.
+func TestDemoMoves(t *testing.T) {
+	browser := startBrowser(t)
+	harness.Binary(t)
+	inTime := false
+	for try := 0; try < 5 && !inTime && !t.Failed(); try++ {
+		t.Run("", func(t *testing.T) {
+			began := time.Now()
+			address, _ := startDemo(t)
+			b := openTab(browser, t, address)
+			b.await("document.querySelector('.edge.moving')")
+			took := time.Since(began)
+			t.Logf("it moves %s after the command", took.Round(time.Millisecond))
+			inTime = took < 2*time.Second
+			b.await("document.querySelectorAll('.edge.moving').length === 4 && document.getAnimations().length >= 4")
+			b.await("[...document.querySelectorAll('.node title')].map(e => e.textContent).join() === %s",
+				"demo,text-input,text-transformer,text-output,demo")
+			before := eval[string](b, "document.querySelector('.graph').textContent")
+			b.await("document.querySelector('.graph').textContent !== %s", before)
+			b.expect("net::ERR_") // the member ends before the page
+		})
+	}
+	if !inTime {
+		t.Error("the graph has never moved within 2 s")
+	}
+}
+
+// Goal: the page says since when its member is gone, and comes back by itself. Method: the real binary is killed and started again,
+// and then stopped, which closes no connection.
+func TestMemberGoesAndComes(t *testing.T) {
+	browser, dir, address := startBrowser(t), t.TempDir(), harness.FreeAddress(t)
+	server := harness.StartServer(t, dir, "--http-listen", address)
+	b := openTab(browser, t, address)
+	b.expect("net::ERR_", "status of 503")
+	b.sees("#standing", "live")
+	eval[bool](b, "window.neverLoadedAgain = true")
+
+	before := time.Now()
+	server.Kill()
+	b.sees("#notice", "gone since")
+	since, err := time.ParseInLocation(time.DateTime,
+		before.Format(time.DateOnly+" ")+regexp.MustCompile(`\d\d:\d\d:\d\d`).FindString(pageText{b}.String()), time.Local)
+	check(t, err)
+	if off := since.Sub(before).Abs(); off > 7*time.Second && off < 23*time.Hour { // midnight may lie between
+		t.Errorf("killed at %v, gone since %v", before, since)
+	}
+	server = harness.StartServer(t, dir, "--http-listen", address)
+	b.sees("#standing", "live")
+
+	server.Pause()
+	b.sees("#notice", "gone since")
+	server.Resume()
+	b.await("window.neverLoadedAgain && !document.querySelector('#notice').textContent")
+}
+
+// Goal: the page of one member tells since when another is gone. Method: three real members, of which one is killed.
+func TestAnotherMemberIsGone(t *testing.T) {
+	browser, c := startBrowser(t), harness.StartCluster(t)
+	b := openTab(browser, t, c.Servers[0].HTTP())
+	b.sees(".figures", "3 of 3")
+	b.press("Members")
+	b.sees(".cells h3", "Member 3")
+	c.Servers[2].Kill()
+	b.sees("td", "gone since")
+	b.sees("#standing", "needs care")
+	b.press("Health")
+	b.sees(".findings", "gone since")
+}

@@ -1,0 +1,94 @@
+package browser
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// serious lists what axe-core finds to be serious or worse.
+const serious = `axe.run({resultTypes: ['violations']}).then(r => r.violations.filter(v => ['serious', 'critical'].includes(v.impact))
+	.map(v => v.id + ': ' + v.nodes.slice(0, 3).map(n => n.html.slice(0, 120) + ' ' + n.failureSummary).join('; ')))`
+
+// sight is a page in a state worth looking at.
+type sight struct {
+	name, page string
+	prepare    func(b *tab)
+}
+
+var sights = []sight{
+	{"flow", "", func(b *tab) { b.sees(".node", "mailer"); b.sees(".lag", "lag") }},
+	{"topics", "topics", nil},
+	{"new-topic", "topics", func(b *tab) { b.press("New topic") }},
+	{"records", "topics/orders", func(b *tab) { b.press(eval[string](b, "document.querySelector('summary').textContent")) }},
+	{"write", "topics/orders/partitions", func(b *tab) { b.press("Write a record") }},
+	{"follow", "topics/orders/follow", func(b *tab) { b.press("Follow the next"); b.await("document.querySelector('.steps')") }},
+	{"settings", "topics/orders/settings", nil},
+	{"groups", "groups", nil},
+	{"reset", "groups/billing", func(b *tab) { b.press("Reset positions"); b.press("Dry run"); b.sees(".plan", "orders") }},
+	{"apps", "apps", nil},
+	{"group", "groups/billing", nil},
+	{"topology", "apps/order-counts", func(b *tab) { b.press("per-customer") }},
+	{"tasks", "apps/order-counts/tasks", nil},
+	{"stores", "apps/order-counts/stores", func(b *tab) { b.press("Query"); b.sees("footer", "rows") }},
+	{"connectors", "connectors", nil},
+	{"connector", "connectors/visitors", nil},
+	{"members", "members", nil},
+	{"logs", "logs", func(b *tab) { b.await("document.querySelector('.log li')") }},
+	{"health", "health", nil},
+}
+
+// Goal: every page fits windows of 360, 1,280 and 1,920 pixels, and axe-core finds nothing serious in it, light or dark. Method: a
+// busy shop. A button without a name is the control.
+func TestLooks(t *testing.T) {
+	browser, s := startBrowser(t), openShop(t)
+	s.topics(2, "clicks")
+	s.post("/connectors", `{"name":"visitors","config":{"connector.class":"generator","topic":"clicks","rate":"200"}}`)
+	s.sell("web-shop")
+	s.read("mailer", "gift-cards", "gifts")
+	b := openTab(browser, t, s.HTTPAddr())
+	if *axe != "" {
+		source, err := os.ReadFile(*axe)
+		check(t, err)
+		eval[bool](b, string(source)+"; Boolean(window.nameless = document.body.appendChild(document.createElement('button')))")
+		if len(eval[[]string](b, serious+".finally(() => nameless.remove())")) == 0 {
+			t.Error("axe-core does not find a button without a name")
+		}
+	}
+	for _, one := range sights {
+		b.look(1280, "light")
+		b.visit(one.page)
+		if one.prepare != nil {
+			one.prepare(b)
+		}
+		for _, width := range []int64{360, 1280, 1920} {
+			b.judge(one.name, width, "light")
+			b.judge(one.name, width, "dark")
+		}
+	}
+	if *axe == "" {
+		t.Skip("the pages fit, but axe-core was not asked: name its file with -axe")
+	}
+}
+
+func (b *tab) judge(name string, width int64, scheme string) {
+	b.t.Helper()
+	b.look(width, scheme)
+	name = fmt.Sprintf("%s-%d-%s", name, width, scheme)
+	if eval[bool](b, "document.documentElement.scrollWidth > innerWidth") {
+		b.t.Errorf("%s is wider than its window", name)
+	}
+	if *axe != "" && (width == 1280 || width == 360 && scheme == "light") {
+		for _, finding := range eval[[]string](b, serious) {
+			b.t.Errorf("%s: %s", name, finding)
+		}
+	}
+	if *shots != "" {
+		picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
+		check(b.t, err)
+		check(b.t, os.WriteFile(filepath.Join(*shots, name+".png"), picture, 0o644))
+	}
+}
