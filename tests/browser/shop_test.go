@@ -13,9 +13,10 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cmd/millstream/plugins"
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema/languages"
+	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
-	"github.com/millstream-io/millstream/topology/serde"
 )
 
 // shop is a member with what a small shop would have on it: orders, an application that counts them, and a group that is behind.
@@ -76,7 +77,7 @@ func (s *shop) topics(partitions int, names ...string) {
 }
 
 // commit makes a group that stands at the beginning of a topic.
-func (s *shop) commit(group, topic string, partitions int32) {
+func (s *shop) commit(group, topic string, partitions record.Partition) {
 	s.t.Helper()
 	var offsets []client.GroupOffset
 	for p := range partitions {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Goal: a topic is made, written to, tailed, set up and deleted in the page. Method: keys alone, and the member is asked what became
@@ -127,7 +128,7 @@ func TestResetOfAGroup(t *testing.T) {
 	for range 7 {
 		s.write("orders", "k", "v")
 	}
-	stands := func(want int64) {
+	stands := func(want record.Offset) {
 		t.Helper()
 		if at, err := s.Client().GroupOffsets(t.Context(), "billing"); err != nil || len(at) != 1 || at[0].Offset != want {
 			t.Fatalf("the group stands at %v, %v; want %d", at, err, want)

@@ -33,7 +33,7 @@ func (s *shell) devCommand() *urfave.Command {
 			&urfave.StringFlag{Name: "nats", Aliases: []string{"nats-listen"}, Value: defaultNATS,
 				Usage: "`ADDRESS` of the NATS door, or nothing; it stays closed if the default one is in use"},
 			&urfave.StringFlag{Name: "http", Value: defaultHTTP,
-				Usage: "`ADDRESS` of the console, the HTTP API, SQL, connectors, schemas, metrics, health and profiles, or nothing; a free port as with kafka"},
+				Usage: "`ADDRESS` of the console, the HTTP API, SQL, connectors, schemas, metrics and health, or nothing; a free port as with kafka"},
 			&urfave.BoolFlag{Name: "insecure",
 				Usage: "allow an address beyond loopback: anybody may then read and write"},
 			&urfave.BoolFlag{Name: "secure", Usage: "ask for TLS and a login, as a server does with this option"},
