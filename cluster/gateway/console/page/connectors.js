@@ -5,7 +5,7 @@ import {ask} from './dialog.js';
 import {h} from './dom.js';
 import {count, rate} from './format.js';
 import {all, live, sum, trace} from './live.js';
-import {badge, button, card, empty, figures, heading, link, links, loaded, named, number, search, table} from './parts.js';
+import {badge, button, card, dotted, empty, figures, heading, link, links, loaded, named, number, search, table} from './parts.js';
 
 export function connectorsPage() {
   let text = '';
@@ -32,7 +32,9 @@ export function connectorPage(signal, name) {
   const tasks = table('Tasks', t => t.id, [
     ['Task', 'id'], ['State', 'state', t => [badge(t.state), t.trace && h('div.error', t.trace)], 'wrap'], ['Runs on', 'worker_id'],
   ], 'It has no tasks now.');
-  const settings = table('Settings', s => s[0], [['Setting', s => s[0], null, 'wrap'], ['Value', s => s[1], s => h('code', s[1]), 'wrap']]);
+  const settings = table('Settings', s => s[0], [
+    ['Setting', s => s[0], s => dotted(s[0]), 'wrap'], ['Value', s => s[1], s => h('code', s[1]), 'wrap'],
+  ]);
   return () => {
     const now = live.state?.connectors[name], state = status.data?.connector.state;
     return [

@@ -28,7 +28,7 @@ function setProps(element, props, before) {
   for (const name of Object.keys({...before, ...props})) {
     const value = props[name];
     if (value === before[name] || name === 'key' || name === 'mount' || name === 'draw') continue;
-    if (name.startsWith('on')) element[name] = value ?? null;
+    if (name.startsWith('on')) element[name] = event => void value?.(event); // to return false would swallow the key
     else if (name === 'style') Object.entries(value ?? {}).forEach(([k, v]) => element.style.setProperty(k, v));
     else if (value == null || value === false) element.removeAttribute(name);
     else element.setAttribute(name, value === true ? '' : value);

@@ -4,7 +4,7 @@ import {brief, cut, rate} from './format.js';
 import {arrange} from './layout.js';
 import {scrolling} from './parts.js';
 
-const box = {width: 164, height: 66}, margin = 20;
+const phoneWidth = 560;
 const leastScale = 0.8; // below it the words are too small: the graph scrolls
 
 // behind grades a lag by the time that it takes to catch up at the edge's rate.
@@ -16,16 +16,18 @@ export function behind(lag, perSecond) {
 
 // frame turns layers into pixels: from left to right where that fits, else from the top down where that fits better.
 function frame({layers, breadth}, room) {
+  const phone = room < phoneWidth, box = {width: phone ? 136 : 164, height: 66}, margin = phone ? 8 : 20;
   const gap = Math.max(84, Math.min(190, (room - 2 * margin - layers * box.width) / Math.max(layers - 1, 1)));
-  const wide = layers * (box.width + gap) - gap + 2 * margin, narrow = breadth * (box.width + 16) + 2 * margin - 16;
-  const down = wide * leastScale > room && narrow < wide;
-  const [size, step, pitch] = down ? [box.height, box.height + 52, box.width + 16] : [box.width, box.width + gap, box.height + 22];
-  const along = layers * step - (step - size) + 2 * margin, across = breadth * pitch + 2 * margin - 16;
+  const wide = layers * (box.width + gap) - gap + 2 * margin;
+  const down = phone || (wide * leastScale > room && breadth * (box.width + 24) < wide);
+  const [size, step, space] = down ? [box.height, box.height + 52, phone ? 10 : 24] : [box.width, box.width + gap, 22];
+  const pitch = (down ? box.width : box.height) + space;
+  const along = layers * step - (step - size) + 2 * margin, across = breadth * pitch + 2 * margin - space;
   const point = (p, side) => {
-    const xy = [margin + p.layer * step + size * (side + 1) / 2, margin - 8 + p.across * pitch];
+    const xy = [margin + p.layer * step + size * (side + 1) / 2, margin - space / 2 + p.across * pitch];
     return down ? xy.reverse() : xy;
   };
-  return {down, point, width: down ? across : along, height: down ? along : across};
+  return {down, point, box, width: down ? across : along, height: down ? along : across};
 }
 
 function edgeView(e, {points, turned}, {down, point}) {
@@ -35,39 +37,38 @@ function edgeView(e, {points, turned}, {down, point}) {
     const [x, y] = [(a[0] + b[0]) / 2, (a[1] + b[1]) / 2];
     return `${i ? 'L' : 'M'}${a} C${down ? [a[0], y, b[0], y] : [x, a[1], x, b[1]]} ${b}`;
   }).join(' ');
-  // The label stands nearer to the end that fewer edges share.
-  const [[a, b], [from, to]] = [hops[0], turned ? [points.at(-1), points.at(-2)] : points];
-  const t = 0.5 + 0.14 * Math.sign(from.after.length - to.before.length) * (turned ? -1 : 1), bent = t * t * (3 - 2 * t);
-  const [x, y] = [0, 1].map(i => a[i] + (b[i] - a[i]) * (i === +down ? 0.5 + (t - 0.5) * 0.8 : bent));
+  const [x, y] = [0, 1].map(i => (hops[0][0][i] + hops[0][1][i]) / 2);
   const width = e.rate > 0 ? Math.min(2.5 + 1.6 * Math.log10(1 + e.rate), 12) : 1.5, key = `${e.from}\n${e.to}`, tone = behind(e.lag, e.rate);
-  const [dx, dy, anchor] = down ? [width / 2 + 7, e.lag > 0 ? -2 : 4, 'start'] : [0, -width / 2 - 6, 'middle'];
+  const words = [rate(e.rate), e.lag > 0 && `lag ${brief(e.lag)}`].filter(Boolean);
+  const tag = {width: 10 + 6.3 * Math.max(...words.map(w => w.length)), height: 5 + 13 * words.length};
   return {
     line: h('g.edge', {key, class: `${e.rate > 0 ? 'moving' : ''} ${tone}`, style: {'--width': `${width.toFixed(1)}px`}},
       h('path.bed', {d}), h('path.stream', {d})),
-    label: h('g.label', {key, class: tone, 'text-anchor': anchor},
-      e.rate != null && h('text', {x: x + dx, y: y + dy}, rate(e.rate)),
-      e.lag > 0 && h('text.lag', {x: x + dx, y: y + (down ? 12 : width / 2 + 14)}, `lag ${brief(e.lag)}`)),
+    label: h('g.label', {key, class: tone, transform: `translate(${x} ${y - tag.height / 2})`},
+      h('rect', {...tag, x: -tag.width / 2, rx: 6}), words.map((word, i) => h('text', {y: 13 + 13 * i, class: i > 0 && 'lag'}, word))),
   };
 }
 
-function nodeView(n, [x, y]) {
-  const onkeydown = n.onclick && (event => event.key === ' ' && (event.preventDefault(), n.onclick()));
-  const props = n.onclick ? {href: location.hash, onclick: event => (event.preventDefault(), n.onclick()), onkeydown} : {href: n.href};
+function nodeView(n, [x, y], box) {
+  const props = n.onclick ? {href: location.hash, onclick: event => (event.preventDefault(), n.onclick())} : {href: n.href};
+  const text = (part, left, y) => h(`text.${part}`, {x: left, y, draw: e => shorten(e, n[part] ?? '', box.width - left - 8)});
   return h(props.href ? 'a.node' : 'g.node', {key: n.id, class: `${n.look} ${n.tone ?? ''}`, ...props},
     h('g', {transform: `translate(${x - box.width / 2} ${y - box.height / 2})`},
       h('title', n.name), h('rect', {...box, rx: 10}), h('circle', {cx: 16, cy: 15, r: 3.5}),
-      h('text.kind', {x: 25, y: 19}, cut(n.kind, 21)), h('text.name', {x: 12, y: 38, draw: e => shorten(e, n.name)}),
-      h('text.detail', {x: 12, y: 55}, cut(n.detail ?? '', 25))));
+      text('kind', 25, 19), text('name', 12, 38), text('detail', 12, 55)));
 }
 
-const shortened = new WeakMap();
+const shortened = new WeakMap(), ruler = document.createElement('canvas').getContext('2d');
 
 // SVG does not cut a text to its box.
-function shorten(element, name) {
-  if (shortened.get(element) === name) return;
-  shortened.set(element, name);
-  let most = Math.min(name.length, 32);
-  do element.textContent = cut(name, most--); while (most > 4 && element.getComputedTextLength() > box.width - 22);
+function shorten(element, text, room) {
+  if (shortened.get(element) === room + text) return;
+  shortened.set(element, room + text);
+  const style = getComputedStyle(element);
+  ruler.font = `${style.fontWeight} ${style.fontSize} ${style.fontFamily}`;
+  let most = Math.min(text.length, 40);
+  while (most > 4 && ruler.measureText(cut(text, most)).width > room) most--;
+  element.textContent = cut(text, most);
 }
 
 // graph makes a function from nodes {id, kind, name, detail, look, tone, href or onclick} and edges {from, to, rate, lag} to a
@@ -77,14 +78,14 @@ export function graph(label) {
   return (nodes, edges) => {
     const ids = nodes.map(n => n.id), known = new Set(ids);
     edges = edges.filter(e => known.has(e.from) && known.has(e.to) && e.from !== e.to);
-    const pairs = edges.map(e => [e.from, e.to]), now = JSON.stringify([ids, pairs]);
-    if (now !== shape) [shape, layout] = [now, arrange(ids, pairs)];
     const page = document.getElementById('page'), room = page.clientWidth - 2 * parseFloat(getComputedStyle(page).paddingLeft) - 2;
+    const pairs = edges.map(e => [e.from, e.to]), now = JSON.stringify([ids, pairs, room < phoneWidth]);
+    if (now !== shape) [shape, layout] = [now, arrange(ids, pairs, room < phoneWidth)];
     const f = frame(layout, room), scale = Math.max(Math.min(room / f.width, 1), leastScale);
     const drawn = edges.map((e, i) => edgeView(e, layout.routes[i], f)), at = n => layout.places.get(n.id);
     const inOrder = nodes.toSorted((a, b) => at(a).layer - at(b).layer || at(a).across - at(b).across); // of the Tab key
     const size = {width: Math.floor(f.width * scale), height: Math.ceil(f.height * scale), viewBox: `0 0 ${f.width} ${f.height}`};
     return scrolling(label, h('svg.graph', size,
-      drawn.map(e => e.line), inOrder.map(n => nodeView(n, f.point(at(n), 0))), drawn.map(e => e.label)));
+      drawn.map(e => e.line), inOrder.map(n => nodeView(n, f.point(at(n), 0), f.box)), drawn.map(e => e.label)));
   };
 }

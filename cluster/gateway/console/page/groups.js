@@ -29,7 +29,7 @@ export function groupsPage(signal) {
   ];
 }
 
-const targets = [['earliest', 'The oldest record'], ['latest', 'The end'], ['time', 'A time'], ['offset', 'An offset'], ['shift', 'By so many']];
+const targets = [['earliest', 'The start'], ['latest', 'The end'], ['time', 'A time'], ['offset', 'An offset'], ['shift', 'By so many']];
 
 // reset shows what would move first. Any change of the form makes it a dry run again.
 function reset(name, group) {
@@ -47,7 +47,7 @@ function reset(name, group) {
         target === 'time' && field('Time', input('time', {type: 'datetime-local', step: 1, required: true})),
         target === 'offset' && field('Offset', input('offset', {type: 'number', min: 0, required: true})),
         target === 'shift' && field('Records; below 0 goes back', input('shift', {type: 'number', required: true}))),
-      plan ? h('div.plan', h('p', {role: 'status'}, 'Nothing has changed yet. This is what would:'), moves(plan.offsets)) :
+      plan ? h('div.plan', h('p', {role: 'status'}, 'Dry run: nothing has moved yet.'), moves(plan.offsets.filter(o => o.from !== o.to))) :
         h('p.faint', 'A dry run shows what would move. The group must have no members.'),
     ],
     async run(v) {

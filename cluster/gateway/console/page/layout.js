@@ -62,12 +62,37 @@ function arrangeConnected(nodes, edges) {
     layers.toReversed().forEach(layer => layer && settle(layer, 'after'));
     layers.forEach(layer => settle(layer, 'before'));
   }
-  return layers.flat();
+  const places = layers.flat(), start = Math.min(...places.map(p => p.across - p.width / 2));
+  places.forEach(p => p.across -= start);
+  return {places, layers: layers.length, breadth: Math.max(...places.map(p => p.across + p.width / 2))};
 }
 
-// arrange takes ids and pairs of them. Parts that are not connected lie side by side, the largest first.
-// It returns {places: id → place, routes: beside pairs, layers, breadth}.
-export function arrange(ids, pairs) {
+// sideBySide and inTurn put parts together that are not connected, and behind them the nodes that are alone.
+function sideBySide(parts, alone) {
+  const layers = Math.max(...parts.map(part => part.layers), Math.min(alone.length, 4));
+  let breadth = 0;
+  for (const part of parts) {
+    part.places.forEach(p => p.across += breadth);
+    breadth += part.breadth;
+  }
+  alone.forEach((p, i) => Object.assign(p, {layer: i % layers, across: breadth + Math.floor(i / layers) + 0.5}));
+  return {layers, breadth: breadth + Math.ceil(alone.length / layers)};
+}
+
+function inTurn(parts, alone) {
+  const breadth = Math.max(...parts.map(part => part.breadth), Math.min(alone.length, 2));
+  let layers = 0;
+  for (const part of parts) {
+    part.places.forEach(p => Object.assign(p, {layer: p.layer + layers, across: p.across + (breadth - part.breadth) / 2}));
+    layers += part.layers;
+  }
+  alone.forEach((p, i) => Object.assign(p, {layer: layers + (i >> 1), across: Math.max(breadth / 2 - 1, 0) + i % 2 + 0.5}));
+  return {layers: layers + Math.ceil(alone.length / 2), breadth};
+}
+
+// arrange takes ids and pairs of them, and returns {places: id → place, routes: beside pairs, layers, breadth}.
+// With narrow it keeps the breadth small.
+export function arrange(ids, pairs, narrow) {
   const places = new Map(ids.map(id => [id, {layer: 0, width: 1, before: [], after: []}]));
   const edges = pairs.map(([from, to]) => ({from: places.get(from), to: places.get(to)}));
   const partOf = new Map([...places.values()].map(p => [p, [p]]));
@@ -76,18 +101,7 @@ export function arrange(ids, pairs) {
     if (kept !== joined) joined.forEach(p => kept.push(p) && partOf.set(p, kept));
   }
   const parts = [...new Set(partOf.values())].sort((a, b) => b.length - a.length);
-  let breadth = 0, layers = 1;
-  for (const part of parts.filter(p => p.length > 1)) {
-    const laid = arrangeConnected(part, edges.filter(e => partOf.get(e.from) === part));
-    const shift = breadth - Math.min(...laid.map(p => p.across - p.width / 2));
-    for (const p of laid) {
-      p.across += shift;
-      [breadth, layers] = [Math.max(breadth, p.across + p.width / 2), Math.max(layers, p.layer + 1)];
-    }
-  }
-  const alone = parts.filter(p => p.length === 1).flat();
-  layers = Math.max(layers, Math.min(alone.length, 4));
-  alone.forEach((p, i) => Object.assign(p, {layer: i % layers, across: breadth + Math.floor(i / layers) + 0.5}));
-  breadth += Math.ceil(alone.length / layers);
-  return {places, routes: edges.map(e => ({points: e.route, turned: e.turned})), layers, breadth};
+  const laid = parts.filter(part => part.length > 1).map(part => arrangeConnected(part, edges.filter(e => partOf.get(e.from) === part)));
+  const size = (narrow ? inTurn : sideBySide)(laid, parts.filter(part => part.length === 1).flat());
+  return {places, routes: edges.map(e => ({points: e.route, turned: e.turned})), ...size};
 }

@@ -64,9 +64,7 @@ function notice() {
 }
 
 function paint() {
-  const reveal = room => room === current.room && (e => e.parentNode.scrollLeft ||= e.offsetLeft > innerWidth / 2 ? e.offsetLeft - 80 : 0);
-  render(part('pages'), rooms.map(room => h('a', {href: `#/${room[0]}`, 'aria-current': room === current.room && 'page', draw: reveal(room)},
-    room[1])));
+  render(part('pages'), rooms.map(room => h('a', {href: `#/${room[0]}`, 'aria-current': room === current.room && 'page'}, room[1])));
   render(part('standing'), standing());
   render(part('notice'), notice());
   document.body.classList.toggle('stale', Boolean(live.goneSince));

@@ -9,6 +9,9 @@ export const address = (kind, name, ...more) => `#/${rooms[kind]}${[name, ...mor
 export const link = (kind, name) => h('a.name', {href: address(kind, name)}, name);
 export const links = (kind, names) => names?.length ? names.map((name, i) => [i > 0 && ', ', link(kind, name)]) : '–';
 
+// dotted lets a line break behind the dots of a setting's name.
+export const dotted = name => name.split(/(?<=\.)/).map(word => [word, h('wbr')]);
+
 export const button = (label, onclick, props) => h('button', {type: 'button', onclick, ...props}, label);
 export const submit = (label, props) => h('button.primary', {type: 'submit', ...props}, label);
 

@@ -5,7 +5,7 @@ import {h} from './dom.js';
 import {bytes, count, rate} from './format.js';
 import {all, live, sum} from './live.js';
 import {
-  address, badge, button, card, changed, check, field, figures, heading, input, link, loaded, named, number, search, table, tabs,
+  address, badge, button, card, changed, check, dotted, field, figures, heading, input, link, loaded, named, number, search, table, tabs,
 } from './parts.js';
 import {recordsView, writeRecord} from './records.js';
 import {traceView} from './trace.js';
@@ -85,7 +85,7 @@ function settingsView(name, topic) {
     run: ({value}) => send('PATCH', path`topics/${name}`, {configs: {[setting.name]: value.trim() || null}}).then(topic.refresh),
   });
   const list = table('Settings', s => s.name, [
-    ['Setting', 'name', null, 'wrap'], ['Value', 'value', s => [h('code', s.value), !s.default && badge('set', 'info')], 'wrap'],
+    ['Setting', 'name', s => dotted(s.name), 'wrap'], ['Value', 'value', s => [h('code', s.value), !s.default && badge('set', 'info')], 'wrap'],
     ['Change', null, s => button('Edit', () => edit(s), {class: 'small', 'aria-label': `Edit ${s.name}`}), 'number'],
   ]);
   const remove = () => confirm('Delete topic', name, 'All its records are lost.', async () => {
