@@ -28,7 +28,12 @@ var sights = []sight{
 	{"follow", "topics/orders/follow", func(b *tab) { b.press("Follow the next"); b.await("document.querySelector('.steps')") }},
 	{"settings", "topics/orders/settings", nil},
 	{"groups", "groups", nil},
-	{"reset", "groups/billing", func(b *tab) { b.press("Reset positions"); b.choose("To", "The end"); b.press("Dry run"); b.sees(".plan", "orders") }},
+	{"reset", "groups/billing", func(b *tab) {
+		b.press("Reset positions")
+		b.choose("To", "The end")
+		b.press("Dry run")
+		b.sees(".plan", "orders")
+	}},
 	{"apps", "apps", nil},
 	{"group", "groups/billing", nil},
 	{"topology", "apps/order-counts", func(b *tab) { b.press("per-customer") }},

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/topology"
 )
 
 // markup would be an element, an attribute and a script if it were parsed.
@@ -26,8 +28,14 @@ func TestMarkupStaysText(t *testing.T) {
 	s.commit("__proto__", "constructor", 1)
 	s.sell("client" + markup)
 	s.read("reader"+markup, "group/"+markup, "gifts")
-	s.post("/connectors", fmt.Sprintf(`{"name":%q,"config":{"connector.class":"generator","topic":"__proto__","fields":%q}}`,
-		"connector"+markup, "field:choice "+markup))
+	s.post("/connectors", fmt.Sprintf(`{"name":"toString","config":{"connector.class":"generator","topic":"__proto__","fields":%q}}`,
+		"field:choice "+markup))
+	fragile := topology.NewBuilder("fragile")
+	topology.From(fragile, topology.NewTopic[string, string]("orders", nil, nil)).
+		Filter(func(string, string) bool { panic("panic" + markup) }).To(topology.NewTopic[string, string]("constructor", nil, nil))
+	built, err := fragile.Build()
+	check(t, err)
+	s.beside(func(ctx context.Context) { _ = s.Run(ctx, built) }) // it fails
 	b := openTab(browser, t, s.HTTPAddr())
 	b.expect("status of 400")
 	shows := func(page string, fields ...string) {
@@ -42,12 +50,12 @@ func TestMarkupStaysText(t *testing.T) {
 			t.Fatalf("%q has parsed what a user wrote", page)
 		}
 	}
-	shows("", "client", "reader", "group/", "connector")
+	shows("", "client", "reader", "group/")
 	shows("groups", "group/")
 	shows("groups/"+url.PathEscape("group/"+markup), "group/", "reader")
-	shows("connectors", "connector")
-	shows("connectors/"+url.PathEscape("connector"+markup), "connector", "choice ")
-	shows("logs", "connector")
+	shows("connectors/toString", "choice ")
+	shows("logs", "panic")
+	shows("apps/fragile/tasks", "panic")
 	shows("topics/gifts/readers", "group/")
 	b.visit("members")
 	b.fill("Find an actor", "planted")
@@ -59,7 +67,7 @@ func TestMarkupStaysText(t *testing.T) {
 	r := client.Record{Topic: "orders", Key: []byte("key" + markup), Value: []byte("value" + markup), Headers: []record.Header{
 		{Key: "name" + markup, Value: []byte("header" + markup)},
 	}}
-	_, err := s.Client().Produce(t.Context(), r)
+	_, err = s.Client().Produce(t.Context(), r)
 	check(t, err)
 	b.visit("topics/orders")
 	b.fill("Key", "key"+markup)

@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
 
 // shop is a member with what a small shop would have on it: orders, an application that counts them, and a group that is behind.
@@ -40,7 +41,9 @@ func countOrders() (*topology.Topology, error) {
 func openMember(t *testing.T) *shop {
 	t.Helper()
 	connect := plugins.Light()
-	m, err := cluster.Start(t.Context(), cluster.Config{HTTP: "127.0.0.1:0", Schemas: languages.All(), Connect: &connect})
+	m, err := cluster.Start(t.Context(), cluster.Config{
+		HTTP: "127.0.0.1:0", Schemas: languages.All(), Connect: &connect, Filter: expression.Filter,
+	})
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })
 	return &shop{Member: m, t: t}

@@ -148,7 +148,9 @@ func eval[T any](b *tab, expression string, texts ...string) T {
 // pageText tells what a page says when a test has waited in vain.
 type pageText struct{ *tab }
 
-func (p pageText) String() string { return eval[string](p.tab, "document.body.innerText") }
+func (p pageText) String() string {
+	return strings.Join(strings.Fields(eval[string](p.tab, "document.body.innerText")), " ")
+}
 
 func (b *tab) await(expression string, texts ...string) {
 	b.t.Helper()

@@ -3,13 +3,13 @@ import {line, legend} from './chart.js';
 import {h} from './dom.js';
 import {brief, count, cores, many, rate} from './format.js';
 import {graph} from './graph.js';
-import {all, live, sum, trace} from './live.js';
+import {all, live, sum, topicsOf, trace} from './live.js';
 import {address, card, changed, check, empty, figures, heading, named, search} from './parts.js';
 
 const mostNodes = 120; // more are not told apart by anybody
 const mostAlone = 12;
 
-const ownTopics = state => all(state.topics).filter(t => !t.internal);
+const ownTopics = state => topicsOf(state).filter(t => !t.internal);
 const written = state => sum(ownTopics(state), 'rate');
 const lagging = state => sum(all(state.apps), 'lag') + sum(all(state.groups).filter(g => !g.owner?.startsWith('app:')), 'lag');
 const [writtenTrace, lagTrace] = [trace(written), trace(lagging)];
@@ -17,22 +17,21 @@ const [writtenTrace, lagTrace] = [trace(written), trace(lagging)];
 // flowOf lists all nodes and edges. A client that writes and reads is two nodes, so that the flow keeps its direction.
 function flowOf(state, internal) {
   const nodes = [], edges = [];
-  const shown = name => state.topics[name] && (internal || !state.topics[name].internal);
-  const add = (node, reads, writes, hidden = () => false) => {
-    const before = edges.length, visible = map => named(all(map)).filter(t => shown(t.name) && !hidden(t.name));
+  const topics = named(internal ? topicsOf(state) : ownTopics(state)), shown = new Set(topics.map(t => t.name));
+  const add = (node, reads, writes) => {
+    const before = edges.length, visible = map => named(all(map)).filter(t => shown.has(t.name));
     for (const t of visible(reads)) edges.push({from: `topic ${t.name}`, to: node.id, rate: t.rate ?? 0, lag: t.lag});
     for (const t of visible(writes)) edges.push({from: node.id, to: `topic ${t.name}`, rate: t.rate ?? 0});
     if (edges.length > before || node.look === 'app' || node.look === 'connector') nodes.push(node);
   };
   const node = (look, kind, one, detail, bad) =>
     ({id: `${look} ${one.name}`, look, kind, name: one.name, detail, href: address(look, one.name), tone: bad ? 'bad' : ''});
-  for (const t of named(all(state.topics)).filter(t => shown(t.name))) {
+  for (const t of topics) {
     nodes.push({...node('topic', 'topic', t, t.offline ? `${t.offline} without a leader` : many(t.records, 'record'), t.offline), rate: t.rate});
   }
   for (const a of named(all(state.apps))) {
     const detail = a.failed ? `${many(a.failed, 'task')} failed` : /paused/i.test(a.state) ? 'paused' : `${many(a.tasks, 'task')} · ${cores(a.cpu)}`;
-    // What an application writes to read it again is a repartition: its own page shows that.
-    add(node('app', 'application', a, detail, a.failed), a.inputs, a.outputs, name => !internal && a.inputs?.[name]?.internal);
+    add(node('app', 'application', a, detail, a.failed), a.inputs, a.outputs);
   }
   for (const c of named(all(state.connectors))) {
     const [reads, writes] = c.type === 'sink' ? [c.topics] : [null, c.topics], failed = c.failed || /failed/i.test(c.state);

@@ -27,6 +27,14 @@ export const all = map => Object.entries(map ?? {}).map(([name, value]) => ({...
 
 export const sum = (list, field) => list.reduce((total, one) => total + Math.max(one[field] ?? 0, 0), 0);
 
+// topicsOf takes also those for internal that applications and connectors keep for themselves. The engine knows them by their
+// names too.
+export function topicsOf(state) {
+  const apps = Object.keys(state.apps), kept = name => /^connect-.+-positions$/.test(name) ||
+    (/-(changelog|repartition)$/.test(name) && apps.some(app => name.startsWith(`${app}-`)));
+  return all(state.topics).map(t => ({...t, internal: t.internal || kept(t.name)}));
+}
+
 const traces = new Set();
 
 // trace records a figure each second from now on, until signal ends.

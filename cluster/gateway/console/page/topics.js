@@ -3,7 +3,7 @@ import {path, send, watch} from './api.js';
 import {ask, confirm} from './dialog.js';
 import {h} from './dom.js';
 import {bytes, count, rate} from './format.js';
-import {all, live, sum} from './live.js';
+import {all, live, sum, topicsOf} from './live.js';
 import {
   address, badge, button, card, changed, check, dotted, field, figures, heading, input, link, loaded, named, number, search, table, tabs,
 } from './parts.js';
@@ -45,7 +45,7 @@ export function topicsPage(signal) {
   return () => [
     heading('Topics', {actions: button('New topic', createTopic, {class: 'primary'})}),
     card('All topics', h('div.actions', check('Internal', {onchange: changed(v => internal = v)}), search('Find a topic', v => text = v)),
-      live.state ? shown(all(live.state.topics)) : loaded(listed ??= watch('topics', signal), data => shown(data.topics))),
+      live.state ? shown(topicsOf(live.state)) : loaded(listed ??= watch('topics', signal), data => shown(data.topics))),
   ];
 }
 
