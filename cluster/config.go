@@ -73,6 +73,10 @@ type Config struct {
 	// other. Empty means the one that each request was sent to.
 	AdvertisedHTTP string
 
+	// HTTPHosts are the names under which the HTTP door answers, beside addresses and localhost, so that a page in a browser cannot
+	// reach it under a name of its own. None means any name, but for a door on loopback without TLS, which takes no other.
+	HTTPHosts []string
+
 	// Schemas are the languages of the schema registry, such as languages.All() of state/schema/languages. It is served by the HTTP
 	// door and by Member.Schemas. Empty means no registry, so that a program without schemas links none of their parsers.
 	Schemas map[schema.Type]schema.Language
@@ -306,9 +310,7 @@ func (c Config) Validate() error {
 			bad("AdvertisedKafka", "an address is advertised, but Kafka is empty: the door is closed")
 		}
 	}
-	if _, _, err := net.SplitHostPort(c.AdvertisedHTTP); c.AdvertisedHTTP != "" && err != nil {
-		bad("AdvertisedHTTP", "%q is not host:port", c.AdvertisedHTTP)
-	}
+	c.validateHTTPNames(bad)
 	c.validateLink(bad)
 	if c.AutoCreateTopics && c.OnlyKnownTopics {
 		bad("OnlyKnownTopics", "AutoCreateTopics asks for the opposite: set one of them")
@@ -404,4 +406,15 @@ func requestBytes() int64 {
 		total = min(total, limit)
 	}
 	return max(total/4, minRequestBytes)
+}
+
+func (c Config) validateHTTPNames(bad func(field, format string, args ...any)) {
+	if _, _, err := net.SplitHostPort(c.AdvertisedHTTP); c.AdvertisedHTTP != "" && err != nil {
+		bad("AdvertisedHTTP", "%q is not host:port", c.AdvertisedHTTP)
+	}
+	for _, name := range c.HTTPHosts {
+		if name == "" || strings.ContainsAny(name, ":/* ") {
+			bad("HTTPHosts", "%q is not the whole name of a host: leave out the scheme and the port", name)
+		}
+	}
 }

@@ -51,7 +51,7 @@ func (m *Member) openHTTP() error {
 	o := http.Options{
 		Logger: m.config.Logger, Metrics: m.metrics.Handler(), Health: m.unhealthy, Ready: m.unready,
 		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Entrance: m.entrance("http"),
-		Routes: m.restRoutes, MaxConnections: m.httpConnections(),
+		Routes: m.restRoutes, MaxConnections: m.httpConnections(), Hosts: m.config.HTTPHosts,
 	}
 	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
 	port := func() broker.Port {

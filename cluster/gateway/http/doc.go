@@ -22,7 +22,7 @@
 //     net/http/pprof does so when it is imported, therefore the profiles are written by runtime/pprof here.
 //   - A client that is slow, silent or one too many costs its own connection only.
 //   - On a loopback listener without TLS a request must name the host by address or as localhost, so that a page in a browser
-//     cannot reach it under a name of its own.
+//     cannot reach it under a name of its own. Options.Hosts adds names, and has every listener check them.
 //   - Serve returns after every goroutine that it started.
 //
 // It must not decide what healthy or ready means: it is told.

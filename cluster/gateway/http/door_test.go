@@ -191,6 +191,15 @@ func TestForeignHostsAreRefused(t *testing.T) {
 	if open.ServeHTTP(w, r); w.Code != 200 {
 		t.Errorf("a door beyond loopback refuses a name: %d", w.Code)
 	}
+	for _, loopback := range []bool{true, false} {
+		named := handler(nil, Options{Hosts: []string{"member-0.example"}}.withDefaults(), loopback)
+		for host, want := range map[string]int{"Member-0.example:8080": 200, "localhost": 200, "10.1.2.3": 200, "evil.example": 421} {
+			w, r.Host = httptest.NewRecorder(), host
+			if named.ServeHTTP(w, r); w.Code != want {
+				t.Errorf("a door with a name, on loopback %v, answers %s with %d", loopback, host, w.Code)
+			}
+		}
+	}
 }
 
 // Goal: profiles come in the format that the Go tools read, also those that take longer than the door's

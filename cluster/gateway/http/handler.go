@@ -44,7 +44,7 @@ func handler(port func() broker.Port, o Options, loopback bool) nethttp.Handler 
 	mux.HandleFunc("GET /debug/pprof/{name}", in.needs(access.Alter, p.named))
 	mux.HandleFunc("GET /debug/pprof/profile", in.needs(access.Alter, p.cpu))
 	mux.HandleFunc("GET /debug/pprof/trace", in.needs(access.Alter, p.trace))
-	return watched(guarded(mux, loopback), o.Observer)
+	return watched(guarded(mux, loopback || len(o.Hosts) > 0, o.Hosts), o.Observer)
 }
 
 // reports tells what the port knows, as JSON.
@@ -94,29 +94,30 @@ func document(w nethttp.ResponseWriter, v any) {
 	_ = e.Encode(v)
 }
 
-// guarded refuses requests to a loopback door under a foreign name: such a name resolves to this machine
+// guarded refuses, if it is strict, requests under a name that is not among hosts: such a name resolves to this machine
 // because somebody's page wants a browser here to ask for it (DNS rebinding).
-func guarded(next nethttp.Handler, loopback bool) nethttp.Handler {
+func guarded(next nethttp.Handler, strict bool, hosts []string) nethttp.Handler {
 	return nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cache-Control", "no-store")
-		if loopback && !plainHost(r.Host) {
+		if strict && !ownHost(r.Host, hosts) {
 			nethttp.Error(w, "host "+strconv.Quote(r.Host)+" is not served: "+
-				"this door listens on loopback, ask for localhost or its address", nethttp.StatusMisdirectedRequest)
+				"ask for localhost or an address, or add the name to the setting http.hosts", nethttp.StatusMisdirectedRequest)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// plainHost reports whether a Host header names an address or localhost. HTTP/1.0 clients send none.
-func plainHost(hostport string) bool {
+// ownHost reports whether a Host header names an address, localhost or one of hosts. HTTP/1.0 clients send none.
+func ownHost(hostport string, hosts []string) bool {
 	host := hostport
 	if h, _, err := net.SplitHostPort(hostport); err == nil {
 		host = h
 	}
 	host = strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
-	return host == "" || strings.EqualFold(host, "localhost") || net.ParseIP(host) != nil
+	is := func(name string) bool { return strings.EqualFold(host, name) }
+	return host == "" || is("localhost") || net.ParseIP(host) != nil || slices.ContainsFunc(hosts, is)
 }
 
 // report answers a check: 200 where all is fine, else 503 with the reasons, one a line, or as

@@ -28,6 +28,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Entrance is what is asked of clients: TLS and a login. The zero value asks nothing. Quotas do not count here.
 	Entrance entrance.Entrance
+	// Hosts are the names that requests may ask for, beside addresses and localhost. None: any name, but on loopback without TLS.
+	Hosts []string
 	// Metrics answers /metrics; nil leaves the path out.
 	Metrics nethttp.Handler
 	// Health says why the member can do nothing more; none means that it can. It must not block. Nil is

@@ -104,6 +104,11 @@ var placeSettings = []setting{
 			c.member.AdvertisedHTTP = v
 			return nil
 		}},
+	{"http.hosts", "", "names that the HTTP door answers to beside addresses and localhost, with commas; empty is any, or none on loopback",
+		func(c *serverConfig, v string) error {
+			c.member.HTTPHosts = strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
+			return nil
+		}},
 	{"join", "", "link addresses of a cluster's members, with commas; a new member joins them, or founds the cluster with them",
 		func(c *serverConfig, v string) error {
 			c.member.Join = strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
