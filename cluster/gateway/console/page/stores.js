@@ -34,7 +34,7 @@ export function storesView(signal, name, app) {
     h('footer', h('span', {role: 'status'}, `${many(data.rows.length, 'row')}${data.cursor ? ', and there may be more' : ''}`),
       Boolean(data.cursor) && button('Next rows', () => run(store, {...asked, cursor: data.cursor}))),
   ];
-  return () => app.data && [
+  return () => !app.data ? !app.error && empty('Asking …') : [
     card('Stores', null, stores(app.data.stores)),
     app.data.stores.length > 0 && card('Query', null,
       form('controls', ({store, key, prefix, from, to}) => run(store, {key, prefix, from, to}),
