@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 // drawingTime is the time in ms that the page takes to draw itself again.
@@ -67,7 +69,8 @@ func TestCosts(t *testing.T) {
 		t.Skip("it takes minutes on a quiet machine: ask for it with -measure")
 	}
 	browser := startBrowser(t)
-	address, process := startDemo(t)
+	address := harness.FreeAddress(t)
+	process := startDemo(t, address)
 	<-time.After(15 * time.Second) // the first reading of the book
 	t.Log("no page:", cost(t, address, process.Pid))
 	t.Run("ten pages", func(t *testing.T) {

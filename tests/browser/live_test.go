@@ -5,19 +5,23 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/chromedp/chromedp"
 
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// startDemo runs `millstream dev --demo`, and returns the address that it prints and its process.
-func startDemo(t *testing.T) (address string, process *os.Process) {
+// startDemo runs `millstream dev --demo` with its HTTP door at an address, until that is printed as the console's.
+func startDemo(t *testing.T, address string) *os.Process {
 	t.Helper()
 	said, err := os.Create(filepath.Join(t.TempDir(), "said"))
 	check(t, err)
 	const free = "127.0.0.1:0"
-	dev := exec.Command(harness.Binary(t), "dev", "--demo", "--data", t.TempDir(), "--kafka", free, "--grpc", free, "--nats", "", "--http", free)
+	dev := exec.Command(harness.Binary(t), "dev", "--demo", "--data", t.TempDir(),
+		"--kafka", free, "--grpc", free, "--nats", "", "--http", address)
 	dev.Stderr = said
 	check(t, dev.Start())
 	t.Cleanup(func() {
@@ -28,12 +32,9 @@ func startDemo(t *testing.T) (address string, process *os.Process) {
 	harness.Await(t, patience, func() bool {
 		text, err := os.ReadFile(said.Name())
 		check(t, err)
-		if found := regexp.MustCompile(`in a browser: +http://(\S+)/\n`).FindSubmatch(text); found != nil {
-			address = string(found[1])
-		}
-		return address != ""
+		return strings.Contains(string(text), "in a browser:  http://"+address+"/\n")
 	}, "dev prints the address of the console")
-	return address, dev.Process
+	return dev.Process
 }
 
 // Goal: the graph of `dev --demo` moves within two seconds, from a client through the topology to a client. Method: the real binary,
@@ -44,9 +45,11 @@ func TestDemoMoves(t *testing.T) {
 	inTime := false
 	for try := 0; try < 5 && !inTime && !t.Failed(); try++ {
 		t.Run("", func(t *testing.T) {
+			address := harness.FreeAddress(t)
+			b := openTabAt(browser, t, "http://"+address+"/", "about:blank")
 			began := time.Now()
-			address, _ := startDemo(t)
-			b := openTab(browser, t, address)
+			startDemo(t, address)
+			b.do(chromedp.Navigate(b.root))
 			b.await("document.querySelector('.edge.moving')")
 			took := time.Since(began)
 			t.Logf("it moves %s after the command", took.Round(time.Millisecond))

@@ -94,7 +94,9 @@ func TestMarkupStaysText(t *testing.T) {
 // control. Method: the page is made to try each, at a server of the test.
 func TestPolicyHolds(t *testing.T) {
 	browser, s := startBrowser(t), openMember(t)
-	other := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the page has asked for %s", r.URL) }))
+	other := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("the page has asked for %s", r.URL)
+	}))
 	defer other.Close()
 	b := openTab(browser, t, s.HTTPAddr())
 	b.expect("Content Security Policy", "TrustedHTML", "TrustedScript", "asked for "+other.URL)
@@ -117,8 +119,8 @@ func TestOtherOriginsCannotWrite(t *testing.T) {
 	b := openTab(browser, t, s.HTTPAddr())
 	b.expect("asked for "+other.URL, "status of 403")
 	write := func(path string) {
-		eval[bool](b, `fetch(%s, {method: 'POST', mode: 'no-cors', body: '{"records":[{"value":"eA=="}],"value":{"data":"x"}}'}).then(() => true)`,
-			b.root+path)
+		eval[bool](b, "fetch(%s, {method: 'POST', mode: 'no-cors', body: %s}).then(() => true)",
+			b.root+path, `{"records":[{"value":"eA=="}],"value":{"data":"x"}}`)
 	}
 	write("api/v1/topics/notes/records")
 	b.do(chromedp.Navigate(other.URL))

@@ -53,6 +53,7 @@ func startBrowser(t *testing.T) context.Context {
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(names[at]), chromedp.DisableGPU,
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true), chromedp.Flag("no-proxy-server", true),
+		chromedp.IgnoreCertErrors, // of the authority that a test makes
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), chromedp.WSURLReadTimeout(patience))
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // else it does not start
@@ -79,8 +80,14 @@ type tab struct {
 // openTab shows the console at an address. The test fails at its end if the page has logged an error or asked another host.
 func openTab(browser context.Context, t *testing.T, address string) *tab {
 	t.Helper()
+	return openTabAt(browser, t, "http://"+address+"/", "http://"+address+"/")
+}
+
+// openTabAt is openTab for a console at root, which is entered by the URL first.
+func openTabAt(browser context.Context, t *testing.T, root, first string) *tab {
+	t.Helper()
 	ctx, cancel := chromedp.NewContext(browser, chromedp.WithNewBrowserContext())
-	b := &tab{t: t, ctx: ctx, root: "http://" + address + "/"}
+	b := &tab{t: t, ctx: ctx, root: root}
 	b.do(chromedp.EmulateViewport(1280, 800))
 	messages, requests := chromedp.Console(ctx), chromedp.Events(ctx, network.RequestWillBeSent)
 	var listeners sync.WaitGroup
@@ -93,7 +100,9 @@ func openTab(browser context.Context, t *testing.T, address string) *tab {
 	})
 	listeners.Go(func() {
 		for r, err := range requests {
-			if err == nil && !strings.HasPrefix(r.Request.URL, b.root) && !strings.HasPrefix(r.Request.URL, "data:") {
+			if err == nil && !slices.ContainsFunc([]string{root, first, "data:"}, func(own string) bool {
+				return strings.HasPrefix(r.Request.URL, own)
+			}) {
 				b.fault("asked for " + r.Request.URL)
 			}
 		}
@@ -107,7 +116,7 @@ func openTab(browser context.Context, t *testing.T, address string) *tab {
 			}
 		}
 	})
-	b.do(chromedp.Navigate(b.root))
+	b.do(chromedp.Navigate(first))
 	return b
 }
 
@@ -190,7 +199,8 @@ const nameOf = `(e => (e.getAttribute('aria-label') ?? (e.labels?.[0]?.querySele
 // reach presses Tab until the focus is on the control whose name begins so.
 func (b *tab) reach(name string) {
 	b.t.Helper()
-	const controls = "[...(document.querySelector('dialog[open]') ?? document).querySelectorAll('a, button, input, select, textarea, summary')]"
+	const controls = "[...(document.querySelector('dialog[open]') ?? document)" +
+		".querySelectorAll('a, button, input, select, textarea, summary')]"
 	b.await(controls+".some(e => "+nameOf+"(e).startsWith(%s))", name)
 	for range 500 {
 		if eval[bool](b, controls+".includes(document.activeElement) && "+nameOf+"(document.activeElement).startsWith(%s)", name) {

@@ -41,6 +41,9 @@ func TestTopicFromBeginningToEnd(t *testing.T) {
 	b.sees(".told", "Live: 1 record")
 	s.write("notes", "k2", "from elsewhere")
 	b.sees(".record .value", "from elsewhere")
+	_, err := s.Client().Produce(t.Context(), client.Record{Topic: "notes", Value: []byte("of long ago")}.Timed(1000))
+	check(t, err)
+	b.await("document.querySelector('.record .value').textContent === 'of long ago'")
 	b.press("Stop the tail")
 
 	b.press("Settings")
@@ -102,8 +105,8 @@ func TestSearch(t *testing.T) {
 
 	b.choose("Start at", "Time")
 	b.reach("Time") // how a time is typed depends on the language of the browser
-	eval[string](b, fmt.Sprintf(`(at => document.activeElement.value = new Date(at - at.getTimezoneOffset() * 60000).toISOString().slice(0, 19))(
-		new Date(%d))`, noon+200_000))
+	eval[string](b, fmt.Sprintf(`(at => document.activeElement.value =
+		new Date(at - at.getTimezoneOffset() * 60000).toISOString().slice(0, 19))(new Date(%d))`, noon+200_000))
 	b.press("Search")
 	first(200)
 }

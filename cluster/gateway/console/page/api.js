@@ -23,7 +23,8 @@ async function request(address, options) {
   if (/(^|\/)\.\.?(\/|$)/.test(address.split('?')[0])) {
     throw new Refusal(400, {message: 'a browser cannot ask for the name "." or ".."', hint: 'use the command line'});
   }
-  const url = address.startsWith('/') ? `.${address}` : `api/v1/${address}`;
+  // A password in the page's own address must not get into this one: fetch refuses that.
+  const url = new URL(address.startsWith('/') ? `.${address}` : `api/v1/${address}`, location.origin + location.pathname);
   const answer = await fetch(url, {...options, headers: {...headers, ...options.headers}});
   if (answer.ok) return answer;
   const text = await answer.text();

@@ -39,6 +39,7 @@ function operatorView(node, counted, app) {
 function topologyView(signal, name, app) {
   const plan = watch(path`apps/${name}/graph`, signal, 10000), draw = graph('Topology');
   const [rates, lags] = ['rate', 'lag'].map(figure => trace(state => state.apps[name]?.[figure], signal));
+  const titleOf = n => n.internal && n.topics.length ? 'repartition' : n.topics[0] ?? n.stores[0] ?? n.name;
   let chosen = null;
   const picture = ({nodes, edges}) => {
     const counts = live.state?.apps[name]?.operators ?? {}, node = nodes.find(n => n.name === chosen);
@@ -46,10 +47,10 @@ function topologyView(signal, name, app) {
     const rateOf = e => edges.some(o => o !== e && o.to === e.to) ? counts[e.from]?.out : counts[e.to]?.in;
     return [
       draw(nodes.map(n => ({
-        id: n.name, kind: n.kind, name: n.topics[0] ?? n.stores[0] ?? n.name, detail: n.place, look: n.topics.length ? 'topic' : 'app',
+        id: n.name, kind: n.kind, name: titleOf(n), detail: n.place, look: n.topics.length ? 'topic' : 'app',
         tone: n === node ? 'chosen' : '', onclick: () => (chosen = n.name, redraw()),
       })), edges.map(e => ({...e, rate: rateOf(e) ?? 0}))),
-      node ? operatorView(node, counts[node.name], app.data) : h('footer', 'Choose an operator to see its figures and its line in the program'),
+      node ? operatorView(node, counts[node.name], app.data) : h('footer', 'Choose an operator to see its figures'),
     ];
   };
   return () => [
@@ -70,7 +71,7 @@ function tasksView(signal, name, app) {
   return () => card('Tasks', null, app.data ? list(app.data.tasks) : !app.error && empty('Asking …'));
 }
 
-const views = new Map([['tasks', tasksView], ['stores', storesView], ['logs', logsView]]);
+const views = new Map([['tasks', tasksView], ['stores', storesView], ['logs', (signal, app) => logsView(signal, {app})]]);
 
 export function appPage(signal, name, tab = 'topology') {
   const app = watch(path`apps/${name}`, signal), view = (views.get(tab) ?? topologyView)(signal, name, app);

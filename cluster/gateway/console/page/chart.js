@@ -1,6 +1,6 @@
 // What has too many points for elements is drawn on a canvas: lines, heat maps and cells.
 import {h} from './dom.js';
-import {brief, clock, cut, span} from './format.js';
+import {brief, clock, span} from './format.js';
 
 // canvas calls paint with a pen that counts in CSS pixels, the width, and the page's colours by name. paint is asked after heightOf.
 function canvas(label, heightOf, paint, props) {
@@ -67,8 +67,8 @@ export function heat(label, rows, columns, overMs) {
   const pitch = Math.max(1, Math.min(22, Math.floor(mostRows / lines))), height = lines * pitch + 24;
   const most = rows.reduce((m, row) => Math.max(m, ...row.values), 1);
   return canvas(`${label}, at most ${brief(most)}`, () => height, (pen, width, colour) => {
-    const letters = width < 500 ? 14 : 28, nameOf = i => rows[i * each].name.length > letters ? `…${rows[i * each].name.slice(1 - letters)}` :
-      cut(rows[i * each].name, letters);
+    const letters = width < 500 ? 14 : 28, tail = name => name.length > letters ? `…${name.slice(1 - letters)}` : name;
+    const nameOf = i => tail(rows[i * each].name);
     const labelled = Array.from({length: lines}, (_, i) => i).filter(i => i % Math.ceil(14 / pitch) === 0);
     const left = Math.ceil(Math.max(...labelled.map(i => pen.measureText(nameOf(i)).width))) + 10, step = (width - left) / columns;
     for (let i = 0; i < lines; i++) {

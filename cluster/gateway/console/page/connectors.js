@@ -5,6 +5,7 @@ import {ask} from './dialog.js';
 import {h} from './dom.js';
 import {count, rate} from './format.js';
 import {all, live, sum, trace} from './live.js';
+import {logsView} from './logs.js';
 import {badge, button, card, dotted, empty, figures, heading, link, links, loaded, named, number, search, table} from './parts.js';
 
 export function connectorsPage() {
@@ -25,7 +26,7 @@ export function connectorsPage() {
 
 export function connectorPage(signal, name) {
   const at = path`/connectors/${name}`, status = watch(`${at}/status`, signal), config = watch(`${at}/config`, signal, 10000);
-  const rates = trace(state => state.connectors[name]?.rate, signal);
+  const rates = trace(state => state.connectors[name]?.rate, signal), log = logsView(signal, {connector: name});
   const steer = (action, method, route, what) => button(action, () => ask({
     title: `${action} ${name}`, action, body: h('p', what), run: () => send(method, at + route).then(status.refresh),
   }));
@@ -51,7 +52,7 @@ export function connectorPage(signal, name) {
         figures(['Direction', s.type], ['Records', rate(now?.rate)], ['Tasks', count(s.tasks.length)],
           s.type === 'sink' ? ['Lag', count(sum(all(now?.topics), 'lag'))] : ['Topics', count(all(now?.topics).length)]),
         h('div.columns', card('Tasks', null, tasks(s.tasks)), card('Records a second', null, line('Records a second', rates))),
-        card('Settings', null, loaded(config, c => settings(Object.entries(c)))),
+        card('Settings', null, loaded(config, c => settings(Object.entries(c)))), log(),
       ]),
     ];
   };

@@ -48,5 +48,6 @@ export function dialog() {
   return d && !d.closed && h('dialog', {key: d.key, 'aria-labelledby': 'asked', mount: e => e.showModal(), onclose},
     form('fields', (values, inputs) => carryOut(d, values, inputs),
       h('h2', {id: 'asked'}, d.title), now(d.body), problem(d.error),
-      h('div.actions', button('Cancel', dismiss), submit(now(d.action), {class: now(d.danger) && 'danger', 'aria-busy': String(d.busy)}))));
+      h('div.actions', button('Cancel', dismiss),
+        submit(now(d.action), {class: now(d.danger) && 'danger', 'aria-busy': String(d.busy)}))));
 }

@@ -1,7 +1,7 @@
 // Page one: clients, topics, applications, groups and connectors as one graph.
 import {line, legend} from './chart.js';
 import {h} from './dom.js';
-import {brief, count, cores, many, rate} from './format.js';
+import {brief, bytes, count, cores, many, rate} from './format.js';
 import {graph} from './graph.js';
 import {all, live, sum, topicsOf, trace} from './live.js';
 import {address, card, changed, check, empty, figures, heading, named, search} from './parts.js';
@@ -27,10 +27,12 @@ function flowOf(state, internal) {
   const node = (look, kind, one, detail, bad) =>
     ({id: `${look} ${one.name}`, look, kind, name: one.name, detail, href: address(look, one.name), tone: bad ? 'bad' : ''});
   for (const t of topics) {
-    nodes.push({...node('topic', 'topic', t, t.offline ? `${t.offline} without a leader` : many(t.records, 'record'), t.offline), rate: t.rate});
+    const detail = t.offline ? `${t.offline} without a leader` : many(t.records, 'record');
+    nodes.push({...node('topic', 'topic', t, detail, t.offline), rate: t.rate});
   }
   for (const a of named(all(state.apps))) {
-    const detail = a.failed ? `${many(a.failed, 'task')} failed` : /paused/i.test(a.state) ? 'paused' : `${many(a.tasks, 'task')} · ${cores(a.cpu)}`;
+    const work = /paused/i.test(a.state) ? 'paused' : `${many(a.tasks, 'task')} · ${cores(a.cpu)}`;
+    const detail = a.failed ? `${many(a.failed, 'task')} failed` : work;
     add(node('app', 'application', a, detail, a.failed), a.inputs, a.outputs);
   }
   for (const c of named(all(state.connectors))) {
@@ -39,7 +41,8 @@ function flowOf(state, internal) {
   }
   for (const g of named(all(state.groups)).filter(g => !g.owner)) add(node('group', 'group', g, many(g.members, 'member')), g.topics);
   for (const c of named(all(state.clients))) {
-    const client = (kind, map) => ({id: `${kind} ${c.name}`, look: 'client', kind, name: c.name, detail: `${brief(sum(all(map), 'bytes_rate'))} bytes/s`});
+    const client = (kind, map) =>
+      ({id: `${kind} ${c.name}`, look: 'client', kind, name: c.name, detail: `${bytes(sum(all(map), 'bytes_rate'))}/s`});
     add(client('producer', c.writes), null, c.writes);
     add(client('consumer', c.reads), c.reads);
   }
@@ -77,7 +80,7 @@ export function flowPage() {
     return [
       chosen.length ? draw(chosen, flow.edges) : empty('Nothing has such a name.'),
       h('footer', legend(['accent', 'keeps up'], ['warn', 'behind'], ['bad', 'far behind']),
-        h('span', left > 0 ? `${count(left)} more are not drawn: search for them by name` : 'The wider an edge, the more records a second')),
+        h('span', left > 0 ? `${count(left)} more are not drawn: search for them` : 'The wider an edge, the more records a second')),
     ];
   };
   return () => {

@@ -11,7 +11,7 @@ export const cores = n => `${(100 * (n ?? 0)).toFixed(1)} %`;
 
 export function bytes(n) {
   if (n == null || n < 0) return '–';
-  const step = Math.min(Math.floor(Math.log2(n || 1) / 10), 4), scaled = n / 1024 ** step;
+  const step = Math.min(Math.floor(Math.log2(Math.max(n, 1)) / 10), 4), scaled = n / 1024 ** step;
   return `${scaled.toFixed(step && scaled < 100 ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][step]}`;
 }
 
@@ -32,7 +32,8 @@ export function moment(ms) {
 
 export function span(ms) {
   const s = Math.max(0, Math.round(ms / 1000));
-  return s < 90 ? `${s} s` : s < 5400 ? `${Math.round(s / 60)} min` : s < 172800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86400)} days`;
+  if (s < 90) return `${s} s`;
+  return s < 5400 ? `${Math.round(s / 60)} min` : s < 172800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86400)} days`;
 }
 
 export const cut = (text, most) => text.length > most ? `${text.slice(0, most - 1).toWellFormed()}…` : text;

@@ -38,7 +38,8 @@ function edgeView(e, {points, turned}, {down, point}) {
     return `${i ? 'L' : 'M'}${a} C${down ? [a[0], y, b[0], y] : [x, a[1], x, b[1]]} ${b}`;
   }).join(' ');
   const [x, y] = [0, 1].map(i => (hops[0][0][i] + hops[0][1][i]) / 2);
-  const width = e.rate > 0 ? Math.min(2.5 + 1.6 * Math.log10(1 + e.rate), 12) : 1.5, key = `${e.from}\n${e.to}`, tone = behind(e.lag, e.rate);
+  const width = e.rate > 0 ? Math.min(2.5 + 1.6 * Math.log10(1 + e.rate), 12) : 1.5;
+  const key = `${e.from}\n${e.to}`, tone = behind(e.lag, e.rate);
   const words = [rate(e.rate), e.lag > 0 && `lag ${brief(e.lag)}`].filter(Boolean);
   const tag = {width: 10 + 6.3 * Math.max(...words.map(w => w.length)), height: 5 + 13 * words.length};
   return {

@@ -25,7 +25,8 @@ export function groupsPage(signal) {
   return () => [
     heading('Groups'),
     card('All groups', search('Find a group', v => text = v),
-      live.state ? list(named(all(live.state.groups), text)) : loaded(listed ??= watch('groups', signal), d => list(named(d.groups, text)))),
+      live.state ? list(named(all(live.state.groups), text)) :
+        loaded(listed ??= watch('groups', signal), d => list(named(d.groups, text)))),
   ];
 }
 
@@ -59,9 +60,13 @@ function reset(name, group) {
   });
 }
 
-function heatMap({rows, step_ms: step}) {
+function heatMap({rows, unlisted, step_ms: step}) {
   if (!rows.length) return empty('No lag has been seen yet.');
-  return heat('Lag of each partition over time', rows.map(r => ({name: `${r.topic}/${r.partition}`, values: r.lags})), heatMs / step, heatMs);
+  const lags = rows.map(r => ({name: `${r.topic}/${r.partition}`, values: r.lags}));
+  return [
+    heat('Lag of each partition over time', lags, heatMs / step, heatMs),
+    unlisted > 0 && h('footer', `${count(unlisted)} more partitions are not shown`),
+  ];
 }
 
 export function groupPage(signal, name) {
@@ -75,8 +80,8 @@ export function groupPage(signal, name) {
     ['Partitions', m => Object.entries(m.partitions ?? {}).map(([topic, list]) => `${topic}: ${list.join(', ')}`).join('; '), null, 'wrap'],
   ], 'The group has no members now.');
   const journal = table('Journal', e => e.line, [
-    ['Time', 'line', e => moment(Date.parse(e.at))], number('Generation', 'generation', count, true), ['What happened', 'what', null, 'wrap'],
-    ['Member', 'member', null, 'minor wrap'],
+    ['Time', 'line', e => moment(Date.parse(e.at))], number('Generation', 'generation', count, true),
+    ['What happened', 'what', null, 'wrap'], ['Member', 'member', null, 'minor wrap'],
   ], 'Nothing has happened since the coordinator began.');
   const remove = () => confirm('Delete group', name, 'Its positions are lost.', async () => {
     await send('DELETE', path`groups/${name}`);
@@ -85,7 +90,9 @@ export function groupPage(signal, name) {
   return () => [
     heading(name, {
       within: ['Groups', '#/groups'], beside: group.data && badge(group.data.state),
-      actions: group.data && [button('Delete', remove, {class: 'danger'}), button('Reset positions', () => reset(name, group), {class: 'primary'})],
+      actions: group.data && [
+        button('Delete', remove, {class: 'danger'}), button('Reset positions', () => reset(name, group), {class: 'primary'}),
+      ],
     }),
     loaded(group, g => [
       figures(['Lag', count(g.lag)], ['Read', rate(live.state?.groups[name]?.rate)], ['Members', count(g.members)],

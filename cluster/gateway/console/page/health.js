@@ -11,10 +11,12 @@ function findings(state) {
   return [
     ...reasons,
     ...all(state.members).filter(m => !m.up).map(m => [`Member ${m.name} `, stateOf(m)]),
+    ...all(state.members).filter(m => m.up && m.error).map(m => `Member ${m.name} tells no figures: ${m.error}`),
     troubled > 0 && `${many(troubled, 'partition')} without a leader or with replicas that do not keep up`,
-    damaged > 0 && `${many(damaged, 'range')} of the log cannot be read`,
+    damaged > 0 && `Damage in ${many(damaged, 'place')}: the console of each member lists its own`,
     ...all(state.apps).filter(a => a.failed).map(a => [link('app', a.name), `: ${many(a.failed, 'task')} failed`]),
-    ...all(state.connectors).filter(c => c.failed || /failed/i.test(c.state)).map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
+    ...all(state.connectors).filter(c => c.failed || /failed/i.test(c.state))
+      .map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
   ].filter(Boolean);
 }
 
@@ -23,7 +25,9 @@ export const troubles = state => findings(state).length;
 const damageOf = d => [
   ...d.lost.map(c => ({what: `The class ${c.class} takes no writes`, why: c.reason})),
   ...d.read_only.map(p => ({...p, what: 'Takes no writes', why: p.error})),
-  ...d.ranges.map(r => ({...r, what: r.from < 0 && r.to < 0 ? 'Entries cannot be read' : `Offsets ${count(r.from)} to ${count(r.to)}`, why: r.error})),
+  ...d.ranges.map(r => ({
+    ...r, what: r.from < 0 && r.to < 0 ? 'Entries cannot be read' : `Offsets ${count(r.from)} to ${count(r.to)}`, why: r.error,
+  })),
 ].map((one, line) => ({...one, line}));
 
 export function healthPage(signal) {
@@ -42,6 +46,8 @@ export function healthPage(signal) {
   return () => [
     heading('Health'), live.state && summary(live.state),
     card('Partitions', null, loaded(cluster, c => partitions(c.troubled))),
-    card('Damage', null, loaded(damage, d => [ranges(damageOf(d)), d.unlisted > 0 && h('footer', `${count(d.unlisted)} more are not listed`)])),
+    card('Damage', null, loaded(damage, d => [
+      ranges(damageOf(d)), d.unlisted > 0 && h('footer', `${count(d.unlisted)} more are not listed`),
+    ])),
   ];
 }

@@ -7,6 +7,7 @@ const silenceMs = 5000; // a member tells something each second
 
 export const live = {
   state: null,
+  heardAt: null,
   goneSince: null, // ms since 1970, while the member does not answer
   refusal: null,
 };
@@ -47,6 +48,7 @@ export function trace(figure, signal) {
 }
 
 function note({figure, points}) {
+  if (live.state.at_ms - points.at(-1)?.[0] > silenceMs) points.length = 0; // nobody knows what lay between
   points.push([live.state.at_ms, figure(live.state) ?? 0]);
   if (points.length > keptPoints) points.shift();
 }
@@ -64,7 +66,7 @@ async function listen(signal) {
       live.state = merge(event === 'snapshot' ? null : live.state, JSON.parse(line.slice(5)));
       live.heardAt = Date.now();
       live.goneSince = live.refusal = null;
-      traces.forEach(note);
+      if (event === 'change') traces.forEach(note); // a first snapshot has no rates yet
       redraw();
     }
   } finally {

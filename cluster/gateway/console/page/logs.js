@@ -8,15 +8,15 @@ import {badge, card, empty, field, form, heading, input, link, named, problem, s
 const mostKept = 200;
 const levels = [['', 'All'], ['info', 'Info and above'], ['warn', 'Warnings and errors'], ['error', 'Errors']];
 
-// logsView shows the lines of one application, or of everything if app is left out.
-export function logsView(signal, app) {
+// logsView shows the lines of only one {app} or {connector}, or of everything if that is left out.
+export function logsView(signal, only) {
   let reading = null, numbered = 0;
   const begin = asked => {
     reading?.stop.abort();
     const r = reading = {stop: new AbortController(), lines: [], error: null};
     persist(AbortSignal.any([signal, r.stop.signal]), async until => {
       let fresh = true; // each try begins with the last lines again
-      for await (const line of objects(`logs${query({app, ...asked, limit: mostKept, follow: true})}`, until)) {
+      for await (const line of objects(`logs${query({...only, ...asked, limit: mostKept, follow: true})}`, until)) {
         r.lines = [{...line, key: numbered++}, ...fresh ? [] : r.lines.slice(0, mostKept - 1)];
         [fresh, r.error] = [false, null];
         redraw();
@@ -28,16 +28,17 @@ export function logsView(signal, app) {
     });
     redraw();
   };
-  const origin = l => [l.member > 0 && `member ${l.member}`, l.task && `task ${l.task}`].filter(Boolean).join(' · ');
+  const origin = l => [l.member > 0 && `member ${l.member}`, l.instance, l.task && `task ${l.task}`].filter(Boolean).join(' · ');
   const row = l => h('li', {key: l.key}, h('span.time', moment(l.time_ms)), badge(l.level),
-    h('div', h('span.message', l.message), !app && l.app && link('app', l.app), h('span.faint', origin(l)),
+    h('div', h('span.message', l.message), !only && ['app', 'connector'].map(kind => l[kind] && link(kind, l[kind])),
+      h('span.faint', origin(l)),
       h('code', Object.entries(l.attrs ?? {}).map(([k, v]) => [h('span.faint', `${k}=`), `${v} `]))));
   const onchange = ({target}) => target.form.requestSubmit();
+  const apps = () => named(all(live.state?.apps)).map(a => a.name);
   begin({});
   return () => card('Log', h('span.tailing', 'Live'),
     form('controls', begin,
-      !app && field('Application', select('app', [['', 'All, and the members'], ...named(all(live.state?.apps)).map(a => a.name)], {onchange}),
-        {class: 'wide'}),
+      !only && field('Application', select('app', [['', 'All, and the members'], ...apps()], {onchange}), {class: 'wide'}),
       field('Level', select('level', levels, {onchange}), {class: 'wide'}), field('Contains', input('contains'), {class: 'wide'}),
       h('div.actions', submit('Show'))),
     problem(reading.error), reading.lines.length ? h('ol.log', reading.lines.map(row)) : !reading.error && empty('No such line so far.'));

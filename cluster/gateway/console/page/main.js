@@ -52,8 +52,8 @@ function visit() {
 function standing() {
   if (live.goneSince) return badge('gone');
   if (!live.state) return null;
-  const n = troubles(live.state);
-  return h('a', {href: '#/health'}, h('span.member', `member ${live.state.member}`), n ? badge('needs care', 'warn') : badge('live', 'good'));
+  const state = troubles(live.state) ? badge('needs care', 'warn') : badge('live', 'good');
+  return h('a', {href: '#/health'}, h('span.member', `member ${live.state.member}`), state);
 }
 
 function notice() {

@@ -25,15 +25,16 @@ export function membersPage(signal) {
   let text = '';
   const members = table('Members', m => m.name, [
     ['Member', 'name', m => [m.name, m.controller && badge('controller', 'info')]], ['State', m => +m.up, stateOf],
-    ['Address', 'address', m => m.address || '–', 'minor'], number('Leads', 'leads', count, true), number('Replicas', 'replicas', count, true),
-    number('Free on disk', 'free_bytes', bytes),
+    ['Address', 'address', m => m.address || '–', 'minor'], number('Leads', 'leads', count, true),
+    number('Replicas', 'replicas', count, true), number('Free on disk', 'free_bytes', bytes),
   ]);
   const kinds = table('Kinds of actors', k => `${k.member} ${k.kind}`, [
     ['Kind', 'kind'], ['Member', 'member', null, 'minor'], number('Actors', 'count'), number('Messages', 'received', count, true),
     number('Mailbox', 'mailbox'), number('Restarts', 'restarts'),
   ]);
   const list = table('Actors', a => `${a.member} ${a.kind} ${a.name}`, [
-    ['Name', 'name', null, 'wrap'], ['Kind', a => [a.kind, a.role].filter(Boolean).join(', '), null, 'minor'], ['Member', 'member', null, 'minor'],
+    ['Name', 'name', null, 'wrap'], ['Kind', a => [a.kind, a.role].filter(Boolean).join(', '), null, 'minor'],
+    ['Member', 'member', null, 'minor'],
     ['Here for', a => -a.since_ms, a => span((live.state?.at_ms ?? Date.now()) - a.since_ms), 'number minor'],
     number('Mailbox', 'mailbox'), number('Restarts', 'restarts'),
   ], 'No actor has such a name.');
@@ -48,7 +49,8 @@ export function membersPage(signal) {
   };
   return () => [
     heading('Members'),
-    card('Cluster', h('code.faint', live.state?.cluster), live.state ? members(named(all(live.state.members))) : !live.refusal && empty('Asking …')),
+    card('Cluster', h('code.faint', live.state?.cluster),
+      live.state ? members(named(all(live.state.members))) : !live.refusal && empty('Asking …')),
     loaded(actors, data => [
       card('Actors', legend(['accent', 'leader'], ['calm', 'follower'], ['app', 'other'], ['warn', 'mail waits'], ['bad', 'has restarted']),
         data.members.map(memberCells)),

@@ -12,7 +12,7 @@ const mostFetched = 2000; // to find the newest among those of many partitions
 
 const starts = [['newest', 'Newest'], ['earliest', 'Oldest'], ['offset', 'Offset'], ['time', 'Time']];
 const idOf = r => `${r.partition}:${r.offset}`;
-const older = (a, b) => a.timestamp_ms - b.timestamp_ms || a.partition - b.partition || a.offset - b.offset;
+const older = (a, b) => a.rank - b.rank || a.partition - b.partition || a.offset - b.offset;
 
 export function writeRecord(topic, written) {
   ask({
@@ -46,12 +46,20 @@ function read(signal, topic, asked) {
     r.found = new Map(kept.map(record => [idOf(record), record]));
     return kept;
   };
+  // Producers set the times of records. So a tail goes by arrival, and else a partition keeps its own order.
+  const latest = new Map();
+  const rankOf = ({partition, timestamp_ms: ms}) =>
+    asked.follow ? r.seen : latest.set(partition, Math.max(ms, latest.get(partition) ?? ms)).get(partition);
+  const take = record => {
+    r.found.set(idOf(record), {...record, rank: rankOf(record)});
+    r.seen++;
+  };
   const run = async until => {
     for await (const line of objects(path`topics/${topic}/records` + query({...asked, progress: true}), until)) {
       r.error = null;
       if (line.progress) r.progress = line.progress;
-      else if (!r.found.has(idOf(line))) r.seen += Boolean(r.found.set(idOf(line), line));
-      if (r.found.size > 10 * mostKept) r.shown();
+      else if (!r.found.has(idOf(line))) take(line);
+      if (r.found.size > 2 * mostKept) r.shown();
       redraw();
     }
   };
@@ -75,7 +83,11 @@ function standing(r, shown) {
   }
   if (!p) return r.running ? 'Reading …' : 'Nothing was read.';
   const end = r.running ? 'reading on …' : p.done && shown < (r.asked.limit ?? Infinity) ? 'that is all' : 'there may be more';
-  if (!r.asked.limit) return r.running ? 'Reading …' : shown ? `The newest ${many(shown, 'record')}` : 'The topic has no records yet.';
+  if (!r.asked.limit) {
+    if (r.running || !p.done) return r.running ? 'Reading …' : 'The reading has not come to its end.';
+    if (!shown) return p.total ? `The last ${many(p.total, 'offset')} hold no committed record.` : 'There are no records yet.';
+    return r.asked.from === `-${mostKept}` ? `The newest ${many(shown, 'record')}` : `${count(shown)} of the newest of each partition`;
+  }
   return `Read ${count(p.read)} of ${count(p.total)}${searching ? `, ${count(shown)} found` : ''}; ${end}`;
 }
 
@@ -90,7 +102,7 @@ function recordRow(topic, r, format, opened) {
     opened.has(idOf(r)) && h('div.opened',
       whole('Key', payloadOf(r, 'key'), format), whole('Value', payloadOf(r, 'value'), format),
       r.headers.length > 0 && h('div.payload', h('h3', 'Headers'),
-        h('pre', {tabindex: 0}, r.headers.map(one => [glance({text: one.key}), ': ', glance({text: one.value, encoding: one.encoding}), '\n']))),
+        h('pre', {tabindex: 0}, r.headers.map(one => [glance({text: one.key}), ': ', glance({...one, text: one.value}), '\n']))),
       h('a.button', {href: address('topic', topic, 'follow', r.partition, r.offset)}, 'Follow this record')));
 }
 
@@ -103,7 +115,8 @@ export function recordsView(signal, topic, described) {
     reading = read(signal, topic, asked);
     redraw();
   };
-  const last = (n, partition) => `-${Math.max(1, Math.min(n, Math.floor(mostFetched / (partition ? 1 : described.data.partitions.length))))}`;
+  const last = (n, partition) =>
+    `-${Math.max(1, Math.min(n, Math.floor(mostFetched / (partition ? 1 : described.data.partitions.length))))}`;
   const conditions = ({partition, key, contains, filter}) => ({partition, key, contains, filter});
   const find = (v, inputs) => {
     // A search goes forward through all there is.
@@ -127,13 +140,16 @@ export function recordsView(signal, topic, described) {
   const view = () => {
     if (!described.data) return card('Records', null, problem(described.error) ?? empty('Asking …'));
     reading ??= read(signal, topic, {from: last(mostKept)});
-    const r = reading, shown = r.shown(), p = r.progress, more = !r.running && r.asked.limit && p && (!p.done || shown.length >= r.asked.limit);
+    const r = reading, shown = r.shown(), p = r.progress;
+    const more = !r.running && r.asked.limit && p && (!p.done || shown.length >= r.asked.limit);
     return card('Records', field('Show as', select('format', formats, {onchange: changed(v => format = v)}), {class: 'inline'}),
       controls(), (r.error instanceof Refusal || !r.asked.follow) && problem(r.error),
-      h('div.progress', h('span.told', {role: !r.running && 'status', class: r.running && r.asked.follow && 'tailing'}, standing(r, shown.length)),
+      h('div.progress',
+        h('span.told', {role: !r.running && 'status', class: r.running && r.asked.follow && 'tailing'}, standing(r, shown.length)),
         r.running && !r.asked.follow && [h('progress', {max: p?.total || 1, value: p?.read, 'aria-label': 'Read so far'}),
           button('Stop', () => (r.stop(), redraw()), {class: 'small'})],
         more && button('Read on', () => begin({...r.asked, from: p.cursor}), {class: 'small'})),
+      p?.failed > 0 && h('p.progress', `The filter has no answer for ${many(p.failed, 'record')}: ${p.failure}`),
       shown.length > 0 && h('div.records',
         h('div.record.head', {'aria-hidden': 'true'}, ['Partition · offset', 'Time', 'Key', 'Value'].map(title => h('span', title))),
         shown.map(record => recordRow(topic, record, format, opened))));

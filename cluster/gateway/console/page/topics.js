@@ -26,8 +26,8 @@ function createTopic() {
       field('Settings, one a line', h('textarea', {name: 'configs', rows: 3, placeholder: 'retention.ms=86400000'})),
     ],
     async run({name, partitions, replicas, configs}) {
-      const topic = {name: name.trim(), partitions: +partitions, replicas: +replicas || undefined, configs: Object.fromEntries(pairs(configs))};
-      await send('POST', 'topics', topic);
+      const topic = {name: name.trim(), partitions: +partitions, replicas: +replicas || undefined};
+      await send('POST', 'topics', {...topic, configs: Object.fromEntries(pairs(configs))});
       location.hash = address('topic', topic.name);
     },
   });
@@ -85,7 +85,8 @@ function settingsView(name, topic) {
     run: ({value}) => send('PATCH', path`topics/${name}`, {configs: {[setting.name]: value.trim() || null}}).then(topic.refresh),
   });
   const list = table('Settings', s => s.name, [
-    ['Setting', 'name', s => dotted(s.name), 'wrap'], ['Value', 'value', s => [h('code', s.value), !s.default && badge('set', 'info')], 'wrap'],
+    ['Setting', 'name', s => dotted(s.name), 'wrap'],
+    ['Value', 'value', s => [h('code', s.value), !s.default && badge('set', 'info')], 'wrap'],
     ['Change', null, s => button('Edit', () => edit(s), {class: 'small', 'aria-label': `Edit ${s.name}`}), 'number'],
   ]);
   const remove = () => confirm('Delete topic', name, 'All its records are lost.', async () => {

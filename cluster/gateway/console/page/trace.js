@@ -37,7 +37,8 @@ async function follow(hop, signal, budget, depth) {
   }
 }
 
-const stepView = step => h('li', h('span.name', step.node), badge(step.fate), h('code.faint', step.place));
+const stepView = step => h('li', h('span.name', step.node), badge(step.fate), h('code.faint', step.place),
+  step.why && h('span.faint', step.why), step.released && h('span.faint', 'set free by the time of this record'));
 
 const hopView = hop => h('div.hop',
   h('div.arrival',
@@ -71,8 +72,8 @@ export function traceView(signal, topic, partition, offset) {
       redraw();
     }
   };
-  return () => card('Follow a record', button(waiting ? 'Waiting for a record …' : 'Follow the next record', next, {'aria-busy': String(waiting)}),
-    problem(error),
+  return () => card('Follow a record',
+    button(waiting ? 'Waiting for a record …' : 'Follow the next record', next, {'aria-busy': String(waiting)}), problem(error),
     hop ? h('div.trace', hopView(hop), hop.apps?.length === 0 && h('p.faint', 'No application reads this topic.')) :
       empty('See which operators a record passes and what becomes of it. Follow the next one that comes, or write one.'));
 }

@@ -10,6 +10,8 @@ nats:
   listen: 127.0.0.1:4222
 http:
   listen: 127.0.0.1:8080
+  advertise: ""
+  hosts: ""
 join: ""
 link:
   listen: ""
