@@ -22,6 +22,7 @@ var doors = map[string][]string{
 	"cluster/gateway/http": {
 		"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/visit", "proto/access", "proto/fault",
 	},
+	"cluster/gateway/console":  {"cluster/broker", "cluster/gateway/exchange", "proto/fault"},
 	"cluster/gateway/exchange": {"cluster/broker", "proto/access", "proto/fault"},
 	"cluster/gateway/central": {
 		"cluster/gateway/exchange", "proto/access", "proto/fault", "proto/record",

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -92,8 +93,7 @@ func (c Console) send(w http.ResponseWriter, r *http.Request, name string) {
 	if _, err := c.Who(w, r); err != nil {
 		status := fault.CodeOf(err).HTTP()
 		if status == http.StatusUnauthorized {
-			header.Add("WWW-Authenticate", `Basic realm="millstream", charset="UTF-8"`)
-			header.Add("WWW-Authenticate", `Bearer realm="millstream"`)
+			exchange.AskForLogin(w)
 		}
 		http.Error(w, err.Error(), status)
 		return
