@@ -49,12 +49,12 @@ var ErrClosed = host.ErrClosed
 func (m *Member) Run(ctx context.Context, t *topology.Topology) error { return m.apps.Run(ctx, t) }
 
 // AppReports tells of the applications that this member runs now, by name, with the tasks that live here.
-// It waits for no task; every few seconds it looks at the sizes of their files.
-func (m *Member) AppReports() []AppReport { return m.apps.Apps(localWho) }
+// It does not block: the sizes of stores in Usage are those that were found last, and a call has them found anew for the next.
+func (m *Member) AppReports() []AppReport { return m.apps.Reports() }
 
-// AppReport tells of one application that this member runs, as AppReports does. Error: fault.UnknownApp where it runs
-// none of that name; the offsets of one that ran before are those of the group of the same name.
-func (m *Member) AppReport(name string) (AppReport, error) { return m.apps.App(localWho, name) }
+// AppReport tells of one application that this member runs, as AppReports does. It does not block. Error: fault.UnknownApp
+// where it runs none of that name; the offsets of one that ran before are those of the group of the same name.
+func (m *Member) AppReport(name string) (AppReport, error) { return m.apps.Report(name) }
 
 // Apps is AppReports. A client's Apps lists applications, as ListApps does here.
 //
@@ -66,8 +66,8 @@ func (m *Member) Apps() []AppReport { return m.AppReports() }
 // Deprecated: use AppReport.
 func (m *Member) App(name string) (AppReport, error) { return m.AppReport(name) }
 
-// ListApps lists the applications that this member runs, by name, as AppReports does.
-func (m *Member) ListApps() []app.Listing { return m.apps.ListApps(localWho) }
+// ListApps lists the applications that this member runs, by name, as AppReports does. It does not block.
+func (m *Member) ListApps() []app.Listing { return host.Listings(m.apps.Reports()) }
 
 // Graph is the plan of an application that this member runs. It is immutable. Error: fault.UnknownApp.
 func (m *Member) Graph(name string) (*plan.Graph, error) { return m.apps.Graph(name) }

@@ -152,7 +152,7 @@ func (m *Member) snapshot() observe.Snapshot {
 		s.LostClasses = append(s.LostClasses, d.Class.String())
 	}
 	s.DamagedRanges, s.Connectors = m.damage.total(), m.connectorTasks()
-	s.Apps = m.AppReports()
+	s.Apps = m.apps.Apps(localWho)
 	s.Partitions = func(yield func(observe.Partition) bool) {
 		for _, p := range m.directory.here.Load().byID {
 			o := p.observed()

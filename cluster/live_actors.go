@@ -45,7 +45,7 @@ func (l *lookout) askActors(ctx context.Context, into *[]live.Actors) {
 func (l *lookout) ownActors() live.Actors {
 	m, here := l.m, l.m.directory.here.Load()
 	restarts := map[string]int{} // of tasks: each life is an activation of its own
-	for _, r := range m.apps.Apps(localWho) {
+	for _, r := range m.apps.Reports() {
 		for _, t := range r.Tasks {
 			restarts[r.Name+"/"+t.Task] = t.Restarts
 		}

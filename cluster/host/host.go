@@ -250,7 +250,7 @@ func (h *Host) ID() record.MemberID { return h.home.id }
 func (h *Host) Logger() *slog.Logger { return h.c.Logger }
 
 // Report tells of the tasks that an application has in this process. It does not block. Error: fault.UnknownApp.
-func (h *Host) Report(name string) (app.Report, error) { return h.apps.App(local, name) }
+func (h *Host) Report(name string) (app.Report, error) { return h.apps.Report(name) }
 
 // Close ends every Run as the end of its context does, and gives the directory back. It waits for user code to return. It may be
 // called again.

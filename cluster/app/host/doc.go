@@ -5,7 +5,8 @@
 //	a life ends → application.Step → the next offer releases it or asks for another, or the application ends
 //
 // application is a pure core and decides; the host's actor carries out what does not wait, and the goroutine that called
-// Run what does. Who asks for a report or for rows reads what the core has published, and waits for nobody.
+// Run what does. Who asks for a report or for rows reads what the core has published, and waits for nobody; only
+// the sizes of stores may take a while, and Reports goes without the newest.
 //
 // Beside that, Run has an actor for each global table, which it waits for, and watches a bounded run between its jobs.
 //

@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/global"
+	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -26,7 +27,7 @@ type Config struct {
 	System *actors.System // has the kinds of tasks and standbys, with Host.Open and OpenStandby, and tells Host.Stopped
 	States state.States   // the rows of tasks
 
-	// StateMemory tells, by application, what States has in memory of rows that are on the disk. May be nil.
+	// StateMemory tells, by application, what States has in memory of rows that are on the disk. It may block. May be nil.
 	StateMemory func() map[string]int64
 
 	Self         record.MemberID
@@ -98,8 +99,9 @@ type Host struct {
 	roster atomic.Pointer[roster]
 	closed chan struct{} // closed when every Run is to end
 
-	keepers  atomic.Uint64 // of global tables, that have begun
-	measured atomic.Pointer[measured]
+	keepers atomic.Uint64 // of global tables, that have begun
+	sizes   atomic.Pointer[sizes]
+	sizing  *pool.Pool // finds them for those who do not wait
 }
 
 // roster is who runs here, and who did. It is immutable.
@@ -114,7 +116,8 @@ const maxPast = 64
 // New makes a host and registers its own kinds of actors in the system. Start begins its work.
 func New(c Config) *Host {
 	h := &Host{c: c, shelf: shelf.New(c.States, c.Workers, c.Logger), closed: make(chan struct{})}
-	h.c.States = h.shelf
+	h.c.States, h.sizing = h.shelf, pool.New(pool.Options{Size: 1, Limit: 1})
+	h.sizes.Store(&sizes{})
 	h.roster.Store(&roster{running: map[string]*view{}, past: map[string]*plan.Graph{}})
 	s := &shell{h: h, hosted: map[*view]*hosted{}, resets: map[string]bool{}, rng: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	c.System.Register(kind(s))
@@ -131,6 +134,7 @@ func (h *Host) Start() (err error) {
 // Close ends every Run and returns when they have: their tasks finish what they have read, which stopTimeout bounds, and
 // user code that does not come back is waited for. No application is taken in afterwards.
 func (h *Host) Close() {
+	defer h.sizing.Close()
 	close(h.closed)
 	if h.ref.IsZero() {
 		return

@@ -92,58 +92,8 @@ func (w *watcher) Tracing(now time.Time) bool {
 // Traced implements task.Watcher.
 func (w *watcher) Traced(t *task.Trace) { w.view.traces.Put(w.now, t, w.life.ctx.Done()) }
 
-// measured is what the state databases took on the disk at one time, by application. It is immutable.
-type measured struct {
-	at    time.Time
-	of    *roster
-	tasks int // that had rows
-	bytes map[string]int64
-}
-
-// measureEvery is how long sizes on the disk count: to find them, every file is looked at.
-const measureEvery = 5 * time.Second
-
-// stored is what the state databases take, by application.
-type stored struct{ memory, disk map[string]int64 }
-
-func (h *Host) stored() (s stored) {
-	now, here := h.c.Now(), h.roster.Load()
-	if len(here.running) == 0 {
-		return s
-	}
-	if h.c.StateMemory != nil {
-		s.memory = h.c.StateMemory()
-	}
-	m, tasks := h.measured.Load(), here.tasksWithRows()
-	if m == nil || m.of != here || m.tasks != tasks || now.Sub(m.at).Abs() >= measureEvery {
-		m = &measured{at: now, of: here, tasks: tasks, bytes: map[string]int64{}}
-		databases, _ := h.c.States.List() // the tasks tell of a disk that fails
-		for _, d := range databases {
-			if of, _, global := task.ParseGlobalName(d.Task); global {
-				m.bytes[of] += d.Bytes
-			} else if id, err := task.ParseID(d.Task); err == nil {
-				m.bytes[id.App] += d.Bytes
-			}
-		}
-		h.measured.Store(m)
-	}
-	s.disk = m.bytes
-	return s
-}
-
-func (r *roster) tasksWithRows() (n int) {
-	for _, v := range r.running {
-		for _, t := range *v.tasks.Load() {
-			if t.Load().rows() != nil {
-				n++
-			}
-		}
-	}
-	return n
-}
-
 // counted is the report of an application with what was counted here.
-func (v *view) counted(s stored) app.Report {
+func (v *view) counted(s *sizes) app.Report {
 	r, g, m := v.report(), v.graph, v.meter
 	r.Usage = app.Usage{CPUSeconds: time.Duration(m.worked.Load()).Seconds(), MemoryBytes: s.memory[g.App], DiskBytes: s.disk[g.App]}
 	for _, t := range v.each {

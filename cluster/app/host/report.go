@@ -13,23 +13,34 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// Apps tells of the applications that run here now, by name. It waits for nobody, but may look at the sizes of files.
-func (h *Host) Apps(caller.Who) []app.Report {
+// Apps tells of the applications that run here now, by name. It may wait for the disk, to find the sizes of their stores.
+func (h *Host) Apps(caller.Who) []app.Report { return h.reports(h.findSizes()) }
+
+// App tells of one application that runs here, as Apps does. Error: fault.UnknownApp.
+func (h *Host) App(_ caller.Who, name string) (app.Report, error) {
+	return h.reportOf(name, h.findSizes)
+}
+
+// Reports is Apps with the sizes that were found last, which it has found anew for the next call. It does not block.
+func (h *Host) Reports() []app.Report { return h.reports(h.lastSizes()) }
+
+// Report is Reports for one application. Error: fault.UnknownApp.
+func (h *Host) Report(name string) (app.Report, error) { return h.reportOf(name, h.lastSizes) }
+
+func (h *Host) reports(s *sizes) []app.Report {
 	reports := []app.Report{}
-	stored := h.stored()
 	for _, v := range h.all() {
-		reports = append(reports, v.counted(stored))
+		reports = append(reports, v.counted(s))
 	}
 	return reports
 }
 
-// App tells of one application that runs here, as Apps does. Error: fault.UnknownApp.
-func (h *Host) App(_ caller.Who, name string) (app.Report, error) {
+func (h *Host) reportOf(name string, find func() *sizes) (app.Report, error) {
 	v, err := h.running(name)
 	if err != nil {
 		return app.Report{}, err
 	}
-	return v.counted(h.stored()), nil
+	return v.counted(find()), nil
 }
 
 // ListApps lists the applications that run here, by name, as Apps does.
