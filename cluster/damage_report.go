@@ -28,16 +28,9 @@ func (m *Member) Damage() DamageReport {
 		r.Lost = append(r.Lost, LostClass{Class: d.Class.String(), From: d.From, To: d.To, Reason: d.Reason})
 	}
 	here := m.directory.here.Load()
-	for _, p := range here.byID {
-		if err := p.failed.Load(); err != nil && p.readOnly.Load() {
-			r.ReadOnly = append(r.ReadOnly, ReadOnlyPartition{
-				Topic: p.topicName(), Partition: p.tp.Partition, Err: (*err).Error(),
-			})
-		}
+	if m.directory.anyReadOnly.Load() {
+		r.ReadOnly = readOnlyAmong(here)
 	}
-	slices.SortFunc(r.ReadOnly, func(a, b ReadOnlyPartition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
 	r.Ranges = slices.DeleteFunc(m.damage.list(), func(d DamagedRange) bool {
 		p := here.byID[d.Replica]
 		if p == nil {
@@ -48,6 +41,20 @@ func (m *Member) Damage() DamageReport {
 	})
 	r.Unlisted = m.damage.total() - m.damage.listed()
 	return r
+}
+
+// readOnlyAmong looks at every replica. What it returns is ascending, and never nil.
+func readOnlyAmong(here *residents) []ReadOnlyPartition {
+	all := []ReadOnlyPartition{}
+	for _, p := range here.byID {
+		if err := p.failed.Load(); err != nil && p.readOnly.Load() {
+			all = append(all, ReadOnlyPartition{Topic: p.topicName(), Partition: p.tp.Partition, Err: (*err).Error()})
+		}
+	}
+	slices.SortFunc(all, func(a, b ReadOnlyPartition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all
 }
 
 // notes is what an operator should know of a member that does its work.

@@ -45,6 +45,8 @@ type directory struct {
 
 	here    atomic.Pointer[residents]
 	settled bool // the store knows who lives here; of changed
+
+	anyReadOnly atomic.Bool // a replica has become so since the start: until then nobody has to look for one
 }
 
 // residents are the replicas that live here. Immutable once published.
@@ -251,6 +253,7 @@ func (d *directory) stopped(id actors.Identity, err error) {
 
 // serveReadOnly serves what is left of a partition that damage has ended, which no other replica can mend.
 func (d *directory) serveReadOnly(p *placed) {
+	d.anyReadOnly.Store(true)
 	p.readOnly.Store(true)
 	ref, err := d.system.Activate(readOnlyKind, replica.Name(p.id), 1)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -53,26 +54,28 @@ func (l *lookout) lagsPart(ctx context.Context) *live.Part {
 
 // logs reads the views of the replicas that lead here.
 func (l *lookout) logs() (all []live.Log, troubled int64) {
-	table, here := l.m.table.Load(), l.layouts.ofResidents(l.m.directory.here.Load())
-	all, bounds := make([]live.Log, 0, len(here.topics)), make([][3]int64, 0, len(here.of.byID))
-	for _, replicas := range here.topics {
-		t := table.ByID[replicas[0].tp.Topic]
-		if t == nil {
-			continue
-		}
+	here := l.layouts.ofResidents(l.m.table.Load(), l.m.directory.here.Load())
+	all, bounds := make([]live.Log, 0, len(here.topics)), make([][3]int64, 0, len(here.replicas))
+	// Waiting for memory is what this walk costs. In a short loop of their own, many of these loads wait at the same time.
+	views := make([]*segment.View, len(here.replicas))
+	for i := range views {
+		views[i] = here.replicas[i].view.Load()
+	}
+	i := 0
+	for _, t := range here.topics {
 		from := len(bounds)
-		for _, p := range replicas {
-			v := p.view.Load()
-			if v == nil || !v.Leader || !v.Ready || int(p.tp.Partition) >= len(t.Partitions) {
+		for ; i < t.end; i++ {
+			v, r := views[i], &here.replicas[i]
+			if v == nil || !v.Leader || !v.Ready {
 				continue
 			}
-			bounds = append(bounds, [3]int64{int64(p.tp.Partition), int64(v.LogStart), int64(v.HighWatermark)})
-			if at := &t.Partitions[p.tp.Partition]; len(at.Next) > 0 || v.InSync != nil && len(v.InSync) < len(at.Replicas) {
+			bounds = append(bounds, [3]int64{int64(r.partition), int64(v.LogStart), int64(v.HighWatermark)})
+			if r.moves || v.InSync != nil && len(v.InSync) < r.copies {
 				troubled++
 			}
 		}
 		if len(bounds) > from {
-			all = append(all, live.Log{Topic: t.Name, Life: lifeOf(t.ID), Bounds: slices.Clip(bounds[from:])})
+			all = append(all, live.Log{Topic: t.name, Life: t.life, Bounds: slices.Clip(bounds[from:])})
 		}
 	}
 	return all, troubled
@@ -83,7 +86,7 @@ func lifeOf(id record.TopicID) uint64 {
 }
 
 func (l *lookout) apps() (all []live.AppPart) {
-	for _, r := range l.m.apps.Apps(localWho) {
+	for _, r := range l.m.apps.Reports() {
 		a := live.AppPart{
 			Name: r.Name, Paused: r.Paused, CPUSeconds: r.Usage.CPUSeconds, MemoryBytes: r.Usage.MemoryBytes, DiskBytes: r.Usage.DiskBytes,
 			Inputs: topicParts(r.Inputs), Outputs: topicParts(r.Outputs),
@@ -167,9 +170,25 @@ type tableLayout struct {
 	replicas map[record.MemberID]int
 }
 
+// residentsLayout is the replicas here in one piece of memory, with all that logs needs of the table.
 type residentsLayout struct {
-	of     *residents
-	topics [][]*placed // ascending by name, and each by partition
+	table    *placement.Table
+	of       *residents
+	topics   []residentTopic   // ascending by name
+	replicas []residentReplica // by topic and partition
+}
+
+type residentTopic struct {
+	name string
+	life uint64
+	end  int // of its replicas
+}
+
+type residentReplica struct {
+	view      *atomic.Pointer[segment.View]
+	copies    int // that the partition is to have
+	partition record.Partition
+	moves     bool
 }
 
 func (l *layouts) ofTable(table *placement.Table) *tableLayout {
@@ -191,22 +210,20 @@ func (l *layouts) ofTable(table *placement.Table) *tableLayout {
 	return is
 }
 
-func (l *layouts) ofResidents(here *residents) *residentsLayout {
-	if is := l.residents.Load(); is != nil && is.of == here {
+func (l *layouts) ofResidents(table *placement.Table, here *residents) *residentsLayout {
+	if is := l.residents.Load(); is != nil && is.table == table && is.of == here {
 		return is
 	}
-	byTopic := map[record.TopicID][]*placed{}
-	for _, p := range here.byID {
-		if p.topic != nil {
-			byTopic[p.tp.Topic] = append(byTopic[p.tp.Topic], p)
+	is := &residentsLayout{table: table, of: here, replicas: make([]residentReplica, 0, len(here.at))}
+	for _, shape := range l.ofTable(table).shapes {
+		t := table.Topics[shape.Name]
+		for n := range record.Partition(len(t.Partitions)) {
+			if p, at := here.at[record.TopicPartition{Topic: t.ID, Partition: n}], &t.Partitions[n]; p != nil {
+				is.replicas = append(is.replicas, residentReplica{&p.view, len(at.Replicas), n, len(at.Next) > 0})
+			}
 		}
+		is.topics = append(is.topics, residentTopic{shape.Name, shape.Life, len(is.replicas)})
 	}
-	is := &residentsLayout{of: here}
-	for _, replicas := range byTopic {
-		slices.SortFunc(replicas, func(a, b *placed) int { return cmp.Compare(a.tp.Partition, b.tp.Partition) })
-		is.topics = append(is.topics, replicas)
-	}
-	slices.SortFunc(is.topics, func(a, b []*placed) int { return cmp.Compare(a[0].topic.Name, b[0].topic.Name) })
 	l.residents.Store(is)
 	return is
 }

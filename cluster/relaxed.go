@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/millstream-io/millstream/partition/placement"
 )
@@ -23,11 +25,15 @@ func (r RelaxedTopic) String() string {
 func (i *Inspection) Relaxed() []RelaxedTopic { return relaxedOf(i.table) }
 
 func relaxedOf(t *placement.Table) []RelaxedTopic {
+	if t == nil {
+		return nil
+	}
 	var all []RelaxedTopic
-	for _, topic := range t.TopicsByName() {
+	for _, topic := range t.Topics {
 		if ms := topic.Config.FlushMs; ms > 0 {
 			all = append(all, RelaxedTopic{topic.Name, ms})
 		}
 	}
+	slices.SortFunc(all, func(a, b RelaxedTopic) int { return cmp.Compare(a.Topic, b.Topic) }) // not all topics: the feed asks each second
 	return all
 }

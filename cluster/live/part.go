@@ -53,7 +53,7 @@ type AppPart struct {
 	CPUSeconds  float64        `json:"cpu_seconds"`
 	MemoryBytes int64          `json:"memory_bytes"`
 	DiskBytes   int64          `json:"disk_bytes"`
-	Inputs      []TopicPart    `json:"inputs,omitempty"`
+	Inputs      []TopicPart    `json:"inputs,omitempty"` // ascending
 	Outputs     []TopicPart    `json:"outputs,omitempty"`
 	Operators   []OperatorPart `json:"operators,omitempty"`
 }

@@ -1,10 +1,8 @@
 package live
 
 import (
-	"cmp"
 	"maps"
 	"math"
-	"slices"
 	"time"
 )
 
@@ -63,9 +61,9 @@ func (r *rates) take(p *Part) {
 		r.paces = nil
 		return
 	}
-	span := p.Uptime - was.Uptime
+	span, logs := p.Uptime-was.Uptime, was.Logs
 	for i, log := range p.Logs {
-		if old, ok := find(was.Logs, log.Topic, func(l Log) string { return l.Topic }); ok && old.Life == log.Life {
+		if old, ok := find(&logs, log.Topic, func(l Log) string { return l.Topic }); ok && old.Life == log.Life {
 			var more int64
 			pair(old.Bounds, log.Bounds, func(a, b [3]int64) { more += max(0, b[2]-a[2]) })
 			r.logs[i] = float64(more) / span.Seconds()
@@ -87,9 +85,9 @@ func (r *rates) takeGroups(was []GroupPart, span time.Duration) {
 		}
 	}
 	for _, g := range r.part.Groups {
-		old, _ := find(was, g.Name, func(g GroupPart) string { return g.Name })
+		old, _ := find(&was, g.Name, func(g GroupPart) string { return g.Name })
 		for _, t := range g.Topics {
-			before, _ := find(old.Topics, t.Topic, func(p Positions) string { return p.Topic })
+			before, _ := find(&old.Topics, t.Topic, func(p Positions) string { return p.Topic })
 			pair(before.At, t.At, func(a, b [3]int64) {
 				if a[1] >= 0 && b[1] > a[1] {
 					took := max(span, time.Duration(min(max(0, b[2]-a[2]), longestCommit.Milliseconds()))*time.Millisecond)
@@ -159,13 +157,17 @@ func countsOf(p *Part) map[counter]float64 {
 	return all
 }
 
-// find looks a name up in a list that ascends by it.
-func find[T any](all []T, name string, nameOf func(T) string) (found T, ok bool) {
-	i, ok := slices.BinarySearchFunc(all, name, func(t T, name string) int { return cmp.Compare(nameOf(t), name) })
-	if ok {
-		found = all[i]
+// find looks a name up in a list that ascends by it, and drops what stands before: names are asked for in that order too.
+func find[T any](rest *[]T, name string, nameOf func(T) string) (found T, ok bool) {
+	for ; len(*rest) > 0; *rest = (*rest)[1:] {
+		switch first := (*rest)[0]; {
+		case nameOf(first) == name:
+			return first, true
+		case nameOf(first) > name:
+			return found, false
+		}
 	}
-	return found, ok
+	return found, false
 }
 
 // pair calls f for the partitions that two ascending lists have in common.

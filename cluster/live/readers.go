@@ -108,7 +108,7 @@ func (c *Core) addInputs(a *App, p AppPart, r *rates, positions []Positions) {
 	for _, t := range p.Inputs {
 		in, known := a.Inputs[t.Topic]
 		if !known {
-			at, _ := find(positions, t.Topic, func(p Positions) string { return p.Topic })
+			at, _ := find(&positions, t.Topic, func(p Positions) string { return p.Topic })
 			in = Edge{Lag: new(c.logs.topics[t.Topic].unread(at.At)), Internal: t.Internal}
 			a.Lag += *in.Lag
 		}
