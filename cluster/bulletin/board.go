@@ -19,8 +19,12 @@ const (
 	Stale = 30 * time.Second
 
 	maxCopies      = 2048
-	maxCopiesOfOne = 256    // application
-	maxParts       = 30_000 // operators and topics of all copies; beyond that a copy is known without its own
+	maxCopiesOfOne = 256 // application
+
+	// The weight of the operators and topics of all copies, and of those of one application: it has to fit into the report of a
+	// member, beside its own metrics. Beyond it a copy is known without them.
+	maxWeight      = 4 << 20
+	maxWeightOfOne = 1 << 20
 
 	// maxObjects bounds what JSON becomes in memory, where "{}" is a whole line.
 	maxObjects = 64 << 10
@@ -32,7 +36,8 @@ type Board struct {
 
 	mu     sync.Mutex
 	copies map[name]*posted
-	parts  int
+	weight int            // of all copies
+	ofApp  map[string]int // and by application, where it is not 0
 }
 
 type name struct {
@@ -44,6 +49,7 @@ type posted struct {
 	Copy
 	number uint64
 	at     time.Time
+	weight int
 }
 
 // Copy is what is known of one copy of a job. It travels between members as JSON, and is read-only.
@@ -57,7 +63,9 @@ type Copy struct {
 }
 
 // NewBoard makes an empty board, which puts lines into book.
-func NewBoard(book *logbook.Book) *Board { return &Board{book: book, copies: map[name]*posted{}} }
+func NewBoard(book *logbook.Book) *Board {
+	return &Board{book: book, copies: map[name]*posted{}, ofApp: map[string]int{}}
+}
 
 // Take reads a bulletin of an application, for which its sender may speak. It keeps none of the bytes. The error is for the sender.
 func (b *Board) Take(app string, text []byte, now time.Time) error {
@@ -75,7 +83,7 @@ func (b *Board) Take(app string, text []byte, now time.Time) error {
 	if !in.Ended {
 		c.Figures = in.Figures.bounded()
 	}
-	fresh, err := b.post(&posted{c, in.Number, now})
+	fresh, err := b.post(&posted{c, in.Number, now, c.Figures.weight()})
 	if fresh {
 		instance := strconv.FormatUint(uint64(in.Instance), 10)
 		for _, l := range in.Lines[:min(len(in.Lines), MaxLines)] {
@@ -98,11 +106,11 @@ func (b *Board) post(p *posted) (fresh bool, err error) {
 		return false, nil
 	}
 	b.forget(key)
-	if f := &p.Figures; b.parts+f.parts() > maxParts {
-		f.Operators, f.Inputs, f.Outputs = nil, nil, nil
+	if f := &p.Figures; b.weight+p.weight > maxWeight || b.ofApp[p.App]+p.weight > maxWeightOfOne {
+		f.Operators, f.Inputs, f.Outputs, p.weight = nil, nil, nil, 0
 	}
 	b.copies[key] = p
-	b.parts += p.Figures.parts()
+	b.weigh(p.App, p.weight)
 	return true, nil
 }
 
@@ -130,8 +138,15 @@ func (b *Board) sweep(now time.Time) {
 
 func (b *Board) forget(key name) {
 	if p := b.copies[key]; p != nil {
-		b.parts -= p.Figures.parts()
+		b.weigh(p.App, -p.weight)
 		delete(b.copies, key)
+	}
+}
+
+func (b *Board) weigh(app string, more int) {
+	b.weight += more
+	if b.ofApp[app] += more; b.ofApp[app] == 0 {
+		delete(b.ofApp, app)
 	}
 }
 

@@ -71,17 +71,48 @@ func TestLimits(t *testing.T) {
 			t.Fatalf("copy %d: %v", n, err)
 		}
 	}
-	if err := b.Take("other", text(in), noon); err != nil || b.parts > maxParts {
-		t.Errorf("%d parts, %v", b.parts, err)
+	if err := b.Take("other", text(in), noon); err != nil || b.ofApp["other"] == 0 || b.ofApp["shop"] > maxWeightOfOne {
+		t.Errorf("weights %v, %v", b.ofApp, err)
 	}
-	if err := b.Take("shop", text(in), noon.Add(2*Stale)); err != nil || b.parts != maxOperators {
-		t.Errorf("when the others are stale: %d parts, %v", b.parts, err)
+	if err := b.Take("shop", text(in), noon.Add(2*Stale)); err != nil || len(b.ofApp) != 1 || b.weight != in.Figures.bounded().weight() {
+		t.Errorf("when the others are stale: weights %v, %v", b.ofApp, err)
 	}
 	for group, bad := range map[string]string{
 		"a/b": "{}", "cut": "{", "long": "{}" + strings.Repeat(" ", maxBytes), "many": `{"lines":[` + strings.Repeat("{},", 1e5) + "{}]}",
 	} {
 		if b.Take(group, []byte(bad), noon) == nil {
 			t.Errorf("%s was taken", group)
+		}
+	}
+}
+
+// Goal: what jobs say fits into the report of a member, and no job takes the room of another. Method: jobs with many copies, whose
+// names are dear in JSON, and a modest one behind the first.
+func TestJobsShareTheRoom(t *testing.T) {
+	b, in := NewBoard(logbook.New()), Bulletin{Number: 1}
+	for n := range maxOperators {
+		in.Figures.Operators = append(in.Figures.Operators, app.Operator{Node: fmt.Sprint(n, strings.Repeat("<", 240))})
+	}
+	crowd := func(job string, copies int) {
+		for n := range copies {
+			in.Instance = record.MemberID(n)
+			if err := b.Take(job, text(in), noon); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	crowd("greedy", 12)
+	crowd("modest", 1)
+	for n := range 12 {
+		crowd(fmt.Sprint("job", n), 2)
+	}
+	all := b.Copies(noon)
+	if report, _ := json.Marshal(all); len(report) > 5<<20 {
+		t.Errorf("the report has %d bytes", len(report))
+	}
+	for _, c := range all {
+		if c.App == "modest" && len(c.Figures.Operators) != maxOperators {
+			t.Errorf("the modest job has %d operators", len(c.Figures.Operators))
 		}
 	}
 }
@@ -103,7 +134,8 @@ func FuzzTake(f *testing.F) {
 			for _, in := range c.Figures.Inputs {
 				seen[in.Topic] = true
 			}
-			if len(seen) != len(c.Figures.Inputs) || c.Figures.parts() > maxOperators+2*maxTopics || len(c.Figures.Tasks) > len(States) {
+			if len(seen) != len(c.Figures.Inputs) || len(seen) > maxTopics ||
+				len(c.Figures.Operators) > maxOperators || len(c.Figures.Tasks) > len(States) {
 				t.Errorf("%+v", c)
 			}
 		}

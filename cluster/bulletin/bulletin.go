@@ -94,4 +94,14 @@ func first[T any](all []T, n int, name func(T) string) []T {
 	return some
 }
 
-func (f Figures) parts() int { return len(f.Operators) + len(f.Inputs) + len(f.Outputs) }
+// weight is more than the bytes of the operators and topics in JSON.
+func (f Figures) weight() (n int) {
+	const beside = 100 // a name: keys and numbers
+	for _, o := range f.Operators {
+		n += beside + logbook.Weigh(o.Node)
+	}
+	for _, t := range slices.Concat(f.Inputs, f.Outputs) {
+		n += beside + logbook.Weigh(t.Topic)
+	}
+	return n
+}

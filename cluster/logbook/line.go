@@ -73,14 +73,15 @@ func clip(s string, n int) string {
 
 // weight is more than the bytes of the line in JSON, and about those in memory.
 func (l *Line) weight() int {
-	n := 400 + weigh(l.Message) + weigh(l.App) + weigh(l.Connector) + weigh(l.Task) + weigh(l.Instance)
+	n := 400 + Weigh(l.Message) + Weigh(l.App) + Weigh(l.Connector) + Weigh(l.Task) + Weigh(l.Instance)
 	for key, value := range l.Attrs {
-		n += 16 + weigh(key) + weigh(value)
+		n += 16 + Weigh(key) + Weigh(value)
 	}
 	return n
 }
 
-func weigh(s string) int {
+// Weigh is at least the bytes that valid text has in JSON, without its quotes.
+func Weigh(s string) int {
 	n := len(s)
 	for i := range len(s) {
 		switch c := s[i]; {
