@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/central"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/inquiry"
+	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -34,7 +35,7 @@ func (m *Member) offerCentral() {
 // centralRoutes serve what all members have logged and counted.
 func (m *Member) centralRoutes(x *exchange.Door) {
 	central.Mount(x, central.Options{
-		Now: m.config.Now, Metrics: m.metricsOfAll,
+		Now: m.config.Now, Metrics: m.metricsOfAll, AuditTopic: audit.Topic,
 		Logs: func(ctx context.Context, request []byte) []inquiry.Answer {
 			return m.inquiry.AskAll(ctx, logsReport, request)
 		},

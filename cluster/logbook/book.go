@@ -44,6 +44,7 @@ const (
 	ofApp
 	ofJob // apart from ofApp: what comes over the network takes no shelf from what runs here
 	ofConnector
+	ofAudit // the member's lines about whom it has refused
 )
 
 // shelf has the lines of one owner.

@@ -124,6 +124,10 @@ func TestQuietOwnersKeepTheirLines(t *testing.T) {
 		if first := b.Read(q, time.Now()).Lines[0]; first.App != "noisy0" || !strings.HasPrefix(first.Message, "lines are missing") {
 			t.Errorf("a reader that is behind hears %.60q", first.Message)
 		}
+		aSecondLater()
+		if q.SinceMs = time.Now().UnixMilli(); len(b.Read(q, time.Now()).Lines) > 0 {
+			t.Error("a reader misses lines that are older than those it wants")
+		}
 	})
 }
 

@@ -4,7 +4,7 @@
 //	                      → whose line? → allowance → text, clipped → shelf of its owner → Read(Query) → Page
 //	lines of a job → Take ───────────────↗
 //
-// An owner is the member itself, an application, a connector, or the jobs of an application. It is found by the attributes
+// An owner is the member itself, its refusals, an application, a connector, or the jobs of an application. It is found by the attributes
 // app, task and connector, and by the identity of a task's actor.
 //
 // Invariants:

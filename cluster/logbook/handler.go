@@ -18,6 +18,7 @@ type handler struct {
 	about  subject
 	attrs  []pair
 	prefix string // of the open groups: "a.b."
+	audit  bool
 }
 
 // insisting marks the context of a line whose level was set apart from the program's.
@@ -33,6 +34,17 @@ func Behind(h slog.Handler) slog.Handler {
 		return ours.next
 	}
 	return h
+}
+
+// Audited is a logger whose lines say who was refused what. A book keeps them apart, for a Query with Audit.
+func Audited(log *slog.Logger) *slog.Logger {
+	ours, ok := log.Handler().(*handler)
+	if !ok {
+		return log
+	}
+	with := *ours
+	with.audit = true
+	return slog.New(&with)
 }
 
 // Enabled implements slog.Handler.
@@ -59,9 +71,12 @@ func (h *handler) keep(r slog.Record) {
 	}
 	l := about.line()
 	o := owner{}
-	if l.Connector != "" {
+	switch {
+	case h.audit:
+		l, o = Line{}, owner{kind: ofAudit}
+	case l.Connector != "":
 		o = owner{ofConnector, l.Connector}
-	} else if l.App != "" {
+	case l.App != "":
 		o = owner{ofApp, l.App}
 	}
 	s := h.book.admit(o, r.Level, r.Time)

@@ -12,6 +12,8 @@ import (
 type Query struct {
 	// Own, Apps and Connectors are whose: the member's, those of applications and their jobs, those of connectors.
 	Own, Apps, Connectors bool
+	// Audit adds those of the member's that went through Audited.
+	Audit bool
 	// Only is the one application or connector that is meant, if any. Hidden are applications that are not.
 	Only   string
 	Hidden []string
@@ -60,7 +62,9 @@ func (b *Book) Read(q Query, now time.Time) Page {
 	for _, s := range shelves {
 		from, _ := slices.BinarySearchFunc(s.entries, after+1, func(e *entry, n uint64) int { return cmp.Compare(e.number, n) })
 		if q.After != nil && s.gone > after {
-			found = append(found, s.gap(now))
+			if gap := s.gap(now); gap.TimeMs >= q.SinceMs { // else they were too old anyway
+				found = append(found, gap)
+			}
 		}
 		for _, e := range s.entries[from:] {
 			if e.Level >= q.Level && e.TimeMs >= q.SinceMs && (word == "" || e.contains(word)) {
@@ -102,6 +106,8 @@ func (b *Book) look(q Query, now time.Time) (shelves []held, last uint64) {
 		switch {
 		case o.kind == ofMember:
 			return q.Own
+		case o.kind == ofAudit:
+			return q.Own && q.Audit
 		case q.Only != "" && o.name != q.Only:
 			return false
 		case o.kind == ofConnector:

@@ -42,13 +42,13 @@ type round struct {
 	hidden          []string // applications that were searched, and that who asks may not see
 }
 
-func (o Options) logs(c *exchange.Call) error {
+func (o Options) logs(c *exchange.Call, searches chan struct{}) error {
 	q, err := parseRequest(c.URL.Query(), o.Now())
 	if err != nil {
 		return err
 	}
 	r := &reading{o: o, c: c, request: q, silent: map[record.MemberID]bool{}}
-	got, err := r.newest()
+	got, err := r.newest(searches)
 	if err != nil {
 		return err
 	}
@@ -73,8 +73,15 @@ func (o Options) logs(c *exchange.Call) error {
 	}
 }
 
-// newest is the last lines of all members together.
-func (r *reading) newest() (round, error) {
+// newest is the last lines of all members together. It takes a place in searches: the door's limit on answers that go on counts
+// only later.
+func (r *reading) newest(searches chan struct{}) (round, error) {
+	select {
+	case searches <- struct{}{}:
+		defer func() { <-searches }()
+	case <-r.c.Context().Done():
+		return round{}, r.c.Context().Err()
+	}
 	got, err := r.ask()
 	if err == nil && got.cut && len(got.hidden) > 0 { // what is not theirs may have taken the room
 		r.request.Hidden = got.hidden
@@ -93,6 +100,7 @@ func (r *reading) admit() error {
 	case q.Only == "":
 		may := c.Port.Operations(c.Who, theCluster)
 		q.Own, q.Apps, q.Connectors = may.Has(access.Describe), true, may.Has(access.Alter)
+		q.Audit = c.Port.Operations(c.Who, access.Resource{Kind: access.Topic, Name: r.o.AuditTopic}).Has(access.Read)
 		return nil
 	case c.URL.Query().Get("app") != "":
 		q.Apps = true

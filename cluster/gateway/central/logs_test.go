@@ -43,13 +43,13 @@ func TestLogsOfAMember(t *testing.T) {
 	}
 	log := d.Logger().With("app", "shop")
 	log.Info("one", "colour", "Red")
-	log.Warn("two")
-	log.Error("three")
-	d.Logger().Info("four", "connector", "shop")
+	log.Warn("two", "mark", 1)
+	log.Error("three", "mark", 1)
+	d.Logger().Info("four", "connector", "shop", "mark", 1)
 	for query, want := range map[string]string{
 		"app=shop": "one,two,three", "app=shop&level=warn": "two,three", "app=shop&limit=1": "three", "app=shop&limit=0": "",
 		"contains=colour%3Dred": "one", "contains=member+ready&member=1": "member ready", "app=sho": "", "connector=shop": "four",
-		"app=shop&since=1h": "one,two,three", "since=2999-01-01T00:00:00+01:00": "", "limit=2": "three,four",
+		"app=shop&since=1h": "one,two,three", "since=2999-01-01T00:00:00+01:00": "", "contains=mark%3D1&limit=2": "three,four",
 	} {
 		if got := d.says(query); got != want {
 			t.Errorf("%s: %q, want %q", query, got, want)

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/bulletin"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange/exchangetest"
+	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/tests/harness"
@@ -42,6 +43,8 @@ func TestRights(t *testing.T) {
 		shopRule, harness.Rules("job", access.Group, "shop", access.Read),
 		harness.Rules("watcher", access.Cluster, access.ClusterName, access.Describe),
 		harness.Rules("operator", access.Cluster, access.ClusterName, access.Alter),
+		harness.Rules("auditor", access.Cluster, access.ClusterName, access.Describe),
+		harness.Rules("auditor", access.Topic, audit.Topic, access.Read),
 	} {
 		check(t, d.Client().CreateRules(d.ctx, rules...))
 	}
@@ -88,12 +91,22 @@ func TestRights(t *testing.T) {
 			}
 		}
 	}
+	checkRefusals(t, as)
 	next := as("shopper").follow("app=shop&limit=0&follow")
 	_, err := d.Client().DeleteRules(d.ctx, access.Filter{Principal: shopRule[0].Principal})
 	check(t, err)
 	log.Info("too late", "app", "shop")
 	if l, ok := next(); ok {
 		t.Errorf("without the rule: %+v", l)
+	}
+}
+
+// checkRefusals wants what nobody was refused to be told only to who may read the audit.
+func checkRefusals(t *testing.T, as func(user string) door) {
+	for user, may := range map[string]bool{"watcher": false, "operator": false, "auditor": true} {
+		if got := as(user).says("contains=user%3Dnobody"); strings.Contains(got, "request denied") != may {
+			t.Errorf("of the refusals of others %s sees %q", user, got)
+		}
 	}
 }
 

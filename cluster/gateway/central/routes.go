@@ -17,7 +17,8 @@ import (
 var openAPI []byte
 
 const (
-	maxScrapes = 4 // answered at the same time
+	maxScrapes  = 4  // answered at the same time
+	maxSearches = 16 // for the newest lines, of which each may hold a page of every member; more wait
 	// scrapeTime is how long members may take: half of what Prometheus waits by default.
 	scrapeTime = 5 * time.Second
 )
@@ -28,14 +29,17 @@ type Options struct {
 	Logs func(ctx context.Context, request []byte) []inquiry.Answer
 	// Metrics asks all members, and returns what writes their metrics, once.
 	Metrics func(context.Context) http.Handler
-	Now     func() time.Time
+	// AuditTopic is what one has to be allowed to read for the lines about refusals, which say what its records say.
+	AuditTopic string
+	Now        func() time.Time
 }
 
 // Mount adds the routes.
 func Mount(d *exchange.Door, o Options) {
 	var scrapes atomic.Int32
+	searches := make(chan struct{}, maxSearches)
 	d.Mount(exchange.Set{OpenAPI: openAPI, Routes: map[string]exchange.Route{
-		"GET /api/v1/logs":     o.logs,
+		"GET /api/v1/logs":     func(c *exchange.Call) error { return o.logs(c, searches) },
 		"GET /metrics/cluster": func(c *exchange.Call) error { return o.metrics(c, &scrapes) },
 	}})
 }
