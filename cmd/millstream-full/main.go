@@ -13,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cmd/millstream/cli"
 	"github.com/millstream-io/millstream/cmd/millstream/plugins"
-	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
 
 func main() {
@@ -28,6 +27,6 @@ func everything() worker.Config {
 	dialects := []sql.Dialect{postgresql.Dialect(), sqlmysql.Dialect(), sqlite.Dialect()}
 	c.Plugins = append(c.Plugins,
 		sql.Source(dialects...), sql.Sink(dialects...), mysql.Source(), mongodb.Source(), mongodb.Sink(), s3.Source(), s3.Sink())
-	c.Transforms, c.Elsewhere = append(c.Transforms, expression.Expr()), nil
+	c.Elsewhere = nil
 	return c
 }

@@ -15,14 +15,15 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/redis"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
 
-// Heavy names the connectors and transforms that only millstream-full has.
+// Heavy names the connectors that only millstream-full has.
 var Heavy = []string{
 	"sql-source", "io.confluent.connect.jdbc.JdbcSourceConnector", "io.aiven.connect.jdbc.JdbcSourceConnector",
 	"sql-sink", "io.confluent.connect.jdbc.JdbcSinkConnector", "io.aiven.connect.jdbc.JdbcSinkConnector",
 	"mysql-cdc", "io.debezium.connector.mysql.MySqlConnector", "io.debezium.connector.mariadb.MariaDbConnector",
-	"mongodb-source", "mongodb-sink", "s3-source", "s3-sink", "Expr",
+	"mongodb-source", "mongodb-sink", "s3-source", "s3-sink",
 }
 
 // Light are the connectors of millstream.
@@ -32,6 +33,7 @@ func Light() worker.Config {
 		http.Source(), http.Sink(), http.Webhook(), kafka.Source(), kafka.Sink(), nats.Source(), nats.Sink(), mqtt.Source(), mqtt.Sink(),
 		redis.Source(), redis.Sink(), opensearch.Sink(), influxdb.Sink(), graphite.Sink(),
 	}}
+	c.Transforms = append(c.Transforms, expression.Expr()) // its language is linked for the filters of searches
 	for _, name := range Heavy {
 		c.Elsewhere[name] = "millstream-full"
 	}
