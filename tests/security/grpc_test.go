@@ -307,7 +307,11 @@ func (s *rpcScene) state(t *testing.T) string {
 	add(c.DescribeTransaction(ctx, "xthere"))
 	add(c.Queues(ctx))
 	add(c.Queue("tthere", "qthere").Describe(ctx, 0))
-	add(c.Apps(ctx))
+	apps, err := c.Apps(ctx)
+	check(t, err)
+	for _, a := range apps {
+		add([]any{a.Name, a.State, a.Tasks, a.Running, a.Failed}, nil) // its usage grows by itself
+	}
 	add(c.Users(ctx))
 	add(c.Rules(ctx, access.Filter{}))
 	add(c.Quotas(ctx))
