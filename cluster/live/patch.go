@@ -14,12 +14,12 @@ func Diff(was, is *State) []byte {
 	o.text("cluster", was.Cluster, is.Cluster)
 	o.number("member", was.Member, is.Member)
 	o.within("health", was.Health.diff(is.Health))
-	o.within("members", diffEach(was.Members, is.Members))
-	o.within("topics", diffEach(was.Topics, is.Topics))
-	o.within("groups", diffEach(was.Groups, is.Groups))
-	o.within("apps", diffEach(was.Apps, is.Apps))
-	o.within("connectors", diffEach(was.Connectors, is.Connectors))
-	o.within("clients", diffEach(was.Clients, is.Clients))
+	o.within("members", diffEach(was.Members, is.Members, Member.diff))
+	o.within("topics", diffEach(was.Topics, is.Topics, Topic.diff))
+	o.within("groups", diffEach(was.Groups, is.Groups, Group.diff))
+	o.within("apps", diffEach(was.Apps, is.Apps, App.diff))
+	o.within("connectors", diffEach(was.Connectors, is.Connectors, Connector.diff))
+	o.within("clients", diffEach(was.Clients, is.Clients, Client.diff))
 	return o.closed()
 }
 
@@ -63,7 +63,7 @@ func (a Group) diff(b Group) (o object) {
 	o.number("lag", a.Lag, b.Lag)
 	o.rate("rate", a.Rate, b.Rate)
 	optional(&o, "owner", a.Owner, b.Owner)
-	o.within("topics", diffEach(a.Topics, b.Topics))
+	o.within("topics", diffEach(a.Topics, b.Topics, Reading.diff))
 	return o
 }
 
@@ -83,9 +83,9 @@ func (a App) diff(b App) (o object) {
 	o.rate("cpu", a.CPU, b.CPU)
 	o.number("memory_bytes", a.MemoryBytes, b.MemoryBytes)
 	o.number("disk_bytes", a.DiskBytes, b.DiskBytes)
-	o.within("inputs", diffEach(a.Inputs, b.Inputs))
-	o.within("outputs", diffEach(a.Outputs, b.Outputs))
-	o.within("operators", diffEach(a.Operators, b.Operators))
+	o.within("inputs", diffEach(a.Inputs, b.Inputs, Edge.diff))
+	o.within("outputs", diffEach(a.Outputs, b.Outputs, Edge.diff))
+	o.within("operators", diffEach(a.Operators, b.Operators, Operator.diff))
 	return o
 }
 
@@ -116,13 +116,13 @@ func (a Connector) diff(b Connector) (o object) {
 	o.number("failed", a.Failed, b.Failed)
 	optional(&o, "error", a.Error, b.Error)
 	o.rate("rate", a.Rate, b.Rate)
-	o.within("topics", diffEach(a.Topics, b.Topics))
+	o.within("topics", diffEach(a.Topics, b.Topics, Edge.diff))
 	return o
 }
 
 func (a Client) diff(b Client) (o object) {
-	o.within("writes", diffEach(a.Writes, b.Writes))
-	o.within("reads", diffEach(a.Reads, b.Reads))
+	o.within("writes", diffEach(a.Writes, b.Writes, Transfer.diff))
+	o.within("reads", diffEach(a.Reads, b.Reads, Transfer.diff))
 	return o
 }
 
@@ -133,7 +133,7 @@ func (a Transfer) diff(b Transfer) (o object) {
 }
 
 // diffEach patches a map: null for what has gone, all of what has come, and what has changed of the rest; ascending by name.
-func diffEach[V interface{ diff(V) object }](was, is map[string]V) (o object) {
+func diffEach[V any](was, is map[string]V, diff func(a, b V) object) (o object) {
 	changed, stayed := map[string][]byte{}, 0
 	for name, b := range is {
 		a, known := was[name]
@@ -142,7 +142,7 @@ func diffEach[V interface{ diff(V) object }](was, is map[string]V) (o object) {
 			continue
 		}
 		stayed++
-		if d := a.diff(b); d != nil {
+		if d := diff(a, b); d != nil {
 			changed[name] = d.closed()
 		}
 	}

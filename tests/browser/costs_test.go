@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,9 +18,11 @@ import (
 // drawingTime is the time in ms that the page takes to draw itself again.
 const drawingTime = `new Promise(done => {
 	let began;
-	requestAnimationFrame(() => began = performance.now());
-	dispatchEvent(new Event('resize'));
-	requestAnimationFrame(() => done((document.body.offsetHeight, performance.now() - began)));
+	requestAnimationFrame(() => { // a drawing that was due is over
+		requestAnimationFrame(() => began = performance.now());
+		dispatchEvent(new Event('resize'));
+		requestAnimationFrame(() => done((document.body.offsetHeight, performance.now() - began)));
+	});
 })`
 
 // processorTime is how long the threads of a process have run.
@@ -62,8 +65,8 @@ func cost(t *testing.T, address string, pid int) string {
 	return fmt.Sprintf("%.2f %% of a core; a record is acknowledged in %v, p99 %v", share, took[len(took)/2], took[len(took)*99/100])
 }
 
-// Goal: figures for the first paint, and for what ten open pages cost a member. Method: `dev --demo` without pages, with them, and
-// without again. The pages do not animate, since the browser shares the processors with the member.
+// Goal: figures for the first paint, and for what ten open pages cost a member. Method: `dev --demo` without pages, with them, with
+// only their streams, and without again. The pages do not animate, since the browser shares the processors with the member.
 func TestCosts(t *testing.T) {
 	if !*measure {
 		t.Skip("it takes minutes on a quiet machine: ask for it with -measure")
@@ -78,7 +81,26 @@ func TestCosts(t *testing.T) {
 			b := openTab(browser, t, address)
 			b.await("document.querySelector('.edge.moving')")
 			t.Logf("first paint after %.0f ms", eval[float64](b, "performance.getEntriesByName('first-contentful-paint')[0].startTime"))
-			eval[string](b, "document.querySelector('main').style.display = 'none'")
+			eval[bool](b, "!document.styleSheets[0].insertRule('.edge * { animation: none !important; transition: none !important }')")
+		}
+		t.Log(cost(t, address, process.Pid))
+	})
+	t.Run("ten pages on another machine", func(t *testing.T) { // the flow asks for nothing but the feed
+		var readers sync.WaitGroup
+		t.Cleanup(readers.Wait)
+		for range 10 {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+"/api/v1/live", nil)
+			check(t, err)
+			r.Header.Set("Accept", "text/event-stream")
+			answer, err := http.DefaultClient.Do(r)
+			check(t, err)
+			if answer.StatusCode != http.StatusOK {
+				t.Fatal(answer.Status)
+			}
+			readers.Go(func() {
+				_, _ = io.Copy(io.Discard, answer.Body) // until the test ends
+				_ = answer.Body.Close()
+			})
 		}
 		t.Log(cost(t, address, process.Pid))
 	})

@@ -79,7 +79,8 @@ export function graph(label) {
   return (nodes, edges) => {
     const ids = nodes.map(n => n.id), known = new Set(ids);
     edges = edges.filter(e => known.has(e.from) && known.has(e.to) && e.from !== e.to);
-    const page = document.getElementById('page'), room = page.clientWidth - 2 * parseFloat(getComputedStyle(page).paddingLeft) - 2;
+    const page = document.getElementById('page'), padding = parseFloat(getComputedStyle(page).paddingLeft) || 0;
+    const room = page.clientWidth - 2 * padding - 2;
     const pairs = edges.map(e => [e.from, e.to]), now = JSON.stringify([ids, pairs, room < phoneWidth]);
     if (now !== shape) [shape, layout] = [now, arrange(ids, pairs, room < phoneWidth)];
     const f = frame(layout, room), scale = Math.max(Math.min(room / f.width, 1), leastScale);
