@@ -52,6 +52,7 @@ func TestRecordsAsTheyAre(t *testing.T) {
 
 // Goal: the records of a batch that the other cluster refuses are not overtaken by those behind them.
 // Method: many small batches, of which the first has a record that is too large, so that its answer may come before the last is made.
+// The client's sender is kept awake, as it is by chance for a moment after each flush.
 func TestOrderBehindARefusal(t *testing.T) {
 	w := newWorld(t)
 	w.create("t", 1, map[string]*string{"max.message.bytes": new("60000")})
@@ -61,7 +62,15 @@ func TestOrderBehindARefusal(t *testing.T) {
 	}
 	out := connecttest.Write(t, Sink(), w.task(Sink(), connect.Config{"compression.type": "none", "max.request.size": "64000"}))
 	out.Put(connecttest.Batch("t", 0, pairs[0]))
+	awake, rest := context.WithCancel(t.Context())
+	defer rest()
+	go func() {
+		for awake.Err() == nil {
+			_ = out.Sink.(*sink).client.Flush(awake)
+		}
+	}()
 	out.Put(connecttest.Batch("t", 1, slices.Insert(slices.Clone(pairs[1:]), 1, "k="+strings.Repeat("x", 61000))...), 1)
+	rest()
 	task := w.task(Source(), connect.Config{"source.topics": "t", "drop.returning": "false"})
 	for i, r := range connecttest.Read(t, Source(), task, nil).Next(len(pairs)) {
 		if got := string(r.Value.Tree.([]byte)); got != pairs[i][2:] {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -49,6 +50,17 @@ type sink struct {
 	task     connect.Task
 	known    map[string]bool // topics of which the client has the partitions
 	returned int64
+	queueing answerGate
+}
+
+// answerGate keeps the client from looking at answers while it is locked. To flush by hand is not enough for that: the client's sender
+// may be awake from the flush before.
+type answerGate struct{ sync.Mutex }
+
+// OnBrokerRead is called between the reading of an answer and what follows from it.
+func (g *answerGate) OnBrokerRead(kgo.BrokerMetadata, int16, int, time.Duration, time.Duration, error) {
+	g.Lock()
+	defer g.Unlock()
 }
 
 func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
@@ -59,6 +71,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
 	options := []kgo.Opt{
 		kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(int32(c.Int("max.request.size"))),
 		kgo.AllowIdempotentProduceCancellation(), kgo.ManualFlushing(), kgo.MaxBufferedRecords(math.MaxInt32), // a Write is bounded
+		kgo.WithHooks(&s.queueing),
 	}
 	if c.Bool("keep.partitions") {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -124,8 +137,8 @@ func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int
 	return nil
 }
 
-// produce queues all records before it sends one. A refusal fails what is queued for its partition, and a record that came later would
-// overtake those. It keeps the time itself: the client's own limit counts from a record's time, so it would refuse every old record.
+// produce queues all records before it takes an answer. A refusal fails what is queued for its partition, and a record that came later
+// would overtake those. It keeps the time itself: the client's own limit counts from a record's time, so it would refuse every old record.
 func (s *sink) produce(ctx context.Context, batch []*kgo.Record) ([]error, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*messages.Patience, errors.New("it has not taken the records within a minute"))
 	defer cancel()
@@ -133,12 +146,14 @@ func (s *sink) produce(ctx context.Context, batch []*kgo.Record) ([]error, error
 	failures := make([]error, len(batch))
 	var answers sync.WaitGroup
 	answers.Add(len(batch))
+	s.queueing.Lock()
 	for i, r := range batch {
 		s.client.Produce(ctx, r, func(_ *kgo.Record, err error) {
 			failures[i] = err
 			answers.Done()
 		})
 	}
+	s.queueing.Unlock()
 	if s.client.Flush(ctx) == nil {
 		answers.Wait()
 	}
