@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/convert"
@@ -213,18 +214,15 @@ func (s *setup) readTopics() {
 		return
 	}
 	s.topics = slices.Compact(slices.Sorted(slices.Values(s.config.List(keyTopics))))
-	pattern := strings.TrimSpace(s.config[keyPattern])
+	regex := strings.TrimSpace(s.config[keyPattern])
 	switch {
-	case len(s.topics) == 0 && pattern == "":
+	case len(s.topics) == 0 && regex == "":
 		s.problemf(keyTopics, "is needed, or %s: the topics that the sink reads", keyPattern)
-	case len(s.topics) > 0 && pattern != "":
+	case len(s.topics) > 0 && regex != "":
 		s.problemf(keyPattern, "cannot stand beside %s: keep one of them", keyTopics)
-	case pattern != "":
-		_, err := regexp.Compile(pattern) // "a)|(b" would pass once it is in brackets
-		if err == nil {
-			s.pattern, err = regexp.Compile("^(?:" + pattern + ")$")
-		}
-		if err != nil {
+	case regex != "":
+		var err error
+		if s.pattern, err = new(pattern.Budget).Whole(regex); err != nil {
 			s.problemf(keyPattern, "is no regular expression: %v", err)
 		}
 	}

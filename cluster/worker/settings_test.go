@@ -16,6 +16,7 @@ import (
 
 // Goal: what is wrong with a connector is refused with its key and a way out, and files of Kafka Connect are taken. Method: a table.
 func TestRefusals(t *testing.T) {
+	huge := strings.Repeat("a{999}", 300)
 	c := &worker.Config{Elsewhere: map[string]string{"s3-sink": "the-full-one"}, Limits: worker.Limits{Connectors: 2, Tasks: 4}}
 	withMember(t, cluster.Config{Connect: c}, func(w world) {
 		const in = "class=numbers topic=n "
@@ -41,6 +42,7 @@ func TestRefusals(t *testing.T) {
 			"class=list topics.regex=a)|(b":                    "no regular expression",
 			"class=list topics=a tasks.max=5":                  "at most 4",
 			"class=list topics=a tasks.max=0":                  "at least 1",
+			"class=list topics.regex=" + huge:                  "steps",
 			"class=list topics=a topics.regex=a":               "cannot stand beside",
 			"class=list topics=connect-c-dead-letter":          "round for ever",
 			in + "topic.creation.default.cleanup.policy=shred": "topic.creation.default.cleanup.policy: ",

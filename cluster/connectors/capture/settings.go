@@ -3,12 +3,14 @@ package capture
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
@@ -51,16 +53,19 @@ func (f filter) takes(name string) bool {
 
 // ReadSettings reads settled settings. space is the word for what holds tables, as in schema.include.list.
 func ReadSettings(c connect.Config, space string) (s *Settings, problems []connect.Problem) {
-	pattern := func(key string) *regexp.Regexp {
+	anyOf := func(key string) *regexp.Regexp {
 		var parts []string
+		var budget pattern.Budget
 		for _, part := range c.List(key) {
-			whole := "(?i:^(?:" + part + ")$)"
-			_, alone := regexp.Compile(part)
-			if _, err := regexp.Compile(whole); err != nil || alone != nil {
+			whole, err := budget.Whole(part)
+			if errors.Is(err, pattern.ErrTooLarge) {
+				problems = append(problems, connect.Problemf(key, "has %v", err)...)
+				return nil
+			} else if err != nil {
 				problems = append(problems, connect.Problemf(key, "%q is no regular expression; for a comma in one, write \\x2c", part)...)
 				return nil
 			}
-			parts = append(parts, whole)
+			parts = append(parts, "(?i:"+whole.String()+")")
 		}
 		all, err := regexp.Compile(strings.Join(parts, "|"))
 		if err != nil {
@@ -72,7 +77,7 @@ func ReadSettings(c connect.Config, space string) (s *Settings, problems []conne
 		return all
 	}
 	of := func(what string) filter {
-		return filter{pattern(what + ".include.list"), pattern(what + ".exclude.list")}
+		return filter{anyOf(what + ".include.list"), anyOf(what + ".exclude.list")}
 	}
 	s = &Settings{Config: c, spaces: of(space), tables: of("table"), columns: of("column"), skipped: c.List("skipped.operations")}
 	for _, op := range s.skipped {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -28,11 +29,7 @@ func newSelection(c connect.Config) (selection, []connect.Problem) {
 		if c[key] == "" {
 			return nil
 		}
-		_, err := regexp.Compile(c[key])
-		var re *regexp.Regexp
-		if err == nil {
-			re, err = regexp.Compile("^(?:" + c[key] + ")$")
-		}
+		re, err := new(pattern.Budget).Whole(c[key])
 		if err != nil {
 			problems = append(problems, connect.Problem{Key: key, Message: err.Error()})
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -45,7 +46,7 @@ func Source() connect.Plugin {
 		),
 		Validate: func(c connect.Config) []connect.Problem {
 			problems := validateBucket(c)
-			if _, err := regexp.Compile(c["objects.regex"]); err != nil {
+			if _, err := new(pattern.Budget).Compile(c["objects.regex"]); err != nil {
 				problems = append(problems, connect.Problem{Key: "objects.regex", Message: err.Error()})
 			}
 			return problems

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -88,10 +89,10 @@ func readSourceSettings(c connect.Config) (s sourceSettings, problems []connect.
 		}
 	}
 	patterns := func(key string) (all []*regexp.Regexp) {
+		var budget pattern.Budget
 		for _, p := range c.List(key) {
-			_, err := regexp.Compile(p)
-			whole, wrapped := regexp.Compile("^(?:" + p + ")$")
-			if err = cmp.Or(err, wrapped); err != nil {
+			whole, err := budget.Whole(p)
+			if err != nil {
 				refuse(true, key, err.Error())
 			}
 			all = append(all, whole)

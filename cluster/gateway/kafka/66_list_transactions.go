@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/pattern"
 )
 
 // A pattern is held against every id, so it is bounded: in bytes, and in the instructions that it is compiled to.
@@ -82,41 +83,23 @@ func (f *transactionFilter) choose(list []broker.DescribedTransaction, nowMs int
 }
 
 // compilePattern returns what finds the longest match; nil where the pattern is none, or beyond the bounds.
-func compilePattern(pattern string) *regexp.Regexp {
-	if len(pattern) > maxPatternBytes {
+func compilePattern(text string) *regexp.Regexp {
+	if len(text) > maxPatternBytes || pattern.Steps(text) > maxPatternInstructions {
 		return nil
 	}
-	parsed, err := syntax.Parse(pattern, syntax.Perl)
-	if err != nil || unrolled(parsed) > maxPatternInstructions {
+	parsed, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
 		return nil
 	}
 	if program, err := syntax.Compile(parsed.Simplify()); err != nil || len(program.Inst) > maxPatternInstructions {
 		return nil
 	}
-	compiled, err := regexp.Compile(pattern)
+	compiled, err := regexp.Compile(text)
 	if err != nil {
 		return nil
 	}
 	compiled.Longest()
 	return compiled
-}
-
-// unrolled is about how many instructions a pattern has once its repetitions are written out. To find that out by compiling
-// would take 200 MB for a pattern of 1,000 bytes. The parser bounds the product of nested repetitions.
-func unrolled(r *syntax.Regexp) int {
-	n := 0
-	for _, sub := range r.Sub {
-		n += unrolled(sub)
-	}
-	switch r.Op {
-	case syntax.OpLiteral:
-		return len(r.Rune)
-	case syntax.OpRepeat:
-		return n * max(r.Min, r.Max, 1)
-	case syntax.OpConcat:
-		return n
-	}
-	return n + 1
 }
 
 func setOf[T comparable](list []T) map[T]bool {

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
-	"regexp/syntax"
 	"strings"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
@@ -43,7 +41,9 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	c := js.NewCompiler()
 	c.DefaultDraft(js.Draft7)
 	c.UseLoader(references(referenced))
-	c.UseRegexpEngine(compilePattern)
+	regexps := &patterns{known: map[string]js.Regexp{}}
+	defer func() { regexps.known = nil }()
+	c.UseRegexpEngine(regexps.compile)
 	if err := c.AddResource(base, tree); err != nil {
 		return nil, err
 	}
@@ -74,24 +74,6 @@ func (all references) Load(address string) (any, error) {
 	}
 	_, tree, err := jsontext.Read(best.Text)
 	return tree, err
-}
-
-// foreignPattern looks around or back, which Go's expressions do not. It is taken to match all.
-type foreignPattern string
-
-func (p foreignPattern) String() string          { return string(p) }
-func (p foreignPattern) MatchString(string) bool { return true }
-
-func compilePattern(pattern string) (js.Regexp, error) {
-	compiled, err := regexp.Compile(pattern)
-	if e, ok := errors.AsType[*syntax.Error](err); ok {
-		switch e.Code {
-		case syntax.ErrInvalidPerlOp, syntax.ErrInvalidEscape, syntax.ErrInvalidNamedCapture, syntax.ErrInvalidRepeatSize:
-			return foreignPattern(pattern), nil
-		}
-		return nil, fmt.Errorf("%s", e.Code)
-	}
-	return compiled, err
 }
 
 // Identity is that of schema.Language.

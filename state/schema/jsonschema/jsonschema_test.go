@@ -83,6 +83,20 @@ func TestBounded(t *testing.T) {
 	}
 }
 
+// Goal: the patterns of a schema are bounded together, and one that stands many times counts once.
+// Method: 300 of 1,000 steps each, which differ or not.
+func TestPatternsAreBounded(t *testing.T) {
+	for step, refused := range []bool{false, true} {
+		text := `{"allOf":[{}`
+		for i := range 300 {
+			text += fmt.Sprintf(`,{"pattern":"%d.{1000}"}`, i*step)
+		}
+		if _, err := (Language{}).Parse(text+"]}", nil); (err != nil) != refused || refused && !strings.Contains(err.Error(), "steps") {
+			t.Errorf("refused is to be %t: %.300v", refused, err)
+		}
+	}
+}
+
 // Goal: neither validation nor compiling goes on without an end, and a long list of texts is still compared. Method: a reader that holds
 // its last part 2^60 times; 20,000 choices; 3,000 texts.
 func TestEffort(t *testing.T) {

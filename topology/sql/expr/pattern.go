@@ -7,6 +7,7 @@ import (
 	regexpsyntax "regexp/syntax"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -93,30 +94,15 @@ func hasPieces(s string, pieces []string) bool {
 	return ok && strings.HasSuffix(s, pieces[last])
 }
 
-func compileRegexp(pattern string) (*regexp.Regexp, error) {
-	tree, err := regexpsyntax.Parse(pattern, regexpsyntax.Perl)
+func compileRegexp(text string) (*regexp.Regexp, error) {
+	tree, err := regexpsyntax.Parse(text, regexpsyntax.Perl)
 	if wrong, ok := errors.AsType[*regexpsyntax.Error](err); ok {
 		return nil, fmt.Errorf("%s at %s; the syntax is RE2's, without look-arounds and back references", wrong.Code, clipped(wrong.Expr))
 	}
-	if err == nil && (regexpSteps(tree) > maxRegexpSteps || tree.MaxCap() > maxRegexpGroups) {
+	if err == nil && (pattern.Steps(text) > maxRegexpSteps || tree.MaxCap() > maxRegexpGroups) {
 		return nil, fmt.Errorf("it has more than %d steps or %d groups; repeat less", maxRegexpSteps, maxRegexpGroups)
 	}
-	return regexp.Compile(pattern)
-}
-
-// regexpSteps is about the size of a program, before it is built.
-func regexpSteps(tree *regexpsyntax.Regexp) int {
-	n := 1
-	if tree.Op == regexpsyntax.OpLiteral {
-		n = len(tree.Rune)
-	}
-	for _, part := range tree.Sub {
-		n += regexpSteps(part)
-	}
-	if tree.Op == regexpsyntax.OpRepeat {
-		n *= max(tree.Min, tree.Max, 1)
-	}
-	return n
+	return regexp.Compile(text)
 }
 
 // withRegexp is a function to a text whose argument at is a regular expression.
