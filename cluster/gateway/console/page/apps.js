@@ -7,7 +7,7 @@ import {bytes, cores, count, many, moment, rate} from './format.js';
 import {graph} from './graph.js';
 import {all, live, trace} from './live.js';
 import {logsView} from './logs.js';
-import {badge, button, card, empty, figures, heading, link, links, loaded, named, number, problem, search, table, tabs} from './parts.js';
+import {asking, badge, button, card, figures, heading, link, links, loaded, named, number, problem, search, table, tabs} from './parts.js';
 import {storesView} from './stores.js';
 
 export function appsPage(signal) {
@@ -68,7 +68,7 @@ function tasksView(signal, name, app) {
     number('Restarts', 'restarts', count, true), number('Late', 'late', count, true), number('Skipped', 'skipped', count, true),
     number('State size', 'state_bytes', bytes, true), number('Lag', 'lag_records'),
   ]);
-  return () => card('Tasks', null, app.data ? list(app.data.tasks) : !app.error && empty('Asking …'));
+  return () => card('Tasks', null, app.data ? list(app.data.tasks) : !app.error && asking());
 }
 
 const views = new Map([['tasks', tasksView], ['stores', storesView], ['logs', (signal, app) => logsView(signal, {app})]]);

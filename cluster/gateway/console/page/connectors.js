@@ -6,7 +6,7 @@ import {h} from './dom.js';
 import {count, rate} from './format.js';
 import {all, live, sum, trace} from './live.js';
 import {logsView} from './logs.js';
-import {badge, button, card, dotted, empty, figures, heading, link, links, loaded, named, number, search, table} from './parts.js';
+import {asking, badge, button, card, dotted, figures, heading, link, links, loaded, named, number, search, table} from './parts.js';
 
 export function connectorsPage() {
   let text = '';
@@ -20,7 +20,7 @@ export function connectorsPage() {
   return () => [
     heading('Connectors'),
     card('All connectors', search('Find a connector', v => text = v),
-      live.state ? list(named(all(live.state.connectors), text)) : !live.refusal && empty('Asking …')),
+      live.state ? list(named(all(live.state.connectors), text)) : !live.refusal && asking()),
   ];
 }
 

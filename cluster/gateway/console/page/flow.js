@@ -4,7 +4,7 @@ import {h} from './dom.js';
 import {brief, bytes, count, cores, many, rate} from './format.js';
 import {graph} from './graph.js';
 import {all, live, sum, topicsOf, trace} from './live.js';
-import {address, card, changed, check, empty, figures, heading, named, search} from './parts.js';
+import {address, asking, card, changed, check, empty, figures, heading, named, search} from './parts.js';
 
 const mostNodes = 120; // more are not told apart by anybody
 const mostAlone = 12;
@@ -85,7 +85,7 @@ export function flowPage() {
   };
   return () => {
     const state = live.state;
-    if (!state) return [heading('Flow'), !live.refusal && empty('Asking …')];
+    if (!state) return [heading('Flow'), !live.refusal && asking()];
     const members = all(state.members);
     return [
       heading('Flow'),

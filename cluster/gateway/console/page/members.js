@@ -4,7 +4,7 @@ import {cells, legend} from './chart.js';
 import {h} from './dom.js';
 import {bytes, clock, count, many, span} from './format.js';
 import {all, live} from './live.js';
-import {badge, card, empty, heading, loaded, named, number, search, table} from './parts.js';
+import {asking, badge, card, heading, loaded, named, number, search, table} from './parts.js';
 
 const colourOf = a => a.restarts ? 'bad' : a.mailbox > 10 ? 'warn' : a.role === 'follower' ? 'calm' : a.role ? 'accent' : 'app';
 
@@ -50,7 +50,7 @@ export function membersPage(signal) {
   return () => [
     heading('Members'),
     card('Cluster', h('code.faint', live.state?.cluster),
-      live.state ? members(named(all(live.state.members))) : !live.refusal && empty('Asking …')),
+      live.state ? members(named(all(live.state.members))) : !live.refusal && asking()),
     loaded(actors, data => [
       card('Actors', legend(['accent', 'leader'], ['calm', 'follower'], ['app', 'other'], ['warn', 'mail waits'], ['bad', 'has restarted']),
         data.members.map(memberCells)),

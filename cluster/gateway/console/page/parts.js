@@ -42,8 +42,10 @@ export function problem(error) {
   return h('p.problem', {role: 'alert'}, error.message, hint);
 }
 
+export const asking = () => empty('Asking …');
+
 // loaded shows what a watch has, and never takes "not yet" for "nothing".
-export const loaded = (known, view) => [problem(known.error), known.data ? view(known.data) : !known.error && empty('Asking …')];
+export const loaded = (known, view) => [problem(known.error), known.data ? view(known.data) : !known.error && asking()];
 
 export const tabs = (kind, name, current, names) => h('nav.tabs', {'aria-label': 'Views'}, names.map(tab =>
   h('a', {href: address(kind, name, tab.toLowerCase()), 'aria-current': tab.toLowerCase() === current && 'page'}, tab)));

@@ -3,7 +3,7 @@ import {Refusal, lasting, objects, path, persist, query, send} from './api.js';
 import {ask} from './dialog.js';
 import {h, redraw} from './dom.js';
 import {count, many, moment} from './format.js';
-import {address, button, card, changed, check, empty, field, form, input, problem, select, submit} from './parts.js';
+import {address, asking, button, card, changed, check, field, form, input, problem, select, submit} from './parts.js';
 import {formats, glance, payloadOf, whole} from './payload.js';
 import {pairs} from './topics.js';
 
@@ -138,7 +138,7 @@ export function recordsView(signal, topic, described) {
     h('div.actions', submit('Search'), reading.running && reading.asked.follow ? button('Stop the tail', () => (reading.stop(), redraw())) :
       button('Live tail', tail)));
   const view = () => {
-    if (!described.data) return card('Records', null, problem(described.error) ?? empty('Asking …'));
+    if (!described.data) return card('Records', null, problem(described.error) ?? asking());
     reading ??= read(signal, topic, {from: last(mostKept)});
     const r = reading, shown = r.shown(), p = r.progress;
     const more = !r.running && r.asked.limit && p && (!p.done || shown.length >= r.asked.limit);

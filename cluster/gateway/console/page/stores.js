@@ -2,7 +2,7 @@
 import {get, path, query} from './api.js';
 import {h, redraw} from './dom.js';
 import {many, moment, span} from './format.js';
-import {button, card, changed, empty, field, form, input, link, problem, select, submit, table} from './parts.js';
+import {asking, button, card, changed, field, form, input, link, problem, select, submit, table} from './parts.js';
 import {glance} from './payload.js';
 
 const rowsAtOnce = 50;
@@ -29,12 +29,12 @@ export function storesView(signal, name, app) {
     }
     redraw();
   };
-  const found = ({store, asked, data, error}) => !data ? problem(error) ?? empty('Asking …') : [
+  const found = ({store, asked, data, error}) => !data ? problem(error) ?? asking() : [
     (data.rows[0]?.window_start_ms == null ? rows : windows)(data.rows.map((row, line) => ({...row, line}))),
     h('footer', h('span', {role: 'status'}, `${many(data.rows.length, 'row')}${data.cursor ? ', and there may be more' : ''}`),
       Boolean(data.cursor) && button('Next rows', () => run(store, {...asked, cursor: data.cursor}))),
   ];
-  return () => !app.data ? !app.error && empty('Asking …') : [
+  return () => !app.data ? !app.error && asking() : [
     card('Stores', null, stores(app.data.stores)),
     app.data.stores.length > 0 && card('Query', null,
       form('controls', ({store, key, prefix, from, to}) => run(store, {key, prefix, from, to}),
