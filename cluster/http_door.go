@@ -48,21 +48,27 @@ func (m *Member) openHTTP() error {
 		return err
 	}
 	m.http = newDoor(l)
+	port := m.portWhenReady()
 	o := http.Options{
 		Logger: m.config.Logger, Metrics: m.metrics.Handler(), Health: m.unhealthy, Ready: m.unready,
 		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Entrance: m.entrance("http"),
-		Routes: m.restRoutes, MaxConnections: m.httpConnections(), Hosts: m.config.HTTPHosts,
+		MaxConnections: m.httpConnections(), Hosts: m.config.HTTPHosts,
+		Routes: func(mux *nethttp.ServeMux, who http.Who) { m.restRoutes(mux, who, port) },
 	}
+	_ = m.lock.Note(httpNote + m.http.listens) // on a full disk HTTPDoorOf knows nothing, and that is all
+	m.serve(m.http, "http", func(ctx context.Context) error { return http.Serve(ctx, l, port, o) })
+	return nil
+}
+
+// portWhenReady returns what gives the guarded port, and nil while the member starts.
+func (m *Member) portWhenReady() func() broker.Port {
 	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
-	port := func() broker.Port {
+	return func() broker.Port {
 		if !m.ready.Load() {
 			return nil
 		}
 		return guarded()
 	}
-	_ = m.lock.Note(httpNote + m.http.listens) // on a full disk HTTPDoorOf knows nothing, and that is all
-	m.serve(m.http, "http", func(ctx context.Context) error { return http.Serve(ctx, l, port, o) })
-	return nil
 }
 
 // unhealthy says why the member can do nothing more until it is started again.

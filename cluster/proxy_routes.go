@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"sync"
-
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
@@ -10,9 +8,8 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// proxyRoutes are those of Confluent's REST proxy.
-func (m *Member) proxyRoutes(x *exchange.Door) {
-	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) }) // not before a request is let in
+// proxyRoutes are those of Confluent's REST proxy. They ask for the port only once a request is let in.
+func (m *Member) proxyRoutes(x *exchange.Door, guarded func() broker.Port) {
 	proxy.Mount(x, proxy.Options{
 		Client: func(who broker.Who, opts ...client.Option) *client.Client {
 			return client.New(m.transportAs(who, guarded()), opts...)

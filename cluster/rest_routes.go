@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	nethttp "net/http"
-	"sync"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/console"
@@ -16,16 +15,16 @@ import (
 )
 
 // restRoutes are what the HTTP door serves beside its own.
-func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
-	o := rest.Options{Who: who, Note: m.note}
+func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who, port func() broker.Port) {
+	gate := &exchange.Gate{Who: who, Quotas: m.protection.quotas, Closing: m.closed}
+	o := rest.Options{Gate: gate, Note: m.note}
 	healthy := func() bool { return !m.closing() && len(m.unhealthy()) == 0 }
 	if len(m.config.Schemas) > 0 {
-		guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
 		o.Behind = func() (broker.Access, *registry.Registry) {
-			if !m.ready.Load() {
-				return nil, nil
+			if guarded := port(); guarded != nil {
+				return guarded, m.registry
 			}
-			return guarded(), m.registry
+			return nil, nil
 		}
 	}
 	if m.config.SQL != nil {
@@ -55,10 +54,10 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 		}
 	}
 	rest.Mount(mux, o)
-	x := m.exchange(mux, who)
+	x := exchange.New(mux, exchange.Options{Gate: gate, Port: port, Pace: exchange.Pace{Closing: m.closed}})
 	m.feedRoutes(x)
 	x.MountDocument()
-	m.proxyRoutes(x)
+	m.proxyRoutes(x, port)
 	m.apiRoutes(x)
 	m.centralRoutes(x)
 	m.insightRoutes(x)
@@ -68,20 +67,6 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who) {
 func toClusterRoute(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	w.Header().Set("Location", "api/v1/cluster") // relative, since a proxy may put the door below a path
 	w.WriteHeader(nethttp.StatusTemporaryRedirect)
-}
-
-// exchange is where the routes that the OpenAPI document describes are mounted.
-func (m *Member) exchange(mux *nethttp.ServeMux, who http.Who) *exchange.Door {
-	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
-	return exchange.New(mux, exchange.Options{
-		Who: who, Pace: exchange.Pace{Closing: m.closed},
-		Port: func() broker.Port {
-			if !m.ready.Load() {
-				return nil
-			}
-			return guarded()
-		},
-	})
 }
 
 // httpConnections has one for each stream and query on top of the usual ones, so that those leave room for probes and the registry.

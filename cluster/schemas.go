@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client/schemas"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -18,17 +19,17 @@ func (m *Member) Schemas() *schemas.Client { return m.schemasAs(localWho, m.port
 
 // schemasAs is Schemas for somebody whom rules decide about.
 func (m *Member) schemasAs(who broker.Who, rules broker.Access) *schemas.Client {
+	gate := &exchange.Gate{Who: func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error) {
+		switch {
+		case m.registry == nil:
+			return who, schema.Refuse(schema.NotPermitted, "this member has no registry; set Config.Schemas to languages.All()")
+		case m.closing():
+			return who, schema.Refuse(schema.LogFailed, "the member is closed")
+		}
+		return who, nil
+	}}
 	return schemas.New("localhost", schemas.Options{Transport: rest.InProcess(rest.Options{
-		Who: func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error) {
-			switch {
-			case m.registry == nil:
-				return who, schema.Refuse(schema.NotPermitted, "this member has no registry; set Config.Schemas to languages.All()")
-			case m.closing():
-				return who, schema.Refuse(schema.LogFailed, "the member is closed")
-			}
-			return who, nil
-		},
-		Behind: func() (broker.Access, *registry.Registry) { return rules, m.registry }, Note: m.note,
+		Gate: gate, Behind: func() (broker.Access, *registry.Registry) { return rules, m.registry }, Note: m.note,
 	})})
 }
 

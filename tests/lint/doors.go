@@ -20,10 +20,11 @@ var doors = map[string][]string{
 	"cluster/gateway/listener": {},
 	"cluster/gateway/visit":    {"cluster/caller", "cluster/gateway/entrance", "proto/fault"},
 	"cluster/gateway/http": {
-		"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/visit", "proto/access", "proto/fault",
+		"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/exchange", "cluster/gateway/listener", "cluster/gateway/visit",
+		"proto/access", "proto/fault",
 	},
 	"cluster/gateway/console":  {"cluster/broker", "cluster/gateway/exchange", "proto/fault"},
-	"cluster/gateway/exchange": {"cluster/broker", "proto/access", "proto/fault"},
+	"cluster/gateway/exchange": {"cluster/broker", "cluster/gateway/entrance", "proto/access", "proto/fault"},
 	"cluster/gateway/central": {
 		"cluster/gateway/exchange", "proto/access", "proto/fault", "proto/record",
 		"cluster/inquiry", "cluster/logbook", // the lines of all members, which it holds to the rights that the port tells
@@ -35,7 +36,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
-		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",
+		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/pattern", "proto/record", "proto/uncleared",
 		"cluster/bulletin", // what jobs tell with their heartbeats, which it takes from those whom the port allows
 	},
 	"cluster/gateway/nats": {

@@ -184,6 +184,22 @@ func (w *world) pauses() map[string]string {
 	return counts
 }
 
+// holds fails unless one user is held back, by that limit alone, and the other not.
+func (w *world) holds(t *testing.T, limit string, held, free spend) {
+	free(overdraft)
+	free(trifle)
+	if got := w.pauses(); len(got) > 0 {
+		t.Errorf("pauses of a user without a quota: %v", got)
+	}
+
+	begun := time.Now()
+	held(overdraft)
+	held(trifle)
+	if took, got := time.Since(begun), w.pauses(); took < debt || len(got) != 1 || got[limit] == "" {
+		t.Errorf("held for %s with the pauses %v, want at least %s by %s alone", took, got, debt, limit)
+	}
+}
+
 // Goal: the quota of a user holds in every way of writing and reading by gRPC, for that user and limit alone, until it is removed.
 // Method: a use beyond the burst and a small one, which has to wait for the debt. Pauses are counted by member, so each way has its
 // own. The controls are the same work by another user, and by the same one on the same connection once the limit is gone.
@@ -206,19 +222,7 @@ func TestGRPCQuotasHold(t *testing.T) {
 			// The other limit stays to the end, so that the door goes on asking the meter.
 			both := map[string]float64{access.ProduceBytes: quotaRate, access.FetchBytes: quotaRate}
 			check(t, admin.AlterQuotas(within(t), access.QuotaChange{Entity: of, Set: both}))
-
-			free(overdraft)
-			free(trifle)
-			if got := w.pauses(); len(got) > 0 {
-				t.Errorf("pauses of a user without a quota: %v", got)
-			}
-
-			begun := time.Now()
-			held(overdraft)
-			held(trifle)
-			if took, got := time.Since(begun), w.pauses(); took < debt || len(got) != 1 || got[c.limit] == "" {
-				t.Errorf("held for %s with the pauses %v, want at least %s by %s alone", took, got, debt, c.limit)
-			}
+			w.holds(t, c.limit, held, free)
 
 			check(t, admin.AlterQuotas(within(t), access.QuotaChange{Entity: of, Remove: []string{c.limit}}))
 			held(trifle) // a stream may have been asking the meter while the limit went

@@ -37,6 +37,9 @@ func (c call) produce() error {
 	if err := c.Port.Authorize(c.Who, access.Write, topicNamed(name)); err != nil {
 		return err
 	}
+	if err := c.Moves(exchange.Produce); err != nil {
+		return err
+	}
 	records, err := c.posted()
 	if err != nil {
 		return err

@@ -68,6 +68,9 @@ type reading struct {
 var errEnough = errors.New("the limit is reached")
 
 func (c call) read() (err error) {
+	if err = c.Moves(exchange.Fetch); err != nil {
+		return err
+	}
 	r := &reading{call: c, reports: c.Flag("progress")}
 	if err = r.prepare(); err != nil {
 		return err
@@ -161,8 +164,11 @@ func (r *reading) follow() error {
 	}
 }
 
-// step fetches once, and sends what it has found.
+// step fetches once, and sends what it has found. Each batch that is opened counts for the quota, also one that a search passes over.
 func (r *reading) step(spans []*span, wait time.Duration) (err error) {
+	if err := r.Pay(r.Context(), exchange.Fetch); err != nil {
+		return err
+	}
 	a, err := r.fetch(spans, wait)
 	defer a.Release()
 	if err != nil {
@@ -253,6 +259,7 @@ func (r *reading) take(s *span, p broker.FetchedPartition, none bool) error {
 		for len(left) > 0 && (r.following || s.at < s.until) {
 			b, behind, err := record.Next(left)
 			if err == nil && !b.Control() && b.Count() > 0 {
+				r.Count(exchange.Fetch, len(left)-len(behind))
 				err = r.takeBatch(s, b)
 			}
 			if err != nil {

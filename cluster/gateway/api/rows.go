@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app/rows"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -34,6 +35,9 @@ type shownRow struct {
 }
 
 func (c call) readRows() error {
+	if err := c.Moves(exchange.Fetch); err != nil {
+		return err
+	}
 	pages := &pager{c: c}
 	q, prefix, err := c.rowQuery(pages)
 	if err != nil {
@@ -51,6 +55,7 @@ func (c call) readRows() error {
 		if err != nil {
 			return err
 		}
+		c.Count(exchange.Fetch, len(r.Key)+len(r.Value))
 		if !bytes.HasPrefix(r.Key, prefix) {
 			continue
 		}

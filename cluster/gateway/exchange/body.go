@@ -12,11 +12,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// The limits of bodies, in bytes: of one, and of all in hand.
-const (
-	MaxBodyBytes = 16 << 20
-	maxHeldBytes = 256 << 20
-)
+// MaxBodyBytes bounds one body.
+const MaxBodyBytes = 16 << 20
 
 // Bytes reads the body as it is, whatever type the request names. Errors: fault.RecordListTooLarge,
 // fault.ThrottlingQuotaExceeded, fault.InvalidRequest.
@@ -75,7 +72,7 @@ func Unmarshal(b []byte, into any, strict bool) error {
 	return nil
 }
 
-// charged counts bytes as they come, so a slow sender holds nothing that it has not sent.
+// charged is a body that is bounded and counted.
 type charged struct{ c *Call }
 
 // Read implements io.Reader.
@@ -84,12 +81,14 @@ func (r charged) Read(b []byte) (n int, err error) {
 	if c.ContentLength <= MaxBodyBytes {
 		n, err = c.Body.Read(b)
 	}
-	c.held += int64(n)
-	switch all := c.d.held.Add(int64(n)); {
-	case max(c.held, c.ContentLength) > MaxBodyBytes:
+	if c.produces {
+		c.Count(Produce, n)
+	}
+	switch held, busy := c.Hold(n); {
+	case max(held, c.ContentLength) > MaxBodyBytes:
 		err = fault.New(fault.RecordListTooLarge, "the body has more than %d bytes", MaxBodyBytes).WithHint("send less at a time")
-	case all > maxHeldBytes:
-		err = fault.New(fault.ThrottlingQuotaExceeded, "too many large requests are in hand").WithHint("try again in a moment")
+	case busy != nil:
+		err = busy
 	}
 	return n, err
 }

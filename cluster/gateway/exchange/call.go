@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/access"
@@ -21,17 +22,27 @@ const (
 // Call is one request. Its context ends after the patience of its set, unless it has become a Stream.
 type Call struct {
 	*http.Request
+	*Guest
 	// Writer is for the headers of the answer, and for an answer that is no JSON.
 	Writer http.ResponseWriter
-	// Who asks. Its ClientID is the header X-Client-Id, or else User-Agent.
-	Who broker.Who
 	// Port is the guarded one. It is nil in Set.Refuse for a request that was not let in.
 	Port broker.Port
 
 	d         *Door
 	unhurried *http.Request // with the context that has no deadline
-	held      int64
+	patience  time.Duration
+	giveUp    context.CancelFunc
+	produces  bool // the body counts for the quota
 	stream    *Stream
+}
+
+// beginPatience has the deadlines of the context and of the answer count from now.
+func (c *Call) beginPatience() {
+	c.giveUp()
+	ctx, giveUp := context.WithTimeout(c.unhurried.Context(), c.patience)
+	c.Request, c.giveUp = c.WithContext(ctx), giveUp
+	// A connection that takes no deadline is closed, which the answer finds out.
+	_ = http.NewResponseController(c.Writer).SetWriteDeadline(time.Now().Add(c.patience + defaultStall))
 }
 
 // Need says why who asks may not do something to the cluster.
@@ -62,7 +73,8 @@ func (c *Call) Done() error {
 }
 
 func (c *Call) release() {
-	c.d.held.Add(-c.held)
+	defer c.giveUp()
+	c.ReleaseAll()
 	if c.stream != nil {
 		c.stream.close()
 		c.d.streams.Add(-1)

@@ -1,8 +1,8 @@
 // Package exchange is what the routes of the HTTP API have in common: admission, bodies, answers, errors, answers that go on, and
 // the one OpenAPI document that describes them. The HTTP door serves them; it owns the connections and the logins.
 //
-//	request → its origin → who asks → the guarded port, or 503 → route(Call) → JSON, or Stream → Outlet
-//	                                                                   └ error → Set.Refuse, or {"error":{code,message,hint}}
+//	request → Gate: its origin, who asks → the guarded port, or 503 → route(Call) → JSON, or Stream → Outlet
+//	                                                                        └ error → Set.Refuse, or {"error":{code,message,hint}}
 //
 // A package with routes mounts a Set, with the part of the document that describes it:
 //
@@ -24,6 +24,7 @@
 // Invariants:
 //   - A page in a browser changes nothing, unless it came from this door.
 //   - No route runs and no body is read for who has no login. A body is bounded, and so are those of all requests together.
+//   - A route that moves records says so first (Call.Moves), and counts those that it sends. So quotas hold across connections.
 //   - Answers that go on are bounded in number. Each ends with its client and with the member, and when its client takes nothing
 //     for a while; the door's timeouts do not end it.
 //

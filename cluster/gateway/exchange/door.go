@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -17,14 +16,12 @@ const (
 	DefaultStreams = 256
 	// DefaultPatience bounds a request. It is shorter than the time that the HTTP door gives an answer.
 	DefaultPatience = 10 * time.Second
-
-	maxClientIDBytes = 255
 )
 
 // Options is what all routes work with.
 type Options struct {
-	// Who tells who a request is from, or why they are not let in.
-	Who func(http.ResponseWriter, *http.Request) (broker.Who, error)
+	// Gate lets requests in.
+	Gate *Gate
 	// Port returns the guarded port; nil while the member starts.
 	Port func() broker.Port
 	// Pace is that of answers that go on, and Streams how many there may be; zero is DefaultStreams.
@@ -53,8 +50,6 @@ type Door struct {
 	mux     *http.ServeMux
 	o       Options
 	sets    []Set
-	origins http.CrossOriginProtection
-	held    atomic.Int64 // bytes of the bodies in hand
 	streams atomic.Int64
 }
 
@@ -73,15 +68,11 @@ func (d *Door) Mount(s Set) {
 }
 
 func (d *Door) serve(w http.ResponseWriter, r *http.Request, s Set, route Route) {
-	patience := cmp.Or(s.Patience, DefaultPatience)
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
-	defer cancel()
-	c := &Call{Request: r.WithContext(ctx), Writer: w, d: d, unhurried: r}
+	c := &Call{Request: r, Writer: w, d: d, unhurried: r, patience: cmp.Or(s.Patience, DefaultPatience), giveUp: func() {}}
 	defer c.release()
 	err := d.admit(c)
 	if err == nil {
-		// A connection that takes no deadline is closed, which the answer finds out.
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience + defaultStall))
+		c.beginPatience()
 		err = route(c)
 	}
 	if err == nil {
@@ -105,17 +96,11 @@ func (d *Door) serve(w http.ResponseWriter, r *http.Request, s Set, route Route)
 	_ = c.JSON(status, failure{body})
 }
 
-// admit looks at where a request comes from, and from whom.
+// admit lets a call in, once there is a port.
 func (d *Door) admit(c *Call) (err error) {
-	if d.origins.Check(c.Request) != nil {
-		return fault.New(fault.PolicyViolation, "a page of another origin may change nothing here").
-			WithHint("let its server ask, or use curl")
-	}
-	if c.Who, err = d.o.Who(c.Writer, c.Request); err != nil {
+	if c.Guest, err = d.o.Gate.Admit(c.Writer, c.Request); err != nil {
 		return err
 	}
-	id := cmp.Or(c.Header.Get("X-Client-Id"), c.Who.ClientID)
-	c.Who.ClientID = strings.ToValidUTF8(id[:min(len(id), maxClientIDBytes)], "")
 	if c.Port = d.o.Port(); c.Port == nil {
 		return fault.New(fault.LeaderNotAvailable, "the member is starting").WithHint("try again in a moment, /readyz says how far it is")
 	}

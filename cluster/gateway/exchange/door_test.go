@@ -42,12 +42,12 @@ func newWorld(t *testing.T, description string, timeout time.Duration) *world {
 	mux := http.NewServeMux()
 	d := exchange.New(mux, exchange.Options{
 		Streams: 1, Pace: exchange.Pace{Closing: w.closing, KeepAlive: 2 * timeout},
-		Who: func(_ http.ResponseWriter, r *http.Request) (broker.Who, error) {
+		Gate: &exchange.Gate{Who: func(_ http.ResponseWriter, r *http.Request) (broker.Who, error) {
 			if r.Header.Get("Authorization") != "" {
 				return broker.Who{}, fault.New(fault.AuthenticationFailed, "wrong")
 			}
 			return broker.Who{ClientID: "agent"}, nil
-		},
+		}},
 		Port: func() broker.Port {
 			if w.starting.Load() {
 				return nil

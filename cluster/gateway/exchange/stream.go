@@ -34,7 +34,7 @@ func (c *Call) Lines() (*Stream, error) {
 // refused before. Errors: fault.ThrottlingQuotaExceeded.
 func (c *Call) Stream(contentType string) (*Stream, error) { return c.open(contentType, false) }
 
-// Duplex is Stream for a route that reads c.Body while it answers, for as long as the body goes on. The route bounds what it reads.
+// Duplex is Stream for a route that reads c.Records while it answers, for as long as the body goes on. The route bounds what it reads.
 func (c *Call) Duplex(contentType string) (*Stream, error) { return c.open(contentType, true) }
 
 func (c *Call) open(contentType string, duplex bool) (*Stream, error) {
@@ -47,6 +47,7 @@ func (c *Call) open(contentType string, duplex bool) (*Stream, error) {
 	s := &Stream{Outlet: out, events: contentType == EventsType, stop: func() {}}
 	c.Request, c.stream = c.WithContext(ctx), s
 	if duplex {
+		c.GoesOn()
 		out.Duplex()
 		out.AwaitBody()
 	}

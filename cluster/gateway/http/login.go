@@ -5,6 +5,7 @@ import (
 	nethttp "net/http"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/gateway/visit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -90,8 +91,7 @@ func (p porter) confides(w nethttp.ResponseWriter, r *nethttp.Request) bool {
 func refuse(w nethttp.ResponseWriter, err error) {
 	status := fault.CodeOf(err).HTTP()
 	if status == nethttp.StatusUnauthorized {
-		w.Header().Add("WWW-Authenticate", `Basic realm="millstream", charset="UTF-8"`)
-		w.Header().Add("WWW-Authenticate", `Bearer realm="millstream"`)
+		exchange.AskForLogin(w)
 	}
 	nethttp.Error(w, err.Error(), status)
 }

@@ -63,7 +63,7 @@ func FuzzBodies(f *testing.F) {
 			}
 		}
 		in := objects{from: bytes.NewReader(body), most: 1 << 10}
-		for text, err := in.next(); err == nil; text, err = in.next() {
+		for text, _, err := in.next(); err == nil; text, _, err = in.next() {
 			for _, w := range writers {
 				if b, _ := w.bytes(text); b != nil && w.codec != nil {
 					if _, err := w.codec.PayloadJSON(b[schemaHeaderBytes:]); err != nil && len(text) < 200 {

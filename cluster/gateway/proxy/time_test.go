@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/exchange/exchangetest"
 	"github.com/millstream-io/millstream/cluster/gateway/proxy"
 	"github.com/millstream-io/millstream/cluster/security/login/logintest"
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 // pipes is a listener in memory, on whose connections a write lasts until it is read.
@@ -216,5 +217,28 @@ func TestInstancesOutliveTokens(t *testing.T) {
 		}
 		w.write("t", 0, "1")
 		ada(time.Hour).reads(one, "1")
+	})
+}
+
+// Goal: the pause of a quota takes nothing from the time that a body and its answer have. Method: a debt of nine seconds, and a body
+// that comes five seconds after it; the door alone would wait ten in all.
+func TestQuotaLeavesTime(t *testing.T) {
+	inBubble(t, func(w world, _ string, _ func(string) net.Conn) {
+		check(w.t, w.Client().AlterQuotas(within(w.t), access.QuotaChange{
+			Entity: access.Entity{User: access.Party{Name: access.Anonymous}}, Set: map[string]float64{access.ProduceBytes: 1000},
+		}))
+		w.want("POST "+w.v3()+"/topics/t/records", strings.Repeat(" ", 10_000)+"{}", 200, `"offset":1,`)
+		body, sender := io.Pipe()
+		time.AfterFunc(14*time.Second, func() {
+			_, err := io.WriteString(sender, "{}")
+			sender.CloseWithError(err)
+		})
+		r := w.request("POST "+w.v3()+"/topics/t/records", body)
+		r.ContentLength = 2
+		a, err := w.http.Do(r)
+		check(w.t, err)
+		if answer, err := io.ReadAll(a.Body); !strings.Contains(string(answer), `"offset":2,`) {
+			w.t.Errorf("%s %s %v", a.Status, answer, err)
+		}
 	})
 }

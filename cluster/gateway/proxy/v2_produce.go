@@ -56,6 +56,9 @@ func (c *call) v2Produce() error {
 	if err := c.mayWrite(topic); err != nil {
 		return err
 	}
+	if err := c.Moves(exchange.Produce); err != nil {
+		return err
+	}
 	var b v2Batch
 	if err := c.DecodeLoosely(&b, `{"records":[{"key":"a2V5","value":"dmFsdWU="}]}`); err != nil {
 		return err

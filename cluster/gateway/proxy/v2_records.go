@@ -30,6 +30,9 @@ const (
 const maxAnswerBytes = 4 << 20
 
 func (c *call) records() error {
+	if err := c.Moves(exchange.Fetch); err != nil {
+		return err
+	}
 	if err := c.mayPoll(); err != nil {
 		return err
 	}
@@ -59,6 +62,7 @@ func (c *call) records() error {
 		}
 		answer, n, err := c.answerOf(in, int(most))
 		if err == nil {
+			c.Count(exchange.Fetch, len(answer))
 			c.send(in, answer, n)
 		}
 		return err

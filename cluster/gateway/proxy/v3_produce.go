@@ -23,6 +23,8 @@ import (
 const (
 	// maxObjectBytes bounds one record, as JSON, of a body that goes on.
 	maxObjectBytes = 4 << 20
+	// keptObjectBytes is the size beyond which an object's buffer is not kept for the next: nothing counts it while the client is silent.
+	keptObjectBytes = 64 << 10
 	// maxUnanswered is how many records of one request may wait for their answers.
 	maxUnanswered = 1024
 
@@ -63,6 +65,9 @@ func (c *call) v3Produce() (err error) {
 	if err := c.mayWrite(c.PathValue("topic")); err != nil {
 		return err
 	}
+	if err := c.Moves(exchange.Produce); err != nil {
+		return err
+	}
 	if c.ContentLength < 0 {
 		if strings.EqualFold(c.Header.Get("Expect"), "100-continue") {
 			c.Writer.WriteHeader(http.StatusContinue)
@@ -71,19 +76,19 @@ func (c *call) v3Produce() (err error) {
 		if err != nil {
 			return err
 		}
-		return c.produceAll(&objects{from: c.Body, most: maxObjectBytes}, out)
+		return c.produceAll(&objects{from: c.Records(), most: maxObjectBytes}, out)
 	}
 	body, err := c.Bytes()
 	if err != nil {
 		return err
 	}
 	in := &objects{from: bytes.NewReader(body), most: exchange.MaxBodyBytes + 1}
-	first, err := in.next()
+	first, size, err := in.next()
 	if err != nil {
 		return unreadable(err)
 	}
-	if len(bytes.TrimSpace(body[in.decoder.InputOffset():])) == 0 {
-		fields, err := c.produce(c.schemas(), first).await()
+	if len(bytes.TrimSpace(body[size:])) == 0 {
+		fields, err := c.produce(c.schemas(), first, size).await()
 		if err != nil {
 			return err
 		}
@@ -97,7 +102,7 @@ func (c *call) v3Produce() (err error) {
 }
 
 func unreadable(err error) error {
-	if _, ok := errors.AsType[*refusal](err); ok {
+	if _, ok := errors.AsType[*refusal](err); ok || errors.Is(err, exchange.ErrBusy) {
 		return err
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
@@ -128,12 +133,12 @@ func (c *call) produceAll(in *objects, out *exchange.Stream) error {
 	defer answering.Wait()
 	defer close(reports)
 	for s := c.schemas(); ; {
-		text, err := in.next()
+		text, size, err := in.next()
 		switch {
 		case c.Context().Err() != nil:
 			reports <- report{refusal: context.Cause(c.Context())}
 		case err == nil:
-			reports <- c.produce(s, text)
+			reports <- c.produce(s, text, size)
 			continue
 		case err != io.EOF:
 			reports <- report{refusal: unreadable(err)} // nobody knows where the next begins
@@ -142,17 +147,21 @@ func (c *call) produceAll(in *objects, out *exchange.Stream) error {
 	}
 }
 
-func (c *call) produce(s *schemas, text []byte) report {
-	var sent v3Record
-	if err := exchange.Unmarshal(text, &sent, false); err != nil {
-		return report{refusal: unreadable(err)}
+// produce writes one object of the body. If the body goes on, the object's bytes are released once the record is out of hand.
+func (c *call) produce(s *schemas, text []byte, size int) report {
+	if c.ContentLength >= 0 {
+		size = 0
 	}
-	r, fields, err := c.recordOf(s, sent)
+	r, fields, err := c.recordOf(s, text)
 	if err != nil {
+		c.Release(size)
 		return report{refusal: err}
 	}
 	delivered := make(chan client.Delivery, 1)
-	c.client().ProduceAsync(c.Context(), r, func(d client.Delivery) { delivered <- d })
+	c.client().ProduceAsync(c.Context(), r, func(d client.Delivery) {
+		c.Release(size)
+		delivered <- d
+	})
 	return report{fields: fields, delivered: delivered}
 }
 
@@ -166,7 +175,11 @@ func (r report) await() (object, error) {
 	return r.fields, d.Err
 }
 
-func (c *call) recordOf(s *schemas, sent v3Record) (r client.Record, fields object, err error) {
+func (c *call) recordOf(s *schemas, text []byte) (r client.Record, fields object, err error) {
+	var sent v3Record
+	if err := exchange.Unmarshal(text, &sent, false); err != nil {
+		return r, nil, unreadable(err)
+	}
 	at := time.Now()
 	if sent.Timestamp != nil {
 		at = *sent.Timestamp
@@ -239,14 +252,19 @@ type objects struct {
 	decoder    *json.Decoder
 }
 
-// next returns io.EOF behind the last.
-func (o *objects) next() (text json.RawMessage, err error) {
+// next returns an object and how many bytes of the body it has taken, or io.EOF behind the last.
+func (o *objects) next() (text json.RawMessage, size int, err error) {
 	if o.decoder == nil {
 		o.decoder = json.NewDecoder(o)
 	}
 	o.left = o.most
+	begun := o.decoder.InputOffset()
 	err = o.decoder.Decode(&text)
-	return text, err
+	if size = int(o.decoder.InputOffset() - begun); size > keptObjectBytes {
+		ahead, _ := io.ReadAll(o.decoder.Buffered()) // it is in memory
+		o.from, o.decoder = io.MultiReader(bytes.NewReader(ahead), o.from), nil
+	}
+	return text, size, err
 }
 
 // Read implements io.Reader.

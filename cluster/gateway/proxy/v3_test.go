@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"io"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -144,30 +145,65 @@ func TestProduceStreams(t *testing.T) {
 		}
 	}
 
-	open := func() func(send, has string) {
-		body, sender := io.Pipe()
-		t.Cleanup(func() { _ = sender.Close() })
-		a, err := w.http.Do(w.request(records, body))
-		check(t, err)
-		t.Cleanup(func() { _ = a.Body.Close() })
-		answers := bufio.NewReader(a.Body)
-		return func(send, has string) {
-			t.Helper()
-			_, _ = io.WriteString(sender, send) // the answer tells
-			line, err := answers.ReadString('\n')
-			for line == "\n" {
-				line, err = answers.ReadString('\n')
-			}
-			if !strings.Contains(line, has) {
-				t.Fatalf("%.50s is answered with %q, %v; want %s", send, line, err, has)
-			}
-		}
-	}
-	exchange := open()
+	exchange := w.stream(records)
 	exchange(`{}`, `"offset":3002`)
 	exchange(`{"value":{"type":"BINARY","data":1}}`, `"error_code":422`)
 	exchange(`{}`, `"offset":3003`)
-	open()(`"`+strings.Repeat("a", 4<<20-1), `"error_code":413`)
+	w.stream(records)(`"`+strings.Repeat("a", 4<<20-1), `"error_code":413`)
 	check(t, w.Close())
 	exchange("", `"error_code":50302`)
+}
+
+// Goal: bodies that go on are bounded together, give back what is written, and leave room for other requests. Method: more than the
+// budget passes through one; then more than the budget stops inside of objects.
+func TestStreamsAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("half a gigabyte of JSON")
+	}
+	t.Parallel()
+	const many = 256/3 + 1
+	w := newWorld(t, cluster.Config{})
+	w.topic("t", 1)
+	records, begun := "POST "+w.v3()+"/topics/t/records", "{"+strings.Repeat(" ", 3<<20)
+	one := w.stream(records)
+	for range many {
+		one(begun+"}", `"error_code":200`)
+	}
+	answers := make(chan string, many)
+	for range many {
+		rest, sender := io.Pipe()
+		t.Cleanup(func() { _ = sender.Close() })
+		a, err := http.DefaultClient.Do(w.request(records, io.MultiReader(strings.NewReader(begun), rest)))
+		check(t, err)
+		go func() {
+			var first json.RawMessage
+			_ = json.NewDecoder(a.Body).Decode(&first) // most get none
+			answers <- string(first)
+		}()
+	}
+	if first := <-answers; !strings.Contains(first, `"error_code":429`) {
+		t.Errorf("the first answer is %q", first)
+	}
+	w.want(records, begun+"}", 200)
+}
+
+// stream opens a body that goes on. What it returns sends some of it, and awaits a line that has a text.
+func (w world) stream(request string) func(send, has string) {
+	body, sender := io.Pipe()
+	w.t.Cleanup(func() { _ = sender.Close() })
+	a, err := w.http.Do(w.request(request, body))
+	check(w.t, err)
+	w.t.Cleanup(func() { _ = a.Body.Close() })
+	answers := bufio.NewReader(a.Body)
+	return func(send, has string) {
+		w.t.Helper()
+		_, _ = io.WriteString(sender, send) // the answer tells
+		line, err := answers.ReadString('\n')
+		for line == "\n" {
+			line, err = answers.ReadString('\n')
+		}
+		if !strings.Contains(line, has) {
+			w.t.Fatalf("%.50s is answered with %q, %v; want %s", send, line, err, has)
+		}
+	}
 }

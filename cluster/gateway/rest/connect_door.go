@@ -69,10 +69,10 @@ func (d *door) mountConnect(mux *http.ServeMux) {
 	}
 	// Strangers fill a bound of their own, and leave room for the bodies of those who have logged in.
 	strangers := &door{o: d.o}
-	strangers.o.Who = func(w http.ResponseWriter, _ *http.Request) (broker.Who, error) {
+	strangers.o.Gate = &exchange.Gate{Who: func(w http.ResponseWriter, _ *http.Request) (broker.Who, error) {
 		d.o.Connect.withoutLogin(w)
 		return broker.Who{}, nil
-	}
+	}}
 	mux.HandleFunc("POST /connectors/{name}/webhook", func(w http.ResponseWriter, r *http.Request) {
 		v, err := strangers.serveConnect(w, r, (*connectCall).webhook)
 		if err != nil {
@@ -99,7 +99,7 @@ func (d *door) serveConnect(w http.ResponseWriter, r *http.Request, answer func(
 	c.Request = r.WithContext(ctx)
 	// A connection that takes no deadline is closed, which the answer finds out.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(connectPatience + patience))
-	defer c.release()
+	defer c.ReleaseAll()
 	return answer(c)
 }
 

@@ -24,16 +24,16 @@ var connectRoutes = map[string]func(*connectCall) (any, error){
 	"GET /connectors/{$}":             (*connectCall).list,
 	"POST /connectors":                (*connectCall).create,
 	"POST /connectors/{$}":            (*connectCall).create,
-	"GET /connectors/{name}":          func(c *connectCall) (any, error) { return c.api.Get(c.Context(), c.who, c.name()) },
+	"GET /connectors/{name}":          func(c *connectCall) (any, error) { return c.api.Get(c.Context(), c.Who, c.name()) },
 	"DELETE /connectors/{name}":       (*connectCall).delete,
 	"GET /connectors/{name}/config":   (*connectCall).config,
 	"PUT /connectors/{name}/config":   (*connectCall).put,
 	"PATCH /connectors/{name}/config": (*connectCall).patch,
-	"GET /connectors/{name}/status":   func(c *connectCall) (any, error) { return c.api.Status(c.Context(), c.who, c.name()) },
+	"GET /connectors/{name}/status":   func(c *connectCall) (any, error) { return c.api.Status(c.Context(), c.Who, c.name()) },
 
-	"PUT /connectors/{name}/pause":    func(c *connectCall) (any, error) { return accepted, c.api.Pause(c.Context(), c.who, c.name()) },
-	"PUT /connectors/{name}/resume":   func(c *connectCall) (any, error) { return accepted, c.api.Resume(c.Context(), c.who, c.name()) },
-	"PUT /connectors/{name}/stop":     func(c *connectCall) (any, error) { return done, c.api.Stop(c.Context(), c.who, c.name()) },
+	"PUT /connectors/{name}/pause":    func(c *connectCall) (any, error) { return accepted, c.api.Pause(c.Context(), c.Who, c.name()) },
+	"PUT /connectors/{name}/resume":   func(c *connectCall) (any, error) { return accepted, c.api.Resume(c.Context(), c.Who, c.name()) },
+	"PUT /connectors/{name}/stop":     func(c *connectCall) (any, error) { return done, c.api.Stop(c.Context(), c.Who, c.name()) },
 	"POST /connectors/{name}/restart": (*connectCall).restart,
 
 	"GET /connectors/{name}/tasks":                 (*connectCall).tasks,
@@ -44,7 +44,7 @@ var connectRoutes = map[string]func(*connectCall) (any, error){
 	"PUT /connectors/{name}/topics/reset": (*connectCall).resetTopics,
 	"GET /connectors/{name}/offsets":      (*connectCall).offsets,
 	"PATCH /connectors/{name}/offsets":    (*connectCall).alterOffsets,
-	"DELETE /connectors/{name}/offsets":   func(c *connectCall) (any, error) { return said(c.api.ResetOffsets(c.Context(), c.who, c.name())) },
+	"DELETE /connectors/{name}/offsets":   func(c *connectCall) (any, error) { return said(c.api.ResetOffsets(c.Context(), c.Who, c.name())) },
 
 	"GET /connector-plugins":                        (*connectCall).plugins,
 	"GET /connector-plugins/{$}":                    (*connectCall).plugins,
@@ -54,7 +54,7 @@ var connectRoutes = map[string]func(*connectCall) (any, error){
 
 	"GET /admin/loggers":        (*connectCall).loggers,
 	"GET /admin/loggers/{$}":    (*connectCall).loggers,
-	"GET /admin/loggers/{name}": func(c *connectCall) (any, error) { return c.api.Logger(c.Context(), c.who, c.name()) },
+	"GET /admin/loggers/{name}": func(c *connectCall) (any, error) { return c.api.Logger(c.Context(), c.Who, c.name()) },
 	"PUT /admin/loggers/{name}": (*connectCall).setLevel,
 }
 
@@ -73,7 +73,7 @@ func (c *connectCall) name() string { return c.PathValue("name") }
 
 func (c *connectCall) list() (any, error) {
 	expand := strings.Split(strings.Join(c.URL.Query()["expand"], ","), ",")
-	all, err := c.api.List(c.Context(), c.who, slices.Contains(expand, "info"), slices.Contains(expand, "status"))
+	all, err := c.api.List(c.Context(), c.Who, slices.Contains(expand, "info"), slices.Contains(expand, "status"))
 	names, byName := []string{}, map[string]report.Listed{}
 	for _, l := range all {
 		names, byName[l.Name] = append(names, l.Name), l
@@ -89,7 +89,7 @@ func (c *connectCall) create() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	info, err := c.api.Create(c.Context(), c.who, asked)
+	info, err := c.api.Create(c.Context(), c.Who, asked)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (c *connectCall) delete() (any, error) {
 	if given && !slices.Equal(keep, []string{"positions"}) {
 		return nil, fault.New(fault.InvalidRequest, "keep takes the word positions").WithHint("nothing was deleted")
 	}
-	left, err := c.api.Delete(c.Context(), c.who, c.name(), given)
+	left, err := c.api.Delete(c.Context(), c.Who, c.name(), given)
 	if len(left.Warnings) > 0 {
 		return left, err
 	}
@@ -115,7 +115,7 @@ func (c *connectCall) delete() (any, error) {
 }
 
 func (c *connectCall) config() (any, error) {
-	info, err := c.api.Get(c.Context(), c.who, c.name())
+	info, err := c.api.Get(c.Context(), c.Who, c.name())
 	return info.Config, err
 }
 
@@ -124,7 +124,7 @@ func (c *connectCall) put() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	info, isNew, err := c.api.Put(c.Context(), c.who, c.name(), config)
+	info, isNew, err := c.api.Put(c.Context(), c.Who, c.name(), config)
 	if err == nil && isNew {
 		return c.created(info), nil
 	}
@@ -136,19 +136,19 @@ func (c *connectCall) patch() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.api.Patch(c.Context(), c.who, c.name(), changes)
+	return c.api.Patch(c.Context(), c.Who, c.name(), changes)
 }
 
 func (c *connectCall) restart() (any, error) {
 	what := report.Restart{IncludeTasks: c.flag("includeTasks"), OnlyFailed: c.flag("onlyFailed")}
-	status, err := c.api.Restart(c.Context(), c.who, c.name(), what)
+	status, err := c.api.Restart(c.Context(), c.Who, c.name(), what)
 	if what == (report.Restart{}) {
 		return done, err
 	}
 	return reply{http.StatusAccepted, status}, err
 }
 
-func (c *connectCall) tasks() (any, error) { return some(c.api.Tasks(c.Context(), c.who, c.name())) }
+func (c *connectCall) tasks() (any, error) { return some(c.api.Tasks(c.Context(), c.Who, c.name())) }
 
 func (c *connectCall) task() (int, error) {
 	n, err := strconv.Atoi(c.PathValue("task"))
@@ -163,7 +163,7 @@ func (c *connectCall) taskStatus() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.api.TaskStatus(c.Context(), c.who, c.name(), n)
+	return c.api.TaskStatus(c.Context(), c.Who, c.name(), n)
 }
 
 func (c *connectCall) restartTask() (any, error) {
@@ -171,21 +171,21 @@ func (c *connectCall) restartTask() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, c.api.RestartTask(c.Context(), c.who, c.name(), n)
+	return done, c.api.RestartTask(c.Context(), c.Who, c.name(), n)
 }
 
 func (c *connectCall) topics() (any, error) {
-	t, err := c.api.Topics(c.Context(), c.who, c.name())
+	t, err := c.api.Topics(c.Context(), c.Who, c.name())
 	t.Topics, err = some(t.Topics, err)
 	return map[string]report.Topics{c.name(): t}, err
 }
 
 func (c *connectCall) resetTopics() (any, error) {
-	return accepted, c.api.ResetTopics(c.Context(), c.who, c.name())
+	return accepted, c.api.ResetTopics(c.Context(), c.Who, c.name())
 }
 
 func (c *connectCall) offsets() (any, error) {
-	o, err := c.api.Offsets(c.Context(), c.who, c.name())
+	o, err := c.api.Offsets(c.Context(), c.Who, c.name())
 	o.Offsets, err = some(o.Offsets, err)
 	return o, err
 }
@@ -195,25 +195,25 @@ func (c *connectCall) alterOffsets() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return said(c.api.AlterOffsets(c.Context(), c.who, c.name(), o))
+	return said(c.api.AlterOffsets(c.Context(), c.Who, c.name(), o))
 }
 
 func (c *connectCall) plugins() (any, error) {
-	all, err := some(c.api.Plugins(c.Context(), c.who, !c.URL.Query().Has("connectorsOnly") || c.flag("connectorsOnly")))
+	all, err := some(c.api.Plugins(c.Context(), c.Who, !c.URL.Query().Has("connectorsOnly") || c.flag("connectorsOnly")))
 	for i := range all {
 		all[i].Version = connectDialect
 	}
 	return all, err
 }
 
-func (c *connectCall) keys() (any, error) { return some(c.api.Keys(c.Context(), c.who, c.name())) }
+func (c *connectCall) keys() (any, error) { return some(c.api.Keys(c.Context(), c.Who, c.name())) }
 
 func (c *connectCall) validate() (any, error) {
 	config, err := c.settings()
 	if err != nil {
 		return nil, err
 	}
-	return c.api.Validate(c.Context(), c.who, c.name(), config)
+	return c.api.Validate(c.Context(), c.Who, c.name(), config)
 }
 
 func (c *connectCall) preview() (any, error) {
@@ -227,12 +227,12 @@ func (c *connectCall) preview() (any, error) {
 			return nil, fault.New(fault.InvalidRequest, "records takes a number from 1")
 		}
 	}
-	p, err := c.api.Preview(c.Context(), c.who, c.name(), config, n)
+	p, err := c.api.Preview(c.Context(), c.Who, c.name(), config, n)
 	p.Records, err = some(p.Records, err)
 	return p, err
 }
 
-func (c *connectCall) loggers() (any, error) { return c.api.Loggers(c.Context(), c.who) }
+func (c *connectCall) loggers() (any, error) { return c.api.Loggers(c.Context(), c.Who) }
 
 func (c *connectCall) setLevel() (any, error) {
 	if scope := c.URL.Query().Get("scope"); scope != "" && !strings.EqualFold(scope, "worker") {
@@ -242,5 +242,5 @@ func (c *connectCall) setLevel() (any, error) {
 	if err := c.body(&body, `{"level":"DEBUG"}`); err != nil {
 		return nil, err
 	}
-	return some(c.api.SetLevel(c.Context(), c.who, c.name(), body.Level))
+	return some(c.api.SetLevel(c.Context(), c.Who, c.name(), body.Level))
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -26,8 +25,8 @@ const (
 
 // Options is what the routes work with.
 type Options struct {
-	// Who tells who a request is from, or why they are not let in.
-	Who func(http.ResponseWriter, *http.Request) (broker.Who, error)
+	// Gate lets requests in.
+	Gate *exchange.Gate
 	// Behind returns what is asked; nil while the member starts. Without it there are no routes of a registry.
 	Behind func() (broker.Access, *registry.Registry)
 	// Note is told of changes by those who have logged in. It must not block.
@@ -38,20 +37,15 @@ type Options struct {
 	Connect *Connect
 }
 
-type door struct {
-	o       Options
-	origins http.CrossOriginProtection
-	held    atomic.Int64 // bytes of the bodies in hand
-}
+type door struct{ o Options }
 
 // call is one request that was let in.
 type call struct {
 	*http.Request
+	*exchange.Guest
 	d        *door
-	who      broker.Who
 	rules    broker.Access
 	registry *registry.Registry
-	held     int64
 }
 
 // Mount adds the routes to a mux.
@@ -76,20 +70,12 @@ func Mount(mux *http.ServeMux, o Options) {
 
 var errStarting = schema.Refuse(schema.Starting, "the member is starting; try again in a moment, /readyz says how far it is")
 
-// admit looks at where a request comes from, and from whom.
-func (d *door) admit(w http.ResponseWriter, r *http.Request) (_ *call, err error) {
-	if d.origins.Check(r) != nil {
-		return nil, schema.Refuse(schema.Denied, "a page of another origin may change nothing here; let its server ask, or use curl")
+func (d *door) admit(w http.ResponseWriter, r *http.Request) (*call, error) {
+	guest, err := d.o.Gate.Admit(w, r)
+	if errors.Is(err, exchange.ErrOtherOrigin) {
+		err = schema.Refuse(schema.Denied, "%v", err)
 	}
-	c := &call{Request: r, d: d}
-	c.who, err = d.o.Who(w, r)
-	return c, err
-}
-
-// release says that what was read of the body is not in hand any more.
-func (c *call) release() {
-	c.d.held.Add(-c.held)
-	c.held = 0
+	return &call{Request: r, Guest: guest, d: d}, err
 }
 
 func (d *door) serve(w http.ResponseWriter, r *http.Request, answer func(*call) (any, error)) (any, error) {
@@ -103,7 +89,7 @@ func (d *door) serve(w http.ResponseWriter, r *http.Request, answer func(*call) 
 	if c.rules, c.registry = d.o.Behind(); c.registry == nil {
 		return nil, errStarting
 	}
-	defer c.release()
+	defer c.ReleaseAll()
 	return answer(c)
 }
 

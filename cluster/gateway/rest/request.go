@@ -12,21 +12,17 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// The limits of bodies, in bytes: of one, which has room for the largest schema with its escapes, and of all in hand.
-const (
-	maxBodyBytes = 8 << 20
-	maxHeldBytes = 256 << 20
-)
+// maxBodyBytes has room for the largest schema with its escapes.
+const maxBodyBytes = 8 << 20
 
-// Read charges bytes as they come, so a slow sender holds nothing that it has not sent.
+// Read is the body, bounded and counted.
 func (c *call) Read(b []byte) (int, error) {
 	n, err := c.Body.Read(b)
-	c.held += int64(n)
-	switch all := c.d.held.Add(int64(n)); {
-	case max(c.held, c.ContentLength) > maxBodyBytes:
+	switch held, busy := c.Hold(n); {
+	case max(held, c.ContentLength) > maxBodyBytes:
 		err = schema.Refuse(schema.BodyTooLarge, "the body has more than %d bytes; make references of the parts of the schema", maxBodyBytes)
-	case all > maxHeldBytes:
-		err = schema.Refuse(schema.Busy, "too many large requests are in hand; try again in a moment")
+	case busy != nil:
+		err = schema.Refuse(schema.Busy, "%v", busy)
 	}
 	return n, err
 }

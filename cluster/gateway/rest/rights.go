@@ -11,7 +11,7 @@ import (
 )
 
 func (c *call) need(op access.Operation, subject string) error {
-	return c.rules.Authorize(c.who, op, registry.ResourceOf(subject))
+	return c.rules.Authorize(c.Who, op, registry.ResourceOf(subject))
 }
 
 // needToKnow lets everybody know the global settings.
@@ -23,7 +23,7 @@ func (c *call) needToKnow(subject string) error {
 }
 
 func (c *call) hidden(subject string) bool {
-	return !c.rules.Operations(c.who, registry.ResourceOf(subject)).Has(access.Describe)
+	return !c.rules.Operations(c.Who, registry.ResourceOf(subject)).Has(access.Describe)
 }
 
 func (c *call) known(all []schema.Version) []schema.Version {
@@ -44,12 +44,12 @@ func (c *call) change(operation string, decide func(*schema.Registry) (any, []sc
 }
 
 func (c *call) note(operation string, answer any, err error) {
-	p := c.who.Principal
+	p := c.Who.Principal
 	if p == nil {
 		return
 	}
 	e := audit.Event{
-		Kind: audit.Changed, User: p.Name, Door: p.Door, Remote: c.who.Remote, ClientID: c.who.ClientID,
+		Kind: audit.Changed, User: p.Name, Door: p.Door, Remote: c.Who.Remote, ClientID: c.Who.ClientID,
 		Operation: operation, Resource: "schema", Name: c.subject(),
 	}
 	switch a := answer.(type) {

@@ -41,6 +41,7 @@ type inserter struct {
 }
 
 func (c *sqlCall) inserts() error {
+	c.GoesOn()
 	c.out.Duplex()
 	c.ContentLength = 0 // the limit is that of a line
 	n := &inserter{sqlCall: c, in: bufio.NewReaderSize(c.call, insertBytes)}
@@ -70,7 +71,7 @@ func (c *sqlCall) inserts() error {
 // line is the next one, which may be empty.
 func (n *inserter) line() ([]byte, error) {
 	b, err := n.in.ReadBytes('\n')
-	n.release()
+	n.ReleaseAll()
 	switch b = bytes.TrimSpace(bytes.TrimPrefix(b, []byte("\ufeff"))); {
 	case err != nil && (len(b) == 0 || !errors.Is(err, io.EOF)):
 		return nil, err
@@ -107,7 +108,7 @@ func (n *inserter) findTarget() error {
 func (n *inserter) execute(text string) ([]statements.Result, error) {
 	ctx, cancel := context.WithTimeout(n.Context(), statementPatience)
 	defer cancel()
-	return n.engine.Execute(ctx, statements.Request{Who: n.who, Text: text})
+	return n.engine.Execute(ctx, statements.Request{Who: n.Who, Text: text})
 }
 
 // run ends with the body, or at the first row that is refused.
@@ -144,7 +145,12 @@ func (n *inserter) write() error {
 	waiting := n.rows
 	n.rows = nil
 	for size := len(waiting); len(waiting) > 0; size = min(size, len(waiting)) {
-		_, err := n.execute("INSERT INTO " + n.target + " (" + n.names + ") VALUES\n(" + strings.Join(waiting[:size], "),\n(") + ")")
+		if err := n.Pay(n.Context(), exchange.Produce); err != nil {
+			return err
+		}
+		values := strings.Join(waiting[:size], "),\n(")
+		n.Count(exchange.Produce, len(values))
+		_, err := n.execute("INSERT INTO " + n.target + " (" + n.names + ") VALUES\n(" + values + ")")
 		if size > 1 && fault.CodeOf(err) == fault.InvalidRequest {
 			size /= 2
 			continue

@@ -49,6 +49,7 @@ type sqlCall struct {
 	engine    Engine
 	clusterID string
 	out       *exchange.Outlet
+	w         http.ResponseWriter // for headers
 }
 
 // sqlRoutes are ksqlDB's. One that returns an error has sent nothing.
@@ -89,14 +90,14 @@ func (d *door) mountSQL(mux *http.ServeMux) {
 }
 
 func (d *door) serveSQL(w http.ResponseWriter, out *exchange.Outlet, r *http.Request, answer func(*sqlCall) error) (err error) {
-	c := &sqlCall{out: out}
+	c := &sqlCall{out: out, w: w}
 	if c.call, err = d.admit(w, r); err != nil {
 		return err
 	}
 	if c.engine, c.clusterID = d.o.SQL.Behind(); c.engine == nil {
 		return errStarting
 	}
-	defer c.release()
+	defer c.ReleaseAll()
 	return answer(c)
 }
 
@@ -112,6 +113,12 @@ func (c *sqlCall) statements(f *framing) error {
 		return &ksql.Error{Type: statementError, Code: 40002, Message: syntax.Marked(r.Text, wrong), Reason: fault.InvalidRequest.Reason()}
 	} else if at >= 0 {
 		return c.query(r, f)
+	}
+	if slices.ContainsFunc(parsed, hasValues) {
+		if _, err := c.PayFirst(c.Context(), c.w, exchange.Produce); err != nil {
+			return err
+		}
+		c.Count(exchange.Produce, len(r.Text))
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), statementPatience)
 	defer cancel()
@@ -133,11 +140,16 @@ func isQuery(s syntax.Statement) bool {
 	return false
 }
 
+func hasValues(s syntax.Statement) bool {
+	insert, ok := s.(*syntax.Insert)
+	return ok && insert.Select == nil
+}
+
 const likeStatements = `{"ksql":"SHOW STREAMS;"}, or the statements alone`
 
 // request reads the body, whatever type is named: no statement begins with a brace.
 func (c *sqlCall) request() (statements.Request, error) {
-	r := statements.Request{Who: c.who, Properties: map[string]string{}}
+	r := statements.Request{Who: c.Who, Properties: map[string]string{}}
 	b, err := c.text(likeStatements)
 	if err != nil {
 		return r, err
@@ -180,7 +192,7 @@ func (c *sqlCall) closeQuery() error {
 	if body.QueryID == "" {
 		return badRequest("the body names no query; send one like %s", like)
 	}
-	if err := c.engine.CloseQuery(c.who, body.QueryID); err != nil {
+	if err := c.engine.CloseQuery(c.Who, body.QueryID); err != nil {
 		return err
 	}
 	c.out.Document(http.StatusOK, struct{}{})

@@ -63,7 +63,7 @@ func (c *sqlCall) framing(usual *framing) *framing {
 
 // rows is the answer to a query on its way.
 type rows struct {
-	out     *exchange.Outlet
+	c       *sqlCall
 	f       *framing
 	columns []row.Column
 	held    []byte
@@ -71,7 +71,10 @@ type rows struct {
 }
 
 func (c *sqlCall) query(r statements.Request, f *framing) error {
-	a := &rows{out: c.out, f: f}
+	if _, err := c.PayFirst(c.Context(), c.w, exchange.Fetch); err != nil {
+		return err
+	}
+	a := &rows{c: c, f: f}
 	ending, err := c.engine.Query(c.Context(), r, a)
 	if a.stop == nil {
 		return err
@@ -101,8 +104,8 @@ func (a *rows) Begin(h statements.Header) error {
 	}
 	told.Schema, a.columns = strings.Join(each(h.Columns, columnName), ", "), h.Columns
 	a.add(a.f.header, told)
-	err := a.out.Begin(a.f.contentType, a.held)
-	a.held, a.stop = a.held[:0], a.out.Beat(a.f.keepAlive)
+	err := a.c.out.Begin(a.f.contentType, a.held)
+	a.held, a.stop = a.held[:0], a.c.out.Beat(a.f.keepAlive)
 	return err
 }
 
@@ -130,7 +133,9 @@ func (a *rows) Flush() error {
 	if len(a.held) == 0 {
 		return nil
 	}
-	err := a.out.Send(a.held)
+	err := a.c.Pay(a.c.Context(), exchange.Fetch)
+	a.c.Count(exchange.Fetch, len(a.held))
+	err = cmp.Or(a.c.out.Send(a.held), err) // a request that was ended is still told why
 	a.held = a.held[:0]
 	return err
 }
