@@ -220,6 +220,15 @@ func closingQuote(text string) int {
 	}
 }
 
+// withoutQuoted empties the quoted cells of text. Their line breaks need not be those between the rows.
+func withoutQuoted(text string) string {
+	parts := strings.Split(text, `"`)
+	for i := 1; i < len(parts); i += 2 {
+		parts[i] = ""
+	}
+	return strings.Join(parts, `"`)
+}
+
 var errQuote = errors.New(`a quote is not closed where its cell ends: write "" for a quote inside of a quoted cell`)
 
 func (t table) cells(row string) (cells []string, err error) {

@@ -51,12 +51,10 @@ func layoutOf(c connect.Config, head []byte, last, full bool) *layout {
 	var mark int
 	l.encoding, mark = encodingOf(c["encoding"], head)
 	text := l.encoding.decode(head[mark:])
-	if !strings.Contains(text, "\n") {
-		if strings.Contains(strings.TrimSuffix(text, "\r"), "\r") {
-			l.newline = "\r"
-		} else if !last && !full {
-			return nil
-		}
+	if l.format == "csv" && endsInReturns(withoutQuoted(text)) || endsInReturns(text) {
+		l.newline = "\r"
+	} else if !strings.Contains(text, "\n") && !last && !full {
+		return nil
 	}
 	skip, told := 0, true
 	switch l.format {
@@ -74,6 +72,11 @@ func layoutOf(c connect.Config, head []byte, last, full bool) *layout {
 	}
 	l.start = int64(mark) + l.encoding.width(text[:skip])
 	return l
+}
+
+// endsInReturns reports whether lines end as on the old Macintosh. One return at the end may be half of a CRLF.
+func endsInReturns(text string) bool {
+	return !strings.Contains(text, "\n") && strings.Contains(strings.TrimSuffix(text, "\r"), "\r")
 }
 
 // next cuts the first row off text, and tells how much that takes; 0 where it is not whole. A row of several lines that cannot end,
