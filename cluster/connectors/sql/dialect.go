@@ -27,6 +27,7 @@ type Dialect struct {
 
 	Tables       string // selects schema and name of the tables that a connector may mean
 	Key          string // selects the columns of a primary key in their order, given the schema ("": the usual one) and the name
+	Generated    string // likewise, the columns that the table computes
 	Now          string // the present in UTC, as a timestamp
 	Instant      string // makes of the column {} what compares as its points in time do
 	Begin        string // begins a transaction that writes

@@ -128,7 +128,8 @@ func (s *sink) decide(e *edit, t *table) error {
 		return err
 	}
 	for _, f := range e.row {
-		if _, isKey := s.find(key, f.name); !isKey && (len(s.only) == 0 || s.only[f.name]) {
+		generated := t != nil && len(t.generated) > 0 && t.generated[s.db.folded(f.name)]
+		if _, isKey := s.find(key, f.name); !isKey && !generated && (len(s.only) == 0 || s.only[f.name]) {
 			e.fields = append(e.fields, f)
 		}
 	}

@@ -16,8 +16,9 @@ const (
 
 // table is what is known of a table that exists.
 type table struct {
-	columns map[string]Column // by folded name
-	key     []string
+	columns   map[string]Column // by folded name
+	key       []string
+	generated map[string]bool // by folded name; nothing can be written to these
 }
 
 // look is nil where there is no such table.
@@ -28,7 +29,14 @@ func (s *sink) look(n tableName) (*table, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	t := &table{columns: map[string]Column{}, key: key}
+	_, generated, err := s.db.all(s.db.Generated, n.schema, n.name)
+	if err != nil {
+		return nil, fmt.Errorf("look at the table %q: %w", n, err)
+	}
+	t := &table{columns: map[string]Column{}, key: key, generated: map[string]bool{}}
+	for _, row := range generated {
+		t.generated[s.db.folded(cellText(row[0]))] = true
+	}
 	for _, c := range columns {
 		t.columns[s.db.folded(c.Name)] = c
 	}

@@ -260,6 +260,17 @@ func TestSinkFillsTypesOfPostgreSQL(t *testing.T) {
 	d.has("SELECT * FROM s.t", `1,{"a\"\\,",NULL,"NULL"},{{1,2},{3,4}},{ok},{"\\x6869"},"12",infinity,-Infinity,10.0.0.1`)
 }
 
+// Goal: a table that computes a column takes rows that have it, as those of an equal table do. Method: an insert and an update.
+func TestSinkLeavesGeneratedColumns(t *testing.T) {
+	onEach(t, func(t *testing.T, d *database) {
+		d.query("CREATE TABLE t (id INT PRIMARY KEY, n INT, twice INT GENERATED ALWAYS AS (2 * n) STORED)")
+		w := d.writer("", nil)
+		w.write("t", `null {"id":1,"n":1,"twice":2}`, `null {"id":2,"n":2,"twice":0}`)
+		w.write("t", `null {"id":1,"n":5,"twice":10}`)
+		d.has("SELECT id, n, twice FROM t ORDER BY id", "1,5,10; 2,2,4")
+	})
+}
+
 // Goal: a deletion takes its own row and no other, also where a float cannot tell their keys apart.
 // Method: neighbours among large numbers, deleted in one batch with a small one; a key that is too large for its column.
 func TestSinkDeletesExactly(t *testing.T) {

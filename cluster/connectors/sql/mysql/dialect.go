@@ -25,6 +25,8 @@ func Dialect() sql.Dialect {
 			WHERE table_schema = DATABASE() AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 2`,
 		Key: `SELECT column_name FROM information_schema.statistics
 			WHERE table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND table_name = ? AND index_name = 'PRIMARY' ORDER BY seq_in_index`,
+		Generated: `SELECT column_name FROM information_schema.columns
+			WHERE table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND table_name = ? AND generation_expression <> ''`,
 		Now: "UTC_TIMESTAMP(6)", Instant: "{}", Begin: "BEGIN", Values: " VALUES ",
 		Excluded: "VALUES({})", Conflict: " ON DUPLICATE KEY UPDATE ", TableOptions: " ENGINE = InnoDB DEFAULT CHARSET = utf8mb4",
 	}

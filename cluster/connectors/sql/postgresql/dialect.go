@@ -21,6 +21,8 @@ func Dialect() sql.Dialect {
 		Key: `SELECT a.attname FROM pg_constraint c, unnest(c.conkey) WITH ORDINALITY k(number, place), pg_attribute a
 			WHERE c.conrelid = to_regclass(concat_ws('.', quote_ident(nullif($1::text, '')), quote_ident($2::text))) AND c.contype = 'p'
 			AND a.attrelid = c.conrelid AND a.attnum = k.number ORDER BY k.place`,
+		Generated: `SELECT attname FROM pg_attribute WHERE attgenerated <> ''
+			AND attrelid = to_regclass(concat_ws('.', quote_ident(nullif($1::text, '')), quote_ident($2::text)))`,
 		Now: "now()", Instant: "{}", Begin: "BEGIN", Values: " OVERRIDING SYSTEM VALUE VALUES ",
 		Excluded: "excluded.{}", Conflict: " ON CONFLICT ({}) DO UPDATE SET ", Keep: " ON CONFLICT ({}) DO NOTHING",
 	}

@@ -26,9 +26,10 @@ func Dialect() sql.Dialect {
 	return sql.Dialect{
 		Schemes: []string{"sqlite", "sqlite3"}, Open: open,
 		Quote: "`", Fold: true, NameBytes: 1024, // in double quotes, a name that is no column would be text
-		Tables: `SELECT '', name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY 2`,
-		Key:    `SELECT name FROM pragma_table_info(?2, NULLIF(?1, '')) WHERE pk > 0 ORDER BY pk`,
-		Now:    `strftime('%Y-%m-%d %H:%M:%f', 'now')`,
+		Tables:    `SELECT '', name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY 2`,
+		Key:       `SELECT name FROM pragma_table_info(?2, NULLIF(?1, '')) WHERE pk > 0 ORDER BY pk`,
+		Generated: `SELECT name FROM pragma_table_xinfo(?2, NULLIF(?1, '')) WHERE hidden > 1`,
+		Now:       `strftime('%Y-%m-%d %H:%M:%f', 'now')`,
 		// A time may be text of several forms, a Julian day, or seconds or milliseconds since 1970.
 		Instant: `strftime('%Y-%m-%d %H:%M:%f', iif(typeof({}) = 'integer' AND {} > 253402300799, {} / 1000.0, {}), 'auto')`,
 		Begin:   "BEGIN IMMEDIATE", Values: " VALUES ", Excluded: "excluded.{}", Conflict: " ON CONFLICT ({}) DO UPDATE SET ",
@@ -94,7 +95,10 @@ func resolve(root *os.Root, name string, create bool) (path string, exists bool,
 	return filepath.Join(path, rest), rest == "", nil
 }
 
-// confine refuses what reaches other files: ATTACH, which VACUUM INTO asks for too, and pragmas.
+// lookingPragmas change nothing.
+var lookingPragmas = map[string]bool{"table_info": true, "table_xinfo": true, "quick_check": true}
+
+// confine refuses what reaches other files: ATTACH, which VACUUM INTO asks for too, and other pragmas.
 func (c conn) confine() error {
 	if _, err := driver.Limit(c.Conn, lib.SQLITE_LIMIT_LENGTH, rowBytes); err != nil {
 		return err
@@ -105,7 +109,7 @@ func (c conn) confine() error {
 			return errors.New("the driver of SQLite cannot be confined")
 		}
 		return r.RegisterAuthorizer(func(action driver.AuthorizerActionCode, name, _, _, _ string) driver.AuthorizerReturnCode {
-			if action == driver.AuthAttach || action == driver.AuthPragma && name != "table_info" && name != "quick_check" {
+			if action == driver.AuthAttach || action == driver.AuthPragma && !lookingPragmas[name] {
 				return driver.AuthorizerDeny
 			}
 			return driver.AuthorizerOK
