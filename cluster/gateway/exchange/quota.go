@@ -46,17 +46,23 @@ func (g *Guest) Pay(ctx context.Context, f Flow) error {
 	}
 }
 
-// PayFirst pauses a request whose answer has not begun. Who owes more than one pause is refused: the client would give up, and
-// its request would hold a connection. Errors: fault.ThrottlingQuotaExceeded, that of ctx.
-func (g *Guest) PayFirst(ctx context.Context, w http.ResponseWriter, f Flow) (paused bool, err error) {
-	owed := g.Count(f, 1)
-	if owed >= entrance.MaxPause {
-		w.Header().Set("Retry-After", strconv.Itoa(int(entrance.MaxPause.Seconds())))
-		return false, fault.New(fault.ThrottlingQuotaExceeded, "this client is more than %s ahead of its quota", entrance.MaxPause).
-			WithHint("try again then; `millstream quota ls` shows the rate")
+// PayFirst pauses a request whose answer has not begun. Errors: fault.ThrottlingQuotaExceeded, that of ctx.
+func (g *Guest) PayFirst(ctx context.Context, w http.ResponseWriter, f Flow) error {
+	owed, err := g.owedFirst(w, f)
+	if err == nil {
+		_, err = g.pause(ctx, owed)
 	}
-	_, err = g.pause(ctx, owed)
-	return owed > 0, err
+	return err
+}
+
+// owedFirst refuses who owes more than one pause: the client would give up, and its request would hold a connection.
+func (g *Guest) owedFirst(w http.ResponseWriter, f Flow) (time.Duration, error) {
+	if owed := g.Count(f, 1); owed < entrance.MaxPause {
+		return owed, nil
+	}
+	w.Header().Set("Retry-After", strconv.Itoa(int(entrance.MaxPause.Seconds())))
+	return 0, fault.New(fault.ThrottlingQuotaExceeded, "this client is more than %s ahead of its quota", entrance.MaxPause).
+		WithHint("try again then; `millstream quota ls` shows the rate")
 }
 
 // pause reports whether the time is over. A member that closes holds nobody back.
@@ -79,13 +85,15 @@ func (g *Guest) pause(ctx context.Context, d time.Duration) (over bool, err erro
 // Moves is PayFirst for a route, before it reads the body. The call has all of its patience after it. With Produce, the body counts.
 func (c *Call) Moves(f Flow) error {
 	c.produces = f == Produce
-	paused, err := c.PayFirst(c.unhurried.Context(), c.Writer, f)
-	if paused {
-		c.beginPatience()
-		if c.ContentLength != 0 { // without a body, the deadline would end the request
-			_ = http.NewResponseController(c.Writer).SetReadDeadline(time.Now().Add(bodyPatience)) // as in beginPatience
-		}
+	owed, err := c.owedFirst(c.Writer, f)
+	if owed <= 0 {
+		return err
 	}
+	if c.ContentLength != 0 { // without a body, the deadline would end the request
+		_ = http.NewResponseController(c.Writer).SetReadDeadline(time.Now().Add(owed + bodyPatience)) // as in beginPatience
+	}
+	_, err = c.pause(c.unhurried.Context(), owed)
+	c.beginPatience()
 	return err
 }
 

@@ -115,7 +115,7 @@ func (c *sqlCall) statements(f *framing) error {
 		return c.query(r, f)
 	}
 	if slices.ContainsFunc(parsed, hasValues) {
-		if _, err := c.PayFirst(c.Context(), c.w, exchange.Produce); err != nil {
+		if err := c.PayFirst(c.Context(), c.w, exchange.Produce); err != nil {
 			return err
 		}
 		c.Count(exchange.Produce, len(r.Text))

@@ -71,7 +71,7 @@ type rows struct {
 }
 
 func (c *sqlCall) query(r statements.Request, f *framing) error {
-	if _, err := c.PayFirst(c.Context(), c.w, exchange.Fetch); err != nil {
+	if err := c.PayFirst(c.Context(), c.w, exchange.Fetch); err != nil {
 		return err
 	}
 	a := &rows{c: c, f: f}
