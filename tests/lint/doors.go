@@ -36,7 +36,7 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
-		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/pattern", "proto/record", "proto/uncleared",
+		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",
 		"cluster/bulletin", // what jobs tell with their heartbeats, which it takes from those whom the port allows
 	},
 	"cluster/gateway/nats": {

@@ -27,7 +27,7 @@ func TestSearchesTakeTurns(t *testing.T) {
 		o := Options{Logs: func(context.Context, []byte) []inquiry.Answer { asked.Add(1); <-answer; return nil }}
 		var all sync.WaitGroup
 		for range 5 {
-			r := reading{o: o, c: &exchange.Call{Request: httptest.NewRequest("GET", "/", nil), Port: noRights{}}}
+			r := reading{o: o, c: &exchange.Call{Request: httptest.NewRequest("GET", "/", nil), Guest: &exchange.Guest{}, Port: noRights{}}}
 			all.Go(func() {
 				if _, err := r.newest(searches); err != nil {
 					t.Error(err)

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/proto/pattern"
 )
 
 // A pattern is held against every id, so it is bounded: in bytes, and in the instructions that it is compiled to.
@@ -83,23 +82,42 @@ func (f *transactionFilter) choose(list []broker.DescribedTransaction, nowMs int
 }
 
 // compilePattern returns what finds the longest match; nil where the pattern is none, or beyond the bounds.
-func compilePattern(text string) *regexp.Regexp {
-	if len(text) > maxPatternBytes || pattern.Steps(text) > maxPatternInstructions {
+func compilePattern(pattern string) *regexp.Regexp {
+	if len(pattern) > maxPatternBytes {
 		return nil
 	}
-	parsed, err := syntax.Parse(text, syntax.Perl)
-	if err != nil {
+	parsed, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil || unrolled(parsed) > maxPatternInstructions {
 		return nil
 	}
 	if program, err := syntax.Compile(parsed.Simplify()); err != nil || len(program.Inst) > maxPatternInstructions {
 		return nil
 	}
-	compiled, err := regexp.Compile(text)
+	compiled, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil
 	}
 	compiled.Longest()
 	return compiled
+}
+
+// unrolled is about how many instructions a pattern has once its repetitions are written out. To find that out by compiling
+// would take 200 MB for a pattern of 1,000 bytes. The parser bounds the product of nested repetitions. pattern.Steps is rougher,
+// and would refuse patterns that are within the bound.
+func unrolled(r *syntax.Regexp) int {
+	n := 0
+	for _, sub := range r.Sub {
+		n += unrolled(sub)
+	}
+	switch r.Op {
+	case syntax.OpLiteral:
+		return len(r.Rune)
+	case syntax.OpRepeat:
+		return n * max(r.Min, r.Max, 1)
+	case syntax.OpConcat:
+		return n
+	}
+	return n + 1
 }
 
 func setOf[T comparable](list []T) map[T]bool {
