@@ -79,16 +79,15 @@ func TestMemberRestarts(t *testing.T) {
 	w, p := behind(t, c)
 	cl := w.client(client.WithMaxBatchBytes(4 << 10))
 	w.topic(cl, "t", 3)
-	const rounds, each = 4, 2000
+	const least, most, each = 4, 40, 2000
 	var s stream
-	for round := range rounds {
-		s.produce(t, cl, "t", round*each, (round+1)*each)
-		if round < rounds-1 {
-			w.restart(p, c)
+	rounds := 0
+	for ; rounds < least || rounds < most && cl.Stats().Retries == 0; rounds++ { // a member may answer all before it closes
+		s.produce(t, cl, "t", rounds*each, (rounds+1)*each)
+		w.restart(p, c)
+		if err := cl.Flush(within(t)); err != nil { // else the client may sit out all restarts before it has sent anything
+			t.Fatal(err)
 		}
-	}
-	if err := cl.Flush(within(t)); err != nil {
-		t.Fatal(err)
 	}
 	if n := s.failed.Load(); n > 0 {
 		t.Fatalf("%d records failed: %v", n, *s.firstErr.Load())
