@@ -162,10 +162,9 @@ func TestSaramaSecured(t *testing.T) {
 				c.Metadata.Retry.Max = 200 // the first group waits for its coordinator
 				stop := saramaConsume(t, s.address, name, c, &saramaMember{"reader", name, l})
 				await(t, l.caughtUp, "the group to read everything")
+				await(t, func() bool { return saramaPositions(t, a, name, name, 1)[0] == commitEvery }, "the group to commit what it has read")
 				stop()
-				if l.check(t, true); saramaPositions(t, a, name, name, 1)[0] != commitEvery {
-					t.Error("the group has not committed what it has read")
-				}
+				l.check(t, true)
 				if err := s.write(s.config(v, way, "ann", annPassword)); !errors.Is(err, sarama.ErrTopicAuthorizationFailed) {
 					t.Errorf("a topic without a rule: %v", err)
 				}
