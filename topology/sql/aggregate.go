@@ -25,11 +25,9 @@ func (p *planner) aggregate(f flow) stream {
 	case p.from[0].Table:
 		keyOf := keyOf(g.keyTypes, g.keys)
 		grouped := topology.GroupTableBy(f.table, keys, func(k key, r row.Row) (key, row.Row) { return keyOf(k, r), narrow(r) })
-		p.kept.store = p.store(groupsStore, g.state.width)
-		changes = p.having(topology.AggregateTable(grouped.WithValue(packed(g.arguments.width)), begin, add, g.adder(true), p.kept.store))
+		changes = p.having(topology.AggregateTable(grouped.WithValue(packed(g.arguments.width)), begin, add, g.adder(true), p.groups()))
 	case p.Window == nil:
-		p.kept.store = p.store(groupsStore, g.state.width)
-		changes = p.having(topology.Aggregate(p.grouped(f, narrow), begin, add, p.kept.store))
+		changes = p.having(topology.Aggregate(p.grouped(f, narrow), begin, add, p.groups()))
 	default:
 		changes = p.windowed(p.grouped(f, narrow), begin, add)
 	}
@@ -41,6 +39,13 @@ func (p *planner) aggregate(f flow) stream {
 		}
 		return evaluate(p.outputs, frame), nil
 	})
+}
+
+// groups is the store of aggregates without windows.
+func (p *planner) groups() topology.Store[key, row.Row] {
+	store := p.store(groupsStore, p.grouping.state.width)
+	p.kept.store = plainStore{store}
+	return store
 }
 
 func (p *planner) grouped(f flow, narrow func(row.Row) row.Row) topology.Grouped[key, row.Row] {
@@ -72,8 +77,8 @@ func (p *planner) windowed(grouped topology.Grouped[key, row.Row], begin func() 
 	for _, o := range p.storeOptions() {
 		storeOpts = append(storeOpts, o)
 	}
-	p.kept.windows, p.kept.windowed = topology.WindowKV[key, row.Row](groupsStore, keys, packed(g.state.width), storeOpts...), true
-	store := p.kept.windows
+	store := topology.WindowKV[key, row.Row](groupsStore, keys, packed(g.state.width), storeOpts...)
+	p.kept.store, p.kept.windowed = windowStore{store}, true
 	var opts []topology.Option
 	if p.Emit == syntax.EmitFinal {
 		opts, p.kept = append(opts, topology.EmitFinal()), nil // the store has results that are not final

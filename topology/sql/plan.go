@@ -201,7 +201,7 @@ func (p *planner) results() (_ stream, err error) {
 		f.stream = f.table.ToStream()
 	}
 	if first.Table && len(p.joins) == 0 && first.WindowMs == 0 {
-		p.kept = &kept{store: f.store, keyTypes: f.keyTypes, partitions: f.partitions, spread: f.spread}
+		p.kept = &kept{store: plainStore{f.store}, keyTypes: f.keyTypes, partitions: f.partitions, spread: f.spread}
 		p.kept.present = func(k key, _ int64, r row.Row) row.Row {
 			if !keep(k, r) {
 				return nil

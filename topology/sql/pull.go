@@ -2,7 +2,6 @@ package sql
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"time"
 
@@ -15,19 +14,6 @@ import (
 
 // maxPulledKeys bounds the keys that are looked up one by one. More are found by a scan.
 const maxPulledKeys = 10_000
-
-// kept is the store from which the rows of a query's table can be made.
-type kept struct {
-	store      topology.Store[key, row.Row]
-	windows    topology.WindowStore[key, row.Row]
-	windowed   bool
-	keyTypes   keyTypes
-	keyItems   []int // the sink's column for each value of a key
-	partitions int
-	spread     bool // keys are in the partitions of their hashes; else where some producer has put them
-	// present makes a row of the sink of a stored one; nil where the query does not keep it.
-	present func(k key, startMs int64, stored row.Row) row.Row
-}
 
 // Pull is a SELECT that the stores of a running query answer.
 type Pull struct {
@@ -185,19 +171,12 @@ func (p *Pull) Run(ctx context.Context, q topology.Querier, emit func(row.Row) e
 	if !p.to.IsZero() && !p.from.Before(p.to) {
 		return nil
 	}
-	if !p.ByKey && p.kept.windowed {
-		return p.windows(topology.WindowScan(ctx, q, p.app, p.kept.windows, p.from, p.to), emit)
+	s := search{querier: q, app: p.app, from: p.from, to: p.to}
+	s.found = func(k key, startMs int64, stored row.Row, at time.Time) error {
+		return p.give(k, startMs, stored, at, emit)
 	}
 	if !p.ByKey {
-		for r, err := range topology.Scan(ctx, q, p.app, p.kept.store) {
-			if err == nil {
-				err = p.give(r.Key, 0, r.Value, r.Time, emit)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
+		return p.kept.store.scan(ctx, s)
 	}
 	places := [][]topology.QueryOption{nil}
 	if !p.kept.spread && p.kept.partitions > 1 { // not every producer hashes keys as Java's does
@@ -208,32 +187,9 @@ func (p *Pull) Run(ctx context.Context, q topology.Querier, emit func(row.Row) e
 	}
 	for _, k := range p.keys {
 		for _, opts := range places {
-			if err := p.get(ctx, q, k, opts, emit); err != nil {
+			if err := p.kept.store.get(ctx, s, k, opts); err != nil {
 				return err
 			}
-		}
-	}
-	return nil
-}
-
-func (p *Pull) get(ctx context.Context, q topology.Querier, k key, opts []topology.QueryOption, emit func(row.Row) error) error {
-	if p.kept.windowed {
-		return p.windows(topology.WindowRange(ctx, q, p.app, p.kept.windows, k, p.from, p.to, opts...), emit)
-	}
-	r, ok, err := topology.GetRow(ctx, q, p.app, p.kept.store, k, opts...)
-	if !ok {
-		return err
-	}
-	return p.give(k, 0, r.Value, r.Time, emit)
-}
-
-func (p *Pull) windows(rows iter.Seq2[topology.Row[topology.Windowed[key], row.Row], error], emit func(row.Row) error) error {
-	for r, err := range rows {
-		if err == nil {
-			err = p.give(r.Key.Key, r.Key.Start.UnixMilli(), r.Value, r.Time, emit)
-		}
-		if err != nil {
-			return err
 		}
 	}
 	return nil

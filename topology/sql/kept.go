@@ -1,0 +1,83 @@
+package sql
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// kept is the store from which the rows of a query's table can be made.
+type kept struct {
+	store      keptStore
+	windowed   bool
+	keyTypes   keyTypes
+	keyItems   []int // the sink's column for each value of a key
+	partitions int
+	spread     bool // keys are in the partitions of their hashes; else where some producer has put them
+	// present makes a row of the sink of a stored one; nil where the query does not keep it.
+	present func(k key, startMs int64, stored row.Row) row.Row
+}
+
+// keptStore is a store with or without windows. No exported type may lead to the generic store itself: each package that names one
+// would compile the whole DSL for rows again, which takes seconds.
+type keptStore interface {
+	get(ctx context.Context, s search, k key, opts []topology.QueryOption) error
+	scan(ctx context.Context, s search) error
+}
+
+// search is where stored rows are asked for, and who gets them.
+type search struct {
+	querier  topology.Querier
+	app      string
+	from, to time.Time // windows begin within these
+	found    func(k key, startMs int64, stored row.Row, at time.Time) error
+}
+
+type plainStore struct{ store topology.Store[key, row.Row] }
+
+func (p plainStore) get(ctx context.Context, s search, k key, opts []topology.QueryOption) error {
+	r, ok, err := topology.GetRow(ctx, s.querier, s.app, p.store, k, opts...)
+	if !ok {
+		return err
+	}
+	return s.found(k, 0, r.Value, r.Time)
+}
+
+func (p plainStore) scan(ctx context.Context, s search) error {
+	for r, err := range topology.Scan(ctx, s.querier, s.app, p.store) {
+		if err == nil {
+			err = s.found(r.Key, 0, r.Value, r.Time)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type windowStore struct {
+	store topology.WindowStore[key, row.Row]
+}
+
+func (w windowStore) get(ctx context.Context, s search, k key, opts []topology.QueryOption) error {
+	return w.give(s, topology.WindowRange(ctx, s.querier, s.app, w.store, k, s.from, s.to, opts...))
+}
+
+func (w windowStore) scan(ctx context.Context, s search) error {
+	return w.give(s, topology.WindowScan(ctx, s.querier, s.app, w.store, s.from, s.to))
+}
+
+func (windowStore) give(s search, rows iter.Seq2[topology.Row[topology.Windowed[key], row.Row], error]) error {
+	for r, err := range rows {
+		if err == nil {
+			err = s.found(r.Key.Key, r.Key.Start.UnixMilli(), r.Value, r.Time)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
