@@ -8,16 +8,17 @@ func Steps(pattern string) int {
 	if err != nil {
 		return 0
 	}
-	return steps(tree)
+	return StepsOf(tree)
 }
 
-func steps(r *syntax.Regexp) int {
+// StepsOf is Steps for a pattern that is parsed.
+func StepsOf(r *syntax.Regexp) int {
 	n := 1
 	if r.Op == syntax.OpLiteral {
 		n = len(r.Rune)
 	}
 	for _, sub := range r.Sub {
-		n += steps(sub)
+		n += StepsOf(sub)
 	}
 	if r.Op == syntax.OpRepeat {
 		n *= max(r.Min, r.Max, 1)

@@ -3,6 +3,7 @@ package sql
 import (
 	"cmp"
 	"context"
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -95,7 +96,9 @@ func readSourceSettings(c connect.Config) (s sourceSettings, problems []connect.
 			if err != nil {
 				refuse(true, key, err.Error())
 			}
-			all = append(all, whole)
+			if all = append(all, whole); errors.Is(err, pattern.ErrTooLarge) {
+				break // so is each further one
+			}
 		}
 		return all
 	}

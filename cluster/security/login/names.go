@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/pattern"
 )
 
 // ValidateCertificateNames returns fault.InvalidConfig for the first rule that cannot be used. A rule is one of
@@ -83,11 +84,8 @@ func parseNameRule(text string) (nameRule, error) {
 		return nameRule{}, errors.New(`it has not the form of one, in which a slash inside is written \/`)
 	}
 	r := nameRule{of: parts[1], letters: parts[4]}
-	_, err := regexp.Compile(parts[2]) // alone first: "a)|(b" would get out of the anchors
-	if err == nil {
-		r.pattern, err = regexp.Compile(`^(?:` + parts[2] + `)$`)
-	}
-	if err != nil {
+	var err error
+	if r.pattern, err = new(pattern.Budget).Whole(parts[2]); err != nil {
 		return r, fmt.Errorf("%w (patterns have Go's syntax, which does not look ahead or back)", err)
 	}
 	r.template, err = templateOf(parts[3], r.pattern)
@@ -98,16 +96,16 @@ var replacementPart = regexp.MustCompile(`(?s)\\.|\$\{\w+\}|\$\d*|.`)
 
 // templateOf turns a replacement of Java into one of Go, where "$1x" would be a group of that name. A group that is not there is
 // refused: as text, or as nothing, it would give many certificates one name.
-func templateOf(replacement string, pattern *regexp.Regexp) (string, error) {
+func templateOf(replacement string, re *regexp.Regexp) (string, error) {
 	var out strings.Builder
 	for _, part := range replacementPart.FindAllString(replacement, -1) {
 		if part[0] != '$' {
 			out.WriteString(strings.ReplaceAll(strings.TrimPrefix(part, `\`), "$", "$$"))
 			continue
 		}
-		group, rest := pattern.SubexpIndex(strings.Trim(part, "${}")), ""
+		group, rest := re.SubexpIndex(strings.Trim(part, "${}")), ""
 		for end := 2; end <= len(part); end++ { // as many digits as still name a group
-			if n, err := strconv.Atoi(part[1:end]); err == nil && n <= pattern.NumSubexp() {
+			if n, err := strconv.Atoi(part[1:end]); err == nil && n <= re.NumSubexp() {
 				group, rest = n, part[end:]
 			}
 		}

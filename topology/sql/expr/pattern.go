@@ -99,7 +99,7 @@ func compileRegexp(text string) (*regexp.Regexp, error) {
 	if wrong, ok := errors.AsType[*regexpsyntax.Error](err); ok {
 		return nil, fmt.Errorf("%s at %s; the syntax is RE2's, without look-arounds and back references", wrong.Code, clipped(wrong.Expr))
 	}
-	if err == nil && (pattern.Steps(text) > maxRegexpSteps || tree.MaxCap() > maxRegexpGroups) {
+	if err == nil && (pattern.StepsOf(tree) > maxRegexpSteps || tree.MaxCap() > maxRegexpGroups) {
 		return nil, fmt.Errorf("it has more than %d steps or %d groups; repeat less", maxRegexpSteps, maxRegexpGroups)
 	}
 	return regexp.Compile(text)
