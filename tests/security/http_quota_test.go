@@ -140,6 +140,24 @@ func TestHTTPQuotasHold(t *testing.T) {
 	}
 }
 
+// Goal: the metrics count the pauses that are made, not each charge in debt. Method: at both doors that pause before the next work, one
+// use beyond the burst, and nothing after it.
+func TestDebtIsNoPause(t *testing.T) {
+	t.Parallel()
+	for door, way := range map[string]func(asker) spend{"HTTP": httpWays["produce"].way, "gRPC": asker.getsRow} {
+		t.Run(door, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			held := way(asker{w.newSpender(t, "held"), w.certificateOf(t, "held")})
+			w.limit(t, "held", quotaRate)
+			held(overdraft)
+			if got := w.pauses(); len(got) > 0 {
+				t.Errorf("pauses that nobody made: %v", got)
+			}
+		})
+	}
+}
+
 // Goal: who owes more than one pause is refused, so that new connections gain nothing. Method: a record of minutes' worth.
 func TestHTTPQuotaRefuses(t *testing.T) {
 	t.Parallel()

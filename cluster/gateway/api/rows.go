@@ -50,12 +50,13 @@ func (c call) readRows() error {
 	if pages.at, err = parseRowCursor(c.query.Get("cursor")); err != nil {
 		return err
 	}
-	found, behindLast := []shownRow{}, pages.at
+	found, behindLast, looked := []shownRow{}, pages.at, 0
+	defer func() { c.Count(exchange.Fetch, looked) }()
 	for r, err := range q.Rows(c.Context()) {
 		if err != nil {
 			return err
 		}
-		c.Count(exchange.Fetch, len(r.Key)+len(r.Value))
+		looked += len(r.Key) + len(r.Value)
 		if !bytes.HasPrefix(r.Key, prefix) {
 			continue
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"net/netip"
-	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 )
@@ -76,21 +75,3 @@ type Exchange interface {
 	// Step answers a message of the client. The login is over with a principal or an error. It may block, as Password does.
 	Step(ctx context.Context, message []byte) (answer []byte, p *caller.Principal, err error)
 }
-
-// Use is what a request has cost.
-type Use struct {
-	Produced, Fetched int           // bytes
-	Busy              time.Duration // that the door worked for it, without waiting
-}
-
-// Quotas holds clients to their shares. It is safe for concurrent use, and does not block.
-type Quotas interface {
-	// Any reports whether there is a quota at all. A door need not measure while there is none.
-	Any() bool
-	// Charge counts a use, and returns for how long the door is to take nothing more from that client: at most MaxPause. An empty
-	// use is fine.
-	Charge(who caller.Who, use Use) time.Duration
-}
-
-// MaxPause bounds one pause of Quotas, so that clients do not take it for a dead member. What is still owed comes with the next.
-const MaxPause = 10 * time.Second

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -14,6 +15,9 @@ import (
 
 // MaxBodyBytes bounds one body.
 const MaxBodyBytes = 16 << 20
+
+// BodyPatience is how long a body may take to arrive. The pause of a quota does not count.
+const BodyPatience = 10 * time.Second
 
 // Bytes reads the body as it is, whatever type the request names. Errors: fault.RecordListTooLarge,
 // fault.ThrottlingQuotaExceeded, fault.InvalidRequest.

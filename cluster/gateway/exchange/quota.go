@@ -11,9 +11,6 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// bodyPatience is how long a body may take after a pause, as the HTTP door has it without one.
-const bodyPatience = 10 * time.Second
-
 // Flow is the way that records go, and so the quota that they count for.
 type Flow bool
 
@@ -23,41 +20,39 @@ const (
 	Fetch   Flow = false
 )
 
-// Count charges bytes to the guest's quota, and returns the pause that is owed then. It is paid before the next work, not after the
-// last: so no answer waits in memory, and another connection saves nothing.
-func (g *Guest) Count(f Flow, bytes int) time.Duration {
+// Count charges bytes to the guest's quota. They are paid for before the next work, not after the last: so no answer waits in memory,
+// and another connection saves nothing.
+func (g *Guest) Count(f Flow, bytes int) { g.charge(f, bytes, true) }
+
+// owed is the pause that the guest is about to make.
+func (g *Guest) owed(f Flow) time.Duration { return g.charge(f, 1, false) }
+
+func (g *Guest) charge(f Flow, bytes int, deferred bool) time.Duration {
 	switch quotas := g.gate.Quotas; {
 	case quotas == nil:
 		return 0
 	case f == Produce:
-		return quotas.Charge(g.Who, entrance.Use{Produced: bytes})
+		return quotas.Charge(g.Who, entrance.Use{Produced: bytes, Deferred: deferred})
 	default:
-		return quotas.Charge(g.Who, entrance.Use{Fetched: bytes})
+		return quotas.Charge(g.Who, entrance.Use{Fetched: bytes, Deferred: deferred})
 	}
 }
 
 // Pay pauses an answer that goes on for all that is owed.
-func (g *Guest) Pay(ctx context.Context, f Flow) error {
-	for {
-		owed := g.Count(f, 1)
-		if over, err := g.pause(ctx, owed); !over || owed < entrance.MaxPause {
-			return err
-		}
-	}
-}
+func (g *Guest) Pay(ctx context.Context, f Flow) error { return g.pause(ctx, f, g.owed(f)) }
 
 // PayFirst pauses a request whose answer has not begun. Errors: fault.ThrottlingQuotaExceeded, that of ctx.
 func (g *Guest) PayFirst(ctx context.Context, w http.ResponseWriter, f Flow) error {
 	owed, err := g.owedFirst(w, f)
 	if err == nil {
-		_, err = g.pause(ctx, owed)
+		err = g.pause(ctx, f, owed)
 	}
 	return err
 }
 
 // owedFirst refuses who owes more than one pause: the client would give up, and its request would hold a connection.
 func (g *Guest) owedFirst(w http.ResponseWriter, f Flow) (time.Duration, error) {
-	if owed := g.Count(f, 1); owed < entrance.MaxPause {
+	if owed := g.owed(f); owed < entrance.MaxPause {
 		return owed, nil
 	}
 	w.Header().Set("Retry-After", strconv.Itoa(int(entrance.MaxPause.Seconds())))
@@ -65,21 +60,11 @@ func (g *Guest) owedFirst(w http.ResponseWriter, f Flow) (time.Duration, error) 
 		WithHint("try again then; `millstream quota ls` shows the rate")
 }
 
-// pause reports whether the time is over. A member that closes holds nobody back.
-func (g *Guest) pause(ctx context.Context, d time.Duration) (over bool, err error) {
-	if d <= 0 {
-		return true, nil
+func (g *Guest) pause(ctx context.Context, f Flow, owed time.Duration) error {
+	if !entrance.Pay(ctx.Done(), g.gate.Closing, owed, func() time.Duration { return g.owed(f) }) {
+		return context.Cause(ctx)
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true, nil
-	case <-g.gate.Closing:
-		return false, nil
-	case <-ctx.Done():
-		return false, context.Cause(ctx)
-	}
+	return nil
 }
 
 // Moves is PayFirst for a route, before it reads the body. The call has all of its patience after it. With Produce, the body counts.
@@ -90,9 +75,9 @@ func (c *Call) Moves(f Flow) error {
 		return err
 	}
 	if c.ContentLength != 0 { // without a body, the deadline would end the request
-		_ = http.NewResponseController(c.Writer).SetReadDeadline(time.Now().Add(owed + bodyPatience)) // as in beginPatience
+		_ = http.NewResponseController(c.Writer).SetReadDeadline(time.Now().Add(owed + BodyPatience)) // as in beginPatience
 	}
-	_, err = c.pause(c.unhurried.Context(), owed)
+	err = c.pause(c.unhurried.Context(), f, owed)
 	c.beginPatience()
 	return err
 }

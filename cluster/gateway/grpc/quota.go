@@ -23,9 +23,9 @@ var (
 // metered reports whether there is a quota at all.
 func (d *door) metered() bool { return d.o.Entrance.Quotas != nil && d.o.Entrance.Quotas.Any() }
 
-// used counts a use.
+// used counts a use, which is paid for before the next.
 func (d *door) used(who broker.Who, use entrance.Use) {
-	if d.metered() {
+	if use.Deferred = true; d.metered() {
 		d.o.Entrance.Quotas.Charge(who, use)
 	}
 }
@@ -38,25 +38,9 @@ func (d *door) owed(who broker.Who, least entrance.Use) time.Duration {
 	return d.o.Entrance.Quotas.Charge(who, least)
 }
 
-// pay pauses for what is owed. It reports false where stop was closed first. A door that closes holds nobody back.
+// pay is entrance.Pay at this door.
 func (d *door) pay(stop <-chan struct{}, who broker.Who, least entrance.Use, owed time.Duration) bool {
-	for owed > 0 {
-		t := time.NewTimer(owed)
-		select {
-		case <-t.C:
-		case <-d.draining:
-			t.Stop()
-			return true
-		case <-stop:
-			t.Stop()
-			return false
-		}
-		if owed < entrance.MaxPause { // else that was not all
-			break
-		}
-		owed = d.owed(who, least)
-	}
-	return true
+	return entrance.Pay(stop, d.draining, owed, func() time.Duration { return d.owed(who, least) })
 }
 
 // payUp blocks until who may go on, or ctx ends.

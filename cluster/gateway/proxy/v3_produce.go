@@ -76,7 +76,7 @@ func (c *call) v3Produce() (err error) {
 		if err != nil {
 			return err
 		}
-		return c.produceAll(&objects{from: c.Records(), most: maxObjectBytes}, out)
+		return c.produceAll(&objects{from: c.Records(), most: maxObjectBytes, goesOn: true}, out)
 	}
 	body, err := c.Bytes()
 	if err != nil {
@@ -88,7 +88,7 @@ func (c *call) v3Produce() (err error) {
 		return unreadable(err)
 	}
 	if len(bytes.TrimSpace(body[size:])) == 0 {
-		fields, err := c.produce(c.schemas(), first, size).await()
+		fields, err := c.produce(c.schemas(), first, 0).await()
 		if err != nil {
 			return err
 		}
@@ -138,7 +138,7 @@ func (c *call) produceAll(in *objects, out *exchange.Stream) error {
 		case c.Context().Err() != nil:
 			reports <- report{refusal: context.Cause(c.Context())}
 		case err == nil:
-			reports <- c.produce(s, text, size)
+			reports <- c.produce(s, text, in.held(size))
 			continue
 		case err != io.EOF:
 			reports <- report{refusal: unreadable(err)} // nobody knows where the next begins
@@ -147,19 +147,16 @@ func (c *call) produceAll(in *objects, out *exchange.Stream) error {
 	}
 }
 
-// produce writes one object of the body. If the body goes on, the object's bytes are released once the record is out of hand.
-func (c *call) produce(s *schemas, text []byte, size int) report {
-	if c.ContentLength >= 0 {
-		size = 0
-	}
+// produce writes one object of the body, and releases the bytes that are held for it alone once the record is out of hand.
+func (c *call) produce(s *schemas, text []byte, held int) report {
 	r, fields, err := c.recordOf(s, text)
 	if err != nil {
-		c.Release(size)
+		c.Release(held)
 		return report{refusal: err}
 	}
 	delivered := make(chan client.Delivery, 1)
 	c.client().ProduceAsync(c.Context(), r, func(d client.Delivery) {
-		c.Release(size)
+		c.Release(held)
 		delivered <- d
 	})
 	return report{fields: fields, delivered: delivered}
@@ -248,7 +245,8 @@ func (c *call) bytesOf(s *schemas, part string, d *v3Data, fields object) (b []b
 // objects splits a body into values of JSON, with anything or nothing of white space between them.
 type objects struct {
 	from       io.Reader
-	most, left int // bytes of one
+	goesOn     bool // else the body is held as a whole
+	most, left int  // bytes of one
 	decoder    *json.Decoder
 }
 
@@ -265,6 +263,14 @@ func (o *objects) next() (text json.RawMessage, size int, err error) {
 		o.from, o.decoder = io.MultiReader(bytes.NewReader(ahead), o.from), nil
 	}
 	return text, size, err
+}
+
+// held is how much is held for an object alone.
+func (o *objects) held(size int) int {
+	if o.goesOn {
+		return size
+	}
+	return 0
 }
 
 // Read implements io.Reader.

@@ -67,10 +67,17 @@ func (m *Meter) Charge(who caller.Who, use entrance.Use) time.Duration {
 	if who.Principal != nil {
 		user = who.Principal.Name
 	}
+	due := func(limit string, amount float64) time.Duration {
+		pause := m.charge(t, share{limit: limit, user: user, clientID: who.ClientID}, amount)
+		if pause <= 0 || use.Deferred {
+			return 0
+		}
+		m.o.Throttled(limit, pause)
+		return pause
+	}
 	return max(
-		m.charge(t, share{limit: access.ProduceBytes, user: user, clientID: who.ClientID}, float64(use.Produced)),
-		m.charge(t, share{limit: access.FetchBytes, user: user, clientID: who.ClientID}, float64(use.Fetched)),
-		m.charge(t, share{limit: access.RequestTime, user: user, clientID: who.ClientID}, 100*use.Busy.Seconds()),
+		due(access.ProduceBytes, float64(use.Produced)), due(access.FetchBytes, float64(use.Fetched)),
+		due(access.RequestTime, 100*use.Busy.Seconds()),
 	)
 }
 
@@ -90,12 +97,8 @@ func (m *Meter) charge(t *permit.Table, s share, amount float64) time.Duration {
 	}
 	now := m.o.Now()
 	m.mu.Lock()
-	pause := m.accountOf(s, rate, now).draw(amount, rate, now)
-	m.mu.Unlock()
-	if pause > 0 {
-		m.o.Throttled(s.limit, pause)
-	}
-	return pause
+	defer m.mu.Unlock()
+	return m.accountOf(s, rate, now).draw(amount, rate, now)
 }
 
 func (m *Meter) accountOf(s share, rate float64, now time.Time) *account {
