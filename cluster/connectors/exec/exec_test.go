@@ -45,6 +45,9 @@ func TestMain(m *testing.M) {
 		case "echo":
 			fmt.Println(in.Text())
 		default:
+			if stray, ok := strings.CutPrefix(r.Value, "after "); ok {
+				r.Value = stray + "\n" + `{"value":1}`
+			}
 			fmt.Println(r.Value)
 		}
 	}
@@ -140,6 +143,18 @@ func TestTask(t *testing.T) {
 	}
 	if !slices.Equal(indexes, []int{2, 3, 4}) || !slices.Equal(got, []string{`out "k" 1`, "out 3 2", `out "k" "echo"`}) {
 		t.Fatal(got, indexes, err)
+	}
+}
+
+// Goal: a line of a log among the answers gives no record the answer of another. Method: lines of JSON that are no answers, each
+// before the answer to one record.
+func TestStrayLine(t *testing.T) {
+	for _, stray := range []string{`{"level":"info"}`, `{"error":"none","level":"info"}`, `12`} {
+		got, err := write(t, connect.Config{}, `{"value":2}`, "after "+stray, `{"value":3}`)
+		refused, _ := errors.AsType[connect.Refused](err)
+		if len(refused) != 1 || refused[0].Index != 1 || !slices.Equal(got, []string{`out "k" 2`, `out "k" 3`}) {
+			t.Errorf("%s: %q, %v", stray, got, err)
+		}
 	}
 }
 

@@ -39,8 +39,11 @@ type printed struct {
 	position string
 }
 
-// errNoJSON is about a line that may be no answer at all, so that the lines after it cannot be matched with their records.
-var errNoJSON = errors.New("it has printed a line that is no JSON: print anything else to standard error")
+// errStray is about a line that may be no answer at all, such as one of a log. The lines after it cannot be matched with their records.
+var errStray = errors.New("print anything else to standard error")
+
+// fields are those that an object of a program may have. It may hand back the partition and the offset that it has got.
+var fields = []string{"value", "key", "headers", "timestamp", "topic", "position", "error", "partition", "offset"}
 
 // parseLine reads null, an object, or an array of objects. An object with "error" is an error.
 func parseLine(line []byte) (all []printed, err error) {
@@ -49,7 +52,7 @@ func parseLine(line []byte) (all []printed, err error) {
 	}
 	tree, err := data.ParseJSON(line)
 	if err != nil {
-		return nil, errNoJSON
+		return nil, fmt.Errorf("it has printed a line that is no JSON: %w", errStray)
 	}
 	objects, several := tree.([]any)
 	if !several && tree != nil {
@@ -58,7 +61,10 @@ func parseLine(line []byte) (all []printed, err error) {
 	for _, o := range objects {
 		members, ok := o.(data.Object)
 		if !ok {
-			return nil, errors.New(`the program has printed something that is no record: print {"value": …}`)
+			return nil, fmt.Errorf(`it has printed something that is no record: print {"value": …}, and %w`, errStray)
+		}
+		if i := slices.IndexFunc(members, func(m data.Member) bool { return !slices.Contains(fields, m.Name) }); i >= 0 {
+			return nil, fmt.Errorf(`it has printed the field %.40q: put your data into "value", and %w`, members[i].Name, errStray)
 		}
 		var p printed
 		for _, m := range members {
@@ -78,7 +84,7 @@ func (p *printed) take(m data.Member) error {
 		p.Value.Tree, p.isRecord = m.Value, true
 	case m.Name == "key":
 		p.Key.Tree = m.Value
-	case m.Value == nil, m.Name == "partition", m.Name == "offset": // a program may hand back what it has got
+	case m.Value == nil:
 	case m.Name == "error":
 		return fmt.Errorf("the program refuses it: %.1000s", data.AppendText(nil, data.Value{Tree: m.Value}))
 	case m.Name == "topic":
@@ -97,8 +103,6 @@ func (p *printed) take(m data.Member) error {
 				p.Headers[len(p.Headers)-1].Value = data.AppendText([]byte{}, data.Value{Tree: h.Value})
 			}
 		}
-	default:
-		return fmt.Errorf(`the program has printed a record with the field %.40q: put your data into "value"`, m.Name)
 	}
 	if !ok {
 		return fmt.Errorf("the program has printed a record whose %q is not %s", m.Name, want)

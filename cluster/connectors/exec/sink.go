@@ -94,15 +94,18 @@ func (s *sink) exchange(ctx context.Context, records []connect.Record, from int,
 	}
 	p.work.Go(func() { _, _ = p.in.Write(text) }) // what goes wrong shows in the answers
 	var wait time.Duration
+	before := *o
 	for err == nil && from+answered < len(records) {
 		select {
 		case lines, more := <-p.lines:
 			if !more {
 				wait, err = grace, errors.New("it has ended")
-			} else if from+answered+len(lines) > len(records) {
-				return 0, s.end(0, errors.New("it has printed more lines than it got: print one for each, and anything else to standard error"))
 			}
 			for i := 0; i < len(lines) && err == nil; i++ {
+				if from+answered == len(records) {
+					*o = before // nobody knows which line is too many
+					return 0, s.end(0, errors.New("it has printed more lines than it got: print one for each, and anything else to standard error"))
+				}
 				if err = s.take(lines[i], &records[from+answered], from+answered, o); err == nil {
 					answered++
 				}
@@ -131,7 +134,7 @@ func (s *sink) end(wait time.Duration, why error) error {
 
 func (s *sink) take(line []byte, in *connect.Record, index int, o *outcome) error {
 	all, err := parseLine(line)
-	if errors.Is(err, errNoJSON) {
+	if errors.Is(err, errStray) {
 		return err
 	} else if err != nil {
 		o.refused = append(o.refused, connect.Refusal{Index: index, Err: err})
