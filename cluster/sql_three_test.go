@@ -112,6 +112,40 @@ func TestSQLMovesWithItsMembers(t *testing.T) {
 	})
 }
 
+// Goal: pull queries have the whole answer while tasks move, by key and by scan. Method: one member asks again and again, while another
+// that has a task stops, and starts again and takes one back.
+func TestSQLPullsWhileTasksMove(t *testing.T) {
+	withSQL(t, func(w *sqlTrio) {
+		w.do(2, sqlSales+sqlTotals+sqlSold)
+		w.sums(2, 6)
+		hasTask := func() bool {
+			r, _ := w.member(1).AppReport("sql-totals-1")
+			return len(r.Tasks) > 0 && r.Tasks[0].State == TaskRunning
+		}
+		w.soon("a task on the first member", hasTask)
+		var asking sync.WaitGroup
+		ctx, enough := context.WithCancel(w.ctx)
+		defer asking.Wait()
+		defer enough()
+		engine := w.member(2).SQL()
+		for _, text := range []string{"SELECT total FROM totals", "SELECT total FROM totals WHERE id IN ('a', 'b', 'c', 'd', 'e', 'f')"} {
+			asking.Go(func() {
+				for ; ctx.Err() == nil; <-time.After(50 * time.Millisecond) {
+					var got firstColumn
+					if _, err := engine.Query(w.ctx, statements.Request{Text: text}, &got); err != nil || got.sum != 6 {
+						w.t.Errorf("%s: the sum is %d, %v", text, got.sum, err)
+						return
+					}
+				}
+			})
+		}
+		w.stop(1)
+		w.sums(3, 6)
+		w.start(1)
+		w.soon("a task on the first member again", hasTask)
+	})
+}
+
 // Goal: of a DROP and a query over the same stream, sent to two members at once, exactly one is done. Method: rounds in fake time.
 func TestSQLAtTwoMembersAtOnce(t *testing.T) {
 	withSQL(t, func(w *sqlTrio) {
