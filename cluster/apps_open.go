@@ -15,6 +15,7 @@ func (m *Member) newApps(port *broker.HostPort) *host.Host {
 		TaskPorts: m.config.taskPorts, MaxTransactionTimeout: m.config.MaxTransactionTimeout,
 		StateMemory: m.stateMemory,
 		Observer: host.Observer{
+			Runs:       m.metrics.AppRuns,
 			Task:       func(id task.ID, next task.Observer) task.Observer { return m.metrics.Task(id, next) },
 			QueriedRow: m.metrics.QueriedRow, QueriedPage: m.metrics.QueriedPage, Moved: m.metrics.TaskMoved, Fenced: m.metrics.TaskFenced,
 		},

@@ -28,7 +28,7 @@ func newBounded[K comparable, V any](limit int, build func(k K, other bool) *V) 
 	return b
 }
 
-// of returns the entry of a key. It is never nil and stays the same.
+// of returns the entry of a key. It is never nil, and stays the same until it is dropped.
 func (b *bounded[K, V]) of(k K) *V {
 	if v := (*b.at.Load())[k]; v != nil {
 		return v
@@ -48,6 +48,15 @@ func (b *bounded[K, V]) all() []*V {
 		all = append(all, b.other)
 	}
 	return all
+}
+
+// drop gives the places of some keys back.
+func (b *bounded[K, V]) drop(gone func(K) bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	left := maps.Clone(*b.at.Load())
+	maps.DeleteFunc(left, func(k K, _ *V) bool { return gone(k) })
+	b.at.Store(&left)
 }
 
 func (b *bounded[K, V]) add(k K) *V {

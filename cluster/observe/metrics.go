@@ -55,6 +55,8 @@ type Metrics struct {
 	partitions *partitionMeters
 	tasks      *tasksMeter
 	state      *stateMeter
+	appParts   *bounded[appPart, appPart]
+	runs       appRuns
 
 	transactions *Transactions
 	streams      *Streams
@@ -78,6 +80,8 @@ func New(o Options) *Metrics {
 		tasks:      newTasksMeter(r),
 		state:      newStateMeter(r),
 		partitions: newPartitionMeters(r, o.MaxPartitions),
+		appParts:   newAppParts(),
+		runs:       appRuns{running: map[string]int{}},
 
 		transactions: newTransactions(r),
 		streams:      newStreams(r),
@@ -88,7 +92,7 @@ func New(o Options) *Metrics {
 	)
 	if o.Snapshot != nil {
 		r.MustRegister(&snapshotCollector{
-			ask: o.Snapshot, partitions: m.partitions, state: m.state, transactions: m.transactions, appParts: newAppParts(),
+			ask: o.Snapshot, partitions: m.partitions, state: m.state, transactions: m.transactions, appParts: m.appParts,
 		})
 	}
 	return m

@@ -21,6 +21,7 @@ type subtopology struct {
 // tasksMeter counts what stream tasks do.
 type tasksMeter struct {
 	subs    *bounded[subtopology, subMeter]
+	all     []*prometheus.CounterVec
 	retried *prometheus.CounterVec
 	skipped *prometheus.CounterVec
 	moved   *prometheus.CounterVec
@@ -37,27 +38,25 @@ type subMeter struct {
 }
 
 func newTasksMeter(r *prometheus.Registry) *tasksMeter {
-	labels := []string{"app", "subtopology"}
-	steps := counters(r, "millstream_task_steps_total", "Steps that tasks took.", labels...)
-	taken := counters(r, "millstream_task_taken_records_total", "Records taken from inputs.", labels...)
-	written := counters(r, "millstream_task_written_records_total", "Records written to outputs.", labels...)
-	resets := counters(r, "millstream_task_input_resets_total", "Input positions that were out of range.", labels...)
-	refused := counters(r, "millstream_task_refused_records_total",
-		"Records that user code or a codec refused, by what was decided.", append(labels, "decision")...)
-	late := counters(r, "millstream_task_late_records_total",
-		"Records that came after their window and its grace.", labels...)
-	restored := counters(r, "millstream_task_restored_records_total",
-		"Changelog records that stores were restored from.", labels...)
-	wiped := counters(r, "millstream_task_state_wipes_total",
-		"State databases that were given up and restored from their changelogs.", labels...)
+	var all []*prometheus.CounterVec
+	bySub := func(name, help string, labels ...string) *prometheus.CounterVec {
+		all = append(all, counters(r, name, help, append([]string{"app", "subtopology"}, labels...)...))
+		return all[len(all)-1]
+	}
+	steps := bySub("millstream_task_steps_total", "Steps that tasks took.")
+	taken := bySub("millstream_task_taken_records_total", "Records taken from inputs.")
+	written := bySub("millstream_task_written_records_total", "Records written to outputs.")
+	resets := bySub("millstream_task_input_resets_total", "Input positions that were out of range.")
+	refused := bySub("millstream_task_refused_records_total", "Records that user code or a codec refused, by what was decided.", "decision")
+	late := bySub("millstream_task_late_records_total", "Records that came after their window and its grace.")
+	restored := bySub("millstream_task_restored_records_total", "Changelog records that stores were restored from.")
+	wiped := bySub("millstream_task_state_wipes_total", "State databases that were given up and restored from their changelogs.")
+	skipped := bySub("millstream_task_skipped_records_total", "Records that an operator had no use for, by why.", "why")
+	retried := bySub("millstream_task_retries_total", "Calls that failed and were tried again.", "call")
+	moved := bySub("millstream_task_moves_total", "Tasks that came from another member.")
+	fenced := bySub("millstream_task_fenced_total", "Writes, commits and trims refused because their task had moved on.", "call")
 	return &tasksMeter{
-		skipped: counters(r, "millstream_task_skipped_records_total",
-			"Records that an operator had no use for, by why.", append(labels, "why")...),
-		retried: counters(r, "millstream_task_retries_total", "Calls that failed and were tried again.",
-			append(labels, "call")...),
-		moved: counters(r, "millstream_task_moves_total", "Tasks that came from another member.", labels...),
-		fenced: counters(r, "millstream_task_fenced_total", "Writes, commits and trims refused because their task had moved on.",
-			append(labels, "call")...),
+		all: all, skipped: skipped, retried: retried, moved: moved, fenced: fenced,
 		whats: newBounded(maxWhats, func(what string, other bool) *string {
 			if other {
 				what = otherValue

@@ -3,6 +3,9 @@ package statements_test
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster"
@@ -63,6 +66,23 @@ func TestTerminateAndDrop(t *testing.T) {
 		w.states("CTAS_TOTALS_2 RUNNING")
 		w.do("DROP STREAM changes; DROP TABLE totals DELETE TOPIC; DROP STREAM sales; DROP STREAM IF EXISTS sales; TERMINATE ALL")
 		w.becomes(func() any { return fmt.Sprint(w.topics(""), w.sources()) }, "[sales] []")
+	})
+}
+
+// Goal: queries that ended long ago leave the metrics. Method: twenty with state, one after the other.
+func TestEndedQueriesLeaveTheMetrics(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		w.do(sales + "INSERT INTO sales VALUES ('x', 1)")
+		for range 20 {
+			w.do("CREATE " + totals)
+			w.gives("SELECT * FROM totals", `["x",1]`)
+			w.do("DROP TABLE totals DELETE TOPIC")
+		}
+		w.becomes(func() any { return w.topics("sql-") }, "[]")
+		page := httptest.NewRecorder()
+		w.m.MetricsHandler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/", nil))
+		w.equal(fmt.Sprint(strings.Contains(page.Body.String(), `"sql-totals-1"`), strings.Contains(page.Body.String(), `"sql-totals-20"`)),
+			"false true")
 	})
 }
 

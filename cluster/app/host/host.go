@@ -58,6 +58,8 @@ func (c Config) tasks(p task.Ports) task.Ports {
 
 // Observer is told what a host does. A function that is nil is not called; none may block.
 type Observer struct {
+	// Runs is called before all else that is told of an application, and what it returns when that has stopped.
+	Runs func(app string) (stopped func())
 	// Task returns the observer of one life of a task, which tells next the same.
 	Task func(id task.ID, next task.Observer) task.Observer
 	// QueriedRow and QueriedPage are called after each query.

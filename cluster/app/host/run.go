@@ -27,6 +27,9 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	v := newView(caller.Local(t.App()), t.Graph())
 	v.self, v.shared, v.job = h.c.Self, h.c.Shared, h.c.Job
 	defer v.revoke()
+	if runs := h.c.Observer.Runs; runs != nil {
+		defer runs(t.App())()
+	}
 	if err := h.noOutsiders(ctx, v.who, t.App()); err != nil && !over(ctx) {
 		return err
 	}

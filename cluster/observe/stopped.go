@@ -1,0 +1,49 @@
+package observe
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// keptStopped is how many applications keep their series after they have stopped. Each query of SQL is an application with a new name,
+// so they would use up the labels of those that run.
+const keptStopped = 16
+
+// appRuns knows which applications run, and which have stopped.
+type appRuns struct {
+	mu      sync.Mutex
+	running map[string]int
+	stopped []string // oldest first
+}
+
+// AppRuns says that an application runs here, until stopped is called. It comes before all else that is counted for it.
+func (m *Metrics) AppRuns(app string) (stopped func()) {
+	r := &m.runs
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.running[app]++
+	r.stopped = slices.DeleteFunc(r.stopped, func(name string) bool { return name == app })
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.running[app]--; r.running[app] > 0 {
+			return
+		}
+		delete(r.running, app)
+		if r.stopped = append(r.stopped, app); len(r.stopped) > keptStopped {
+			m.forgetApp(r.stopped[0])
+			r.stopped = r.stopped[1:]
+		}
+	}
+}
+
+func (m *Metrics) forgetApp(app string) {
+	m.state.apps.drop(func(name string) bool { return name == app })
+	m.appParts.drop(func(p appPart) bool { return p.app == app })
+	m.tasks.subs.drop(func(s subtopology) bool { return s.app == app })
+	for _, v := range m.tasks.all {
+		v.DeletePartialMatch(prometheus.Labels{"app": app})
+	}
+}
