@@ -21,8 +21,8 @@ type kept struct {
 	present func(k key, startMs int64, stored row.Row) row.Row
 }
 
-// keptStore is a store with or without windows. No exported type may lead to the generic store itself: each package that names one
-// would compile the whole DSL for rows again, which takes seconds.
+// keptStore is a store with or without windows. No exported type may lead to a generic store or stream: each package that names
+// such a type compiles the DSL for rows again.
 type keptStore interface {
 	get(ctx context.Context, s search, k key, opts []topology.QueryOption) error
 	scan(ctx context.Context, s search) error

@@ -20,6 +20,12 @@ type Pull struct {
 	Columns []row.Column
 	ByKey   bool // else it scans the table
 
+	run func(context.Context, topology.Querier, func(row.Row) error) error // not the puller: see keptStore
+}
+
+// puller finds the rows of a Pull.
+type puller struct {
+	byKey    bool
 	q        *query
 	app      string
 	kept     *kept
@@ -29,7 +35,7 @@ type Pull struct {
 
 // CompilePull plans a SELECT without EMIT over the table that keeper writes. ok is false where its stores cannot answer that, so that
 // the topic has to be read.
-func CompilePull(s *syntax.Select, env Env, keeper *Plan) (p *Pull, ok bool, err error) {
+func CompilePull(s *syntax.Select, env Env, keeper *Plan) (_ *Pull, ok bool, err error) {
 	if keeper == nil || keeper.kept == nil || !keeper.Sink.Table || len(s.Joins) > 0 || s.Emit != syntax.EmitNone || s.PartitionBy != nil {
 		return nil, false, nil
 	}
@@ -47,11 +53,16 @@ func CompilePull(s *syntax.Select, env Env, keeper *Plan) (p *Pull, ok bool, err
 	if q.grouping != nil || !sameColumns || in.Timestamp != "" || max(in.slot(rowPartition), in.slot(rowOffset), in.slot(rowKey)) >= 0 {
 		return nil, false, nil
 	}
-	p = &Pull{Columns: q.columns(), q: q, app: keeper.Topology.App(), kept: keeper.kept, from: time.UnixMilli(0)}
+	p := &puller{q: q, app: keeper.Topology.App(), kept: keeper.kept, from: time.UnixMilli(0)}
 	conditions := conjuncts(nil, s.Where)
 	p.findKeys(conditions)
 	p.findWindows(conditions)
-	return p, true, nil
+	return &Pull{Columns: q.columns(), ByKey: p.byKey, run: p.run}, true, nil
+}
+
+// Run gives the rows to emit, as they are committed. It blocks; its errors are those of topology.Querier, and of emit.
+func (p *Pull) Run(ctx context.Context, q topology.Querier, emit func(row.Row) error) error {
+	return p.run(ctx, q, emit)
 }
 
 // conjuncts appends the conditions of which e is the AND.
@@ -63,7 +74,7 @@ func conjuncts(dst []syntax.Expr, e syntax.Expr) []syntax.Expr {
 }
 
 // constant is the value of e as a t, if e is a constant that is such a one exactly.
-func (p *Pull) constant(e syntax.Expr, t row.Type) (row.Value, bool) {
+func (p *puller) constant(e syntax.Expr, t row.Type) (row.Value, bool) {
 	c, err := expr.Bind(e, expr.Scope{})
 	if err != nil || !c.Constant {
 		return row.Value{}, false
@@ -76,7 +87,7 @@ func (p *Pull) constant(e syntax.Expr, t row.Type) (row.Value, bool) {
 }
 
 // compared returns the comparison that e is of a column, with the column on its left.
-func (p *Pull) compared(e syntax.Expr, column string) (op string, with []syntax.Expr) {
+func (p *puller) compared(e syntax.Expr, column string) (op string, with []syntax.Expr) {
 	is := func(e syntax.Expr) bool {
 		ref, ok := e.(*syntax.ColumnRef)
 		return ok && p.q.from.canonical(ref) == column
@@ -102,7 +113,7 @@ func (p *Pull) compared(e syntax.Expr, column string) (op string, with []syntax.
 }
 
 // allowed lists the values that a condition allows a column; nil where none of them says.
-func (p *Pull) allowed(conditions []syntax.Expr, column string, t row.Type) (values row.Row) {
+func (p *puller) allowed(conditions []syntax.Expr, column string, t row.Type) (values row.Row) {
 	for _, e := range conditions {
 		op, with := p.compared(e, column)
 		values = nil
@@ -119,7 +130,7 @@ func (p *Pull) allowed(conditions []syntax.Expr, column string, t row.Type) (val
 }
 
 // findKeys narrows the search only: all of WHERE is still asked about each row.
-func (p *Pull) findKeys(conditions []syntax.Expr) {
+func (p *puller) findKeys(conditions []syntax.Expr) {
 	all := []row.Row{nil}
 	for i, column := range p.kept.keyItems {
 		values := p.allowed(conditions, p.q.from[0].canonical(column), p.kept.keyTypes[i])
@@ -134,7 +145,7 @@ func (p *Pull) findKeys(conditions []syntax.Expr) {
 		}
 		all = longer
 	}
-	p.ByKey = true
+	p.byKey = true
 	seen := map[key]bool{{}: true}
 	for _, values := range all {
 		if k := p.kept.keyTypes.encode(values); !seen[k] {
@@ -144,7 +155,7 @@ func (p *Pull) findKeys(conditions []syntax.Expr) {
 }
 
 // findWindows narrows the search as findKeys does.
-func (p *Pull) findWindows(conditions []syntax.Expr) {
+func (p *puller) findWindows(conditions []syntax.Expr) {
 	in := p.q.from[0]
 	if !p.kept.windowed {
 		return
@@ -166,8 +177,7 @@ func (p *Pull) findWindows(conditions []syntax.Expr) {
 	}
 }
 
-// Run gives the rows to emit, as they are committed. It blocks; its errors are those of topology.Querier, and of emit.
-func (p *Pull) Run(ctx context.Context, q topology.Querier, emit func(row.Row) error) error {
+func (p *puller) run(ctx context.Context, q topology.Querier, emit func(row.Row) error) error {
 	if !p.to.IsZero() && !p.from.Before(p.to) {
 		return nil
 	}
@@ -175,7 +185,7 @@ func (p *Pull) Run(ctx context.Context, q topology.Querier, emit func(row.Row) e
 	s.found = func(k key, startMs int64, stored row.Row, at time.Time) error {
 		return p.give(k, startMs, stored, at, emit)
 	}
-	if !p.ByKey {
+	if !p.byKey {
 		return p.kept.store.scan(ctx, s)
 	}
 	places := [][]topology.QueryOption{nil}
@@ -196,7 +206,7 @@ func (p *Pull) Run(ctx context.Context, q topology.Querier, emit func(row.Row) e
 }
 
 // give makes of a stored row what reading the table's topic would have made.
-func (p *Pull) give(k key, startMs int64, stored row.Row, at time.Time, emit func(row.Row) error) error {
+func (p *puller) give(k key, startMs int64, stored row.Row, at time.Time, emit func(row.Row) error) error {
 	whole, in := p.kept.present(k, startMs, stored), p.q.from[0]
 	if whole == nil {
 		return nil
