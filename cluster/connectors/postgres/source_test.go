@@ -124,8 +124,9 @@ func TestTablesComeAndGo(t *testing.T) {
 	k.Task.Config["unwrap"], k.Task.Config["table.include.list"] = "false", `public\.ORDERS`
 	db.Exec(t, "DROP TABLE orders;"+orders)
 	k.Expect("orders null t null", firstOrder)
-	if got := db.Rows(t, "SELECT tablename FROM pg_publication_tables"); len(got) != 1 || len(k.Positions) != 2 {
-		t.Errorf("published are %v, and the positions are %v", got, k.Positions)
+	k.Must(func() bool { return len(k.Positions) == 2 }) // the log's and the table's; that of its snapshot goes behind the last row
+	if got := db.Rows(t, "SELECT tablename FROM pg_publication_tables"); len(got) != 1 {
+		t.Errorf("published are %v", got)
 	}
 }
 
