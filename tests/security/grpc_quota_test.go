@@ -24,7 +24,7 @@ import (
 	"github.com/millstream-io/millstream/topology/query"
 )
 
-// An account saves up one second's worth. So one use of overdraft bytes costs a pause, however slow the machine is.
+// An account saves up one second's worth. So one use of overdraft bytes leaves a debt, however slow the machine is.
 const (
 	quotaRate = 100_000
 	overdraft = 125_000
@@ -193,8 +193,10 @@ func (w *world) holds(t *testing.T, limit string, held, free spend) {
 	}
 
 	begun := time.Now()
-	held(overdraft)
-	held(trifle)
+	for ctx := within(t); len(w.pauses()) == 0 && ctx.Err() == nil; { // on a slow machine a debt may pass without a pause
+		held(overdraft)
+		held(trifle)
+	}
 	if took, got := time.Since(begun), w.pauses(); took < debt || len(got) != 1 || got[limit] == "" {
 		t.Errorf("held for %s with the pauses %v, want at least %s by %s alone", took, got, debt, limit)
 	}

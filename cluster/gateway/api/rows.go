@@ -50,13 +50,12 @@ func (c call) readRows() error {
 	if pages.at, err = parseRowCursor(c.query.Get("cursor")); err != nil {
 		return err
 	}
-	found, behindLast, looked := []shownRow{}, pages.at, 0
-	defer func() { c.Count(exchange.Fetch, looked) }()
+	found, behindLast := []shownRow{}, pages.at
 	for r, err := range q.Rows(c.Context()) {
 		if err != nil {
 			return err
 		}
-		looked += len(r.Key) + len(r.Value)
+		c.Count(exchange.Fetch, len(r.Key)+len(r.Value))
 		if !bytes.HasPrefix(r.Key, prefix) {
 			continue
 		}
