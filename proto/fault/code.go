@@ -275,6 +275,16 @@ func CodeOfReason(reason string) (c Code, ok bool) {
 	return c, ok
 }
 
+// CodeOfKafka returns the code that an error number of the Kafka protocol stands for: the first, where several travel under it.
+func CodeOfKafka(number int16) (c Code, ok bool) {
+	for c := range codeCount {
+		if table[c].kafka == number {
+			return c, true
+		}
+	}
+	return Unknown, false
+}
+
 var reasons = func() map[string]Code {
 	m := make(map[string]Code, codeCount)
 	for c := None; c < codeCount; c++ {

@@ -51,7 +51,10 @@ var owners = []owner{
 	{what: "go.etcd.io/raft/v3/raftpb", may: []string{"partition/...", "actors/link/..."}},
 	{what: "go.etcd.io/raft", may: []string{"partition/..."}},
 	{what: "github.com/twmb/franz-go/pkg/kmsg", tests: true,
-		may: []string{"cluster/gateway/kafka/...", "cluster/host/...", kafkaConnector, "cmd/examples/...", "tests/...", "benchmarks/..."}},
+		may: []string{
+			"cluster/gateway/kafka/...", "cluster/host/...", kafkaConnector, "cmd/millstream/load", "cmd/examples/...", "tests/...",
+			"benchmarks/...",
+		}},
 	{what: "github.com/twmb/franz-go/pkg/kfake", tests: true,
 		may: []string{"tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/franz-go", tests: true,

@@ -10,7 +10,9 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
+	"github.com/millstream-io/millstream/proto/fault"
 )
 
 func (s *shell) benchCommand() *urfave.Command {
@@ -180,12 +182,9 @@ func (b *bench) grpc(writes bool) (benchDoor, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := load.GRPC{Address: w.addr, Connect: w.remote()}
-	if writes {
-		if g.Options, err = produceOptions(b.c); err != nil {
-			return nil, err
-		}
-		b.Acks, b.Compression = b.c.String("acks"), b.c.String("compression")
+	writing, err := b.writerOptions(writes)
+	if err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(b.c.Context, b.c.Duration("timeout"))
 	defer cancel()
@@ -193,7 +192,16 @@ func (b *bench) grpc(writes bool) (benchDoor, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g, cl.Close()
+	return load.GRPC(w.addr, w.remote(), writing...), cl.Close()
+}
+
+// writerOptions are the same at the doors of Kafka and gRPC.
+func (b *bench) writerOptions(writes bool) ([]client.Option, error) {
+	if !writes {
+		return nil, nil
+	}
+	b.Acks, b.Compression = b.c.String("acks"), b.c.String("compression")
+	return produceOptions(b.c)
 }
 
 // end deletes the topic that was made, also after an interrupt.
@@ -217,7 +225,9 @@ func (b *bench) failed(what string, err error) error {
 	f, flag := refused(what, err), grpcDoor.flag
 	switch b.Door {
 	case "kafka":
-		f, flag = kafkaRefused(what, err), kafkaDoor.flag
+		if flag = kafkaDoor.flag; fault.CodeOf(err).Denied() { // the protocol carries no hint
+			f.hint("`millstream acl why` names the rule that is missing")
+		}
 	case "nats":
 		f, flag = natsRefused(what, err), natsFlag
 	}

@@ -10,6 +10,9 @@
 // latency counts from the moment that it was meant to be sent, so the wait behind a slow server is part of
 // it.
 //
+// The doors of gRPC and Kafka are both driven by Millstream's client. For Kafka's protocol it has a small transport here: a whole
+// client of that protocol would add a twentieth to the first build of the command line. The benchmarks use franz-go.
+//
 // Invariants: a run ends only after everything that it sent was answered; a latency is never averaged
 // before it is in the histogram; the driver is the same whatever the door.
 //
