@@ -179,7 +179,7 @@ func TestStopWhileCrashing(t *testing.T) {
 // then do what a sender does that had looked it up before.
 func TestLateSenders(t *testing.T) {
 	s, ref := start(t, Options{}, kindOf("k", supervise.Policy{}, func(Context, any) {}))
-	l := ref.act.life.Load()
+	l := ref.to.(*activation).life.Load()
 	<-s.Stop("k", "one")
 	if l.post("late") {
 		t.Error("it took a message")

@@ -11,7 +11,7 @@ import (
 var _ Context = (*life)(nil)
 
 // Self implements Context.
-func (l *life) Self() Ref { return Ref{act: l.act} }
+func (l *life) Self() Ref { return Ref{l.act} }
 
 // Identity implements Context.
 func (l *life) Identity() Identity { return l.id }
@@ -20,25 +20,30 @@ func (l *life) Identity() Identity { return l.id }
 func (l *life) Now() time.Time { return l.act.sys.o.Now() }
 
 // Asker implements Context.
-func (l *life) Asker() Asker { return Asker{l.asker} }
+func (l *life) Asker() Asker {
+	if l.asker == nil {
+		return Asker{}
+	}
+	return Asker{l.asker}
+}
 
 // Reply implements Context.
-func (l *life) Reply(m any) { l.ReplyTo(Asker{l.asker}, m) }
+func (l *life) Reply(m any) { l.ReplyTo(l.Asker(), m) }
 
 // ReplyTo implements Context.
 func (l *life) ReplyTo(a Asker, m any) {
 	s := l.act.sys
-	switch {
-	case a.w == nil: // told, nobody waits
-	case !a.w.life.shard.take(a.w):
+	switch w, asked := a.w.(*wait); {
+	case !asked: // told, nobody waits
+	case !w.life.shard.take(w):
 		s.o.Observer.dropped(l.id.Kind, DropLate, 1)
 	default:
 		err, refused := m.(error)
 		if refused {
 			m = nil
 		}
-		reply := a.w.reply
-		a.w.reply = nil // a kept Asker must not keep the caller's memory
+		reply := w.reply
+		w.reply = nil // a kept Asker must not keep the caller's memory
 		s.answer(reply, m, err)
 	}
 }

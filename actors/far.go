@@ -14,9 +14,21 @@ type far struct {
 	id Identity
 }
 
-type farHandle = unique.Handle[far]
+// farHandle is the addressee of a far.
+type farHandle struct{ shared unique.Handle[far] }
 
-func refFar(f far) Ref { return Ref{far: unique.Make(f)} }
+func refFar(f far) Ref { return Ref{farHandle{unique.Make(f)}} }
+
+func (h farHandle) identity() Identity                    { return h.shared.Value().id }
+func (h farHandle) tell(m any)                            { h.shared.Value().tell(m) }
+func (h farHandle) watch(ended func(error)) (stop func()) { return h.shared.Value().watch(ended) }
+
+func (h farHandle) ask(deadline time.Time, m any, reply func(any, error)) {
+	h.shared.Value().ask(deadline, m, reply)
+}
+
+// String names the activation and its member.
+func (h farHandle) String() string { return h.shared.Value().String() }
 
 func (f far) String() string { return f.id.String() + " on " + f.m.name }
 

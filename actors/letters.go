@@ -56,7 +56,7 @@ func (m *member) find(actor string) (Ref, Identity, error) {
 // holder returns who has the name at the epoch; the zero Ref where nobody has.
 func (s *System) holder(id Identity) Ref {
 	r, found := s.Lookup(id.Kind, id.Name)
-	if !found || id.Epoch != AnyEpoch && r.act.id.Epoch != id.Epoch {
+	if !found || id.Epoch != AnyEpoch && r.Identity().Epoch != id.Epoch {
 		return Ref{}
 	}
 	return r

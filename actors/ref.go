@@ -10,58 +10,70 @@ import (
 // Ref points to an activation, through all its lives, on this member or on another. Comparable; the zero value points to
 // nothing, drops what it is told and refuses what it is asked. Safe for concurrent use.
 type Ref struct {
-	act *activation
-	far farHandle // when act is nil
+	to addressee
+}
+
+// addressee is an activation here or on another member. Like awaited it is an interface also for the first build: the generics
+// of all that a concrete type leads to would be compiled again in every package that holds a Ref.
+type addressee interface {
+	identity() Identity
+	String() string
+	tell(m any)
+	ask(deadline time.Time, m any, reply func(any, error))
+	watch(ended func(error)) (stop func())
 }
 
 // Asker is where one reply goes. It may be kept and used once; the zero value is that of a Tell.
 type Asker struct {
-	w *wait
+	w awaited
 }
+
+// awaited is a *wait.
+type awaited interface{ open() bool }
+
+func (w *wait) open() bool { return !w.done.Load() }
 
 // IsZero reports whether nobody waits for a reply because the message was told.
 func (a Asker) IsZero() bool { return a.w == nil }
 
 // Open reports whether a reply would still reach the asker: none was given, and the deadline has not passed.
-func (a Asker) Open() bool { return a.w != nil && !a.w.done.Load() }
+func (a Asker) Open() bool { return a.w != nil && a.w.open() }
 
 // IsZero reports whether r points to nothing.
-func (r Ref) IsZero() bool { return r == Ref{} }
-
-// isFar reports whether r points to another member. It is asked only where r does not point to this one.
-func (r Ref) isFar() bool { return r.far != farHandle{} }
+func (r Ref) IsZero() bool { return r.to == nil }
 
 // Identity names the activation; its incarnation is 0.
 func (r Ref) Identity() Identity {
-	switch {
-	case r.act != nil:
-		return r.act.id
-	case r.isFar():
-		return r.far.Value().id
+	if r.to == nil {
+		return Identity{}
 	}
-	return Identity{}
+	return r.to.identity()
 }
+
+func (a *activation) identity() Identity { return a.id }
 
 // String returns "kind/name@epoch", and the member where that is another.
 func (r Ref) String() string {
-	switch {
-	case r.act != nil:
-		return r.act.pidName
-	case r.isFar():
-		return r.far.Value().String()
+	if r.to == nil {
+		return "nobody"
 	}
-	return "nobody"
+	return r.to.String()
 }
+
+// String returns "kind/name@epoch".
+func (a *activation) String() string { return a.pidName }
 
 // Tell sends m and never blocks. After the activation ended, or between two of its lives, m is dropped and
 // counted, and so it is when another member cannot be reached. The caller gives m up: nobody changes it afterwards.
 func (r Ref) Tell(m any) {
-	if r.act == nil {
-		r.tellFar(m)
-		return
+	if r.to != nil {
+		r.to.tell(m)
 	}
-	if l := r.act.life.Load(); l == nil || !l.post(m) {
-		r.act.sys.o.Observer.dropped(r.act.id.Kind, DropAbsent, 1)
+}
+
+func (a *activation) tell(m any) {
+	if l := a.life.Load(); l == nil || !l.post(m) {
+		a.sys.o.Observer.dropped(a.id.Kind, DropAbsent, 1)
 	}
 }
 
@@ -73,44 +85,34 @@ func (r Ref) Tell(m any) {
 // activation ended or there is none, fault.Closing when the system is, and for another member fault.Unreachable as soon
 // as it cannot be reached. Whether the request had an effect is then unknown, so callers repeat it idempotently.
 func (r Ref) Ask(deadline time.Time, m any, reply func(any, error)) {
-	if r.act == nil {
-		r.askFar(deadline, m, reply)
+	if r.to == nil {
+		reply(nil, errNowhere)
 		return
 	}
-	s := r.act.sys
-	l := r.act.life.Load()
+	r.to.ask(deadline, m, reply)
+}
+
+func (a *activation) ask(deadline time.Time, m any, reply func(any, error)) {
+	s := a.sys
+	l := a.life.Load()
 	if l == nil {
-		s.answer(reply, nil, r.act.refusal())
+		s.answer(reply, nil, a.refusal())
 		return
 	}
 	at := deadline.Sub(s.base)
 	if at <= s.elapsed() {
-		s.o.Observer.timedOut(r.act.id.Kind)
-		s.answer(reply, nil, timedOut(r.act.pidName))
+		s.o.Observer.timedOut(a.id.Kind)
+		s.answer(reply, nil, timedOut(a.pidName))
 		return
 	}
 	w := &wait{life: l, at: at, msg: m, reply: reply}
 	if !l.shard.add(w) {
-		s.answer(reply, nil, r.act.refusal())
+		s.answer(reply, nil, a.refusal())
 		return
 	}
 	// An answer may come from here on. If the life ends before the message is read, the answer was its
 	// refusal.
 	l.mailbox.SendUserMessage(l.pid, w)
-}
-
-func (r Ref) tellFar(m any) {
-	if r.isFar() {
-		r.far.Value().tell(m)
-	}
-}
-
-func (r Ref) askFar(deadline time.Time, m any, reply func(any, error)) {
-	if r.isFar() {
-		r.far.Value().ask(deadline, m, reply)
-		return
-	}
-	reply(nil, errNowhere)
 }
 
 var errNowhere = fault.New(fault.NotLeader, "ask: no such activation here").

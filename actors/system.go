@@ -116,7 +116,7 @@ func (s *System) Activate(kind, name string, epoch uint64) (Ref, error) {
 		old.onEnd(a.gate.lift)
 		old.stop()
 	}
-	return Ref{act: a}, nil
+	return Ref{a}, nil
 }
 
 // claim takes the name and starts the first life. old is who held the name before, if anybody.
@@ -158,8 +158,10 @@ func (s *System) claim(id Identity) (a, old *activation, err error) {
 // Lookup finds the activation of (kind, name), also between two of its lives, but not once it was told to
 // stop.
 func (s *System) Lookup(kind, name string) (Ref, bool) {
-	a, ok := s.directory.Lookup(kind, name)
-	return Ref{act: a}, ok
+	if a, ok := s.directory.Lookup(kind, name); ok {
+		return Ref{a}, true
+	}
+	return Ref{}, false
 }
 
 // Living returns the activations of a kind that have not ended, also those that were told to stop, in no order. It
@@ -170,7 +172,7 @@ func (s *System) Living(kind string) []Ref {
 	var all []Ref
 	for a := range s.acts {
 		if a.id.Kind == kind {
-			all = append(all, Ref{act: a})
+			all = append(all, Ref{a})
 		}
 	}
 	return all

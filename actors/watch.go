@@ -5,15 +5,15 @@ package actors
 // runs on any goroutine and must not block; an actor tells itself with the function of its own Context.Post. stop takes
 // the watch back, unless ended runs already.
 func (r Ref) Watch(ended func(error)) (stop func()) {
-	switch {
-	case r.act != nil:
-		s := r.act.sys
-		return r.act.onEnd(func() { s.tellEnd(ended, nil) })
-	case r.isFar():
-		return r.far.Value().watch(ended)
+	if r.to == nil {
+		ended(nil)
+		return func() {}
 	}
-	ended(nil)
-	return func() {}
+	return r.to.watch(ended)
+}
+
+func (a *activation) watch(ended func(error)) (stop func()) {
+	return a.onEnd(func() { a.sys.tellEnd(ended, nil) })
 }
 
 // tellEnd calls a watcher. A panic in it is its own fault.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // What is told of damage; see package broker.
@@ -51,7 +52,7 @@ func readOnlyAmong(here *residents) []ReadOnlyPartition {
 			all = append(all, ReadOnlyPartition{Topic: p.topicName(), Partition: p.tp.Partition, Err: (*err).Error()})
 		}
 	}
-	slices.SortFunc(all, func(a, b ReadOnlyPartition) int {
+	sorting.SortFunc(all, func(a, b ReadOnlyPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/dirlock"
@@ -77,7 +77,7 @@ func (i *Inspection) open(dir string) (err error) {
 			i.know(InspectedPartition{h.Topic.Name, h.Partition.Partition, h.Replica})
 		}
 	}
-	slices.SortFunc(i.known, func(a, b InspectedPartition) int {
+	sorting.SortFunc(i.known, func(a, b InspectedPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return nil
@@ -145,7 +145,7 @@ func (i *Inspection) Verify(ctx context.Context, report func(DamagedRange)) erro
 			return err
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(found)) {
+	for _, id := range sorting.Keys(found) {
 		if _, known := i.by[id]; !known && i.tableErr == nil {
 			continue // it has been deleted
 		}

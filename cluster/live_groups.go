@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -58,7 +59,7 @@ func (l *lookout) storedGroups(ctx context.Context) (all []live.GroupPart, leftO
 		all, leftOut = append(all, s.groups...), leftOut+s.leftOut
 	}
 	l.standings.mu.Unlock()
-	slices.SortFunc(all, groupsByName)
+	sorting.SortFunc(all, groupsByName)
 	return all, leftOut
 }
 
@@ -146,7 +147,7 @@ func (l *lookout) withAwake(ctx context.Context, groups []live.GroupPart) []live
 		}
 	}
 	if len(groups) > stored {
-		slices.SortFunc(groups, groupsByName)
+		sorting.SortFunc(groups, groupsByName)
 	}
 	return groups
 }

@@ -3,9 +3,9 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // RelaxedTopic is a topic whose records are acknowledged before they are durable: a power cut may lose those of its
@@ -34,6 +34,6 @@ func relaxedOf(t *placement.Table) []RelaxedTopic {
 			all = append(all, RelaxedTopic{topic.Name, ms})
 		}
 	}
-	slices.SortFunc(all, func(a, b RelaxedTopic) int { return cmp.Compare(a.Topic, b.Topic) }) // not all topics: the feed asks each second
+	sorting.SortFunc(all, func(a, b RelaxedTopic) int { return cmp.Compare(a.Topic, b.Topic) }) // not all topics: the feed asks each second
 	return all
 }

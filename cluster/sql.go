@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -58,6 +59,6 @@ func (m *Member) appsWithRows() ([]string, error) {
 			apps = append(apps, id.App)
 		}
 	}
-	slices.Sort(apps)
+	sorting.Sort(apps)
 	return slices.Compact(apps), err
 }

@@ -90,12 +90,12 @@ func GetRow[K, V any](
 	ctx context.Context, q Querier, app string, s Store[K, V], k K, opts ...QueryOption,
 ) (r Row[K, V], ok bool, err error) {
 	s = s.OrJSON() // the member refuses a store that is not
-	key, err := s.queryKey(app, k)
+	key, err := queryKey(s.decl, app, k)
 	if err != nil {
 		return r, false, err
 	}
 	spec := querySpecOf(opts)
-	g := query.Get{Target: s.target(app, s.kind()), Row: key, Owner: key, Partition: spec.partition, Wait: spec.wait}
+	g := query.Get{Target: targetOf(s.decl, app, s.kind()), Row: key, Owner: key, Partition: spec.partition, Wait: spec.wait}
 	got, err := q.QueryRow(ctx, g)
 	if err != nil || !got.Found {
 		return r, false, err
@@ -112,15 +112,15 @@ func Range[K, V any](
 	ctx context.Context, q Querier, app string, s Store[K, V], lo, hi K, opts ...QueryOption,
 ) iter.Seq2[Row[K, V], error] {
 	s = s.OrJSON()
-	low, err := s.queryKey(app, lo)
+	low, err := queryKey(s.decl, app, lo)
 	if err != nil {
 		return refuseRows[Row[K, V]](err)
 	}
-	high, err := s.queryKey(app, hi)
+	high, err := queryKey(s.decl, app, hi)
 	if err != nil {
 		return refuseRows[Row[K, V]](err)
 	}
-	return s.rows(ctx, q, app, low, high, opts)
+	return rowsBetween(ctx, q, app, s, low, high, opts)
 }
 
 // Scan returns all rows of a store, task by task in the order of their partitions, and each task's in the order of
@@ -130,13 +130,13 @@ func Range[K, V any](
 func Scan[K, V any](
 	ctx context.Context, q Querier, app string, s Store[K, V], opts ...QueryOption,
 ) iter.Seq2[Row[K, V], error] {
-	return s.OrJSON().rows(ctx, q, app, nil, nil, opts)
+	return rowsBetween(ctx, q, app, s.OrJSON(), nil, nil, opts)
 }
 
-func (s Store[K, V]) rows(
-	ctx context.Context, q Querier, app string, lo, hi []byte, opts []QueryOption,
+func rowsBetween[K, V any](
+	ctx context.Context, q Querier, app string, s Store[K, V], lo, hi []byte, opts []QueryOption,
 ) iter.Seq2[Row[K, V], error] {
-	scan := scanOf(s.target(app, s.kind()), lo, hi, opts)
+	scan := scanOf(targetOf(s.decl, app, s.kind()), lo, hi, opts)
 	return scanRows(ctx, q, scan, func(raw query.Row, _ time.Duration) (r Row[K, V], ok bool, err error) {
 		r.Partition = raw.Partition
 		if r.Key, err = s.DecodeKey(app, raw.Key); err == nil {
@@ -151,7 +151,7 @@ func WindowGet[K, V any](
 	ctx context.Context, q Querier, app string, s WindowStore[K, V], k K, start time.Time, opts ...QueryOption,
 ) (r Row[Windowed[K], V], ok bool, err error) {
 	s = s.OrJSON()
-	owner, err := s.queryKey(app, k)
+	owner, err := queryKey(s.decl, app, k)
 	if err != nil {
 		return r, false, err
 	}
@@ -160,7 +160,7 @@ func WindowGet[K, V any](
 		return r, false, err
 	}
 	spec := querySpecOf(opts)
-	g := query.Get{Target: s.target(app, s.kind()), Row: row, Owner: owner, Partition: spec.partition, Wait: spec.wait}
+	g := query.Get{Target: targetOf(s.decl, app, s.kind()), Row: row, Owner: owner, Partition: spec.partition, Wait: spec.wait}
 	got, err := q.QueryRow(ctx, g)
 	if err != nil || !got.Found {
 		return r, false, err
@@ -179,11 +179,11 @@ func WindowRange[K, V any](
 	ctx context.Context, q Querier, app string, s WindowStore[K, V], k K, from, to time.Time, opts ...QueryOption,
 ) iter.Seq2[Row[Windowed[K], V], error] {
 	s = s.OrJSON()
-	owner, err := s.queryKey(app, k)
+	owner, err := queryKey(s.decl, app, k)
 	if err != nil {
 		return refuseRows[Row[Windowed[K], V]](err)
 	}
-	return s.windows(ctx, q, app, owner, from, to, opts)
+	return windowsBetween(ctx, q, app, s, owner, from, to, opts)
 }
 
 // WindowScan returns the results of all keys in the windows that begin at from or later, and before to, task by task
@@ -191,18 +191,18 @@ func WindowRange[K, V any](
 func WindowScan[K, V any](
 	ctx context.Context, q Querier, app string, s WindowStore[K, V], from, to time.Time, opts ...QueryOption,
 ) iter.Seq2[Row[Windowed[K], V], error] {
-	return s.OrJSON().windows(ctx, q, app, nil, from, to, opts)
+	return windowsBetween(ctx, q, app, s.OrJSON(), nil, from, to, opts)
 }
 
-func (s WindowStore[K, V]) windows(
-	ctx context.Context, q Querier, app string, of []byte, from, to time.Time, opts []QueryOption,
+func windowsBetween[K, V any](
+	ctx context.Context, q Querier, app string, s WindowStore[K, V], of []byte, from, to time.Time, opts []QueryOption,
 ) iter.Seq2[Row[Windowed[K], V], error] {
 	lo := window.AppendStart(nil, max(from.UnixMilli(), 0))
 	var hi []byte
 	if !to.IsZero() {
 		hi = window.AppendStart(nil, max(to.UnixMilli(), 0))
 	}
-	scan := scanOf(s.target(app, s.kind()), lo, hi, opts)
+	scan := scanOf(targetOf(s.decl, app, s.kind()), lo, hi, opts)
 	scan.Of = of
 	return scanRows(ctx, q, scan, func(raw query.Row, size time.Duration) (r Row[Windowed[K], V], ok bool, err error) {
 		k, start, ok, err := s.DecodeKey(app, raw.Key)
@@ -223,21 +223,21 @@ func windowRow(start time.Time, key []byte) ([]byte, error) {
 	return window.AppendKey(nil, ms, key), nil
 }
 
-// target is the store as queries name it.
-func (d decl[K, V]) target(app string, kind plan.StoreKind) query.Target {
+// targetOf is the store as queries name it.
+func targetOf[K, V any](d decl[K, V], app string, kind plan.StoreKind) query.Target {
 	key, value := d.formats()
 	return query.Target{App: app, Store: d.name, Kind: kind, KeyFormat: key, ValueFormat: value}
 }
 
 // queryKey encodes a key; one that is written as null has no row.
-func (d decl[K, V]) queryKey(app string, k K) ([]byte, error) {
+func queryKey[K, V any](d decl[K, V], app string, k K) ([]byte, error) {
 	if d.key != nil {
 		if null := serde.IsNull(d.key); null != nil && null(k) {
 			return nil, fault.New(fault.InvalidRequest, "a null key has no row in store %q", d.name).
 				WithHint("ask for a key that is not null")
 		}
 	}
-	b, err := d.appendKey([]byte{}, app, k)
+	b, err := appendRowKey(d, []byte{}, app, k)
 	if err != nil && fault.CodeOf(err) == fault.Unknown {
 		err = fault.New(fault.InvalidRequest, "encode a key of store %q: %w", d.name, err)
 	}

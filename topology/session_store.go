@@ -23,7 +23,7 @@ func SessionKV[K, V any](name string, key serde.Serde[K], value serde.Serde[V], 
 }
 
 // OrJSON is the handle as an application with StructsAsJSON has it; see Store.OrJSON.
-func (s SessionStore[K, V]) OrJSON() SessionStore[K, V] { return SessionStore[K, V]{s.orJSON()} }
+func (s SessionStore[K, V]) OrJSON() SessionStore[K, V] { return SessionStore[K, V]{withJSON(s.decl)} }
 
 // DecodeRow returns the session of a row in the application app, and its result. ok is false for the rows with which the
 // operator keeps its place. The error of a damaged row is fault.CorruptRecord.
@@ -35,8 +35,8 @@ func (s SessionStore[K, V]) DecodeRow(app string, rowKey, row []byte) (session S
 	if err != nil {
 		return session, v, false, err
 	}
-	k, keyErr := s.decodeKey(app, key)
-	v, end, err := s.decodeValue(app, row)
+	k, keyErr := decodeRowKey(s.decl, app, key)
+	v, end, err := decodeRowValue(s.decl, app, row)
 	err = errors.Join(keyErr, err)
 	return Session[K]{Key: k, Start: time.UnixMilli(start), End: end}, v, err == nil, err
 }
@@ -44,7 +44,7 @@ func (s SessionStore[K, V]) DecodeRow(app string, rowKey, row []byte) (session S
 // Bounds returns the encoded key, and between which row keys its sessions stand that begin at from or later, and before to:
 // lo ≤ row key < hi. A zero to has no upper bound.
 func (s SessionStore[K, V]) Bounds(app string, k K, from, to time.Time) (key, lo, hi []byte, err error) {
-	if key, err = s.queryKey(app, k); err != nil {
+	if key, err = queryKey(s.decl, app, k); err != nil {
 		return nil, nil, nil, err
 	}
 	first, behind := startsBetween(from, to)
@@ -74,7 +74,7 @@ func SessionRange[K, V any](
 	if err != nil {
 		return refuseRows[Row[Session[K], V]](err)
 	}
-	scan := scanOf(s.target(app, plan.StoreSession), lo, hi, opts)
+	scan := scanOf(targetOf(s.decl, app, plan.StoreSession), lo, hi, opts)
 	scan.Of = key
 	return s.sessions(ctx, q, scan, from, to)
 }
@@ -86,7 +86,7 @@ func SessionScan[K, V any](
 ) iter.Seq2[Row[Session[K], V], error] {
 	s = s.OrJSON()
 	lo, hi := window.AllSessions()
-	return s.sessions(ctx, q, scanOf(s.target(app, plan.StoreSession), lo, hi, opts), from, to)
+	return s.sessions(ctx, q, scanOf(targetOf(s.decl, app, plan.StoreSession), lo, hi, opts), from, to)
 }
 
 func (s SessionStore[K, V]) sessions(

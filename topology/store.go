@@ -20,7 +20,8 @@ type Store[K, V any] struct{ decl[K, V] }
 // WindowStore is a store of results by window, with the types of its keys and values; see Store.
 type WindowStore[K, V any] struct{ decl[K, V] }
 
-// decl is what a handle declares.
+// decl is what a handle declares. It has few methods: each is compiled for every kind of handle and every pair of types of a program,
+// called or not.
 type decl[K, V any] struct {
 	name  string
 	key   serde.Serde[K]
@@ -132,33 +133,35 @@ const changelogSuffix = "-changelog"
 func changelogOf(app, store string) string { return app + "-" + store + changelogSuffix }
 
 // OrJSON is the handle as an application with StructsAsJSON has it: types for which no serde is named are JSON.
-func (s Store[K, V]) OrJSON() Store[K, V] { return Store[K, V]{s.orJSON()} }
+func (s Store[K, V]) OrJSON() Store[K, V] { return Store[K, V]{withJSON(s.decl)} }
 
 // OrJSON is the handle as an application with StructsAsJSON has it; see Store.OrJSON.
-func (s WindowStore[K, V]) OrJSON() WindowStore[K, V] { return WindowStore[K, V]{s.orJSON()} }
+func (s WindowStore[K, V]) OrJSON() WindowStore[K, V] { return WindowStore[K, V]{withJSON(s.decl)} }
 
-func (d decl[K, V]) orJSON() decl[K, V] {
+func withJSON[K, V any](d decl[K, V]) decl[K, V] {
 	d.keyAssumed, d.valueAssumed = false, false
 	return d
 }
 
 // AppendKey appends the row key of k in the application app.
 func (s Store[K, V]) AppendKey(dst []byte, app string, k K) ([]byte, error) {
-	return s.appendKey(dst, app, k)
+	return appendRowKey(s.decl, dst, app, k)
 }
 
 // DecodeKey returns the key of a row.
-func (s Store[K, V]) DecodeKey(app string, row []byte) (K, error) { return s.decodeKey(app, row) }
+func (s Store[K, V]) DecodeKey(app string, row []byte) (K, error) {
+	return decodeRowKey(s.decl, app, row)
+}
 
 // DecodeValue returns the value of a row and its event time. The error of a damaged row is
 // fault.CorruptRecord.
 func (s Store[K, V]) DecodeValue(app string, row []byte) (V, time.Time, error) {
-	return s.decodeValue(app, row)
+	return decodeRowValue(s.decl, app, row)
 }
 
 // AppendKey appends the row key of k in the window that begins at start, in the application app.
 func (s WindowStore[K, V]) AppendKey(dst []byte, app string, k K, start time.Time) ([]byte, error) {
-	return s.appendKey(window.AppendStart(dst, start.UnixMilli()), app, k)
+	return appendRowKey(s.decl, window.AppendStart(dst, start.UnixMilli()), app, k)
 }
 
 // DecodeKey returns the key of a row and the start of its window. ok is false for the rows with which an
@@ -171,30 +174,30 @@ func (s WindowStore[K, V]) DecodeKey(app string, row []byte) (k K, start time.Ti
 	if err != nil {
 		return k, start, false, err
 	}
-	k, err = s.decodeKey(app, key)
+	k, err = decodeRowKey(s.decl, app, key)
 	return k, time.UnixMilli(ms), err == nil, err
 }
 
 // DecodeValue returns the value of a row and its event time; see Store.DecodeValue.
 func (s WindowStore[K, V]) DecodeValue(app string, row []byte) (V, time.Time, error) {
-	return s.decodeValue(app, row)
+	return decodeRowValue(s.decl, app, row)
 }
 
-func (d decl[K, V]) appendKey(dst []byte, app string, k K) ([]byte, error) {
+func appendRowKey[K, V any](d decl[K, V], dst []byte, app string, k K) ([]byte, error) {
 	if d.key == nil || d.keyAssumed {
 		return dst, noSerde[K](d.name, "key")
 	}
 	return d.key.Append(dst, serde.Info{Topic: changelogOf(app, d.name), IsKey: true}, k)
 }
 
-func (d decl[K, V]) decodeKey(app string, row []byte) (k K, err error) {
+func decodeRowKey[K, V any](d decl[K, V], app string, row []byte) (k K, err error) {
 	if d.key == nil || d.keyAssumed {
 		return k, noSerde[K](d.name, "key")
 	}
 	return d.key.Decode(row, serde.Info{Topic: changelogOf(app, d.name), IsKey: true})
 }
 
-func (d decl[K, V]) decodeValue(app string, row []byte) (v V, at time.Time, err error) {
+func decodeRowValue[K, V any](d decl[K, V], app string, row []byte) (v V, at time.Time, err error) {
 	if d.value == nil || d.valueAssumed {
 		return v, at, noSerde[V](d.name, "value")
 	}
@@ -251,15 +254,15 @@ func (d decl[K, V]) missing(json bool) (errs []error) {
 
 func (s Store[K, V]) same(other StoreHandle) bool {
 	o, ok := other.(Store[K, V])
-	return ok && s.alike(o.decl)
+	return ok && declaredAlike(s.decl, o.decl)
 }
 
 func (s WindowStore[K, V]) same(other StoreHandle) bool {
 	o, ok := other.(WindowStore[K, V])
-	return ok && s.alike(o.decl)
+	return ok && declaredAlike(s.decl, o.decl)
 }
 
-func (d decl[K, V]) alike(o decl[K, V]) bool {
+func declaredAlike[K, V any](d decl[K, V], o decl[K, V]) bool {
 	return d.name == o.name && d.spec.same(o.spec) && sameSerde(d.key, o.key) && sameSerde(d.value, o.value)
 }
 

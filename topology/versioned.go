@@ -247,13 +247,14 @@ func GetAsOf[K, V any](
 		return r, false, notVersioned(s.name)
 	}
 	s = s.OrJSON()
-	key, err := s.queryKey(app, k)
+	key, err := queryKey(s.decl, app, k)
 	if err != nil {
 		return r, false, err
 	}
 	// The newest version is read first: if another follows it meanwhile, the history only gains.
 	spec, ms := querySpecOf(opts), at.UnixMilli()
-	got, err := q.QueryRow(ctx, query.Get{Target: s.target(app, s.kind()), Row: key, Owner: key, Partition: spec.partition, Wait: spec.wait})
+	target := targetOf(s.decl, app, s.kind())
+	got, err := q.QueryRow(ctx, query.Get{Target: target, Row: key, Owner: key, Partition: spec.partition, Wait: spec.wait})
 	if err != nil || ms < 0 {
 		return r, false, err
 	}

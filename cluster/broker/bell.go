@@ -32,9 +32,15 @@ type listener struct {
 
 // vigil is one wait at several bells.
 type vigil struct {
-	read      atomic.Pointer[read] // nil once it is over: the places that it leaves at quiet partitions keep nothing else alive
+	read      atomic.Pointer[sleeper] // nil once it is over: the places that it leaves at quiet partitions keep nothing else alive
 	committed bool
 	timer     *time.Timer
+}
+
+// sleeper is a read, to its vigil. By the concrete type all that knows a Bell would compile the generics of the whole Broker again.
+type sleeper interface {
+	attempt()
+	abandon()
 }
 
 // Ring tells of a view that has been published, nil where it has been taken away. Readers for whom that is news read again,
@@ -90,14 +96,14 @@ func (l listener) isNews(v *segment.View) bool {
 func (w *vigil) end() {
 	if r := w.read.Swap(nil); r != nil {
 		w.timer.Stop()
-		r.attempt()
+		(*r).attempt()
 	}
 }
 
 // expire ends the whole wait: the member's clock need not be that of timers.
 func (w *vigil) expire() {
 	if r := w.read.Load(); r != nil {
-		r.abandon()
+		(*r).abandon()
 	}
 }
 
@@ -115,7 +121,7 @@ func canListen(views []*segment.View, replicas []Replica) bool {
 func (r *read) listen(views []*segment.View, replicas []Replica, left time.Duration) {
 	w := &vigil{committed: r.f.ReadCommitted}
 	w.timer = time.AfterFunc(math.MaxInt64, w.expire)
-	w.read.Store(r)
+	w.read.Store(&r.self)
 	r.vigil.Store(w)
 	calm := r.f.Rest == nil || r.f.Rest.isCalm(w)
 	for i := 0; calm && i < len(replicas); i++ {

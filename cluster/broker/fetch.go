@@ -14,6 +14,7 @@ import (
 // at the partitions' bells or actors. The answer is given once, by whoever gets there first.
 func (b *Broker) Fetch(f Fetch, done func(Fetched)) (cancel func()) {
 	r := &read{b: b, f: f, done: done}
+	r.self = r
 	r.attempt()
 	return r.abandon
 }
@@ -27,6 +28,7 @@ type read struct {
 	gone  atomic.Bool // no further wait: the client has gone, or waiting is of no use
 	round atomic.Pointer[round]
 	vigil atomic.Pointer[vigil]
+	self  sleeper // what its vigils point to
 
 	// Of the goroutine that works on it: the partition at which the wait broke off, and why; what this
 	// attempt has borrowed of the store, which the caller gives back with the answer; and how many bytes it

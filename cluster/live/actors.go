@@ -2,7 +2,8 @@ package live
 
 import (
 	"cmp"
-	"slices"
+
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // MaxActors is how many actors of one member are listed.
@@ -55,14 +56,14 @@ func ListActors(member int64, all []Actor, totals map[string]Kind, limit int) Ac
 		k.Kind, k.Restarts = name, max(k.Restarts, restarts[name])
 		out.Kinds = append(out.Kinds, k)
 	}
-	slices.SortFunc(out.Kinds, func(a, b Kind) int { return cmp.Compare(a.Kind, b.Kind) })
+	sorting.SortFunc(out.Kinds, func(a, b Kind) int { return cmp.Compare(a.Kind, b.Kind) })
 	if len(all) > limit {
-		slices.SortFunc(all, func(a, b Actor) int {
+		sorting.SortFunc(all, func(a, b Actor) int {
 			return cmp.Or(b.Restarts-a.Restarts, b.Mailbox-a.Mailbox, kinds[a.Kind].Count-kinds[b.Kind].Count, byName(a, b))
 		})
 		all = all[:limit]
 	}
-	if slices.SortFunc(all, byName); len(all) > 0 {
+	if sorting.SortFunc(all, byName); len(all) > 0 {
 		out.Actors = all
 	}
 	return out

@@ -2,7 +2,8 @@ package live
 
 import (
 	"cmp"
-	"slices"
+
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The size of a History.
@@ -158,7 +159,7 @@ func (h *History) Of(group string) (Lags, bool) {
 		}
 		all.Rows = append(all.Rows, LagsRow{at.topic, at.partition, lags})
 	}
-	slices.SortFunc(all.Rows, func(a, b LagsRow) int {
+	sorting.SortFunc(all.Rows, func(a, b LagsRow) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all, true

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -40,7 +41,7 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 			to, whole[name] = append(to, r.hosts(a)...), uncounted(name, a.Paused, untold(a))
 		}
 	}
-	slices.Sort(to)
+	sorting.Sort(to)
 	q := reportApps{who, r.o.Now().Add(reportTime)}
 	for m, o := range atAll[answers[app.Report]](context.Background(), r, slices.Compact(to), q, r.there) {
 		for _, part := range o.a.All {
@@ -59,7 +60,7 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 		}
 	}
 	all := slices.AppendSeq([]app.Report{}, maps.Values(whole))
-	slices.SortFunc(all, func(a, b app.Report) int { return cmp.Compare(a.Name, b.Name) })
+	sorting.SortFunc(all, func(a, b app.Report) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 
@@ -73,7 +74,7 @@ func uncounted(name string, paused bool, tasks []app.Task) app.Report {
 // untold are the tasks of an application by name, as they are shown where their hosts tell nothing of them.
 func untold(a *placement.App) []app.Task {
 	tasks := []app.Task{}
-	for _, name := range slices.Sorted(maps.Keys(a.Tasks)) {
+	for _, name := range sorting.Keys(a.Tasks) {
 		tasks = append(tasks, host.Located(app.Task{Task: name, State: app.TaskMoving, Epoch: a.Tasks[name].Epoch}, a))
 	}
 	return tasks

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -167,7 +168,7 @@ func property(key, value string) (string, string, error) {
 // checked is the properties of a request as they are kept.
 func checked(properties map[string]string) (map[string]string, error) {
 	kept := map[string]string{}
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
+	for _, key := range sorting.Keys(properties) {
 		key, value, err := property(key, properties[key])
 		if err != nil {
 			return nil, fmt.Errorf("the properties of the request: %w", err)

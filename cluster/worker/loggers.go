@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // rootLogger stands for all connectors.
@@ -54,13 +55,13 @@ func (l *levels) put(name string, level report.Level) []string {
 		l.set = map[string]report.Level{}
 	}
 	l.set[name] = level
-	return sortedKeys(changed)
+	return sorting.Keys(changed)
 }
 
 func (l *levels) names() []string {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return sortedKeys(l.set)
+	return sorting.Keys(l.set)
 }
 
 // keep forgets those of connectors that are gone.

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -124,5 +125,5 @@ func (w *Worker) program(name string) (connect.Program, error) {
 	case len(w.config.Programs) == 0:
 		return p, errors.New("this member allows connectors no program; name one under connect.programs in its file")
 	}
-	return p, fmt.Errorf("this member allows no program %.100q, only %s", name, strings.Join(sortedKeys(w.config.Programs), ", "))
+	return p, fmt.Errorf("this member allows no program %.100q, only %s", name, strings.Join(sorting.Keys(w.config.Programs), ", "))
 }

@@ -15,6 +15,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -28,7 +29,7 @@ const maxSecretBytes = 1 << 20
 func (w *Worker) resolveAll(s *setup, given connect.Config) (resolved connect.Config, whole bool) {
 	resolved, whole = maps.Clone(given), true
 	room := maxSecretBytes
-	for _, key := range sortedKeys(given) {
+	for _, key := range sorting.Keys(given) {
 		k := findKey(s.keys, key)
 		switch {
 		case k == nil: // nobody reads it

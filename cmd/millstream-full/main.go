@@ -3,8 +3,10 @@ package main
 import (
 	"os"
 
+	"github.com/millstream-io/millstream/cluster/connectors/kafka"
 	"github.com/millstream-io/millstream/cluster/connectors/mongodb"
 	"github.com/millstream-io/millstream/cluster/connectors/mysql"
+	"github.com/millstream-io/millstream/cluster/connectors/postgres"
 	"github.com/millstream-io/millstream/cluster/connectors/s3"
 	"github.com/millstream-io/millstream/cluster/connectors/sql"
 	sqlmysql "github.com/millstream-io/millstream/cluster/connectors/sql/mysql"
@@ -25,7 +27,7 @@ func main() {
 func everything() worker.Config {
 	c := plugins.Light()
 	dialects := []sql.Dialect{postgresql.Dialect(), sqlmysql.Dialect(), sqlite.Dialect()}
-	c.Plugins = append(c.Plugins,
+	c.Plugins = append(c.Plugins, postgres.Source(), kafka.Source(), kafka.Sink(),
 		sql.Source(dialects...), sql.Sink(dialects...), mysql.Source(), mongodb.Source(), mongodb.Sink(), s3.Source(), s3.Sink())
 	c.Elsewhere = nil
 	return c

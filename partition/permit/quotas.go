@@ -3,9 +3,9 @@ package permit
 import (
 	"cmp"
 	"maps"
-	"slices"
 
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // HasQuotas reports whether anybody has a limit.
@@ -38,10 +38,10 @@ func (t *Table) Quotas() []access.Quota {
 		return nil
 	}
 	all := make([]access.Quota, 0, t.quotas.count)
-	for q := range t.quotas.values() {
+	for q := range valuesIn(t.quotas) {
 		all = append(all, access.Quota{Entity: q.Entity, Limits: maps.Clone(q.Limits)})
 	}
-	slices.SortFunc(all, func(a, b access.Quota) int {
+	sorting.SortFunc(all, func(a, b access.Quota) int {
 		return cmp.Or(compareParties(a.Entity.User, b.Entity.User), compareParties(a.Entity.ClientID, b.Entity.ClientID))
 	})
 	return all
@@ -61,7 +61,7 @@ func (t *Table) quota(e access.Entity) *access.Quota {
 	if t == nil {
 		return nil
 	}
-	return t.quotas.get(shardOfEntity(e), e)
+	return getIn(t.quotas, shardOfEntity(e), e)
 }
 
 func shardOfEntity(e access.Entity) uint8 { return 31*shardOf(e.User.Name) + shardOf(e.ClientID.Name) }
@@ -84,5 +84,5 @@ func (d *draft) changeQuota(c access.QuotaChange) {
 	if len(is.Limits) == 0 {
 		is = nil
 	}
-	d.quotas.put(d.shared.quotas, shardOfEntity(c.Entity), c.Entity, is)
+	putIn(&d.quotas, d.shared.quotas, shardOfEntity(c.Entity), c.Entity, is)
 }

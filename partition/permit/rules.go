@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // wildcard stands for every user, every host, and as a literal name for every resource but subjects.
@@ -85,7 +86,7 @@ func search(list []*rule, r *access.Rule) (int, bool) {
 
 func userOf(principal string) string { return strings.TrimPrefix(principal, access.UserPrefix) }
 
-func (t *Table) grantsOf(user string) *grants { return t.grants.get(shardOf(user), user) }
+func (t *Table) grantsOf(user string) *grants { return getIn(t.grants, shardOf(user), user) }
 
 // has reports whether the table has a rule.
 func (t *Table) has(r access.Rule) bool {
@@ -110,7 +111,7 @@ func (d *draft) changeRules(rules []access.Rule, add bool) {
 			sorted = append(sorted, &rule{r, address(r.Host)})
 		}
 	}
-	slices.SortFunc(sorted, func(a, b *rule) int {
+	sorting.SortFunc(sorted, func(a, b *rule) int {
 		if c := compareLists(a, b); c != 0 {
 			return c
 		}
@@ -157,7 +158,7 @@ func (d *draft) changeList(rules []*rule, add bool) {
 	if g.empty() {
 		g = nil
 	}
-	d.grants.put(d.shared.grants, shardOf(user), user, g)
+	putIn(&d.grants, d.shared.grants, shardOf(user), user, g)
 }
 
 func (g *grants) empty() bool {
@@ -181,11 +182,11 @@ func (t *Table) Rules(f access.Filter) []access.Rule {
 	if f.Principal != "" {
 		found = t.grantsOf(userOf(f.Principal)).selected(nil, &f)
 	} else {
-		for g := range t.grants.values() {
+		for g := range valuesIn(t.grants) {
 			found = g.selected(found, &f)
 		}
 	}
-	slices.SortFunc(found, compareRules)
+	sorting.SortFunc(found, compareRules)
 	rules := slices.Grow([]access.Rule(nil), len(found))
 	for _, r := range found {
 		rules = append(rules, *r)

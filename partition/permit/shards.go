@@ -9,6 +9,7 @@ import (
 const shardCount = 256
 
 // shards is a map whose copies share all that they have not changed. The zero value is empty, and nothing empty is kept.
+// It has no methods: those of a generic type are compiled again in every package that can reach it, here all that know the metadata.
 type shards[K comparable, V any] struct {
 	all   *[shardCount]*shard[K, V]
 	count int
@@ -25,15 +26,15 @@ func shardOf(name string) uint8 {
 	return uint8(h ^ h>>16)
 }
 
-func (s shards[K, V]) get(at uint8, k K) *V {
+func getIn[K comparable, V any](s shards[K, V], at uint8, k K) *V {
 	if s.all == nil || s.all[at] == nil {
 		return nil
 	}
 	return s.all[at].values[k]
 }
 
-// put sets a value, or removes it for nil. s began as a copy of shared, which stays as it is.
-func (s *shards[K, V]) put(shared shards[K, V], at uint8, k K, v *V) {
+// putIn sets a value, or removes it for nil. s began as a copy of shared, which stays as it is.
+func putIn[K comparable, V any](s *shards[K, V], shared shards[K, V], at uint8, k K, v *V) {
 	switch s.all {
 	case nil:
 		s.all = new([shardCount]*shard[K, V])
@@ -60,8 +61,8 @@ func (s *shards[K, V]) put(shared shards[K, V], at uint8, k K, v *V) {
 	}
 }
 
-// values goes over all of them, in no order.
-func (s shards[K, V]) values() iter.Seq[*V] {
+// valuesIn goes over all of them, in no order.
+func valuesIn[K comparable, V any](s shards[K, V]) iter.Seq[*V] {
 	return func(yield func(*V) bool) {
 		if s.all == nil {
 			return

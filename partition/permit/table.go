@@ -70,7 +70,7 @@ func (d *draft) done(t *Table) *Table {
 		return nil
 	}
 	next := d.Table
-	next.everybody = next.grants.get(shardOf(wildcard), wildcard)
+	next.everybody = getIn(next.grants, shardOf(wildcard), wildcard)
 	return &next
 }
 

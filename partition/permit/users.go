@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Admin is the user whose password is in the configuration of a member, and never in the table.
@@ -35,7 +36,7 @@ func (t *Table) User(name string) *User {
 	if t == nil {
 		return nil
 	}
-	return t.users.get(shardOf(name), name)
+	return getIn(t.users, shardOf(name), name)
 }
 
 // Users returns all users, ascending by name.
@@ -43,7 +44,7 @@ func (t *Table) Users() []*User {
 	if t == nil {
 		return nil
 	}
-	return slices.SortedFunc(t.users.values(), func(a, b *User) int { return cmp.Compare(a.Name, b.Name) })
+	return sorting.SortedFunc(valuesIn(t.users), func(a, b *User) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func (d *draft) changeUser(c access.UserChange, life uint64) {
@@ -72,7 +73,7 @@ func (d *draft) changeUser(c access.UserChange, life uint64) {
 	if len(is.Credentials) == 0 {
 		is = nil
 	}
-	d.users.put(d.shared.users, shardOf(c.Name), c.Name, is)
+	putIn(&d.users, d.shared.users, shardOf(c.Name), c.Name, is)
 }
 
 func sameCredential(a, b access.Credential) bool {

@@ -2,11 +2,11 @@ package placement
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Limits of a plan: the partitions of one topic, and the replicas of one member. They bound what a client
@@ -212,7 +212,7 @@ func checkLoad(load map[record.MemberID]int, plan [][]record.MemberID) error {
 func roundRobin(t *Table, partitions, replicas int) ([][]record.MemberID, error) {
 	load := loads(t)
 	ring := byRack(t, byLoad(t, load))
-	away := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Members)), func(m record.MemberID) bool { return !t.Members[m].Away })
+	away := slices.DeleteFunc(sorting.Keys(t.Members), func(m record.MemberID) bool { return !t.Members[m].Away })
 	plan := make([][]record.MemberID, partitions)
 	for p := range plan {
 		plan[p] = pick(t, ring, p, replicas)
@@ -231,7 +231,7 @@ func byRack(t *Table, ring []record.MemberID) []record.MemberID {
 			before[rack]++
 		}
 	}
-	slices.SortStableFunc(ring, func(a, b record.MemberID) int { return cmp.Compare(turn[a], turn[b]) })
+	sorting.SortStableFunc(ring, func(a, b record.MemberID) int { return cmp.Compare(turn[a], turn[b]) })
 	return ring
 }
 
@@ -278,7 +278,7 @@ func present(t *Table) []record.MemberID {
 // byLoad lists the members that are there, those with fewer replicas first, equals by id.
 func byLoad(t *Table, load map[record.MemberID]int) []record.MemberID {
 	ring := present(t)
-	slices.SortFunc(ring, func(a, b record.MemberID) int {
+	sorting.SortFunc(ring, func(a, b record.MemberID) int {
 		return cmp.Or(cmp.Compare(load[a], load[b]), cmp.Compare(a, b))
 	})
 	return ring

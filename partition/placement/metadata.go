@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // MetadataReplicas says who is to vote about the metadata log, given who does, and who only gets it: every member has a
@@ -41,13 +42,13 @@ func MetadataReplicas(
 		elect()
 		elect()
 	}
-	slices.Sort(voters)
+	sorting.Sort(voters)
 	for _, m := range t.MembersByID() {
 		if m.Metadata != 0 && !slices.Contains(voters, m.Metadata) {
 			learners = append(learners, m.Metadata)
 		}
 	}
-	slices.Sort(learners)
+	sorting.Sort(learners)
 	return voters, learners
 }
 

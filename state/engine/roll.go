@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -176,7 +177,7 @@ func (c *class) movers() (ms []mover, left []record.ReplicaID) {
 			ms = append(ms, mover{id, row, r.damage, c.s.carries(r)})
 		}
 	}
-	slices.SortFunc(ms, func(a, b mover) int {
+	sorting.SortFunc(ms, func(a, b mover) int {
 		if a.id < b.id {
 			return -1
 		}

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Diff is what would change if a new version of a topology took the place of an old one.
@@ -208,7 +210,7 @@ func (g GraphJSON) reads(sub int) string {
 			}
 		}
 	}
-	slices.Sort(topics)
+	sorting.Sort(topics)
 	return cmp.Or(strings.Join(topics, ", "), "(nothing)")
 }
 
@@ -252,6 +254,6 @@ func (g GraphJSON) kinds() map[string]int {
 // namesIn returns the keys of two maps, sorted.
 func namesIn[V any](a, b map[string]V) []string {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
-	slices.Sort(names)
+	sorting.Sort(names)
 	return slices.Compact(names)
 }

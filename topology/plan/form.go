@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Form says what the rows of a store mean: rows of one form are of no use to a store of another. Hosts of different builds
@@ -33,7 +35,7 @@ func (s *Sub) Feeds(store *Store) (topics []string) {
 			topics = append(topics, source.Topic)
 		}
 	}
-	slices.Sort(topics)
+	sorting.Sort(topics)
 	return topics
 }
 

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Graph is a whole topology. It is immutable.
@@ -111,6 +113,6 @@ func topicsOf(nodes []*Node, kind string, internal bool) []string {
 			names = append(names, n.Topic)
 		}
 	}
-	slices.Sort(names)
+	sorting.Sort(names)
 	return slices.Compact(names)
 }

@@ -1,9 +1,6 @@
 package sql
 
-import (
-	"maps"
-	"slices"
-)
+import "github.com/millstream-io/millstream/proto/sorting"
 
 // layout gives the parts of a row their places. It collects names until it is settled. Places follow the order of the names, not that of
 // their use, so that a statement which only says things in another order stores the same bytes.
@@ -35,7 +32,7 @@ func (l *layout) find(name string) int {
 }
 
 func (l *layout) settle() {
-	l.places, l.names = map[string]int{}, slices.Sorted(maps.Keys(l.widths))
+	l.places, l.names = map[string]int{}, sorting.Keys(l.widths)
 	for _, name := range l.names {
 		l.places[name] = l.width
 		l.width += l.widths[name]

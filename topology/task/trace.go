@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -172,7 +173,7 @@ func (f *following) told(inst plan.Counting) *Trace {
 		}
 		v.Fate = cmp.Or(v.Fate, fateOf(v, t.Done, inst))
 	}
-	slices.SortFunc(t.Visits, func(a, b Visit) int {
+	sorting.SortFunc(t.Visits, func(a, b Visit) int {
 		if a.Released == b.Released {
 			return cmp.Compare(a.Node.ID, b.Node.ID)
 		}

@@ -1,13 +1,10 @@
 package host
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
@@ -300,5 +297,3 @@ func (a *application) settleEnd() {
 	}
 	a.phase, a.out.over, a.out.job = gone, true, finish{err}
 }
-
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

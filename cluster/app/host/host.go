@@ -3,9 +3,7 @@ package host
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/shelf"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -176,7 +175,7 @@ func (h *Host) running(name string) (*view, error) {
 func (h *Host) all() []*view {
 	running := h.roster.Load().running
 	views := make([]*view, 0, len(running))
-	for _, name := range slices.Sorted(maps.Keys(running)) {
+	for _, name := range sorting.Keys(running) {
 		views = append(views, running[name])
 	}
 	return views

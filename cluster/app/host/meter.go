@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -115,7 +116,7 @@ func (v *view) counted(s *sizes) app.Report {
 		r.Outputs = append(r.Outputs, app.Traffic{Topic: topic, Records: n.Load(), Internal: internal})
 	}
 	for _, list := range [][]app.Traffic{r.Inputs, r.Outputs} {
-		slices.SortFunc(list, func(a, b app.Traffic) int { return cmp.Compare(a.Topic, b.Topic) })
+		sorting.SortFunc(list, func(a, b app.Traffic) int { return cmp.Compare(a.Topic, b.Topic) })
 	}
 	return r
 }

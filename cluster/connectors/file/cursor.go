@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -168,7 +169,7 @@ func (s *source) siblings(c *cursor) (alike []fs.FileInfo) {
 			alike = append(alike, info)
 		}
 	}
-	slices.SortFunc(alike, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	sorting.SortFunc(alike, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 	if i := slices.IndexFunc(alike, func(info fs.FileInfo) bool { return inodeOf(info) == c.inode }); i > 0 {
 		alike = slices.Insert(alike, 0, alike[i])
 	}

@@ -2,10 +2,8 @@ package api
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
@@ -13,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 type listedTopic struct {
@@ -208,7 +207,7 @@ func (c call) configure(name string, settings map[string]*exchange.Word, try boo
 		return nil
 	}
 	change := broker.AlterConfig{Type: broker.ResourceTopic, Name: name}
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
+	for _, key := range sorting.Keys(settings) {
 		op := config.Op{Key: key, Verb: config.Set, Value: (*string)(settings[key])}
 		if op.Value == nil {
 			op.Verb = config.Delete

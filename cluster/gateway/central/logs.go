@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // followPause is how long who follows waits before members are asked again.
@@ -162,7 +163,7 @@ func (r *reading) merge(answers []inquiry.Answer) round {
 		}
 		got.cursors[a.Member], got.cut = p.Next, got.cut || p.Cut
 	}
-	slices.SortStableFunc(got.lines, func(x, y logbook.Line) int { return cmp.Compare(x.TimeMs, y.TimeMs) })
+	sorting.SortStableFunc(got.lines, func(x, y logbook.Line) int { return cmp.Compare(x.TimeMs, y.TimeMs) })
 	return got
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // ResetOffsets implements apiv1.GroupsServer.
@@ -85,7 +86,7 @@ func (s *groups) resetPartitions(ctx context.Context, r *apiv1.ResetOffsetsReque
 	order := func(a, b broker.CommitOffset) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	}
-	slices.SortFunc(before, order)
+	sorting.SortFunc(before, order)
 	return slices.CompactFunc(before, func(a, b broker.CommitOffset) bool { return order(a, b) == 0 }), nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // node is a member as clients see it.
@@ -37,7 +38,7 @@ func (c *conn) nodes(cluster broker.Cluster) []node {
 		}
 	}
 	list = append(list, self)
-	slices.SortFunc(list, func(a, b node) int { return cmp.Compare(a.id, b.id) })
+	sorting.SortFunc(list, func(a, b node) int { return cmp.Compare(a.id, b.id) })
 	return list
 }
 

@@ -2,11 +2,11 @@ package transient
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -24,15 +24,12 @@ func (s *session) print(st *syntax.Print) error {
 		start = topology.FromEarliest()
 	}
 	keys, values := shower{formats: s.Env.Formats, topic: topic, isKey: true}, shower{formats: s.Env.Formats, topic: topic}
-	b := topology.NewBuilder("sql-" + s.entry.ID)
-	topology.TryForEach(topology.From(b, topology.Topic[[]byte, []byte]{Name: topic}, start),
-		func(ctx context.Context, r topology.Record[[]byte, []byte]) error {
-			return s.give(row.Row{
-				row.FromInt(int64(r.Partition)), row.FromInt(int64(r.Offset)), row.FromInt(r.Time.UnixMilli()),
-				keys.show(ctx, r.Key, r.NullKey), values.show(ctx, r.Value, r.NullValue),
-			}, false)
-		})
-	t, err := b.Build()
+	t, err := sql.Print("sql-"+s.entry.ID, topic, start, func(ctx context.Context, r topology.Record[[]byte, []byte]) error {
+		return s.give(row.Row{
+			row.FromInt(int64(r.Partition)), row.FromInt(int64(r.Offset)), row.FromInt(r.Time.UnixMilli()),
+			keys.show(ctx, r.Key, r.NullKey), values.show(ctx, r.Value, r.NullValue),
+		}, false)
+	})
 	if err != nil {
 		return err
 	}
@@ -78,7 +75,7 @@ func (w *shower) lookup(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lookupWait)
 	defer cancel()
 	w.looked = time.Now()
-	for _, name := range slices.Sorted(maps.Keys(w.formats)) {
+	for _, name := range sorting.Keys(w.formats) {
 		f, ok := w.formats[name].(format.Registered)
 		if !ok {
 			continue

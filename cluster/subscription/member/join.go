@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/subscription/assign"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // join asks to be in the next generation, with all that is held.
@@ -61,7 +62,7 @@ func (c *Core) onJoined(answer any, err error) {
 	for _, m := range members {
 		c.topics = append(c.topics, m.Topics...)
 	}
-	slices.Sort(c.topics)
+	sorting.Sort(c.topics)
 	c.topics = slices.Compact(c.topics)
 	if a.SkipAssignment {
 		c.sync(a, nil)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -169,7 +170,7 @@ func (m *Machine) positions(q Question) Answer {
 			})
 		}
 	}
-	slices.SortFunc(answer, func(a, b Committed) int { return compare(a.TopicPartition, b.TopicPartition) })
+	sorting.SortFunc(answer, func(a, b Committed) int { return compare(a.TopicPartition, b.TopicPartition) })
 	return answer
 }
 

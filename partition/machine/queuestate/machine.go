@@ -2,10 +2,9 @@ package queuestate
 
 import (
 	"bytes"
-	"maps"
-	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -213,7 +212,7 @@ func (m *Machine) put(s *stream, key, value []byte) {
 
 func (s *stream) keys() []string {
 	if s.sorted == nil {
-		s.sorted = slices.Sorted(maps.Keys(s.rows))
+		s.sorted = sorting.Keys(s.rows)
 	}
 	return s.sorted
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -83,7 +84,7 @@ func (m *Machine) Query(question any) any {
 		return m.load(q)
 	case Streams:
 		ids := slices.AppendSeq(slices.Collect(maps.Keys(m.streams)), maps.Keys(m.admitted))
-		slices.SortFunc(ids, compareStreams)
+		sorting.SortFunc(ids, compareStreams)
 		return slices.Compact(ids)
 	case Queues:
 		return m.queues(q.After)
@@ -128,7 +129,7 @@ func (m *Machine) load(q Load) Loaded {
 
 func (m *Machine) queues(after Queue) (page Listed) {
 	size := 0
-	for _, id := range slices.SortedFunc(maps.Keys(m.streams), compareStreams) {
+	for _, id := range sorting.SortedFunc(maps.Keys(m.streams), compareStreams) {
 		s, from, order := m.streams[id], queuePrefix, compareStreams(id, after.Stream)
 		if order < 0 || s.head.Life == dropped {
 			continue

@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -190,7 +191,7 @@ func (f *fields) partitions() (all []TopicPartition) {
 		}
 		f.tagged(func(_ uint64, body *fields) { body.rest = nil })
 	}
-	slices.SortFunc(all, TopicPartition.compare)
+	sorting.SortFunc(all, TopicPartition.compare)
 	return slices.Compact(all)
 }
 

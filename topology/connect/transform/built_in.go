@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -27,7 +28,7 @@ func BuiltIn() []connect.Transform {
 	for i := range all {
 		all[i] = trimming(all[i])
 	}
-	slices.SortFunc(all, func(a, b connect.Transform) int { return strings.Compare(a.Name, b.Name) })
+	sorting.SortFunc(all, func(a, b connect.Transform) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 

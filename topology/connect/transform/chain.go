@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -139,7 +140,7 @@ func unknownKind(kinds []connect.Transform, name string) []connect.Problem {
 		short, _, _ := strings.Cut(k.Name, "$")
 		names = append(names, short)
 	}
-	slices.Sort(names)
+	sorting.Sort(names)
 	return connect.Problemf("type", "names no transform of this program, which has %s", strings.Join(slices.Compact(names), ", "))
 }
 

@@ -2,9 +2,8 @@ package expr
 
 import (
 	"iter"
-	"maps"
-	"slices"
 
+	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -165,7 +164,7 @@ func (b *binder) constructMap(e *syntax.Construct, all []operand) Compiled {
 			entries[key.Text] = v
 		}
 		var packed []byte
-		for _, key := range slices.Sorted(maps.Keys(entries)) {
+		for _, key := range sorting.Keys(entries) {
 			packed = row.AppendPacked(packed, row.FromText(key), entries[key])
 		}
 		return fail.bounded(string(packed))

@@ -1,9 +1,7 @@
 package jetstream
 
 import (
-	"maps"
 	"reflect"
-	"slices"
 
 	js "github.com/nats-io/nats.go/jetstream"
 
@@ -13,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The refusals of making, changing and deleting a stream.
@@ -201,7 +200,7 @@ func (s *Service) checkReplicas(r *request, w *wanted) error {
 
 func (s *Service) alterTopic(r *request, st *streamView, settings map[string]*string) error {
 	alter := broker.AlterConfig{Type: broker.ResourceTopic, Name: st.topic.Name}
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
+	for _, key := range sorting.Keys(settings) {
 		op := config.Op{Key: key, Verb: config.Set, Value: settings[key]}
 		if op.Value == nil {
 			op.Verb = config.Delete

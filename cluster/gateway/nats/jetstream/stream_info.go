@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // describedAtOnce is how many streams a list asks at one time. Each may have to be woken.
@@ -110,7 +111,7 @@ func (s *Service) streams(r *request, filter string) []*streamView {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b *streamView) int { return strings.Compare(a.name, b.name) })
+	sorting.SortFunc(all, func(a, b *streamView) int { return strings.Compare(a.name, b.name) })
 	return all
 }
 

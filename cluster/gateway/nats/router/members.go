@@ -6,6 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Came says that another member is connected. Came and Gone take turns for each member.
@@ -49,7 +50,7 @@ func (r *Router) Addresses() (all []string) {
 			all = append(all, p.address)
 		}
 	}
-	slices.Sort(all)
+	sorting.Sort(all)
 	return all
 }
 
