@@ -116,7 +116,9 @@ func (a *timeline) collect(key, row []byte) bool {
 }
 
 // besideStore is a store that an operator keeps beside that of a handle, and in the same way. Its values begin with a time.
-func besideStore(h StoreHandle, suffix string) Store[[]byte, []byte] {
+//
+//go:noinline
+func besideStore(h StoreHandle, suffix string) StoreHandle {
 	spec := storeSpec{inMemory: h.kept().inMemory, changelogOff: h.kept().changelogOff}
 	return Store[[]byte, []byte]{decl[[]byte, []byte]{name: h.Name() + suffix, spec: spec, inner: true}}
 }

@@ -71,8 +71,8 @@ func (c settings) servers() []peer {
 		return franz.Door{Brokers: []string{p.Kafka}, Configs: map[string]string{"flush.policy": "interval"}}
 	}
 	grpc := func(p *server.Process) load.Door { return load.GRPC(p.GRPC, nil) }
-	jetstream := func(p *server.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 1} }
-	nats := func(p *server.Process) load.Door { return load.NATS{Address: p.NATS, Replicas: 1} }
+	jetstream := func(p *server.Process) load.Door { return natsDoor{Address: p.Kafka, Replicas: 1} }
+	nats := func(p *server.Process) load.Door { return natsDoor{Address: p.NATS, Replicas: 1} }
 	redis := func(p *server.Process) load.Door { return redisStreams{p.Kafka} }
 	member := func(data string) (*server.Process, error) {
 		return server.Start(server.Member(c.self, data, "--log-level", "info"))

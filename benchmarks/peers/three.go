@@ -32,7 +32,7 @@ func (c settings) threes() []peer {
 		{millThree, "three members, topics with three replicas, driven by franz-go", fsync, true, "", c.role("three"),
 			func(p *server.Process) load.Door { return franz.Door{Brokers: strings.Split(p.Kafka, ",")} }},
 		{jsThree, "three JetStream servers, R3 on files, sync always, asynchronous publishes", fsync, true, "", c.role("jetstream3"),
-			func(p *server.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 3} }},
+			func(p *server.Process) load.Door { return natsDoor{Address: p.Kafka, Replicas: 3} }},
 	}
 }
 

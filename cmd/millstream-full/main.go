@@ -6,6 +6,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/kafka"
 	"github.com/millstream-io/millstream/cluster/connectors/mongodb"
 	"github.com/millstream-io/millstream/cluster/connectors/mysql"
+	"github.com/millstream-io/millstream/cluster/connectors/nats"
 	"github.com/millstream-io/millstream/cluster/connectors/postgres"
 	"github.com/millstream-io/millstream/cluster/connectors/s3"
 	"github.com/millstream-io/millstream/cluster/connectors/sql"
@@ -27,7 +28,7 @@ func main() {
 func everything() worker.Config {
 	c := plugins.Light()
 	dialects := []sql.Dialect{postgresql.Dialect(), sqlmysql.Dialect(), sqlite.Dialect()}
-	c.Plugins = append(c.Plugins, postgres.Source(), kafka.Source(), kafka.Sink(),
+	c.Plugins = append(c.Plugins, postgres.Source(), kafka.Source(), kafka.Sink(), nats.Source(), nats.Sink(),
 		sql.Source(dialects...), sql.Sink(dialects...), mysql.Source(), mongodb.Source(), mongodb.Sink(), s3.Source(), s3.Sink())
 	c.Elsewhere = nil
 	return c

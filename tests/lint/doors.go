@@ -57,7 +57,8 @@ var doors = map[string][]string{
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
 	"cluster/gateway/nats/jetstream": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/nats/router",
-		"partition/config", "partition/queue", "partition/stream", "proto/access", "proto/fault", "proto/nats", "proto/record",
+		"partition/config", "partition/queue", "partition/stream", "proto/access", "proto/fault", "proto/nats", "proto/nats/jsapi",
+		"proto/record",
 	},
 	"cluster/gateway/grpc": {
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
@@ -69,6 +70,9 @@ var doors = map[string][]string{
 	},
 }
 
+// anyDoor knows nothing of a member, like the standard library.
+const anyDoor = "proto/sorting"
+
 // doorsApart keeps doors from what is behind the port and from each other. Tests are free: they play what is behind.
 func doorsApart(s *source) []finding {
 	if s.test || !s.under("cluster/gateway") {
@@ -76,7 +80,7 @@ func doorsApart(s *source) []finding {
 	}
 	var out []finding
 	for _, to := range sortedImports(s) {
-		if dir, ok := local(to); ok && !slices.Contains(doors[s.dir], dir) {
+		if dir, ok := local(to); ok && dir != anyDoor && !slices.Contains(doors[s.dir], dir) {
 			out = append(out, finding{"doors-apart", s.path, dir,
 				fmt.Sprintf("imports %s, this door may import: %s", dir, strings.Join(doors[s.dir], ", "))})
 		}

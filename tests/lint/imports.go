@@ -61,7 +61,7 @@ var owners = []owner{
 		may: []string{"cluster/host/...", kafkaConnector, "cmd/...", "tests/...", "benchmarks/..."}},
 	{what: "github.com/nats-io/nats-server", may: []string{"benchmarks/peers/...", "tests/connect"}},
 	{what: "github.com/nats-io", tests: true, may: []string{
-		"cluster/gateway/nats/...", "cluster/connectors/nats", "cmd/...", "tests/...", "benchmarks/...",
+		"cluster/connectors/nats", "cmd/examples/...", "tests/...", "benchmarks/...",
 	}},
 	{what: "github.com/jackc", tests: true, may: []string{
 		"cluster/connectors/postgres", "cluster/connectors/sql/...", "cmd/examples/...", "tests/...", "benchmarks/...",

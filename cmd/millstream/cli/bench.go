@@ -229,7 +229,7 @@ func (b *bench) failed(what string, err error) error {
 			f.hint("`millstream acl why` names the rule that is missing")
 		}
 	case "nats":
-		f, flag = natsRefused(what, err), natsFlag
+		flag = natsFlag
 	}
 	switch f.code {
 	case exitNotFound:

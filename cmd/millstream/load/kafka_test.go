@@ -205,7 +205,8 @@ func TestKafkaLogin(t *testing.T) {
 		kfake.Superuser("PLAIN", "u", "right"), kfake.Superuser("SCRAM-SHA-256", "u", "right"), kfake.Superuser("SCRAM-SHA-512", "u", "right"))
 	for _, password := range []string{"right", "wrong"} {
 		auth := scram.Auth{User: "u", Pass: password}
-		for _, m := range []sasl.Mechanism{plain.Auth{User: "u", Pass: password}.AsMechanism(), auth.AsSha256Mechanism(), auth.AsSha512Mechanism()} {
+		inPlain := plain.Auth{User: "u", Pass: password}.AsMechanism()
+		for _, m := range []sasl.Mechanism{inPlain, auth.AsSha256Mechanism(), auth.AsSha512Mechanism()} {
 			b := brokersAt(c.ListenAddrs()[0])
 			b.Login = m
 			if err := b.Ping(patient(t)); (err == nil) != (password == "right") {

@@ -115,9 +115,8 @@ func (t *kafkaTransport) askController(ctx context.Context, q kmsg.Request) (kms
 func (t *kafkaTransport) CreateTopics(ctx context.Context, topics []client.NewTopic) ([]client.TopicAnswer, error) {
 	answers := make([]client.TopicAnswer, len(topics))
 	for i, topic := range topics {
-		a, err := t.askController(ctx, &kmsg.CreateTopicsRequest{TimeoutMillis: millis(kafkaPatience / 2), Topics: []kmsg.CreateTopicsRequestTopic{
-			{Topic: topic.Name, NumPartitions: int32(topic.Partitions), ReplicationFactor: -1},
-		}})
+		one := []kmsg.CreateTopicsRequestTopic{{Topic: topic.Name, NumPartitions: int32(topic.Partitions), ReplicationFactor: -1}}
+		a, err := t.askController(ctx, &kmsg.CreateTopicsRequest{TimeoutMillis: millis(kafkaPatience / 2), Topics: one})
 		if err != nil {
 			return nil, err
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/http"
 	"github.com/millstream-io/millstream/cluster/connectors/influxdb"
 	"github.com/millstream-io/millstream/cluster/connectors/mqtt"
-	"github.com/millstream-io/millstream/cluster/connectors/nats"
 	"github.com/millstream-io/millstream/cluster/connectors/opensearch"
 	"github.com/millstream-io/millstream/cluster/connectors/redis"
 	"github.com/millstream-io/millstream/cluster/worker"
@@ -18,7 +17,7 @@ import (
 
 // Heavy names the connectors that only millstream-full has.
 var Heavy = []string{
-	"postgres-cdc", "io.debezium.connector.postgresql.PostgresConnector", "kafka-source", "kafka-sink",
+	"postgres-cdc", "io.debezium.connector.postgresql.PostgresConnector", "kafka-source", "kafka-sink", "nats-source", "nats-sink",
 	"sql-source", "io.confluent.connect.jdbc.JdbcSourceConnector", "io.aiven.connect.jdbc.JdbcSourceConnector",
 	"sql-sink", "io.confluent.connect.jdbc.JdbcSinkConnector", "io.aiven.connect.jdbc.JdbcSinkConnector",
 	"mysql-cdc", "io.debezium.connector.mysql.MySqlConnector", "io.debezium.connector.mariadb.MariaDbConnector",
@@ -29,7 +28,7 @@ var Heavy = []string{
 func Light() worker.Config {
 	c := worker.Config{Elsewhere: map[string]string{}, Plugins: []connect.Plugin{
 		file.Source(), file.Sink(), generator.Source(), exec.Source(), exec.Sink(), exec.Task(),
-		http.Source(), http.Sink(), http.Webhook(), nats.Source(), nats.Sink(), mqtt.Source(), mqtt.Sink(),
+		http.Source(), http.Sink(), http.Webhook(), mqtt.Source(), mqtt.Sink(),
 		redis.Source(), redis.Sink(), opensearch.Sink(), influxdb.Sink(), graphite.Sink(),
 	}}
 	c.Transforms = append(c.Transforms, expression.Expr()) // its language is linked for the filters of searches

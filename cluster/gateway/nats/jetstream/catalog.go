@@ -9,12 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	js "github.com/nats-io/nats.go/jetstream"
-
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/nats"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 	"github.com/millstream-io/millstream/proto/record"
 )
 

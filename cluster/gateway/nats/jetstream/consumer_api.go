@@ -5,13 +5,12 @@ import (
 	"strings"
 	"time"
 
-	js "github.com/nats-io/nats.go/jetstream"
-
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
 // api answers a request; op is what follows "CONSUMER." in its subject. It has a goroutine of its own, and may block.

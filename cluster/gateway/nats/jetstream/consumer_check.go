@@ -7,11 +7,10 @@ import (
 	"strings"
 	"time"
 
-	js "github.com/nats-io/nats.go/jetstream"
-
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/proto/nats"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
 // Refusals of a consumer that several places say, with JetStream's numbers and words. The others stand at their rules.

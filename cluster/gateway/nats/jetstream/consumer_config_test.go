@@ -7,12 +7,11 @@ import (
 	"testing"
 	"time"
 
-	js "github.com/nats-io/nats.go/jetstream"
-
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/queue"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
 // ordersTopic is a stream "orders" of the subjects "orders.*".

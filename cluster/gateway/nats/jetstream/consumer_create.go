@@ -6,13 +6,12 @@ import (
 	"errors"
 	"strings"
 
-	js "github.com/nats-io/nats.go/jetstream"
-
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
 // consumerRequest is the body of CONSUMER.CREATE.

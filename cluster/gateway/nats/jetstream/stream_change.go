@@ -3,14 +3,13 @@ package jetstream
 import (
 	"reflect"
 
-	js "github.com/nats-io/nats.go/jetstream"
-
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 	"github.com/millstream-io/millstream/proto/sorting"
 )
 

@@ -10,10 +10,9 @@ import (
 	"strings"
 	"time"
 
-	js "github.com/nats-io/nats.go/jetstream"
-
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/nats"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
 // The refusals of a stream's settings.

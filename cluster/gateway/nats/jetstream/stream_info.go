@@ -6,12 +6,11 @@ import (
 	"sync"
 	"time"
 
-	js "github.com/nats-io/nats.go/jetstream"
-
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 	"github.com/millstream-io/millstream/proto/sorting"
 )
 

@@ -5,10 +5,9 @@ import (
 	"strconv"
 	"time"
 
-	js "github.com/nats-io/nats.go/jetstream"
-
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/nats"
+	js "github.com/millstream-io/millstream/proto/nats/jsapi"
 )
 
 // roomyBatchBytes is max.message.bytes of a topic that is made for a stream: the largest message, and room for its subject and

@@ -1,0 +1,75 @@
+package jsapi
+
+import "time"
+
+// ConsumerConfig is the settings of a consumer. With a DeliverSubject it pushes.
+type ConsumerConfig struct {
+	Name        string            `json:"name,omitempty"`
+	Durable     string            `json:"durable_name,omitempty"`
+	Description string            `json:"description,omitempty"`
+	Metadata    map[string]string `json:"metadata,omitempty"`
+
+	FilterSubject  string        `json:"filter_subject,omitempty"`
+	FilterSubjects []string      `json:"filter_subjects,omitempty"`
+	DeliverPolicy  DeliverPolicy `json:"deliver_policy"`
+	OptStartSeq    uint64        `json:"opt_start_seq,omitempty"`
+	OptStartTime   *time.Time    `json:"opt_start_time,omitempty"`
+	ReplayPolicy   ReplayPolicy  `json:"replay_policy"`
+	HeadersOnly    bool          `json:"headers_only,omitempty"`
+	PauseUntil     *time.Time    `json:"pause_until,omitempty"`
+
+	AckPolicy       AckPolicy       `json:"ack_policy"`
+	AckWait         time.Duration   `json:"ack_wait,omitempty"`
+	BackOff         []time.Duration `json:"backoff,omitempty"`
+	MaxDeliver      int             `json:"max_deliver,omitempty"`
+	MaxAckPending   int             `json:"max_ack_pending,omitempty"`
+	SampleFrequency string          `json:"sample_freq,omitempty"`
+
+	Replicas          int           `json:"num_replicas"`
+	MemoryStorage     bool          `json:"mem_storage,omitempty"`
+	InactiveThreshold time.Duration `json:"inactive_threshold,omitempty"`
+
+	// Of pulls.
+	MaxWaiting         int            `json:"max_waiting,omitempty"`
+	MaxRequestBatch    int            `json:"max_batch,omitempty"`
+	MaxRequestMaxBytes int            `json:"max_bytes,omitempty"`
+	MaxRequestExpires  time.Duration  `json:"max_expires,omitempty"`
+	PriorityPolicy     PriorityPolicy `json:"priority_policy,omitempty"`
+	PriorityGroups     []string       `json:"priority_groups,omitempty"`
+	PinnedTTL          time.Duration  `json:"priority_timeout,omitempty"`
+
+	// Of pushing.
+	DeliverSubject string        `json:"deliver_subject,omitempty"`
+	DeliverGroup   string        `json:"deliver_group,omitempty"`
+	IdleHeartbeat  time.Duration `json:"idle_heartbeat,omitempty"`
+	FlowControl    bool          `json:"flow_control,omitempty"`
+	RateLimit      uint64        `json:"rate_limit_bps,omitempty"`
+}
+
+// ConsumerInfo answers CONSUMER.CREATE and INFO.
+type ConsumerInfo struct {
+	Stream    string         `json:"stream_name"`
+	Name      string         `json:"name"`
+	Config    ConsumerConfig `json:"config"`
+	Cluster   *ClusterInfo   `json:"cluster,omitempty"`
+	Created   time.Time      `json:"created"`
+	TimeStamp time.Time      `json:"ts"` // of the answer
+
+	Delivered      SequenceInfo `json:"delivered"`
+	AckFloor       SequenceInfo `json:"ack_floor"`
+	NumPending     uint64       `json:"num_pending"` // not delivered yet
+	NumAckPending  int          `json:"num_ack_pending"`
+	NumRedelivered int          `json:"num_redelivered"`
+	NumWaiting     int          `json:"num_waiting"` // pulls
+
+	PushBound      bool          `json:"push_bound,omitempty"`
+	Paused         bool          `json:"paused,omitempty"`
+	PauseRemaining time.Duration `json:"pause_remaining,omitempty"`
+}
+
+// SequenceInfo is a position, counted in deliveries and in the stream.
+type SequenceInfo struct {
+	Consumer uint64     `json:"consumer_seq"`
+	Stream   uint64     `json:"stream_seq"`
+	Last     *time.Time `json:"last_active,omitempty"`
+}
