@@ -226,7 +226,7 @@ func (b *bench) failed(what string, err error) error {
 	switch b.Door {
 	case "kafka":
 		if flag = kafkaDoor.flag; fault.CodeOf(err).Denied() { // the protocol carries no hint
-			f.hint("`millstream acl why` names the rule that is missing")
+			return f.hint("`millstream acl why` names the rule that is missing")
 		}
 	case "nats":
 		flag = natsFlag

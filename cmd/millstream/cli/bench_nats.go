@@ -36,8 +36,8 @@ func (b *bench) nats(writes bool) (benchDoor, error) {
 		DialTimeout: dialTimeout, Timeout: c.Duration("timeout"),
 	}
 	if err := d.Ping(c.Context); err != nil {
-		if c.Context.Err() != nil {
-			return nil, c.Context.Err()
+		if c.Err() != nil {
+			return nil, c.Err()
 		}
 		return nil, w.natsUnanswered(err)
 	}

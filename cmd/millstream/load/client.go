@@ -109,7 +109,7 @@ func (d ClientDoor) reader(ctx context.Context, from client.Start, topics []stri
 	if err != nil {
 		return nil, err
 	}
-	r := clientReader{c, c.Consumer()}
+	r := clientReader{c, c.Consumer(client.OnOutOfRange(client.FromEarliest()))} // retention may overtake it
 	for _, name := range topics {
 		if err := r.k.Assign(ctx, name, from); err != nil {
 			r.Close()
