@@ -37,7 +37,7 @@ func TestLightNamesTheRest(t *testing.T) {
 	if known := append(names(light), plugins.Heavy...); !slices.Equal(slices.Sorted(slices.Values(known)), slices.Sorted(slices.Values(all))) {
 		t.Errorf("millstream knows %v\nof %v", known, all)
 	}
-	heavy := regexp.MustCompile(`modernc\.org|mongo-driver|minio-go|go-mysql|jackc|franz-go/pkg/kgo|nats-io`)
+	heavy := regexp.MustCompile(`modernc\.org|mongo-driver|minio-go|go-mysql|jackc|franz-go/pkg/kgo|nats-io|paho|redigo`)
 	for program, want := range map[string]bool{"../millstream": false, ".": true} {
 		linked, err := exec.Command("go", "list", "-deps", program).Output()
 		if err != nil || heavy.Match(linked) != want {

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Brokers is the way to servers that speak Kafka's protocol. Topics can be made from its version 2.4 on.
+// Brokers is the way to servers that speak Kafka's protocol: that of 0.11 or later, of 2.4 to make topics.
 type Brokers struct {
 	Seeds []string
 	// Dial makes a connection, with TLS where that is wanted. It bounds its own time.
