@@ -71,7 +71,7 @@ func (d *drive) Load(r record.ReplicaID) (state.Tail, []state.Row, error) {
 	return d.Memory.Load(r)
 }
 
-// bench is one replica, the only one of its partition, on a real actor system.
+// bench is one replica, by default the only one of its partition, on a real actor system.
 type bench struct {
 	t        *testing.T
 	drive    *drive
@@ -83,7 +83,8 @@ type bench struct {
 	applied  func(partition.Machine)
 	leads    func(record.Epoch)
 	keys     func(int) (func(), bool)
-	gone     atomic.Bool // ports are not given any more
+	wire     func(*Ports) // changes them; may be nil
+	gone     atomic.Bool  // ports are not given any more
 	stopped  chan error
 	restarts atomic.Int32
 	received atomic.Int64
@@ -122,12 +123,16 @@ func (b *bench) ports(actors.Identity) Ports {
 	if b.gone.Load() {
 		return Ports{}
 	}
-	return Ports{
+	p := Ports{
 		Config: partition.Config{
 			Group: record.TopicPartition{Partition: 3}, ID: 1, Voters: []record.ReplicaID{1}, Settings: *b.settings.Load(),
 		},
 		Machine: b.machine, Store: b.drive, View: &b.view, Applied: b.applied, Leads: b.leads, Keys: b.keys,
 	}
+	if b.wire != nil {
+		b.wire(&p)
+	}
+	return p
 }
 
 // answer is what an Ask brought.

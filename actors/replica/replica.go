@@ -339,10 +339,10 @@ func (s *shell) step(c actors.Context, in partition.Input) {
 	if before == nil && e.View != nil && s.p.Replayed != nil {
 		s.p.Replayed(s.machine) // before a message to others: it may say where they are
 	}
-	s.send(e)
 	if e.View != nil {
-		s.p.View.Store(e.View)
+		s.p.View.Store(e.View) // before followers hear of a commit: their readers come here for the next offset
 	}
+	s.send(e)
 	opens := !s.open && e.View != nil && (e.View.Ready || (!e.View.Leader && e.View.LeaderReplica != 0))
 	if s.untold = s.untold || e.Applied; s.untold && (s.open || opens) && s.p.Applied != nil {
 		s.untold = false
