@@ -12,8 +12,6 @@ import (
 // Door is a load.Door to a server that speaks Kafka's protocol.
 type Door struct {
 	Brokers []string
-	// Options are added to those of the writers; readers and Create take only what Connect says.
-	Options []kgo.Opt
 	// Configs are those of the topics that Create makes.
 	Configs map[string]string
 	// Connect is added to every client's options.
@@ -77,12 +75,9 @@ func (k Door) Length(ctx context.Context, topic string) (records int64, err erro
 	return records, nil
 }
 
-// Writer connects a producer. It compresses nothing and waits for no fuller batch unless the options say so.
+// Writer connects a producer. It compresses nothing and waits for no fuller batch.
 func (k Door) Writer(ctx context.Context, topic string) (load.Writer, error) {
-	opts := []kgo.Opt{
-		kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0),
-	}
-	c, err := k.client(append(opts, k.Options...)...)
+	c, err := k.client(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
 	if err != nil {
 		return nil, err
 	}

@@ -92,13 +92,13 @@ func (c *natsConnection) greet(ctx context.Context, d NATS) (in *bufio.Reader, e
 	}
 	keep := context.AfterFunc(ctx, func() { _ = plain.Close() })
 	c.conn = plain
-	if in, err = c.logIn(d); err != nil && ctx.Err() == nil {
-		return nil, err
+	if in, err = c.logIn(d); !keep() {
+		err = unreachable(c.address, errors.New("no greeting in time: is that a NATS door?"))
 	}
-	if !keep() {
-		return nil, unreachable(c.address, errors.New("no greeting in time: is that a NATS door?"))
+	if err != nil {
+		_ = plain.Close()
 	}
-	return in, nil
+	return in, err
 }
 
 func (c *natsConnection) logIn(d NATS) (*bufio.Reader, error) {

@@ -6,10 +6,9 @@ import (
 	"math"
 	"math/big"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // ToGo is v for libraries: an Object and a Map as a map[string]any, an array as a new []any. Scalars stay as they are in the tree.
@@ -93,7 +92,7 @@ func fromMap(r reflect.Value, depth int) (any, error) {
 		}
 		members = append(members, Member{Value{}.keyText(key), value})
 	}
-	sorting.SortFunc(members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return Unique(members), nil
 }
 
