@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/actors/link/mem"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -63,5 +65,43 @@ func TestBehind(t *testing.T) {
 		if g := a.(*kmsg.OffsetFetchResponse).Groups[0]; g.ErrorCode == 0 {
 			t.Error("a member that knows nothing of groups says that one has no position")
 		}
+	})
+}
+
+// Goal: a leader that may have been replaced does not call an offset beyond its end out of range: the reader may have it from the
+// next one, and would begin anew. Method: it is asked with its followers in reach, and in the moment in which it has lost them.
+func TestBeyondTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTrio(t)
+		defer w.close()
+		w.until("the vote of all", func() bool { return w.voters() == 3 })
+		cl := newWire(w.dial, w.addresses()...).client(t, kgo.DefaultProduceTopic("t"))
+		defer cl.Close()
+		admin, ctx := kadm.NewClient(cl), context.Background()
+		if r, err := admin.CreateTopic(ctx, 1, 3, nil, "t"); err != nil || r.Err != nil {
+			t.Fatal(r, err)
+		}
+		if err := cl.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		leader := w.leaderOf("t")
+		fetch := func() []broker.FetchedPartition {
+			got := make(chan broker.Fetched, 1)
+			from := func(o record.Offset) broker.FetchPartition {
+				return broker.FetchPartition{Topic: "t", From: o, MaxBytes: 1000, Epoch: record.NoEpoch, LastEpoch: record.NoEpoch}
+			}
+			w.member(leader).broker.Fetch(broker.Fetch{MaxBytes: 1000, Partitions: []broker.FetchPartition{from(5), from(0), from(6)}},
+				func(a broker.Fetched) { got <- a })
+			return (<-got).Partitions
+		}
+		want := func(code fault.Code) {
+			t.Helper()
+			if p := fetch(); fault.CodeOf(p[0].Err) != code || fault.CodeOf(p[2].Err) != code || len(p[1].Batches) != 1 {
+				t.Errorf("the answer is %+v; want %s, a batch, %[2]s", p, code)
+			}
+		}
+		want(fault.OffsetOutOfRange)
+		w.cut(record.MemberID(leader), true)
+		want(fault.NotLeader)
 	})
 }

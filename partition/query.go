@@ -12,7 +12,10 @@ import (
 // by a []producer.Active, ascending by id. It needs no machine.
 type Producers struct{}
 
-// query is a question to the machine, or for the producers. It may be answered once applied ≥ at, where at is known.
+// Leads is the question of a Query that only has the peers confirm the leader. It has no answer, and needs no machine.
+type Leads struct{}
+
+// query is a question to the machine, or one that needs none. It may be answered once applied ≥ at, where at is known.
 type query struct {
 	Query
 	round uint64 // the ReadIndex that stands for it, 0 while none does
@@ -30,8 +33,9 @@ type readIndex struct {
 
 func (r *Replica) onQuery(in Query) {
 	_, producers := in.Question.(Producers)
+	_, leads := in.Question.(Leads)
 	switch {
-	case r.cfg.Machine == nil && !producers:
+	case r.cfg.Machine == nil && !producers && !leads:
 		r.refuse(in.Req, fault.New(fault.InvalidRequest, "%s has no machine that answers questions", r.cfg.Name))
 	case !r.leading:
 		r.refuse(in.Req, r.notLeader())
@@ -118,8 +122,11 @@ func (r *Replica) answerQueries() {
 }
 
 func (r *Replica) answer(question any) any {
-	if _, ok := question.(Producers); ok {
+	switch question.(type) {
+	case Producers:
 		return r.producers.Active(r.wallMs())
+	case Leads:
+		return nil
 	}
 	return r.cfg.Machine.Query(question)
 }

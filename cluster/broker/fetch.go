@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/millstream-io/millstream/actors/replica"
@@ -37,6 +38,8 @@ type read struct {
 	lost   error
 	loan   state.Loan
 	got    int
+
+	confirmed map[int]error // by the number of a partition: nil where its followers have confirmed its leader, else the refusal
 }
 
 // round is one wait: a watch at each partition, the first of which to fire ends it.
@@ -58,12 +61,19 @@ func (r *read) attempt() {
 	views := make([]*segment.View, len(out))
 	replicas := make([]Replica, len(out))
 	refused := false
+	var doubted []int
 	for i, p := range r.f.Partitions {
 		v, at, err := r.b.view(p.Topic, p.TopicID, p.Partition, p.Epoch)
 		replicas[i] = at
 		if err == nil {
 			views[i] = r.visible(v)
 			err = inRange(views[i], p, r.f.Near)
+			if beyondLeader(v, p.From) {
+				refusal, asked := r.confirmed[i]
+				if err = cmp.Or(refusal, err); !asked {
+					doubted = append(doubted, i)
+				}
+			}
 		}
 		out[i] = answer(v, p, err)
 		if err != nil {
@@ -72,6 +82,10 @@ func (r *read) attempt() {
 		if out[i].Diverging != nil || out[i].Err != nil {
 			views[i], refused = nil, true
 		}
+	}
+	if len(doubted) > 0 {
+		r.confirmLeaders(doubted, replicas)
+		return
 	}
 	r.got = 0
 	if cold := r.readCached(out, views, 0); cold < len(out) {
