@@ -2,6 +2,7 @@ package engine
 
 import (
 	"container/list"
+	"slices"
 	"sync"
 	"time"
 )
@@ -21,23 +22,27 @@ const (
 //
 // A block that is still being written to is kept as far as it was written when it was read.
 //
+// It begins narrow, with the places of one stripe: one reader never comes back to a block, and needs no more. It takes all its places
+// when a block is missed that they would have kept, or when none is free.
+//
 // All methods are safe for concurrent use. A nil *blockCache has nothing and takes nothing.
 type blockCache struct {
 	start func(func())
 	busy  func() bool // whether somebody writes; nil: nobody
 	turn  sync.Mutex  // of who reads a piece while somebody writes
 
-	mu     sync.Mutex
-	most   int // blocks
-	blocks map[blockID]*block
-	order  *list.List // of *block, the one that was used last in front
-	places blockPlaces
-	flying int
-	made   int  // blocks that were ever asked for
-	lent   int  // blocks and scratches that somebody holds
-	used   bool // since the last sweep
-	sweep  *time.Timer
-	closed bool
+	mu      sync.Mutex
+	most    int // blocks
+	blocks  map[blockID]*block
+	order   *list.List // of *block, the one that was used last in front
+	places  blockPlaces
+	evicted []blockID // the last blocks that had to go while it is narrow, as many as more places would have kept
+	flying  int
+	made    int  // blocks that were ever asked for
+	lent    int  // blocks and scratches that somebody holds
+	used    bool // since the last sweep
+	sweep   *time.Timer
+	closed  bool
 
 	scratches []*scratch // nobody's
 	scratched int        // that there are
@@ -312,9 +317,11 @@ func (c *blockCache) close() {
 // placeLocked finds a place for a block, if possible behind the one before it in the file, and reports whether there
 // is one.
 func (c *blockCache) placeLocked(id blockID) (place int, ok bool) {
-	c.places.grow(c.most)
+	if c.places.grow(min(c.most, stripeBlocks)); slices.Contains(c.evicted, id) {
+		c.widenLocked()
+	}
 	if before := c.blocks[blockID{id.file, id.n - 1}]; before != nil {
-		if place, ok := c.places.behind(before.place); ok && c.clearLocked(place, c.most/4) {
+		if place, ok := c.places.behind(before.place); ok && c.clearLocked(place, len(c.places.at)/4) {
 			return place, true
 		}
 	}
@@ -322,11 +329,21 @@ func (c *blockCache) placeLocked(id blockID) (place int, ok bool) {
 		return place, true
 	}
 	for e := c.order.Back(); e != nil; e = e.Prev() {
-		if b := e.Value.(*block); c.clearLocked(b.place, 0) {
+		b := e.Value.(*block)
+		awaited := c.narrowLocked() && b.unread == blockBytes // it was asked for ahead, and its reader is still to come
+		if !awaited && c.clearLocked(b.place, 0) {
 			return b.place, true
 		}
 	}
-	return 0, false
+	c.widenLocked()
+	return c.places.empty()
+}
+
+func (c *blockCache) narrowLocked() bool { return len(c.places.at) < c.most }
+
+func (c *blockCache) widenLocked() {
+	c.places.grow(c.most)
+	c.evicted = nil
 }
 
 // clearLocked makes sure that a place is free, unless its block was used since so many others were asked for, or
@@ -340,6 +357,9 @@ func (c *blockCache) clearLocked(place, age int) bool {
 		return false
 	}
 	c.dropLocked(b)
+	if more := c.most - len(c.places.at); more > 0 {
+		c.evicted = append(c.evicted[max(0, len(c.evicted)+1-more):], b.id)
+	}
 	return true
 }
 
@@ -394,5 +414,6 @@ func (c *blockCache) giveBack() {
 		}
 	}
 	c.places.trim()
+	c.evicted = nil
 	c.dropScratchesLocked()
 }

@@ -116,3 +116,33 @@ func TestBlockCacheGivesBack(t *testing.T) {
 		t.Error("a closed cache reads a block")
 	}
 }
+
+// Goal: one reader takes the memory of one stripe however far it reads, and reads no block twice; a second one that follows it at more than
+// that distance gets all places, and is soon served by the first one's blocks. Method: both go through a file of 200 blocks.
+func TestBlockCacheWidens(t *testing.T) {
+	t.Parallel()
+	const blocks, size = 200, 256 << 10
+	for name, c := range map[string]struct {
+		behind        []int64 // blocks that each reader is behind the first
+		places, reads int     // reads: of blocks, at most
+	}{
+		"one reader":     {[]int64{0}, stripeBlocks, blocks},
+		"one follows it": {[]int64{0, 20}, defaultReadCache / blockBytes, blocks + 20},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, _ := sparseBucket(t, blocks*blockBytes)
+			to := make([]byte, size)
+			for first := int64(0); first < blocks*blockBytes; first += size {
+				for _, behind := range c.behind {
+					wants := []wantedValue{{index: 1, at: first - behind*blockBytes, size: size}}
+					if wants[0].at >= 0 && !b.fromBlocks(wants, to) && b.askBlocks(wants[0], true) {
+						b.fromBlocks(wants, to)
+					}
+				}
+			}
+			if places := len(b.blocks.places.at); places != c.places || b.blocks.made < blocks || b.blocks.made > c.reads {
+				t.Errorf("%d places, and %d blocks were read; want %d, and at most %d", places, b.blocks.made, c.places, c.reads)
+			}
+		})
+	}
+}

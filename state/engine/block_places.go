@@ -1,5 +1,7 @@
 package engine
 
+import "slices"
+
 // stripeBlocks is how many blocks stand side by side in one piece of memory.
 const stripeBlocks = 16
 
@@ -69,8 +71,11 @@ func (p *blockPlaces) memory(place int, from, n int64) []byte {
 	return p.stripes[place/stripeBlocks][from : from+n : from+n]
 }
 
-// trim gives the memory back in which nothing stands.
+// trim gives the memory back in which nothing stands, and the places too where nothing stands at all.
 func (p *blockPlaces) trim() {
+	if !slices.ContainsFunc(p.at, func(b *block) bool { return b != nil }) {
+		*p = blockPlaces{}
+	}
 	for n := range p.stripes {
 		used := false
 		for i := n * stripeBlocks; i < min((n+1)*stripeBlocks, len(p.at)); i++ {
