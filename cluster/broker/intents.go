@@ -82,7 +82,7 @@ type Fetch struct {
 	// ListAborted leaves aborted batches as they are and names their transactions, for readers that leave them out themselves.
 	ListAborted bool
 
-	// Borrow says that the caller only writes the batches to a client and gives them back right then: they may be
+	// Borrow says that the caller only copies the batches, or writes them to a client, and gives them back right then: they may be
 	// memory of the store, which has little of it to lend.
 	Borrow bool
 

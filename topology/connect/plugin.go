@@ -67,8 +67,8 @@ func (g Guarantee) String() string {
 type Source interface {
 	// Open connects. Its context lasts until Close.
 	Open(ctx context.Context, from Resume) error
-	// Read returns the next records, about a megabyte of them at most, which are the caller's. When there are none it waits, but
-	// for 200 ms at most. io.EOF says that there will never be more; it comes without records.
+	// Read returns the next records, about a megabyte of them at most, which are the caller's; the next call may use their list again.
+	// When there are none it waits, but for 200 ms at most. io.EOF says that there will never be more; it comes without records.
 	Read(ctx context.Context) ([]Record, error)
 	// Acked says that all up to these positions, the newest of each Where that has moved, is durable and will not be asked for again.
 	Acked(ctx context.Context, up []Position) error

@@ -102,6 +102,7 @@ type source struct {
 	round   []*cursor // whose turn is still to come
 	busy    bool      // something was read in this round
 	buffer  []byte
+	list    []connect.Record // of the last Read, for its room
 }
 
 func (s *source) Open(_ context.Context, from connect.Resume) (err error) {
@@ -128,6 +129,8 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 			return nil, err
 		}
 	}
+	clear(s.list)
+	records = s.list[:0]
 	for read := int64(0); len(s.round) > 0 && read < enough && len(records) < 1000; s.round = s.round[1:] {
 		c := s.round[0]
 		before := c.at
@@ -136,7 +139,9 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 		}
 		read += max(0, c.at-before)
 	}
+	s.list = records
 	if s.busy = s.busy || len(records) > 0; !s.busy {
+		s.list = nil // an idle task keeps no room
 		select {
 		case <-time.After(lookEvery):
 		case <-ctx.Done():

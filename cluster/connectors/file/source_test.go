@@ -253,7 +253,7 @@ func TestAnnouncedAndForgotten(t *testing.T) {
 	read := func() []connect.Record {
 		records, err := r.Read(t.Context())
 		f.must(err)
-		return records
+		return append([]connect.Record(nil), records...)
 	}
 	first := read()
 	if len(first) != 1 || first[0].Topic != "" || read() != nil {

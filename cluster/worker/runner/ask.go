@@ -144,6 +144,7 @@ func (s *site) scan(ctx context.Context, t *placement.Topic, p int, from record.
 		got, err := ask(ctx, s, func(deadline time.Time, done func(broker.FetchedPartition, error)) {
 			f := broker.Fetch{
 				Who: s.who, Partitions: []broker.FetchPartition{fetchOf(t, p, from)}, MinBytes: 1, MaxBytes: fetchBytes, Deadline: deadline,
+				Borrow: true,
 			}
 			s.Port.Fetch(f, func(a broker.Fetched) {
 				got := keep(a)[0]
@@ -177,8 +178,8 @@ func fetchOf(t *placement.Topic, p int, from record.Offset) broker.FetchPartitio
 	}
 }
 
-// keep copies an answer, one batch to a slice, and gives it back. So nothing is held by an answer that nobody waits for any more, and a
-// sink may keep headers.
+// keep copies an answer, one batch to a slice, and gives it back. So it may be borrowed, nothing is held by an answer that nobody waits
+// for any more, and a sink may keep headers.
 func keep(a broker.Fetched) []broker.FetchedPartition {
 	parts := slices.Clone(a.Partitions)
 	for i := range parts {

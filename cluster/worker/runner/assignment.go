@@ -119,7 +119,7 @@ func newFetcher(s *site, parts []*part) *fetcher {
 func (f *fetcher) ask() {
 	f.turn = (f.turn + 1) % len(f.parts)
 	f.asked = append(append(f.asked[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
-	q := broker.Fetch{Who: f.who, MinBytes: 1, MaxBytes: fetchBytes, Deadline: f.Task.Now().Add(beat), ReadCommitted: true}
+	q := broker.Fetch{Who: f.who, MinBytes: 1, MaxBytes: fetchBytes, Deadline: f.Task.Now().Add(beat), ReadCommitted: true, Borrow: true}
 	for _, p := range f.asked {
 		q.Partitions = append(q.Partitions, fetchOf(p.topic, p.number, p.next))
 	}

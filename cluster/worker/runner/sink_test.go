@@ -1,6 +1,7 @@
 package runner_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -437,4 +439,35 @@ func BenchmarkSink(b *testing.B) {
 	b.SetBytes(100)
 	b.ResetTimer()
 	w.ends(l, errCrash)
+}
+
+// lender overwrites what it has lent when it gets it back, and lends nothing to a fetch that does not borrow.
+type lender struct {
+	runner.Port
+	out *atomic.Int64
+}
+
+func (l lender) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
+	return l.Port.Fetch(f, func(a broker.Fetched) {
+		lent, release := bytes.Join(a.Partitions[0].Batches, nil), a.Release
+		if a.Partitions[0].Batches = nil; f.Borrow && len(lent) > 0 {
+			a.Partitions[0].Batches = [][]byte{lent[:len(lent)/2], lent[len(lent)/2:]}
+		}
+		l.out.Add(1)
+		a.Release = func() { clear(lent); release(); l.out.Add(-1) }
+		done(a)
+	})
+}
+
+// Goal: a sink borrows what it reads, which spares the store a copy, and keeps none of it. Method: a port that lends in pieces.
+func TestSinkBorrows(t *testing.T) {
+	w := newWorld(t, 1)
+	w.fill(w.name, 0, 10, 1)
+	there, out := &target{}, new(atomic.Int64)
+	l := w.life(there.plugin())
+	l.Port = lender{member, out}
+	life := w.start(l)
+	w.until("all is written", there.has(10, 10))
+	w.must(life.stop())
+	w.until("all is given back", func() bool { return out.Load() == 0 })
 }
