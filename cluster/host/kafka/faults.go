@@ -14,28 +14,14 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// codes are those of Kafka's numbers. Where several share a number, the first is the one that Kafka means.
-var codes = func() map[int16]fault.Code {
-	m := map[int16]fault.Code{
-		kerr.NotEnoughReplicasAfterAppend.Code:       fault.NotEnoughReplicas,
-		kerr.BrokerNotAvailable.Code:                 fault.LeaderNotAvailable,
-		kerr.ReplicaNotAvailable.Code:                fault.LeaderNotAvailable,
-		kerr.TopicAuthorizationFailed.Code:           fault.TopicDenied,
-		kerr.GroupAuthorizationFailed.Code:           fault.GroupDenied,
-		kerr.ClusterAuthorizationFailed.Code:         fault.ClusterDenied,
-		kerr.TransactionalIDAuthorizationFailed.Code: fault.TransactionalIDDenied,
-		kerr.SaslAuthenticationFailed.Code:           fault.AuthenticationFailed,
-		kerr.UnsupportedSaslMechanism.Code:           fault.UnsupportedSASLMechanism,
-		kerr.IllegalSaslState.Code:                   fault.IllegalSASLState,
-		kerr.TopicDeletionDisabled.Code:              fault.PolicyViolation,
-	}
-	for c := fault.None; c <= fault.TransactionAbortable; c++ {
-		if _, taken := m[c.Kafka()]; !taken {
-			m[c.Kafka()] = c
-		}
-	}
-	return m
-}()
+// codes are for the numbers that a member never sends, or with which Kafka means another code than the first that travels under them.
+var codes = map[int16]fault.Code{
+	kerr.NotEnoughReplicasAfterAppend.Code:       fault.NotEnoughReplicas,
+	kerr.BrokerNotAvailable.Code:                 fault.LeaderNotAvailable,
+	kerr.ReplicaNotAvailable.Code:                fault.LeaderNotAvailable,
+	kerr.TransactionalIDAuthorizationFailed.Code: fault.TransactionalIDDenied,
+	kerr.TopicDeletionDisabled.Code:              fault.PolicyViolation,
+}
 
 var hints = map[int16]string{
 	kerr.TopicAuthorizationFailed.Code: "allow this user to read the inputs, to write the outputs, and everything on the topics " +
@@ -66,6 +52,9 @@ func refusal(number int16, said *string, format string, args ...any) error {
 	}
 	known := kerr.TypedErrorForCode(number)
 	code, ok := codes[number]
+	if !ok {
+		code, ok = fault.CodeOfKafka(number)
+	}
 	switch {
 	case ok:
 	case known.Retriable:
