@@ -122,7 +122,7 @@ func (d natsDoor) Reader(ctx context.Context, topics ...string) (load.Reader, er
 	if err != nil {
 		return nil, err
 	}
-	r := &natsReader{c: c, acks: d.Acks, more: make(chan struct{}, 1)}
+	r := &natsReader{c: c, acks: d.Acks, got: load.NewInbox[[]byte]()}
 	for _, name := range topics {
 		k, err := d.consumer(ctx, js, name)
 		if err == nil {
@@ -144,50 +144,25 @@ type natsReader struct {
 	c        *nats.Conn
 	acks     bool
 	readings []jetstream.ConsumeContext
-
-	mu   sync.Mutex
-	got  [][]byte
-	free [][]byte // the last reading's, for its room
-	more chan struct{}
+	got      *load.Inbox[[]byte]
 }
 
 func (r *natsReader) take(m jetstream.Msg) {
 	if r.acks {
 		_ = m.Ack() // one that is lost brings its message again, and the tally finds it twice
 	}
-	r.mu.Lock()
-	r.got = append(r.got, m.Data())
-	first := len(r.got) == 1
-	r.mu.Unlock()
-	if first {
-		select {
-		case r.more <- struct{}{}:
-		default:
-		}
-	}
+	r.got.Put(m.Data())
 }
 
 // Read waits for messages.
 func (r *natsReader) Read(ctx context.Context, each func([]byte) error) error {
-	for {
-		r.mu.Lock()
-		got := r.got
-		r.got, r.free = r.free[:0], got
-		r.mu.Unlock()
-		for _, v := range got {
-			if err := each(v); err != nil {
-				return err
-			}
-		}
-		if len(got) > 0 {
-			return nil
-		}
-		select {
-		case <-r.more:
-		case <-ctx.Done():
-			return ctx.Err()
+	got, err := r.got.Take(ctx, context.Background()) // the client connects again by itself
+	for _, v := range got {
+		if err := each(v); err != nil {
+			return err
 		}
 	}
+	return err
 }
 
 // Close ends the consumers and the connection.

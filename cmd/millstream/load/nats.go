@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -199,8 +198,8 @@ func (d NATS) reader(ctx context.Context, from jsapi.DeliverPolicy, topics []str
 	if err != nil {
 		return nil, err
 	}
-	r := &natsReader{next: "$JS.API.CONSUMER.MSG.NEXT." + stream + "." + name, more: make(chan struct{}, 1)}
-	if r.c, err = d.connect(ctx, r.take); err != nil {
+	r := &natsReader{next: "$JS.API.CONSUMER.MSG.NEXT." + stream + "." + name, got: NewInbox[natsMessage]()}
+	if r.c, err = d.connect(ctx, r.got.Put); err != nil {
 		return nil, err
 	}
 	r.pull()
@@ -213,57 +212,26 @@ type natsReader struct {
 	c    *natsConnection
 	next string // the subject of pulls
 	read int    // since the last pull
-	more chan struct{}
-
-	mu   sync.Mutex
-	got  []natsMessage
-	free []natsMessage // the last reading's, for its room
+	got  *Inbox[natsMessage]
 }
 
 func (r *natsReader) pull() { r.c.ask(r.next, fmt.Appendf(nil, `{"batch":%d}`, pulled), nil) }
 
-func (r *natsReader) take(m natsMessage) {
-	r.mu.Lock()
-	r.got = append(r.got, m)
-	first := len(r.got) == 1
-	r.mu.Unlock()
-	if first {
-		select {
-		case r.more <- struct{}{}:
-		default:
-		}
-	}
-}
-
 // Read waits for messages.
 func (r *natsReader) Read(ctx context.Context, each func([]byte) error) error {
-	for {
-		r.mu.Lock()
-		got := r.got
-		r.got, r.free = r.free[:0], got
-		r.mu.Unlock()
-		for r.read += len(got); r.read >= pulled; r.read -= pulled {
-			r.pull()
+	got, err := r.got.Take(ctx, r.c.life)
+	for r.read += len(got); r.read >= pulled; r.read -= pulled {
+		r.pull()
+	}
+	for _, m := range got {
+		if m.status != "" {
+			return fault.New(fault.Unreachable, "the server has ended the pull: %s", m.status)
 		}
-		for _, m := range got {
-			if m.status != "" {
-				return fault.New(fault.Unreachable, "the server has ended the pull: %s", m.status)
-			}
-			if err := each(m.data); err != nil {
-				return err
-			}
-		}
-		if len(got) > 0 {
-			return nil
-		}
-		select {
-		case <-r.more:
-		case <-r.c.life.Done():
-			return context.Cause(r.c.life)
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := each(m.data); err != nil {
+			return err
 		}
 	}
+	return err
 }
 
 // Close ends the connection. The consumer goes by itself.
