@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millstream-io/millstream/actors/link/mem"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -23,21 +22,8 @@ func TestBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTrio(t)
 		defer w.close()
-		w.until("the vote of all", func() bool { return w.voters() == 3 })
-		cl := newWire(w.dial, w.addresses()...).client(t, kgo.DefaultProduceTopic("t"))
-		defer cl.Close()
-		admin, ctx := kadm.NewClient(cl), context.Background()
-		if r, err := admin.CreateTopic(ctx, 1, 3, nil, "t"); err != nil || r.Err != nil {
-			t.Fatal(r, err)
-		}
-		if err := cl.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
-		told, err := admin.Metadata(ctx, "t")
-		if err != nil {
-			t.Fatal(err)
-		}
-		behind := int(told.Topics["t"].Partitions[0].Leader)%3 + 1
+		w.writeOne()
+		ctx, behind := context.Background(), w.leaderOf("t")%3+1
 		door := newWire(w.dial, fmt.Sprintf("m%d:9092", behind)).client(t)
 		defer door.Close()
 		q := kmsg.NewPtrOffsetForLeaderEpochRequest()
@@ -51,12 +37,7 @@ func TestBehind(t *testing.T) {
 		if p := a.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]; p.ErrorCode != kerr.NotLeaderForPartition.Code {
 			t.Errorf("a follower says that the log ends at %d: %v", p.EndOffset, kerr.ErrorForCode(p.ErrorCode))
 		}
-		for other := 1; other <= 3; other++ {
-			if other != behind {
-				w.net.Set(record.MemberID(behind), record.MemberID(other), mem.Faults{Cut: true})
-				w.net.Set(record.MemberID(other), record.MemberID(behind), mem.Faults{Cut: true})
-			}
-		}
+		w.cut(record.MemberID(behind), true)
 		f := kmsg.NewPtrOffsetFetchRequest()
 		f.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "g"}}
 		if a, err = door.SeedBrokers()[0].Request(ctx, f); err != nil {
@@ -74,16 +55,7 @@ func TestBeyondTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTrio(t)
 		defer w.close()
-		w.until("the vote of all", func() bool { return w.voters() == 3 })
-		cl := newWire(w.dial, w.addresses()...).client(t, kgo.DefaultProduceTopic("t"))
-		defer cl.Close()
-		admin, ctx := kadm.NewClient(cl), context.Background()
-		if r, err := admin.CreateTopic(ctx, 1, 3, nil, "t"); err != nil || r.Err != nil {
-			t.Fatal(r, err)
-		}
-		if err := cl.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
+		w.writeOne()
 		leader := w.leaderOf("t")
 		fetch := func() []broker.FetchedPartition {
 			got := make(chan broker.Fetched, 1)
@@ -104,4 +76,18 @@ func TestBeyondTheEnd(t *testing.T) {
 		w.cut(record.MemberID(leader), true)
 		want(fault.NotLeader)
 	})
+}
+
+// writeOne makes the topic t with a replica on each member, and writes a record to it.
+func (w *trio) writeOne() {
+	w.until("the vote of all", func() bool { return w.voters() == 3 })
+	cl := newWire(w.dial, w.addresses()...).client(w.t, kgo.DefaultProduceTopic("t"))
+	defer cl.Close()
+	ctx := context.Background()
+	if r, err := kadm.NewClient(cl).CreateTopic(ctx, 1, 3, nil, "t"); err != nil || r.Err != nil {
+		w.t.Fatal(r, err)
+	}
+	if err := cl.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err != nil {
+		w.t.Fatal(err)
+	}
 }
