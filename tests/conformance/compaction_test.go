@@ -17,6 +17,7 @@ import (
 // what is left, and the end where it was. Method: a topic of some megabytes in small buckets, a change of its
 // configuration to have it looked at, everything against the records that were sent; then a restart.
 func TestCompaction(t *testing.T) {
+	t.Parallel()
 	ctx := testContext(t)
 	dir := t.TempDir()
 	startOn := func() *cluster.Member {

@@ -199,6 +199,7 @@ func TestManyGroups(t *testing.T) {
 // Goal: kcat's balanced consumers share a topic, go on where the ones before have committed, and another one
 // takes over from one that was killed. Method: the real binary.
 func TestKcatGroup(t *testing.T) {
+	t.Parallel()
 	kcat := harness.Kcat(t)
 	address := startMember(t)
 	createTopic(t, address, "balanced", 4)

@@ -230,6 +230,7 @@ func (m *team) await(members, partitions, n int) {
 // and nothing is skipped, under each strategy. Method: three members on six partitions, who join, leave and
 // join again while records are written; everything is read in the end.
 func TestGroupUnderLoad(t *testing.T) {
+	t.Parallel()
 	onEach(t, func(t *testing.T, address string) {
 		for name, b := range strategies() {
 			t.Run(name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 // Goal: kcat writes 20,000 lines under each codec and reads the same bytes, also after kill -9 and restart.
 // Method: the real binary as a process, one topic a codec.
 func TestKcat(t *testing.T) {
+	t.Parallel()
 	kcat := harness.Kcat(t)
 	dir := t.TempDir()
 	s := harness.StartServer(t, dir, "--topics-auto-create")

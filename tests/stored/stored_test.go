@@ -27,6 +27,7 @@ func TestStoredOpens(t *testing.T) {
 	}
 	for _, file := range archives {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".tar.zst"), func(t *testing.T) {
+			t.Parallel()
 			dir := filepath.Join(t.TempDir(), "data")
 			w, err := Unpack(file, dir)
 			if err != nil {
