@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// codes are for the numbers that a member never sends, or with which Kafka means another code than the first that travels under them.
+// codes are for the numbers that the error table lacks, or with which Kafka means another code than the first that travels under them.
 var codes = map[int16]fault.Code{
 	kerr.NotEnoughReplicasAfterAppend.Code:       fault.NotEnoughReplicas,
 	kerr.BrokerNotAvailable.Code:                 fault.LeaderNotAvailable,
