@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // leastSkew is by how much clocks may differ before anybody minds: the way of a message is in it, also between busy members.
@@ -71,7 +70,7 @@ func (c *clocks) heard(at time.Time, skews map[record.MemberID]time.Duration) bo
 // by which records are not older than they are.
 func aheadOf(others map[record.MemberID]time.Duration) time.Duration {
 	all := append(slices.Collect(maps.Values(others)), 0)
-	sorting.Sort(all)
+	slices.Sort(all)
 	middle := all[(len(all)-1)/2]
 	if middle.Abs() < leastSkew {
 		return 0

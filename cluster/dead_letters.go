@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,6 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // letterRoom is how many bytes a topic that is made for dead letters takes beyond the topic that they come from.
@@ -173,7 +173,7 @@ func (b *burial) batches(to *placement.Topic, letters []record.Record) (out []br
 		shares[p] = append(shares[p], &letters[i])
 	}
 	var batch record.Builder
-	for _, p := range sorting.Keys(shares) {
+	for _, p := range slices.Sorted(maps.Keys(shares)) {
 		for i, r := range shares[p] {
 			if err := batch.Append(r); err != nil {
 				return nil, err

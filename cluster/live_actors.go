@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 
 	groupactor "github.com/millstream-io/millstream/actors/group"
@@ -12,7 +13,6 @@ import (
 	txnactor "github.com/millstream-io/millstream/actors/txn"
 	"github.com/millstream-io/millstream/cluster/live"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Actors implements feed.Source.
@@ -37,7 +37,7 @@ func (l *lookout) askActors(ctx context.Context, into *[]live.Actors) {
 		all = append(all, of)
 	}
 	all = append(all, l.ownActors())
-	sorting.SortFunc(all, func(a, b live.Actors) int { return cmp.Compare(a.Member, b.Member) })
+	slices.SortFunc(all, func(a, b live.Actors) int { return cmp.Compare(a.Member, b.Member) })
 	*into = all
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -59,7 +58,7 @@ func (l *lookout) storedGroups(ctx context.Context) (all []live.GroupPart, leftO
 		all, leftOut = append(all, s.groups...), leftOut+s.leftOut
 	}
 	l.standings.mu.Unlock()
-	sorting.SortFunc(all, groupsByName)
+	slices.SortFunc(all, groupsByName)
 	return all, leftOut
 }
 
@@ -147,7 +146,7 @@ func (l *lookout) withAwake(ctx context.Context, groups []live.GroupPart) []live
 		}
 	}
 	if len(groups) > stored {
-		sorting.SortFunc(groups, groupsByName)
+		slices.SortFunc(groups, groupsByName)
 	}
 	return groups
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/security/certs"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // certificateLook is how often the files of certificates are looked at.
@@ -96,7 +95,7 @@ func (m *Member) securityNotes() (notes []string) {
 	if m.config.asksLogins() && m.linkDoor != nil && !m.config.hasClusterSecret() {
 		notes = append(notes, "link: it has no secret, so every user of this machine can get past the logins; set link.secret on all members")
 	}
-	sorting.Sort(notes)
+	slices.Sort(notes)
 	return slices.Compact(notes)
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -59,6 +58,6 @@ func (m *Member) appsWithRows() ([]string, error) {
 			apps = append(apps, id.App)
 		}
 	}
-	sorting.Sort(apps)
+	slices.Sort(apps)
 	return slices.Compact(apps), err
 }

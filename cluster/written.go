@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // hasWritten reports whether a replica had a log here. Where it is the only one, the operator may accept that it is lost.
@@ -18,7 +20,7 @@ func (m *Member) noteWritten() {
 		return
 	}
 	through := m.file.Written()
-	for _, id := range sorting.Keys(m.directory.here.Load().byID) {
+	for _, id := range slices.Sorted(maps.Keys(m.directory.here.Load().byID)) {
 		if id <= through {
 			continue
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -49,7 +48,7 @@ type asked struct {
 
 func (r *Replica) onChangeMembers(in ChangeMembers) {
 	wanted := wish{sortedIDs(in.Voters), sortedIDs(in.Learners)}
-	all := sorting.Copy(slices.Concat(wanted.voters, wanted.learners))
+	all := slices.Sorted(slices.Values(slices.Concat(wanted.voters, wanted.learners)))
 	switch m := &r.members; {
 	case len(wanted.voters) == 0 || all[0] == 0 || len(slices.Compact(slices.Clone(all))) < len(all):
 		r.refuse(in.Req, fault.New(fault.InvalidReplicaAssignment, "replicas %v and learners %v of %s: none, one twice, or one without an id",
@@ -75,7 +74,7 @@ func sortedIDs(ids []record.ReplicaID) []uint64 {
 	for i, id := range ids {
 		sorted[i] = uint64(id)
 	}
-	sorting.Sort(sorted)
+	slices.Sort(sorted)
 	return sorted
 }
 

@@ -227,7 +227,6 @@ func (b *Builder) connect(from, to *node) {
 	from.Next = append(from.Next, to.Node)
 }
 
-//go:noinline
 func (b *Builder) fault(at callSite, format string, args ...any) {
 	b.faults = append(b.faults, refused(at, format, args...))
 }
@@ -239,7 +238,6 @@ func (b *Builder) needs(n *node, f any) {
 	}
 }
 
-//go:noinline
 func refused(at callSite, format string, args ...any) *fault.Error {
 	return fault.New(fault.InvalidRequest, "%s: %w", at, fmt.Errorf(format, args...))
 }

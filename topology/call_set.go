@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -59,7 +58,7 @@ func (in *instance) newCallQueue(store *plan.Store, how callOptions, typed typed
 		holds: mindsTime(n, map[*plan.Node]bool{}), last: map[string]*pendingCall{},
 	}
 	s.queues = append(s.queues, q)
-	sorting.SortFunc(s.queues, func(a, b *callQueue) int { return cmp.Compare(b.node.ID, a.node.ID) })
+	slices.SortFunc(s.queues, func(a, b *callQueue) int { return cmp.Compare(b.node.ID, a.node.ID) })
 	if q.holds && s.keeper == nil {
 		s.keeper = q
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -112,7 +111,7 @@ func (b *Builder) settleGlobals() {
 
 // addGlobals tells a graph and its sub-topologies which global tables they have.
 func (b *Builder) addGlobals(graph *plan.Graph) {
-	sorting.SortFunc(b.globals, func(x, y *global) int { return cmp.Compare(x.Name, y.Name) })
+	slices.SortFunc(b.globals, func(x, y *global) int { return cmp.Compare(x.Name, y.Name) })
 	for _, g := range b.globals {
 		graph.Globals = append(graph.Globals, g.Store)
 		for _, sub := range graph.Subs {

@@ -165,8 +165,6 @@ func (s Stream[K, V]) emittedBy(n *node) Stream[K, V] {
 }
 
 // operator makes a node that s feeds and that is of no use unless somebody receives what it emits.
-//
-//go:noinline
 func (s Stream[K, V]) operator(kind string, opts []Option) *node {
 	n := s.terminal(kind, opts)
 	n.pure = true
@@ -187,8 +185,6 @@ func gather(opts []Option) (o nodeOptions) {
 }
 
 // attach lets n receive the stream by way of what compile makes, once per instance.
-//
-//go:noinline
 func (s Stream[K, V]) attach(n *node, compile func(*instance) flow[K, V]) {
 	if s.b.built {
 		return // add has noted it; what was built stays as it is

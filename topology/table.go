@@ -75,7 +75,6 @@ func (o nodeOptions) after(name string) nodeOptions {
 	return r
 }
 
-//go:noinline
 func newTable[K, V any](
 	b *Builder, n *node, key serde.Serde[K], value serde.Serde[V], name string,
 ) *table[K, V] {
@@ -92,8 +91,6 @@ func (t *table[K, V]) wantOld() {
 }
 
 // attach lets n receive the changes by way of what compile makes, once per instance.
-//
-//go:noinline
 func (t *table[K, V]) attach(n *node, compile func(*instance) tableFlow[K, V]) {
 	if t.b.built {
 		return // add has noted it; what was built stays as it is
@@ -117,8 +114,6 @@ func (t *table[K, V]) flow(in *instance) tableFlow[K, V] {
 }
 
 // operator makes a node that t feeds.
-//
-//go:noinline
 func (t Table[K, V]) operator(kind string, opts []Option, knows special) *node {
 	must(t.table != nil, "%s is called on a Table that no operator made", kind)
 	n := t.b.add(kind, gather(opts), knows)

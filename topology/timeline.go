@@ -116,8 +116,6 @@ func (a *timeline) collect(key, row []byte) bool {
 }
 
 // besideStore is a store that an operator keeps beside that of a handle, and in the same way. Its values begin with a time.
-//
-//go:noinline
 func besideStore(h StoreHandle, suffix string) StoreHandle {
 	spec := storeSpec{inMemory: h.kept().inMemory, changelogOff: h.kept().changelogOff}
 	return Store[[]byte, []byte]{decl[[]byte, []byte]{name: h.Name() + suffix, spec: spec, inner: true}}

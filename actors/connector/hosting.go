@@ -1,12 +1,13 @@
 package connector
 
 import (
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The pauses before a task that has ended with an error begins again. One that has got somewhere, or has lasted for steadyTime,
@@ -197,7 +198,7 @@ func (h *hosting) begin(n int, t *task, at placement.Task) {
 	t.epoch, t.alive, t.began, t.stopped = at.Epoch, true, h.now, time.Time{}
 	t.Begun, t.Restarting, h.out.news = true, false, true
 	l := Life{Spec: h.runs.Spec, Task: n, Epoch: at.Epoch, Producer: at.Producer}
-	for _, other := range sorting.Keys(h.known) {
+	for _, other := range slices.Sorted(maps.Keys(h.known)) {
 		if other >= h.runs.Tasks {
 			l.Retired = append(l.Retired, h.known[other])
 		} else if other != n {

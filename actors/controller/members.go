@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
@@ -8,7 +10,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // tendWithin is how long a change may take that the controller makes by itself. It makes it again if need be.
@@ -83,7 +84,7 @@ func (s *shell) here(c actors.Context, m Here) {
 func (s *shell) listMembers(c actors.Context) {
 	var listed MembersListed
 	if d := s.tending; d != nil {
-		for _, id := range sorting.Keys(d.states) {
+		for _, id := range slices.Sorted(maps.Keys(d.states)) {
 			last, now := d.states[id], c.Now()
 			listed.Members = append(listed.Members, MemberState{
 				Member: id, FreeBytes: last.FreeBytes, Ahead: last.clock(now).Sub(now), Silent: d.leases.Silent(now, id),

@@ -8,7 +8,6 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // How moves are carried out.
@@ -61,7 +60,7 @@ func (s *shell) moveMetadata(c actors.Context, t *placement.Table) {
 	if s.p.ChangeReplicas == nil || s.p.MetadataVoters == nil {
 		return
 	}
-	now := sorting.Copy(s.p.MetadataVoters())
+	now := slices.Sorted(slices.Values(s.p.MetadataVoters()))
 	if len(now) == 0 {
 		return // the log has no leader here any more
 	}

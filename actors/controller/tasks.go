@@ -1,11 +1,13 @@
 package controller
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // planAgain looks for leases and pauses that are over. It comes only while there are applications.
@@ -75,7 +77,7 @@ func (s *shell) planAll(c actors.Context) {
 			s.hosted(c, name)
 		}
 	}
-	for _, name := range sorting.Keys(s.apps) {
+	for _, name := range slices.Sorted(maps.Keys(s.apps)) {
 		if a := s.apps[name]; !a.busy && a.Idle(c.Now(), t) {
 			delete(s.apps, name)
 		} else {

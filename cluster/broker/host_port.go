@@ -2,6 +2,8 @@ package broker
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -11,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/txn"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // HostPort is the cluster as a host of applications on this member sees it. Its fields are set before the first call:
@@ -35,7 +36,7 @@ func (p *HostPort) Topic(_ Who, name string) (host.Topic, bool) {
 
 // TopicNames implements host.Port.
 func (p *HostPort) TopicNames(Who) []string {
-	return sorting.Keys(p.Broker.Table().Topics)
+	return slices.Sorted(maps.Keys(p.Broker.Table().Topics))
 }
 
 // CreateTopics implements host.Port.

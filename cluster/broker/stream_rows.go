@@ -13,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -168,7 +167,7 @@ func listed(table *placement.Table, queues []queuestate.Queue, err error) (out [
 			out = append(out, stream.Listed{Topic: t.Name, Partition: q.Stream.Partition, Name: q.Name, Client: q.Client})
 		}
 	}
-	sorting.SortFunc(out, func(a, b stream.Listed) int {
+	slices.SortFunc(out, func(a, b stream.Listed) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return out, nil

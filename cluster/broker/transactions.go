@@ -14,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // transactTime bounds a request without a deadline. A coordinator gives up answerRoom before its asker does, so that the
@@ -212,7 +211,7 @@ func (b *Broker) ListTransactions(_ Who, deadline time.Time, done func([]Describ
 			done(nil, Coordination(err))
 			return
 		}
-		sorting.SortFunc(rows, func(a, b txn.Row) int { return strings.Compare(a.ID, b.ID) })
+		slices.SortFunc(rows, func(a, b txn.Row) int { return strings.Compare(a.ID, b.ID) })
 		out := make([]DescribedTransaction, len(rows))
 		var left atomic.Int64
 		left.Store(int64(len(rows)) + 1)

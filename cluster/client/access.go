@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // AccessTransport is a Transport that knows users, rules and quotas. It is apart from Transport so that transports from before
@@ -110,7 +109,7 @@ func (c *Client) SetPassword(ctx context.Context, name, password string, mechani
 		mechanisms = []access.Mechanism{access.ScramSHA256, access.ScramSHA512}
 	}
 	var set []access.Credential
-	for _, m := range slices.Compact(sorting.Copy(mechanisms)) {
+	for _, m := range slices.Compact(slices.Sorted(slices.Values(mechanisms))) {
 		credential, err := access.NewCredential(m, password, access.DefaultIterations)
 		if err != nil {
 			return err

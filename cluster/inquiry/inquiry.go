@@ -15,7 +15,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The limits of an inquiry.
@@ -97,7 +96,7 @@ func (d *Desk) AskAll(ctx context.Context, name string, request []byte) []Answer
 	for id := range d.table().Members {
 		all = append(all, id)
 	}
-	sorting.Sort(all)
+	slices.Sort(all)
 	return d.Ask(ctx, slices.Compact(all), name, request)
 }
 

@@ -2,8 +2,7 @@ package live
 
 import (
 	"cmp"
-
-	"github.com/millstream-io/millstream/proto/sorting"
+	"slices"
 )
 
 // MaxActors is how many actors of one member are listed.
@@ -56,14 +55,14 @@ func ListActors(member int64, all []Actor, totals map[string]Kind, limit int) Ac
 		k.Kind, k.Restarts = name, max(k.Restarts, restarts[name])
 		out.Kinds = append(out.Kinds, k)
 	}
-	sorting.SortFunc(out.Kinds, func(a, b Kind) int { return cmp.Compare(a.Kind, b.Kind) })
+	slices.SortFunc(out.Kinds, func(a, b Kind) int { return cmp.Compare(a.Kind, b.Kind) })
 	if len(all) > limit {
-		sorting.SortFunc(all, func(a, b Actor) int {
+		slices.SortFunc(all, func(a, b Actor) int {
 			return cmp.Or(b.Restarts-a.Restarts, b.Mailbox-a.Mailbox, kinds[a.Kind].Count-kinds[b.Kind].Count, byName(a, b))
 		})
 		all = all[:limit]
 	}
-	if sorting.SortFunc(all, byName); len(all) > 0 {
+	if slices.SortFunc(all, byName); len(all) > 0 {
 		out.Actors = all
 	}
 	return out

@@ -2,8 +2,7 @@ package live
 
 import (
 	"cmp"
-
-	"github.com/millstream-io/millstream/proto/sorting"
+	"slices"
 )
 
 // The size of a History.
@@ -159,7 +158,7 @@ func (h *History) Of(group string) (Lags, bool) {
 		}
 		all.Rows = append(all.Rows, LagsRow{at.topic, at.partition, lags})
 	}
-	sorting.SortFunc(all.Rows, func(a, b LagsRow) int {
+	slices.SortFunc(all.Rows, func(a, b LagsRow) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all, true

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Diff is the JSON merge patch (RFC 7386) that makes the JSON of is of that of was. What has not changed costs a comparison and
@@ -162,7 +160,7 @@ func diffEach[V any](was, is map[string]V, diff func(a, b V) object) (o object) 
 	for name := range changed {
 		names = append(names, name)
 	}
-	sorting.Sort(names)
+	slices.Sort(names)
 	for _, name := range names {
 		o.put(name, changed[name])
 	}

@@ -2,12 +2,12 @@ package logbook
 
 import (
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The limits of a line. What is longer ends in "…".
@@ -55,7 +55,7 @@ func (l *Line) fill(message string, attrs []pair) {
 
 func pairsOf(attrs map[string]string) []pair {
 	all := make([]pair, 0, len(attrs))
-	for _, key := range sorting.Keys(attrs) {
+	for _, key := range slices.Sorted(maps.Keys(attrs)) {
 		all = append(all, pair{key, attrs[key]})
 	}
 	return all

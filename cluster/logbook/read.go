@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Query says which lines are wanted. It travels between members as JSON.
@@ -77,7 +75,7 @@ func (b *Book) Read(q Query, now time.Time) Page {
 			p.Apps = append(p.Apps, s.owner.name)
 		}
 	}
-	sorting.SortFunc(found, func(x, y *entry) int { return cmp.Compare(x.number, y.number) })
+	slices.SortFunc(found, func(x, y *entry) int { return cmp.Compare(x.number, y.number) })
 	if found, p.Cut = fit(found, q); p.Cut && q.After != nil {
 		if p.Next.Line = after; len(found) > 0 {
 			p.Next.Line = found[len(found)-1].number

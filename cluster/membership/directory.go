@@ -16,7 +16,6 @@ import (
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The member that founds a cluster, and its replica of the metadata log.
@@ -201,7 +200,7 @@ func stored(others []Neighbour) []*diskv1.MemberFile_Neighbour {
 	for _, n := range others {
 		out = append(out, &diskv1.MemberFile_Neighbour{MemberId: uint64(n.Member), Address: n.Address})
 	}
-	sorting.SortFunc(out, func(a, b *diskv1.MemberFile_Neighbour) int { return cmp.Compare(a.MemberId, b.MemberId) })
+	slices.SortFunc(out, func(a, b *diskv1.MemberFile_Neighbour) int { return cmp.Compare(a.MemberId, b.MemberId) })
 	return out
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/membership/founding"
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The defaults of Options.
@@ -97,7 +96,7 @@ func listOf(join []string) ([]string, error) {
 		return nil, fmt.Errorf("join %d addresses: name %d at most", len(join), maxAddresses)
 	}
 	join = slices.Clone(join)
-	sorting.Sort(join)
+	slices.Sort(join)
 	return slices.Compact(join), nil
 }
 
@@ -175,7 +174,7 @@ func (n *newcomer) settle(ctx context.Context) error {
 
 // countMet counts this member and who has answered. Two addresses may lead to one member.
 func countMet(self uint64, sees []uint64) int {
-	met := slices.Compact(sorting.Copy(append([]uint64{self}, sees...)))
+	met := slices.Compact(slices.Sorted(slices.Values(append([]uint64{self}, sees...))))
 	return len(slices.DeleteFunc(met, func(directory uint64) bool { return directory == 0 }))
 }
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/bulletin"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // memberLabel says whose a series is among those of all members.
@@ -48,7 +47,7 @@ func (m *Metrics) Part(jobs []bulletin.Copy) ([]byte, error) {
 // Together answers a scrape with the Part of each member; nil is one that has not told.
 func (m *Metrics) Together(parts map[record.MemberID][]byte) nethttp.Handler {
 	all, own := families{}, beside{up: map[record.MemberID]bool{}}
-	for _, id := range sorting.Keys(parts) {
+	for _, id := range slices.Sorted(maps.Keys(parts)) {
 		theirs, jobs, err := readPart(parts[id])
 		own.up[id], own.jobs = err == nil, append(own.jobs, jobs...)
 		for _, f := range theirs {
@@ -65,7 +64,7 @@ func (m *Metrics) Together(parts map[record.MemberID][]byte) nethttp.Handler {
 		for _, f := range added {
 			all.add(f)
 		}
-		return sorting.SortedFunc(maps.Values(all), func(x, y *dto.MetricFamily) int { return strings.Compare(x.GetName(), y.GetName()) }), err
+		return slices.SortedFunc(maps.Values(all), func(x, y *dto.MetricFamily) int { return strings.Compare(x.GetName(), y.GetName()) }), err
 	}), promhttp.HandlerOpts{ErrorLog: scrapeLog{m.log}, ErrorHandling: promhttp.ContinueOnError})
 }
 
@@ -97,7 +96,7 @@ func label(series *dto.Metric, member string) {
 		series.Label[at].Name = &name
 	}
 	series.Label = append(series.Label, &dto.LabelPair{Name: proto.String(memberLabel), Value: &member})
-	sorting.SortFunc(series.Label, func(x, y *dto.LabelPair) int { return strings.Compare(x.GetName(), y.GetName()) })
+	slices.SortFunc(series.Label, func(x, y *dto.LabelPair) int { return strings.Compare(x.GetName(), y.GetName()) })
 }
 
 // families are by name.

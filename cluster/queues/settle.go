@@ -2,6 +2,7 @@ package queues
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/millstream-io/millstream/partition/stream"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // maxSettlements is how many outcomes one request may have.
@@ -51,7 +51,7 @@ func (c Caller) Settle(ctx context.Context, r client.SettleRequest) error {
 		})
 		of[s.Partition] = settle
 	}
-	answers, err := each(ctx, t, sorting.Keys(of), func(at broker.At, done func(stream.Done, error)) {
+	answers, err := each(ctx, t, slices.Sorted(maps.Keys(of)), func(at broker.At, done func(stream.Done, error)) {
 		t.Port.Settle(at, of[at.Partition], done)
 	})
 	if slices.ContainsFunc(answers, answer[stream.Done].missing) {

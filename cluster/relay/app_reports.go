@@ -13,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -41,7 +40,7 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 			to, whole[name] = append(to, r.hosts(a)...), uncounted(name, a.Paused, untold(a))
 		}
 	}
-	sorting.Sort(to)
+	slices.Sort(to)
 	q := reportApps{who, r.o.Now().Add(reportTime)}
 	for m, o := range atAll[answers[app.Report]](context.Background(), r, slices.Compact(to), q, r.there) {
 		for _, part := range o.a.All {
@@ -60,7 +59,7 @@ func (r *Relay) Apps(who broker.Who) []app.Report {
 		}
 	}
 	all := slices.AppendSeq([]app.Report{}, maps.Values(whole))
-	sorting.SortFunc(all, func(a, b app.Report) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b app.Report) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 
@@ -74,7 +73,7 @@ func uncounted(name string, paused bool, tasks []app.Task) app.Report {
 // untold are the tasks of an application by name, as they are shown where their hosts tell nothing of them.
 func untold(a *placement.App) []app.Task {
 	tasks := []app.Task{}
-	for _, name := range sorting.Keys(a.Tasks) {
+	for _, name := range slices.Sorted(maps.Keys(a.Tasks)) {
 		tasks = append(tasks, host.Located(app.Task{Task: name, State: app.TaskMoving, Epoch: a.Tasks[name].Epoch}, a))
 	}
 	return tasks

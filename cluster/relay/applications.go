@@ -3,6 +3,7 @@ package relay
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // pauseApp is PauseApp of a member's applications.
@@ -68,7 +68,7 @@ func (r *Relay) ResetApp(ctx context.Context, who broker.Who, name string, execu
 	} else if err != nil {
 		return done, err
 	}
-	others := slices.DeleteFunc(sorting.Keys(r.Table().Members), func(m record.MemberID) bool { return m == r.o.Self })
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Table().Members)), func(m record.MemberID) bool { return m == r.o.Self })
 	for m, o := range atAll[app.Reset](ctx, r, others, wipeRows{who, name, execute, r.deadlineOf(ctx)}, r.there) {
 		if o.err != nil && !left(o.err) {
 			return app.Reset{}, fmt.Errorf("wipe the rows of application %s on member %d: %w", name, m, o.err)
@@ -78,7 +78,7 @@ func (r *Relay) ResetApp(ctx context.Context, who broker.Who, name string, execu
 	if err != nil && len(done.States) == 0 {
 		return app.Reset{}, err
 	}
-	sorting.Sort(done.States)
+	slices.Sort(done.States)
 	done.States = slices.Compact(done.States)
 	return done, nil
 }

@@ -2,13 +2,14 @@ package relay
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // job is a question whose answer may take the disk, or other parts of the member: a desk leaves it to the pool.
@@ -79,7 +80,7 @@ func (r *Relay) hosts(a *placement.App) []record.MemberID {
 	if len(a.Hosts) == 0 {
 		return []record.MemberID{r.o.Self}
 	}
-	return sorting.Keys(a.Hosts)
+	return slices.Sorted(maps.Keys(a.Hosts))
 }
 
 // hosting tells whether a member still runs an application.

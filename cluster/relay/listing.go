@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // listing is a question for all who lead a partition of an internal topic. Their answers become one list, ascending by name.
@@ -59,6 +58,6 @@ func (l listing[A]) merge(lists [][]A, errs []error) ([]A, error) {
 		}
 	}
 	all := slices.Concat(lists...)
-	sorting.SortStableFunc(all, func(a, b A) int { return strings.Compare(l.name(a), l.name(b)) })
+	slices.SortStableFunc(all, func(a, b A) int { return strings.Compare(l.name(a), l.name(b)) })
 	return slices.CompactFunc(all, func(a, b A) bool { return l.name(a) == l.name(b) }), nil
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // measure asks for the sizes of logs.
@@ -69,7 +68,7 @@ func (r *Relay) DescribeLogDir(who broker.Who, wanted []broker.PartitionName, de
 						d.Partitions = append(d.Partitions, broker.PartitionSize{PartitionName: rest[i], Bytes: s.Bytes})
 					}
 				}
-				sorting.SortFunc(d.Partitions, func(x, y broker.PartitionSize) int {
+				slices.SortFunc(d.Partitions, func(x, y broker.PartitionSize) int {
 					return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 				})
 				done(d)

@@ -2,6 +2,8 @@ package security
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -9,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Authorize decides by the rules. A no is a refusal, of which the audit is told: who only wants to know asks Operations.
@@ -148,7 +149,7 @@ func (g *Guard) AlterQuotas(who broker.Who, c []access.QuotaChange, validateOnly
 
 func quotaChange(c access.QuotaChange) change {
 	var words []string
-	for _, key := range sorting.Keys(c.Set) {
+	for _, key := range slices.Sorted(maps.Keys(c.Set)) {
 		words = append(words, key+"="+strconv.FormatFloat(c.Set[key], 'f', -1, 64))
 	}
 	for _, key := range c.Remove {

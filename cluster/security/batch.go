@@ -29,8 +29,6 @@ func sift[Q any](items []Q, check func(Q) error) sifted[Q] {
 }
 
 // merge puts the answers to what was allowed and the refusals in the order of the batch.
-//
-//go:noinline
 func merge[Q, A any](s sifted[Q], answers []A, refused func(Q, error) A) []A {
 	if s.refusals == nil {
 		return answers

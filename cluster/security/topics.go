@@ -3,6 +3,8 @@ package security
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Topics lists those on which who has Describe.
@@ -87,7 +88,7 @@ func newTopicInWords(t broker.NewTopic, c broker.CreatedTopic) string {
 		return ""
 	}
 	words := []string{fmt.Sprintf("partitions=%d replicas=%d", c.Partitions, c.Replicas)}
-	for _, key := range sorting.Keys(t.Configs) {
+	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
 		if value := t.Configs[key]; value != nil {
 			words = append(words, key+"="+*value)
 		}

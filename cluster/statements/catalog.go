@@ -12,7 +12,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -180,7 +179,7 @@ func differing[V any](a, b map[string]*V) []string {
 			keys = append(keys, key)
 		}
 	}
-	sorting.Sort(keys)
+	slices.Sort(keys)
 	return keys
 }
 
@@ -209,7 +208,7 @@ func (c *catalog) source(n syntax.Name) *source {
 }
 
 func (c *catalog) allSources() []*source {
-	return sorting.SortedFunc(maps.Values(c.sources), func(a, b *source) int { return strings.Compare(a.Name, b.Name) })
+	return slices.SortedFunc(maps.Values(c.sources), func(a, b *source) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // live lists the queries that have not ended and that pass a test, by ID.
@@ -220,7 +219,7 @@ func (c *catalog) live(test func(*query) bool) []*query {
 			all = append(all, q)
 		}
 	}
-	sorting.SortFunc(all, func(a, b *query) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b *query) int { return strings.Compare(a.ID, b.ID) })
 	return all
 }
 

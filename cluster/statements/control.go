@@ -10,7 +10,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -168,7 +167,7 @@ func property(key, value string) (string, string, error) {
 // checked is the properties of a request as they are kept.
 func checked(properties map[string]string) (map[string]string, error) {
 	kept := map[string]string{}
-	for _, key := range sorting.Keys(properties) {
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		key, value, err := property(key, properties[key])
 		if err != nil {
 			return nil, fmt.Errorf("the properties of the request: %w", err)

@@ -2,9 +2,9 @@ package statements
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
@@ -35,6 +35,6 @@ func (f *failures) list() []Failure {
 	for _, failure := range f.at {
 		all = append(all, *failure)
 	}
-	sorting.SortFunc(all, func(a, b Failure) int { return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column)) })
+	slices.SortFunc(all, func(a, b Failure) int { return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column)) })
 	return all
 }

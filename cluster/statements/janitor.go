@@ -13,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The pauses of the janitor: the first one after a change of the catalog, which doubles, the longest while a query ends or catches up,
@@ -67,7 +66,7 @@ const weighingPause = 100 * time.Millisecond
 // tidy takes a step for each query that ends or catches up, and reports whether there is one.
 func (e *Engine) tidy(c *catalog, chases map[string]*chase) (busy bool) {
 	maps.DeleteFunc(chases, func(name string, _ *chase) bool { return c.queries[name] == nil || !c.queries[name].Beside })
-	for _, name := range sorting.Keys(c.queries) {
+	for _, name := range slices.Sorted(maps.Keys(c.queries)) {
 		q := c.queries[name]
 		var err error
 		switch {

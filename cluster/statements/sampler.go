@@ -6,11 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
@@ -49,7 +49,7 @@ func (s *sampler) values(topic, name string, guess bool) (found sample, err erro
 }
 
 func (s *sampler) find(topic, name string, guess bool) (sample, error) {
-	for _, candidate := range sorting.Keys(s.formats) {
+	for _, candidate := range slices.Sorted(maps.Keys(s.formats)) {
 		f, registered := s.formats[candidate].(format.Registered)
 		if !registered || !guess && candidate != name {
 			continue
@@ -107,7 +107,7 @@ func (s *sampler) newest(topic string) ([][]byte, error) {
 				kept = append(kept, client.Record{TimestampMs: r.TimestampMs, Value: bytes.Clone(r.Value)})
 			}
 		}
-		sorting.SortStableFunc(kept, func(a, b client.Record) int { return cmp.Compare(a.TimestampMs, b.TimestampMs) })
+		slices.SortStableFunc(kept, func(a, b client.Record) int { return cmp.Compare(a.TimestampMs, b.TimestampMs) })
 		kept = slices.Delete(kept, 0, max(0, len(kept)-sampleRecords))
 	}
 	values := make([][]byte, len(kept))

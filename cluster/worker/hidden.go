@@ -13,7 +13,6 @@ import (
 	"unicode"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -51,7 +50,7 @@ func show(v string, secret bool) string {
 
 // secretKeys lists the settings that are not shown. Of one that nobody describes, the name has to tell.
 func secretKeys(keys []connect.Key, given connect.Config) []string {
-	return slices.DeleteFunc(sorting.Keys(given), func(key string) bool {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(key string) bool {
 		if k := findKey(keys, key); k != nil {
 			return k.Type != connect.Secret
 		}
@@ -66,7 +65,7 @@ func unhide(given connect.Config, was *defined) (connect.Config, []connect.Probl
 	whole := connect.Config{}
 	maps.Copy(whole, given)
 	var problems []connect.Problem
-	for _, key := range sorting.Keys(given) {
+	for _, key := range slices.Sorted(maps.Keys(given)) {
 		v := given[key]
 		if v != report.Hidden && !slices.ContainsFunc(passwords(v), func(at [2]int) bool { return v[at[0]:at[1]] == report.Hidden }) {
 			continue
@@ -135,7 +134,7 @@ func (s *scrubber) add(v string) {
 
 func (s *scrubber) seal() {
 	// The longest comes first, so that nothing is left of one that begins with another.
-	sorting.SortFunc(s.secrets, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
+	slices.SortFunc(s.secrets, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
 	var pairs []string
 	for _, v := range slices.Compact(s.secrets) {
 		pairs = append(pairs, v, report.Hidden)

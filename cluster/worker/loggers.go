@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -13,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // rootLogger stands for all connectors.
@@ -55,13 +55,13 @@ func (l *levels) put(name string, level report.Level) []string {
 		l.set = map[string]report.Level{}
 	}
 	l.set[name] = level
-	return sorting.Keys(changed)
+	return slices.Sorted(maps.Keys(changed))
 }
 
 func (l *levels) names() []string {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return sorting.Keys(l.set)
+	return slices.Sorted(maps.Keys(l.set))
 }
 
 // keep forgets those of connectors that are gone.

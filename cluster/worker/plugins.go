@@ -3,12 +3,12 @@ package worker
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -34,7 +34,7 @@ func (w *Worker) Plugins(_ context.Context, who caller.Who, connectorsOnly bool)
 	byName := func(a, b report.Plugin) int {
 		return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Class, b.Class))
 	}
-	sorting.SortFunc(all, func(a, b report.Plugin) int { return cmp.Compare(a.Class, b.Class) })
+	slices.SortFunc(all, func(a, b report.Plugin) int { return cmp.Compare(a.Class, b.Class) })
 	if connectorsOnly {
 		return all, nil
 	}
@@ -45,7 +45,7 @@ func (w *Worker) Plugins(_ context.Context, who caller.Who, connectorsOnly bool)
 	for _, t := range slices.Backward(w.transforms) {
 		more = append(more, report.Plugin{Class: t.Name, Type: report.Transformation, Doc: t.Doc, Aliases: t.Aliases})
 	}
-	sorting.SortStableFunc(more, byName)
+	slices.SortStableFunc(more, byName)
 	return append(all, slices.CompactFunc(more, func(a, b report.Plugin) bool { return byName(a, b) == 0 })...), nil
 }
 
@@ -106,7 +106,7 @@ func validation(s *setup, given connect.Config, problems []connect.Problem) repo
 		key := cmp.Or(p.Key, keyClass)
 		errors[key] = append(errors[key], s.scrub.text(p.Message))
 	}
-	for _, name := range sorting.Keys(given) {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if k := findKey(s.keys, name); k != nil && k.Prefix {
 			keys = append(keys, connect.Key{Name: name, Type: k.Type, Doc: k.Doc})
 			if findKey(s.plugin.Keys, name) != nil {
@@ -114,7 +114,7 @@ func validation(s *setup, given connect.Config, problems []connect.Problem) repo
 			}
 		}
 	}
-	for _, name := range sorting.Keys(errors) {
+	for _, name := range slices.Sorted(maps.Keys(errors)) {
 		if findKey(keys, name) == nil {
 			keys = append(keys, connect.Key{Name: name})
 		}

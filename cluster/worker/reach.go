@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -13,7 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -125,5 +125,6 @@ func (w *Worker) program(name string) (connect.Program, error) {
 	case len(w.config.Programs) == 0:
 		return p, errors.New("this member allows connectors no program; name one under connect.programs in its file")
 	}
-	return p, fmt.Errorf("this member allows no program %.100q, only %s", name, strings.Join(sorting.Keys(w.config.Programs), ", "))
+	allowed := slices.Sorted(maps.Keys(w.config.Programs))
+	return p, fmt.Errorf("this member allows no program %.100q, only %s", name, strings.Join(allowed, ", "))
 }

@@ -15,7 +15,6 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -29,7 +28,7 @@ const maxSecretBytes = 1 << 20
 func (w *Worker) resolveAll(s *setup, given connect.Config) (resolved connect.Config, whole bool) {
 	resolved, whole = maps.Clone(given), true
 	room := maxSecretBytes
-	for _, key := range sorting.Keys(given) {
+	for _, key := range slices.Sorted(maps.Keys(given)) {
 		k := findKey(s.keys, key)
 		switch {
 		case k == nil: // nobody reads it

@@ -12,7 +12,6 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/pattern"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state/serde/registered"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/convert"
@@ -69,12 +68,12 @@ func (w *Worker) noPlugin(name string) string {
 	if program := w.config.Elsewhere[strings.TrimSpace(name)]; program != "" {
 		return fmt.Sprintf("%s is not linked into this program: %s has it", name, program)
 	}
-	names := sorting.Keys(w.config.Elsewhere)
+	names := slices.Sorted(maps.Keys(w.config.Elsewhere))
 	var linked []string
 	for _, p := range w.config.Plugins {
 		linked = append(linked, p.Name)
 	}
-	sorting.Sort(linked)
+	slices.Sort(linked)
 	return fmt.Sprintf("%.200q is no plugin of this member, which has %s%s", name, cmp.Or(strings.Join(linked, ", "), "none"),
 		syntax.DidYouMean(clip(name), append(linked, names...)))
 }
@@ -189,7 +188,7 @@ func (s *setup) converter(key string, formats []connect.Format) connect.Converte
 		for _, f := range formats {
 			names[f.Name] = true
 		}
-		s.problemf(key, "names no converter of this member, which has %s", strings.Join(sorting.Keys(names), ", "))
+		s.problemf(key, "names no converter of this member, which has %s", strings.Join(slices.Sorted(maps.Keys(names)), ", "))
 		return nil
 	}
 	var converter connect.Converter
@@ -214,7 +213,7 @@ func (s *setup) readTopics() {
 	if !s.plugin.IsSink() {
 		return
 	}
-	s.topics = slices.Compact(sorting.Copy(s.config.List(keyTopics)))
+	s.topics = slices.Compact(slices.Sorted(slices.Values(s.config.List(keyTopics))))
 	regex := strings.TrimSpace(s.config[keyPattern])
 	switch {
 	case len(s.topics) == 0 && regex == "":
@@ -256,7 +255,7 @@ func (s *setup) checkCreation() {
 		settings[key] = &v
 	}
 	if _, err := config.Parse(settings); err != nil {
-		keys := sorting.Keys(settings)
+		keys := slices.Sorted(maps.Keys(settings))
 		named := slices.IndexFunc(keys, func(key string) bool { return strings.Contains(err.Error(), key) })
 		s.problemf(keyCreation+keys[max(0, named)], "%v", err)
 	}
@@ -269,7 +268,7 @@ func (s *setup) refuseUnknown(given connect.Config) {
 		names = append(names, k.Name)
 	}
 	told := 0
-	for _, key := range sorting.Keys(given) {
+	for _, key := range slices.Sorted(maps.Keys(given)) {
 		if findKey(s.keys, key) != nil || passedOver(key) || s.belowProblem(key) || told == maxTold {
 			continue
 		}

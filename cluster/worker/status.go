@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,7 +16,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // told is what a member knows, by connector and task.
@@ -128,7 +128,7 @@ func (w *Worker) taskState(t *placement.Table, d *defined, n int, heard map[reco
 	at, placed := connector.Placed(t, d.name, n)
 	on := at.Member
 	if !placed { // its counts are those of where it has worked last
-		for _, m := range sorting.Keys(heard) {
+		for _, m := range slices.Sorted(maps.Keys(heard)) {
 			if is, ok := heard[m][d.name][n]; ok && (on == 0 || is.LastRecord.After(heard[on][d.name][n].LastRecord)) {
 				on = m
 			}
@@ -234,7 +234,7 @@ func (w *Worker) Topics(ctx context.Context, who caller.Who, name string) (repor
 			all = append(all, task.Topics...)
 		}
 	}
-	sorting.Sort(all)
+	slices.Sort(all)
 	return report.Topics{Topics: slices.Compact(all)}, nil
 }
 
@@ -255,7 +255,7 @@ func (w *Worker) Here() []report.Status {
 	now := w.ports.Now()
 	for _, d := range w.catalog().sorted() {
 		s, tasks := report.Status{Name: d.name, Type: d.kind(), Plugin: d.Plugin}, w.board.tasks(now, d, false)
-		for _, n := range sorting.Keys(tasks) {
+		for _, n := range slices.Sorted(maps.Keys(tasks)) {
 			t := tasks[n]
 			if t.ID = n; d.Way == wayWebhook {
 				t.State, t.Placed = d.Wish, true

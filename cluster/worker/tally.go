@@ -1,9 +1,11 @@
 package worker
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Tally is a connector, with what its tasks on this member have done.
@@ -28,7 +30,7 @@ func Tallies(w *Worker) []Tally {
 			t.Group = runner.Group(d.name)
 		}
 		tasks := w.board.tasks(now, d, false)
-		for _, n := range sorting.Keys(tasks) {
+		for _, n := range slices.Sorted(maps.Keys(tasks)) {
 			if is := tasks[n]; is.Placed {
 				is.ID = n
 				t.Here = append(t.Here, is.TaskState)

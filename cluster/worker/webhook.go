@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -92,7 +93,7 @@ func (w *Worker) deliver(ctx context.Context, p *permit, slot *slot, r connect.R
 // webhookState adds up what all members have received: a webhook has no place, and shows as one task.
 func (w *Worker) webhookState(d *defined, heard map[record.MemberID]told) report.TaskState {
 	sum := report.TaskState{State: d.Wish, WorkerID: workerID(w.ports.Self)}
-	for _, m := range sorting.Keys(heard) {
+	for _, m := range slices.Sorted(maps.Keys(heard)) {
 		t := heard[m][d.name][0]
 		sum.Records, sum.DeadLetters, sum.Rate = sum.Records+t.Records, sum.DeadLetters+t.DeadLetters, sum.Rate+t.Rate
 		if sum.LastError = cmp.Or(sum.LastError, t.LastError); t.LastRecord.After(sum.LastRecord) {

@@ -2,6 +2,7 @@ package permit
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -11,7 +12,6 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Limits of one user, rule or quota, in bytes.
@@ -156,7 +156,7 @@ func CheckQuota(c access.QuotaChange) error {
 		return err
 	}
 	seen := map[string]bool{}
-	for _, key := range append(sorting.Keys(c.Set), c.Remove...) {
+	for _, key := range append(slices.Sorted(maps.Keys(c.Set)), c.Remove...) {
 		rate, set := c.Set[key]
 		switch {
 		case key != access.ProduceBytes && key != access.FetchBytes && key != access.RequestTime:

@@ -3,9 +3,9 @@ package permit
 import (
 	"cmp"
 	"maps"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // HasQuotas reports whether anybody has a limit.
@@ -41,7 +41,7 @@ func (t *Table) Quotas() []access.Quota {
 	for q := range valuesIn(t.quotas) {
 		all = append(all, access.Quota{Entity: q.Entity, Limits: maps.Clone(q.Limits)})
 	}
-	sorting.SortFunc(all, func(a, b access.Quota) int {
+	slices.SortFunc(all, func(a, b access.Quota) int {
 		return cmp.Or(compareParties(a.Entity.User, b.Entity.User), compareParties(a.Entity.ClientID, b.Entity.ClientID))
 	})
 	return all

@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // wildcard stands for every user, every host, and as a literal name for every resource but subjects.
@@ -111,7 +110,7 @@ func (d *draft) changeRules(rules []access.Rule, add bool) {
 			sorted = append(sorted, &rule{r, address(r.Host)})
 		}
 	}
-	sorting.SortFunc(sorted, func(a, b *rule) int {
+	slices.SortFunc(sorted, func(a, b *rule) int {
 		if c := compareLists(a, b); c != 0 {
 			return c
 		}
@@ -186,7 +185,7 @@ func (t *Table) Rules(f access.Filter) []access.Rule {
 			found = g.selected(found, &f)
 		}
 	}
-	sorting.SortFunc(found, compareRules)
+	slices.SortFunc(found, compareRules)
 	rules := slices.Grow([]access.Rule(nil), len(found))
 	for _, r := range found {
 		rules = append(rules, *r)

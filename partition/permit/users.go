@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Admin is the user whose password is in the configuration of a member, and never in the table.
@@ -44,7 +43,7 @@ func (t *Table) Users() []*User {
 	if t == nil {
 		return nil
 	}
-	return sorting.SortedFunc(valuesIn(t.users), func(a, b *User) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.SortedFunc(valuesIn(t.users), func(a, b *User) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func (d *draft) changeUser(c access.UserChange, life uint64) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The times of applications that several members may host.
@@ -87,7 +86,7 @@ func (h *Hosting) admit(now time.Time, a *App, o Offer) (err error) {
 // members are those that host the application, or are about to, ascending.
 func (h *Hosting) members(a *App) []record.MemberID {
 	all := slices.AppendSeq(slices.Collect(maps.Keys(a.Hosts)), maps.Keys(h.offers))
-	sorting.Sort(all)
+	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), func(m record.MemberID) bool { return h.offers[m].Gone })
 }
 

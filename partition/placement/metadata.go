@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // MetadataReplicas says who is to vote about the metadata log, given who does, and who only gets it: every member has a
@@ -42,13 +41,13 @@ func MetadataReplicas(
 		elect()
 		elect()
 	}
-	sorting.Sort(voters)
+	slices.Sort(voters)
 	for _, m := range t.MembersByID() {
 		if m.Metadata != 0 && !slices.Contains(voters, m.Metadata) {
 			learners = append(learners, m.Metadata)
 		}
 	}
-	sorting.Sort(learners)
+	slices.Sort(learners)
 	return voters, learners
 }
 

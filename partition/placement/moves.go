@@ -2,11 +2,11 @@ package placement
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Move says on which members a partition is to have its replicas, preferred leader first. Lost names replicas that have no
@@ -55,7 +55,7 @@ func Resize(t *Table, topic *Topic, n int) ([]Move, error) {
 func Reassign(t *Table, topic *Topic, plan map[record.Partition][]record.MemberID) ([]Move, error) {
 	var moves []Move
 	load := loads(t)
-	for _, p := range sorting.Keys(plan) {
+	for _, p := range slices.Sorted(maps.Keys(plan)) {
 		if p < 0 || int(p) >= len(topic.Partitions) {
 			return nil, fault.New(fault.UnknownTopicOrPartition, "topic %s has no partition %d", topic.Name, p)
 		}

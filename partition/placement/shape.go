@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Sub is a sub-topology, as far as it takes to place its tasks and to find them.
@@ -36,7 +35,7 @@ func Differences(runs, comes []Sub) (found []string) {
 	was, is := facts(runs), facts(comes)
 	both := maps.Clone(was)
 	maps.Copy(both, is)
-	for _, of := range sorting.Keys(both) {
+	for _, of := range slices.Sorted(maps.Keys(both)) {
 		switch {
 		case was[of] == "":
 			found = append(found, fmt.Sprintf("%s is new (%s)", of, is[of]))

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // standbys is how many each task with changelogs is to have: the most that a host wants. The default is one where the cluster
@@ -61,7 +60,7 @@ func (p *taskPlan) standBehind(owner record.MemberID, tasks []slot, settled bool
 		for len(p.is.Standbys[s.name]) < want {
 			give(s, slices.MaxFunc(others, func(a, b record.MemberID) int { return slices.Compare(merits(a), merits(b)) }))
 		}
-		sorting.Sort(p.is.Standbys[s.name])
+		slices.Sort(p.is.Standbys[s.name])
 	}
 }
 

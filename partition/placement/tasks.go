@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Heard is what a plan goes by beside the table.
@@ -61,7 +60,7 @@ func (p *taskPlan) takeHosts() {
 	maps.DeleteFunc(p.is.Hosts, func(m record.MemberID, _ Host) bool {
 		return p.Offers[m].Gone || p.Offers[m].Preparing || p.Lost[m] != ""
 	})
-	hosts := sorting.Keys(p.is.Hosts)
+	hosts := slices.Sorted(maps.Keys(p.is.Hosts))
 	if p.goesOn = slices.ContainsFunc(hosts, p.stays); p.goesOn {
 		p.is.Subs, p.is.Paused = slices.Clone(p.was.Subs), p.was.Paused
 	}

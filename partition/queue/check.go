@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Limits of names and settings.
@@ -132,7 +131,7 @@ func (c Config) fixed(o Config) string {
 }
 
 func sameSet(a, b []string) bool {
-	return slices.Equal(sorting.Copy(a), sorting.Copy(b))
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 // wait is how long the delivery of this number waits for its acknowledgement. Time must pass between two deliveries, or one

@@ -3,9 +3,8 @@ package queue
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // MostOldest bounds Description.Oldest.
@@ -53,7 +52,7 @@ func (q *Queue) Describe(now time.Time, oldest int) Description {
 
 func (q *Queue) oldest(limit int) (list []Out) {
 	notes := q.dying.appendFirst(q.delayed.appendFirst(q.plain.appendFirst(nil, limit), limit), limit)
-	sorting.SortFunc(notes, func(a, b *note) int { return cmp.Compare(a.offset, b.offset) })
+	slices.SortFunc(notes, func(a, b *note) int { return cmp.Compare(a.offset, b.offset) })
 	for _, n := range notes[:max(min(limit, len(notes)), 0)] {
 		o := Out{Offset: n.offset, Count: int(n.count)}
 		if n.count > 0 {

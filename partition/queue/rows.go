@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -108,7 +107,7 @@ func numbered(kind byte, n int) []byte { return binary.BigEndian.AppendUint32([]
 // settings. What was out stays so until its time, without a holder. Errors: fault.CorruptRecord, fault.UnsupportedVersion.
 func Restore(now time.Time, rows []state.StateRow, source func(Config) Source) (*Queue, error) {
 	q := blank(Config{}, nil)
-	rows = sorting.SortedFunc(slices.Values(rows), func(a, b state.StateRow) int { return slices.Compare(a.Key, b.Key) })
+	rows = slices.SortedFunc(slices.Values(rows), func(a, b state.StateRow) int { return slices.Compare(a.Key, b.Key) })
 	if len(rows) < 2 || string(rows[0].Key) != string(keyConfig) || string(rows[len(rows)-1].Key) != string(keyPosition) {
 		return nil, corrupt("its settings or its positions are missing")
 	}
@@ -137,7 +136,7 @@ func (q *Queue) assemble() error {
 	}
 	var offsets []record.Offset
 	for _, l := range q.ledgers() {
-		sorting.SortFunc(l.pages, func(a, b *page) int { return cmp.Compare(a.notes[0].offset, b.notes[0].offset) })
+		slices.SortFunc(l.pages, func(a, b *page) int { return cmp.Compare(a.notes[0].offset, b.notes[0].offset) })
 		last := record.Offset(-1)
 		for _, n := range l.notes() {
 			if n.offset <= last || n.offset >= q.cursor || !q.fits(l, n) {
@@ -148,7 +147,7 @@ func (q *Queue) assemble() error {
 			q.stage(n, n.state)
 		}
 	}
-	sorting.Sort(offsets)
+	slices.Sort(offsets)
 	if n := len(offsets); len(slices.Compact(offsets)) != n {
 		return corrupt("it has two notes of one record")
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/millstream-io/millstream/partition/queue"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -74,14 +73,14 @@ func (s *saver) sort(rows []state.StateRow) error {
 
 func rowsOf(m map[string][]byte) []state.StateRow {
 	rows := make([]state.StateRow, 0, len(m))
-	for _, key := range sorting.Keys(m) {
+	for _, key := range slices.Sorted(maps.Keys(m)) {
 		rows = append(rows, state.StateRow{Key: []byte(key), Value: m[key]})
 	}
 	return rows
 }
 
 func (c *Core) restoreQueues() error {
-	for _, name := range sorting.Keys(c.saver.loaded) {
+	for _, name := range slices.Sorted(maps.Keys(c.saver.loaded)) {
 		q, err := queue.Restore(c.now, c.saver.loaded[name], c.source)
 		if err != nil {
 			return fmt.Errorf("restore queue %q of %s: %w", name, c.name, err)

@@ -2,10 +2,10 @@ package access
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Operation is what somebody does to a resource. The numbers are Kafka's.
@@ -132,6 +132,6 @@ func parse[T ~uint8](words map[T]string, what, word string) (T, error) {
 		}
 		known = append(known, w)
 	}
-	sorting.Sort(known)
+	slices.Sort(known)
 	return 0, fault.New(fault.InvalidRequest, "%.40q is no %s", word, what).WithHint("take one of %s", strings.Join(known, ", "))
 }

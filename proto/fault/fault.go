@@ -21,8 +21,6 @@ func New(code Code, format string, args ...any) *Error {
 }
 
 // WithHint returns a copy that also says what to try.
-//
-//go:noinline
 func (e *Error) WithHint(format string, args ...any) *Error {
 	c := *e
 	c.Hint = fmt.Sprintf(format, args...)

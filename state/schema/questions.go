@@ -1,11 +1,10 @@
 package schema
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Which says whether a question is about what is soft-deleted.
@@ -43,7 +42,7 @@ func ParseNumber(s string) (Number, error) {
 }
 
 // Types returns the types of schemas that can be registered, in order.
-func (r *Registry) Types() []Type { return sorting.Keys(r.languages) }
+func (r *Registry) Types() []Type { return slices.Sorted(maps.Keys(r.languages)) }
 
 // Subjects returns those that begin with a prefix, in order. A subject is deleted when all of its versions are.
 func (r *Registry) Subjects(prefix string, w Which) []string {
@@ -53,7 +52,7 @@ func (r *Registry) Subjects(prefix string, w Which) []string {
 			names = append(names, name)
 		}
 	}
-	sorting.Sort(names)
+	slices.Sort(names)
 	return names
 }
 
@@ -115,7 +114,7 @@ func (r *Registry) VersionsWith(id ID, w Which) ([]Version, error) {
 		return nil, Refuse(UnknownSchema, "no schema has the id %d; it is of another registry, or was deleted for good", id)
 	}
 	versions := w.of(r.ids[id])
-	sorting.SortFunc(versions, byPlace)
+	slices.SortFunc(versions, byPlace)
 	return versions, nil
 }
 
@@ -129,7 +128,7 @@ func (r *Registry) ReferencedBy(subject string, n Number) ([]ID, error) {
 	for _, referrer := range NotDeleted.of(r.referrers[v.place()]) {
 		ids = append(ids, referrer.ID)
 	}
-	sorting.Sort(ids)
+	slices.Sort(ids)
 	return slices.Compact(ids), nil
 }
 

@@ -5,8 +5,6 @@ import (
 	"crypto/sha256"
 	"slices"
 	"strings"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Registry is the fold over the rows of a log.
@@ -117,7 +115,7 @@ func (r *Registry) identityOf(s Schema) identity {
 		s.Text = l.Identity(s.Text)
 	}
 	s.Type = s.language()
-	s.References = sorting.SortedFunc(slices.Values(s.References), func(a, b Reference) int { return strings.Compare(a.Name, b.Name) })
+	s.References = slices.SortedFunc(slices.Values(s.References), func(a, b Reference) int { return strings.Compare(a.Name, b.Name) })
 	text := s.Text // may be any bytes
 	s.Text = ""
 	return sha256.Sum256(append(encode(s), text...))
@@ -130,7 +128,7 @@ func (r *Registry) idsOf(s Schema) []ID {
 		r.identified[r.identities[id]] = append(r.identified[r.identities[id]], id)
 	}
 	clear(r.unidentified)
-	return sorting.Copy(r.identified[r.identityOf(s)])
+	return slices.Sorted(slices.Values(r.identified[r.identityOf(s)]))
 }
 
 func byPlace(a, b Version) int {

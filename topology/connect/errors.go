@@ -46,8 +46,6 @@ type Problem struct {
 }
 
 // Problemf makes a list of one Problem.
-//
-//go:noinline
 func Problemf(key, format string, args ...any) []Problem {
 	return []Problem{{key, fmt.Sprintf(format, args...)}}
 }

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Diff is what would change if a new version of a topology took the place of an old one.
@@ -210,7 +208,7 @@ func (g GraphJSON) reads(sub int) string {
 			}
 		}
 	}
-	sorting.Sort(topics)
+	slices.Sort(topics)
 	return cmp.Or(strings.Join(topics, ", "), "(nothing)")
 }
 
@@ -254,6 +252,6 @@ func (g GraphJSON) kinds() map[string]int {
 // namesIn returns the keys of two maps, sorted.
 func namesIn[V any](a, b map[string]V) []string {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
-	sorting.Sort(names)
+	slices.Sort(names)
 	return slices.Compact(names)
 }

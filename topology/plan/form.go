@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Form says what the rows of a store mean: rows of one form are of no use to a store of another. Hosts of different builds
@@ -35,7 +33,7 @@ func (s *Sub) Feeds(store *Store) (topics []string) {
 			topics = append(topics, source.Topic)
 		}
 	}
-	sorting.Sort(topics)
+	slices.Sort(topics)
 	return topics
 }
 

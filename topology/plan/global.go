@@ -3,8 +3,6 @@ package plan
 import (
 	"slices"
 	"strconv"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // NoSub is the sub-topology of what belongs to none: a global table, its node and its store.
@@ -32,7 +30,7 @@ func (g *Graph) GlobalTopics() []string {
 	for _, s := range g.Globals {
 		names = append(names, s.Node.Topic)
 	}
-	sorting.Sort(names)
+	slices.Sort(names)
 	return slices.Compact(names)
 }
 

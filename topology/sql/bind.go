@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -95,7 +94,7 @@ func inOrder(errs []error) error {
 	if len(marked) == 0 {
 		return errors.Join(errs...)
 	}
-	sorting.SortStableFunc(marked, func(a, b *syntax.Error) int { return a.Pos.Offset - b.Pos.Offset })
+	slices.SortStableFunc(marked, func(a, b *syntax.Error) int { return a.Pos.Offset - b.Pos.Offset })
 	errs = nil
 	for _, e := range slices.CompactFunc(marked, func(a, b *syntax.Error) bool { return *a == *b }) {
 		errs = append(errs, e)

@@ -1,6 +1,9 @@
 package sql
 
-import "github.com/millstream-io/millstream/proto/sorting"
+import (
+	"maps"
+	"slices"
+)
 
 // layout gives the parts of a row their places. It collects names until it is settled. Places follow the order of the names, not that of
 // their use, so that a statement which only says things in another order stores the same bytes.
@@ -32,7 +35,7 @@ func (l *layout) find(name string) int {
 }
 
 func (l *layout) settle() {
-	l.places, l.names = map[string]int{}, sorting.Keys(l.widths)
+	l.places, l.names = map[string]int{}, slices.Sorted(maps.Keys(l.widths))
 	for _, name := range l.names {
 		l.places[name] = l.width
 		l.width += l.widths[name]

@@ -3,10 +3,10 @@ package sql
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -75,7 +75,7 @@ func (s Source) ValueSpec() format.Spec {
 func (s Source) Check(formats format.Formats) error {
 	for _, name := range []string{s.KeyFormat, s.ValueFormat} {
 		if formats[name] == nil {
-			known := sorting.Keys(formats)
+			known := slices.Sorted(maps.Keys(formats))
 			return fmt.Errorf("there is no format %q here, only %s%s", name, strings.Join(known, ", "), syntax.DidYouMean(name, known))
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -140,7 +139,7 @@ func hashBounds(g *plan.Graph) (hash uint32) {
 			all = append(all, n.Topic+" "+n.Bounds.String())
 		}
 	}
-	sorting.Sort(all)
+	slices.Sort(all)
 	sum := sha256.Sum256([]byte(strings.Join(all, "\n")))
 	for _, b := range sum[:4] {
 		hash = hash<<8 | uint32(b)

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -173,7 +172,7 @@ func (f *following) told(inst plan.Counting) *Trace {
 		}
 		v.Fate = cmp.Or(v.Fate, fateOf(v, t.Done, inst))
 	}
-	sorting.SortFunc(t.Visits, func(a, b Visit) int {
+	slices.SortFunc(t.Visits, func(a, b Visit) int {
 		if a.Released == b.Released {
 			return cmp.Compare(a.Node.ID, b.Node.ID)
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -65,7 +64,7 @@ func (d *driver) step(in any) {
 
 // place answers the offer that waits as the controller of a single member does, and names the tasks that get a life.
 func (d *driver) place() []string {
-	begin := sorting.Keys(placement.PlanAlone(d.a.table, *d.offer))
+	begin := slices.Sorted(maps.Keys(placement.PlanAlone(d.a.table, *d.offer)))
 	d.offer = nil
 	if len(begin) > 0 {
 		d.epoch++

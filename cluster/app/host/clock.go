@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -106,7 +106,7 @@ func (t *shown) times(r *app.Task) {
 		}
 		r.Passed = append(r.Passed, app.Passed{Node: by.node.Name, Place: by.node.Place(), Why: by.why, Records: n})
 	}
-	sorting.SortFunc(r.Passed, func(a, b app.Passed) int {
+	slices.SortFunc(r.Passed, func(a, b app.Passed) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Why, b.Why))
 	})
 	if clock.StreamTime.IsZero() {

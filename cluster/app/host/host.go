@@ -3,7 +3,9 @@ package host
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +15,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/shelf"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -175,7 +176,7 @@ func (h *Host) running(name string) (*view, error) {
 func (h *Host) all() []*view {
 	running := h.roster.Load().running
 	views := make([]*view, 0, len(running))
-	for _, name := range sorting.Keys(running) {
+	for _, name := range slices.Sorted(maps.Keys(running)) {
 		views = append(views, running[name])
 	}
 	return views

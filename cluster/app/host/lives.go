@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -42,10 +42,10 @@ func (a *application) placed(name string) (placement.Task, bool) {
 
 // followTable ends and begins lives until they are as the table says.
 func (a *application) followTable() {
-	for _, name := range sorting.Keys(a.tasks) {
+	for _, name := range slices.Sorted(maps.Keys(a.tasks)) {
 		a.windDown(name, a.tasks[name])
 	}
-	for _, name := range sorting.Keys(a.table.Tasks) {
+	for _, name := range slices.Sorted(maps.Keys(a.table.Tasks)) {
 		at, here := a.placed(name)
 		used := at.Epoch <= a.usedUp || a.tasks[name] != nil && at.Epoch <= a.tasks[name].epoch
 		if here && !used && !at.Release && a.phase == following && a.inputs[name] > 0 && !a.standbys[name].alive {
@@ -238,14 +238,14 @@ func (a *application) overWith(inputs map[string]int) error {
 // stoppedTasks names the tasks that crashed too often.
 func (a *application) stoppedTasks() error {
 	var errs []error
-	for _, name := range sorting.Keys(a.tasks) {
+	for _, name := range slices.Sorted(maps.Keys(a.tasks)) {
 		errs = append(errs, a.tasks[name].stopped)
 	}
 	return errors.Join(errs...)
 }
 
 func (a *application) alive() (names []string) {
-	for _, name := range sorting.Keys(a.tasks) {
+	for _, name := range slices.Sorted(maps.Keys(a.tasks)) {
 		if a.tasks[name].alive {
 			names = append(names, name)
 		}

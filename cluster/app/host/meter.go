@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -116,7 +115,7 @@ func (v *view) counted(s *sizes) app.Report {
 		r.Outputs = append(r.Outputs, app.Traffic{Topic: topic, Records: n.Load(), Internal: internal})
 	}
 	for _, list := range [][]app.Traffic{r.Inputs, r.Outputs} {
-		sorting.SortFunc(list, func(a, b app.Traffic) int { return cmp.Compare(a.Topic, b.Topic) })
+		slices.SortFunc(list, func(a, b app.Traffic) int { return cmp.Compare(a.Topic, b.Topic) })
 	}
 	return r
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	taskactor "github.com/millstream-io/millstream/actors/task"
@@ -10,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -94,7 +94,7 @@ func (t *shown) report(name string) app.Task {
 		r.State = app.TaskPaused
 	}
 	if t.state == app.TaskRestoring {
-		for _, store := range sorting.Keys(t.restored) {
+		for _, store := range slices.Sorted(maps.Keys(t.restored)) {
 			if p := t.restored[store]; p.Next < p.End {
 				r.Restoring = append(r.Restoring, app.Restoring{Store: store, Next: p.Next, End: p.End, Records: p.Records})
 			}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -93,7 +93,7 @@ func (h *Host) resetPlan(ctx context.Context, who caller.Who, name string) (app.
 	positions = slices.DeleteFunc(positions, func(p Position) bool {
 		return p.Offset < 0 && p.Note == "" // a record to be skipped may be noted without a position
 	})
-	sorting.SortFunc(positions, func(a, b Position) int {
+	slices.SortFunc(positions, func(a, b Position) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 	})
 	for _, o := range positions {
@@ -113,7 +113,7 @@ func internalTopicOf(topic, name string) bool {
 // otherApps names the applications that are known and whose names begin with name: those that run here, and those that
 // have left rows or positions.
 func (h *Host) otherApps(ctx context.Context, who caller.Who, name string) ([]string, error) {
-	known := sorting.Keys(h.roster.Load().running)
+	known := slices.Sorted(maps.Keys(h.roster.Load().running))
 	states, err := h.c.States.List()
 	if err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func (h *Host) takeBack(ctx context.Context, who caller.Who, name string, positi
 	for _, p := range positions {
 		by[p.Generation] = append(by[p.Generation], Position{Partition: p.Partition, Offset: -1, LeaderEpoch: record.NoEpoch})
 	}
-	for _, generation := range sorting.Keys(by) {
+	for _, generation := range slices.Sorted(maps.Keys(by)) {
 		c := Commit{Group: name, Generation: generation, Positions: by[generation]}
 		if err := wait(ctx, func(done func(error)) { h.c.Port.Commit(who, c, h.by(ctx), done) }); err != nil {
 			return fmt.Errorf("take back its positions: %w", err)

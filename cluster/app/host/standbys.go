@@ -1,11 +1,11 @@
 package host
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/partition/placement"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -45,7 +45,7 @@ func (a *application) followStandbys() {
 		return
 	}
 	var ready []string
-	for _, name := range sorting.Keys(a.standbys) {
+	for _, name := range slices.Sorted(maps.Keys(a.standbys)) {
 		switch s := a.standbys[name]; {
 		case a.standsBy(name):
 			if s.caughtUp {
@@ -59,7 +59,7 @@ func (a *application) followStandbys() {
 		}
 	}
 	a.view.caughtUp.Store(&ready)
-	for _, name := range sorting.Keys(a.table.Tasks) {
+	for _, name := range slices.Sorted(maps.Keys(a.table.Tasks)) {
 		if s := a.standbys[name]; !s.alive && a.tasks[name] == nil && a.standsBy(name) && a.due(s.again) {
 			a.standbys[name] = standing{alive: true}
 			a.hasRows(name)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -31,7 +30,7 @@ const (
 func (h *Host) ensureTopics(ctx context.Context, v *view) error {
 	var missing []NewTopic
 	names := slices.Concat(v.graph.SourceTopics(), v.graph.SinkTopics(), v.graph.GlobalTopics())
-	sorting.Sort(names)
+	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		if _, ok := h.c.Port.Topic(v.who, name); !ok {
 			missing = append(missing, NewTopic{Name: name, Partitions: h.partitionsBeside(v.graph, name), Configs: globalConfigs(v.graph, name)})

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -91,7 +91,7 @@ func (v *view) elsewhere(name string) record.MemberID {
 // each goes over the tasks here, by name.
 func (v *view) each(yield func(string, *shown) bool) {
 	tasks := *v.tasks.Load()
-	for _, name := range sorting.Keys(tasks) {
+	for _, name := range slices.Sorted(maps.Keys(tasks)) {
 		if !yield(name, tasks[name].Load()) {
 			return
 		}

@@ -3,12 +3,13 @@ package connectors
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // part is a name as one step of a path, which "." and ".." would not be.
@@ -27,7 +28,7 @@ func (c *Client) Names(ctx context.Context) ([]string, error) {
 func (c *Client) Statuses(ctx context.Context) ([]report.Status, error) {
 	listed, err := ask[map[string]struct{ Status report.Status }](ctx, c, http.MethodGet, "/connectors?expand=status", nil)
 	all := []report.Status{}
-	for _, name := range sorting.Keys(listed) {
+	for _, name := range slices.Sorted(maps.Keys(listed)) {
 		all = append(all, listed[name].Status)
 	}
 	return all, err

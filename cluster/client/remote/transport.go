@@ -148,8 +148,6 @@ func topicID(b []byte) (id record.TopicID) {
 }
 
 // convert applies f to each element.
-//
-//go:noinline
 func convert[A, B any](in []A, f func(A) B) []B {
 	out := make([]B, len(in))
 	for i := range in {

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -69,7 +69,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		}
 	}
 	if o.refused != nil {
-		sorting.SortFunc(o.refused, func(a, b connect.Refusal) int { return a.Index - b.Index })
+		slices.SortFunc(o.refused, func(a, b connect.Refusal) int { return a.Index - b.Index })
 		return o.refused
 	}
 	return nil

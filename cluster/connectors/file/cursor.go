@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -169,7 +168,7 @@ func (s *source) siblings(c *cursor) (alike []fs.FileInfo) {
 			alike = append(alike, info)
 		}
 	}
-	sorting.SortFunc(alike, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	slices.SortFunc(alike, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 	if i := slices.IndexFunc(alike, func(info fs.FileInfo) bool { return inodeOf(info) == c.inode }); i > 0 {
 		alike = slices.Insert(alike, 0, alike[i])
 	}

@@ -2,6 +2,8 @@ package file
 
 import (
 	"encoding/binary"
+	"maps"
+	"slices"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -9,7 +11,6 @@ import (
 	"golang.org/x/text/encoding/charmap"
 
 	"github.com/millstream-io/millstream/proto/bom"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // encoding turns bytes into UTF-8 so that the way back can be measured. The zero value is UTF-8.
@@ -24,7 +25,7 @@ var encodings = map[string]encoding{
 	"iso-8859-1": {table: charmap.ISO8859_1}, "iso-8859-15": {table: charmap.ISO8859_15}, "macintosh": {table: charmap.Macintosh},
 }
 
-func encodingNames() []string { return sorting.Keys(encodings) }
+func encodingNames() []string { return slices.Sorted(maps.Keys(encodings)) }
 
 // encodingOf lets a byte order mark overrule the setting, and tells its length. It is not asked for UTF-32.
 func encodingOf(name string, head []byte) (e encoding, mark int) {

@@ -9,10 +9,10 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -167,7 +167,7 @@ func (s *source) beginRound() error {
 	for _, c := range s.cursors {
 		s.round = append(s.round, c)
 	}
-	sorting.SortFunc(s.round, func(a, b *cursor) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(s.round, func(a, b *cursor) int { return strings.Compare(a.name, b.name) })
 	return nil
 }
 

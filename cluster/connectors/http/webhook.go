@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	nethttp "net/http"
 	"net/url"
@@ -20,7 +21,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/web"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -208,7 +208,7 @@ func form(body string) ([]document, error) {
 		return nil, errors.New("it is no form: name its type in Content-Type")
 	}
 	object, valid := data.Object{}, true
-	for _, name := range sorting.Keys(fields) {
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		values := make([]any, len(fields[name]))
 		for i, v := range fields[name] {
 			values[i], valid = v, valid && utf8.ValidString(v) && utf8.ValidString(name)

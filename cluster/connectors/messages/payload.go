@@ -2,8 +2,8 @@ package messages
 
 import (
 	"fmt"
+	"slices"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -53,6 +53,6 @@ func Refusals(refused connect.Refused) error {
 	if len(refused) == 0 {
 		return nil
 	}
-	sorting.SortFunc(refused, func(a, b connect.Refusal) int { return a.Index - b.Index })
+	slices.SortFunc(refused, func(a, b connect.Refusal) int { return a.Index - b.Index })
 	return refused
 }

@@ -3,14 +3,15 @@ package nats
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 
 	natsgo "github.com/nats-io/nats.go"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -83,7 +84,7 @@ func newRecord(c connect.Config, subject string, header natsgo.Header, payload [
 		payload = []byte{}
 	}
 	messages.SetPayload(&r, c, payload)
-	for _, name := range sorting.Keys(header) {
+	for _, name := range slices.Sorted(maps.Keys(header)) {
 		for _, value := range header[name] {
 			r.Headers = append(r.Headers, record.Header{Key: name, Value: []byte(value)})
 		}

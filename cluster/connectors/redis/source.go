@@ -11,7 +11,6 @@ import (
 	redigo "github.com/gomodule/redigo/redis"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -114,7 +113,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	if err := s.open(ctx, s.task); err != nil {
 		return err
 	}
-	s.streams = slices.Compact(sorting.Copy(s.task.Config.List("streams")))
+	s.streams = slices.Compact(slices.Sorted(slices.Values(s.task.Config.List("streams"))))
 	s.at, s.claimed = connect.Mark{messages.NewLogs(from).Life(s.name)}, s.task.Now()
 	for _, stream := range s.streams {
 		if s.task.Preview {

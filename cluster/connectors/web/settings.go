@@ -4,11 +4,12 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -79,7 +80,7 @@ func headers(c connect.Config) (http.Header, []connect.Problem) {
 		set("token", "Authorization", "Bearer "+strings.TrimSpace(c["token"]))
 	}
 	given := c.Below("headers.")
-	for _, name := range sorting.Keys(given) {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if !IsHeaderName(name) {
 			problems = append(problems, connect.Problem{Key: "headers." + name, Message: "is no name of a header, such as X-Api-Key"})
 		} else if given[name] != "" {

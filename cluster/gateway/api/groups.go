@@ -5,11 +5,11 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 type listedGroup struct {
@@ -73,7 +73,7 @@ func (c call) committed(name string) (map[broker.PartitionName]broker.CommitOffs
 }
 
 func ascending[V any](byPartition map[broker.PartitionName]V) []broker.PartitionName {
-	return sorting.SortedFunc(maps.Keys(byPartition), func(a, b broker.PartitionName) int {
+	return slices.SortedFunc(maps.Keys(byPartition), func(a, b broker.PartitionName) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	_ "embed"
+	"maps"
 	"net/url"
 	"runtime"
 	"slices"
@@ -14,7 +15,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -88,7 +88,7 @@ func (r *routes) route(answer func(call) error, parameters ...string) exchange.R
 		if err != nil {
 			return invalid("the query cannot be read: %.200v", err).WithHint("percent-encode its values, as curl's --url-query does")
 		}
-		for _, name := range sorting.Keys(query) {
+		for _, name := range slices.Sorted(maps.Keys(query)) {
 			switch {
 			case len(parameters) == 0:
 				return invalid("there is no parameter %.40q", name).WithHint("this route takes none")

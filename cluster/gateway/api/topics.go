@@ -2,8 +2,10 @@ package api
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
@@ -11,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 type listedTopic struct {
@@ -207,7 +208,7 @@ func (c call) configure(name string, settings map[string]*exchange.Word, try boo
 		return nil
 	}
 	change := broker.AlterConfig{Type: broker.ResourceTopic, Name: name}
-	for _, key := range sorting.Keys(settings) {
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		op := config.Op{Key: key, Verb: config.Set, Value: (*string)(settings[key])}
 		if op.Value == nil {
 			op.Verb = config.Delete

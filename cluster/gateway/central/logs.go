@@ -14,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // followPause is how long who follows waits before members are asked again.
@@ -163,7 +162,7 @@ func (r *reading) merge(answers []inquiry.Answer) round {
 		}
 		got.cursors[a.Member], got.cut = p.Next, got.cut || p.Cut
 	}
-	sorting.SortStableFunc(got.lines, func(x, y logbook.Line) int { return cmp.Compare(x.TimeMs, y.TimeMs) })
+	slices.SortStableFunc(got.lines, func(x, y logbook.Line) int { return cmp.Compare(x.TimeMs, y.TimeMs) })
 	return got
 }
 

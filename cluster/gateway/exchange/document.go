@@ -4,10 +4,10 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // DocumentPath is where the OpenAPI document is served.
@@ -46,13 +46,13 @@ func (d *Door) document() (*document, error) {
 	}
 	whole.Paths, whole.Components = map[string]map[string]json.RawMessage{}, map[string]map[string]json.RawMessage{}
 	for _, s := range d.sets {
-		patterns := sorting.Keys(s.Routes)
+		patterns := slices.Sorted(maps.Keys(s.Routes))
 		whole.Mounted = append(whole.Mounted, patterns...)
 		if err := whole.add(s.OpenAPI); err != nil {
 			return nil, fmt.Errorf("describe %.60q: %w", patterns, err)
 		}
 	}
-	sorting.Sort(whole.Mounted)
+	slices.Sort(whole.Mounted)
 	return whole, nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // tracing says for whom tracing is on, and until when for all of them.
@@ -67,7 +66,7 @@ func downstream(all []app.Report, topic string) []string {
 			}
 		}
 	}
-	sorting.Sort(names)
+	slices.Sort(names)
 	return names
 }
 
@@ -117,7 +116,7 @@ func newest(answers []Answer) []trace.Place {
 			all = append(all, told.Newest...)
 		}
 	}
-	sorting.SortFunc(all, func(a, b trace.Recent) int {
+	slices.SortFunc(all, func(a, b trace.Recent) int {
 		return cmp.Or(cmp.Compare(a.AgeMs, b.AgeMs), cmp.Compare(b.Offset, a.Offset), cmp.Compare(a.Partition, b.Partition))
 	})
 	places := []trace.Place{}

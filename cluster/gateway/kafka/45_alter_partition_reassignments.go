@@ -13,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 func (c *conn) alterPartitionReassignments(k *call, body []byte) error {
@@ -57,7 +56,7 @@ func reassigned(k *call, t broker.Topic, err error, p kmsg.AlterPartitionAssignm
 		for _, r := range t.Partitions[p.Partition].Replicas {
 			at = append(at, int32(r.Member))
 		}
-		if !slices.Equal(sorting.Copy(at), sorting.Copy(p.Replicas)) {
+		if !slices.Equal(slices.Sorted(slices.Values(at)), slices.Sorted(slices.Values(p.Replicas))) {
 			err = fault.New(fault.InvalidReplicaAssignment, "the partition is on members %v and cannot move", at).
 				WithHint("name these members, or make a new topic and copy the records")
 		}

@@ -7,11 +7,13 @@ package kafka
 // v1 flexible. The entries are null beside an error, and only there: that is what null means to the Java client.
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The types of the parts of an entity.
@@ -102,7 +104,7 @@ func describedQuota(q access.Quota) (e kmsg.DescribeClientQuotasResponseEntry) {
 	}
 	add(entityUser, q.Entity.User)
 	add(entityClientID, q.Entity.ClientID)
-	for _, key := range sorting.Keys(q.Limits) {
+	for _, key := range slices.Sorted(maps.Keys(q.Limits)) {
 		e.Values = append(e.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: key, Value: q.Limits[key]})
 	}
 	return e

@@ -15,7 +15,6 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 const (
@@ -201,7 +200,7 @@ func (c *call) subscribe(in *instance, o order) error {
 		}
 		compiled.Longest()
 	}
-	topics := slices.Compact(sorting.Copy(o.Topics))
+	topics := slices.Compact(slices.Sorted(slices.Values(o.Topics)))
 	if err := c.mayRead(topics...); err != nil {
 		return err
 	}
@@ -249,7 +248,7 @@ func (c *call) assign(in *instance, o order) error {
 	if err := c.readable(parts); err != nil {
 		return err
 	}
-	sorting.SortFunc(parts, byName)
+	slices.SortFunc(parts, byName)
 	staying := slices.DeleteFunc(in.positions(), func(o client.GroupOffset) bool {
 		_, stays := slices.BinarySearchFunc(parts, o.TopicPartition, byName)
 		return !stays

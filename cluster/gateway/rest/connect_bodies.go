@@ -5,10 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Examples of bodies, for who has sent another.
@@ -27,7 +28,7 @@ func (raw rawSettings) texts(like string) (map[string]*string, error) {
 		return nil, unreadable(errors.New("it has no settings"), like)
 	}
 	all := make(map[string]*string, len(raw))
-	for _, key := range sorting.Keys(raw) {
+	for _, key := range slices.Sorted(maps.Keys(raw)) {
 		var v *string
 		switch raw[key][0] {
 		case '{', '[':

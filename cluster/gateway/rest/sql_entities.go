@@ -1,12 +1,12 @@
 package rest
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
 	"github.com/millstream-io/millstream/cluster/statements"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -44,7 +44,7 @@ func entity(r statements.Result) ksql.Entity {
 	case statements.Function:
 		e.Type, e.Functions = "describe_function", each(r.Functions, describedFunction)
 	case statements.Properties:
-		e.Properties = each(sorting.Keys(r.Properties), func(name string) ksql.Property {
+		e.Properties = each(slices.Sorted(maps.Keys(r.Properties)), func(name string) ksql.Property {
 			return ksql.Property{Name: name, Value: r.Properties[name]}
 		})
 	case statements.Source:

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +17,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -179,7 +179,7 @@ func (n *inserter) literals(line []byte) (names, values string, err error) {
 		return "", "", badRequest("the line is not one JSON object with columns; send %s", likeInserts)
 	}
 	var ns, vs []string
-	for _, name := range sorting.Keys(object) {
+	for _, name := range slices.Sorted(maps.Keys(object)) {
 		c := columnCalled(n.columns, name)
 		ns, vs = append(ns, backquoted(c.Name)), append(vs, string(appendLiteral(nil, c.Type, object[name])))
 	}
@@ -224,7 +224,7 @@ func appendLiteral(dst []byte, t row.Type, v any) []byte {
 			return appendStruct(dst, t, v)
 		}
 		dst = append(dst, "MAP("...)
-		for _, key := range sorting.Keys(v) {
+		for _, key := range slices.Sorted(maps.Keys(v)) {
 			dst = append(appendLiteral(append(dst, syntax.QuoteString(key)+" := "...), element, v[key]), ',')
 		}
 		return append(bytes.TrimSuffix(dst, []byte(",")), ')')
@@ -235,7 +235,7 @@ func appendLiteral(dst []byte, t row.Type, v any) []byte {
 // appendStruct writes the fields in the order of their type, NULL for those that are missing, and then those that it does not have.
 func appendStruct(dst []byte, t row.Type, object map[string]any) []byte {
 	given, fields := map[string]any{}, slices.Clone(t.Fields)
-	for _, name := range sorting.Keys(object) {
+	for _, name := range slices.Sorted(maps.Keys(object)) {
 		f := columnCalled(t.Fields, name)
 		if given[f.Name] = object[name]; f.Type.Kind == row.Unknown {
 			fields = append(fields, f)

@@ -4,11 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The limits of a Log. Changes have a queue of their own, so that a flood of refusals cannot hide one.
@@ -190,6 +189,6 @@ func (l *Log) take() []Record {
 	all := append(l.others.records, l.changes.records...)
 	l.changes, l.others = queue{}, queue{}
 	l.mu.Unlock()
-	sorting.SortStableFunc(all, func(a, b Record) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(all, func(a, b Record) int { return a.Time.Compare(b.Time) })
 	return all
 }

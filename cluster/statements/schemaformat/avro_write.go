@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -172,7 +172,7 @@ func (a *avroCompiler) appendDefault(dst []byte, n *node, tree any) (_ []byte, o
 		return append(dst, 0), ok
 	case "map":
 		object, ok := tree.(map[string]any)
-		for _, key := range sorting.Keys(object) {
+		for _, key := range slices.Sorted(maps.Keys(object)) {
 			if dst, ok = a.appendDefault(appendAvroBytes(binary.AppendVarint(dst, 1), key), n.element, object[key]); !ok {
 				break
 			}

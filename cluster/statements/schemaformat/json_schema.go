@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/jsonschema"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -174,8 +174,8 @@ func (l *jsonLayout) object(n *node, s *js.Schema) {
 		n.element = l.node(values)
 		return
 	}
-	names := sorting.Keys(properties)
-	sorting.SortStableFunc(names, func(a, b string) int { return l.placeOf(properties[a]) - l.placeOf(properties[b]) })
+	names := slices.Sorted(maps.Keys(properties))
+	slices.SortStableFunc(names, func(a, b string) int { return l.placeOf(properties[a]) - l.placeOf(properties[b]) })
 	for _, name := range names {
 		n.fields = append(n.fields, member{name: name, node: l.node(properties[name]), required: slices.Contains(required, name)})
 	}

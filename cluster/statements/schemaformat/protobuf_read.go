@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -91,7 +90,7 @@ func (p *protobufCompiler) message(n *node, columns []row.Column, slots []int, a
 			wanted = append(wanted, wantedField{n.fields[i].number, slots[at], columns[at], read})
 		}
 	}
-	sorting.SortFunc(wanted, func(a, b wantedField) int { return int(a.number - b.number) })
+	slices.SortFunc(wanted, func(a, b wantedField) int { return int(a.number - b.number) })
 	numbers := make([]protowire.Number, len(wanted))
 	for i, f := range wanted {
 		numbers[i] = f.number

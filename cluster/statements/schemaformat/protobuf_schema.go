@@ -3,12 +3,13 @@ package schemaformat
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/protobuf"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -107,7 +108,7 @@ func deriveProtobuf(s format.Spec, earlier row.Type) (string, error) {
 	p := protobufText{imports: map[string]bool{}}
 	err := errors.Join(checkNames(t), p.message("Row", extended(earlier, t)))
 	text := "syntax = \"proto3\";\npackage " + ownName + ";\n"
-	for _, name := range sorting.Keys(p.imports) {
+	for _, name := range slices.Sorted(maps.Keys(p.imports)) {
 		text += "import \"" + name + "\";\n"
 	}
 	return text + strings.Join(p.messages, ""), err

@@ -2,9 +2,10 @@ package transient
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
@@ -75,7 +76,7 @@ func (w *shower) lookup(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lookupWait)
 	defer cancel()
 	w.looked = time.Now()
-	for _, name := range sorting.Keys(w.formats) {
+	for _, name := range slices.Sorted(maps.Keys(w.formats)) {
 		f, ok := w.formats[name].(format.Registered)
 		if !ok {
 			continue

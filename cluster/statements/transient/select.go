@@ -1,9 +1,10 @@
 package transient
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -46,7 +47,7 @@ func (s *session) selectRows(st *syntax.Select) (message string, err error) {
 	if err := s.follow(p.Topology); err != nil {
 		return "", err
 	}
-	for _, key := range sorting.Keys(s.last.rows) {
+	for _, key := range slices.Sorted(maps.Keys(s.last.rows)) {
 		if err := s.give(s.last.rows[key], false); err != nil {
 			return "", err
 		}

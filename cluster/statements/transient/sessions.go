@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -125,7 +125,7 @@ func (s *Sessions) List() []Listing {
 	for _, e := range s.running {
 		all = append(all, e.Listing)
 	}
-	sorting.SortFunc(all, func(a, b Listing) int { return cmp.Compare(s.running[a.ID].number, s.running[b.ID].number) })
+	slices.SortFunc(all, func(a, b Listing) int { return cmp.Compare(s.running[a.ID].number, s.running[b.ID].number) })
 	return all
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -53,7 +52,7 @@ func (s *site) assign(table *placement.Table) (parts []*part, err error) {
 		}
 		return parts, nil
 	}
-	for i, name := range slices.Compact(sorting.Copy(s.Topics)) {
+	for i, name := range slices.Compact(slices.Sorted(slices.Values(s.Topics))) {
 		if name == s.Errors.Topic && !s.Errors.Fatal {
 			return nil, connect.Fatal(fmt.Errorf("topic %s is read, and gets the dead letters too: name another for those", name))
 		}

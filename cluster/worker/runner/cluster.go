@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -62,7 +62,7 @@ func (c *cluster) Shape(ctx context.Context, topic string, partitions int, setti
 		return err
 	}
 	var ops []config.Op
-	for _, key := range sorting.Keys(known) {
+	for _, key := range slices.Sorted(maps.Keys(known)) {
 		if value := wish.Settings[key]; t.Config.Overrides[key] != value {
 			ops = append(ops, config.Op{Key: key, Verb: config.Set, Value: &value})
 		}

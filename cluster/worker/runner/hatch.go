@@ -2,10 +2,10 @@ package runner
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -74,7 +74,7 @@ func (h *hatch) news() ([]stored, []connect.Position, error) {
 	if h.stored == nil && h.acked == nil {
 		return nil, nil, h.err
 	}
-	stored, acked := h.stored, sorting.SortedFunc(maps.Values(h.acked), byWhere)
+	stored, acked := h.stored, slices.SortedFunc(maps.Values(h.acked), byWhere)
 	h.stored, h.acked = nil, nil
 	return stored, acked, h.err
 }

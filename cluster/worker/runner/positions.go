@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -27,7 +27,7 @@ func ReadPositions(ctx context.Context, l Life) (all Positions, err error) {
 				all.Sink = append(all.Sink, connect.Place{Partition: connect.Partition{Topic: o.Topic, Number: o.Partition}, Offset: o.Offset})
 			}
 		}
-		sorting.SortFunc(all.Sink, func(a, b connect.Place) int {
+		slices.SortFunc(all.Sink, func(a, b connect.Place) int {
 			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 		})
 		return all, err
@@ -44,7 +44,7 @@ func ReadPositions(ctx context.Context, l Life) (all Positions, err error) {
 	if _, err := t.readRows(ctx, end); err != nil {
 		return all, err
 	}
-	return Positions{Source: sorting.SortedFunc(maps.Values(t.book.Positions), byWhere)}, t.readable()
+	return Positions{Source: slices.SortedFunc(maps.Values(t.book.Positions), byWhere)}, t.readable()
 }
 
 // AlterPositions sets those that are named, of a connector that is stopped. It reads Port, Plugin, Task and Retired, which should have

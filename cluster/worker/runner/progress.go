@@ -1,10 +1,10 @@
 package runner
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // maxTopicsTold bounds Status.Topics: a router may make names without end.
@@ -45,7 +45,7 @@ func (p *Progress) Status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.status
-	s.Topics = sorting.Keys(p.topics)
+	s.Topics = slices.Sorted(maps.Keys(p.topics))
 	if !s.Opened {
 		s.LagRecords, s.LagBytes = -1, -1
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
@@ -45,7 +44,7 @@ func (t *takeover) shutOut(ctx context.Context) error {
 	news := t.known()
 	for {
 		maps.Copy(t.floors, news)
-		ids := sorting.Keys(news)
+		ids := slices.Sorted(maps.Keys(news))
 		if err := each(len(ids), func(i int) error { return t.shut(ctx, t.positions, 0, ids[i]) }); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package schemaconvert
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,7 +11,6 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect/convert/typed"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -73,7 +73,7 @@ func deriveProtobuf(s *data.Schema) (string, error) {
 		p.message(wrapperSuffix, []data.Field{{Name: "value", Schema: s}}, option)
 	}
 	text := "syntax = \"proto3\";\npackage " + ownName + ";\n"
-	for _, name := range sorting.Keys(p.imports) {
+	for _, name := range slices.Sorted(maps.Keys(p.imports)) {
 		text += "import \"" + name + "\";\n"
 	}
 	return text + strings.Join(p.messages, ""), err

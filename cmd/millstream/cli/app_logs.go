@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,7 +23,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/logbook"
 	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 const (
@@ -188,7 +189,7 @@ func logText(l logbook.Line) string {
 	var line, below strings.Builder
 	fmt.Fprintf(&line, "%s\t%s\t%s\t%s\t%s", time.UnixMilli(l.TimeMs).UTC().Format("2006-01-02T15:04:05.000Z"), l.Level,
 		printable(where), printable(cmp.Or(l.Task, "-")), printable(l.Message))
-	for _, key := range sorting.Keys(l.Attrs) {
+	for _, key := range slices.Sorted(maps.Keys(l.Attrs)) {
 		value := l.Attrs[key]
 		if !strings.Contains(value, "\n") {
 			if value == "" || strings.ContainsAny(value, ` "=`) {

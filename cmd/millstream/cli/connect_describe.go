@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +14,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client/connectors"
 	"github.com/millstream-io/millstream/cluster/worker/report"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 func pluginListing(all []report.Plugin) listing {
@@ -187,7 +188,7 @@ func (s *shell) printConnector(d describedConnector) error {
 		tasks.rows = append(tasks.rows, append(row, fmt.Sprintf("%.0f", t.Rate), last, taskNote(t)))
 	}
 	config := listing{columns: []string{"setting", "value"}}
-	for _, key := range sorting.Keys(d.Config) {
+	for _, key := range slices.Sorted(maps.Keys(d.Config)) {
 		config.rows = append(config.rows, []string{key, d.Config[key]})
 	}
 	for _, l := range []listing{tasks, config} {
@@ -212,7 +213,7 @@ func taskNote(t report.TaskState) string {
 	if t.Finished {
 		notes = append(notes, "finished")
 	}
-	for _, name := range sorting.Keys(t.Figures) {
+	for _, name := range slices.Sorted(maps.Keys(t.Figures)) {
 		notes = append(notes, fmt.Sprintf("%s=%d", name, t.Figures[name]))
 	}
 	return cmp.Or(strings.Join(notes, ", "), "-")

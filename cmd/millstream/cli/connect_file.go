@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,7 +18,6 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/worker/report"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // readConnector reads the FILE of a command, and its options. No error shows a value, which may be a password.
@@ -80,7 +80,7 @@ func connectorOf(top map[string]any) (report.Create, error) {
 	if !wrapped {
 		config, top = top, nil
 	}
-	for _, key := range sorting.Keys(top) {
+	for _, key := range slices.Sorted(maps.Keys(top)) {
 		// An answer has lists and objects there. A text is a setting that has slipped out.
 		if _, isText := top[key].(string); !slices.Contains(besideConfig, key) || key == "topics" && isText {
 			return asked, fmt.Errorf("%.80q stands beside config, and belongs into it", key)
@@ -105,7 +105,7 @@ func connectorOf(top map[string]any) (report.Create, error) {
 
 // flattenSettings makes keys with dots of nested ones, and a text with commas of a list.
 func flattenSettings(into map[string]string, above string, from map[string]any) error {
-	for _, name := range sorting.Keys(from) {
+	for _, name := range slices.Sorted(maps.Keys(from)) {
 		key := above + name
 		values := []any{from[name]}
 		switch v := from[name].(type) {

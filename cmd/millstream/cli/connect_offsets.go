@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client/connectors"
 	"github.com/millstream-io/millstream/cluster/worker/report"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 func (s *shell) connectOffsets(c *urfave.Context) error {
@@ -35,7 +36,7 @@ func (s *shell) connectOffsets(c *urfave.Context) error {
 
 func inPairs(m map[string]any) string {
 	var pairs []string
-	for _, key := range sorting.Keys(m) {
+	for _, key := range slices.Sorted(maps.Keys(m)) {
 		pairs = append(pairs, fmt.Sprintf("%s=%v", key, m[key]))
 	}
 	return strings.Join(pairs, " ")

@@ -44,7 +44,6 @@ func (f *failure) Error() string {
 
 func fail(code int, what string) *failure { return &failure{code: code, what: what} }
 
-//go:noinline
 func usage(format string, args ...any) *failure { return fail(exitUsage, fmt.Sprintf(format, args...)) }
 
 func (f *failure) because(format string, args ...any) *failure {

@@ -6,12 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // queueAndTopic describes a queue of which every partition has answered, and its topic.
@@ -59,7 +60,7 @@ func queueReset(ctx context.Context, cl *client.Client, q *client.Queue, to targ
 	if err != nil {
 		return nil, err
 	}
-	for _, topic := range sorting.Keys(only) {
+	for _, topic := range slices.Sorted(maps.Keys(only)) {
 		if topic != t.Name {
 			return nil, usage("%s does not read topic %q", queueText(q.Name()), topic).hint("--topic %s:0 for one of its partitions", t.Name)
 		}

@@ -24,7 +24,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/security/certs"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The files. Each key has its certificate in the same file, so that one write replaces both.
@@ -131,7 +130,7 @@ func hostsOf(m *cluster.Config) []string {
 		hosts[i] = strings.ToLower(hosts[i])
 	}
 	hosts = slices.DeleteFunc(hosts, func(h string) bool { return h == "" })
-	sorting.Sort(hosts)
+	slices.Sort(hosts)
 	return slices.Compact(hosts)
 }
 

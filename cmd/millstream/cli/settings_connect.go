@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -122,7 +122,7 @@ func programLines(v any) any {
 			lines = append(lines, fmt.Sprint(programLines(one)))
 		}
 	case map[string]any:
-		for _, name := range sorting.Keys(all) {
+		for _, name := range slices.Sorted(maps.Keys(all)) {
 			command, _ := all[name].(string) // of another type there is no command, which is told
 			lines = append(lines, name+"="+command)
 		}
@@ -151,7 +151,7 @@ func (s *shell) connectors(c connectConfig) *worker.Config {
 	for name, v := range s.variables(slices.Concat(programVariables, c.variables)) {
 		env = append(env, name+"="+v)
 	}
-	sorting.Sort(env)
+	slices.Sort(env)
 	config.Programs = map[string]connect.Program{}
 	for name, command := range c.programs {
 		config.Programs[name] = connect.Program{Command: command, Env: slices.Clip(env)}

@@ -10,7 +10,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // topicOf returns one topic, or the failure that there is none. work is what the command is about to do with it.
@@ -24,7 +23,7 @@ func topicOf(ctx context.Context, cl *client.Client, work access.Operation, name
 
 // topicsOf returns topics, each once and sorted by name, or the failure that one is not there.
 func topicsOf(ctx context.Context, cl *client.Client, work access.Operation, names []string) ([]client.TopicMetadata, error) {
-	names = slices.Compact(sorting.Copy(names))
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	topics, err := cl.Topics(ctx, names...)
 	if err != nil {
 		return nil, refused(fmt.Sprintf("topic %q could not be looked up", strings.Join(names, ", ")), err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -14,7 +15,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 func (s *shell) txnCommand() *urfave.Command {
@@ -54,7 +54,7 @@ func txnRowOf(d client.TransactionDescription, now time.Time) txnRow {
 		r.Partitions[p.Topic] = append(r.Partitions[p.Topic], p.Partition)
 	}
 	for _, of := range r.Partitions {
-		sorting.Sort(of)
+		slices.Sort(of)
 	}
 	return r
 }
@@ -125,7 +125,7 @@ func (s *shell) txnList(c *urfave.Context) error {
 }
 
 func txnListing(rows []txnRow) listing {
-	sorting.SortStableFunc(rows, func(a, b txnRow) int { return cmp.Compare(b.AgeMs, a.AgeMs) })
+	slices.SortStableFunc(rows, func(a, b txnRow) int { return cmp.Compare(b.AgeMs, a.AgeMs) })
 	l := listing{columns: []string{"id", "state", "producer", "epoch", "client", "age", "partitions"}, value: rows}
 	for _, r := range rows {
 		if r.ID != "" {
@@ -215,7 +215,7 @@ func transactionOf(ctx context.Context, cl *client.Client, id string) (client.Tr
 // holdsOf asks the topics of a transaction where it begins in them. With an error it returns what it has heard until then.
 func holdsOf(ctx context.Context, cl *client.Client, r txnRow) ([]txnHold, error) {
 	holds := []txnHold{} // an empty list is [] in JSON
-	for _, topic := range sorting.Keys(r.Partitions) {
+	for _, topic := range slices.Sorted(maps.Keys(r.Partitions)) {
 		open, err := cl.OpenTransactions(ctx, topic)
 		if err != nil && !errors.Is(err, fault.UnknownTopicOrPartition) { // a deleted topic has no readers
 			f := refused(fmt.Sprintf("topic %q does not tell its transactions", topic), err)

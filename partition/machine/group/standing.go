@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Standings asks where the groups of the partition stand, as far as the limits allow; answered by Stood.
@@ -35,7 +34,7 @@ func (m *Machine) standings(q Standings) (all Stood) {
 		if about := m.metadata[name]; about != nil {
 			s.Members = len(about.Members)
 			s.Positions = append(s.Positions, unread(about, m.groups[name])...)
-			sorting.SortFunc(s.Positions, func(a, b Committed) int { return compare(a.TopicPartition, b.TopicPartition) })
+			slices.SortFunc(s.Positions, func(a, b Committed) int { return compare(a.TopicPartition, b.TopicPartition) })
 		}
 		all.Groups, q.MaxPositions = append(all.Groups, s), max(0, q.MaxPositions-len(s.Positions))
 	}

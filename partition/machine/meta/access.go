@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // MaxAccessBytes is the most that one AccessChange may have, by its Bytes. Who has more asks several times.
@@ -149,7 +149,7 @@ func storedQuota(q access.QuotaChange) *diskv1.StoredQuota {
 	s := &diskv1.StoredQuota{
 		User: user.Name, DefaultUser: user.Default, ClientId: client.Name, DefaultClientId: client.Default, Removed: q.Remove,
 	}
-	for _, key := range sorting.Keys(q.Set) {
+	for _, key := range slices.Sorted(maps.Keys(q.Set)) {
 		s.Limits = append(s.Limits, &diskv1.StoredLimit{Key: key, Rate: q.Set[key]})
 	}
 	return s

@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/proto/definition"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // keptRequests is how many requests for definitions the machine knows again. It is part of the format: with another number the same
@@ -127,7 +126,7 @@ func (m *Machine) changeDefinitions(s *diskv1.ChangeDefinitions) error {
 				all = append(all, d)
 			}
 		}
-		sorting.SortFunc(all, func(a, b definition.Definition) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortFunc(all, func(a, b definition.Definition) int { return strings.Compare(a.Name, b.Name) })
 		if kinds[kind] = all; len(all) == 0 {
 			delete(kinds, kind)
 		}
@@ -163,7 +162,7 @@ func wellFormedDefinitions(s *diskv1.ChangeDefinitions) bool {
 // storedDefinitions is also there when all have been dropped, so that versions never go back.
 func (m *Machine) storedDefinitions() *diskv1.StoredDefinitions {
 	s := &diskv1.StoredDefinitions{Version: m.lastDefinition, Requests: m.requests}
-	for _, kind := range sorting.Keys(m.table.Definitions) {
+	for _, kind := range slices.Sorted(maps.Keys(m.table.Definitions)) {
 		for _, d := range m.table.Definitions[kind] {
 			s.Definitions = append(s.Definitions, storedDefinition(d))
 		}

@@ -12,7 +12,6 @@ import (
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // CheckOffer refuses what could not be brought into the table. Errors: fault.InvalidRequest for a bad name or too many tasks,
@@ -40,7 +39,7 @@ func (p Policy) ChangeApp(t *placement.Table, is *placement.App) Command {
 	c := &diskv1.ChangeApp{App: is.Name, After: was.Revision, Hosting: storedHosting(is)}
 	both := maps.Clone(is.Tasks)
 	maps.Copy(both, was.Tasks)
-	for _, name := range sorting.Keys(both) {
+	for _, name := range slices.Sorted(maps.Keys(both)) {
 		if is.Tasks[name] != was.Tasks[name] || !slices.Equal(is.Standbys[name], was.Standbys[name]) {
 			c.Tasks = append(c.Tasks, storedTask(is, name))
 		}
@@ -153,7 +152,7 @@ func storedHosting(a *placement.App) *diskv1.AppHosting {
 		return nil
 	}
 	s := &diskv1.AppHosting{Paused: a.Paused}
-	for _, m := range sorting.Keys(a.Hosts) {
+	for _, m := range slices.Sorted(maps.Keys(a.Hosts)) {
 		h := a.Hosts[m]
 		s.Hosts = append(s.Hosts, &diskv1.AppHost{
 			MemberId: uint64(m), Run: h.Run, Fingerprint: h.Fingerprint, Workers: int32(h.Workers), Standbys: int32(h.Standbys),

@@ -8,7 +8,6 @@ import (
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // ReplicaChange asks for the partitions of a topic to have other replicas: as many as Replicas says, -1 for the default, or,
@@ -68,7 +67,7 @@ func (p Policy) MoveReplicas(topic *placement.Topic, moves []placement.Move, nam
 	for _, m := range moves {
 		c.Moves = append(c.Moves, storedMove(m))
 	}
-	sorting.SortFunc(c.Moves, func(a, b *diskv1.PartitionMove) int { return cmp.Compare(a.Partition, b.Partition) })
+	slices.SortFunc(c.Moves, func(a, b *diskv1.PartitionMove) int { return cmp.Compare(a.Partition, b.Partition) })
 	return several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_MoveReplicas{MoveReplicas: c}})
 }
 
@@ -82,7 +81,7 @@ func (p Policy) ReplicasMoved(tp record.TopicPartition, replicas []record.Replic
 
 func storedMove(m placement.Move) *diskv1.PartitionMove {
 	return &diskv1.PartitionMove{
-		Partition: int32(m.Partition), Members: numbers(m.Members), Lost: sorting.Copy(numbers(m.Lost)),
+		Partition: int32(m.Partition), Members: numbers(m.Members), Lost: slices.Sorted(slices.Values(numbers(m.Lost))),
 	}
 }
 
@@ -100,7 +99,7 @@ func wellFormedMoves(moves []*diskv1.PartitionMove) bool {
 		if m.GetPartition() < 0 || i > 0 && moves[i-1].GetPartition() >= m.GetPartition() || len(m.GetMembers()) == 0 {
 			return false
 		}
-		sorted := sorting.Copy(m.GetMembers())
+		sorted := slices.Sorted(slices.Values(m.GetMembers()))
 		if len(slices.Compact(sorted)) < len(m.GetMembers()) {
 			return false
 		}

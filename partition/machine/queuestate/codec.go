@@ -5,10 +5,10 @@ import (
 	"cmp"
 	"encoding/binary"
 	"maps"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -109,7 +109,7 @@ func decodeRecord(key, value []byte) (change, error) {
 // Snapshot returns all that is committed, encoded: equal states give equal bytes.
 func (m *Machine) Snapshot() []byte {
 	b := append(make([]byte, 0, 1+m.bytes), formatVersion)
-	for _, id := range sorting.SortedFunc(maps.Keys(m.streams), compareStreams) {
+	for _, id := range slices.SortedFunc(maps.Keys(m.streams), compareStreams) {
 		s := m.streams[id]
 		b = be.AppendUint32(s.head.append(appendStream(b, id)), uint32(len(s.rows)))
 		for _, key := range s.keys() {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -69,7 +68,7 @@ func OpenFrame(s Stream, life Life, nowMs int64) []byte {
 func SaveFrame(s Stream, life Life, number uint64, rows []state.StateRow, nowMs int64) ([]byte, error) {
 	rows = slices.Clone(rows)
 	slices.Reverse(rows)
-	sorting.SortStableFunc(rows, func(a, b state.StateRow) int { return bytes.Compare(a.Key, b.Key) })
+	slices.SortStableFunc(rows, func(a, b state.StateRow) int { return bytes.Compare(a.Key, b.Key) })
 	rows = slices.CompactFunc(rows, func(a, b state.StateRow) bool { return bytes.Equal(a.Key, b.Key) })
 	if err := checkRows(rows); err != nil {
 		return nil, err

@@ -2,9 +2,10 @@ package queuestate
 
 import (
 	"bytes"
+	"maps"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -212,7 +213,7 @@ func (m *Machine) put(s *stream, key, value []byte) {
 
 func (s *stream) keys() []string {
 	if s.sorted == nil {
-		s.sorted = sorting.Keys(s.rows)
+		s.sorted = slices.Sorted(maps.Keys(s.rows))
 	}
 	return s.sorted
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -84,7 +83,7 @@ func (m *Machine) Query(question any) any {
 		return m.load(q)
 	case Streams:
 		ids := slices.AppendSeq(slices.Collect(maps.Keys(m.streams)), maps.Keys(m.admitted))
-		sorting.SortFunc(ids, compareStreams)
+		slices.SortFunc(ids, compareStreams)
 		return slices.Compact(ids)
 	case Queues:
 		return m.queues(q.After)
@@ -129,7 +128,7 @@ func (m *Machine) load(q Load) Loaded {
 
 func (m *Machine) queues(after Queue) (page Listed) {
 	size := 0
-	for _, id := range sorting.SortedFunc(maps.Keys(m.streams), compareStreams) {
+	for _, id := range slices.SortedFunc(maps.Keys(m.streams), compareStreams) {
 		s, from, order := m.streams[id], queuePrefix, compareStreams(id, after.Stream)
 		if order < 0 || s.head.Life == dropped {
 			continue

@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -191,7 +190,7 @@ func (f *fields) partitions() (all []TopicPartition) {
 		}
 		f.tagged(func(_ uint64, body *fields) { body.rest = nil })
 	}
-	sorting.SortFunc(all, TopicPartition.compare)
+	slices.SortFunc(all, TopicPartition.compare)
 	return slices.Compact(all)
 }
 

@@ -3,11 +3,11 @@ package txn
 import (
 	"encoding/binary"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -140,7 +140,7 @@ func (m *Machine) Restore(snapshot []byte) error {
 }
 
 func (m *Machine) list() []Row {
-	return sorting.SortedFunc(maps.Values(m.rows), func(a, b Row) int { return strings.Compare(a.ID, b.ID) })
+	return slices.SortedFunc(maps.Values(m.rows), func(a, b Row) int { return strings.Compare(a.ID, b.ID) })
 }
 
 func (m *Machine) ids(wanted func(Row) bool) (ids []string) {
@@ -149,7 +149,7 @@ func (m *Machine) ids(wanted func(Row) bool) (ids []string) {
 			ids = append(ids, id)
 		}
 	}
-	sorting.Sort(ids)
+	slices.Sort(ids)
 	return ids
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // A row keeps maxClientBytes of a client id, and names at most maxExpected partitions that nobody has asked for.
@@ -254,6 +253,6 @@ func has(ascending []TopicPartition, p TopicPartition) bool {
 // union returns a new list, ascending.
 func union(a, b []TopicPartition) []TopicPartition {
 	all := slices.Concat(a, b)
-	sorting.SortFunc(all, TopicPartition.compare)
+	slices.SortFunc(all, TopicPartition.compare)
 	return slices.Compact(all)
 }

@@ -1,10 +1,10 @@
 package index
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -38,7 +38,7 @@ func (x *Index) Changes() []state.StateRow {
 	}
 	var rows []state.StateRow
 	lowest := int64(x.first / chunkOffsets)
-	for _, n := range sorting.Keys(c.dirty) {
+	for _, n := range slices.Sorted(maps.Keys(c.dirty)) {
 		if n >= lowest {
 			rows = append(rows, state.StateRow{Key: chunkKey(n), Value: x.chunkAt(n).encode()})
 			c.stored[n] = struct{}{}

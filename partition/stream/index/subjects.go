@@ -7,7 +7,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // SubjectsErr is nil as long as the index counts subjects. Beyond Options.MaxSubjects it does not, until the stream has been
@@ -47,7 +46,7 @@ func (x *Index) LastPerSubject(filter *Filter) ([]record.Offset, error) {
 	for s := range x.subjects.matching(filter) {
 		offsets = append(offsets, max(0, x.newestOf(s)))
 	}
-	sorting.Sort(offsets)
+	slices.Sort(offsets)
 	return offsets, x.SubjectsErr()
 }
 
@@ -59,7 +58,7 @@ type SubjectCount struct {
 
 // Subjects returns a page of the subjects that pass a filter, in the order of their bytes, and how many pass. Error: SubjectsErr.
 func (x *Index) Subjects(filter *Filter, skip, limit int) (page []SubjectCount, matching int, err error) {
-	all := sorting.SortedFunc(x.subjects.matching(filter), func(a, b *subject) int { return cmp.Compare(a.name, b.name) })
+	all := slices.SortedFunc(x.subjects.matching(filter), func(a, b *subject) int { return cmp.Compare(a.name, b.name) })
 	rest := all[min(max(skip, 0), len(all)):]
 	for _, s := range rest[:min(max(limit, 0), len(rest))] {
 		page = append(page, SubjectCount{s.name, s.count})

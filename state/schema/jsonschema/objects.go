@@ -2,12 +2,11 @@ package jsonschema
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 
 	js "github.com/santhosh-tekuri/jsonschema/v6"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 func (c *comparison) objects(r *js.Schema, w written) *difference {
@@ -27,7 +26,7 @@ func (c *comparison) objects(r *js.Schema, w written) *difference {
 			names[name] = true
 		}
 	}
-	for _, name := range sorting.Keys(names) {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if d := c.property(r, w, name); d != nil {
 			return d.orAt(r, "additionalProperties")
 		}
@@ -54,7 +53,7 @@ func patternsOf(s *js.Schema) (all []patterned) {
 	for pattern, of := range s.PatternProperties {
 		all = append(all, patterned{pattern, of})
 	}
-	sorting.SortFunc(all, func(a, b patterned) int { return cmp.Compare(a.pattern.String(), b.pattern.String()) })
+	slices.SortFunc(all, func(a, b patterned) int { return cmp.Compare(a.pattern.String(), b.pattern.String()) })
 	return all
 }
 

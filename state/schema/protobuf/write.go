@@ -3,6 +3,7 @@ package protobuf
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,8 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // write returns the text of a file. Messages keep their order, by which records name them.
@@ -185,7 +184,7 @@ func (w *writer) settings(m protoreflect.Message, extension, is string) (lines [
 	for f := range m.Range {
 		fields = append(fields, f)
 	}
-	sorting.SortFunc(fields, func(a, b field) int { return int(a.Number() - b.Number()) })
+	slices.SortFunc(fields, func(a, b field) int { return int(a.Number() - b.Number()) })
 	for _, f := range fields {
 		name := string(f.Name())
 		if f.IsExtension() {
@@ -196,7 +195,7 @@ func (w *writer) settings(m protoreflect.Message, extension, is string) (lines [
 			for k, v := range v.Map().Range {
 				lines = append(lines, name+is+"{ key: "+w.value(f.MapKey(), k.Value())+" value: "+w.value(f.MapValue(), v)+" }")
 			}
-			sorting.Sort(lines[before:])
+			slices.Sort(lines[before:])
 		case f.IsList():
 			for element := range each(v.List()) {
 				lines = append(lines, name+is+w.value(f, element))

@@ -1,8 +1,10 @@
 package origin
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -84,7 +86,7 @@ func (l *Ledger) Wrote(topic string, p record.Partition, end record.Offset) {
 // Rest drops the spans of topics that got nothing since they began or since the last call, and names the others, ascending. To Begin those
 // anew keeps what others write there out of the next recovery.
 func (l *Ledger) Rest() (inUse []string) {
-	for _, topic := range sorting.Keys(l.spans) {
+	for _, topic := range slices.Sorted(maps.Keys(l.spans)) {
 		if s := l.spans[topic]; s.used {
 			s.used, inUse = false, append(inUse, topic)
 		} else {
@@ -124,7 +126,7 @@ func (l *Ledger) Move(m *Moves) {
 // Rows returns what has changed, and what the source may hear once that is durable. A life that cannot write them has to end.
 func (l *Ledger) Rows() (rows []Row, acked []connect.Position) {
 	var passed []Row
-	for _, where := range sorting.Keys(l.moves.at) {
+	for _, where := range slices.Sorted(maps.Keys(l.moves.at)) {
 		p := l.moves.at[where]
 		if l.saved[where] != p {
 			l.saved[where], rows = p, append(rows, PositionRow(p))
@@ -134,7 +136,7 @@ func (l *Ledger) Rows() (rows []Row, acked []connect.Position) {
 		}
 	}
 	// Spans move only behind the positions, and a position goes only behind the spans.
-	for _, topic := range sorting.Keys(l.spans) {
+	for _, topic := range slices.Sorted(maps.Keys(l.spans)) {
 		switch s, o := l.spans[topic], (of{l.self, topic}); {
 		case s.dropped:
 			delete(l.spans, topic)
@@ -143,7 +145,7 @@ func (l *Ledger) Rows() (rows []Row, acked []connect.Position) {
 			s.changed, rows = false, append(rows, spanRow(o, s.Span))
 		}
 	}
-	for _, where := range sorting.Keys(l.moves.gone) {
+	for _, where := range slices.Sorted(maps.Keys(l.moves.gone)) {
 		p := l.moves.gone[where]
 		delete(l.saved, where)
 		acked, passed = append(acked, p), append(l.pass(passed, p), PositionRow(p))

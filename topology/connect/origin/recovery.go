@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -39,7 +38,7 @@ type found struct {
 // Recover begins with the rows as they are once the lives that are over can write no more of them.
 func (b *Book) Recover(over func(Life) bool) *Recovery {
 	r := &Recovery{book: b, over: over}
-	for _, o := range sorting.SortedFunc(maps.Keys(b.spans), of.compare) {
+	for _, o := range slices.SortedFunc(maps.Keys(b.spans), of.compare) {
 		if s := b.spans[o]; over(o.Life) {
 			r.Trails = append(r.Trails, &Trail{Life: o.Life, Topic: o.name, Span: s, closed: s.To != nil, seen: make([]record.Offset, len(s.From))})
 		}
@@ -103,7 +102,7 @@ func (r *Recovery) Override(to []connect.Position) []Row {
 func (r *Recovery) Finish(self Life) (*Written, *Ledger, []Row) {
 	highest := r.highest()
 	l := newLedger(self)
-	for _, o := range sorting.SortedFunc(maps.Keys(highest), of.compare) {
+	for _, o := range slices.SortedFunc(maps.Keys(highest), of.compare) {
 		l.behind[o.name] = append(l.behind[o.name], debt{o.Life, highest[o]})
 		if l.former[o.Life] == nil {
 			l.former[o.Life] = &former{}
@@ -137,7 +136,7 @@ func raise[K comparable](marks map[K]connect.Mark, k K, to connect.Mark) {
 
 // close gives each span an end, so that it does not grow with what others write, and deletes what nobody needs any more.
 func (r *Recovery) close(highest map[of]connect.Mark) (rows []Row) {
-	for _, o := range sorting.SortedFunc(maps.Keys(highest), of.compare) {
+	for _, o := range slices.SortedFunc(maps.Keys(highest), of.compare) {
 		if !r.book.ahead[o] {
 			rows = append(rows, Row{o.key(kindAhead), []byte("{}")})
 		}
@@ -155,7 +154,7 @@ func (r *Recovery) close(highest map[of]connect.Mark) (rows []Row) {
 			rows = append(rows, spanRow(o, narrow))
 		}
 	}
-	for _, o := range sorting.SortedFunc(maps.Keys(r.book.ahead), of.compare) {
+	for _, o := range slices.SortedFunc(maps.Keys(r.book.ahead), of.compare) {
 		if _, needed := highest[o]; !needed && r.over(o.Life) {
 			rows = append(rows, Row{Key: o.key(kindAhead)})
 		}

@@ -1,10 +1,10 @@
 package origin
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -45,7 +45,7 @@ func newWritten(trails []*Trail) *Written {
 
 // Positions lists it, for connect.Resume.
 func (w *Written) Positions() (all []connect.Position) {
-	for _, where := range sorting.Keys(w.marks) {
+	for _, where := range slices.Sorted(maps.Keys(w.marks)) {
 		for _, at := range w.marks[where] {
 			all = append(all, connect.Position{Where: where, At: at})
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -28,7 +27,7 @@ func BuiltIn() []connect.Transform {
 	for i := range all {
 		all[i] = trimming(all[i])
 	}
-	sorting.SortFunc(all, func(a, b connect.Transform) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b connect.Transform) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 

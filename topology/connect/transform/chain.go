@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -140,7 +139,7 @@ func unknownKind(kinds []connect.Transform, name string) []connect.Problem {
 		short, _, _ := strings.Cut(k.Name, "$")
 		names = append(names, short)
 	}
-	sorting.Sort(names)
+	slices.Sort(names)
 	return connect.Problemf("type", "names no transform of this program, which has %s", strings.Join(slices.Compact(names), ", "))
 }
 

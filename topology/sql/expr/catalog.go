@@ -3,8 +3,6 @@ package expr
 import (
 	"slices"
 	"strings"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Description tells of a function, for SHOW FUNCTIONS and DESCRIBE FUNCTION.
@@ -29,7 +27,7 @@ func List(own []Function) []Description {
 			list = append(list, Description{name, f.aggregate != nil, f.signatures(name), f.about})
 		}
 	}
-	sorting.SortFunc(list, func(a, b Description) int { return strings.Compare(strings.ToUpper(a.Name), strings.ToUpper(b.Name)) })
+	slices.SortFunc(list, func(a, b Description) int { return strings.Compare(strings.ToUpper(a.Name), strings.ToUpper(b.Name)) })
 	return list
 }
 

@@ -2,8 +2,9 @@ package expr
 
 import (
 	"iter"
+	"maps"
+	"slices"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -164,7 +165,7 @@ func (b *binder) constructMap(e *syntax.Construct, all []operand) Compiled {
 			entries[key.Text] = v
 		}
 		var packed []byte
-		for _, key := range sorting.Keys(entries) {
+		for _, key := range slices.Sorted(maps.Keys(entries)) {
 			packed = row.AppendPacked(packed, row.FromText(key), entries[key])
 		}
 		return fail.bounded(string(packed))

@@ -1,10 +1,11 @@
 package expr
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
@@ -76,7 +77,7 @@ func (c *call) unit() (u timeUnit, t row.Type, result func(ms int64) row.Value, 
 		word = x.Eval(nil).Text
 	}
 	if u, ok = timeUnits[strings.TrimSuffix(strings.ToUpper(word), "S")]; !ok {
-		known := sorting.Keys(timeUnits)
+		known := slices.Sorted(maps.Keys(timeUnits))
 		hint := syntax.DidYouMean(word, known)
 		if hint == "" {
 			hint = "; write one of " + strings.Join(known, ", ")

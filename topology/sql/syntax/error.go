@@ -12,8 +12,6 @@ type Error struct {
 }
 
 // Errorf makes an *Error.
-//
-//go:noinline
 func Errorf(at Pos, format string, args ...any) error {
 	return &Error{at, fmt.Sprintf(format, args...)}
 }

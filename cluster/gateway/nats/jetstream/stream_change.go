@@ -1,7 +1,9 @@
 package jetstream
 
 import (
+	"maps"
 	"reflect"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
@@ -10,7 +12,6 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The refusals of making, changing and deleting a stream.
@@ -199,7 +200,7 @@ func (s *Service) checkReplicas(r *request, w *wanted) error {
 
 func (s *Service) alterTopic(r *request, st *streamView, settings map[string]*string) error {
 	alter := broker.AlterConfig{Type: broker.ResourceTopic, Name: st.topic.Name}
-	for _, key := range sorting.Keys(settings) {
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		op := config.Op{Key: key, Verb: config.Set, Value: settings[key]}
 		if op.Value == nil {
 			op.Verb = config.Delete

@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/nats"
 	js "github.com/millstream-io/millstream/proto/nats/jsapi"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // describedAtOnce is how many streams a list asks at one time. Each may have to be woken.
@@ -110,7 +109,7 @@ func (s *Service) streams(r *request, filter string) []*streamView {
 			}
 		}
 	}
-	sorting.SortFunc(all, func(a, b *streamView) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(all, func(a, b *streamView) int { return strings.Compare(a.name, b.name) })
 	return all
 }
 

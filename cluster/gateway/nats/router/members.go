@@ -6,7 +6,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Came says that another member is connected. Came and Gone take turns for each member.
@@ -50,7 +49,7 @@ func (r *Router) Addresses() (all []string) {
 			all = append(all, p.address)
 		}
 	}
-	sorting.Sort(all)
+	slices.Sort(all)
 	return all
 }
 

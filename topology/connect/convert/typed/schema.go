@@ -3,10 +3,10 @@ package typed
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -25,7 +25,7 @@ func Get[T any](o data.Object, name string) T {
 
 // Parameters are those of s with the scale first, as Kafka has them, and the others by name.
 func Parameters(s *data.Schema) (o data.Object) {
-	for _, name := range sorting.Keys(s.Parameters) {
+	for _, name := range slices.Sorted(maps.Keys(s.Parameters)) {
 		at := len(o)
 		if name == data.ParameterScale {
 			at = 0

@@ -3,11 +3,11 @@ package expression
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 	"github.com/millstream-io/millstream/topology/connect/transform"
@@ -58,7 +58,7 @@ func newStep(c connect.Config) (connect.Step, []connect.Problem) {
 	if c["topic"] != "" {
 		s.topic = compile("topic")
 	}
-	names := sorting.Keys(c.Below("set."))
+	names := slices.Sorted(maps.Keys(c.Below("set.")))
 	switch {
 	case len(names) > maxFields:
 		return nil, connect.Problemf("set."+names[maxFields], "is one of more than %d fields: use a second transform", maxFields)
@@ -69,7 +69,7 @@ func newStep(c connect.Config) (connect.Step, []connect.Problem) {
 		to, _ := transform.ScalarType(c["cast."+name])
 		s.fields = append(s.fields, computed{compile("set." + name), transform.NewField(name), to})
 	}
-	for _, name := range sorting.Keys(c.Below("cast.")) {
+	for _, name := range slices.Sorted(maps.Keys(c.Below("cast."))) {
 		if _, ok := transform.ScalarType(c["cast."+name]); !ok || !slices.Contains(names, name) {
 			problems = append(problems, connect.Problemf("cast."+name, "takes a type of Cast, such as int32 or string, beside set.%s", name)...)
 		}
