@@ -1,6 +1,6 @@
 // Package connect tests connectors in the real binary, against real systems, while the member is killed.
 //
-//	go test ./tests/connect -args -kills 50
+//	go test -tags integration ./tests/connect -args -kills 50
 //
 // A scenario skips with the reason where its system is not installed.
 package connect

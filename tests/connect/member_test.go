@@ -1,3 +1,5 @@
+//go:build integration
+
 package connect
 
 import (
@@ -62,7 +64,7 @@ func TestMemberDies(t *testing.T) {
 // newTrio starts three members that share their folder of files, and returns them by the names that a status has for them.
 func newTrio(t *testing.T) (*world, map[string]*harness.Server) {
 	t.Helper()
-	w, binary := &world{t: t, files: t.TempDir()}, harness.FullBinary(t)
+	w, binary := &world{t: t, files: t.TempDir()}, harness.Binary(t)
 	c := harness.NewCluster(t)
 	c.Program = func(i int, dir string) *exec.Cmd {
 		return exec.Command(binary, "server", "--data", dir, "--join", strings.Join(c.Link[:], ","), "--link-listen", c.Link[i],

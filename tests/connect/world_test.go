@@ -1,3 +1,5 @@
+//go:build integration
+
 package connect
 
 import (
@@ -36,7 +38,7 @@ func TestMain(m *testing.M) {
 // settings are those of one connector, with its name.
 type settings map[string]string
 
-// world is one member of millstream-full, whose addresses stay over restarts. New topics have three partitions.
+// world is one node of the real binary, whose addresses stay over restarts. New topics have three partitions.
 type world struct {
 	kafka, http string
 	files       string // the folder of connect.files
@@ -68,7 +70,7 @@ func newWorld(t *testing.T, options ...string) *world {
 func (w *world) start() {
 	w.t.Helper()
 	var err error
-	if w.member, err = harness.TryProgram(w.t, exec.Command(harness.FullBinary(w.t), w.words...)); err != nil {
+	if w.member, err = harness.TryProgram(w.t, exec.Command(harness.Binary(w.t), w.words...)); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -6,57 +6,45 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// binary is a program of this checkout, built once per test process.
-type binary struct {
-	name string
+var built struct {
 	once sync.Once
 	path string
 	out  []byte
 	err  error
 }
 
-var light, full = binary{name: "millstream"}, binary{name: "millstream-full"}
-
-// Binary returns the path of the millstream binary.
+// Binary returns the path of the millstream binary, built once per test process. The build has the test's environment, so that
+// it finds the packages in the build cache.
 func Binary(t testing.TB) string {
 	t.Helper()
-	return light.built(t)
-}
-
-// FullBinary returns the path of millstream-full, which has all connectors.
-func FullBinary(t testing.TB) string {
-	t.Helper()
-	return full.built(t)
-}
-
-func (b *binary) built(t testing.TB) string {
-	t.Helper()
-	b.once.Do(func() {
+	if path := os.Getenv(integration.BinaryVariable); path != "" {
+		return path
+	}
+	built.once.Do(func() {
 		dir, err := os.MkdirTemp("", "millstream-bin-")
 		if err != nil {
-			b.err = err
+			built.err = err
 			return
 		}
-		b.path = filepath.Join(dir, b.name)
-		cmd := exec.Command("go", "build", "-o", b.path, "./cmd/"+b.name)
+		built.path = filepath.Join(dir, "millstream")
+		cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", built.path, "./cmd/millstream")
 		cmd.Dir = Root()
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		b.out, b.err = cmd.CombinedOutput()
+		built.out, built.err = cmd.CombinedOutput()
 	})
-	if b.err != nil {
-		t.Fatalf("build the binary: %v\n%s", b.err, b.out)
+	if built.err != nil {
+		t.Fatalf("build the binary: %v\n%s", built.err, built.out)
 	}
-	return b.path
+	return built.path
 }
 
-// Remove deletes the binaries; TestMain calls it after the tests.
+// Remove deletes the binary; TestMain calls it after the tests.
 func Remove() {
-	for _, b := range []*binary{&light, &full} {
-		if b.path != "" {
-			_ = os.RemoveAll(filepath.Dir(b.path))
-		}
+	if built.path != "" {
+		_ = os.RemoveAll(filepath.Dir(built.path))
 	}
 }
 
@@ -72,9 +60,10 @@ func Root() string {
 	return folder
 }
 
-// Kcat returns the path of kcat, or skips the test with the reason.
+// Kcat returns the path of kcat, or skips the test with the reason. Such a test runs in a suite.
 func Kcat(t testing.TB) string {
 	t.Helper()
+	integration.Only(t)
 	path, err := exec.LookPath("kcat")
 	if err != nil {
 		t.Skip("kcat is not installed")

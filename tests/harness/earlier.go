@@ -11,6 +11,17 @@ import (
 // returns the path of their binary. It is gone when the test ends. Without git, tar or that commit the test is skipped.
 func EarlierTests(t testing.TB, commit, pkg string) string {
 	t.Helper()
+	return buildEarlier(t, commit, pkg, "test", "-c", "-vet=off")
+}
+
+// EarlierBinary is EarlierTests for the millstream binary.
+func EarlierBinary(t testing.TB, commit string) string {
+	t.Helper()
+	return buildEarlier(t, commit, "./cmd/millstream", "build")
+}
+
+func buildEarlier(t testing.TB, commit, pkg string, verb ...string) string {
+	t.Helper()
 	for _, program := range []string{"git", "tar"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skipf("%s is not installed", program)
@@ -20,7 +31,7 @@ func EarlierTests(t testing.TB, commit, pkg string) string {
 		t.Skipf("commit %s is not in this clone (git fetch --unshallow): %v: %s", commit, err, out)
 	}
 	dir := t.TempDir()
-	archive, binary := filepath.Join(dir, "earlier.tar"), filepath.Join(dir, "earlier.test")
+	archive, binary := filepath.Join(dir, "earlier.tar"), filepath.Join(dir, "earlier")
 	if out, err := runIn(Root(), "git", "archive", "-o", archive, commit); err != nil {
 		t.Fatalf("archive commit %s: %v\n%s", commit, err, out)
 	}
@@ -28,7 +39,7 @@ func EarlierTests(t testing.TB, commit, pkg string) string {
 		t.Fatalf("unpack commit %s: %v\n%s", commit, err, out)
 	}
 	// With -trimpath the build cache has it the next time, although the folder is another one.
-	if out, err := runIn(dir, "go", "test", "-c", "-trimpath", "-vet=off", "-o", binary, pkg); err != nil {
+	if out, err := runIn(dir, "go", append(verb, "-trimpath", "-ldflags=-s -w", "-o", binary, pkg)...); err != nil {
 		t.Fatalf("build %s of commit %s: %v\n%s", pkg, commit, err, out)
 	}
 	return binary

@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // startLimit is how long Kafka may take to be ready; generous, because the machine may be busy.
@@ -23,6 +25,9 @@ const startLimit = 3 * time.Minute
 
 // ErrMissing says that Java or the jars are not there. A test skips then.
 var ErrMissing = errors.New("no Apache Kafka here")
+
+// ErrSlowStart says that a server of Apache Kafka was not ready in time.
+var ErrSlowStart = errors.New("it was not ready in time")
 
 //go:embed Server.java
 var launcher []byte
@@ -80,15 +85,24 @@ type Server struct {
 // Start returns the address of a Kafka that ends with the test. It skips the test, with the reason, where none can be had.
 func Start(t testing.TB) (address string) {
 	t.Helper()
+	integration.Only(t)
 	s, err := Launch(Options{})
-	if errors.Is(err, ErrMissing) {
-		t.Skip(err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	Require(t, err)
 	t.Cleanup(s.Stop)
 	return s.Address
+}
+
+// Require ends the test if a launch has failed: as a skip for ErrMissing, as a time-out of its set-up for ErrSlowStart.
+func Require(t testing.TB, err error) {
+	t.Helper()
+	switch {
+	case errors.Is(err, ErrMissing):
+		t.Skip(err)
+	case errors.Is(err, ErrSlowStart):
+		integration.SetupTimedOut(t, "%v", err)
+	case err != nil:
+		t.Fatal(err)
+	}
 }
 
 // Launch starts a Kafka on a new folder and waits until it serves; the caller stops it. Errors: ErrMissing, or one that
@@ -203,7 +217,7 @@ func (s *Server) await() error {
 		case <-s.java.Ended():
 			return errors.New("it ended before it was ready")
 		case <-ctx.Done():
-			return fmt.Errorf("it was not ready within %s", startLimit)
+			return fmt.Errorf("%w, after %s", ErrSlowStart, startLimit)
 		}
 	}
 	return nil

@@ -24,7 +24,9 @@ var testPackages = []string{
 }
 
 // realServers start the real binary and other systems, and check what those hold. Any test and any benchmark may use them.
-var realServers = []string{"tests/harness", "tests/servers", "tests/kafkaserver", "tests/connectworker", "tests/capturing"}
+var realServers = []string{
+	"tests/harness", "tests/servers", "tests/kafkaserver", "tests/connectworker", "tests/capturing", "tests/integration",
+}
 
 // clientState is what topology may know of state: it links no engine.
 var clientState = []string{"state", "state/serde", "state/mem"}
@@ -51,17 +53,14 @@ var owners = []owner{
 	{what: "go.etcd.io/raft/v3/raftpb", may: []string{"partition/...", "actors/link/..."}},
 	{what: "go.etcd.io/raft", may: []string{"partition/..."}},
 	{what: "github.com/twmb/franz-go/pkg/kmsg", tests: true,
-		may: []string{
-			"cluster/gateway/kafka/...", "cluster/host/...", kafkaConnector, "cmd/millstream/load", "cmd/examples/...", "tests/...",
-			"benchmarks/...",
-		}},
+		may: []string{"cluster/gateway/kafka/...", "cluster/host/...", kafkaConnector, "cmd/examples/...", "tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/franz-go/pkg/kfake", tests: true,
 		may: []string{"tests/...", "benchmarks/..."}},
 	{what: "github.com/twmb/franz-go", tests: true,
 		may: []string{"cluster/host/...", kafkaConnector, "cmd/...", "tests/...", "benchmarks/..."}},
 	{what: "github.com/nats-io/nats-server", may: []string{"benchmarks/peers/...", "tests/connect"}},
 	{what: "github.com/nats-io", tests: true, may: []string{
-		"cluster/connectors/nats", "cmd/examples/...", "tests/...", "benchmarks/...",
+		"cluster/connectors/nats", "cmd/...", "tests/...", "benchmarks/...",
 	}},
 	{what: "github.com/jackc", tests: true, may: []string{
 		"cluster/connectors/postgres", "cluster/connectors/sql/...", "cmd/examples/...", "tests/...", "benchmarks/...",

@@ -102,7 +102,6 @@ var linkRules = []linkRule{
 		module + "/cluster/broker", module + "/cluster/gateway"}, "a job has no log, and is small"},
 	{"cluster", []string{module + "/cluster/connectors", module + "/cluster/worker/schemaconvert", "github.com/expr-lang",
 		"github.com/jackc", "github.com/nats-io"}, "who embeds a member links the connectors that it names, and no others"},
-	{"cmd/millstream", []string{module + "/cluster/host"}, "the first build of the server must stay short"},
 	{"proto/fault", []string{module + "/proto/record", module + "/state"}, "the error table knows nobody"},
 }
 

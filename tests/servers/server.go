@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // startLimit is generous, because the machine may be busy.
@@ -23,9 +24,11 @@ var all struct {
 	shared  sync.Map
 }
 
-// Find looks for a program on PATH, where Debian keeps servers, and in folders, which may be patterns. It skips the test without it.
+// Find looks for a program on PATH, where Debian keeps servers, and in folders, which may be patterns. It skips the test without it,
+// and without the build tag integration.
 func Find(t testing.TB, name string, folders ...string) string {
 	t.Helper()
+	integration.Only(t)
 	if path, err := exec.LookPath(name); err == nil {
 		return path
 	}
@@ -141,14 +144,15 @@ func (s *Server) Start(t testing.TB, ready func() bool, program string, args ...
 	if ready == nil {
 		ready = s.listens
 	}
-	harness.Await(t, startLimit, func() bool {
+	for deadline := time.After(startLimit); !ready(); {
 		select {
 		case <-ended:
 			t.Fatalf("%s has ended:\n%s", program, s.Output())
-		default:
+		case <-deadline:
+			integration.SetupTimedOut(t, "%s was not ready within %s:\n%s", program, startLimit, s.Output())
+		case <-time.After(5 * time.Millisecond):
 		}
-		return ready()
-	}, "%s to be ready", program)
+	}
 }
 
 func (s *Server) listens() bool {

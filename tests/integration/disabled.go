@@ -1,0 +1,5 @@
+//go:build !integration
+
+package integration
+
+const enabled = false
