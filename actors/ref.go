@@ -13,8 +13,7 @@ type Ref struct {
 	to addressee
 }
 
-// addressee is an activation here or on another member. Like awaited it is an interface also for the first build: the generics
-// of all that a concrete type leads to would be compiled again in every package that holds a Ref.
+// addressee is an activation here or on another member.
 type addressee interface {
 	identity() Identity
 	String() string

@@ -20,8 +20,7 @@ type Store[K, V any] struct{ decl[K, V] }
 // WindowStore is a store of results by window, with the types of its keys and values; see Store.
 type WindowStore[K, V any] struct{ decl[K, V] }
 
-// decl is what a handle declares. It has few methods: each is compiled for every kind of handle and every pair of types of a program,
-// called or not.
+// decl is what a handle declares.
 type decl[K, V any] struct {
 	name  string
 	key   serde.Serde[K]

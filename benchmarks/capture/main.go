@@ -43,7 +43,7 @@ func run(c settings, w io.Writer) error {
 	if c.rows < perTransaction || c.rows%perTransaction != 0 {
 		return errors.New("-rows takes a multiple of 100")
 	}
-	dir, remove, err := server.ScratchOf("./cmd/millstream-full", c.Dir, &c.binary)
+	dir, remove, err := server.Scratch(c.Dir, &c.binary)
 	if err != nil {
 		return err
 	}

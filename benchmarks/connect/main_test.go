@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -12,8 +14,8 @@ import (
 
 // TestMain lets the test's own binary be the member, with its connectors: nothing needs to be built.
 func TestMain(m *testing.M) {
-	if light := plugins.Light(); len(os.Args) > 1 && os.Args[1] == "server" {
-		os.Exit(cli.Main(cli.Process{Args: os.Args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Connect: &light}))
+	if len(os.Args) > 1 && os.Args[1] == "server" {
+		os.Exit(cli.Main(cli.Process{Args: os.Args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Connect: plugins.All()}))
 	}
 	os.Exit(m.Run())
 }

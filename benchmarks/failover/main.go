@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millstream-io/millstream/benchmarks/franz"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
@@ -66,7 +65,7 @@ func run(c settings, w io.Writer) error {
 const idleName = "idle, 17 partitions"
 
 func (c settings) measure(ctx context.Context, out *measure.Results, t *trio) error {
-	kafka := franz.Door{Brokers: t.kafka}
+	kafka := load.Kafka{Brokers: t.kafka}
 	if err := kafka.Create(ctx, 16, "idle"); err != nil {
 		return err
 	}
@@ -81,7 +80,7 @@ func (c settings) measure(ctx context.Context, out *measure.Results, t *trio) er
 	doors := []struct {
 		name string
 		load.Door
-	}{{"millstream", load.GRPC(strings.Join(t.grpc, ","), nil)}, {"franz-go", kafka}}
+	}{{"millstream", load.GRPC{Address: strings.Join(t.grpc, ",")}}, {"franz-go", kafka}}
 	for _, b := range blows {
 		doors, rounds := doors, c.rounds
 		if b.name == "frozen" { // franz-go waits for many seconds

@@ -6,9 +6,9 @@ import (
 	"os"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
-	"github.com/millstream-io/millstream/benchmarks/franz"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
 // way is one way to drive a server.
@@ -63,7 +63,7 @@ func (c settings) drive(l way) drive.Load {
 }
 
 func driven(p *server.Process) drive.Server {
-	return drive.Server{Door: franz.Door{Brokers: []string{p.Kafka}}, Pid: p.Pid(), Ordered: true}
+	return drive.Server{Door: load.Kafka{Brokers: []string{p.Kafka}}, Pid: p.Pid(), Ordered: true}
 }
 
 // measure runs one load on one server, in a process and a directory of its own.

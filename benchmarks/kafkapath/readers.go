@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millstream-io/millstream/benchmarks/franz"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
@@ -48,7 +47,7 @@ func (c settings) gather(out *measure.Results, k crowd, n int) error {
 	return c.serve(c.subjects[0], func(p *server.Process) error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute+c.seconds)
 		defer cancel()
-		door := load.Door(franz.Door{Brokers: []string{p.Kafka}})
+		door := load.Door(load.Kafka{Brokers: []string{p.Kafka}})
 		if err := door.Create(ctx, 1, crowdTopic); err != nil {
 			return err
 		}
@@ -58,7 +57,7 @@ func (c settings) gather(out *measure.Results, k crowd, n int) error {
 		}
 		defer writer.Close()
 		if k.grpc {
-			door = load.GRPC(p.GRPC, nil)
+			door = load.GRPC{Address: p.GRPC}
 		}
 		w := &load.Writing{Writers: []load.Writer{writer}, ValueBytes: crowdValue, InFlight: 1000, Records: k.stored}
 		if k.stored == 0 {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
-	"github.com/millstream-io/millstream/benchmarks/franz"
 	"github.com/millstream-io/millstream/benchmarks/measure"
+	"github.com/millstream-io/millstream/cmd/millstream/load"
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
@@ -116,7 +116,7 @@ func (a *apache) serve(s peer, use func(drive.Server) error) error {
 	if err != nil {
 		return err
 	}
-	door := &apacheDoor{Door: franz.Door{Brokers: []string{k.Address}}}
+	door := &apacheDoor{Kafka: load.Kafka{Brokers: []string{k.Address}}}
 	if s.name == kafkaFlush {
 		door.Configs = map[string]string{"flush.messages": "1"}
 	}
@@ -126,14 +126,14 @@ func (a *apache) serve(s peer, use func(drive.Server) error) error {
 
 // apacheDoor is the same client as that of Millstream's Kafka door. It remembers its topics.
 type apacheDoor struct {
-	franz.Door
+	load.Kafka
 	topics []string
 }
 
 // Create returns when the topics serve, which is later than Kafka says that they are made. A client that comes between is
 // refused, and waits for seconds before it asks again.
 func (d *apacheDoor) Create(ctx context.Context, partitions int, topics ...string) error {
-	if err := d.Door.Create(ctx, partitions, topics...); err != nil {
+	if err := d.Kafka.Create(ctx, partitions, topics...); err != nil {
 		return err
 	}
 	d.topics = append(d.topics, topics...)

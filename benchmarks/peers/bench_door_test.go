@@ -7,10 +7,10 @@ import (
 	"time"
 
 	natsserver "github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/millstream-io/millstream/cmd/millstream/load"
-	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/nats"
 )
 
 // Goal: the NATS door of `millstream bench` works at nats-server too. Method: that server in this process, with a password; more
@@ -34,17 +34,17 @@ func TestBenchDoorAtNATSServer(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	d := load.NATS{Servers: []string{s.Addr().String()}, DialTimeout: time.Minute, Timeout: time.Minute}
-	if err := d.Ping(ctx); !errors.Is(err, fault.AuthenticationFailed) {
+	d := load.NATS{Address: s.Addr().String(), Timeout: time.Minute}
+	if err := d.Ping(); !errors.Is(err, nats.ErrAuthorization) {
 		t.Errorf("without a login: %v", err)
 	}
-	d.Login = nats.Credentials{User: "u", Password: "right"}
+	d.Connect = []nats.Option{nats.UserInfo("u", "right")}
 	must(d.Create(ctx, 1, "s"))
 	w, err := d.Writer(ctx, "s")
 	must(err)
 	defer w.Close()
 	must(w.Put(ctx, []byte("before")))
-	if err := w.Put(ctx, make([]byte, 2<<20)); !errors.Is(err, fault.RecordTooLarge) {
+	if err := w.Put(ctx, make([]byte, 2<<20)); !errors.Is(err, nats.ErrMaxPayload) {
 		t.Errorf("two megabytes: %v", err)
 	}
 	beside, err := d.ReaderFromEnd(ctx, "s")
@@ -62,7 +62,7 @@ func TestBenchDoorAtNATSServer(t *testing.T) {
 		must(again.Read(ctx, func([]byte) error { left--; return nil }))
 	}
 	must(d.Delete(ctx, "s"))
-	if _, err := d.Length(ctx, "s"); !errors.Is(err, fault.UnknownTopicOrPartition) || held < 2 {
+	if _, err := d.Length(ctx, "s"); !errors.Is(err, jetstream.ErrStreamNotFound) || held < 2 {
 		t.Errorf("%d were held; after the deletion: %v", held, err)
 	}
 	t.Log(held, "messages")

@@ -16,7 +16,6 @@ import (
 	natsserver "github.com/nats-io/nats-server/v2/server"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
-	"github.com/millstream-io/millstream/benchmarks/franz"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster"
@@ -66,13 +65,13 @@ const (
 const natsVersion = "v1.56.0"
 
 func (c settings) servers() []peer {
-	kafka := func(p *server.Process) load.Door { return franz.Door{Brokers: []string{p.Kafka}} }
+	kafka := func(p *server.Process) load.Door { return load.Kafka{Brokers: []string{p.Kafka}} }
 	loose := func(p *server.Process) load.Door {
-		return franz.Door{Brokers: []string{p.Kafka}, Configs: map[string]string{"flush.policy": "interval"}}
+		return load.Kafka{Brokers: []string{p.Kafka}, Configs: map[string]string{"flush.policy": "interval"}}
 	}
-	grpc := func(p *server.Process) load.Door { return load.GRPC(p.GRPC, nil) }
-	jetstream := func(p *server.Process) load.Door { return natsDoor{Address: p.Kafka, Replicas: 1} }
-	nats := func(p *server.Process) load.Door { return natsDoor{Address: p.NATS, Replicas: 1} }
+	grpc := func(p *server.Process) load.Door { return load.GRPC{Address: p.GRPC} }
+	jetstream := func(p *server.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 1} }
+	nats := func(p *server.Process) load.Door { return load.NATS{Address: p.NATS, Replicas: 1} }
 	redis := func(p *server.Process) load.Door { return redisStreams{p.Kafka} }
 	member := func(data string) (*server.Process, error) {
 		return server.Start(server.Member(c.self, data, "--log-level", "info"))

@@ -14,7 +14,6 @@ import (
 
 	natsserver "github.com/nats-io/nats-server/v2/server"
 
-	"github.com/millstream-io/millstream/benchmarks/franz"
 	"github.com/millstream-io/millstream/benchmarks/server"
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
@@ -30,9 +29,9 @@ const (
 func (c settings) threes() []peer {
 	return []peer{
 		{millThree, "three members, topics with three replicas, driven by franz-go", fsync, true, "", c.role("three"),
-			func(p *server.Process) load.Door { return franz.Door{Brokers: strings.Split(p.Kafka, ",")} }},
+			func(p *server.Process) load.Door { return load.Kafka{Brokers: strings.Split(p.Kafka, ",")} }},
 		{jsThree, "three JetStream servers, R3 on files, sync always, asynchronous publishes", fsync, true, "", c.role("jetstream3"),
-			func(p *server.Process) load.Door { return natsDoor{Address: p.Kafka, Replicas: 3} }},
+			func(p *server.Process) load.Door { return load.NATS{Address: p.Kafka, Replicas: 3} }},
 	}
 }
 

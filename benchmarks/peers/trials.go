@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/benchmarks/drive"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/raw"
+	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
 // trial is one way to drive servers.
@@ -68,7 +69,7 @@ func (t trial) do(c settings, s peer) (figures map[string]float64, err error) {
 	}
 	l.Records = c.records / int64(l.Producers)
 	err = c.serve(s, func(driven drive.Server) (err error) {
-		if door, ok := driven.Door.(natsDoor); ok {
+		if door, ok := driven.Door.(load.NATS); ok {
 			door.Acks = t.acks
 			driven.Door = door
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/millstream-io/millstream/benchmarks/franz"
 	"github.com/millstream-io/millstream/benchmarks/kafkaload"
+	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
 const (
@@ -85,7 +85,7 @@ func (t *trial) expire(ctx context.Context) error {
 		if n, err := bytesIn(t.data); err != nil || n > keptBytes {
 			return false, err
 		}
-		left, err := franz.Door{Brokers: []string{t.member.Kafka}}.Length(ctx, topic)
+		left, err := load.Kafka{Brokers: []string{t.member.Kafka}}.Length(ctx, topic)
 		return left == 0, err
 	})
 }

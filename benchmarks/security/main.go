@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
-	"github.com/millstream-io/millstream/benchmarks/franz"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
 // patience is that of a run, beyond what is measured.
@@ -113,7 +113,7 @@ func (c settings) measure(out *measure.Results, s subject, n int) error {
 		}
 		connect = append(connect, kgo.SASL(scram256(userName(0))))
 	}
-	door := franz.Door{Brokers: []string{p.Kafka}, Connect: connect}
+	door := load.Kafka{Brokers: []string{p.Kafka}, Connect: connect}
 	figures, err := drive.Produce(ctx, drive.Server{Door: door, Pid: p.Pid(), Ordered: true},
 		drive.Load{Producers: 1, ValueBytes: c.valueBytes, WarmUp: c.warmUp, For: c.seconds})
 	if lost, ok := errors.AsType[*drive.Invalid](err); ok {

@@ -32,18 +32,13 @@ func Build(dir, pkg string) (string, error) {
 // Scratch makes a new directory in parent, or among the temporary files if that is "", and returns its absolute path. Unless binary
 // names a program already, the member is built there and binary is set. remove takes it all away.
 func Scratch(parent string, binary *string) (dir string, remove func(), err error) {
-	return ScratchOf("./cmd/millstream", parent, binary)
-}
-
-// ScratchOf is Scratch with another package for the member.
-func ScratchOf(pkg, parent string, binary *string) (dir string, remove func(), err error) {
 	made, err := os.MkdirTemp(parent, "benchmark-")
 	if err != nil {
 		return "", nil, err
 	}
 	remove = func() { _ = os.RemoveAll(made) } // what stays is in a temporary place
 	if dir, err = filepath.Abs(made); err == nil && *binary == "" {
-		*binary, err = Build(dir, pkg)
+		*binary, err = Build(dir, "./cmd/millstream")
 	}
 	if err != nil {
 		remove()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/millstream-io/millstream/benchmarks/franz"
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 	"github.com/millstream-io/millstream/state/serde"
@@ -60,7 +59,7 @@ func (c settings) endToEnd(dir string, out *measure.Results, n int) error {
 
 func (c settings) flowOnce(m member, name, from, to string, out *measure.Results, n int) error {
 	ctx := context.Background()
-	door := franz.Door{Brokers: []string{m.KafkaAddr()}}
+	door := load.Kafka{Brokers: []string{m.KafkaAddr()}}
 	writer, err := door.Writer(ctx, from)
 	if err != nil {
 		return err

@@ -18,6 +18,8 @@ type Config struct {
 	// connector's owner. A later one replaces an earlier one of its name.
 	Formats func(registered.Registry) []connect.Format
 	// Elsewhere has, by the name of a plugin or a transform that is not linked, the program that has it. It is for the refusal.
+	//
+	// Deprecated: the millstream binary links every connector. The field still works.
 	Elsewhere map[string]string
 
 	// Files is the folder below which connectors have their files; "": there is none. It is made at its first use, and must not

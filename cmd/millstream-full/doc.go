@@ -1,5 +1,4 @@
-// Command millstream-full is millstream with every connector. It takes longer to build and is larger, and is the same otherwise: either
-// opens the data of the other, and they can be members of one cluster.
+// Command millstream-full is millstream under the name that the build with all connectors had in 0.2.0. Use millstream.
 //
-// It must not have anything but the list of those connectors.
+// It must not differ from cmd/millstream; a test there compares the two.
 package main

@@ -10,11 +10,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: `dev --nodes 3` says how to kill a member, starts it again, and leaves no process and no data behind when it is
 // interrupted; the others take over meanwhile. Method: do what it prints with the binary of this tree.
 func TestDevNodes(t *testing.T) {
+	integration.Only(t)
 	binary := filepath.Join(t.TempDir(), "millstream")
 	bash(t, nil, "go build -o "+binary+" ./cmd/millstream")
 	tmp := t.TempDir()

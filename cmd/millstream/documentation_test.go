@@ -17,6 +17,7 @@ import (
 
 	"github.com/millstream-io/millstream/cmd/millstream/cli"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // page reads a document by its path in the repository.
@@ -77,7 +78,7 @@ func firstCells(t *testing.T, name, heading string) []string {
 var inCode = regexp.MustCompile("`([^`\n]+)`")
 
 // Goal: every Go program in the documents compiles as it stands, and README's prints what it says. Method: put each into a
-// module of its own that takes this repository by a replace directive, without a network; run README's.
+// module of its own that shares a workspace with this repository, without a network; run README's.
 func TestProgramsInDocuments(t *testing.T) {
 	programs := 0
 	for name, text := range userPages(t) {
@@ -91,7 +92,7 @@ func TestProgramsInDocuments(t *testing.T) {
 			if name == "README.md" {
 				verb, want = "run", "key A LINE\n"
 			}
-			if out := bash(t, []string{"GOPROXY=off", "GOFLAGS=-mod=mod", "GOWORK=off"}, "cd "+dir+" && go "+verb+" ."); out != want {
+			if out := bash(t, []string{"GOPROXY=off", "GOWORK=" + filepath.Join(dir, "go.work")}, "cd "+dir+" && go "+verb+" ."); out != want {
 				t.Errorf("the program in %s prints %q", name, out)
 			}
 		}
@@ -101,18 +102,18 @@ func TestProgramsInDocuments(t *testing.T) {
 	}
 }
 
-// moduleWith makes a module with one program, which needs the same versions as this repository.
+// moduleWith makes a module with one program. In a workspace the packages of this repository come from the build cache; behind a
+// replace directive -trimpath would have all of them compiled again.
 func moduleWith(t *testing.T, program string) string {
 	t.Helper()
 	here, err := filepath.Abs(repository)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const name = "github.com/millstream-io/millstream"
-	mod := strings.Replace(page(t, "go.mod"), "module "+name, "module example.com/hello", 1) +
-		fmt.Sprintf("\nrequire %s v0.0.0\n\nreplace %s => %s\n", name, name, here)
+	goLine := regexp.MustCompile(`(?m)^go .*\n`).FindString(page(t, "go.mod"))
+	mod, work := "module example.com/hello\n"+goLine, fmt.Sprintf("%suse .\nuse %q\n", goLine, here)
 	dir := t.TempDir()
-	for file, text := range map[string]string{"go.mod": mod, "go.sum": page(t, "go.sum"), "main.go": program} {
+	for file, text := range map[string]string{"go.mod": mod, "go.work": work, "main.go": program} {
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -297,6 +298,7 @@ func TestDocumentsHaveEverySetting(t *testing.T) {
 // the HTTP routes answer, and the requests of the Kafka protocol are those that are served. Method: try all of it on the
 // demonstration, with its own addresses in the place of those of the cluster "staging", and short measurements.
 func TestDocumentsOnARunningMember(t *testing.T) {
+	integration.Only(t)
 	bin := t.TempDir()
 	bash(t, nil, "go build -o "+bin+"/millstream ./cmd/millstream")
 	doors := startDemo(t, filepath.Join(bin, "millstream"))

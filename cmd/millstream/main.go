@@ -8,8 +8,7 @@ import (
 )
 
 func main() {
-	light := plugins.Light()
 	os.Exit(cli.Main(cli.Process{
-		Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Connect: &light,
+		Args: os.Args, Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Connect: plugins.All(),
 	}))
 }

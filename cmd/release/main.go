@@ -28,7 +28,7 @@ type release struct {
 	version         string
 	platforms       []string // OS/ARCH
 	binary          string   // that is packed; empty builds one for each platform
-	full, trim      bool
+	trim            bool
 	image           string // its name without a tag
 	maintainer      string
 	at              time.Time // of the commit, for every file
@@ -40,7 +40,7 @@ func main() {
 	flag.StringVar(&r.out, "out", "dist", "`folder` for the files; a relative path begins at the top of the checkout")
 	platforms := flag.String("platforms", "", "some of "+allPlatforms+"; else all")
 	flag.StringVar(&r.binary, "binary", "", "pack this `file` and build nothing; a relative path begins at the top of the checkout")
-	flag.BoolVar(&r.full, "full", false, "build the program with all connectors, cmd/millstream-full; its name stays millstream")
+	flag.Bool("full", false, "deprecated, and without effect: every build has all connectors")
 	flag.BoolVar(&r.trim, "trimpath", true, "leave this machine's paths out; false uses what an ordinary build has compiled")
 	flag.StringVar(&r.image, "image", "millstream", "`name` of the image; its tag is the version")
 	flag.StringVar(&r.maintainer, "maintainer", "The Millstream authors <millstream@example.invalid>", "of the Debian package")

@@ -56,8 +56,8 @@ func (r *release) askTree(platforms string) error {
 
 // askBinary settles them by a binary that is there. One for another platform cannot be asked for its version.
 func (r *release) askBinary(platforms string) error {
-	if platforms != "" || r.full {
-		return errors.New("-binary is built already, and has its platform: leave -platforms and -full out")
+	if platforms != "" {
+		return errors.New("-binary is built already, and has its platform: leave -platforms out")
 	}
 	info, err := buildinfo.ReadFile(r.binary)
 	if err != nil {
@@ -123,9 +123,6 @@ func (r *release) build(p program, to string) error {
 	words, pkg := []string{"build", "-o", to, "-ldflags", "-s -w -X " + stamp + "=" + r.version}, "./cmd/millstream"
 	if r.trim {
 		words = append(words, "-trimpath")
-	}
-	if r.full {
-		pkg += "-full"
 	}
 	cmd := exec.Command("go", append(words, pkg)...)
 	cmd.Dir, cmd.Stderr = r.root, os.Stderr

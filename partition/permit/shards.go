@@ -9,7 +9,6 @@ import (
 const shardCount = 256
 
 // shards is a map whose copies share all that they have not changed. The zero value is empty, and nothing empty is kept.
-// It has no methods: those of a generic type are compiled again in every package that can reach it, here all that know the metadata.
 type shards[K comparable, V any] struct {
 	all   *[shardCount]*shard[K, V]
 	count int

@@ -12,11 +12,13 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cmd/millstream/plugins"
+	"github.com/millstream-io/millstream/cluster/connectors/generator"
+	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
+	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/transform/expression"
 )
 
@@ -40,9 +42,9 @@ func countOrders() (*topology.Topology, error) {
 
 func openMember(t *testing.T) *shop {
 	t.Helper()
-	connect := plugins.Light()
+	connectors := worker.Config{Plugins: []connect.Plugin{generator.Source()}}
 	m, err := cluster.Start(t.Context(), cluster.Config{
-		HTTP: "127.0.0.1:0", Schemas: languages.All(), Connect: &connect, Filter: expression.Filter,
+		HTTP: "127.0.0.1:0", Schemas: languages.All(), Connect: &connectors, Filter: expression.Filter,
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })

@@ -20,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 var (
@@ -62,7 +63,11 @@ func startBrowser(t *testing.T) context.Context {
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
-	check(t, chromedp.Do(ctx))
+	err := chromedp.Do(ctx)
+	if err != nil && strings.Contains(err.Error(), "websocket url timeout") { // chromedp has no error value for it
+		integration.SetupTimedOut(t, "Chromium was not ready within %s", patience)
+	}
+	check(t, err)
 	return ctx
 }
 

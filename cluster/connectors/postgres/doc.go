@@ -7,6 +7,4 @@
 //   - The slot is confirmed up to what is acknowledged, and no further. A slot that is further, gone or invalid is fatal.
 //   - No table is added to a publication unless its updates and deletions keep working.
 //   - Only a publication that the connector has made is changed or dropped.
-//
-// It is linked into the light binary, so it must not import more of pgx than pgconn and pgproto3.
 package postgres

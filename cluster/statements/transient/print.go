@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/topology"
-	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
 	"github.com/millstream-io/millstream/topology/sql/syntax"
@@ -25,12 +24,15 @@ func (s *session) print(st *syntax.Print) error {
 		start = topology.FromEarliest()
 	}
 	keys, values := shower{formats: s.Env.Formats, topic: topic, isKey: true}, shower{formats: s.Env.Formats, topic: topic}
-	t, err := sql.Print("sql-"+s.entry.ID, topic, start, func(ctx context.Context, r topology.Record[[]byte, []byte]) error {
+	b := topology.NewBuilder("sql-" + s.entry.ID)
+	records := topology.From(b, topology.Topic[[]byte, []byte]{Name: topic}, start)
+	topology.TryForEach(records, func(ctx context.Context, r topology.Record[[]byte, []byte]) error {
 		return s.give(row.Row{
 			row.FromInt(int64(r.Partition)), row.FromInt(int64(r.Offset)), row.FromInt(r.Time.UnixMilli()),
 			keys.show(ctx, r.Key, r.NullKey), values.show(ctx, r.Value, r.NullValue),
 		}, false)
 	})
+	t, err := b.Build()
 	if err != nil {
 		return err
 	}

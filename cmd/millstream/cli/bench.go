@@ -10,9 +10,7 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
-	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
-	"github.com/millstream-io/millstream/proto/fault"
 )
 
 func (s *shell) benchCommand() *urfave.Command {
@@ -182,9 +180,12 @@ func (b *bench) grpc(writes bool) (benchDoor, error) {
 	if err != nil {
 		return nil, err
 	}
-	writing, err := b.writerOptions(writes)
-	if err != nil {
-		return nil, err
+	g := load.GRPC{Address: w.addr, Connect: w.remote()}
+	if writes {
+		if g.Options, err = produceOptions(b.c); err != nil {
+			return nil, err
+		}
+		b.Acks, b.Compression = b.c.String("acks"), b.c.String("compression")
 	}
 	ctx, cancel := context.WithTimeout(b.c.Context, b.c.Duration("timeout"))
 	defer cancel()
@@ -192,16 +193,7 @@ func (b *bench) grpc(writes bool) (benchDoor, error) {
 	if err != nil {
 		return nil, err
 	}
-	return load.GRPC(w.addr, w.remote(), writing...), cl.Close()
-}
-
-// writerOptions are the same at the doors of Kafka and gRPC.
-func (b *bench) writerOptions(writes bool) ([]client.Option, error) {
-	if !writes {
-		return nil, nil
-	}
-	b.Acks, b.Compression = b.c.String("acks"), b.c.String("compression")
-	return produceOptions(b.c)
+	return g, cl.Close()
 }
 
 // end deletes the topic that was made, also after an interrupt.
@@ -225,11 +217,9 @@ func (b *bench) failed(what string, err error) error {
 	f, flag := refused(what, err), grpcDoor.flag
 	switch b.Door {
 	case "kafka":
-		if flag = kafkaDoor.flag; fault.CodeOf(err).Denied() { // the protocol carries no hint
-			return f.hint("`millstream acl why` names the rule that is missing")
-		}
+		f, flag = kafkaRefused(what, err), kafkaDoor.flag
 	case "nats":
-		flag = natsFlag
+		f, flag = natsRefused(what, err), natsFlag
 	}
 	switch f.code {
 	case exitNotFound:

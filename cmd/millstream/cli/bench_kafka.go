@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -11,15 +10,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cmd/millstream/load"
-	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// kafka makes the Kafka door of a bench: it measures any server of the protocol.
+// kafka makes the Kafka door of a bench: it measures any server of the protocol, by a client that is not of this project.
 // It blocks until the server answers, at most a few seconds, so that a wrong address is told at once.
 func (b *bench) kafka(writes bool) (benchDoor, error) {
 	if b.s.mechanism = strings.ToLower(b.c.String("mechanism")); !slices.Contains(mechanisms, b.s.mechanism) {
@@ -29,20 +30,30 @@ func (b *bench) kafka(writes bool) (benchDoor, error) {
 	if err != nil {
 		return nil, err
 	}
-	writing, err := b.writerOptions(writes)
-	if err != nil {
-		return nil, err
+	k := load.Kafka{
+		Brokers: strings.Split(w.addr, ","),
+		Connect: slices.Clip(append(w.kafka(b.s.mechanism), kgo.ClientID("millstream"), kgo.DialTimeout(dialTimeout))),
 	}
-	brokers := w.kafka(b.s.mechanism)
+	if writes {
+		if k.Options, err = kafkaOptions(b.c); err != nil {
+			return nil, err
+		}
+		b.Acks, b.Compression = b.c.String("acks"), b.c.String("compression")
+	}
+	cl, err := kgo.NewClient(append(k.Connect, kgo.SeedBrokers(k.Brokers...))...)
+	if err != nil {
+		return nil, usage("these options do not go together").because("%v", err)
+	}
+	defer cl.Close()
 	ctx, cancel := context.WithTimeout(b.c.Context, dialTimeout+time.Second)
 	defer cancel()
-	if err := brokers.Ping(ctx); err != nil {
+	if err := cl.Ping(ctx); err != nil {
 		if b.c.Context.Err() != nil {
 			return nil, b.c.Context.Err()
 		}
 		return nil, w.kafkaUnanswered(b.c.Context, err)
 	}
-	return load.Kafka(brokers, writing...), nil
+	return k, nil
 }
 
 const plainMechanism = "plain"
@@ -51,26 +62,24 @@ const plainMechanism = "plain"
 var mechanisms = []string{"scram-sha-512", "scram-sha-256", plainMechanism}
 
 // kafka is the way in at a Kafka door.
-func (w way) kafka(mechanism string) load.Brokers {
-	dialer := &net.Dialer{Timeout: dialTimeout}
-	b := load.Brokers{Seeds: strings.Split(w.addr, ","), Dial: dialer.DialContext}
+func (w way) kafka(mechanism string) (opts []kgo.Opt) {
 	if w.tls != nil {
-		b.Dial = (&tls.Dialer{NetDialer: dialer, Config: w.tls}).DialContext
+		opts = append(opts, kgo.DialTLSConfig(w.tls))
 	} else if w.token != "" || w.user != "" && mechanism == plainMechanism {
-		b.Dial = dialLoopback
+		opts = append(opts, kgo.Dialer(dialLoopback))
 	}
 	switch password := (scram.Auth{User: w.user, Pass: w.password}); {
 	case w.token != "":
-		b.Login = oauth.Auth{Token: w.token}.AsMechanism()
+		opts = append(opts, kgo.SASL(oauth.Auth{Token: w.token}.AsMechanism()))
 	case w.user == "":
 	case mechanism == plainMechanism:
-		b.Login = plain.Auth{User: w.user, Pass: w.password}.AsMechanism()
+		opts = append(opts, kgo.SASL(plain.Auth{User: w.user, Pass: w.password}.AsMechanism()))
 	case mechanism == mechanisms[0]:
-		b.Login = password.AsSha512Mechanism()
+		opts = append(opts, kgo.SASL(password.AsSha512Mechanism()))
 	default:
-		b.Login = password.AsSha256Mechanism()
+		opts = append(opts, kgo.SASL(password.AsSha256Mechanism()))
 	}
-	return b
+	return opts
 }
 
 // dialLoopback keeps a secret in plain text on this machine, whichever addresses a server names for its brokers.
@@ -84,10 +93,10 @@ func dialLoopback(ctx context.Context, network, addr string) (net.Conn, error) {
 // kafkaUnanswered says why the first request to a Kafka door has failed.
 func (w way) kafkaUnanswered(ctx context.Context, err error) *failure {
 	why := oneLine(err.Error())
-	if errors.Is(err, fault.UnsupportedSASLMechanism) || errors.Is(err, fault.IllegalSASLState) {
+	if errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.IllegalSaslState) {
 		return w.loginRefused(why).hint("another --mechanism, or no login where the server asks for none")
 	}
-	if errors.Is(err, fault.AuthenticationFailed) {
+	if errors.Is(err, kerr.SaslAuthenticationFailed) {
 		return w.loginRefused(why)
 	}
 	if f := w.atOdds(ctx); f != nil {
@@ -101,4 +110,56 @@ func (w way) kafkaUnanswered(ctx context.Context, err error) *failure {
 	}
 	return fail(exitUnreachable, "no member answers at "+w.addr).because("%s", why).
 		hint("start one with `millstream dev`, or name another with --%s", kafkaDoor.flag)
+}
+
+// kafkaOptions are what produceOptions are, for the Kafka door. The bound on what is in flight is the driver's own; a batch
+// goes when the one before has gone.
+func kafkaOptions(c *urfave.Context) ([]kgo.Opt, error) {
+	if _, err := produceOptions(c); err != nil { // the same words are refused
+		return nil, err
+	}
+	codec := map[string]kgo.CompressionCodec{
+		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}[c.String("compression")]
+	opts := []kgo.Opt{
+		kgo.AllowAutoTopicCreation(), kgo.RecordDeliveryTimeout(c.Duration("timeout")), kgo.MaxBufferedBytes(64 << 20),
+		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(c.Int("in-flight") + 1), kgo.ProducerBatchCompression(codec),
+	}
+	switch c.String("acks") {
+	case "1":
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	case "0":
+		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
+	}
+	return opts, nil
+}
+
+// kafkaRefused is refused for an error that came through the Kafka door.
+func kafkaRefused(what string, err error) *failure {
+	f := refused(what, err)
+	if errors.Is(err, kgo.ErrRecordTimeout) {
+		f.code = exitUnreachable
+		return f.because("no answer within the time limit")
+	}
+	var ke *kerr.Error
+	if !errors.As(err, &ke) {
+		return f
+	}
+	f.because("%s: %s", strings.ToLower(strings.ReplaceAll(ke.Message, "_", " ")), ke.Description)
+	switch ke.Code {
+	case kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code:
+		f.code = exitNotFound
+	case kerr.TopicAlreadyExists.Code:
+		f.code = exitConflict
+	case kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code:
+		f.code = exitDenied
+		f = f.hint("`millstream acl why` names the rule that is missing")
+	case kerr.SaslAuthenticationFailed.Code:
+		f.code = exitDenied
+	case kerr.RequestTimedOut.Code, kerr.LeaderNotAvailable.Code, kerr.NotLeaderForPartition.Code,
+		kerr.BrokerNotAvailable.Code, kerr.NotController.Code:
+		f.code = exitUnreachable
+	}
+	return f
 }

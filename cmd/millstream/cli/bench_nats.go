@@ -2,11 +2,13 @@ package cli
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/millstream-io/millstream/cmd/millstream/load"
-	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/nats"
 )
 
 // natsFlag names the NATS door of a bench.
@@ -31,17 +33,27 @@ func (b *bench) nats(writes bool) (benchDoor, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := load.NATS{
-		Servers: strings.Split(where, ","), TLS: w.tls, Login: nats.Credentials{User: w.user, Password: w.password, Token: w.token},
-		DialTimeout: dialTimeout, Timeout: c.Duration("timeout"),
-	}
-	if err := d.Ping(c.Context); err != nil {
-		if c.Err() != nil {
-			return nil, c.Err()
-		}
+	d := load.NATS{Address: where, Timeout: c.Duration("timeout"), Connect: w.nats()}
+	if err := d.Ping(); err != nil {
 		return nil, w.natsUnanswered(err)
 	}
 	return d, nil
+}
+
+// nats is the way in at a NATS door.
+func (w way) nats() (opts []nats.Option) {
+	if w.tls != nil {
+		opts = append(opts, nats.Secure(w.tls))
+	} else if w.user != "" || w.token != "" { // a password in plain text goes to no server that this one names
+		opts = append(opts, nats.IgnoreDiscoveredServers())
+	}
+	if w.token != "" {
+		opts = append(opts, nats.Token(w.token))
+	}
+	if w.user != "" {
+		opts = append(opts, nats.UserInfo(w.user, w.password))
+	}
+	return opts
 }
 
 // natsUnanswered says why no connection to a NATS door was made. That door says by itself that it speaks TLS.
@@ -50,12 +62,10 @@ func (w way) natsUnanswered(err error) *failure {
 	switch untrusted := w.distrusted(err); {
 	case untrusted != nil:
 		return untrusted
-	case errors.Is(err, load.ErrNoTLS):
+	case errors.Is(err, nats.ErrSecureConnWanted):
 		return w.lacksTLS()
-	case errors.Is(err, fault.AuthenticationFailed):
+	case errors.Is(err, nats.ErrAuthorization):
 		return w.loginRefused(why)
-	case fault.CodeOf(err).Denied():
-		return refused("the NATS door cannot be used", err)
 	case strings.Contains(why, "remote error: tls"):
 		return w.certificateRefused(why)
 	}
@@ -81,4 +91,24 @@ func (s *shell) natsAddress(option string) (string, error) {
 			hint("--%s ADDRESS", natsFlag)
 	}
 	return defaultNATS, nil
+}
+
+// natsRefused is refused for an error that came through the NATS door.
+func natsRefused(what string, err error) *failure {
+	f := refused(what, err)
+	switch {
+	case errors.Is(err, jetstream.ErrStreamNotFound):
+		f.code = exitNotFound
+	case errors.Is(err, nats.ErrPermissionViolation), errors.Is(err, nats.ErrAuthorization), isForbidden(err):
+		f.code = exitDenied
+	case errors.Is(err, jetstream.ErrAsyncPublishTimeout), errors.Is(err, jetstream.ErrNoStreamResponse),
+		errors.Is(err, nats.ErrNoServers), errors.Is(err, nats.ErrDisconnected), errors.Is(err, nats.ErrNoResponders):
+		f.code = exitUnreachable
+	}
+	return f
+}
+
+func isForbidden(err error) bool {
+	refusal, ok := errors.AsType[*jetstream.APIError](err)
+	return ok && refusal.Code == http.StatusForbidden
 }

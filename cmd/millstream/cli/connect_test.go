@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
 	"github.com/millstream-io/millstream/cluster/worker"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -33,7 +34,8 @@ func connectUser(t *testing.T) func(code int, stdin, words string) outcome {
 		Source: func(connect.Task) connect.Source { return unreachable{} },
 	}
 	m, err := cluster.Start(t.Context(), cluster.Config{DataDir: t.TempDir(), HTTP: "127.0.0.1:0", Connect: &worker.Config{
-		Plugins: []connect.Plugin{generator.Source(), away}, Elsewhere: map[string]string{"heavy": "millstream-full"},
+		Plugins:   []connect.Plugin{generator.Source(), away},
+		Elsewhere: map[string]string{"heavy": "millstream-full"}, //nolint:staticcheck // deprecated, and must keep working
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -119,6 +121,7 @@ func TestConnectJSON(t *testing.T) {
 // Goal: create tells of another side that is away, before or after it makes the connector, and what describe prints is a file that it
 // takes. Method: a plugin that reaches nothing.
 func TestConnectOtherSideIsAway(t *testing.T) {
+	integration.Only(t)
 	do := connectUser(t)
 	const file = "name=a\nconnector.class=away\npassword=hush"
 	do(exitFailure, file, "create -").says(t, "not taken", "--no-check")

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // screen is a terminal that remembers.
@@ -35,6 +37,7 @@ func (s *screen) String() string {
 // --quiet shows nothing, and standard output carries results only. Method: a file that is sent slowly and read back
 // slowly, on a screen of the test's own.
 func TestProgress(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	env := memberWith(t, 1)
 	commandLine(t, "", env, "topic", "create", "lines").must(t, 0)

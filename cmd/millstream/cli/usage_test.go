@@ -12,6 +12,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/proto/spelling"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // refusal is a command line, its exit code and what it says.
@@ -124,6 +125,7 @@ func TestHelp(t *testing.T) {
 // Goal: the words that people try first work: help in every place, list for ls, json for a form. Method:
 // every command of the tree is asked for help in each way, and must answer with its own name.
 func TestWordsThatPeopleTryFirst(t *testing.T) {
+	integration.Only(t)
 	s := &shell{Process: Process{Stdout: io.Discard, Stderr: io.Discard}}
 	var walk func(path []string, commands []*urfave.Command)
 	walk = func(path []string, commands []*urfave.Command) {

@@ -10,10 +10,6 @@
 // latency counts from the moment that it was meant to be sent, so the wait behind a slow server is part of
 // it.
 //
-// The doors of gRPC and Kafka are both driven by Millstream's client, for which there is a small transport of Kafka's protocol here;
-// the NATS door has as much of a client as a load needs. franz-go's client and nats.go would add a tenth to the first build of the
-// command line. The benchmarks compare servers through those.
-//
 // Invariants: a run ends only after everything that it sent was answered; a latency is never averaged
 // before it is in the histogram; the driver is the same whatever the door.
 //

@@ -2,105 +2,61 @@ package load
 
 import (
 	"context"
-	"crypto/tls"
-	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/nats"
-	"github.com/millstream-io/millstream/proto/nats/jsapi"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 )
 
-// NATS is the NATS door of a member, or any server with JetStream. A topic is a stream. A connection that breaks is not made again.
+// mostPending is how many publishes the client may have unanswered; the driver bounds them itself, below.
+const mostPending = 100_000
+
+// NATS is the NATS door of a member, or any server with JetStream, by nats.go. A topic is a stream.
 type NATS struct {
-	Servers     []string
-	TLS         *tls.Config // nil: only where the server wants it
-	Login       nats.Credentials
-	DialTimeout time.Duration // for each server, with the login
-	Timeout     time.Duration // without any answer for so long, or up to twice that, a connection has failed
+	Address  string        // several with commas between them
+	Replicas int           // of the streams that it makes; 0: as the server likes
+	Acks     bool          // readers are durable consumers that acknowledge each message, and not ordered ones
+	Timeout  time.Duration // after which a publish without an answer has failed; 0: Send waits for ever
+	Connect  []nats.Option // of every connection
 }
 
-// Ping connects and logs in. It blocks. Error: also ErrNoTLS.
-func (d NATS) Ping(ctx context.Context) error {
-	c, err := d.connect(ctx, nil)
+func (d NATS) connect(opts ...jetstream.JetStreamOpt) (*nats.Conn, jetstream.JetStream, error) {
+	c, err := nats.Connect("nats://"+d.Address, d.Connect...)
+	if err != nil {
+		return nil, nil, err
+	}
+	js, err := jetstream.New(c, opts...)
+	if err != nil {
+		c.Close()
+		return nil, nil, err
+	}
+	return c, js, nil
+}
+
+// Ping reports whether a server answers.
+func (d NATS) Ping() error {
+	c, _, err := d.connect()
 	if err == nil {
 		c.Close()
 	}
 	return err
 }
 
-// call sends one request to JetStream, on a connection of its own. after is what follows the stream in the subject.
-func (d NATS) call(ctx context.Context, operation, stream, after string, request, answer any) error {
-	if !nats.ValidSubject(stream) || strings.ContainsAny(stream, ".*>") {
-		return fault.New(fault.InvalidTopic, "a stream has no dot, blank, * or > in its name")
-	}
-	var body []byte
-	if request != nil {
-		body, _ = json.Marshal(request) // of our own types
-	}
-	c, err := d.connect(ctx, nil)
+// Create makes streams on files, each with its name as the subject. Partitions do not exist.
+func (d NATS) Create(ctx context.Context, _ int, topics ...string) error {
+	c, js, err := d.connect()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	text, err := c.await(ctx, "$JS.API."+operation+"."+stream+after, body)
-	if err != nil || answer == nil {
-		return err
-	}
-	return json.Unmarshal(text, answer)
-}
-
-// await is ask for who waits. A refusal of JetStream is an error.
-func (c *natsConnection) await(ctx context.Context, subject string, data []byte) ([]byte, error) {
-	var text []byte
-	answered := make(chan error, 1)
-	c.ask(subject, data, func(answer []byte, err error) {
-		text = answer
-		answered <- refusalIn(answer, err)
-	})
-	select {
-	case err := <-answered:
-		return text, err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// refusalIn is err, or the error that an answer of JetStream holds.
-func refusalIn(answer []byte, err error) error {
-	if err != nil {
-		return err
-	}
-	var a struct {
-		Error *struct {
-			Code        int
-			Description string
-		}
-	}
-	if err := json.Unmarshal(answer, &a); err != nil {
-		return fmt.Errorf("the answer is not JetStream's: %w", err)
-	}
-	if a.Error == nil {
-		return nil
-	}
-	code := fault.Unknown
-	switch a.Error.Code {
-	case http.StatusNotFound:
-		code = fault.UnknownTopicOrPartition
-	case http.StatusForbidden:
-		code = fault.TopicDenied
-	}
-	return fault.New(code, "%s", a.Error.Description)
-}
-
-// Create makes streams on files, each with its name as the subject. Partitions do not exist.
-func (d NATS) Create(ctx context.Context, _ int, topics ...string) error {
 	for _, name := range topics {
-		if err := d.call(ctx, "STREAM.CREATE", name, "", jsapi.StreamConfig{Name: name, Subjects: []string{name}}, nil); err != nil {
+		_, err := js.CreateStream(ctx, jetstream.StreamConfig{
+			Name: name, Subjects: []string{name}, Storage: jetstream.FileStorage, Replicas: d.Replicas,
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -109,29 +65,39 @@ func (d NATS) Create(ctx context.Context, _ int, topics ...string) error {
 
 // Delete removes streams.
 func (d NATS) Delete(ctx context.Context, topics ...string) error {
+	c, js, err := d.connect()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
 	for _, name := range topics {
-		if err := d.call(ctx, "STREAM.DELETE", name, "", nil, nil); err != nil {
+		if err := js.DeleteStream(ctx, name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// natsStream is as much of a stream's description as is needed: a newer server may have settings that jsapi does not know.
-type natsStream struct {
-	Config struct{ Subjects []string }
-	State  jsapi.StreamState
-}
-
-func (d NATS) describe(ctx context.Context, stream string) (s natsStream, err error) {
-	err = d.call(ctx, "STREAM.INFO", stream, "", nil, &s)
-	return s, err
-}
-
-// Length is how many messages a stream holds. Error: also fault.UnknownTopicOrPartition.
+// Length is how many messages a stream holds. Error: also jetstream.ErrStreamNotFound.
 func (d NATS) Length(ctx context.Context, topic string) (records int64, err error) {
-	s, err := d.describe(ctx, topic)
-	return int64(s.State.Msgs), err
+	info, err := d.describe(ctx, topic)
+	if err != nil {
+		return 0, err
+	}
+	return int64(info.State.Msgs), nil
+}
+
+func (d NATS) describe(ctx context.Context, stream string) (*jetstream.StreamInfo, error) {
+	c, js, err := d.connect()
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	s, err := js.Stream(ctx, stream)
+	if err != nil {
+		return nil, err
+	}
+	return s.CachedInfo(), nil
 }
 
 // subjectOf is a subject that passes a filter.
@@ -147,92 +113,171 @@ func subjectOf(filter string) string {
 
 // Writer connects a publisher to the first subject of a stream.
 func (d NATS) Writer(ctx context.Context, topic string) (Writer, error) {
-	s, err := d.describe(ctx, topic)
+	info, err := d.describe(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	if len(s.Config.Subjects) == 0 || !nats.ValidFilter(s.Config.Subjects[0]) {
+	if len(info.Config.Subjects) == 0 {
 		return nil, fmt.Errorf("stream %s has no subjects to publish to: create the stream of that name, or leave the topic out", topic)
 	}
-	c, err := d.connect(ctx, nil)
-	return natsWriter{c, subjectOf(s.Config.Subjects[0])}, err
+	w := &natsWriter{subject: subjectOf(info.Config.Subjects[0]), waits: map[*nats.Msg]func(error){}}
+	w.c, w.js, err = d.connect(jetstream.WithPublishAsyncMaxPending(mostPending), jetstream.WithPublishAsyncTimeout(d.Timeout),
+		jetstream.WithPublishAsyncAckHandler(func(_ jetstream.JetStream, m *nats.Msg, _ *jetstream.PubAck) {
+			w.answered(m, nil)
+		}),
+		jetstream.WithPublishAsyncErrHandler(func(_ jetstream.JetStream, m *nats.Msg, err error) {
+			w.answered(m, err)
+		}))
+	return w, err
 }
 
 type natsWriter struct {
-	*natsConnection
 	subject string
+	c       *nats.Conn
+	js      jetstream.JetStream
+
+	mu    sync.Mutex
+	waits map[*nats.Msg]func(error)
+}
+
+func (w *natsWriter) answered(m *nats.Msg, err error) {
+	w.mu.Lock()
+	done := w.waits[m]
+	delete(w.waits, m)
+	w.mu.Unlock()
+	if done != nil {
+		done(err)
+	}
 }
 
 // Send publishes without waiting.
-func (w natsWriter) Send(_ context.Context, value []byte, done func(error)) {
-	w.ask(w.subject, value, func(answer []byte, err error) { done(refusalIn(answer, err)) })
+func (w *natsWriter) Send(_ context.Context, value []byte, done func(error)) {
+	m := &nats.Msg{Subject: w.subject, Data: value}
+	w.mu.Lock()
+	w.waits[m] = done
+	w.mu.Unlock()
+	if _, err := w.js.PublishMsgAsync(m); err != nil {
+		w.answered(m, err)
+	}
 }
 
 // Put publishes and waits.
-func (w natsWriter) Put(ctx context.Context, value []byte) error {
-	_, err := w.await(ctx, w.subject, value)
+func (w *natsWriter) Put(ctx context.Context, value []byte) error {
+	_, err := w.js.Publish(ctx, w.subject, value)
 	return err
 }
 
-// Reader connects a consumer of one stream that begins with the oldest messages.
-func (d NATS) Reader(ctx context.Context, topics ...string) (Reader, error) {
-	return d.reader(ctx, jsapi.DeliverAllPolicy, topics)
-}
+// Close ends the connection.
+func (w *natsWriter) Close() { w.c.Close() }
 
-// ReaderFromEnd connects a consumer of one stream that begins at the end as it is now.
-func (d NATS) ReaderFromEnd(ctx context.Context, topics ...string) (Reader, error) {
-	return d.reader(ctx, jsapi.DeliverNewPolicy, topics)
-}
+// pulled is how many messages a consumer asks for at once.
+const pulled = 5000
 
-// pulled is how many messages one pull asks for. Two are under way.
-const pulled = 2500
-
-func (d NATS) reader(ctx context.Context, from jsapi.DeliverPolicy, topics []string) (Reader, error) {
-	if len(topics) != 1 {
-		return nil, fmt.Errorf("a reader of the NATS door takes one stream, not %d", len(topics))
+// consumer makes a pull consumer that begins with the oldest message, or behind the newest.
+func (d NATS) consumer(ctx context.Context, js jetstream.JetStream, stream string, fromEnd bool) (jetstream.Consumer, error) {
+	policy, start := jetstream.DeliverAllPolicy, uint64(0)
+	if fromEnd { // by its number: an ordered consumer may be made anew before it has got anything
+		info, err := d.describe(ctx, stream)
+		if err != nil {
+			return nil, err
+		}
+		policy, start = jetstream.DeliverByStartSequencePolicy, info.State.LastSeq+1
 	}
-	stream, name := topics[0], fmt.Sprintf("bench-%016x", rand.Uint64())
-	err := d.call(ctx, "CONSUMER.CREATE", stream, "."+name, map[string]any{"stream_name": stream, "config": jsapi.ConsumerConfig{
-		Name: name, DeliverPolicy: from, AckPolicy: jsapi.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: time.Minute,
-	}}, nil)
+	if d.Acks {
+		return js.CreateConsumer(ctx, stream, jetstream.ConsumerConfig{
+			Durable: "reader", MaxAckPending: 4 * pulled, DeliverPolicy: policy, OptStartSeq: start,
+		})
+	}
+	return js.OrderedConsumer(ctx, stream, jetstream.OrderedConsumerConfig{DeliverPolicy: policy, OptStartSeq: start})
+}
+
+// Reader connects a consumer that begins with the oldest messages.
+func (d NATS) Reader(ctx context.Context, topics ...string) (Reader, error) {
+	return d.reader(ctx, false, topics)
+}
+
+// ReaderFromEnd connects a consumer that begins at the ends as they are now.
+func (d NATS) ReaderFromEnd(ctx context.Context, topics ...string) (Reader, error) {
+	return d.reader(ctx, true, topics)
+}
+
+func (d NATS) reader(ctx context.Context, fromEnd bool, topics []string) (Reader, error) {
+	c, js, err := d.connect()
 	if err != nil {
 		return nil, err
 	}
-	r := &natsReader{next: "$JS.API.CONSUMER.MSG.NEXT." + stream + "." + name, got: NewInbox[natsMessage]()}
-	if r.c, err = d.connect(ctx, r.got.Put); err != nil {
-		return nil, err
+	r := &natsReader{c: c, acks: d.Acks, more: make(chan struct{}, 1)}
+	for _, name := range topics {
+		k, err := d.consumer(ctx, js, name, fromEnd)
+		if err == nil {
+			var reading jetstream.ConsumeContext
+			if reading, err = k.Consume(r.take, jetstream.PullMaxMessages(pulled)); err == nil {
+				r.readings = append(r.readings, reading)
+			}
+		}
+		if err != nil {
+			r.Close()
+			return nil, err
+		}
 	}
-	r.pull()
-	r.pull()
 	return r, nil
 }
 
-// natsReader gathers what its pulls bring.
+// natsReader gathers what its consumers are given.
 type natsReader struct {
-	c    *natsConnection
-	next string // the subject of pulls
-	read int    // since the last pull
-	got  *Inbox[natsMessage]
+	c        *nats.Conn
+	acks     bool
+	readings []jetstream.ConsumeContext
+
+	mu   sync.Mutex
+	got  [][]byte
+	free [][]byte // the last reading's, for its room
+	more chan struct{}
 }
 
-func (r *natsReader) pull() { r.c.ask(r.next, fmt.Appendf(nil, `{"batch":%d}`, pulled), nil) }
+func (r *natsReader) take(m jetstream.Msg) {
+	if r.acks {
+		_ = m.Ack() // one that is lost brings its message again, and the tally finds it twice
+	}
+	r.mu.Lock()
+	r.got = append(r.got, m.Data())
+	first := len(r.got) == 1
+	r.mu.Unlock()
+	if first {
+		select {
+		case r.more <- struct{}{}:
+		default:
+		}
+	}
+}
 
 // Read waits for messages.
 func (r *natsReader) Read(ctx context.Context, each func([]byte) error) error {
-	got, err := r.got.Take(ctx, r.c.life)
-	for r.read += len(got); r.read >= pulled; r.read -= pulled {
-		r.pull()
-	}
-	for _, m := range got {
-		if m.status != "" {
-			return fault.New(fault.Unreachable, "the server has ended the pull: %s", m.status)
+	for {
+		r.mu.Lock()
+		got := r.got
+		r.got, r.free = r.free[:0], got
+		r.mu.Unlock()
+		for _, v := range got {
+			if err := each(v); err != nil {
+				return err
+			}
 		}
-		if err := each(m.data); err != nil {
-			return err
+		if len(got) > 0 {
+			return nil
+		}
+		select {
+		case <-r.more:
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
-	return err
 }
 
-// Close ends the connection. The consumer goes by itself.
-func (r *natsReader) Close() { r.c.Close() }
+// Close ends the consumers and the connection.
+func (r *natsReader) Close() {
+	for _, k := range r.readings {
+		k.Stop()
+	}
+	r.c.Close()
+}

@@ -1,4 +1,5 @@
-// Package plugins lists the connectors of the command line.
+// Package plugins lists the connectors of the millstream binary.
 //
-// It must not link a heavy one: everybody who tries Millstream waits for its first build. Those are in cmd/millstream-full.
+// It links every connector and its client library. A program that embeds a node must not import it: such a program names the
+// connectors that it needs.
 package plugins

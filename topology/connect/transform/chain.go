@@ -132,7 +132,7 @@ func find(kinds []connect.Transform, name string) (connect.Transform, bool) {
 
 func unknownKind(kinds []connect.Transform, name string) []connect.Problem {
 	if strings.TrimSpace(name) == "Expr" {
-		return connect.Problemf("type", "Expr is not linked into this program: millstream-full has it")
+		return connect.Problemf("type", "Expr is not linked into this program: add expression.Expr() to worker.Config.Transforms")
 	}
 	var names []string
 	for _, k := range kinds {

@@ -36,7 +36,7 @@ func applied(chain *transform.Chain, v data.Value) string {
 func TestProblems(t *testing.T) {
 	for line, want := range map[string]string{
 		"Mask":                              "transforms.t0.type: names no transform of this program, which has Cast, DropHeaders",
-		"Expr":                              "millstream-full",
+		"Expr":                              "add expression.Expr()",
 		"MaskField":                         "transforms.t0.fields: is needed",
 		"MaskField ; fields=,":              "transforms.t0.fields: needs the name of a field",
 		"Cast ; spec=a:bytes":               "transforms.t0.spec: takes FIELD:TYPE",

@@ -12,7 +12,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/cluster/worker/schemaconvert"
 	"github.com/millstream-io/millstream/cmd/millstream/plugins"
@@ -20,39 +19,46 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-func names(c worker.Config) (all []string) {
-	for _, p := range c.Plugins {
-		all = append(append(all, p.Name), p.Aliases...)
+// Goal: the binary links every connector, and millstream-full is the same program. Method: every package below cluster/connectors
+// that exports a connector or a dialect must be among its dependencies; the sources of the two commands are compared.
+func TestEveryConnectorIsLinked(t *testing.T) {
+	linked, err := exec.Command("go", "list", "-deps", ".").Output()
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, t := range c.Transforms {
-		all = append(append(all, t.Name), t.Aliases...)
-	}
-	return all
-}
-
-// Goal: millstream knows by name what only this program has, and links none of its libraries.
-// Method: the two lists are compared, and go list tells what each links.
-func TestLightNamesTheRest(t *testing.T) {
-	light, all := plugins.Light(), names(everything())
-	if known := append(names(light), plugins.Heavy...); !slices.Equal(slices.Sorted(slices.Values(known)), slices.Sorted(slices.Values(all))) {
-		t.Errorf("millstream knows %v\nof %v", known, all)
-	}
-	heavy := regexp.MustCompile(`modernc\.org|mongo-driver|minio-go|go-mysql|jackc|franz-go/pkg/kgo|nats-io|paho|redigo`)
-	for program, want := range map[string]bool{"../millstream": false, ".": true} {
-		linked, err := exec.Command("go", "list", "-deps", program).Output()
-		if err != nil || heavy.Match(linked) != want {
-			t.Errorf("%s links %q: %v", program, heavy.Find(linked), err)
+	connectors, _ := filepath.Glob("../../cluster/connectors/*/*.go")
+	dialects, _ := filepath.Glob("../../cluster/connectors/sql/*/*.go")
+	exports, found := regexp.MustCompile(`(?m)^func (Source|Sink|Dialect)\(`), 0
+	for _, file := range append(connectors, dialects...) {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
 		}
+		if !exports.Match(source) {
+			continue
+		}
+		found++
+		if pkg := strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../.."); !strings.Contains(string(linked), pkg+"\n") {
+			t.Errorf("%s is not linked", pkg)
+		}
+	}
+	if found == 0 {
+		t.Error("no connector was found")
+	}
+	own, err1 := os.ReadFile("main.go")
+	full, err2 := os.ReadFile("../millstream-full/main.go")
+	if err1 != nil || err2 != nil || string(own) != string(full) {
+		t.Errorf("the main.go of millstream-full differs (%v, %v)", err1, err2)
 	}
 }
 
 // Goal: every connector has a page with all of its settings, and with a connector that a member takes as it stands there.
 // Method: the blocks of JSON in the documents are created, stopped, on a member; one with a wrong setting is the control.
-func TestPages(t *testing.T) {
-	all := everything()
+func TestConnectorPages(t *testing.T) {
+	all := plugins.All()
 	all.Formats, all.Files, all.Secrets = schemaconvert.All, t.TempDir(), t.TempDir()
 	all.Env = func(string) (string, bool) { return "a secret of some length", true }
-	m, err := cluster.Start(t.Context(), cluster.Config{Connect: &all, Schemas: languages.All()})
+	m, err := cluster.Start(t.Context(), cluster.Config{Connect: all, Schemas: languages.All()})
 	if err != nil {
 		t.Fatal(err)
 	}
