@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/connector"
@@ -13,11 +14,16 @@ import (
 	"github.com/millstream-io/millstream/partition"
 )
 
-// registerCodecs names the messages that actors of two members exchange. A number stands for one type for ever: 23 and
-// 24 are used up.
 func (m *Member) registerCodecs() {
-	now := m.config.Now
-	for _, c := range slices.Concat(relay.Codecs(now), connector.Codecs(now), inquiry.Codecs(now), []actors.Codec{
+	for _, c := range codecs(m.config.Now) {
+		m.system.RegisterCodec(c)
+	}
+}
+
+// codecs names the messages that actors of two members exchange. A number stands for one type for ever: 23 and 24 are used up.
+// The names of fields are wire format; testdata/promised_messages.txt pins them.
+func codecs(now func() time.Time) []actors.Codec {
+	return slices.Concat(relay.Codecs(now), connector.Codecs(now), inquiry.Codecs(now), []actors.Codec{
 		plain.Message[partition.Dismissed](1, now),
 		plain.Message[partition.ChangeMembers](2, now),
 		plain.Message[partition.Reply](3, now),
@@ -58,7 +64,5 @@ func (m *Member) registerCodecs() {
 		plain.Message[controller.AccessChanged](40, now),
 		plain.Message[controller.ChangeDefinitions](41, now),
 		plain.Message[controller.DefinitionsChanged](42, now),
-	}) {
-		m.system.RegisterCodec(c)
-	}
+	})
 }

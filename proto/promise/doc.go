@@ -1,4 +1,5 @@
 // Package promise compares what a build has with lists of what users rely on: commands, routes, protocols, settings.
+// KeepMessages does the same for the messages between nodes, with encoded samples.
 //
 //	what the build has → Keep ← testdata/*.txt (what was released, and what came since)
 //

@@ -1,0 +1,12 @@
+package worker
+
+import (
+	"testing"
+
+	"github.com/millstream-io/millstream/proto/promise"
+)
+
+// Goal: nodes of different builds read each other's task status. Method: committed samples are decoded and encoded again.
+func TestWireFormatStays(t *testing.T) {
+	promise.KeepMessages(t, "testdata/promised_messages.txt", promise.JSON[told]("status"))
+}
