@@ -1,9 +1,9 @@
-// Package compatibility keeps the promise of docs/compatibility.md for programs in Go: what compiled against the release
+// Package compatibility keeps the promise of docs/compatibility.md for programs in Go: what compiled against a release
 // compiles against every later build.
 //
 //	public.txt → what is promised: whole packages, and the types of others that appear in them
-//	  generate → released/*_test.go: a program that uses all of it, written from the release, compiled by go test
-//	  judge    ← apidiff: what it finds incompatible, less accepted.txt (.ci/run api)
+//	  generate → released/*_test.go: a program that uses all of it, written from each release, compiled by go test
+//	  Judge    ← apidiff: what it finds incompatible, less accepted.txt (.ci/run api)
 //
 // The program needs nothing but Go. apidiff finds more, such as a method that was added to an interface that users
 // implement, and has to be fetched.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -16,38 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/tests/harness"
-	"github.com/millstream-io/millstream/tests/stateful"
 )
 
-func TestMain(m *testing.M) {
-	stateful.Child()
-	embeddedChild()
-	tellerChild()
-	summingChild()
-	if dir := os.Getenv(childDir); dir != "" {
-		if err := runTransformer(dir); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		return
-	}
-	flag.Parse()
-	code := m.Run()
-	harness.Remove()
-	os.Exit(code)
-}
-
 var kills = flag.Int("kills", 4, "how often the member is killed under load; a merge is tested with 8")
-
-var long = flag.Bool("long", false, "run the tests that wait out sessions and elections too; a merge is tested with them")
-
-// onlyLong skips a test that takes ten seconds or more, unless it is asked for.
-func onlyLong(t *testing.T) {
-	t.Helper()
-	if !*long {
-		t.Skip("only with -long")
-	}
-}
 
 // limit bounds the waits of one round; it is generous, because the machine may be busy.
 const limit = 2 * time.Minute

@@ -1,3 +1,5 @@
+//go:build integration
+
 package real
 
 import (
@@ -80,16 +82,19 @@ type upgrade struct {
 func startUpgrade(t *testing.T, build string) *upgrade {
 	u := &upgrade{t: t, builds: [3]string{build, build, build}, group: newReading(), ledger: stateful.NewLedger()}
 	u.Cluster = stateful.StartBuilds(t, func(i int) string { return u.builds[i] })
-	t.Cleanup(func() {
-		for _, s := range slices.Concat(u.lives, u.Servers[:]) {
-			if log := s.Log(); t.Failed() {
-				t.Logf("the log of process %d ends with:\n%s", s.Pid(), log[max(0, len(log)-8000):])
-			}
-		}
-	})
+	t.Cleanup(u.showLogs)
 	createWith(t, u.Brokers(), 3)
 	stateful.AwaitShared(t, u.Servers[0], 3)
 	return u
+}
+
+// showLogs prints the end of the log of every process, if the test has failed.
+func (u *upgrade) showLogs() {
+	for _, s := range slices.Concat(u.lives, u.Servers[:]) {
+		if log := s.Log(); u.t.Failed() {
+			u.t.Logf("the log of process %d ends with:\n%s", s.Pid(), log[max(0, len(log)-8000):])
+		}
+	}
 }
 
 // replace stops a member, sees the others go on, and starts it as a build.
@@ -112,10 +117,16 @@ func (u *upgrade) stop(i int) {
 	}
 }
 
-// awaitTraffic waits until more is written to every partition, and the group has read and committed it.
+// awaitTraffic waits for more orders, and for awaitLog.
 func (u *upgrade) awaitTraffic() {
 	u.t.Helper()
 	u.ledger.AwaitMore(u.t, 400)
+	u.awaitLog()
+}
+
+// awaitLog waits until more is written to every partition, and the group has read and committed it.
+func (u *upgrade) awaitLog() {
+	u.t.Helper()
 	u.group.mu.Lock()
 	before := maps.Clone(u.group.committed)
 	u.group.mu.Unlock()

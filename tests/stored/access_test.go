@@ -56,6 +56,11 @@ func TestStoredUsersLogIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = m.Close() }()
+	usersLogIn(t, ctx, m, w)
+}
+
+func usersLogIn(t *testing.T, ctx context.Context, m *cluster.Member, w Written) {
+	t.Helper()
 	logIn := func(user, password string) error {
 		c, err := remote.Dial(ctx, m.GRPCAddr(), remote.WithPassword(user, password))
 		if err != nil {

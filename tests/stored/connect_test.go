@@ -23,39 +23,49 @@ func TestStoredConnectors(t *testing.T) {
 		t.Run(archive, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			dir, files := filepath.Join(t.TempDir(), "data"), t.TempDir()
+			dir := filepath.Join(t.TempDir(), "data")
 			w, err := Unpack("testdata/"+archive+".tar.zst", dir)
 			if err != nil {
 				t.Fatal(err)
 			}
-			w.Files["in.txt"] = append(w.Files["in.txt"], "three\n"...)
-			for name, content := range w.Files {
-				if err := os.WriteFile(filepath.Join(files, name), content, 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-			m, err := cluster.Start(ctx, cluster.Config{
-				DataDir: dir, Connect: &worker.Config{Files: files, Plugins: []connect.Plugin{file.Source(), file.Sink()}},
-			})
+			connectors := w.fileConnectors(t)
+			m, err := cluster.Start(ctx, cluster.Config{DataDir: dir, Connect: connectors})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer func() { _ = m.Close() }()
-
-			for want := string(w.Files["in.txt"]); ; <-time.After(20 * time.Millisecond) {
-				got, err := os.ReadFile(filepath.Join(files, "out.txt"))
-				if string(got) == want {
-					break
-				} else if ctx.Err() != nil {
-					t.Fatalf("the sink's file has %q, want %q (%v)", got, want, err)
-				}
-			}
-			if got := fmt.Sprint(len(readAll(t, ctx, m, "lines")), len(readAll(t, ctx, m, "rested"))); got != "3 0" {
-				t.Errorf("the topics have %s records, want 3 and none", got)
-			}
-			if s, err := m.Connect().Status(ctx, caller.Who{}, "resting"); err != nil || s.Connector.State != report.Paused {
-				t.Errorf("the paused connector: %+v, %v", s, err)
-			}
+			connectorsGoOn(t, ctx, m, connectors.Files, w)
 		})
+	}
+}
+
+// fileConnectors puts the files of the connectors into a new folder, and adds a line to that of the source.
+func (w Written) fileConnectors(t *testing.T) *worker.Config {
+	t.Helper()
+	files := t.TempDir()
+	w.Files["in.txt"] = append(w.Files["in.txt"], "three\n"...)
+	for name, content := range w.Files {
+		if err := os.WriteFile(filepath.Join(files, name), content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return &worker.Config{Files: files, Plugins: []connect.Plugin{file.Source(), file.Sink()}}
+}
+
+func connectorsGoOn(t *testing.T, ctx context.Context, m *cluster.Member, files string, w Written) {
+	t.Helper()
+	for want := string(w.Files["in.txt"]); ; <-time.After(20 * time.Millisecond) {
+		got, err := os.ReadFile(filepath.Join(files, "out.txt"))
+		if string(got) == want {
+			break
+		} else if ctx.Err() != nil {
+			t.Fatalf("the sink's file has %q, want %q (%v)", got, want, err)
+		}
+	}
+	if got := fmt.Sprint(len(readAll(t, ctx, m, "lines")), len(readAll(t, ctx, m, "rested"))); got != "3 0" {
+		t.Errorf("the topics have %s records, want 3 and none", got)
+	}
+	if s, err := m.Connect().Status(ctx, caller.Who{}, "resting"); err != nil || s.Connector.State != report.Paused {
+		t.Errorf("the paused connector: %+v, %v", s, err)
 	}
 }

@@ -6,7 +6,7 @@
 //	test (every build): Unpack → member → what Fill returned is all there → write on → Close → open again
 //
 // Each format of the data directory has two archives; docs/compatibility.md names the commit that began it. An archive is
-// never made again from a later commit.
+// never made again from a later commit. A release has four, with every feature: of one node and of a cluster of three.
 //
 // Invariants: everything here but the tests and package write uses the API of the release only, so that it compiles in its
 // tree; what is expected was noted when it was acknowledged, and lies in the archive too.

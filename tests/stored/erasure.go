@@ -17,12 +17,13 @@ type Thinned struct {
 
 // Await waits until the topic has its values and no others.
 func (x Thinned) Await(ctx context.Context, c *client.Client) error {
+	var last []string // of the last read that has ended
 	for {
 		values, err := x.read(ctx, c)
 		if err != nil {
-			return fmt.Errorf("%s has %q, want %q: %w", x.Topic, values, x.Values, err)
+			return fmt.Errorf("%s had %q and then %q, want %q: %w", x.Topic, last, values, x.Values, err)
 		}
-		if slices.Equal(values, x.Values) {
+		if last = values; slices.Equal(values, x.Values) {
 			return nil
 		}
 		<-time.After(50 * time.Millisecond)

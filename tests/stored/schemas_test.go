@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"testing"
@@ -23,14 +24,22 @@ func TestStoredSchemas(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := m.Schemas()
-		all, _ := r.Versions(ctx, "", schema.AlsoDeleted)
-		asNoted(t, all, w.Registered)
-		level, _ := r.Level(ctx, "a")
-		mode, _ := r.Mode(ctx, "j")
-		next, err := r.Register(ctx, "new", schema.Schema{Text: `"long"`})
-		if got := fmt.Sprintln(len(all), level, mode, next.ID, err, m.Close()); got != "4 FULL READONLY 6 <nil> <nil>\n" {
-			t.Errorf("%s: %s", archive, got)
+		registryGoesOn(t, ctx, m, w)
+		if err := m.Close(); err != nil {
+			t.Errorf("%s: %v", archive, err)
 		}
+	}
+}
+
+func registryGoesOn(t *testing.T, ctx context.Context, m *cluster.Member, w Written) {
+	t.Helper()
+	r := m.Schemas()
+	all, _ := r.Versions(ctx, "", schema.AlsoDeleted)
+	asNoted(t, all, w.Registered)
+	level, _ := r.Level(ctx, "a")
+	mode, _ := r.Mode(ctx, "j")
+	next, err := r.Register(ctx, "new", schema.Schema{Text: `"long"`})
+	if got := fmt.Sprintln(len(all), level, mode, next.ID, err); got != "4 FULL READONLY 6 <nil>\n" {
+		t.Errorf("the registry has %s", got)
 	}
 }

@@ -66,17 +66,22 @@ func TestStoredSQL(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = m.Close() }()
-			results, err := m.SQL().Execute(ctx, statements.Request{Text: `
-				INSERT INTO clicks (visitor, page, cents, ROWTIME) VALUES ('a', '/', 4, '2024-01-01T10:02:00');
-				INSERT INTO replies (visitor, word, ROWTIME) VALUES ('b', 'thanks', '2024-01-01T10:03:00');
-				CREATE STREAM later AS SELECT page FROM clicks; EXPLAIN resting`})
-			if err != nil || results[2].QueryID != "CSAS_LATER_5" || results[3].Queries[0].State != statements.Paused {
-				t.Fatalf("%+v: %v", results, err)
-			}
-			gives(ctx, t, m, "SELECT n, cents, visitors FROM hourly WHERE page = '/'", "[3;7.75;2;]")
-			gives(ctx, t, m, "SELECT name, page FROM named", "[Ann;/; Ann;/;]")
-			gives(ctx, t, m, "SELECT page, word FROM answered", "[/;thanks;]")
-			gives(ctx, t, m, "SELECT page FROM resting", "[]")
+			sqlGoesOn(t, ctx, m)
 		})
 	}
+}
+
+func sqlGoesOn(t *testing.T, ctx context.Context, m *cluster.Member) {
+	t.Helper()
+	results, err := m.SQL().Execute(ctx, statements.Request{Text: `
+		INSERT INTO clicks (visitor, page, cents, ROWTIME) VALUES ('a', '/', 4, '2024-01-01T10:02:00');
+		INSERT INTO replies (visitor, word, ROWTIME) VALUES ('b', 'thanks', '2024-01-01T10:03:00');
+		CREATE STREAM later AS SELECT page FROM clicks; EXPLAIN resting`})
+	if err != nil || results[2].QueryID != "CSAS_LATER_5" || results[3].Queries[0].State != statements.Paused {
+		t.Fatalf("%+v: %v", results, err)
+	}
+	gives(ctx, t, m, "SELECT n, cents, visitors FROM hourly WHERE page = '/'", "[3;7.75;2;]")
+	gives(ctx, t, m, "SELECT name, page FROM named", "[Ann;/; Ann;/;]")
+	gives(ctx, t, m, "SELECT page, word FROM answered", "[/;thanks;]")
+	gives(ctx, t, m, "SELECT page FROM resting", "[]")
 }

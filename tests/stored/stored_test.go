@@ -26,6 +26,9 @@ func TestStoredOpens(t *testing.T) {
 		t.Fatalf("%d archives: %v", len(archives), err)
 	}
 	for _, file := range archives {
+		if strings.HasPrefix(filepath.Base(file), release) {
+			continue // TestStoredRelease has them
+		}
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".tar.zst"), func(t *testing.T) {
 			t.Parallel()
 			dir := filepath.Join(t.TempDir(), "data")
@@ -33,15 +36,7 @@ func TestStoredOpens(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			open(t, dir, func(ctx context.Context, m *cluster.Member) {
-				holds(t, ctx, m, w)
-				w.Streamed.goesOn(t, ctx, m)
-				w.Marked.goesOn(t, ctx, m)
-				for i := range w.Topics {
-					w.Topics[i].writeOn(t, ctx, m)
-				}
-				goOn(t, ctx, m, &w)
-			})
+			open(t, dir, func(ctx context.Context, m *cluster.Member) { holdsAndGoesOn(t, ctx, m, &w) })
 			open(t, dir, func(ctx context.Context, m *cluster.Member) {
 				holds(t, ctx, m, w)
 				w.Streamed.goesOn(t, ctx, m)
@@ -58,15 +53,32 @@ func TestStoredOpens(t *testing.T) {
 	}
 }
 
+// holdsAndGoesOn compares the node with what was written, and then adds to all of it.
+func holdsAndGoesOn(t *testing.T, ctx context.Context, m *cluster.Member, w *Written) {
+	t.Helper()
+	holds(t, ctx, m, *w)
+	w.Streamed.goesOn(t, ctx, m)
+	w.Marked.goesOn(t, ctx, m)
+	for i := range w.Topics {
+		w.Topics[i].writeOn(t, ctx, m)
+	}
+	goOn(t, ctx, m, w)
+}
+
+// longRetention is the configuration for an archive, whose committed offsets and transactional ids get older than a week.
+func longRetention(dir string) cluster.Config {
+	const century = 100 * 365 * 24 * time.Hour
+	return cluster.Config{
+		DataDir: dir, BucketBytes: 1 << 20, OffsetsRetention: century, TransactionalIDExpiration: century, NATS: "127.0.0.1:0",
+	}
+}
+
 // open starts a member on the directory, has f look at it, and closes it in good order.
 func open(t *testing.T, dir string, f func(context.Context, *cluster.Member)) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	m, err := cluster.Start(ctx, cluster.Config{
-		DataDir: dir, BucketBytes: 1 << 20, OffsetsRetention: 100 * 365 * 24 * time.Hour, // the positions get older than a week
-		TransactionalIDExpiration: 100 * 365 * 24 * time.Hour, NATS: "127.0.0.1:0",
-	})
+	m, err := cluster.Start(ctx, longRetention(dir))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
-// Package released is a program against the API of the release: its README, and a use of everything that is public. That it
+// Package released is a program against the API of each release: the README, and a use of everything that is public. That it
 // compiles is the test.
 //
-// The generated files name the commit that they were written from, and are not written again from a later one: what that
-// added comes in files of its own.
+// The generated files name the commit that they were written from, and are not written again from a later one: each
+// release has files of its own.
 package released

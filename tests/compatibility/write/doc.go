@@ -1,5 +1,5 @@
-// Command write writes released/*_test.go from a checkout of the release. It runs in the folder of the module:
+// Command write writes released/COMMIT_*_test.go from a checkout of a new release. It runs in the folder of the module:
 //
-//	git worktree add ../released bf5240a
-//	go run ./tests/compatibility/write -commit bf5240a ../released
+//	git worktree add ../released 4b05a995
+//	go run ./tests/compatibility/write -commit 4b05a995 ../released
 package main

@@ -36,7 +36,7 @@ func write(released, commit string) error {
 		if err != nil {
 			return fmt.Errorf("write a program for %s: %w", folder, err)
 		}
-		name := strings.ReplaceAll(folder, "/", "_") + "_test.go"
+		name := commit + "_" + strings.ReplaceAll(folder, "/", "_") + "_test.go"
 		if err := os.WriteFile(filepath.Join("tests/compatibility/released", name), text, 0o644); err != nil {
 			return err
 		}

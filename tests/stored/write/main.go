@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,89 +20,109 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
+const everything = "markers erasure access schemas sql connect streams transactions"
+
+// features has, by the word on the command line, what an archive holds beside the records and the application of stored.Fill.
+var features = map[string]string{
+	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
+	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
+}
+
+// contents is the set of features of one archive.
+type contents []string
+
+func (c contents) has(feature string) bool { return slices.Contains(c, feature) }
+
 func main() {
-	name, c := "", cluster.Config{BucketBytes: 1 << 20}
-	switch {
-	case len(os.Args) == 2:
-		name = os.Args[1]
-	case len(os.Args) == 3 && os.Args[2] == "linked":
-		name, c.Link = os.Args[1]+"-linked", "127.0.0.1:0"
-	case len(os.Args) == 3 && os.Args[2] == "transactions":
-		name, c.GRPC = os.Args[1]+"-transactions", "127.0.0.1:0"
-	case len(os.Args) == 3 && slices.Contains([]string{"streams", "markers", "erasure"}, os.Args[2]):
-		name, c.NATS = os.Args[1]+"-"+os.Args[2], "127.0.0.1:0"
-	case len(os.Args) == 3 && os.Args[2] == "access":
-		name = os.Args[1] + "-access"
-	case len(os.Args) == 3 && os.Args[2] == "schemas":
-		name, c.Schemas = os.Args[1]+"-schemas", languages.All()
-	case len(os.Args) == 3 && os.Args[2] == "sql":
-		name, c.SQL = os.Args[1]+"-sql", &statements.Config{}
-	case len(os.Args) == 3 && os.Args[2] == "connect":
-		name, c.Connect = os.Args[1]+"-connect", &worker.Config{Plugins: []connect.Plugin{file.Source(), file.Sink()}}
-	default:
-		fmt.Fprintln(os.Stderr, "usage: write COMMIT [linked|transactions|streams|markers|erasure|access|schemas|sql|connect]")
+	if len(os.Args) != 2 && (len(os.Args) != 3 || features[os.Args[2]] == "") {
+		fmt.Fprintf(os.Stderr, "usage: write COMMIT [%s]\n", strings.Join(slices.Sorted(maps.Keys(features)), "|"))
 		os.Exit(2)
 	}
-	if err := write(name, c); err != nil {
+	if err := write(strings.Join(os.Args[1:], "-"), strings.Fields(features[os.Args[len(os.Args)-1]])); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-// write makes two archives: the directory as a killed member leaves it, and as one that was closed does.
-func write(name string, c cluster.Config) error {
+// write makes two archives: the directory as killed nodes leave it, and as nodes that were closed do.
+func write(name string, what contents) error {
 	temp, err := os.MkdirTemp("", "stored")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(temp)
-	dir := filepath.Join(temp, "data")
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
-	c.DataDir = dir
-	if c.Connect != nil {
-		c.Connect.Files = filepath.Join(temp, "files")
-		if err := os.Mkdir(c.Connect.Files, 0o700); err != nil {
-			return err
-		}
+	dir, files := filepath.Join(temp, "data"), filepath.Join(temp, "files")
+	if err := os.Mkdir(files, 0o700); err != nil {
+		return err
 	}
-	m, err := cluster.Start(ctx, c)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	nodes, err := stored.StartNodes(ctx, what.config(dir, files), what.has("three"))
 	if err != nil {
 		return err
 	}
+	m := nodes[0]
 	pack := func(w stored.Written) error {
-		if err := errors.Join(stored.Pack(name+"-killed.tar.zst", dir, w), m.Close()); err != nil {
+		if err := errors.Join(stored.Pack(name+"-killed.tar.zst", dir, w), nodes.Close()); err != nil {
 			return err
 		}
 		return stored.Pack(name+".tar.zst", dir, w)
 	}
-	w, err := stored.Fill(ctx, m)
-	if err == nil && strings.HasSuffix(name, "-markers") {
-		err = mark(ctx, m, &w)
+	// Deliveries and a transaction must still be open when the files are copied, so these two call what follows them.
+	if inner := pack; what.has("streams") {
+		pack = func(w stored.Written) error { return stream(ctx, m, w, inner) }
 	}
-	if err == nil && strings.HasSuffix(name, "-erasure") {
-		err = thin(ctx, m, &w)
+	if inner := pack; what.has("transactions") {
+		pack = func(w stored.Written) error { return transact(ctx, m, w, inner) }
 	}
-	if err == nil && strings.HasSuffix(name, "-access") {
-		err = permit(ctx, m, &w)
-	}
-	if err == nil && c.Schemas != nil {
-		err = register(ctx, m, &w)
-	}
-	if err == nil && c.SQL != nil {
-		err = define(ctx, m)
-	}
-	if err == nil && c.Connect != nil {
-		err = copyLines(ctx, m, c.Connect.Files, &w)
-	}
-	switch {
-	case err != nil:
-	case m.GRPCAddr() != "": // only transactions need that door
-		err = transact(ctx, m, w, pack)
-	case c.NATS != "":
-		err = stream(ctx, m, w, pack)
-	default:
+	w, err := what.fill(ctx, m, files)
+	if err == nil {
 		err = pack(w)
 	}
-	return errors.Join(err, m.Close())
+	return errors.Join(err, nodes.Close())
+}
+
+func (c contents) config(dir, files string) cluster.Config {
+	config := cluster.Config{DataDir: dir, BucketBytes: 1 << 20}
+	for _, feature := range c {
+		switch feature {
+		case "linked":
+			config.Link = "127.0.0.1:0"
+		case "transactions":
+			config.GRPC = "127.0.0.1:0"
+		case "streams":
+			config.NATS = "127.0.0.1:0"
+		case "schemas":
+			config.Schemas = languages.All()
+		case "sql":
+			config.SQL = &statements.Config{}
+		case "connect":
+			config.Connect = &worker.Config{Files: files, Plugins: []connect.Plugin{file.Source(), file.Sink()}}
+		}
+	}
+	return config
+}
+
+func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (stored.Written, error) {
+	w, err := stored.Fill(ctx, m)
+	for _, feature := range c {
+		if err != nil {
+			break
+		}
+		switch feature {
+		case "markers":
+			err = mark(ctx, m, &w)
+		case "erasure":
+			err = thin(ctx, m, &w)
+		case "access":
+			err = permit(ctx, m, &w)
+		case "schemas":
+			err = register(ctx, m, &w)
+		case "sql":
+			err = define(ctx, m)
+		case "connect":
+			err = copyLines(ctx, m, files, &w)
+		}
+	}
+	return w, err
 }
