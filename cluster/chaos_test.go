@@ -11,10 +11,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 var (
 	chaosSeeds = flag.Int("chaos-seeds", 6, "how many seeds TestChaos runs")
+	firstSeed  = flag.Int("first-seed", 0, "the seed that simulations of many begin with; TestChaos begins with the next")
 	chaosSeed  = flag.Uint64("chaos-seed", 0, "run this one seed of TestChaos only")
 )
 
@@ -29,9 +32,10 @@ const (
 // cut off, one way too, closed and started again, while links lose, double and reorder messages. One checker for each
 // promise, each with a test of its own that it finds what must never be.
 func TestChaos(t *testing.T) {
-	first, last := uint64(1), uint64(*chaosSeeds)
+	integration.Only(t)
+	first, last := uint64(*firstSeed+1), uint64(*firstSeed+*chaosSeeds)
 	if testing.Short() {
-		last = 1
+		last = first
 	}
 	if *chaosSeed != 0 {
 		first, last = *chaosSeed, *chaosSeed
@@ -45,7 +49,7 @@ func TestChaos(t *testing.T) {
 			t.Parallel()
 			defer func() {
 				if t.Failed() {
-					t.Logf("once more: go test ./cluster -run 'TestChaos$' -args -chaos-seed %d", seed)
+					t.Logf("once more: go test -tags integration ./cluster -run 'TestChaos$' -args -chaos-seed %d", seed)
 				}
 			}()
 			synctest.Test(t, func(t *testing.T) { newChaos(t, seed, changes).run() })

@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -120,6 +121,7 @@ func (w *connectTrio) hasEachOnce(n int, topic string) {
 // Goal: tasks spread over the members, and a source loses and repeats nothing when one is cut off, comes back or leaves, or when the
 // number of tasks changes; any member answers for all. Method: fake time; the source is at work at each change.
 func TestConnectorsMoveWithTheirMembers(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)

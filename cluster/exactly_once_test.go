@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -43,6 +44,7 @@ func (w *hosts) committedOutputs() {
 // work, together with the leaders and coordinators that it has. Method: a member is cut off beyond its lease a few milliseconds
 // after records have come, and then comes back with its former lives.
 func TestExactlyOnceWhenMembersAreCutOff(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
 		rng := rand.New(rand.NewPCG(1, 3))
 		w.build(nil, topology.ExactlyOnce())

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -107,6 +108,7 @@ func TestGlobalTableOnHosts(t *testing.T) {
 // in the middle changes neither that nor the end. Method: a foreign-key join, which is a circle, with Suppress behind it;
 // its first records are tried again while more come.
 func TestBoundedRunOnHosts(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 2, func(w *hosts) {
 		b := topology.NewBuilder("app", topology.UntilEnd(), topology.ExactlyOnce())
 		gate := make(chan struct{})

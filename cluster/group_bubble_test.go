@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: with every strategy, members that join, leave, crash, freeze and come back under load, a coordinator whose
@@ -23,6 +24,7 @@ import (
 // be. Method: franz-go against a member in fake time, over pipes that can be held and cut; a ledger of what everybody
 // saw.
 func TestGroupsInFakeTime(t *testing.T) {
+	integration.Only(t)
 	for name, strategy := range map[string]kgo.GroupBalancer{
 		"range": kgo.RangeBalancer(), "round robin": kgo.RoundRobinBalancer(),
 		"sticky": kgo.StickyBalancer(), "cooperative": kgo.CooperativeStickyBalancer(),

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // raw is a connection that says what no client would. It sends ahead of the answers; they come in order.
@@ -215,6 +216,7 @@ func (w *groupWorld) undisturbed(f func()) {
 // code that says what is wrong; all are gone when their time is over. Method: thousands of joins of one group over
 // pipes in fake time, in three kinds, beside a group that works; the heap is measured while they are there.
 func TestFloodOfMembers(t *testing.T) {
+	integration.Only(t)
 	tooMany, again := kerr.GroupMaxSizeReached.Code, kerr.MemberIDRequired.Code
 	for name, c := range map[string]struct {
 		client  string
@@ -273,6 +275,7 @@ func TestFloodOfMembers(t *testing.T) {
 // Goal: thousands of groups whose members never come back cost what they hold and no more, and give it back. Method:
 // a member each, which neither syncs nor heartbeats; the heap while they are there, and when they are gone.
 func TestFloodOfGroups(t *testing.T) {
+	integration.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		const groups, most = 3000, 60 // MB: 20 KB a group
 		w := newGroupWorld(t)

@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -27,6 +28,7 @@ var comingAndGoing = flag.Duration("coming-and-going", 20*time.Second, "how long
 // Goal: members that run the same topology share its tasks with their state, hand them back when they end, repeat nothing, and
 // say why tasks move. Method: one, two and three hosts and one again, with records before each change.
 func TestTasksAreShared(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
 		for n, want := range [][]int{{6, 0, 0}, {3, 3, 0}, {2, 2, 2}} {
 			w.sell(3, "x")
@@ -51,6 +53,7 @@ func TestTasksAreShared(t *testing.T) {
 // Goal: a member that is cut off stops by itself and answers no query; standbys take over within a second of its lease, and
 // read nothing again, on disk or in memory. Method: cut off one that is not the controller; then let it come back.
 func TestStandbysTakeOver(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
 		w.run(1, 2, 3)
 		w.shared(2, 2, 2)
@@ -81,6 +84,7 @@ func TestStandbysTakeOver(t *testing.T) {
 // Goal: hosts that come and go make no storm: tasks work at least 80 % of the time, and none moves for balance twice within the
 // pause. Method: two of three start and stop every few seconds, over links that take 5 ms; look every 10 ms.
 func TestHostsComeAndGo(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
 		w.slow(5 * time.Millisecond)
 		w.run(1)
@@ -119,6 +123,7 @@ func TestHostsComeAndGo(t *testing.T) {
 // Goal: a task that crashes stays where it is, and its crashes go with it when its host ends; any member has it skip the record.
 // Method: count the tries of one poisonous record.
 func TestPoisonIsNotSentRound(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
 		var tries atomic.Int64
 		w.build(func(s salesStream) salesStream {
@@ -154,6 +159,7 @@ func TestPoisonIsNotSentRound(t *testing.T) {
 // Goal: a version with other operators is rolled out member by member; one with another store is refused, says so, and stops no
 // task. Method: both, while records come.
 func TestRollingDeployment(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
 		w.run(1, 2)
 		w.shared(3, 3, 0)

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -51,6 +52,7 @@ func withLateCalls(t *testing.T, what string, f func(w *hosts, holds *atomic.Boo
 // Method: each kind of call is kept back until then. But for outputs the new owner is paused: they are refused before it has
 // written anything.
 func TestLateCallsAreFenced(t *testing.T) {
+	integration.Only(t)
 	for name, c := range map[string]struct {
 		what, call string
 		first      bool // the task has made none before
@@ -101,6 +103,7 @@ func TestLateCallsAreFenced(t *testing.T) {
 // Goal: when a host is lost, just the records since the last commits of its tasks are done again. Method: three records for each
 // key: one that is committed, one whose commit the lost host does not get out, and one afterwards. Count how often each is seen.
 func TestOnlyUncommittedIsRepeated(t *testing.T) {
+	integration.Only(t)
 	withLateCalls(t, "commit", func(w *hosts, holds *atomic.Bool, held chan func()) {
 		w.build(func(s salesStream) salesStream {
 			return s.Filter(func(k, v string) bool { fmt.Fprintf(&w.log, "seen %s %s\n", k, v); return true })

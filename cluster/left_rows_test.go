@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -46,6 +47,7 @@ func (p blindPorts) Fetch(id task.ID, f task.Fetch, done func(task.Fetched)) {
 // Goal: a key that was deleted while its rows were away, or their standby stood still, stays deleted although compaction has
 // taken its tombstone. Method: just that; the control hides from tasks how far tombstones have gone, and the key is back.
 func TestDeletedKeysStayDeleted(t *testing.T) {
+	integration.Only(t)
 	for _, tt := range []struct{ standby, blind bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", tt), func(t *testing.T) {
 			if testing.Short() && tt.blind {
@@ -116,6 +118,7 @@ func (w *hosts) deleteForGood(key string) {
 // Goal: rows of a task that lives elsewhere are kept for a while and then deleted, and a store without a changelog that has missed
 // records begins empty. Method: all tasks go to another member, come back, and go again.
 func TestRowsLeftBehind(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
 		cache := topology.KV("cache", serde.String, serde.String, topology.ChangelogOff())
 		w.build(func(s salesStream) salesStream { s.ToTable(cache); return s }, topology.Standbys(0))
@@ -143,6 +146,7 @@ func TestRowsLeftBehind(t *testing.T) {
 // Goal: a reset is refused while anybody runs the application, and then leaves no row: not on other members, and not on one that
 // was away. Method: that one gets the tasks when the new changelogs have grown beyond its marks.
 func TestResetEverywhere(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
 		w.run(2, 3)
 		w.shared(0, 3, 3)

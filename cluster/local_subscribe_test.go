@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // consumed is what all subscribers of a test saw of a topic: who read which offset, and what was committed.
@@ -265,6 +266,7 @@ func request(name string) client.SubscribeRequest {
 // Goal: members share a topic, one that joins takes its part while the others flow on, one that leaves gives its
 // part back, and every record is read once. Method: three subscribers under load.
 func TestSubscribe(t *testing.T) {
+	integration.Only(t)
 	m := startGroups(t, Config{})
 	if err := m.Client().AddPartitions(context.Background(), "t", 6); err != nil {
 		t.Fatal(err)

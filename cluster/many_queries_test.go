@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/actors/link/mem"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -18,6 +19,7 @@ import (
 // it; a member that stands still holds up only its own keys. Method: 300 askers on one connection, with rows of which few fill an
 // answer; then again while nothing reaches member 3.
 func TestManyQueries(t *testing.T) {
+	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
 		w.run(1, 2, 3)
 		w.shared(2, 2, 2)

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // crowd is clients that go on through the terms of one member, and what they have heard.
@@ -184,6 +185,7 @@ func (k *crowd) settled() []string {
 // Method: fake time; restarts and crashes of the replicas that keep the metadata and two groups, of which one is never at
 // rest.
 func TestManyTerms(t *testing.T) {
+	integration.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		k := newCrowd(startGroups(t, Config{}))
 		defer func() { _ = k.Close() }()

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/batchtest"
 )
@@ -23,11 +24,12 @@ var moveSeeds = flag.Int("move-seeds", 3, "how many seeds TestRandomMoves runs")
 // random topologies on three members whose runs begin and end while records are under way. In half of them members are
 // cut off too, and half work exactly once.
 func TestRandomMoves(t *testing.T) {
+	integration.Only(t)
 	seeds := *moveSeeds
 	if testing.Short() {
 		seeds = 1
 	}
-	for seed := range seeds {
+	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := batchtest.Scenarios.Example(seed)
 			withHosts(t, uint64(seed), func(w *hosts) { w.play(s, rand.New(rand.NewPCG(uint64(seed), 2))) },

@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // surely insists, and fails the test where that does not help.
@@ -176,6 +177,7 @@ func isMarker(word string) bool { return word == "marker" }
 // open one stops it; the same holds for positions. Method: a member in fake time; commits and aborts in turns, one transaction left
 // open for a while; a restart at the end.
 func TestCompactionOfTransactions(t *testing.T) {
+	integration.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := Config{DataDir: t.TempDir()}
 		m := startGroups(t, c)
@@ -238,6 +240,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 // Goal: under the default settings commit markers go with a next pass, from a changelog and from the positions, while a tombstone and
 // an abort marker stay; then the logs rest. Method: a member in fake time commits ten times a second, and is restarted at once.
 func TestCommitMarkersGoBeforeTombstones(t *testing.T) {
+	integration.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := Config{DataDir: t.TempDir()}
 		m := startGroups(t, c)

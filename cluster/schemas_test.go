@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/avro"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 func withAvro(_ int, c *Config) {
@@ -39,6 +40,7 @@ func (w *trio) between(n int, f mem.Faults) {
 // Goal: all members register at once, while leaders are cut off and started again: each answered id is there for good, none is
 // given twice or left out, and every member knows of an answer at once. Method: fake time; one writer at each member.
 func TestSchemasOfThree(t *testing.T) {
+	integration.Only(t)
 	for seed := range uint64(2) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newMembers(t, 3, seed, withAvro)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -83,6 +84,7 @@ const (
 // Goal: a query runs on all members, moves when one stops, is replaced meanwhile, and is cleared away also on the one that was off.
 // Method: three members in fake time; each statement goes to another one.
 func TestSQLMovesWithItsMembers(t *testing.T) {
+	integration.Only(t)
 	withSQL(t, func(w *sqlTrio) {
 		if r := w.do(2, sqlSales+"SET 'auto.offset.reset' = 'latest';"+sqlTotals); len(r.Notes) > 0 {
 			w.t.Error(r.Notes)
@@ -115,6 +117,7 @@ func TestSQLMovesWithItsMembers(t *testing.T) {
 // Goal: pull queries have the whole answer while tasks move, by key and by scan. Method: one member asks again and again, while another
 // that has a task stops, and starts again and takes one back.
 func TestSQLPullsWhileTasksMove(t *testing.T) {
+	integration.Only(t)
 	withSQL(t, func(w *sqlTrio) {
 		w.do(2, sqlSales+sqlTotals+sqlSold)
 		w.sums(2, 6)
@@ -168,6 +171,7 @@ func TestSQLAtTwoMembersAtOnce(t *testing.T) {
 // Goal: members with the same file agree: the first makes what it says, and the others change nothing; those that still wait for a
 // topic give way to a later file. Method: a rolling restart, and one more.
 func TestSQLHeadlessInThree(t *testing.T) {
+	integration.Only(t)
 	withSQL(t, func(w *sqlTrio) {
 		w.config.Headless = sqlSales + sqlTotals + "CREATE STREAM late (n INT)"
 		var first string

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -89,6 +90,7 @@ func (c *poisonCase) topology(t *testing.T) *topology.Topology {
 // comes behind it is processed, rows change once, and the other task is not held up. Method: each policy at each
 // stage on a member; two partitions, poison in one of them.
 func TestPoison(t *testing.T) {
+	integration.Only(t)
 	for _, policy := range []topology.Decision{
 		topology.Fail, topology.Skip, topology.DeadLetter, topology.RetryAfter(5 * time.Millisecond),
 	} {

@@ -108,7 +108,7 @@ func TestTransactionsOutliveTheirCoordinator(t *testing.T) {
 // were committed, and the position is that of the last one. Method: fake time, faults from a seed; the producer changes its
 // member and repeats each step until it has an answer.
 func TestTransactionsUnderFaults(t *testing.T) {
-	for seed := range uint64(*transactionSeeds) {
+	for seed := uint64(*firstSeed); seed < uint64(*firstSeed+*transactionSeeds); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			transacting(t, func(w *trio) { transactUnderFaults(w, rand.New(rand.NewPCG(seed, 0)), seed%2 == 0) })
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 const day = 24 * time.Hour
@@ -111,6 +112,7 @@ func (w *clocked) kept(groups ...string) (partitions, positions int) {
 // positions of groups go early or late. Method: in fake time, write and commit at each of three members, hand each log on
 // to the next member, and look before and after the retention is over.
 func TestWrongClock(t *testing.T) {
+	integration.Only(t)
 	for _, off := range []time.Duration{day, -day} {
 		t.Run(off.String(), func(t *testing.T) {
 			t.Parallel()
@@ -157,6 +159,7 @@ func (w *clocked) commit(name string, first, next record.MemberID) {
 // way of the controller: the time of a log does not go back, so retention would take a day of records. Method: in real
 // time, set the controller's clock, write at all members until it is known, and read when the records were appended.
 func TestClockIsSetUnderLoad(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	var off atomic.Int64
 	w := newClocked(t, "LogAppendTime", func() time.Time { return setBy(t, time.Now(), time.Duration(off.Load())) })

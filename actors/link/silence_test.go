@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/link"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // wire forwards connections to an address until it is frozen: from then on those that are open stay so and carry nothing,
@@ -89,6 +90,7 @@ func forward(from, to net.Conn, frozen chan struct{}) {
 // Goal: a member whose network falls silent is noticed within seconds, and found again. Method: both ways lead over a
 // wire that is frozen once; connections that are made later work.
 func TestSilence(t *testing.T) {
+	integration.Only(t)
 	if testing.Short() {
 		t.Skip("it waits for 13 s")
 	}

@@ -8,7 +8,7 @@ import (
 // Goal: records that are erased leave the files of every replica, and nothing else changes: with compaction, a log start that passes
 // them, replicas that come and go, and crashes. Method: a quarter of -seeds, or -seed, with somebody who erases.
 func TestErasureSeeds(t *testing.T) {
-	first, last := uint64(1), uint64(max(*seeds/4, 12))
+	first, last := *firstSeed, *firstSeed+uint64(max(*seeds/4, 12))-1
 	if *seed != 0 {
 		first, last = *seed, *seed
 	}

@@ -13,8 +13,9 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", 200, "how many seeds TestSeeds runs")
-	seed  = flag.Uint64("seed", 0, "run this one seed only")
+	seeds     = flag.Int("seeds", 200, "how many seeds TestSeeds runs")
+	firstSeed = flag.Uint64("first-seed", 1, "the seed that a run of many begins with")
+	seed      = flag.Uint64("seed", 0, "run this one seed only")
 )
 
 // TestMain lets garbage pile up more than by default: runs are short and small, and most of their time is not to
@@ -56,7 +57,7 @@ func optionsFor(seed uint64) Options {
 // was not synced. Method: run many seeds, 1, 3 and 5 replicas, and check what clients saw. -seeds and -seed
 // choose others.
 func TestSeeds(t *testing.T) {
-	first, last := uint64(1), uint64(*seeds)
+	first, last := *firstSeed, *firstSeed+uint64(*seeds)-1
 	if *seed != 0 {
 		first, last = *seed, *seed
 	}

@@ -25,7 +25,7 @@ func transact(t *testing.T, o Options) (*Transactions, []string) {
 // with 3 and 5 replicas, which in some come and go; so many of them must also reach the paths that the faults are there for.
 // -txn-seeds and -seed choose.
 func TestTransactionSeeds(t *testing.T) {
-	first, last := uint64(1), uint64(*txnSeeds)
+	first, last := *firstSeed, *firstSeed+uint64(*txnSeeds)-1
 	if *seed != 0 {
 		first, last = *seed, *seed
 	}

@@ -15,8 +15,9 @@ import (
 )
 
 var (
-	seeds   = flag.Int("seeds", 60, "how many seeds the simulation runs")
-	oneSeed = flag.Int("seed", -1, "run this seed alone, and print what happens")
+	seeds     = flag.Int("seeds", 60, "how many seeds the simulation runs")
+	firstSeed = flag.Int("first-seed", 0, "the seed that a run of many begins with")
+	oneSeed   = flag.Int("seed", -1, "run this seed alone, and print what happens")
 )
 
 // The checkers.
@@ -33,7 +34,7 @@ const (
 // step is compared with a naive model. Then the faults stop, and the queue must finish by its own NextTick.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
-	from, to := 0, *seeds
+	from, to := *firstSeed, *firstSeed+*seeds
 	if *oneSeed >= 0 {
 		from, to = *oneSeed, *oneSeed+1
 	}

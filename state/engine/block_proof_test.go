@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // storeOfLargeEntries has one log of so many entries, each of which is filled with its index.
@@ -90,6 +91,7 @@ func TestVerifiedOnce(t *testing.T) {
 // reader. Method: borrow an entry of two blocks, flip a bit of it on the disk, let the block with that bit go or both of
 // them, and borrow it three times.
 func TestDamageAfterProof(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for name, gone := range map[string][]int{"first": {0}, "second": {1}, "both": {1, 0}} {
 		t.Run(name, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // looseRows are the rows of a group with a sequence, that says how many before it were not durable.
@@ -227,6 +228,7 @@ func logOf(t *testing.T, s *Store, id record.ReplicaID) uint64 {
 // durable and a relaxed log, rolls in between; copies of its directory in which any sectors behind the last durable
 // group of the relaxed class are lost; open the copy, look, write, open it again.
 func TestPowerCutTakesTheNewestOnly(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(9, 9))
 	dir := t.TempDir()

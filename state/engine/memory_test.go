@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // crashRun drives a memory store through appends, trims, steps, reclaims and crashes from one seed. It
@@ -88,6 +89,7 @@ func survived(m *engine.Memory, acked map[record.ReplicaID]uint64, b *strings.Bu
 // Goal: acknowledged entries outlive a crash of the memory store, and a run is the same from the same seed.
 // Method: many seeds, each run twice.
 func TestMemoryCrashKeepsWhatWasAcknowledged(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for seed := range uint64(20) {
 		first, err := crashRun(seed, engine.Options{})

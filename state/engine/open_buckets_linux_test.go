@@ -10,11 +10,13 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: a log of any length needs a bounded number of open files, and is read whole all the same. Method: give the
 // process few files, write many small buckets, read them all from several sides at a time, and count what is open.
 func TestFilesStayFewInALongLog(t *testing.T) {
+	integration.Only(t)
 	const buckets, few = 60, 64
 	dir := t.TempDir()
 	s := openDisk(t, engine.Options{Dir: dir, BucketBytes: 32 << 10, Faults: &engine.Faults{

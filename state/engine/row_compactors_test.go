@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // strictBucket has every error that would fence the store fail the test.
@@ -163,6 +165,7 @@ const overflow = (memTables + 3) * memTableBytes / inlineBelow
 // Goal: Badger is closed neither under a reader nor on a disk that is full or broken, and no writer waits for compactors
 // that do not run. Method: many lives of an index, on a disk that is sound or not.
 func TestCompactorsWaitForTheirTurn(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var sound atomic.Bool

@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // eventually waits for a fact.
@@ -79,6 +80,7 @@ func editGroups(t *testing.T, dir string, change func(b []byte, at []int)) {
 // damaged, what verifies is read, writes are refused until the loss is accepted, and then all goes on. Method:
 // flip a bit in the header of the first, a middle and the last group of a crashed store; control: flip none.
 func TestDamagedGroupIsFoundOut(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		group        float64
@@ -291,6 +293,7 @@ func TestCleanStopIsExact(t *testing.T) {
 // Goal: a killed process is never taken for damage. Method: many children that write, roll, remove and
 // rewrite without end, killed at random moments, some after the recorder has written.
 func TestKillIsNoDamage(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/enginetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // taken is what the files below a directory take on the disk. Files that go meanwhile take nothing.
@@ -38,6 +39,7 @@ func taken(dir string) (bytes int64, err error) {
 // bucket has something of a log that lives. Method: a volume of 96 MB that holds what the store wrote; three logs fill it
 // together, and one of them ends.
 func TestSmallVolume(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	dir := t.TempDir()
 	var now atomic.Int64

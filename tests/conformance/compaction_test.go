@@ -11,12 +11,14 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: what compaction leaves is what clients see: of each key the newest record, at its offset, lookups by time of
 // what is left, and the end where it was. Method: a topic of some megabytes in small buckets, a change of its
 // configuration to have it looked at, everything against the records that were sent; then a restart.
 func TestCompaction(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	ctx := testContext(t)
 	dir := t.TempDir()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 var franzGo = flag.String("franz-go", "", "run franz-go's own tests against members, each with so many records; 50000 is enough")
@@ -32,12 +33,14 @@ const killTransactionsEvery = 4 * time.Second
 // built from the module cache and get the member's address in their environment; only with the option -franz-go, because it
 // takes a minute.
 func TestFranzGoSuite(t *testing.T) {
+	integration.Only(t)
 	runSuite(t, franzGoSuite(t), startMember(t), 1, nil)
 }
 
 // Goal: what passes on one member passes on three while they are killed in turns, with three replicas of everything.
 // Method: the same tests; every 20 s the next member is killed and started again on its directory.
 func TestFranzGoSuiteWhileMembersDie(t *testing.T) {
+	integration.Only(t)
 	suite, kills := franzGoSuite(t), 0
 	c := harness.StartCluster(t)
 	runSuite(t, suite, c.Brokers(), 3, func() {
@@ -54,6 +57,7 @@ func TestFranzGoSuiteWhileMembersDie(t *testing.T) {
 // Goal: franz-go's chain of transactions reads every record once although members die. Method: each is killed once, and started
 // again. Then they are left alone: a session begins anew with each coordinator, so that of a client which has vanished would never end.
 func TestFranzGoTransactionsWhileMembersDie(t *testing.T) {
+	integration.Only(t)
 	suite := franzGoSuite(t)
 	c := harness.StartCluster(t)
 	for tries := 1; ; tries++ {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 func describe(t *testing.T, address, group string) kadm.DescribedGroup {
@@ -199,6 +200,7 @@ func TestManyGroups(t *testing.T) {
 // Goal: kcat's balanced consumers share a topic, go on where the ones before have committed, and another one
 // takes over from one that was killed. Method: the real binary.
 func TestKcatGroup(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	kcat := harness.Kcat(t)
 	address := startMember(t)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // produceNumbers writes records whose values are the numbers from to to-1, spread over the partitions.
@@ -230,6 +232,7 @@ func (m *team) await(members, partitions, n int) {
 // and nothing is skipped, under each strategy. Method: three members on six partitions, who join, leave and
 // join again while records are written; everything is read in the end.
 func TestGroupUnderLoad(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	onEach(t, func(t *testing.T, address string) {
 		for name, b := range strategies() {

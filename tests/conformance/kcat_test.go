@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: kcat writes 20,000 lines under each codec and reads the same bytes, also after kill -9 and restart.
 // Method: the real binary as a process, one topic a codec.
 func TestKcat(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	kcat := harness.Kcat(t)
 	dir := t.TempDir()

@@ -2,7 +2,7 @@
 // script beside this file that plays a role (write, read, be a member of a group, transact, administer) and says in
 // lines on its standard output what it was told by the member. The tests play the same piece with each of them.
 //
-//	fetch → a folder of libraries → $FOREIGN_CLIENTS → go test ./tests/foreign
+//	fetch → a folder of libraries → $FOREIGN_CLIENTS → go test -tags integration ./tests/foreign
 //
 //	test → harness.StartServer or StartCluster → script (role) → lines → what must hold
 //

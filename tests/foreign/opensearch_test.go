@@ -1,3 +1,5 @@
+//go:build integration
+
 package foreign
 
 import (
@@ -10,10 +12,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/opensearch"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -27,7 +31,13 @@ func startOpenSearch(t *testing.T) (string, func(method, path, body string) stri
 	_, transport, _ := net.SplitHostPort(harness.FreeAddress(t))
 	server := play(t, "OpenSearch", exec.Command(java, "-Xmx400m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
 		"-cp", filepath.Join(jars, "*"), script(t, "opensearch", "Server.java"), t.TempDir(), port, transport), nil)
-	harness.Await(t, 4*limit, func() bool { return len(server.facts("ready")) > 0 || !server.running() }, "OpenSearch to be ready")
+	for deadline := time.After(4 * limit); len(server.facts("ready")) == 0 && server.running(); {
+		select {
+		case <-deadline:
+			integration.SetupTimedOut(t, "OpenSearch was not ready within %s:\n%s", 4*limit, server.log())
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
 	base := "http://127.0.0.1:" + port
 	return base, func(method, path, body string) string {
 		t.Helper()

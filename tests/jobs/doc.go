@@ -5,10 +5,10 @@
 //
 // The program is tests/jobs/job, its topology tests/jobs/tally. Random topologies run in the test's own process.
 //
-// Plain `go test` runs what takes a moment, on Millstream alone. All of it:
+// Without $FOREIGN_CLIENTS `go test -tags integration` runs what takes a moment, on Millstream alone. All of it:
 //
 //	export FOREIGN_CLIENTS=$(tests/foreign/fetch)
-//	go test ./tests/jobs -args -kills 10 -scenarios 100
+//	go test -tags integration ./tests/jobs -args -kills 10 -scenarios 100
 //
 // -long runs the long tests where there is no Kafka. -lose-members adds a job against three members that fail in turn.
 // Those that wait for sessions to end run last and side by side. The others run one after the other: all at once they would

@@ -1,3 +1,5 @@
+//go:build integration
+
 package jobs
 
 import (
@@ -71,10 +73,7 @@ func onBoth(t *testing.T, test func(t *testing.T, address string)) {
 	t.Run("kafka", func(t *testing.T) {
 		t.Parallel()
 		kafka.once.Do(func() { kafka.Server, kafka.err = kafkaserver.Launch(kafkaserver.Options{}) })
-		if errors.Is(kafka.err, kafkaserver.ErrMissing) {
-			t.Skip(kafka.err)
-		}
-		ok(t, kafka.err)
+		kafkaserver.Require(t, kafka.err)
 		test(t, kafka.Address)
 	})
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package nats
 
 import (
@@ -13,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 var (
@@ -100,7 +103,7 @@ func buildSuite(t *testing.T) (folder, binary string) {
 		return cmd.CombinedOutput()
 	}
 	if out, err := in("mod", "download"); err != nil {
-		t.Skipf("the modules of nats.go's tests cannot be had here: %v\n%s", err, tail(string(out), 1000))
+		integration.SetupTimedOut(t, "download the modules of nats.go's tests: %v\n%s", err, tail(string(out), 1000))
 	}
 	if out, err := in("test", "-c", "-vet=off", "-ldflags=-w", "-o", binary); err != nil {
 		t.Fatalf("build nats.go's tests: %v\n%s", err, out)

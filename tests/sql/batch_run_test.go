@@ -21,6 +21,7 @@ import (
 
 var (
 	batchSeeds = flag.Int("seeds", 3, "how many seeds each construct is run with against the batch evaluator")
+	firstSeed  = flag.Int("first-seed", 1, "the seed that a run of many begins with")
 	batchSeed  = flag.Int("seed", 0, "run this seed alone")
 )
 
@@ -259,9 +260,9 @@ func compareBatch(t *testing.T, c construct, seed int) (found []string, rows int
 // Goal: each construct computes what SQL says, whatever the order within the grace and wherever a crash falls. Method: seeded input
 // through the plan with faults, and through the batch evaluator.
 func TestBatch(t *testing.T) {
-	first, last := 1, *batchSeeds
+	first, last := *firstSeed, *firstSeed+*batchSeeds-1
 	if testing.Short() {
-		last = 1
+		last = first
 	}
 	if *batchSeed != 0 {
 		first, last = *batchSeed, *batchSeed

@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // behind makes a world whose clients reach the member through a proxy.
@@ -74,6 +75,7 @@ func (s *stream) produce(t *testing.T, c *client.Client, topic string, from, to 
 // Goal: a member that restarts in the middle of a stream of records loses none and doubles none, and keeps their
 // order. Method: restart several times while an idempotent producer goes on.
 func TestMemberRestarts(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	c := cluster.Config{DataDir: t.TempDir()}
 	w, p := behind(t, c)

@@ -13,6 +13,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: a group of Kafka's clients takes no member of this client, in the same words over every transport. Method: a
@@ -233,6 +234,7 @@ func TestMembershipOutlivesConnections(t *testing.T) {
 // Goal: a reader that takes nothing holds no more than its credit, and stays a member. Method: a stored topic that is
 // much larger, and a small credit.
 func TestSlowGroupIsBounded(t *testing.T) {
+	integration.Only(t)
 	oneByOne(t, cluster.Config{}, func(w *world) {
 		c := w.client()
 		w.topic(c, "t", 2)

@@ -15,6 +15,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client/remote"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -85,6 +86,7 @@ func (l *lines) has(s string) bool {
 // Goal: connections are made as the dialer says, and the log tells of one that broke. Method: a dialer that counts and
 // hands out connections that the test can cut; a record under way when it is cut.
 func TestDialerAndLogger(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	w, p := behind(t, cluster.Config{})
 	log, dialed := &lines{}, atomic.Int64{}

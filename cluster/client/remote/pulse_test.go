@@ -9,12 +9,14 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: a client of several members leaves one that is frozen, which TCP alone does not notice, and stays with one that only has
 // nothing to say. Method: two ways to one member, the first of which swallows everything from some moment on; before that, a
 // reader waits for longer than it takes to leave.
 func TestFrozenMember(t *testing.T) {
+	integration.Only(t)
 	m, err := cluster.Start(t.Context(), cluster.Config{GRPC: "127.0.0.1:0", AutoCreateTopics: true})
 	if err != nil {
 		t.Fatal(err)

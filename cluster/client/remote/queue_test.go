@@ -16,11 +16,13 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: a queue behaves the same in the process and over gRPC. Method: one table over both, on one member each; every case has a
 // topic of three partitions to itself.
 func TestQueue(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	cases := map[string]func(k *queueCase){
 		"each-once": eachOnce, "turns": partitionsTakeTurns, "waits": takeWaits, "outcomes": outcomes, "ack-wait": ackWaitAndDeadLetters,

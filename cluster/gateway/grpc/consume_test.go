@@ -10,6 +10,7 @@ import (
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // consumption is a Consume stream and what it has told so far.
@@ -166,6 +167,7 @@ func (w *world) write(partitions int32, n int) {
 // Goal: a client joins, reads, commits and leaves over one stream, in both forms; a second one takes its part and
 // goes on where the first committed; what it had comes back when its stream is cut. Method: two streams of a group.
 func TestConsume(t *testing.T) {
+	integration.Only(t)
 	for _, form := range []apiv1.Form{apiv1.Form_FORM_RECORDS, apiv1.Form_FORM_BATCHES} {
 		t.Run(form.String(), func(t *testing.T) {
 			w := newWorld(t)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // What deaf readers may cost: the share of readers is a quarter of RequestBytes, and each stream has two small messages
@@ -160,6 +161,7 @@ func (w *world) eventually(fact string, is func() bool) {
 // they held is free when they are gone. Method: every way of being deaf, many at a time, on data of the disk; the heap
 // while another client reads all of it several times and produces; the heap afterwards.
 func TestDeafReaders(t *testing.T) {
+	integration.Only(t)
 	for _, way := range deaf {
 		t.Run(way.name, func(t *testing.T) {
 			w := deafWorld(t, deafRequest)
@@ -185,6 +187,7 @@ func TestDeafReaders(t *testing.T) {
 // Goal: the checker of deaf readers finds what it is there for. Method: the same readers at a member whose budget is
 // out of reach: the heap must pass the bound.
 func TestDeafReadersAreSeen(t *testing.T) {
+	integration.Only(t)
 	for _, way := range deaf {
 		t.Run(way.name, func(t *testing.T) {
 			w := deafWorld(t, 1<<40)

@@ -14,6 +14,7 @@ import (
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // fullPort is a port whose log has no end: every read is answered at once, with as much as it asks for.
@@ -135,6 +136,7 @@ func (p *emptiedPort) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel f
 // Goal: a stream whose client takes nothing is ended after the time for that, and what it held is free; one that waits
 // for credit is not. Method: one of each on a log without an end.
 func TestStuckStream(t *testing.T) {
+	integration.Only(t)
 	for _, form := range []apiv1.Form{apiv1.Form_FORM_BATCHES, apiv1.Form_FORM_RECORDS} {
 		s := serve(t, newFullPort(t, 10_000), Options{SendTimeout: time.Second})
 		open := func(credit uint64) grpc.BidiStreamingClient[apiv1.FetchRequest, apiv1.FetchResponse] {

@@ -9,12 +9,14 @@ import (
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // Goal: librdkafka compresses with every codec and reads its own lines back. Method: kcat, where it is
 // installed; the batch of most records must carry the codec that was asked for (one of a single line is
 // not worth compressing).
 func TestKcat(t *testing.T) {
+	integration.Only(t)
 	kcat, err := exec.LookPath("kcat")
 	if err != nil {
 		t.Skip("kcat is not installed")

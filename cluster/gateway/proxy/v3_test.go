@@ -11,6 +11,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 const ruleQuery = "?resource_type=TOPIC&resource_name=t&pattern_type=LITERAL&principal=User:ada&host=*&operation=READ&permission=ALLOW"
@@ -157,6 +158,7 @@ func TestProduceStreams(t *testing.T) {
 // Goal: bodies that go on are bounded together, give back what is written, and leave room for other requests. Method: more than the
 // budget passes through one; then more than the budget stops inside of objects.
 func TestStreamsAreBounded(t *testing.T) {
+	integration.Only(t)
 	if testing.Short() {
 		t.Skip("half a gigabyte of JSON")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/statetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // flip changes one byte of a file.
@@ -118,6 +119,7 @@ func TestBitFlips(t *testing.T) {
 // Goal: the same of a database that was in use when its process ended: an error, or a state that once was. Method:
 // every Apply has a mark of its own; the rows of the last ones are in a write-ahead log.
 func TestBitFlipsInUse(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	s := openStates(t, t.TempDir(), noFaults)
 	db, m, models := openTask(t, s), &statetest.Model{}, map[string]*statetest.Model{}

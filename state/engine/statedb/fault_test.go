@@ -14,6 +14,7 @@ import (
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/state/statetest"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 func must(t testing.TB, err error) {
@@ -44,6 +45,7 @@ func manyRows(n int, v string) []state.StateRow {
 // the next one. Method: the disk fails before each transaction in turn; what is then on the disk is opened again,
 // as it stands and after Close, twice; the same rows with others and deletions are applied once more.
 func TestHalfAnApply(t *testing.T) {
+	integration.Only(t)
 	t.Parallel()
 	for _, first := range []bool{true, false} {
 		for at := 1; at <= 4; at++ {

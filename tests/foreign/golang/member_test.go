@@ -27,7 +27,8 @@ var binary string
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "8") // most of the time is waiting: for heartbeats, rebalances, what is tried again
-	flag.StringVar(&binary, "binary", "", "the millstream binary to test; empty builds it from this checkout")
+	flag.StringVar(&binary, "binary", os.Getenv("TEST_MILLSTREAM_BINARY"),
+		"the millstream binary to test; empty builds it from this checkout")
 	flag.Parse()
 	if binary != "" {
 		os.Exit(m.Run())
