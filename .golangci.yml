@@ -6,4 +6,5 @@ linters:
   exclusions:
     presets: [std-error-handling]
 run:
+  build-tags: [integration]
   allow-parallel-runners: true

@@ -3,6 +3,7 @@ version: "3"
 
 env:
   CGO_ENABLED: "0"
+  GOFLAGS: -trimpath # as in .ci/run, so that both use one build cache
 
 tasks:
   default:
@@ -10,7 +11,7 @@ tasks:
     cmds: [.ci/run]
 
   full:
-    desc: the same with large counts, some hours; before something large is called done
+    desc: every suite with large counts; some hours
     cmds: [.ci/run full]
 
   build:
@@ -18,7 +19,7 @@ tasks:
     cmds: [go build -o bin/millstream ./cmd/millstream]
 
   test:
-    desc: every test
+    desc: the tests that need only Go
     cmds: [go test ./...]
 
   race:
@@ -31,7 +32,7 @@ tasks:
 
   chaos:
     desc: "a cluster in fake time, to whose members things happen; task chaos -- -chaos-seed 7 replays one"
-    cmds: ["go test -count=1 -run 'TestChaos$' ./cluster -args {{.CLI_ARGS}}"]
+    cmds: ["go test -tags integration -count=1 -run 'TestChaos$' ./cluster -args {{.CLI_ARGS}}"]
 
   fuzz:
     desc: every fuzz target for a few seconds
@@ -39,7 +40,7 @@ tasks:
 
   lint:
     desc: format, vet, the house rules, and golangci-lint on new code
-    cmds: [.ci/run format build lint newcode]
+    cmds: [.ci/run format build newcode, go test ./tests/lint]
 
   gen:
     desc: compile every .proto
@@ -52,11 +53,11 @@ tasks:
 
   release:test:
     desc: make a release for this machine and install it, in a root of its own; wants root
-    cmds: [go test -count=1 -v ./tests/release -args -release]
+    cmds: [go test -tags integration -count=1 -v ./tests/release -args -release]
 
   bench:
     desc: the packages' own benchmarks; task bench -- ./actors runs one package's
-    cmds: ["go test -run '^$' -bench . -benchmem {{.CLI_ARGS | default \"./...\"}}"]
+    cmds: ["go test -tags integration -run '^$' -bench . -benchmem {{.CLI_ARGS | default \"./...\"}}"]
 
   bench:log:
     desc: "the log's benchmarks for the record: an hour as root on a quiet machine; task bench:log -- -quick -out /tmp"

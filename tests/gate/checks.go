@@ -1,0 +1,142 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The commits of the releases, whose promises every build keeps (docs/compatibility.md).
+const (
+	release1 = "bf5240a"  // 0.1.0
+	release2 = "4b05a995" // 0.2.0
+)
+
+// defaultTools are the programs that some tests of go test ./... use where they are installed.
+var defaultTools = []string{"modules/.", "kcat", "openssl", "curl"}
+
+// compilerMemory lets compilers and linters trade memory for time. Tests do not get it: some of them measure memory.
+var compilerMemory = []string{"GOGC=400"}
+
+// modules are the folders with a go.mod whose code is linted.
+var modules = []string{".", "tests/foreign/golang", "tests/browser", "benchmarks/peers", "cmd/release"}
+
+// allChecks are the steps of every run, the quickest findings first, and the steps of a full run that are no suites.
+func allChecks(z *sizes) []step {
+	seed := strconv.Itoa(z.seed)
+	return []step{
+		{name: "format", run: checkFormat},
+		{name: "build", needs: []string{"modules/."}, run: func(g *gate) error {
+			if err := g.buildBinary(); err != nil {
+				return err
+			}
+			return g.command(".", compilerMemory, "go", "vet", "-tags=integration", "./...")
+		}},
+		{name: "gen", needs: []string{"modules/proto/gen"}, run: checkGenerated},
+		{name: "test", uses: defaultTools, tests: []goTest{{packages: "./...", untagged: true}}},
+		// With the kills of go test ./..., these are the faults of the real binary in every run.
+		{name: "smoke/failover", tests: []goTest{{packages: "./tests/real", run: "^TestKillMembersOfCluster$", args: []string{"-kills=2"}}}},
+		{name: "smoke/power-cut", needs: diskTools, tests: []goTest{
+			{packages: "./tests/fault", run: "^TestPowerCut$", args: []string{"-cuts=1", "-seed=" + seed}},
+		}},
+		{name: "smoke/kcat", needs: []string{"kcat"}, tests: []goTest{{packages: "./tests/conformance", run: "^TestKcat$"}}},
+		{name: "smoke/seeds", tests: []goTest{
+			{packages: "./partition/partitiontest", run: "^TestSeeds$", args: []string{"-seeds=200", "-first-seed=" + seed}},
+			inFakeTime(goTest{run: "^TestChaos$", args: []string{"-chaos-seeds=6", "-first-seed=" + seed}}),
+		}},
+		{name: "smoke/stored", tests: []goTest{{packages: "./tests/stored", onlyMarked: true}}},
+		// Nearly every change reaches package cluster, so its slow tests always run. Those with seeds have suites.
+		{name: "slow/cluster", tests: []goTest{inFakeTime(goTest{onlyMarked: true, skip: "^Test(Chaos|RandomMoves|HostsComeAndGo)$"})}},
+		{name: "api", needs: []string{"commit/" + release1, "commit/" + release2, "apidiff", "api/" + release1, "api/" + release2},
+			run: checkAPI},
+		{name: "newcode", needs: []string{"commit/" + release1, "golangci-lint"}, run: lintNewCode},
+
+		onlyFull(raceStep("race", "...")),
+		onlyFull(fuzzStep("fuzz", "./...")),
+		{name: "cold", when: inFull, run: measureFirstBuild},
+	}
+}
+
+// buildBinary builds millstream, once for all steps.
+func (g *gate) buildBinary() error {
+	if g.binary != "" {
+		return nil
+	}
+	path := filepath.Join(g.work, "millstream")
+	if err := g.command(".", compilerMemory, "go", "build", "-ldflags=-s -w", "-o", path, "./cmd/millstream"); err != nil {
+		return err
+	}
+	g.binary = path
+	return nil
+}
+
+func checkFormat(*gate) error {
+	files, err := output(".", "gofmt", "-l", ".")
+	if err == nil && files != "" {
+		err = fmt.Errorf("not formatted; run gofmt -w on:\n%s", files)
+	}
+	return err
+}
+
+func checkGenerated(g *gate) error {
+	hashes := func() (string, error) {
+		return output(".", "sh", "-c", "find proto -name '*.pb.go' | sort | git hash-object --stdin-paths")
+	}
+	before, err1 := hashes()
+	err2 := g.command("proto/gen", nil, "go", "run", ".")
+	after, err3 := hashes()
+	if err := errors.Join(err1, err2, err3); err != nil || before == after {
+		return err
+	}
+	return errors.New("generated code differed from its .proto and has been written again: commit it")
+}
+
+// lintNewCode lints what came after the first release, tests too, in the packages that have changed.
+func lintNewCode(g *gate) (err error) {
+	for _, dir := range modules {
+		touches := func(file string) bool { return dir == "." || strings.HasPrefix(file, dir+"/") }
+		if g.changed != nil && !slices.ContainsFunc(slices.Concat(g.changed...), touches) {
+			continue
+		}
+		if missing := g.provide([]string{"modules/" + dir}); missing != nil && g.offline {
+			g.leftOut = append(g.leftOut, fmt.Sprintf("newcode in %s: %v", dir, missing))
+		} else if missing != nil {
+			err = errors.Join(err, missing)
+		} else {
+			err = errors.Join(err, g.lintModule(dir))
+		}
+	}
+	return err
+}
+
+func (g *gate) lintModule(dir string) error {
+	targets := []string{"./..."}
+	if dir == "." && g.changed != nil && !slices.Contains(slices.Concat(g.changed...), ".golangci.yml") {
+		packages, err := packagesOf(dir)
+		if targets = changedPackages(packages, g.changed); err != nil || len(targets) == 0 {
+			return err
+		}
+		for i := range targets {
+			targets[i] = "./" + targets[i]
+		}
+	}
+	linter := filepath.Join(os.Getenv("CI_TOOLS"), "bin", "golangci-lint") // the pinned one, whatever the PATH has
+	return g.command(dir, []string{"GOGC=200"}, append([]string{linter, "run", "--new-from-rev=" + release1}, targets...)...)
+}
+
+// measureFirstBuild prints what the README's first command costs from an empty build cache. It judges nothing.
+func measureFirstBuild(g *gate) error {
+	cmd := exec.Command("go", "run", "./cmd/millstream", "version")
+	cmd.Env = append(os.Environ(), "GOCACHE="+filepath.Join(g.work, "cold"), "GOFLAGS=", "CGO_ENABLED=")
+	cmd.Stdout, cmd.Stderr = g.out, g.out
+	if err := cmd.Run(); err != nil {
+		return err
+	}
+	g.printf("the first build takes %.0f s of CPU time\n", (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds())
+	return nil
+}

@@ -1,0 +1,264 @@
+package main
+
+import (
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Tools that several suites need.
+var (
+	diskTools  = []string{"root", "mkfs.ext4", "strace"}
+	java       = []string{"javac", "mvn", "clients/java/3.9.1", "clients/java/4.4.0", "clients/kafka/3.9.1", "clients/kafka/4.4.0"}
+	connectJVM = slices.Concat(java, []string{"clients/connect/4.4.0", "clients/connect-file/4.3.1"})
+	python     = []string{"python3", "clients/python", "clients/python-old"}
+	clients    = slices.Concat(java, python, []string{"kcat", "npm", "clients/node"})
+	databases  = []string{"postgres", "mariadbd"}
+	servers    = slices.Concat(databases, []string{"redis-server", "mosquitto", "mongod", "influxd", "carbon-cache", "python3"})
+)
+
+// Folders that several suites depend on.
+const (
+	core       = "partition/... actors/... "
+	storage    = "state state/engine/... "
+	node       = "cluster cluster/broker/... cluster/relay/... cluster/membership/... "
+	kafkaAPI   = "cluster/gateway/kafka/... actors/group/... actors/txn/... partition/machine/group/... partition/machine/txn/... "
+	natsAPI    = "cluster/gateway/nats/... proto/nats/... partition/stream/... partition/queue/... actors/stream/... cluster/queues/... "
+	tasks      = "cluster/app/... cluster/host/... topology/task/... actors/task/... actors/standby/... partition/placement/... "
+	security   = "cluster/security/... cluster/gateway/entrance/... cluster/gateway/listener/... partition/permit/... "
+	connectAPI = "cluster/worker/... actors/connector/... topology/connect/... "
+)
+
+// suite makes a step. seconds is what it takes; folders are separated by spaces.
+func suite(name string, seconds int, folders string, needs []string, tests ...goTest) step {
+	return step{name: name, takes: time.Duration(seconds) * time.Second, folders: strings.Fields(folders), needs: needs, tests: tests}
+}
+
+func onlyFull(s step) step { s.when = inFull; return s }
+
+// names is the pattern for tests that begin with one of these words, after Test.
+func names(words ...string) string { return "^Test(" + strings.Join(words, "|") + ")" }
+
+// allSuites has every test that go test ./... leaves out, and the simulations with more seeds.
+func allSuites(z *sizes) []step {
+	return slices.Concat(simulationSuites(z), slowSuites(), faultSuites(z), protocolSuites(z), connectorSuites(z), programSuites(z))
+}
+
+// inFakeTime runs tests of whole clusters in one process. No power is cut there, and their many fsyncs take most of the time on some
+// virtual disks, so they write to memory where they can. Else more of them run at a time than there are CPUs.
+func inFakeTime(t goTest) goTest {
+	t.packages = "./cluster"
+	if dir := memoryFolder(); dir != "" {
+		t.testEnv = append(t.testEnv, "TMPDIR="+dir) // not for go test: programs may not be run from there
+	} else {
+		t.flags = append(t.flags, "-parallel="+strconv.Itoa(3*runtime.NumCPU()))
+	}
+	return t
+}
+
+// memoryFolder is a folder in memory with 4 GB of room, or empty.
+func memoryFolder() string {
+	const dir = "/dev/shm"
+	report, _ := output(".", "df", "-Pk", dir) // without it there is no such folder
+	if fields := strings.Fields(report); len(fields) > 3 {
+		if free, _ := strconv.Atoi(fields[len(fields)-3]); free > 4_000_000 {
+			return dir
+		}
+	}
+	return ""
+}
+
+func simulationSuites(z *sizes) []step {
+	first := "-first-seed=" + strconv.Itoa(z.seed)
+	return []step{
+		suite("sim/log", 80, "partition/... proto/record/...", nil, goTest{
+			packages: "./partition/partitiontest", run: "^Test(Transaction|Erasure)?Seeds$",
+			args: []string{first, "-seeds=" + z.count("SEEDS", 1000, 10_000), "-txn-seeds=" + z.count("TXN_SEEDS", 200, 1000)},
+		}),
+		suite("sim/streams", 5, natsAPI, nil, goTest{
+			packages: "./partition/queue ./partition/stream", run: "^TestSeeds$",
+			args: []string{first, "-seeds=" + z.count("STREAM_SEEDS", 250, 2500)},
+		}),
+		suite("sim/sql", 20, "topology/... cluster/statements/... tests/sql", nil, goTest{
+			packages: "./tests/sql", run: "^TestBatch$", args: []string{first, "-seeds=" + z.count("SQL_SEEDS", 6, 30)},
+		}),
+		suite("chaos", 60, core+node, nil, inFakeTime(goTest{
+			run:  "^Test(Chaos|TransactionsUnderFaults)$",
+			args: []string{first, "-chaos-seeds=" + z.count("CHAOS", 60, 2000), "-transaction-seeds=" + z.count("TXN_CHAOS", 4, 100)},
+		})),
+		suite("moves", 30, tasks, nil, inFakeTime(goTest{
+			run: "^Test(RandomMoves|HostsComeAndGo)$",
+			args: []string{
+				first, "-move-seeds=" + z.count("MOVES", 30, 200), "-coming-and-going=" + z.duration("COMING_AND_GOING", "1m", "10m"),
+			},
+		})),
+	}
+}
+
+// slowSuites have the tests that begin with integration.Only, in packages whose other tests are part of go test ./....
+func slowSuites() []step {
+	const gateways = "cluster/gateway/grpc cluster/gateway/proxy cluster/gateway/kafka cluster/client/remote actors/link"
+	return []step{
+		suite("slow/engine", 25, storage, nil, goTest{packages: "./state/engine/...", onlyMarked: true}),
+		suite("slow/gateways", 40, gateways+" cluster/client", []string{"kcat"},
+			goTest{packages: "./" + strings.ReplaceAll(gateways, " ", " ./"), onlyMarked: true}),
+		suite("slow/cli", 40, "cmd/millstream cmd/millstream/cli", nil,
+			goTest{packages: "./cmd/millstream ./cmd/millstream/cli", onlyMarked: true}),
+		suite("slow/gate", 15, "tests/gate tests/integration .ci", []string{"gcc"}, goTest{packages: "./tests/gate", onlyMarked: true}),
+		suite("race/cluster", 240, "cluster", []string{"gcc"}, underRace(inFakeTime(goTest{onlyMarked: true}))),
+		onlyFull(suite("race/suites", 0, "", slices.Concat(diskTools, servers, []string{"gcc", "kcat"}), underRace(goTest{
+			packages: "./...", env: []string{"FOREIGN_CLIENTS="}, // programs in other languages show the detector nothing
+		}))),
+	}
+}
+
+// faultSuites run the real binary on a real disk: killed, its power cut, its files damaged, its network cut.
+func faultSuites(z *sizes) []step {
+	kills, seed := "-kills="+z.count("KILLS", 8, 100), "-seed="+strconv.Itoa(z.seed)
+	real := func(run, skip string, args ...string) goTest {
+		return goTest{packages: "./tests/real", run: run, skip: skip, args: append(args, "-long", kills)}
+	}
+	disk := func(run, skip string) goTest {
+		args := []string{kills, seed, "-cuts=" + z.count("CUTS", 8, 100), "-flips=" + z.count("FLIPS", 60, 1000)}
+		return goTest{packages: "./tests/fault", run: run, skip: skip, args: args}
+	}
+	var (
+		clusters = []string{"KillMembersOfCluster", "CutOffLeaders", "FrozenLeaders", "Embedded", "OlderCopy", "Strangers"}
+		state    = []string{"Bank", "WordCount", "Sums", "State", "Transformer", "TasksMove", "SQL"}
+		secured  = []string{"Certificate", "Crowd", "Secrets", "HasFinds", "Secured", "Storm"}
+		upgrades = []string{"RollingUpgrade", "UpgradeFromRelease"}
+		network  = []string{"root", "ip"}
+	)
+	const real3 = " tests/real tests/harness tests/stateful"
+	return []step{
+		suite("faults/kills", 20, storage+core+real3, nil, real("", names(slices.Concat(clusters, state, secured, upgrades)...))),
+		suite("faults/cluster", 60, core+node+real3, network, real(names(clusters...), "")),
+		suite("faults/state", 80, tasks+"state/engine/statedb cluster/statements/..."+real3, network, real(names(state...), "")),
+		suite("faults/security", 40, security+real3, nil, real(names(secured...), "")),
+		suite("faults/power", 40, storage+"tests/fault", diskTools, disk(names("PowerCut", "KillWhile"), "")),
+		suite("faults/bits", 40, storage+"tests/fault", diskTools, disk(names("BitFlips"), "")),
+		suite("faults/disk", 50, storage+"tests/fault", diskTools, disk("", names("PowerCut", "KillWhile", "BitFlips"))),
+		suite("upgrade", 50, core+node+"proto/peer/... cluster/worker/... cluster/statements/..."+real3, []string{"commit/" + release2},
+			real(names("UpgradeFromRelease"), "")),
+		// The last commit without transactions: its nodes must hold back what they do not know.
+		onlyFull(suite("upgrade/no-transactions", 0, "", []string{"commit/8434e65"}, real(names("RollingUpgrade"), "", "-upgrade-from=8434e65"))),
+	}
+}
+
+// protocolSuites run other teams' clients and tests, unmodified.
+func protocolSuites(z *sizes) []step {
+	foreign := func(run, skip string) goTest { return goTest{packages: "./tests/foreign", run: run, skip: skip} }
+	franzGo := func(run string) goTest {
+		return goTest{packages: "./tests/conformance", run: run, args: []string{"-franz-go=" + z.count("FRANZ_GO", 50_000, 500_000)}}
+	}
+	var (
+		groups       = []string{"Groups", "MembersOfClusterDie"}
+		transactions = []string{"Transactions", "AbandonedTransactions", "KcatTransactions", "Streams"}
+		connect      = []string{"ApacheKafkaConnect", "KafkaConnectPy", "Consoles", "Envelopes", "Converted", "Transforms"}
+		secured      = []string{"Secured", "KafkaTools"}
+	)
+	const (
+		own     = " tests/foreign/... tests/kafkaserver"
+		restAPI = " cluster/gateway/proxy/... cluster/gateway/rest/... cluster/gateway/grpc/... cluster/registry/... state/schema/..."
+	)
+	return []step{
+		suite("conformance/kafka", 45, kafkaAPI+"tests/conformance", []string{"kcat"},
+			goTest{packages: "./tests/conformance", skip: names("FranzGo")}),
+		suite("conformance/franz-go", 100, kafkaAPI+"tests/conformance", nil, franzGo("^TestFranzGoSuite$")),
+		onlyFull(suite("conformance/franz-go-kills", 0, "", nil, franzGo("^TestFranzGo.*WhileMembersDie$"))),
+		suite("foreign/go", 70, kafkaAPI+own, []string{"modules/tests/foreign/golang"}, goTest{dir: "tests/foreign/golang", packages: "./..."}),
+		suite("foreign/records", 90, kafkaAPI+natsAPI+own+restAPI, clients,
+			foreign("", names(slices.Concat(groups, transactions, connect, secured, []string{"OpenSearch"})...))),
+		suite("foreign/groups", 130, kafkaAPI+own, clients, foreign(names(groups...), "")),
+		suite("foreign/transactions", 80, kafkaAPI+own, clients, foreign(names(transactions...), "")),
+		suite("foreign/secured", 60, kafkaAPI+security+own, clients, foreign(names(secured...), "")),
+		suite("foreign/connect", 60, connectAPI+"cluster/gateway/rest/... tests/connectworker"+own,
+			slices.Concat(clients, connectJVM, []string{"postgres"}), foreign(names(connect...), "")),
+		{name: "fuzz/kafka", takes: 90 * time.Second, folders: []string{"cluster/gateway/kafka"}, run: func(g *gate) error {
+			return g.fuzzFolders(z.duration("SERVED_FUZZTIME", "15s", "10m"), "cluster/gateway/kafka")
+		}},
+		suite("nats/faults", 50, natsAPI+"tests/nats", nil, goTest{
+			packages: "./tests/nats", skip: "^TestSuite$", args: []string{"-kills=" + z.count("KILLS", 8, 100), "-idle=10000", "-erase"},
+		}),
+		suite("nats/suite", 140, natsAPI+"tests/nats", nil, goTest{
+			packages: "./tests/nats", run: "^TestSuite$", flags: []string{"-parallel=" + strconv.Itoa(3*runtime.NumCPU())},
+			args: []string{"-suite", "-data-in=" + memoryFolder()},
+		}),
+	}
+}
+
+// connectorSuites give each connector its own server only: its tests, and its scenario under kills of the node.
+func connectorSuites(z *sizes) (suites []step) {
+	kills := []string{"-kills=" + z.count("CONNECT_KILLS", 8, 50)}
+	for _, c := range []struct {
+		name, scenarios, shared string
+		needs                   []string
+	}{
+		{"postgres", "postgres", "capture", []string{"postgres"}},
+		{"mysql", "mysql", "capture", []string{"mariadbd"}},
+		{"sql", "sql", "", databases},
+		{"mongodb", "mongodb", "", []string{"mongod"}},
+		{"redis", "redis", "messages", []string{"redis-server"}},
+		{"mqtt", "mqtt", "messages", []string{"mosquitto"}},
+		{"nats", "nats", "messages", nil},
+		{"kafka", "kafka", "", nil},
+		{"s3", "s3", "", nil},
+		{"file", "file|generator", "generator", nil},
+		{"exec", "exec", "", []string{"python3"}},
+		{"http", "http|webhook", "web", nil},
+		{"influxdb", "", "series", []string{"influxd"}},
+		{"graphite", "", "series", []string{"carbon-cache"}},
+	} {
+		folder := "cluster/connectors/" + c.name + "/..."
+		s := suite("connectors/"+c.name, 20, folder, c.needs, goTest{packages: "./" + folder})
+		if c.shared != "" {
+			s.folders = append(s.folders, "cluster/connectors/"+c.shared)
+		}
+		if c.scenarios != "" {
+			s.tests = append(s.tests, goTest{packages: "./tests/connect", run: "^TestKills$/^(" + c.scenarios + ")$", args: kills})
+		}
+		suites = append(suites, s)
+	}
+	return append(suites,
+		suite("connectors/opensearch", 30, "cluster/connectors/opensearch cluster/connectors/web",
+			[]string{"javac", "mvn", "clients/opensearch/2.19.1"}, goTest{packages: "./tests/foreign", run: names("OpenSearch")}),
+		suite("connectors/pipelines", 30, connectAPI+"tests/connect tests/servers tests/capturing cmd/millstream/plugins", servers,
+			goTest{packages: "./tests/connect", args: kills}))
+}
+
+// programSuites run jobs, the console, what is deployed, and the smoke tests of examples and benchmarks.
+func programSuites(z *sizes) []step {
+	jobs := func(run, skip string, args ...string) goTest {
+		return goTest{packages: "./tests/jobs", run: run, skip: skip, args: append(args, "-long",
+			"-kills="+z.count("JOB_KILLS", 3, 10), "-scenarios="+z.count("JOB_SCENARIOS", 12, 100), "-scenario-seed="+strconv.Itoa(z.seed))}
+	}
+	cross := func(system, arch string) step {
+		return step{name: "cross/" + system, takes: 4 * time.Minute, run: func(g *gate) error {
+			return g.command(".", append(compilerMemory, "GOOS="+system, "GOARCH="+arch),
+				"go", "build", "-o", os.DevNull, "./cmd/millstream", "./cluster/...", "./topology/...", "./state/...")
+		}}
+	}
+	const consoleAPI = "cluster/gateway/console/... cluster/gateway/api/... cluster/gateway/feed/... cluster/live/... tests/browser"
+	return []step{
+		suite("jobs/programs", 140, tasks+"tests/jobs/...", slices.Concat(java, python), jobs("", names("MemberIsLost"))),
+		suite("jobs/kafka", 30, "cluster/host/... cmd/millstream/load", java, goTest{packages: "./cluster/host/kafka ./cmd/millstream/load"}),
+		onlyFull(suite("jobs/lost-nodes", 0, "", nil, jobs(names("MemberIsLost"), "", "-lose-members"))),
+		suite("browser", 110, consoleAPI, []string{"modules/tests/browser", "chromium", "npm", "clients/axe"}, goTest{
+			dir: "tests/browser", packages: ".", skip: names("Costs"), args: []string{"-axe=" + os.Getenv("FOREIGN_CLIENTS") + "/axe/axe.min.js"},
+		}),
+		suite("release/deploy", 20, "cmd/millstream/deploy/... cluster/observe/...",
+			[]string{"promtool", "docker-compose", "python3", "kubernetes-validate", "systemd-analyze"},
+			goTest{packages: "./cmd/millstream/deploy"}),
+		suite("release/packages", 70, "cmd/release/... cmd/millstream/deploy/... tests/release", []string{"root", "modules/cmd/release"},
+			goTest{packages: "./tests/release", args: []string{"-release"}}),
+		suite("examples", 120, "cmd/examples/...", []string{"python3", "postgres"}, goTest{packages: "./cmd/examples/..."}),
+		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load", slices.Concat(connectJVM, []string{"root", "postgres"}),
+			goTest{packages: "./benchmarks/..."}),
+		suite("benchmarks/peers", 180, "benchmarks/peers/... cmd/millstream/load",
+			slices.Concat(java, []string{"modules/benchmarks/peers", "redis-server"}), goTest{dir: "benchmarks/peers", packages: "./..."}),
+		cross("darwin", "arm64"), cross("windows", "amd64"),
+	}
+}
