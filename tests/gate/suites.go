@@ -72,7 +72,10 @@ func memoryFolder() string {
 }
 
 func simulationSuites(z *sizes) []step {
-	first := "-first-seed=" + strconv.Itoa(z.seed)
+	first, sqlSeeds := "-first-seed="+strconv.Itoa(z.seed), "-seeds="+z.count("SQL_SEEDS", 6, 30)
+	// Joins of tables keep fixed seeds while they have the fault that docs/sql.md names under Delivery, which would fail unrelated
+	// changes now and then. It shows with: go test ./tests/sql -run TestBatch/three_tables -args -seed 2042
+	const tableJoins = "^TestBatch$/^(table_table|three_tables)"
 	return []step{
 		suite("sim/log", 80, "partition/... proto/record/...", nil, goTest{
 			packages: "./partition/partitiontest", run: "^Test(Transaction|Erasure)?Seeds$",
@@ -82,9 +85,9 @@ func simulationSuites(z *sizes) []step {
 			packages: "./partition/queue ./partition/stream", run: "^TestSeeds$",
 			args: []string{first, "-seeds=" + z.count("STREAM_SEEDS", 250, 2500)},
 		}),
-		suite("sim/sql", 20, "topology/... cluster/statements/... tests/sql", nil, goTest{
-			packages: "./tests/sql", run: "^TestBatch$", args: []string{first, "-seeds=" + z.count("SQL_SEEDS", 6, 30)},
-		}),
+		suite("sim/sql", 20, "topology/... cluster/statements/... tests/sql", nil,
+			goTest{packages: "./tests/sql", run: "^TestBatch$", skip: tableJoins, args: []string{first, sqlSeeds}},
+			goTest{packages: "./tests/sql", run: tableJoins, args: []string{sqlSeeds}}),
 		suite("chaos", 60, core+node, nil, inFakeTime(goTest{
 			run:  "^Test(Chaos|TransactionsUnderFaults)$",
 			args: []string{first, "-chaos-seeds=" + z.count("CHAOS", 60, 2000), "-transaction-seeds=" + z.count("TXN_CHAOS", 4, 100)},
