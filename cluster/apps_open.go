@@ -13,7 +13,7 @@ func (m *Member) newApps(port *broker.HostPort) *host.Host {
 		CommitInterval: m.config.CommitInterval, RequestTime: localTimeout, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		Self: m.id.member, Shared: port.Shared, Workers: m.config.TaskWorkers, CleanupDelay: m.config.StateCleanupDelay,
 		TaskPorts: m.config.taskPorts, MaxTransactionTimeout: m.config.MaxTransactionTimeout,
-		StateMemory: m.stateMemory,
+		StateMemory: m.stateMemory, Writers: m.sqlWriters,
 		Observer: host.Observer{
 			Runs:       m.metrics.AppRuns,
 			Task:       func(id task.ID, next task.Observer) task.Observer { return m.metrics.Task(id, next) },

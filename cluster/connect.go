@@ -28,6 +28,7 @@ func (m *Member) openConnect() (err error) {
 		Registry: m.registryOf, Offer: hosting.Offer, NextTable: m.news.next, Define: m.define,
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		OwnerOf: m.ownerOf, Allows: m.allows, LetIn: m.loginHolds, Note: m.note, Logger: m.config.Logger, Now: m.config.Now,
+		CrashLoop: m.crashLoop,
 	})
 	return err
 }
@@ -61,7 +62,7 @@ func (m *Member) connectNotes() (notes []string) {
 		case t.State == report.Failed:
 			trouble = "has failed"
 		case t.State == report.Paused && t.Reason != "":
-			trouble = "waits for a right"
+			trouble = "is held back"
 		case !t.FailingSince.IsZero() && m.config.Now().Sub(t.FailingSince) >= troubleTime:
 			trouble = "has made no progress since " + t.FailingSince.UTC().Format(time.RFC3339)
 		default:

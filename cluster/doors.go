@@ -103,8 +103,8 @@ func (m *Member) openGRPC(l net.Listener) {
 	m.grpc = newDoor(l)
 	o := grpc.Options{
 		Logger: m.config.Logger, Now: m.config.Now, MemberBytes: m.inFlight, DrainTimeout: closeTimeout,
-		ReadBytes: m.config.RequestBytes / 4,
-		Observer:  m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Entrance: m.entrance("grpc"),
+		ReadBytes: m.config.RequestBytes / 4, Degraded: m.degraded,
+		Observer: m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Entrance: m.entrance("grpc"),
 	}
 	m.serve(m.grpc, "grpc", func(ctx context.Context) error { return grpc.Serve(ctx, l, m.guarded(m.port()), o) })
 }

@@ -158,7 +158,7 @@ func (m *Member) snapshot() observe.Snapshot {
 		s.LostClasses = append(s.LostClasses, d.Class.String())
 	}
 	s.DamagedRanges, s.Connectors = m.damage.total(), m.connectorTasks()
-	s.Apps = m.apps.Apps(localWho)
+	s.Apps, s.Lags = m.apps.Apps(localWho), m.lookout.ownLags()
 	s.Partitions = func(yield func(observe.Partition) bool) {
 		for _, p := range m.directory.here.Load().byID {
 			o := p.observed()

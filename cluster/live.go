@@ -3,8 +3,11 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/millstream-io/millstream/cluster/observe"
 
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/gateway/feed"
@@ -56,6 +59,7 @@ func (l *lookout) open() {
 	l.m.inquiry.Offer(liveReport, func(ctx context.Context, _ []byte) ([]byte, error) { return json.Marshal(l.part(ctx)) })
 	l.m.inquiry.Offer(lagsReport, func(ctx context.Context, _ []byte) ([]byte, error) { return json.Marshal(l.lagsPart(ctx)) })
 	l.m.inquiry.Offer(actorsReport, func(context.Context, []byte) ([]byte, error) { return json.Marshal(l.ownActors()) })
+	l.m.offerDegraded()
 	if l.m.http != nil {
 		var ctx context.Context
 		ctx, l.end = context.WithCancel(context.Background())
@@ -119,6 +123,22 @@ func (l *lookout) Lags(ctx context.Context, group string) (lags live.Lags, err e
 			WithHint("check the name with a group listing")
 	}
 	return lags, err
+}
+
+// ownLags gives the lags of the groups that this node coordinates, for its metrics. It waits for reportPatience at most.
+func (l *lookout) ownLags() (all []observe.Lag) {
+	table := l.m.table.Load()
+	if table.Topics[config.OffsetsTopic] == nil {
+		return nil
+	}
+	_ = l.lags.use(context.Background(), l.noteLags, func(h *live.History) bool { // its context does not end
+		for _, t := range h.Totals() {
+			ofApp := table.Apps[t.Group] != nil
+			all = append(all, observe.Lag{Group: t.Group, App: ofApp, Members: t.Members, Records: t.Records, Seconds: t.Seconds})
+		}
+		return true
+	})
+	return slices.CompactFunc(all, func(a, b observe.Lag) bool { return a.Group == b.Group }) // names that were not UTF-8 may coincide
 }
 
 // others are all members but this one, ascending.

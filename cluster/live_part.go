@@ -89,7 +89,7 @@ func (l *lookout) apps() (all []live.AppPart) {
 	for _, r := range l.m.apps.Reports() {
 		a := live.AppPart{
 			Name: r.Name, Paused: r.Paused, CPUSeconds: r.Usage.CPUSeconds, MemoryBytes: r.Usage.MemoryBytes, DiskBytes: r.Usage.DiskBytes,
-			Inputs: topicParts(r.Inputs), Outputs: topicParts(r.Outputs),
+			Inputs: topicParts(r.Inputs), Outputs: topicParts(r.Outputs), Degraded: r.Degraded.Public(),
 		}
 		for _, o := range r.Operators {
 			a.Operators = append(a.Operators, live.OperatorPart{Node: o.Node, In: o.In, Out: o.Out})
@@ -131,13 +131,14 @@ func (l *lookout) connectors() (all []live.ConnectorPart) {
 			Name: t.Name, Type: t.Type, Class: t.Plugin, Group: t.Group, Wish: string(t.Wish), Tasks: int64(t.Tasks), Records: t.Records,
 		}
 		for _, task := range t.Here {
+			c.Degraded = c.Degraded.Plus(task.Degraded.Public())
 			switch {
 			case task.State == report.Failed:
 				c.Failed++
 				c.Error = l.trouble(task.ID, "has failed", task.Trace)
 			case task.State == report.Paused && task.Reason != "":
 				c.Held++
-				c.Error = cmp.Or(c.Error, l.trouble(task.ID, "waits for a right", task.Reason))
+				c.Error = cmp.Or(c.Error, l.trouble(task.ID, "is held back", task.Reason))
 			case !task.FailingSince.IsZero():
 				c.Error = cmp.Or(c.Error, l.trouble(task.ID, "is tried again", task.LastError))
 			}

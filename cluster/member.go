@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/crashloop"
+
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/cluster/app/host"
@@ -44,6 +46,7 @@ type Member struct {
 	config    Config
 	id        identity
 	dir       string
+	crashLoop *crashloop.Guard
 	temporary bool
 
 	lock          *dirlock.Lock
@@ -282,6 +285,7 @@ func (m *Member) openDir() (err error) {
 	if m.lock, err = lockDir(m.dir); err != nil {
 		return err
 	}
+	m.crashLoop = crashloop.Open(filepath.Join(m.dir, "attempts"), m.config.Logger)
 	if m.file, err = membership.Open(m.dir); err != nil {
 		return err
 	}

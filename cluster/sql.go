@@ -7,6 +7,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -23,14 +25,29 @@ func (m *Member) openSQL(ctx context.Context) error {
 	m.sql = statements.New(*m.config.SQL, statements.Ports{
 		Port: m.port(), Guarded: m.guarded(m.port()), Client: m.ownClient(), Querier: m, Registry: m.Schemas(),
 		Definitions: m.definitions, Define: m.define, OwnerOf: m.ownerOf, Allows: m.allows, LetIn: m.loginHolds, Note: m.note,
-		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
-		Run:     m.Run, AppsWithRows: m.appsWithRows,
+		CatchUp:       func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
+		KnowRevisions: func() error { return meta.KnowRevisions(m.table.Load()) },
+		Run:           m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop, AppsWithRows: m.appsWithRows,
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
 	})
 	if err := m.sql.Start(ctx); err != nil {
 		return fmt.Errorf("the file of SQL statements: %w", err)
 	}
 	return nil
+}
+
+// backlog counts nothing as waiting for an application that is paused.
+func (m *Member) backlog(ctx context.Context, g *plan.Graph) (waiting bool, offsets string, err error) {
+	waiting, offsets, err = m.apps.Backlog(ctx, localWho, g)
+	return waiting && !m.table.Load().App(g.App).Paused, offsets, err
+}
+
+// sqlWriters lists the queries that write a topic.
+func (m *Member) sqlWriters(topic string) []*plan.Graph {
+	if m.sql == nil {
+		return nil
+	}
+	return m.sql.Writers(topic)
 }
 
 // stopSQL ends push queries, which would keep the doors from draining. What it returns waits, once the applications are closed.

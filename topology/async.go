@@ -32,7 +32,7 @@ func Async[K, V, W any](
 	s = partitioned(s, nodeOptions{onError: o.onError}.after(name))
 	b := s.b
 	node := b.add(kindAsync, o, 0)
-	node.meets = true
+	node.meets, node.Timing.Defers = true, true
 	b.needs(node, call)
 	if how.backlog == 0 {
 		how.backlog = max(defaultBacklog, 2*n)

@@ -17,16 +17,19 @@ const deadLetterSuffix = "-dead-letter"
 
 // Builder collects the nodes of a topology. One goroutine only; it is done after Build.
 type Builder struct {
-	app        string
-	deadLetter string
-	onError    plan.OnError
-	maxAhead   time.Duration // 0: not bounded
-	idleAfter  time.Duration // 0: stream time stands still without records
-	standbys   int           // as plan.Graph has it
-	json       bool          // see StructsAsJSON
-	bounds     *plan.Bounds  // of sources without their own; nil: a run has no end
-	at         callSite
-	place      callSite // of the nodes to come; zero: their calls
+	app         string
+	deadLetter  string
+	onError     plan.OnError
+	maxAhead    time.Duration // 0: not bounded
+	idleAfter   time.Duration // 0: stream time stands still without records
+	idleInputs  time.Duration // 0: the default
+	recordBytes int           // see MaxRecordBytes
+	chained     bool          // see watermarks
+	standbys    int           // as plan.Graph has it
+	json        bool          // see StructsAsJSON
+	bounds      *plan.Bounds  // of sources without their own; nil: a run has no end
+	at          callSite
+	place       callSite // of the nodes to come; zero: their calls
 
 	exactlyOnce        bool
 	transactionTimeout time.Duration // 0: the default
@@ -49,6 +52,8 @@ type node struct {
 	meets bool // records with the same key meet there: all of them have to come to the same task
 	table bool // it emits the changes of a table
 	final bool // rows of that table are there as soon as stream time has passed them, and a timer tells of them
+
+	timing
 
 	gates []func(*instance) gate // of a table: the joins that its changes reach on both sides
 
@@ -86,6 +91,7 @@ func (b *Builder) Build() (*Topology, error) {
 	b.settleGlobals()
 	b.settleBounds()
 	b.settleUses()
+	b.settleTiming()
 	b.built = true
 	b.checkApp()
 	if len(b.sources) == 0 {
@@ -190,7 +196,7 @@ func (b *Builder) add(kind string, o nodeOptions, knows special) *node {
 	at := cmp.Or(b.place, caller())
 	n := &node{at: at, Node: &plan.Node{
 		ID: len(b.nodes), Name: o.name, Kind: kind, File: at.file, Line: at.line,
-		OnError: o.onError, Start: o.start, Bounds: o.bounds,
+		OnError: o.onError, Start: o.start, Bounds: o.bounds, Timing: plan.Timing{WrittenBy: o.writtenBy},
 	}}
 	if n.Name == "" {
 		n.Name = fmt.Sprintf("%s-%d", kind, n.ID)

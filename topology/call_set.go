@@ -8,6 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/watermark"
 )
 
 // callSet is all Asyncs of an instance, and the stream time that their records hold back.
@@ -209,6 +210,17 @@ func (s *callSet) Oldest(topic string, next record.Offset) record.Offset {
 		}
 	}
 	return next
+}
+
+// oldestTime is the lowest event time of an unfinished record, or watermark.Never.
+func (s *callSet) oldestTime() int64 {
+	first := watermark.Never
+	for _, q := range s.queues {
+		for e := q.order.Front(); e != nil; e = e.Next() {
+			first = min(first, e.Value.(*pendingCall).row.rec.TimestampMs)
+		}
+	}
+	return first
 }
 
 // Skip implements plan.Calls.

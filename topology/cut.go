@@ -12,7 +12,8 @@ import (
 func (b *Builder) graph() *plan.Graph {
 	g := &plan.Graph{App: b.app, DeadLetter: b.deadLetter, IdleAfter: b.idleAfter, JSON: b.json, Standbys: b.standbys}
 	g.ExactlyOnce, g.TransactionTimeout = b.exactlyOnce, b.timeout()
-	g.Bounded = b.bounds != nil
+	g.Bounded, g.IdleInputsAfter, g.MaxAhead = b.bounds != nil, b.idleInputs, b.maxAhead
+	g.MaxRecordBytes = b.recordBytes
 	parts := b.connected()
 	subs := map[int]*plan.Sub{}
 	for _, n := range b.nodes {

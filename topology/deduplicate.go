@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/millstream-io/millstream/state/serde"
@@ -9,7 +10,7 @@ import (
 )
 
 // whyDuplicate is why de-duplication skips a record.
-const whyDuplicate = "duplicate"
+const whyDuplicate = plan.WhyDuplicate
 
 // Deduplicate drops the records whose key has passed before, with an event time at most within apart; they are counted as
 // skipped. A duplicate does not make that time longer. Records without a key or a value pass, and are not remembered.
@@ -143,7 +144,7 @@ func deduplicateInPlace[K, V, I any](
 func deduplicating[K, V, I any](
 	s Stream[K, V], n *node, o nodeOptions, within time.Duration, seen Store[I, int64],
 ) (Stream[K, V], func(*instance) *deduplicator[K, V, I]) {
-	n.pure, n.meets = true, true
+	n.pure, n.meets, n.Timing.UsesStreamTime = true, true, true
 	if within < 0 || within%time.Millisecond != 0 {
 		s.b.fault(n.at, "%s finds duplicates within %s: that counts in whole milliseconds, from 0 on", n.Name, within)
 	}
@@ -151,14 +152,15 @@ func deduplicating[K, V, I any](
 	out, late := s.emittedBy(n), lateOutput(s, n, o.lateLeft, "LateTo")
 	return out, func(in *instance) *deduplicator[K, V, I] {
 		d := &deduplicator[K, V, I]{
-			in: in, node: n.Node, within: within.Milliseconds(), ids: openRows(in, ids.Store, seen.decl),
+			in: in, node: n.Node, within: within.Milliseconds(), behind: n.behind.Milliseconds(),
+			ids:      openRows(in, ids.Store, seen.decl),
 			timeline: newTimeline(in, expiry.Store), next: out.flow(in),
 		}
 		if d.late = d.next; o.lateLeft != nil {
 			d.late = late.flow(in)
 		}
 		forget := d.forget
-		in.timers = append(in.timers, func(streamTime int64) error { return d.timeline.run(streamTime-2*d.within, forget) })
+		in.timers = append(in.timers, func(streamTime int64) error { return d.timeline.run(streamTime-d.behind-2*d.within, forget) })
 		return d
 	}
 }
@@ -166,12 +168,16 @@ func deduplicating[K, V, I any](
 // deduplicator is de-duplication as one task runs it. The store "<name>-expiry" is a timeline with the id of each record that
 // has passed.
 //
-// Invariant: a record that is not late is at most within behind stream time, and so behind any that has passed. If it is
-// within reach of one of them, it is within reach of the last: one row an id is enough.
+// A record that is not late is at most within behind stream time. While that follows the records, such a record is within reach of the
+// last one of its id that has passed, if of any. Where the watermark is behind, the others are kept in the second store too:
+//
+//	[passMark][length of id][id][time, 8 bytes] → [time, 8 bytes]
 type deduplicator[K, V, I any] struct {
 	in         *instance
 	node       *plan.Node
 	within     int64
+	behind     int64 // see timing
+	key, hi    []byte
 	ids        *rowsOf[I, int64]
 	timeline   *timeline
 	next, late flow[K, V]
@@ -199,12 +205,25 @@ func (d *deduplicator[K, V, I]) take(r *Record[K, V], id I, has bool) error {
 		}
 		return d.in.skip(d.node, whyDuplicate)
 	}
-	if ms < max(d.in.streamMs()-d.within, 0) {
+	older, now := ok && ms < passed, d.in.streamMs()-d.behind
+	if older {
+		if near, err := d.passedNear(key, ms); err != nil || near {
+			return cmp.Or(err, d.in.skip(d.node, whyDuplicate))
+		}
+	}
+	if ms < max(now-d.within, 0) {
 		d.in.rt.CountLate(d.node)
 		return d.late(r)
 	}
-	if _, err := d.ids.put(key, 1, ms); err != nil {
-		return d.in.stopped(d.node, err)
+	if older || ok && ms > now {
+		if err := d.keepPass(key, min(ms, passed)); err != nil {
+			return err
+		}
+	}
+	if !older {
+		if _, err := d.ids.put(key, 1, ms); err != nil {
+			return d.in.stopped(d.node, err)
+		}
 	}
 	if err := d.timeline.add(ms, key, nil); err != nil {
 		return err
@@ -212,11 +231,40 @@ func (d *deduplicator[K, V, I]) take(r *Record[K, V], id I, has bool) error {
 	return d.next(r)
 }
 
+// passMark is the first byte of the row key of a record that has passed and is not the newest of its id. It is below timelineMark.
+const passMark = 0
+
+func appendPassKey(dst, id []byte, ms int64) []byte {
+	return appendTime(join.AppendSized(append(dst, passMark), id), ms)
+}
+
+func (d *deduplicator[K, V, I]) keepPass(id []byte, ms int64) error {
+	d.key = appendPassKey(d.key[:0], id, ms)
+	return storeError(d.timeline.store, "write", d.timeline.rows.Put(d.key, d.key[len(d.key)-timeSize:]))
+}
+
+// passedNear reports whether a record within reach of a time has passed that is not the newest of its id.
+func (d *deduplicator[K, V, I]) passedNear(id []byte, ms int64) (near bool, err error) {
+	d.key, d.hi = appendPassKey(d.key[:0], id, max(ms-d.within, 0)), appendPassKey(d.hi[:0], id, max(ms+d.within+1, 0))
+	err = d.timeline.rows.Range(d.key, d.hi, false, func(_, _ []byte) bool {
+		near = true
+		return false
+	})
+	return near, storeError(d.timeline.store, "walk", err)
+}
+
 // forget removes an id that passed at a time, unless it has passed again since.
 func (d *deduplicator[K, V, I]) forget(ms int64, id, _ []byte) error {
 	_, passed, ok, err := d.ids.get(id)
-	if err != nil || !ok || passed != ms {
+	switch {
+	case err != nil || !ok:
 		return err
+	case passed == ms:
+		return d.ids.remove(id)
 	}
-	return d.ids.remove(id)
+	d.key = appendPassKey(d.key[:0], id, ms)
+	if _, kept, err := d.timeline.rows.Get(d.key); err != nil || !kept {
+		return storeError(d.timeline.store, "read", err)
+	}
+	return storeError(d.timeline.store, "delete from", d.timeline.rows.Delete(d.key))
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // whyStale is why a foreign-key join skips a response: its row is gone, or has another foreign key by now.
-const whyStale = "stale response"
+const whyStale = plan.WhyStale
 
 // What a right row writes in one step is held in memory, and cannot be cut into transactions. So after tellBytes, counting each
 // response with tellOverhead, its other subscribers wait for a further turn.

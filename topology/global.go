@@ -205,7 +205,7 @@ func (j *globalJoiner[K, L, G, R, O]) take(l *Record[K, L]) error {
 		if r, _, err = j.rows.decode(row); err != nil { // anybody may have written it
 			return j.in.rt.Refuse(StageDecode, j.node, err)
 		}
-	} else if !j.how.left {
+	} else if j.in.unmatched(j.node); !j.how.left {
 		return nil
 	}
 	j.out = Record[K, O]{Key: l.Key, Value: j.how.call(l.Value, r, found), NullKey: l.NullKey, Meta: l.Meta}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/watermark"
 )
 
 // shortestIdle is the least that IdleAfter takes.
@@ -37,14 +38,12 @@ func (in *instance) Due() (first time.Time, ok bool, err error) {
 			first, ok = at, true
 		}
 	}
-	for _, w := range in.waits {
-		ms, waits, err := w()
-		if err != nil {
-			return first, false, err
-		}
-		if waits {
-			note(time.UnixMilli(ms))
-		}
+	ms, err := in.firstWait()
+	if err != nil {
+		return first, false, err
+	}
+	if ms != watermark.Never {
+		note(time.UnixMilli(ms))
 	}
 	for _, s := range in.schedules {
 		if s.by == StreamTime && !s.cancelled && !s.due.IsZero() {
@@ -65,6 +64,7 @@ func (in *instance) Advance(streamTime time.Time) error {
 	if streamTime.After(in.streamTime) {
 		in.streamTime, in.source = streamTime, nil
 	}
+	in.recordMs = in.streamMs()
 	return in.end()
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/watermark"
 )
 
 // instance is a sub-topology as one task runs it.
@@ -36,7 +37,10 @@ type instance struct {
 	finishing bool                           // its input is over
 	timersAt  int64                          // stream time of their last call
 	failed    error                          // of a Forward, whose caller cannot return it
+	joins     plan.JoinRuntime               // nil: nobody counts
+
 	clock
+	watermarks
 	counts
 }
 
@@ -46,6 +50,8 @@ type flow[K, V any] func(r *Record[K, V]) error
 
 func open(b *Builder, rt plan.Runtime, sources []*node) (*instance, error) {
 	in := &instance{app: b.app, rt: rt, ctx: rt.Context(), made: map[int]any{}, clock: clock{maxAhead: b.maxAhead}}
+	in.watermarks = newWatermarks(b)
+	in.joins, _ = rt.(plan.JoinRuntime)
 	in.own, in.given = map[int]*int64{}, make([]int64, len(b.nodes))
 	for _, s := range sources {
 		in.chains = append(in.chains, s.chain(in))
@@ -104,8 +110,12 @@ func (in *instance) begin(t time.Time, source *plan.Node, offset record.Offset) 
 		}
 	}
 	in.within = true
-	if t.After(in.streamTime) {
-		in.move(t, source, offset)
+	if t.IsZero() { // it has nothing to do with stream time
+		in.recordMs = watermark.None
+	} else if in.recordMs = t.UnixMilli(); in.recordMs > in.newest[source.ID] || t.After(in.streamTime) {
+		if err := in.move(t, source, offset); err != nil {
+			return err
+		}
 	}
 	in.holdForTimers()
 	return nil
@@ -129,22 +139,32 @@ func (in *instance) end() error {
 	if len(in.timers) > 0 {
 		if now := in.streamTime.UnixMilli(); now > in.timersAt {
 			in.timersBegin()
-			in.holdForTimers()
-			for _, f := range in.timers {
-				if err := f(now); err != nil {
-					return err
-				}
+			if err := in.runTimers(now); err != nil {
+				return err
 			}
-			in.timersAt = now
 		}
 	}
-	if len(in.schedules) > 0 {
+	if len(in.schedules) > 0 && !in.streamTime.IsZero() {
 		in.timersBegin()
 		if err := in.punctuateStreamTime(); err != nil {
 			return err
 		}
 	}
 	in.within = false
+	return nil
+}
+
+// runTimers has the operators do what is due at a stream time.
+func (in *instance) runTimers(now int64) error {
+	in.inTimers = true
+	defer func() { in.inTimers = false }()
+	in.holdForTimers()
+	for _, f := range in.timers {
+		if err := f(now); err != nil {
+			return err
+		}
+	}
+	in.timersAt = now
 	return nil
 }
 

@@ -36,6 +36,7 @@ func joinAsOf[K, L, R, O any](
 	s Stream[K, L], t Table[K, R], n *node, o nodeOptions, finish func(*instance) *tableJoiner[K, L, R, O],
 ) {
 	b, late := s.b, lateOutput(s, n, o.lateLeft, "LateTo")
+	n.Timing.UsesStreamTime = true
 	open := func(in *instance) *asOfJoiner[K, L, R, O] {
 		return &asOfJoiner[K, L, R, O]{tableJoiner: finish(in), asOf: t.past.look(in), late: late.flow(in)}
 	}
@@ -48,6 +49,7 @@ func joinAsOf[K, L, R, O any](
 			n.Name, o.joinGrace, t.past.store.Name, history).WithHint("shorten the grace, or lengthen the history"))
 	}
 	store := bufferStore(o.after(t.name+"-join").name+"-buffer", resolve(b, n, "key", s.key, t.key), resolve(b, n, "value", s.value))
+	n.deferBy(o.joinGrace + time.Millisecond)
 	d := b.own(n, store, 0) // no retention: a record waits for as long as stream time stands still
 	s.attach(n, func(in *instance) flow[K, L] {
 		w := &waitingRoom[K, L]{
@@ -58,7 +60,8 @@ func joinAsOf[K, L, R, O any](
 		w.now, w.then, w.leave = j.take, j.takeWaited, w.release
 		// In front of all others: when its time leaps, the table must not forget what the records have waited for.
 		in.timers = slices.Insert(in.timers, 0, w.advance)
-		in.resets, in.waits = append(in.resets, w.reset), append(in.waits, w.due)
+		in.resets = append(in.resets, w.reset)
+		in.awaits(n, w.due, n.delay)
 		return w.take
 	})
 }

@@ -95,6 +95,7 @@ func joinForeign[K, L, F, R, O any](
 	j.responses = b.repartition(nodeOptions{name: store.name + "-response", onError: o.onError})
 	j.joins = b.add(how.kind, o, 0)
 	j.answers.meets, j.joins.meets = true, true
+	j.asks.Timing.JoinsTables, j.answers.Timing.JoinsTables = true, true
 	b.needs(j.asks, foreign)
 	b.needs(j.joins, how.f)
 	j.results = b.own(j.joins, store, 0).Store

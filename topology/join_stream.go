@@ -113,7 +113,10 @@ func joinStreams[K, L, R, O any](
 	l = partitioned(l, nodeOptions{name: name + "-left", onError: o.onError})
 	r = partitioned(r, nodeOptions{name: name + "-right", onError: o.onError})
 	n := b.add(how.kind, o, optLate)
-	n.pure, n.meets = true, true
+	n.pure, n.meets, n.Timing.UsesStreamTime = true, true, true
+	if how.left {
+		n.deferBy(max(w.Left().Retention(), w.Right().Retention()))
+	}
 	b.needs(n, how.f)
 	out := Stream[K, O]{&stream[K, O]{b: b, from: n, key: l.key}}
 	if r.b != b {
@@ -138,7 +141,7 @@ func joinStreams[K, L, R, O any](
 			j := &streamJoiner[K, L, R, O]{in: in, node: n.Node, how: how, next: out.flow(in)}
 			j.left = newBuffer(openRows(in, leftStore.Store, left.decl), w.Left(), lateLeft.flow(in))
 			j.right = newBuffer(openRows(in, rightStore.Store, right.decl), w.Right(), lateRight.flow(in))
-			j.start()
+			j.start(n)
 			return j
 		})
 	}

@@ -7,11 +7,14 @@ import (
 )
 
 // JoinTable looks up every record of a stream in a table: f gets both values where the table has a row of the
-// record's key as the record comes; records without a row are dropped. The result has the record's key and
-// time. Records without a key or a value are skipped and counted.
+// record's key as the record comes; records without a row are dropped, and counted as unmatched. The result has the
+// record's key and time. Records without a key or a value are skipped and counted.
 //
 // Where the key was changed before, the stream goes through a repartition topic, named by Named or else
 // "<table's store>-join". Topic and table have to have the same number of partitions.
+//
+// A backlog is taken in the order of event time. Where a repartition topic is before either side, a record waits until the table's
+// watermark has passed it, or the table has all that its sources had when the record was read. See also TableFirst.
 //
 // In a table of VersionedKV a record finds the row that held at its own event time. One from before the history, of whose
 // time the table has nothing left, is late: it is counted and goes to the output of LateTo. See also JoinGrace.
@@ -62,8 +65,8 @@ func joinTable[K, L, R, O any](
 	o := gather(opts)
 	learnKey(s, t.key)
 	s = partitioned(s, o.after(t.name+"-join"))
-	n := s.b.add(how.kind, o, optPartitions|optLateTo|optJoinGrace)
-	n.pure, n.meets = true, true
+	n := s.b.add(how.kind, o, optPartitions|optLateTo|optJoinGrace|optTableFirst)
+	n.pure, n.meets, n.Timing.TableFirst = true, true, o.given&optTableFirst != 0
 	s.b.needs(n, how.f)
 	out := Stream[K, O]{&stream[K, O]{b: s.b, from: n, key: s.key}}
 	if t.b != s.b {
@@ -92,6 +95,7 @@ func joinTable[K, L, R, O any](
 func (t *table[K, V]) feeds(n *node) {
 	if !t.b.built {
 		t.b.connect(t.from, n)
+		n.Timing.Table = t.from.Node
 	}
 }
 
@@ -124,8 +128,10 @@ func (j *tableJoiner[K, L, R, O]) take(l *Record[K, L]) error {
 
 // result gives out what comes of a record and of what it has found.
 func (j *tableJoiner[K, L, R, O]) result(l *Record[K, L], r R, found bool) error {
-	if !found && !j.how.left {
-		return nil
+	if !found {
+		if j.in.unmatched(j.node); !j.how.left {
+			return nil
+		}
 	}
 	v, err := j.how.call(j.in, l, r, found)
 	if err != nil {

@@ -111,7 +111,7 @@ func joinTables[K, L, R, O any](
 ) Table[K, O] {
 	must(r.table != nil, "%s is called with a Table that no operator made", how.kind)
 	n := l.operator(how.kind, opts, 0)
-	n.meets = true
+	n.meets, n.Timing.JoinsTables = true, true
 	l.b.needs(n, how.f)
 	out := newTable[K, O](l.b, n, l.key, nil, l.name)
 	if r.b != l.b {

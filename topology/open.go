@@ -74,7 +74,7 @@ func (s *KeyValue[K, V]) GetAt(k K) (v V, at time.Time, ok bool, err error) {
 
 // Put stores a value with the stream time as its event time. One that the serde writes as null deletes the
 // row.
-func (s *KeyValue[K, V]) Put(k K, v V) error { return s.PutAt(k, v, s.in.streamTime) }
+func (s *KeyValue[K, V]) Put(k K, v V) error { return s.PutAt(k, v, s.in.newestTime()) }
 
 // PutAt stores a value with an event time.
 func (s *KeyValue[K, V]) PutAt(k K, v V, at time.Time) error {

@@ -49,7 +49,7 @@ func (s *WindowRows[K, V]) GetAt(k K, start time.Time) (v V, at time.Time, ok bo
 
 // Put stores a value with the stream time as its event time; see PutAt.
 func (s *WindowRows[K, V]) Put(k K, start time.Time, v V) (kept bool, err error) {
-	return s.PutAt(k, start, v, s.in.streamTime)
+	return s.PutAt(k, start, v, s.in.newestTime())
 }
 
 // PutAt stores the value of a key in the window that begins at start, with an event time. One that the serde writes as

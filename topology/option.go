@@ -71,6 +71,8 @@ type nodeOptions struct {
 	faults  []string
 	calls   *callOptions // nil: no option of Async was given
 
+	writtenBy []*plan.Graph
+
 	given      special // which of these were
 	emitFinal  bool
 	partitions int
@@ -91,11 +93,13 @@ const (
 	optLateTo
 	optJoinGrace
 	optSameKey
+	optTableFirst
 )
 
 var specialNames = map[special]string{
 	optEmitFinal: "EmitFinal", optPartitions: "Partitions", optUsing: "Using",
 	optLate: "LateLeft or LateRight", optLateTo: "LateTo", optJoinGrace: "JoinGrace", optSameKey: "SameKey",
+	optTableFirst: "TableFirst",
 }
 
 func specialOption(s special, f func(*nodeOptions)) Option {

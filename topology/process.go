@@ -54,7 +54,11 @@ func (c *ProcessorContext[K, V]) Now() time.Time { return c.in.rt.Now() }
 
 // StreamTime is the highest event time that the task has seen, over all its inputs; zero before the first
 // record.
-func (c *ProcessorContext[K, V]) StreamTime() time.Time { return c.in.streamTime }
+func (c *ProcessorContext[K, V]) StreamTime() time.Time { return c.in.newestTime() }
+
+// Watermark is the event time up to which all inputs of the task have been read. Windows close and schedules by StreamTime run by it.
+// It is behind StreamTime while an input or an upstream task is, and zero until all of them have begun.
+func (c *ProcessorContext[K, V]) Watermark() time.Time { return c.in.streamTime }
 
 // Task is the id of the task, such as "app/0_2".
 func (c *ProcessorContext[K, V]) Task() string { return c.in.rt.Task() }
@@ -85,6 +89,7 @@ func Process[K, V, K2, V2 any](
 	must(s.stream != nil, "Process is called on a Stream that no source made")
 	o := gather(opts)
 	n := s.b.add("process", o, optUsing)
+	n.Timing.UsesStreamTime, n.Timing.Retimes = true, true
 	for _, h := range o.uses {
 		s.b.uses = append(s.b.uses, use{node: n, handle: h})
 	}

@@ -13,7 +13,7 @@ type TimeKind uint8
 const (
 	// WallClockTime is the time of the machine, or of the driver in tests.
 	WallClockTime TimeKind = iota
-	// StreamTime is the highest event time that the task has seen.
+	// StreamTime is the watermark of the task.
 	StreamTime
 )
 

@@ -132,18 +132,21 @@ func aggregateSessions[K, V, A any](
 		key = SessionSerde(store.key)
 	}
 	t := newTable[Session[K], A](s.b, n, key, store.value, store.name)
-	n.final = o.emitFinal
-	t.over = func(k Session[K]) int64 { return w.OverAt(k.End.UnixMilli()) }
+	n.final, n.span, n.Timing.UsesStreamTime = o.emitFinal, time.Duration(w.OverAt(0))*time.Millisecond, true
+	if n.final {
+		n.deferBy(n.span)
+	}
+	t.over = func(k Session[K]) int64 { return w.Delayed(n.behind).OverAt(k.End.UnixMilli()) }
 	t.look = func(in *instance) lookup[Session[K], A] {
-		return lookInSessions(in, openRows(in, d.Store, store.decl), w, o.emitFinal)
+		return lookInSessions(in, openRows(in, d.Store, store.decl), w.Delayed(n.behind), o.emitFinal)
 	}
 	late := s.emittedBy(n)
 	s.attach(n, func(in *instance) flow[K, V] {
 		a := &sessionAggregator[K, V, A]{
-			in: in, node: n.Node, rows: openRows(in, d.Store, store.decl), windows: w, update: f, merge: merge,
+			in: in, node: n.Node, rows: openRows(in, d.Store, store.decl), windows: w.Delayed(n.behind), update: f, merge: merge,
 			final: o.emitFinal, old: t.old && !o.emitFinal, next: t.flow(in), late: late.flow(in),
 		}
-		a.start()
+		a.start(n)
 		return a.take
 	})
 	return SessionTable[K, V, A]{Table: Table[Session[K], A]{t}, late: late.stream}

@@ -46,12 +46,13 @@ type nearSession[A any] struct {
 	sum, old   A
 }
 
-func (a *sessionAggregator[K, V, A]) start() {
+func (a *sessionAggregator[K, V, A]) start(n *node) {
 	a.open, a.kept = newAgenda(a.in, a.rows.store, 'o'), newAgenda(a.in, a.rows.store, 'k')
 	a.visit, a.close, a.drop = a.meet, a.closeSession, a.dropSession
 	a.in.timers = append(a.in.timers, a.advance)
 	if a.final {
-		a.in.inits, a.in.waits = append(a.in.inits, a.init), append(a.in.waits, a.due)
+		a.in.inits = append(a.in.inits, a.init)
+		a.in.awaits(n, a.due, n.span+n.behind)
 	}
 }
 

@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"time"
+
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/plan"
@@ -32,12 +34,15 @@ func (s Stream[K, V]) ToFunc(like Topic[K, V], name func(Record[K, V]) string, o
 }
 
 func sink[K, V any](s Stream[K, V], n *node, t Topic[K, V], name func(Record[K, V]) string) {
-	n.Topic = t.Name
+	n.Topic, n.Timing.Retimes = t.Name, t.eventTime != nil
 	key := resolve(s.b, n, "key", t.Key, s.key)
 	value := resolve(s.b, n, "value", t.Value, s.value)
 	s.attach(n, func(in *instance) flow[K, V] {
 		w := &sinkWriter[K, V]{
 			in: in, node: n.Node, key: newEncoder(key), value: newEncoder(value), name: name,
+		}
+		if n.retimed {
+			w.shift, w.eventTime = in.newShift(), t.eventTime
 		}
 		return w.write
 	})
@@ -50,6 +55,9 @@ type sinkWriter[K, V any] struct {
 	value encoder[V]
 	name  func(Record[K, V]) string // nil: always node.Topic
 	out   record.Record
+
+	shift     *shift                       // nil: records keep their times on the way here
+	eventTime func(Record[K, V]) time.Time // of the topic
 }
 
 func (w *sinkWriter[K, V]) write(r *Record[K, V]) error {
@@ -71,7 +79,21 @@ func (w *sinkWriter[K, V]) write(r *Record[K, V]) error {
 	}
 	w.out.TimestampMs = r.Time.UnixMilli()
 	w.out.Headers = r.Headers
+	if w.shift != nil {
+		w.noteTime(r)
+	}
 	return w.in.rt.Send(w.node, topic, &w.out)
+}
+
+// noteTime notes the time that readers of the topic will give to a record.
+func (w *sinkWriter[K, V]) noteTime(r *Record[K, V]) {
+	t := r.Time
+	if w.eventTime != nil && !r.NullValue {
+		if own := w.eventTime(*r); !own.IsZero() {
+			t = own
+		}
+	}
+	w.in.wrote(w.shift, t)
 }
 
 // encoder encodes one value after the other into the same buffer.

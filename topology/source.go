@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/watermark"
 )
 
 // From reads a topic. One task per partition does; each goes on from its committed offset, or begins where
@@ -26,7 +27,7 @@ func From[K, V any](b *Builder, t Topic[K, V], opts ...SourceOption) Stream[K, V
 	if err := plan.CheckTopicName(t.Name); err != nil {
 		b.fault(n.at, "%s: %w", n.Name, err)
 	}
-	n.events = t.eventTime
+	n.events, n.Timing.Retimes = t.eventTime, t.eventTime != nil
 	t.Key = resolve(b, n, "key", t.Key)
 	t.Value = resolve(b, n, "value", t.Value)
 	return Stream[K, V]{read(b, n, t)}
@@ -73,6 +74,9 @@ func again[K, V any](b *Builder, first *node, t Topic[K, V], o nodeOptions) Stre
 	if o.name != "" && o.name != first.Name || o.onError != nil || o.bounds != nil && !reflect.DeepEqual(o.bounds, first.Bounds) ||
 		o.started && (!first.start || o.start != first.Start) {
 		b.fault(at, "topic %s is read with other options at %s", t.Name, first.at)
+	}
+	if !b.built {
+		first.Timing.WrittenBy = append(first.Timing.WrittenBy, o.writtenBy...)
 	}
 	return Stream[K, V]{s}
 }
@@ -198,7 +202,7 @@ type timedSource[K, V any] struct{ *sourceChain[K, V] }
 func (c *timedSource[K, V]) EventTime(raw *record.Record) int64 {
 	var rec Record[K, V]
 	if err := c.decode(raw, &rec); err != nil {
-		return raw.TimestampMs // Process meets the error again, and refuses the record
+		return watermark.None // Process meets the error again, and refuses the record
 	}
 	return rec.Time.UnixMilli()
 }

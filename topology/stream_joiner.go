@@ -158,14 +158,18 @@ type streamJoiner[K, L, R, O any] struct {
 	visitRight, visitLeft func(key, row []byte) bool
 }
 
-func (j *streamJoiner[K, L, R, O]) start() {
+func (j *streamJoiner[K, L, R, O]) start(n *node) {
+	j.left.side.Grace += n.behind.Milliseconds()
+	j.right.side.Grace += n.behind.Milliseconds()
 	j.visitRight, j.visitLeft = j.meetRight, j.meetLeft
 	j.in.timers, j.in.resets = append(j.in.timers, j.advance), append(j.in.resets, j.reset)
 	if j.how.left {
-		j.left.alone, j.in.waits = j.leftAlone, append(j.in.waits, j.left.due)
+		j.left.alone = j.leftAlone
+		j.in.awaits(n, j.left.due, j.left.side.Retention())
 	}
 	if j.how.right {
-		j.right.alone, j.in.waits = j.rightAlone, append(j.in.waits, j.right.due)
+		j.right.alone = j.rightAlone
+		j.in.awaits(n, j.right.due, j.right.side.Retention())
 	}
 }
 
@@ -295,12 +299,14 @@ func (j *streamJoiner[K, L, R, O]) pair(l *Record[K, L], r *Record[K, R], other 
 }
 
 func (j *streamJoiner[K, L, R, O]) leftAlone(l *Record[K, L]) error {
+	j.in.unmatched(j.node)
 	j.noRight = Record[K, R]{Key: l.Key, NullKey: l.NullKey, Meta: Meta{Offset: -1}}
 	j.out = Record[K, O]{Key: l.Key, NullKey: l.NullKey, Meta: l.Meta}
 	return j.result(l, &j.noRight, true, false)
 }
 
 func (j *streamJoiner[K, L, R, O]) rightAlone(r *Record[K, R]) error {
+	j.in.unmatched(j.node)
 	j.noLeft = Record[K, L]{Key: r.Key, NullKey: r.NullKey, Meta: Meta{Offset: -1}}
 	j.out = Record[K, O]{Key: r.Key, NullKey: r.NullKey, Meta: r.Meta}
 	return j.result(&j.noLeft, r, false, true)

@@ -24,7 +24,7 @@ func MaxAhead(d time.Duration) BuilderOption {
 
 // clock is the stream time of an instance.
 type clock struct {
-	streamTime time.Time // highest event time so far
+	streamTime time.Time // the watermark: the highest event time so far, as far as the limit has allowed
 
 	maxAhead  time.Duration // 0: records may move it as far as they like
 	source    *plan.Node    // that has read the record which moved it; nil: see plan.Clock
@@ -33,17 +33,29 @@ type clock struct {
 	lastAhead plan.TimedRecord
 }
 
-// move takes the time of a record that is ahead of stream time into account.
-func (in *instance) move(t time.Time, source *plan.Node, offset record.Offset) {
+// move takes the time of a record into account that is ahead of stream time, or the newest of its source.
+func (in *instance) move(t time.Time, source *plan.Node, offset record.Offset) error {
 	if in.tooFar(t) {
 		in.ahead++
 		in.lastAhead = plan.TimedRecord{Topic: source.Topic, Offset: offset, Time: t}
-		return
+		return nil
 	}
-	if in.calls != nil && in.calls.holdsBack(t, source, offset) {
-		return
+	ms := t.UnixMilli()
+	if in.newest[source.ID] = max(in.newest[source.ID], ms); ms > in.limitMs {
+		in.stops.note(ms)
+		in.beyondMs, ms = max(in.beyondMs, ms), in.limitMs
+		t, source = time.UnixMilli(ms), nil
+	}
+	if ms <= in.streamMs() || in.calls != nil && in.calls.holdsBack(t, source, offset) {
+		return nil
+	}
+	if in.chained {
+		if err := in.passDue(ms); err != nil {
+			return err
+		}
 	}
 	in.streamTime, in.source, in.offset = t, source, offset
+	return nil
 }
 
 func (in *instance) tooFar(t time.Time) bool {
@@ -69,7 +81,7 @@ func (in *instance) SetStreamTime(t time.Time) { in.resume(t) }
 
 // Clock implements plan.Clocked.
 func (in *instance) Clock() plan.Clock {
-	c := plan.Clock{StreamTime: in.streamTime, Ahead: in.ahead, LastAhead: in.lastAhead}
+	c := plan.Clock{StreamTime: in.streamTime, Newest: in.newestTime(), Ahead: in.ahead, LastAhead: in.lastAhead}
 	if in.source != nil {
 		c.MovedBy = plan.TimedRecord{Topic: in.source.Topic, Offset: in.offset, Time: in.streamTime}
 	}

@@ -73,7 +73,8 @@ func (s Suppression) faults(windowed bool) (all []string) {
 // come for long, give the builder IdleAfter.
 func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Table[K, V] {
 	n := t.operator("suppress", opts, 0)
-	n.meets = true
+	n.meets, n.awaitsWindows, n.Timing.UsesStreamTime = true, until.windows, true
+	n.deferBy(until.limit)
 	for _, f := range until.faults(t.over != nil) {
 		t.b.fault(n.at, "%s %s", n.Name, f)
 	}
@@ -101,7 +102,12 @@ func (t Table[K, V]) Suppress(name string, until Suppression, opts ...Option) Ta
 			next: out.flow(in), due: newAgenda(in, d.Store, 'd'),
 		}
 		s.visit = s.release
-		in.releases, in.waits = append(in.releases, lastTimer{n.ID, s.advance}), append(in.waits, s.due.first)
+		in.releases = append(in.releases, lastTimer{n.ID, s.advance})
+		if until.windows {
+			in.awaits(n, s.due.first, n.delay+n.behind)
+		} else {
+			in.awaits(n, s.due.first, n.delay)
+		}
 		return s.take
 	})
 	return Table[K, V]{out}

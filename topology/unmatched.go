@@ -11,7 +11,7 @@ func (b *buffer[K, V]) wait(key []byte, ms int64, number uint32) error {
 
 // due is when the first record that has met nobody is given out.
 func (b *buffer[K, V]) due() (ms int64, ok bool, err error) {
-	if err := b.findWaiting(0); err != nil || b.waiting == noTime {
+	if err := b.findWaiting(b.waiting); err != nil || b.waiting == noTime {
 		return 0, false, err
 	}
 	return b.side.OverAt(b.waiting), true, nil

@@ -71,7 +71,7 @@ func derivedPast[K, V, W any](of *pastRows[K, V], row func(in *instance, k K, v 
 // toVersionedTable is ToTable for a versioned store.
 func toVersionedTable[K, V any](s Stream[K, V], store Store[K, V], o nodeOptions) Table[K, V] {
 	n := s.b.add("toTable", o, optPartitions|optLateTo)
-	n.meets = true
+	n.meets, n.Timing.UsesStreamTime = true, true
 	d := s.b.own(n, store, 0)
 	late := lateOutput(s, n, o.lateLeft, "LateTo")
 	t := newTable[K, V](s.b, n, store.key, store.value, store.name)

@@ -35,6 +35,7 @@ type versions struct {
 	latest   plan.Rows
 	history  plan.Rows
 	timeline *timeline
+	aheadMs  int64 // the latest time of a version that was ahead of the watermark: the clock follows up to there
 
 	key, hi, row []byte
 	found        []byte // the row that a walk has met; empty: none
@@ -70,11 +71,23 @@ func (v *versions) horizon() (int64, error) {
 	return clock - v.store.History.Milliseconds(), storeError(v.store.Versions, "read", err)
 }
 
+func (v *versions) setClock(ms int64) error {
+	v.row = appendTime(v.row[:0], ms)
+	return storeError(v.store.Versions, "write", v.history.Put(versionClock, v.row))
+}
+
 // advance removes what the history has passed.
-func (v *versions) advance(int64) error {
+func (v *versions) advance(streamTime int64) error {
 	horizon, err := v.horizon()
 	if err != nil {
 		return err
+	}
+	history := v.store.History.Milliseconds()
+	if clock := min(v.aheadMs, streamTime); v.aheadMs > 0 && clock > horizon+history {
+		if err := v.setClock(clock); err != nil {
+			return err
+		}
+		horizon = clock - history
 	}
 	return v.timeline.run(horizon+1, v.expireKey)
 }
@@ -108,13 +121,15 @@ func (v *versions) put(key, value []byte, ms int64) (kept, newest bool, err erro
 		return false, false, err
 	}
 	now := v.in.streamMs()
+	if ms > now && ms <= v.in.beyondMs {
+		v.aheadMs = max(v.aheadMs, ms)
+	}
 	clock := min(ms, now) // a time that is too far ahead to move stream time does not move the clock either
 	if clock <= horizon+v.store.History.Milliseconds() {
 		return true, newest, nil
 	}
-	v.row = appendTime(v.row[:0], clock)
-	if err := v.history.Put(versionClock, v.row); err != nil {
-		return false, false, storeError(v.store.Versions, "write", err)
+	if err := v.setClock(clock); err != nil {
+		return false, false, err
 	}
 	if v.in.timersAt == now { // no timer follows, and nobody who waits for a version is due
 		err = v.advance(now)

@@ -86,13 +86,17 @@ func aggregateWindowed[K, V, A any](
 		key = WindowedSerdeFor(store.key, w)
 	}
 	t := newTable[Windowed[K], A](s.b, n, key, store.value, store.name)
-	n.final = o.emitFinal
-	t.over = func(k Windowed[K]) int64 { return w.OverAt(max(k.Start.UnixMilli(), 0)) }
+	n.final, n.span, n.Timing.UsesStreamTime = o.emitFinal, spanOf(w), true
+	if n.final {
+		n.deferBy(n.span)
+	}
+	t.over = func(k Windowed[K]) int64 { return w.Delayed(n.behind).OverAt(max(k.Start.UnixMilli(), 0)) }
 	t.look = func(in *instance) lookup[Windowed[K], A] {
-		return lookInWindows(in, openRows(in, d.Store, store.decl), w, o.emitFinal)
+		return lookInWindows(in, openRows(in, d.Store, store.decl), w.Delayed(n.behind), o.emitFinal)
 	}
 	late := s.emittedBy(n)
 	s.attach(n, func(in *instance) flow[K, V] {
+		w := w.Delayed(n.behind)
 		a := &windowAggregator[K, V, A]{
 			results: openResults(in, n, openRows(in, d.Store, store.decl), t, t.old && !o.emitFinal),
 			windows: w, update: f, final: o.emitFinal, late: late.flow(in),
@@ -103,6 +107,9 @@ func aggregateWindowed[K, V, A any](
 		in.timers, in.resets = append(in.timers, a.advance), append(in.resets, a.init)
 		if a.final {
 			in.waits = append(in.waits, a.due)
+		}
+		if a.final && n.toSink {
+			in.pending = append(in.pending, a.firstOpen)
 		}
 		if w.Slides() {
 			return sliderOf(a)
@@ -231,14 +238,23 @@ func (a *windowAggregator[K, V, A]) advance(streamTime int64) error {
 
 // due is when the first window that has a result and is not given out yet is over.
 func (a *windowAggregator[K, V, A]) due() (ms int64, ok bool, err error) {
+	start, ok, err := a.firstOpen()
+	if !ok {
+		return 0, false, err
+	}
+	return a.windows.OverAt(start), true, err
+}
+
+// firstOpen is the start of that window.
+func (a *windowAggregator[K, V, A]) firstOpen() (start int64, ok bool, err error) {
 	var damaged error
 	a.row = window.AppendStart(a.row[:0], a.emitted)
 	err = a.rows.Range(a.row, window.Mark(), false, func(row, _ []byte) bool {
-		start, _, splitErr := window.SplitKey(row)
-		ms, ok, damaged = a.windows.OverAt(start), true, splitErr
+		start, _, damaged = window.SplitKey(row)
+		ok = true
 		return false
 	})
-	return ms, ok, a.rows.wrap("walk", errors.Join(err, damaged))
+	return start, ok, a.rows.wrap("walk", errors.Join(err, damaged))
 }
 
 // emit gives out the results of windows that are over, by window and by the bytes of their keys, and notes

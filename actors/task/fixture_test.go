@@ -66,6 +66,10 @@ func (w *world) TakeOver(task.ID, task.TakeOver, func(task.TakenOver)) {
 	panic("a transaction in a task without")
 }
 
+func (w *world) Survey(task.ID, task.Survey, func(task.Surveyed)) {
+	panic("a survey without event time")
+}
+
 func (w *world) Trim(task.ID, task.Trim) { panic("a trim without a repartition topic") }
 
 func (w *world) Describe(_ task.ID, d task.Describe, done func(task.Described)) {

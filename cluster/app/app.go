@@ -1,6 +1,10 @@
 package app
 
-import "github.com/millstream-io/millstream/proto/record"
+import (
+	"github.com/millstream-io/millstream/proto/record"
+
+	"fmt"
+)
 
 // TaskState says what a task is doing.
 type TaskState string
@@ -29,6 +33,8 @@ type Report struct {
 	Paused bool   `json:"paused"`
 	Tasks  []Task `json:"tasks"` // by name; never null
 
+	Degraded Degraded `json:"degraded,omitzero"`
+
 	// What its tasks have counted since it began to run on their members: the figures fall when a member leaves.
 	Usage     Usage      `json:"usage"`
 	Operators []Operator `json:"operators"` // in the order of the plan; never null
@@ -56,6 +62,10 @@ type Task struct {
 	Passed  []Passed `json:"passed,omitempty"`
 	Clock   *Clock   `json:"clock,omitempty"` // nil: no record has come yet
 
+	// Records for which a join found no row, and rows of joined tables that are not in the partition of their key.
+	Unmatched int64 `json:"unmatched,omitempty"`
+	Misplaced int64 `json:"misplaced,omitempty"`
+
 	// Where it lives, where it is about to move, and who follows its changelogs. All are zero on a member that nobody can join.
 	Member   record.MemberID   `json:"member,omitempty"`
 	MovesTo  record.MemberID   `json:"moves_to,omitempty"`
@@ -73,12 +83,33 @@ type Passed struct {
 // Late is the Why of records that came when their window and its grace were over.
 const Late = "late"
 
-// Clock is the stream time of a task, and why it is there.
+// Clock is the stream time of a task, which is its watermark, and why it is there.
 type Clock struct {
-	StreamTimeMs int64        `json:"stream_time_ms"`
+	StreamTimeMs int64        `json:"stream_time_ms"`       // 0: it has none yet
 	MovedBy      *TimedRecord `json:"moved_by,omitempty"`   // the record that moved it there; nil: not known
 	Ahead        int64        `json:"ahead,omitempty"`      // records of the newest life that were too far ahead to move it
 	LastAhead    *TimedRecord `json:"last_ahead,omitempty"` // the last of them
+	NewestMs     int64        `json:"newest_ms,omitempty"`  // the highest event time that it has read
+	HeldBy       *Hold        `json:"held_by,omitempty"`
+}
+
+// Hold is an input partition that holds a watermark back, or that records wait for. It may be the input of a task further upstream.
+type Hold struct {
+	App       string           `json:"app"`   // that reads it
+	Topic     string           `json:"topic"` // empty where that is another application, whose own tasks tell
+	Partition record.Partition `json:"partition"`
+	Reason    string           `json:"reason"` // oldest input, pending results, table or alignment
+}
+
+// String names the input and the reason. It is empty for nil.
+func (h *Hold) String() string {
+	switch {
+	case h == nil:
+		return ""
+	case h.Topic == "":
+		return fmt.Sprintf("application %s (%s)", h.App, h.Reason)
+	}
+	return fmt.Sprintf("%s/%d (%s)", h.Topic, h.Partition, h.Reason)
 }
 
 // TimedRecord is a record by its place, with its event time in milliseconds since 1970.
@@ -105,6 +136,8 @@ type Listing struct {
 	Running int    `json:"running"` // tasks that are running or paused
 	Failed  int    `json:"failed"`
 	Usage   Usage  `json:"usage"`
+
+	Degraded Degraded `json:"degraded,omitzero"`
 }
 
 // Description is all that is told of an application that runs.
@@ -117,6 +150,7 @@ type Description struct {
 	Tasks       []TaskDetail `json:"tasks"`
 	RowsCounted bool         `json:"rows_counted"`
 	Hosts       []Host       `json:"hosts,omitempty"` // by member; none on a member that nobody can join
+	Degraded    Degraded     `json:"degraded,omitzero"`
 }
 
 // Host is a member that runs an application.

@@ -36,8 +36,9 @@ type Traffic struct {
 // OtherTopics stands for the output topics that are not counted one by one. No topic is named so.
 const OtherTopics = "(other)"
 
-// AddCounts adds the usage, operators, inputs and outputs that one member tells of the application. part stays as it is.
+// AddCounts adds the usage, operators, inputs, outputs and dropped records that one member tells of the application. part stays as it is.
 func (r *Report) AddCounts(part Report) {
+	r.Degraded = r.Degraded.Plus(part.Degraded)
 	r.Usage.CPUSeconds += part.Usage.CPUSeconds
 	r.Usage.MemoryBytes += part.Usage.MemoryBytes
 	r.Usage.DiskBytes += part.Usage.DiskBytes

@@ -310,12 +310,29 @@ func (b *Broker) eachOf(names []string, deadline time.Time, m any, known func(st
 			end()
 			continue
 		}
-		b.askGroup(name, deadline, m, func(r group.Reply) {
+		ask := b.askGroup
+		if _, deletes := m.(group.Delete); deletes {
+			ask = b.askToDelete
+		}
+		ask(name, deadline, m, func(r group.Reply) {
 			replies[i] = r
 			end()
 		})
 	}
 	end()
+}
+
+// askToDelete is askGroup for a group.Delete, to which it adds the positions of tasks.
+func (b *Broker) askToDelete(name string, deadline time.Time, _ any, done func(group.Reply)) {
+	b.Committed(CommittedQuery{Group: name, Deadline: deadline}, func(c Committed) { // after an error the coordinator tells its own
+		var request group.Delete
+		for _, o := range c.Offsets {
+			if o.Generation != group.NoGeneration {
+				request.Fenced = append(request.Fenced, group.TopicPartition{Topic: o.Topic, Partition: o.Partition})
+			}
+		}
+		b.askGroup(name, deadline, request, done)
+	})
 }
 
 // DescribeGroups implements Port.

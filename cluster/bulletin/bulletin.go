@@ -47,6 +47,7 @@ type Figures struct {
 	Operators []app.Operator        `json:"operators"`
 	Inputs    []app.Traffic         `json:"inputs"`
 	Outputs   []app.Traffic         `json:"outputs"`
+	Degraded  app.Degraded          `json:"degraded,omitzero"` // without its detail
 
 	Goroutines int64 `json:"goroutines"` // these two are of the whole process
 	HeapBytes  int64 `json:"heap_bytes"`
@@ -60,6 +61,7 @@ var States = []app.TaskState{
 // FiguresOf takes the figures of a report, without those of the process.
 func FiguresOf(r app.Report) Figures {
 	f := Figures{Tasks: map[app.TaskState]int{}, Usage: r.Usage, Operators: r.Operators, Inputs: r.Inputs, Outputs: r.Outputs}
+	f.Degraded = r.Degraded
 	for _, t := range r.Tasks {
 		f.Tasks[t.State]++
 		f.Restarts, f.Late, f.Skipped = f.Restarts+int64(t.Restarts), f.Late+t.Late, f.Skipped+t.Skipped
@@ -78,6 +80,9 @@ func (f Figures) bounded() Figures {
 	topic := func(t app.Traffic) string { return t.Topic }
 	f.Tasks, f.Operators = tasks, first(f.Operators, maxOperators, func(o app.Operator) string { return o.Node })
 	f.Inputs, f.Outputs = first(f.Inputs, maxTopics, topic), first(f.Outputs, maxTopics, topic)
+	if f.Degraded = f.Degraded.Public(); len(f.Degraded.Reason) > maxNameBytes {
+		f.Degraded.Reason = ""
+	}
 	return f
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
+
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -37,6 +39,7 @@ type ClusterState struct {
 	Troubled      []PartitionState
 	TroubledTotal int
 	ControllerErr error
+	Degraded      []app.DegradedEntry // by kind and name
 }
 
 // MemberState tells how a member is. Its addresses are empty where it has no such door, and Link where no other member can

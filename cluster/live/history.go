@@ -9,7 +9,7 @@ import (
 const (
 	StepMs = 10_000
 	Steps  = 60
-	// MaxRows bounds the partitions of all groups that are kept; each takes half a kilobyte.
+	// MaxRows bounds the partitions of all groups that are kept; each takes up to a kilobyte.
 	MaxRows = 20_000
 )
 
@@ -19,6 +19,10 @@ type History struct {
 	step   int64 // the newest, counted from 1970
 	groups map[string]*course
 	rows   int
+
+	// Of the last Note: its time, and the groups of its first part.
+	nowMs int64
+	own   []GroupPart
 }
 
 // course is one group.
@@ -37,6 +41,9 @@ type place struct {
 type row struct {
 	seen int64 // the last step in which the group had the partition
 	lags [Steps]int64
+
+	lag    int64     // the last that was known
+	unread []arrival // oldest first
 }
 
 // Lags is the history of one group. Its JSON keys are stable.
@@ -60,7 +67,9 @@ func (h *History) Note(nowMs int64, topics []Shape, parts []*Part) {
 	if h.groups == nil || step < h.step-1 { // the clock was set back
 		h.groups, h.rows, h.step = map[string]*course{}, 0, step
 	}
-	h.step = max(h.step, step)
+	if h.step, h.nowMs, h.own = max(h.step, step), nowMs, nil; len(parts) > 0 {
+		h.own = parts[0].Groups
+	}
 	h.logs.begin(topics)
 	for _, p := range parts {
 		for _, log := range p.Logs {
@@ -112,6 +121,7 @@ func (h *History) note(g GroupPart) {
 				r.put(h.step, -1)
 			default:
 				r.put(h.step, b.behind(p[1]))
+				r.track(h.nowMs, b.end, b.behind(p[1]))
 			}
 		}
 	}

@@ -3,6 +3,8 @@ package live
 import (
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
+
 	"github.com/millstream-io/millstream/cluster/traffic"
 )
 
@@ -56,6 +58,7 @@ type AppPart struct {
 	Inputs      []TopicPart    `json:"inputs,omitempty"` // ascending
 	Outputs     []TopicPart    `json:"outputs,omitempty"`
 	Operators   []OperatorPart `json:"operators,omitempty"`
+	Degraded    app.Degraded   `json:"degraded,omitzero"`
 }
 
 // TopicPart is how many records tasks have read of a topic, or written to it.
@@ -81,9 +84,11 @@ type ConnectorPart struct {
 	Wish    string           `json:"wish"`
 	Tasks   int64            `json:"tasks"` // on all members
 	Failed  int64            `json:"failed,omitempty"`
-	Held    int64            `json:"held,omitempty"` // tasks that wait for a right
+	Held    int64            `json:"held,omitempty"` // tasks that wait for a right, or after deaths of the node
 	Error   string           `json:"error,omitempty"`
 	Records map[string]int64 `json:"records,omitempty"` // by topic, from 0 on
+
+	Degraded app.Degraded `json:"degraded,omitzero"`
 }
 
 // Shape is a topic as the metadata has it.

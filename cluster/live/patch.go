@@ -86,6 +86,8 @@ func (a App) diff(b App) (o object) {
 	o.within("inputs", diffEach(a.Inputs, b.Inputs, Edge.diff))
 	o.within("outputs", diffEach(a.Outputs, b.Outputs, Edge.diff))
 	o.within("operators", diffEach(a.Operators, b.Operators, Operator.diff))
+	optional(&o, "degraded", a.Degraded, b.Degraded)
+	optional(&o, "degraded_reason", a.DegradedReason, b.DegradedReason)
 	return o
 }
 
@@ -117,6 +119,8 @@ func (a Connector) diff(b Connector) (o object) {
 	optional(&o, "error", a.Error, b.Error)
 	o.rate("rate", a.Rate, b.Rate)
 	o.within("topics", diffEach(a.Topics, b.Topics, Edge.diff))
+	optional(&o, "degraded", a.Degraded, b.Degraded)
+	optional(&o, "degraded_reason", a.DegradedReason, b.DegradedReason)
 	return o
 }
 

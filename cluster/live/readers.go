@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/millstream-io/millstream/cluster/app"
+
 	"github.com/millstream-io/millstream/cluster/traffic"
 )
 
@@ -60,6 +62,7 @@ func newApp() App {
 }
 
 func (c *Core) addApps(is *State, placed map[string]Placed, telling []*rates, groups map[string][]Positions) {
+	degraded := map[string]app.Degraded{}
 	for _, r := range telling {
 		for _, part := range r.part.Apps {
 			a, known := is.Apps[part.Name]
@@ -67,6 +70,8 @@ func (c *Core) addApps(is *State, placed map[string]Placed, telling []*rates, gr
 				a = newApp()
 			}
 			a.add(part, r)
+			d := degraded[part.Name].Plus(part.Degraded)
+			degraded[part.Name], a.Degraded, a.DegradedReason = d, d.Records, d.Reason
 			c.addInputs(&a, part, r, groups[part.Name])
 			is.Apps[part.Name] = a
 		}
@@ -122,7 +127,7 @@ func (c *Core) addInputs(a *App, p AppPart, r *rates, positions []Positions) {
 }
 
 func addConnectors(is *State, telling []*rates) {
-	groups, held := map[string]string{}, map[string]bool{}
+	groups, held, degraded := map[string]string{}, map[string]bool{}, map[string]app.Degraded{}
 	for _, r := range telling {
 		for _, part := range r.part.Connectors {
 			c, known := is.Connectors[part.Name]
@@ -130,6 +135,8 @@ func addConnectors(is *State, telling []*rates) {
 				c = Connector{Type: part.Type, Class: part.Class, State: part.Wish, Tasks: part.Tasks, Topics: map[string]Edge{}}
 			}
 			c.Failed, c.Error = c.Failed+part.Failed, cmp.Or(c.Error, part.Error)
+			d := degraded[part.Name].Plus(part.Degraded)
+			degraded[part.Name], c.Degraded, c.DegradedReason = d, d.Records, d.Reason
 			sum := 0.0
 			for topic := range part.Records {
 				rate := r.of(connectorRecords, part.Name, topic)

@@ -75,6 +75,10 @@ type App struct {
 	Inputs      map[string]Edge     `json:"inputs"`
 	Outputs     map[string]Edge     `json:"outputs"`
 	Operators   map[string]Operator `json:"operators"`
+
+	// The records that it has lately dropped, and the reason for the last one.
+	Degraded       int64  `json:"degraded,omitempty"`
+	DegradedReason string `json:"degraded_reason,omitempty"`
 }
 
 // Edge is a topic of an application or a connector.
@@ -101,6 +105,10 @@ type Connector struct {
 	Error  string          `json:"error,omitempty"`
 	Rate   float64         `json:"rate"`
 	Topics map[string]Edge `json:"topics"`
+
+	// The records that it has lately dropped, and the reason for the last one.
+	Degraded       int64  `json:"degraded,omitempty"`
+	DegradedReason string `json:"degraded_reason,omitempty"`
 }
 
 // Client is all clients of one id, by topic.

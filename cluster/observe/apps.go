@@ -1,12 +1,18 @@
 package observe
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/millstream-io/millstream/cluster/app"
 )
+
+const degradedHelp = "Records that were lately dropped, skipped or dead letters, with the last reason; left out after an hour without any."
+
+// maxWatermarks bounds the tasks that have series of their own.
+const maxWatermarks = 2048
 
 // The metrics of each application, as far as it runs on the member.
 var (
@@ -18,7 +24,14 @@ var (
 	appNodeIn  = describe("millstream_app_operator_in_records_total", "Records that an operator was given.", "app", "operator")
 	appNodeOut = describe("millstream_app_operator_out_records_total", "Records that it has passed on or written.", "app", "operator")
 
-	appMetrics = []*prometheus.Desc{appCPU, appMemory, appDisk, appInput, appOutput, appNodeIn, appNodeOut}
+	appDegraded   = describe("millstream_app_degraded_records", degradedHelp, "app", "reason")
+	taskWatermark = describe("millstream_task_watermark_timestamp_seconds", "Watermark of a task; left out before it has one.", "app", "task")
+	taskHeld      = describe("millstream_task_watermark_hold_info", "Always 1; says which input holds the watermark of a task back.",
+		"app", "task", "input", "reason")
+
+	appMetrics = []*prometheus.Desc{
+		appCPU, appMemory, appDisk, appInput, appOutput, appNodeIn, appNodeOut, appDegraded, taskWatermark, taskHeld,
+	}
 )
 
 // appPart is the labels of an operator or a topic of an application.
@@ -49,7 +62,7 @@ func (c *snapshotCollector) collectApps(out sink, reports []app.Report) {
 		if usage[label] == nil {
 			usage[label] = &app.Report{}
 		}
-		usage[label].AddCounts(app.Report{Usage: r.Usage})
+		usage[label].AddCounts(app.Report{Usage: r.Usage, Degraded: r.Degraded})
 		for _, t := range r.Inputs {
 			add(appInput, r.Name, t.Topic, t.Records)
 		}
@@ -65,8 +78,31 @@ func (c *snapshotCollector) collectApps(out sink, reports []app.Report) {
 		out <- prometheus.MustNewConstMetric(appCPU, prometheus.CounterValue, r.Usage.CPUSeconds, label)
 		out.gauge(appMemory, float64(r.Usage.MemoryBytes), label)
 		out.gauge(appDisk, float64(r.Usage.DiskBytes), label)
+		if r.Degraded.Records > 0 {
+			out.gauge(appDegraded, float64(r.Degraded.Records), label, r.Degraded.Reason)
+		}
 	}
+	out.watermarks(reports)
 	for s, records := range sums {
 		out.counter(s.of, uint64(records), s.app, s.name)
+	}
+}
+
+func (s sink) watermarks(reports []app.Report) {
+	room := maxWatermarks
+	for _, r := range reports {
+		for _, t := range r.Tasks {
+			if t.Clock == nil || room == 0 {
+				continue
+			}
+			if room--; t.Clock.StreamTimeMs != 0 {
+				s.gauge(taskWatermark, float64(t.Clock.StreamTimeMs)/1000, r.Name, t.Task)
+			}
+			if h := t.Clock.HeldBy; h != nil && h.Topic != "" {
+				s.gauge(taskHeld, 1, r.Name, t.Task, fmt.Sprintf("%s/%d", h.Topic, h.Partition), h.Reason)
+			} else if h != nil {
+				s.gauge(taskHeld, 1, r.Name, t.Task, h.App, h.Reason)
+			}
+		}
 	}
 }

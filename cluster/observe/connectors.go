@@ -20,17 +20,18 @@ func perConnectorTask(name, help string, more ...string) *prometheus.Desc {
 
 // The metrics of each task of a connector.
 var (
-	connectState   = perConnectorTask("millstream_connect_task_state", "Always 1; says the state of a task on this member.", "state")
-	connectRecords = perConnectorTask("millstream_connect_records_total", "Records that are durable in topics, or that a sink has taken.")
-	connectDead    = perConnectorTask("millstream_connect_dead_letters_total", "Records that have become dead letters.")
-	connectRetries = perConnectorTask("millstream_connect_retries_total", "Errors after which the task was begun again.")
-	connectFailing = perConnectorTask("millstream_connect_failing_seconds", "For how long errors have kept the task from its work; else 0.")
-	connectLast    = perConnectorTask("millstream_connect_last_record_timestamp_seconds", "When a record was last read; left out before.")
-	connectLag     = perConnectorTask("millstream_connect_lag_records", "Records that wait for the task; left out where nobody knows.")
-	connectBehind  = perConnectorTask("millstream_connect_lag_bytes", "Bytes that wait for the task; left out where nobody knows.")
+	connectState    = perConnectorTask("millstream_connect_task_state", "Always 1; says the state of a task on this member.", "state")
+	connectRecords  = perConnectorTask("millstream_connect_records_total", "Records that are durable in topics, or that a sink has taken.")
+	connectDead     = perConnectorTask("millstream_connect_dead_letters_total", "Records that have become dead letters.")
+	connectRetries  = perConnectorTask("millstream_connect_retries_total", "Errors after which the task was begun again.")
+	connectFailing  = perConnectorTask("millstream_connect_failing_seconds", "For how long errors have kept the task from its work; else 0.")
+	connectLast     = perConnectorTask("millstream_connect_last_record_timestamp_seconds", "When a record was last read; left out before.")
+	connectLag      = perConnectorTask("millstream_connect_lag_records", "Records that wait for the task; left out where nobody knows.")
+	connectBehind   = perConnectorTask("millstream_connect_lag_bytes", "Bytes that wait for the task; left out where nobody knows.")
+	connectDegraded = perConnectorTask("millstream_connect_degraded_records", degradedHelp, "reason")
 
 	connectMetrics = []*prometheus.Desc{
-		connectState, connectRecords, connectDead, connectRetries, connectFailing, connectLast, connectLag, connectBehind,
+		connectState, connectRecords, connectDead, connectRetries, connectFailing, connectLast, connectLag, connectBehind, connectDegraded,
 	}
 )
 
@@ -40,6 +41,9 @@ func (s sink) connectorTask(t ConnectorTask, nowMs int64) {
 	s.counter(connectRecords, uint64(t.Records), name, task)
 	s.counter(connectDead, uint64(t.DeadLetters), name, task)
 	s.counter(connectRetries, uint64(t.Retries), name, task)
+	if t.Degraded.Records > 0 {
+		s.gauge(connectDegraded, float64(t.Degraded.Records), name, task, t.Degraded.Reason)
+	}
 	var failingMs int64
 	if !t.FailingSince.IsZero() {
 		failingMs = max(0, nowMs-t.FailingSince.UnixMilli())

@@ -16,13 +16,14 @@ func perCopy(name, help string, labels ...string) *prometheus.Desc {
 
 // The metrics of jobs. Those of applications are the same as inside members.
 var (
-	jobCPU     = perCopy("millstream_app_cpu_seconds_total", "Time that the tasks of an application have worked.")
-	jobMemory  = perCopy("millstream_app_memory_bytes", "Rows and outputs that its tasks have in memory.")
-	jobDisk    = perCopy("millstream_app_disk_bytes", "What the rows of its tasks take on the disk.")
-	jobInput   = perCopy("millstream_app_input_records_total", "Records that it has taken from a topic.", "topic")
-	jobOutput  = perCopy("millstream_app_output_records_total", "Records that it has written to a topic.", "topic")
-	jobNodeIn  = perCopy("millstream_app_operator_in_records_total", "Records that an operator was given.", "operator")
-	jobNodeOut = perCopy("millstream_app_operator_out_records_total", "Records that it has passed on or written.", "operator")
+	jobCPU      = perCopy("millstream_app_cpu_seconds_total", "Time that the tasks of an application have worked.")
+	jobMemory   = perCopy("millstream_app_memory_bytes", "Rows and outputs that its tasks have in memory.")
+	jobDisk     = perCopy("millstream_app_disk_bytes", "What the rows of its tasks take on the disk.")
+	jobInput    = perCopy("millstream_app_input_records_total", "Records that it has taken from a topic.", "topic")
+	jobOutput   = perCopy("millstream_app_output_records_total", "Records that it has written to a topic.", "topic")
+	jobNodeIn   = perCopy("millstream_app_operator_in_records_total", "Records that an operator was given.", "operator")
+	jobNodeOut  = perCopy("millstream_app_operator_out_records_total", "Records that it has passed on or written.", "operator")
+	jobDegraded = perCopy("millstream_app_degraded_records", degradedHelp, "reason")
 
 	jobTasks      = perCopy("millstream_job_tasks", "Tasks of a copy of a job, by state.", "state")
 	jobRestarts   = perCopy("millstream_job_task_restarts", "Crashes of the tasks that it has now.")
@@ -51,6 +52,9 @@ func collectJob(to chan<- prometheus.Metric, c bulletin.Copy) {
 	}
 	for _, state := range bulletin.States {
 		tell(jobTasks, prometheus.GaugeValue, float64(f.Tasks[state]), string(state))
+	}
+	if f.Degraded.Records > 0 {
+		tell(jobDegraded, prometheus.GaugeValue, float64(f.Degraded.Records), f.Degraded.Reason)
 	}
 	tell(jobCPU, prometheus.CounterValue, f.Usage.CPUSeconds)
 	for _, t := range f.Inputs {

@@ -43,6 +43,9 @@ type Snapshot struct {
 
 	// Apps are the applications that run here, with what was counted here.
 	Apps []app.Report
+
+	// Lags are those of the groups that are coordinated here. No two have the same name.
+	Lags []Lag
 }
 
 // Partition is one replica that lives on the member.
@@ -145,7 +148,7 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	} {
 		to <- d
 	}
-	for _, d := range slices.Concat(connectMetrics, appMetrics) {
+	for _, d := range slices.Concat(connectMetrics, appMetrics, lagMetrics) {
 		to <- d
 	}
 }
@@ -184,6 +187,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.gauge(ranges, float64(s.DamagedRanges))
 	c.transactions.collect(out, s.NowMs)
 	c.collectApps(out, s.Apps)
+	out.lags(s.Lags)
 	for _, t := range s.Connectors {
 		out.connectorTask(t, s.NowMs)
 	}

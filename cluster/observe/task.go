@@ -34,6 +34,7 @@ type subMeter struct {
 	app, sub                      string // as labels
 	steps, taken, written, resets prometheus.Counter
 	late, restored, wiped         prometheus.Counter
+	unmatched, misplaced          prometheus.Counter
 	refused                       [plan.Decisions]prometheus.Counter // by kind of plan.Decision
 }
 
@@ -49,6 +50,8 @@ func newTasksMeter(r *prometheus.Registry) *tasksMeter {
 	resets := bySub("millstream_task_input_resets_total", "Input positions that were out of range.")
 	refused := bySub("millstream_task_refused_records_total", "Records that user code or a codec refused, by what was decided.", "decision")
 	late := bySub("millstream_task_late_records_total", "Records that came after their window and its grace.")
+	unmatched := bySub("millstream_task_unmatched_records_total", "Records for which a join found no row.")
+	misplaced := bySub("millstream_task_misplaced_records_total", "Rows of joined tables that are not in the partition of their key.")
 	restored := bySub("millstream_task_restored_records_total", "Changelog records that stores were restored from.")
 	wiped := bySub("millstream_task_state_wipes_total", "State databases that were given up and restored from their changelogs.")
 	skipped := bySub("millstream_task_skipped_records_total", "Records that an operator had no use for, by why.", "why")
@@ -71,6 +74,7 @@ func newTasksMeter(r *prometheus.Registry) *tasksMeter {
 			s.steps, s.taken = steps.WithLabelValues(s.app, s.sub), taken.WithLabelValues(s.app, s.sub)
 			s.written, s.resets = written.WithLabelValues(s.app, s.sub), resets.WithLabelValues(s.app, s.sub)
 			s.late = late.WithLabelValues(s.app, s.sub)
+			s.unmatched, s.misplaced = unmatched.WithLabelValues(s.app, s.sub), misplaced.WithLabelValues(s.app, s.sub)
 			s.restored, s.wiped = restored.WithLabelValues(s.app, s.sub), wiped.WithLabelValues(s.app, s.sub)
 			for d := range s.refused {
 				s.refused[d] = refused.WithLabelValues(s.app, s.sub, plan.Decision(d).String())
@@ -102,7 +106,7 @@ type taskObserver struct {
 	restored map[string]int // records by store, as told last; Steps of a task do not overlap
 }
 
-var _ task.Observer = taskObserver{}
+var _ task.JoinObserver = taskObserver{}
 
 // Task is the observer of one task. next, when not nil, is told the same.
 func (m *Metrics) Task(id task.ID, next task.Observer) task.Observer {
@@ -149,6 +153,22 @@ func (o taskObserver) Retried(id task.ID, what string, err error) {
 func (o taskObserver) Clocked(id task.ID, c plan.Clock) {
 	if next, ok := o.next.(task.ClockObserver); ok {
 		next.Clocked(id, c)
+	}
+}
+
+// Unmatched implements task.JoinObserver.
+func (o taskObserver) Unmatched(id task.ID, n *plan.Node) {
+	o.sub.unmatched.Inc()
+	if next, ok := o.next.(task.JoinObserver); ok {
+		next.Unmatched(id, n)
+	}
+}
+
+// Misplaced implements task.JoinObserver.
+func (o taskObserver) Misplaced(id task.ID, source *plan.Node, harmless bool) {
+	o.sub.misplaced.Inc()
+	if next, ok := o.next.(task.JoinObserver); ok {
+		next.Misplaced(id, source, harmless)
 	}
 }
 

@@ -191,6 +191,7 @@ func addPart(d *app.Description, part app.Description) (caughtUp []string) {
 			d.Stores[i].Bytes += part.Stores[i].Bytes
 		}
 	}
+	d.Degraded = d.Degraded.Plus(part.Degraded)
 	for _, h := range part.Hosts {
 		caughtUp = h.CaughtUp
 	}

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -73,13 +74,23 @@ type QueryReport struct {
 	Sources       []string
 	Sink, Topic   string
 	DeadLetters   string // the topic
+	Degraded      app.Degraded
 
 	// With EXPLAIN and EXTENDED only.
-	Columns       []row.Column
-	Plan, Diagram string
-	LagRecords    int64
-	Late, Skipped int64
-	Failures      []Failure // on this member
+	Columns              []row.Column
+	Plan, Diagram        string
+	LagRecords           int64
+	Late, Skipped        int64
+	Unmatched, Misplaced int64       // see app.Task
+	Failures             []Failure   // on this member
+	Watermarks           []Watermark // of the tasks that have one, or wait for one
+}
+
+// Watermark is how far event time has come in a task.
+type Watermark struct {
+	Task   string
+	TimeMs int64  // 0: it has none yet
+	HeldBy string // the input that holds it back, and why
 }
 
 // Failure is how often an expression has failed, and was NULL.

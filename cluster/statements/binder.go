@@ -236,6 +236,7 @@ func (r *resolver) find(n syntax.Name, op access.Operation) (sql.Source, error) 
 			WithHint("make the topic again, or DROP the %s", kindOf(s.Table))
 	}
 	for _, q := range r.draft.makers(s.Name) {
+		s.Hashed = s.Hashed || q.Revision > 0 && q.Sink.Topic == s.Topic
 		if q.Beside && r.use == lasting {
 			return s, fault.New(fault.PolicyViolation, "%s is being replaced, and gets another topic then", called(s)).
 				WithHint("try again when SHOW QUERIES has no query of it that is CATCHING_UP")

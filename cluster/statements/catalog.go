@@ -20,6 +20,8 @@ import (
 const (
 	definitionKind = "sql"
 	bodyVersion    = 1
+	// revisedVersion is that of a query with a revision or settings, which 0.2.0 would run as another one.
+	revisedVersion = 2
 	headName       = "head"
 )
 
@@ -47,8 +49,10 @@ type recipe struct {
 	Statement string       `json:"statement"`
 	App       string       `json:"app"`
 	Latest    bool         `json:"latest,omitempty"`
-	Inputs    []sql.Source `json:"inputs"`          // all that Statement names, as they were when it was made
-	Topic     string       `json:"topic,omitempty"` // that is written, whichever Statement names
+	Inputs    []sql.Source `json:"inputs"`             // all that Statement names, as they were when it was made
+	Topic     string       `json:"topic,omitempty"`    // that is written, whichever Statement names
+	Revision  int          `json:"revision,omitempty"` // see sql.Options
+	Settings  settings     `json:"settings,omitzero"`
 }
 
 // query is a persistent query of the catalog. It never changes.
@@ -86,7 +90,7 @@ func readCatalog(all []definition.Definition) *catalog {
 		c.stored[d.Name] = d
 		var b body
 		switch err := json.Unmarshal(d.Body, &b); {
-		case err != nil || b.Version != bodyVersion:
+		case err != nil || b.Version != bodyVersion && b.Version != revisedVersion:
 			c.foreign = append(c.foreign, d.Name)
 		case b.Source != nil:
 			b.Source.owner = d.Owner
@@ -106,8 +110,8 @@ func (c *catalog) unreadable() error {
 	if len(c.foreign) == 0 {
 		return nil
 	}
-	return fault.New(fault.UnsupportedVersion, "%d definitions of SQL were written by a later build, and this member reads version %d only",
-		len(c.foreign), bodyVersion).WithHint("ask another member, or update this one")
+	return fault.New(fault.UnsupportedVersion, "%d definitions of SQL were written by a later build, and this member reads up to version %d",
+		len(c.foreign), revisedVersion).WithHint("ask another member, or update this one")
 }
 
 func (c *catalog) draft() *catalog {
@@ -123,7 +127,9 @@ func (c *catalog) changes(from *catalog) ([]definition.Change, error) {
 		was := from.stored[name]
 		change := definition.Change{Definition: definition.Definition{Kind: definitionKind, Name: name}, Drop: b == nil, Expect: was.Version}
 		if b != nil {
-			b.Version = bodyVersion
+			if b.Version = bodyVersion; b.Query != nil && (b.Query.Revision > 0 || b.Query.Settings != settings{}) {
+				b.Version = revisedVersion
+			}
 			change.Body, change.Owner = encode(b), owner
 		}
 		if name == headName || !bytes.Equal(change.Body, was.Body) || owner != was.Owner {

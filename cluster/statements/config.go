@@ -8,6 +8,9 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/crashloop"
+	"github.com/millstream-io/millstream/topology/plan"
+
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/client"
@@ -86,6 +89,9 @@ type Ports struct {
 	Define func(context.Context, []definition.Change) error
 	// CatchUp waits until Definitions has all that was decided before.
 	CatchUp func(context.Context) error
+	// KnowRevisions says why a new query cannot have the newest revision yet: a member has an earlier build. It does not block.
+	KnowRevisions func() error
+
 	OwnerOf func(caller.Who) definition.Owner
 	// Allows decides by the rules of now, and tells no audit.
 	Allows func(definition.Owner, access.Operation, access.Resource) error
@@ -94,6 +100,9 @@ type Ports struct {
 	Note  func(audit.Event)
 
 	Run func(context.Context, *topology.Topology) error
+	// Backlog reports whether an application has records to process, and gives its committed offsets as text.
+	Backlog   func(context.Context, *plan.Graph) (waiting bool, offsets string, err error)
+	CrashLoop *crashloop.Guard
 	// AppsWithRows names the applications that have rows on the disk of this member.
 	AppsWithRows func() ([]string, error)
 

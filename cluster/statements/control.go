@@ -3,8 +3,6 @@ package statements
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -146,54 +144,6 @@ func (b *binder) sessionNamed(c *syntax.Control) (id string, ok bool) {
 		}
 	}
 	return "", false
-}
-
-// offsetReset says where a query begins: "earliest" or "latest".
-const offsetReset = "auto.offset.reset"
-
-// property is the key and the value of a setting as they are kept.
-func property(key, value string) (string, string, error) {
-	// Clients of ksqlDB send it with the prefix of Kafka Streams.
-	if strings.TrimPrefix(strings.ToLower(key), "ksql.streams.") != offsetReset {
-		return "", "", fault.New(fault.InvalidRequest, "there is no property %.100q%s", key,
-			cmp.Or(syntax.DidYouMean(key, []string{offsetReset}), "; the only one is "+offsetReset))
-	}
-	if lower := strings.ToLower(value); lower == "earliest" || lower == "latest" {
-		return offsetReset, lower, nil
-	}
-	return "", "", fault.New(fault.InvalidRequest, "%s is 'earliest' or 'latest', not %.100q", offsetReset, value)
-}
-
-// checked is the properties of a request as they are kept.
-func checked(properties map[string]string) (map[string]string, error) {
-	kept := map[string]string{}
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		key, value, err := property(key, properties[key])
-		if err != nil {
-			return nil, fmt.Errorf("the properties of the request: %w", err)
-		}
-		kept[key] = value
-	}
-	return kept, nil
-}
-
-func (b *binder) set(s *syntax.Set) error {
-	value := s.Value
-	if s.Unset {
-		value = "earliest" // only the key is in question
-	}
-	key, value, err := property(s.Key, value)
-	if err != nil {
-		return err
-	}
-	b.properties[key] = value
-	b.say("%s is %s", key, value)
-	if s.Unset {
-		delete(b.properties, key)
-		b.say("%s is not set", key)
-	}
-	b.step.result.Kind, b.step.result.Properties = Properties, maps.Clone(b.properties)
-	return nil
 }
 
 // later has a result filled in when the statement is carried out, and not in a trial.

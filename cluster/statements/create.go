@@ -94,6 +94,10 @@ func (b *binder) declare(c *syntax.Create, old *source) error {
 	if err := s.Check(b.formats); err != nil {
 		return err
 	}
+	declared := s.KeyFormat
+	if b.fit(c, &s); old != nil && len(b.draft.users(old.Name)) > 0 && s.WrappedKey && !old.WrappedKey && old.KeyFormat == declared {
+		s.KeyFormat, s.WrappedKey = declared, false // its queries read such keys all the same, and could not follow another format
+	}
 	if old != nil {
 		if makers := b.draft.makers(s.Name); len(makers) > 0 {
 			return fault.New(fault.PolicyViolation, "%s is kept by a query (%s)", called(s), b.naming(makers)).WithHint("TERMINATE it first")

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
 
@@ -29,9 +30,10 @@ type Engine struct {
 	formats  format.Formats
 	sessions *transient.Sessions
 
-	read    atomic.Pointer[catalog]            // the newest one that was read
-	hosted  atomic.Pointer[map[string]*hosted] // by application; what the reconciler has published
-	stirred chan struct{}                      // has the reconciler look again
+	read    atomic.Pointer[catalog]                  // the newest one that was read
+	hosted  atomic.Pointer[map[string]*hosted]       // by application; what the reconciler has published
+	writers atomic.Pointer[map[string][]*plan.Graph] // of these, by the topic that they write
+	stirred chan struct{}                            // has the reconciler look again
 
 	life context.Context
 	end  context.CancelFunc
@@ -47,6 +49,7 @@ func New(c Config, p Ports) *Engine {
 		maps.Copy(e.formats, c.Formats(p.Registry))
 	}
 	e.hosted.Store(&map[string]*hosted{})
+	e.writers.Store(&map[string][]*plan.Graph{})
 	e.life, e.end = context.WithCancel(context.Background())
 	return e
 }

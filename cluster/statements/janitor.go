@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -101,10 +103,50 @@ func (e *Engine) forget(q *query) error {
 func (e *Engine) clearAway(name string) error {
 	ctx, cancel := context.WithTimeout(e.life, requestTime)
 	defer cancel()
-	if _, err := e.ports.Port.ResetApp(ctx, inside, name, true); !errors.Is(err, fault.UnknownApp) {
+	if _, err := e.ports.Port.ResetApp(ctx, inside, name, true); err != nil && !errors.Is(err, fault.UnknownApp) {
 		return err
 	}
+	return errors.Join(e.deleteGroup(ctx, name), e.deleteIfEmpty(ctx, name+"-dead-letter"))
+}
+
+// deleteGroup deletes the group of an application that was reset. It stays while a node has a build that cannot delete it.
+func (e *Engine) deleteGroup(ctx context.Context, name string) error {
+	if e.ports.KnowRevisions() != nil {
+		return nil
+	}
+	by, _ := ctx.Deadline()
+	refused, err := broker.Await(ctx, func(done func([]error)) { e.ports.Port.DeleteGroups(inside, []string{name}, by, done) })
+	if err == nil && !errors.Is(refused[0], fault.GroupIDNotFound) {
+		err = refused[0]
+	}
+	if err != nil {
+		return fmt.Errorf("delete its group: %w", err)
+	}
 	return nil
+}
+
+// deleteIfEmpty deletes a topic that has no records.
+func (e *Engine) deleteIfEmpty(ctx context.Context, topic string) error {
+	t, _ := e.ports.Port.Topic(inside, broker.TopicRef{Name: topic})
+	var ask []client.OffsetQuery
+	for p := range record.Partition(len(t.Partitions)) {
+		for _, at := range []int64{client.TimestampEarliest, client.TimestampLatest} {
+			ask = append(ask, client.OffsetQuery{Topic: topic, Partition: p, TimestampMs: at})
+		}
+	}
+	if len(ask) == 0 {
+		return nil
+	}
+	offsets, err := e.ports.Client.Offsets(ctx, ask...)
+	for ends := range slices.Chunk(offsets, 2) {
+		if err = cmp.Or(err, ends[0].Err, ends[1].Err); ends[0].Offset != ends[1].Offset {
+			return err
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return e.deleteTopic(ctx, asker{who: inside, port: e.ports.Port}, topic)
 }
 
 // wipeLeftRows deletes the rows of queries that were cleared away while this member was off.

@@ -81,8 +81,17 @@ func declaration(s sql.Source) string {
 	if len(columns) == 0 {
 		columns = []string{"id VARCHAR", "amount DOUBLE"}
 	}
-	return fmt.Sprintf("CREATE %s %s (%s) WITH (KAFKA_TOPIC = %s, VALUE_FORMAT = %s)", strings.ToUpper(kindOf(s.Table)),
-		syntax.QuoteName(s.Name), strings.Join(columns, ", "), syntax.QuoteString(s.Topic), syntax.QuoteString(s.ValueFormat))
+	with := fmt.Sprintf("KAFKA_TOPIC = %s, VALUE_FORMAT = %s", syntax.QuoteString(s.Topic), syntax.QuoteString(s.ValueFormat))
+	for _, p := range [][2]string{{"KEY_FORMAT", s.KeyFormat}, {"TIMESTAMP", s.Timestamp}, {"TIMESTAMP_FORMAT", s.TimestampFormat}} {
+		if p[1] != "" && p != [2]string{"KEY_FORMAT", "KAFKA"} && len(s.Columns) > 0 {
+			with += fmt.Sprintf(", %s = %s", p[0], syntax.QuoteString(p[1]))
+		}
+	}
+	if s.Unwrapped && len(s.Columns) > 0 {
+		with += ", WRAP_SINGLE_VALUE = false"
+	}
+	return fmt.Sprintf("CREATE %s %s (%s) WITH (%s)", strings.ToUpper(kindOf(s.Table)), syntax.QuoteName(s.Name), strings.Join(columns, ", "),
+		with)
 }
 
 // written finds a property of WITH.

@@ -24,7 +24,11 @@ func (r recipe) compile(env sql.Env) (*sql.Plan, error) {
 		return nil, fmt.Errorf("its text has %d statements", len(all))
 	}
 	env.Source = r.source
-	return sql.Compile(all[0], env, sql.Options{App: r.App, Latest: r.Latest, Topic: r.Topic})
+	return sql.Compile(all[0], env, r.options())
+}
+
+func (r recipe) options() sql.Options {
+	return r.Settings.options(sql.Options{App: r.App, Latest: r.Latest, Topic: r.Topic, Revision: r.Revision})
 }
 
 func (r recipe) source(n syntax.Name) (sql.Source, error) {
@@ -38,6 +42,7 @@ func (r recipe) source(n syntax.Name) (sql.Source, error) {
 type candidate struct {
 	query
 	graph *plan.Graph
+	env   sql.Env
 }
 
 // begin binds the statement of a new query.
@@ -45,7 +50,10 @@ func (b *binder) begin(st syntax.Statement, sink, into syntax.Name) (*candidate,
 	r, number := &resolver{binder: b, use: lasting, into: into}, b.draft.given+1
 	q := query{ID: queryID(st, number), owner: b.owner}
 	q.recipe = recipe{Statement: st.Span().Text, App: appName(sink.Text, number), Latest: b.properties[offsetReset] == "latest"}
-	p, err := sql.Compile(st, r.env(), sql.Options{App: q.App, Latest: q.Latest})
+	if err := b.revise(&q.recipe); err != nil {
+		return nil, err
+	}
+	p, err := sql.Compile(st, r.env(), q.options())
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +64,35 @@ func (b *binder) begin(st syntax.Statement, sink, into syntax.Name) (*candidate,
 	if into == (syntax.Name{}) {
 		q.Named = q.Sink.Topic
 	}
-	return &candidate{q, p.Topology.Graph()}, nil
+	return &candidate{q, p.Topology.Graph(), r.env()}, nil
+}
+
+// revise gives a new query its settings, and the newest revision that all members compile alike.
+func (b *binder) revise(r *recipe) error {
+	r.Settings = b.settings()
+	err := b.ports.KnowRevisions()
+	switch {
+	case err == nil:
+		r.Revision = sql.NewestRevision
+	case r.Settings != settings{}:
+		return notYet{err}
+	default:
+		b.remark("a member has an earlier build, so the query is planned as in 0.2.0, and stays so")
+	}
+	return nil
+}
+
+// planLike gives a candidate the revision of a query, and what that knew of its sources, if it then keeps the same state.
+func (n *candidate) planLike(old *query) {
+	r := n.recipe
+	r.Revision, r.Inputs = old.Revision, slices.Clone(r.Inputs)
+	for i, s := range r.Inputs {
+		was, _ := named(old.Inputs, syntax.Name{Text: s.Name})
+		r.Inputs[i].Hashed = was.Hashed
+	}
+	if p, err := r.compile(n.env); err == nil && p.State == old.State {
+		n.recipe, n.State, n.graph = r, p.State, p.Topology.Graph()
+	}
 }
 
 // writeTo has a query write into a topic, whichever its statement names.
@@ -70,6 +106,9 @@ func (q *query) follow(old *query) {
 
 // canFollow says why a candidate cannot go on where a query is; "" where it can.
 func (n *candidate) canFollow(old *query) string {
+	if n.State != old.State {
+		n.planLike(old)
+	}
 	if n.State != old.State {
 		return "keeps another state"
 	}
@@ -169,9 +208,9 @@ func (b *binder) inherit(n *candidate, old *query) {
 	switch {
 	case old == nil || b.draft.queries[old.App] != nil:
 	case old.Statement == n.Statement && sameSources(old.Inputs, n.Inputs):
-		latest := n.Latest
+		latest, set := n.Latest, n.Settings
 		n.query = *old
-		n.Latest, n.Paused, n.owner = latest, "", b.owner
+		n.Latest, n.Settings, n.Paused, n.owner = latest, set, "", b.owner
 	case n.canFollow(old) == "":
 		n.follow(old)
 	}
@@ -179,7 +218,7 @@ func (b *binder) inherit(n *candidate, old *query) {
 
 func sameSources(a, b []sql.Source) bool {
 	return slices.EqualFunc(a, b, func(a, b sql.Source) bool {
-		a.Partitions = b.Partitions
+		a.Partitions, a.Hashed = b.Partitions, b.Hashed
 		return reflect.DeepEqual(a, b)
 	})
 }

@@ -3,9 +3,12 @@ package statements
 import (
 	"context"
 	"errors"
+	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
+	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -105,6 +108,8 @@ func (b *binder) session(all []syntax.Statement) (transient.Query, error) {
 	}
 	e := b.engine
 	q := transient.Query{Statement: last, Who: b.who, Port: b.port, Querier: e.ports.Querier, Keeper: e.keeper}
+	q.Options, q.StreamTime = b.trialOptions(), e.streamTime
+	q.Upstream = solo.Upstream{Writers: e.Writers, Port: e.ports.Port, Who: inside}
 	if reset, ok := b.properties[offsetReset]; ok {
 		earliest := reset == "earliest"
 		q.Earliest = &earliest
@@ -137,14 +142,18 @@ func (b *binder) sessionEnv(s *syntax.Select) (sql.Env, error) {
 		err = errors.Join(err, refused)
 	}
 	if err == nil && len(b.step.result.Notes) > 0 { // a query that is refused declares nothing
-		_, err = sql.Compile(s, env, trialOptions)
+		_, err = sql.Compile(s, env, b.trialOptions())
 	}
 	env.Source = recipe{Inputs: r.inputs}.source
 	return env, err
 }
 
 // trialOptions are those of a SELECT that does not run.
-var trialOptions = sql.Options{App: "sql-explained", Emit: func(string, row.Row, bool) error { return nil }}
+func (b *binder) trialOptions() sql.Options {
+	return b.settings().options(sql.Options{App: "sql-explained", Revision: sql.NewestRevision, Emit: func(string, row.Row, bool) error {
+		return nil
+	}})
+}
 
 // printed spells the topic of a PRINT as it is called. The name of a stream or a table stands for its topic, where there is no other.
 func (b *binder) printed(p *syntax.Print) (*syntax.Print, error) {
@@ -169,4 +178,18 @@ func (e *Engine) keeper(table sql.Source) *sql.Plan {
 		return nil
 	}
 	return h.plan
+}
+
+// streamTime is the highest stream time of the tasks of a query; false where one has not told its own.
+func (e *Engine) streamTime(name string) (highest time.Time, ok bool) {
+	r, err := e.ports.Port.App(inside, name)
+	for _, t := range r.Tasks {
+		if t.State != app.TaskRunning {
+			return highest, false
+		}
+		if t.Clock != nil && t.Clock.StreamTimeMs > highest.UnixMilli() {
+			highest = time.UnixMilli(t.Clock.StreamTimeMs)
+		}
+	}
+	return highest, err == nil && !highest.IsZero()
 }

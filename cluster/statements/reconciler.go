@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/sql"
 )
 
@@ -25,9 +26,10 @@ type hosted struct {
 	plan     *sql.Plan // nil: it does not compile here
 	failures *failures
 
-	held    atomic.Pointer[string] // the right that its owner lacks
-	trouble atomic.Pointer[string] // why it does not compile, or what has ended its last run
-	running atomic.Bool            // Run has been called, and has not returned
+	held      atomic.Pointer[string] // the right that its owner lacks
+	suspected atomic.Pointer[string] // why it waits after deaths of the node; nil or empty: it does not
+	trouble   atomic.Pointer[string] // why it does not compile, or what has ended its last run
+	running   atomic.Bool            // Run has been called, and has not returned
 }
 
 func (h *hosted) runs() bool { return h.running.Load() && h.held.Load() == nil }
@@ -86,8 +88,16 @@ func (e *Engine) compileAll(c *catalog) {
 		}
 		all[q.App] = h
 	}
+	writers := map[string][]*plan.Graph{}
+	for _, q := range c.live(func(q *query) bool { return all[q.App].plan != nil }) {
+		writers[q.Sink.Topic] = append(writers[q.Sink.Topic], all[q.App].plan.Topology.Graph())
+	}
+	e.writers.Store(&writers)
 	e.hosted.Store(&all)
 }
+
+// Writers lists the plans of the persistent queries that write a topic, also of those that are paused. It does not block.
+func (e *Engine) Writers(topic string) []*plan.Graph { return (*e.writers.Load())[topic] }
 
 // steer ends the runs that are not wanted, and begins those that are. A query begins when its former run is over.
 func (e *Engine) steer(c *catalog, runs map[string]*run) {
@@ -172,6 +182,11 @@ func (e *Engine) runOnce(ctx context.Context, q *query, h *hosted) error {
 		}
 	}
 	h.trouble.Store(nil)
+	end, err := e.admit(ctx, h)
+	if err != nil {
+		return err
+	}
+	defer end()
 	h.running.Store(true)
 	defer h.running.Store(false)
 	if err := e.ports.Run(ctx, h.plan.Topology); err != nil {

@@ -51,7 +51,7 @@ func TestRefusals(t *testing.T) {
 			"INSERT INTO sales SELECT * FROM b":                     "would come back",
 			"SET 'auto.ofset.reset' = 'latest'":                     "did you mean auto.offset.reset?",
 			"SET 'auto.offset.reset' = 'now'":                       "'earliest' or 'latest'",
-			"UNSET 'x'":                                             "the only one is",
+			"UNSET 'x'":                                             "there are auto.offset.reset",
 			"SELECT * FROM sales":                                   "sent alone",
 			"DESCRIBE FUNCTION uper":                                "did you mean UPPER?",
 			"SHOW STREAMS -- \xff":                                  "UTF-8",
@@ -113,8 +113,8 @@ func TestReports(t *testing.T) {
 		w.gives("SELECT * FROM totals", `["r",1]`)
 		d := w.do("DESCRIBE sales EXTENDED")
 		w.equal(fmt.Sprint(d.Sources[0].Readers, d.Sources[0].Writers), "[CTAS_TOTALS_1] [INSERTQUERY_2]")
-		w.equal(fmt.Sprint(d.Sources[0].Records, len(d.Queries)), "1 2")
-		w.equal(d.Sources[0].RecordsPerSecond*60, "1")
+		w.equal(fmt.Sprint(d.Sources[0].Records, len(d.Queries)), "2 2") // offsets: the record and its transaction's marker
+		w.equal(d.Sources[0].RecordsPerSecond*60, "2")
 		x = w.do("EXPLAIN CTAS_TOTALS_1").Queries[0]
 		w.has(x.Plan, "statement:1")
 		w.has(x.Diagram, "sales", "totals")

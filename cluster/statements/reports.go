@@ -151,6 +151,9 @@ func (b *binder) queryReports(ctx context.Context, queries []*query, extended bo
 		}
 		h := b.engine.hosting(q)
 		r.State, r.Why = stateOf(q, h, apps[q.App])
+		if r.Degraded = apps[q.App].Degraded; !b.owns(q.owner) {
+			r.Degraded = r.Degraded.Public()
+		}
 		if extended && h != nil && h.plan != nil {
 			r.draw(h.plan)
 			b.engine.measure(ctx, &r, h)
@@ -172,6 +175,10 @@ func (e *Engine) measure(ctx context.Context, r *QueryReport, h *hosted) {
 	r.LagRecords, r.Failures = d.LagRecords, h.failures.list()
 	for _, t := range d.Tasks {
 		r.Late, r.Skipped = r.Late+t.Late, r.Skipped+t.Skipped
+		r.Unmatched, r.Misplaced = r.Unmatched+t.Unmatched, r.Misplaced+t.Misplaced
+		if t.Clock != nil {
+			r.Watermarks = append(r.Watermarks, Watermark{Task: t.Task.Task, TimeMs: t.Clock.StreamTimeMs, HeldBy: t.Clock.HeldBy.String()})
+		}
 	}
 }
 
@@ -194,7 +201,7 @@ func (b *binder) explain(x *syntax.Explain) error {
 		})
 		return err
 	}
-	r, options := &resolver{binder: b}, trialOptions
+	r, options := &resolver{binder: b}, b.trialOptions()
 	if i, ok := x.Statement.(*syntax.Insert); ok {
 		r.into = i.Into
 	}

@@ -8,15 +8,20 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
+	"github.com/millstream-io/millstream/topology/sql"
 	"github.com/millstream-io/millstream/topology/sql/format"
 )
 
 // sampleRecords is how many of the newest records tell the columns of a topic.
 const sampleRecords = 100
+
+// fitTime is how long a declaration waits for the records that it is checked against.
+const fitTime = 5 * time.Second
 
 // sampler finds the columns of topics for one request, each once. It asks for no right.
 type sampler struct {
@@ -24,6 +29,7 @@ type sampler struct {
 	client  *client.Client
 	formats format.Formats
 	known   map[string]sample
+	records map[string][]sql.Record // by topic
 }
 
 // sample is what the values of a topic hold. Where it has no columns, from says what is missing.
@@ -33,7 +39,7 @@ type sample struct {
 }
 
 func (e *Engine) sampler(ctx context.Context) *sampler {
-	return &sampler{ctx: ctx, client: e.ports.Client, formats: e.formats, known: map[string]sample{}}
+	return &sampler{ctx: ctx, client: e.ports.Client, formats: e.formats, known: map[string]sample{}, records: map[string][]sql.Record{}}
 }
 
 // values reads a topic as a format says, or with guess as the schema that it has.
@@ -67,7 +73,11 @@ func (s *sampler) find(topic, name string, guess bool) (sample, error) {
 	if name != "JSON" {
 		return sample{}, fmt.Errorf("records of format %s do not name them", name)
 	}
-	values, err := s.newest(topic)
+	records, err := s.newest(topic, requestTime)
+	var values [][]byte
+	for _, r := range records {
+		values = append(values, r.Value)
+	}
 	if err != nil || len(values) == 0 {
 		return sample{from: "neither a schema nor a record"}, err
 	}
@@ -85,9 +95,12 @@ func (s *sampler) lookUp(f format.Registered, topic string, isKey bool) (format.
 	return f.Lookup(ctx, topic, isKey)
 }
 
-// newest reads the newest values of a topic that are not null, the oldest of them first.
-func (s *sampler) newest(topic string) ([][]byte, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, requestTime)
+// newest reads the newest records of a topic whose values are not null, the oldest of them first.
+func (s *sampler) newest(topic string, within time.Duration) ([]sql.Record, error) {
+	if records, ok := s.records[topic]; ok {
+		return records, nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, within)
 	defer cancel()
 	if _, err := s.client.Topic(ctx, topic); errors.Is(err, fault.UnknownTopicOrPartition) { // an earlier statement is to make it
 		return nil, nil
@@ -104,15 +117,18 @@ func (s *sampler) newest(topic string) ([][]byte, error) {
 		polled, err = k.Poll(ctx)
 		for _, r := range polled {
 			if r.Value != nil {
-				kept = append(kept, client.Record{TimestampMs: r.TimestampMs, Value: bytes.Clone(r.Value)})
+				kept = append(kept, client.Record{TimestampMs: r.TimestampMs, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
 			}
 		}
 		slices.SortStableFunc(kept, func(a, b client.Record) int { return cmp.Compare(a.TimestampMs, b.TimestampMs) })
 		kept = slices.Delete(kept, 0, max(0, len(kept)-sampleRecords))
 	}
-	values := make([][]byte, len(kept))
+	records := make([]sql.Record, len(kept))
 	for i, r := range kept {
-		values[i] = r.Value
+		records[i] = sql.Record{Key: r.Key, Value: r.Value}
 	}
-	return values, err
+	if err == nil {
+		s.records[topic] = records
+	}
+	return records, err
 }

@@ -35,6 +35,12 @@ func stateOf(q *query, h *hosted, r app.Report) (state, why string) {
 	if why := h.held.Load(); why != nil {
 		return Paused, *why
 	}
+	if why := h.suspected.Load(); why != nil && *why != "" {
+		if slices.ContainsFunc(r.Tasks, func(t app.Task) bool { return t.State == app.TaskRunning }) {
+			return Running, "on other nodes only: " + *why
+		}
+		return Paused, *why
+	}
 	if why := h.trouble.Load(); why != nil {
 		return Failing, *why
 	}

@@ -37,7 +37,7 @@ type slot struct {
 	mu      sync.Mutex
 	began   time.Time     // of the life that runs; zero: none does
 	before  runner.Status // when that began
-	held    string        // the right that it waits for
+	held    string        // why it is paused although nobody has asked for that
 	samples [2]sample     // the older first
 
 	// What has kept a webhook from taking records.
@@ -163,6 +163,7 @@ func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
 	defer s.mu.Unlock()
 	p := s.progress.Status()
 	t.TaskState = report.TaskState{Reason: s.held, Records: p.Out, DeadLetters: p.Dead, LastRecord: p.LastRecord, Figures: p.Figures}
+	t.Degraded = p.Degraded.AsOf(now)
 	t.Opening = !s.began.IsZero() && !p.Opened
 	if p.LastDead != "" {
 		t.LastError = "dead letter: " + p.LastDead

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/millstream-io/millstream/cluster/crashloop"
+
 	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
@@ -18,13 +20,19 @@ func (w *Worker) live(ctx context.Context, l connector.Life) connector.Outcome {
 	if w.catalog().wishes[d.name].Generation != d.Generation {
 		return connector.Outcome{} // the actor is about to hear of it, and the status may say so already
 	}
+	slot := w.board.slot(d, l.Task)
+	attempt, err := w.admit(ctx, d, l.Task, slot)
+	if err != nil {
+		return connector.Outcome{}
+	}
 	running, end := context.WithCancel(ctx)
 	defer end()
-	p, slot := w.newPermit(d.owner, end), w.board.slot(d, l.Task)
+	p := w.newPermit(d.owner, end)
 	s := p.prepare(d)
 	log := w.logger(s).With("task", l.Task)
 	slot.begin(w.ports.Now())
-	err := guarded(func() error { return w.run(running, l, p, slot) })
+	err = guarded(func() error { return w.run(running, l, p, slot, attempt) })
+	attempt.End()
 	outcome := connector.Outcome{Advanced: slot.end()}
 	switch lacks, why := p.lacking(); {
 	case ctx.Err() != nil:
@@ -54,7 +62,7 @@ func (p *permit) prepare(d *defined) *setup {
 	return p.setup
 }
 
-func (w *Worker) run(ctx context.Context, l connector.Life, p *permit, slot *slot) error {
+func (w *Worker) run(ctx context.Context, l connector.Life, p *permit, slot *slot, attempt *crashloop.Attempt) error {
 	s := p.setup
 	if err := invalid(s.problems); err != nil {
 		if s.referring { // somebody may mend the file
@@ -69,10 +77,11 @@ func (w *Worker) run(ctx context.Context, l connector.Life, p *permit, slot *slo
 	watching, stop := context.WithCancel(ctx)
 	defer func() { stop(); watcher.Wait() }()
 	watcher.Go(func() { p.watch(watching) })
+	watcher.Go(func() { w.endWhenIdle(watching, attempt, slot) })
 
 	life := s.life(w.ports.Port, w.task(s, l.Task, l.Spec.(*defined).Tasks))
 	life.Epoch, life.Producer, life.Peers, life.Retired = l.Epoch, host.Producer(l.Producer), producers(l.Peers), producers(l.Retired)
-	life.Allow, life.Progress = p.allow, &slot.progress
+	life.Allow, life.Progress, life.Committed = p.allow, &slot.progress, attempt.End
 	life.Task.Logger.Debug("task begins", "epoch", l.Epoch)
 	return runner.Run(ctx, life)
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
+
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/cluster/caller"
@@ -113,7 +115,7 @@ func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Statu
 		if task.State == report.Paused && d.Wish == report.Running {
 			s.Connector.State, s.Connector.Reason = report.Paused, task.Reason
 		}
-		s.Tasks = append(s.Tasks, task)
+		s.Tasks, s.Degraded = append(s.Tasks, task), s.Degraded.Plus(task.Degraded)
 	}
 	if len(s.Tasks) > 0 {
 		s.Connector.WorkerID = cmp.Or(s.Tasks[0].WorkerID, s.Connector.WorkerID)
@@ -136,6 +138,10 @@ func (w *Worker) taskState(t *placement.Table, d *defined, n int, heard map[reco
 	}
 	is := heard[on][d.name][n]
 	s := is.TaskState
+	s.Degraded = app.Degraded{}
+	for _, t := range heard { // also from where it lived before
+		s.Degraded = s.Degraded.Plus(t[d.name][n].Degraded)
+	}
 	switch {
 	case placed && is.Placed:
 	case placed && heard[on] == nil:

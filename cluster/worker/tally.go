@@ -31,7 +31,7 @@ func Tallies(w *Worker) []Tally {
 		}
 		tasks := w.board.tasks(now, d, false)
 		for _, n := range slices.Sorted(maps.Keys(tasks)) {
-			if is := tasks[n]; is.Placed {
+			if is := tasks[n]; is.Placed || d.Way == wayWebhook && is.Degraded.Records > 0 {
 				is.ID = n
 				t.Here = append(t.Here, is.TaskState)
 			}

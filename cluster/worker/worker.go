@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/crashloop"
+
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/connector"
 	"github.com/millstream-io/millstream/cluster/broker"
@@ -65,6 +67,8 @@ type Ports struct {
 	// LetIn says whether a login still holds.
 	LetIn func(*caller.Principal) error
 	Note  func(audit.Event)
+
+	CrashLoop *crashloop.Guard
 
 	Logger *slog.Logger
 	Now    func() time.Time

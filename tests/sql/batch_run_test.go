@@ -100,7 +100,7 @@ func compileBatch(t *testing.T, statement string) *sql.Plan {
 	}
 	all, err := syntax.Parse(statement)
 	must(statement, err)
-	plan, err := sql.Compile(all[0], env, sql.Options{App: "batch"})
+	plan, err := sql.Compile(all[0], env, sql.Options{App: "batch", Revision: sql.NewestRevision})
 	must(statement, err)
 	return plan
 }

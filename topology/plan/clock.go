@@ -25,7 +25,31 @@ type Clock struct {
 	// last of them.
 	Ahead     int64
 	LastAhead TimedRecord
+
+	// Newest is the highest event time that the task has read. StreamTime, its watermark, is lower while an input holds it back.
+	Newest time.Time
+	// HeldBy is the input that holds the watermark back, or that records wait for. It is the zero value where none does.
+	HeldBy Hold
 }
+
+// Hold is an input partition that a task waits for. It may be an input of another task, further upstream.
+type Hold struct {
+	App       string // that reads it
+	Topic     string
+	Partition record.Partition
+	Reason    HoldReason
+}
+
+// HoldReason says why a task waits for an input.
+type HoldReason string
+
+// The reasons.
+const (
+	HoldOldest    HoldReason = "oldest input"    // it has the lowest event time of the inputs that are not idle
+	HoldPending   HoldReason = "pending results" // its task still has older results to emit, such as open windows
+	HoldTable     HoldReason = "table"           // records of a stream wait until this table is read
+	HoldAlignment HoldReason = "alignment"       // the task is far ahead of it, and pauses
+)
 
 // Clocked is an Instance that can explain its stream time.
 type Clocked interface {

@@ -12,3 +12,9 @@ const (
 	HeaderPartition = "millstream-partition" // its partition, decimal
 	HeaderOffset    = "millstream-offset"    // its offset, decimal
 )
+
+// Headers of a dead letter that the dead-letter topic would not take as it was. Values are decimal.
+const (
+	HeaderTimestamp = "millstream-timestamp" // the record's own timestamp in milliseconds; the letter has the time of writing
+	HeaderSize      = "millstream-size"      // the bytes that its key and value had before they were truncated
+)

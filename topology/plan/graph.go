@@ -17,7 +17,13 @@ type Graph struct {
 
 	// IdleAfter is how long nothing has to come to a task before its stream time goes on with the clock; 0: it does not.
 	IdleAfter time.Duration
+	// IdleInputsAfter is how long a partition that is read to its end has to be silent before it holds no watermark back; 0: the default.
+	IdleInputsAfter time.Duration
+	// MaxAhead is how far ahead of the clock a record may be and still move stream time; 0: any distance.
+	MaxAhead time.Duration
 
+	// MaxRecordBytes is how much one input record may write to topics and stores; 0: any amount.
+	MaxRecordBytes int
 	// Standbys is how many each task with changelogs is to have; 0: what the cluster gives, below 0: none.
 	Standbys int
 
@@ -58,6 +64,8 @@ type Node struct {
 	// Follows marks the sources of a foreign-key join, over which two sub-topologies feed each other. Their topics take the
 	// number of partitions of those that they meet, and a task does not wait for their records to keep the order of time.
 	Follows bool
+
+	Timing Timing
 }
 
 // Start says where a task begins to read a topic in which it has committed no offset yet.

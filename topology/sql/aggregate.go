@@ -23,7 +23,7 @@ func (p *planner) aggregate(f flow) stream {
 	var changes stream
 	switch add, narrow := g.adder(false), g.narrower(); {
 	case p.from[0].Table:
-		keyOf := keyOf(g.keyTypes, g.keys)
+		keyOf := p.keyOf(g.keyTypes, g.keys)
 		grouped := topology.GroupTableBy(f.table, keys, func(k key, r row.Row) (key, row.Row) { return keyOf(k, r), narrow(r) })
 		changes = p.having(topology.AggregateTable(grouped.WithValue(packed(g.arguments.width)), begin, add, g.adder(true), p.groups()))
 	case p.Window == nil:
@@ -37,7 +37,7 @@ func (p *planner) aggregate(f flow) stream {
 		if err != nil {
 			return nil, err
 		}
-		return evaluate(p.outputs, frame), nil
+		return p.project(frame)
 	})
 }
 
@@ -52,7 +52,7 @@ func (p *planner) grouped(f flow, narrow func(row.Row) row.Row) topology.Grouped
 	g, s := p.grouping, f.stream
 	keyed := len(g.texts) == 1 && slices.Contains(f.keyedBy, g.texts[0])
 	if !keyed {
-		s = topology.SelectKey(s, keys, keyOf(g.keyTypes, g.keys))
+		s = topology.SelectKey(s, keys, p.keyOf(g.keyTypes, g.keys))
 	}
 	if s = topology.MapValues(s, narrow).WithSerdes(keys, packed(g.arguments.width)); keyed {
 		p.kept.spread = f.spread
@@ -78,7 +78,7 @@ func (p *planner) windowed(grouped topology.Grouped[key, row.Row], begin func() 
 		storeOpts = append(storeOpts, o)
 	}
 	store := topology.WindowKV[key, row.Row](groupsStore, keys, packed(g.state.width), storeOpts...)
-	p.kept.store, p.kept.windowed = windowStore{store}, true
+	p.kept.store, p.kept.windowed, p.kept.windows = windowStore{store}, true, g.windows()
 	var opts []topology.Option
 	if p.Emit == syntax.EmitFinal {
 		opts, p.kept = append(opts, topology.EmitFinal()), nil // the store has results that are not final
@@ -124,6 +124,7 @@ func (g *grouping) adder(remove bool) func(_ key, arguments, state row.Row) row.
 		if state == nil {
 			state = make(row.Row, g.state.width)
 		}
+		arguments = g.q.meter(arguments)
 		for _, p := range parts {
 			p.apply(state[p.from:p.to], arguments)
 		}
@@ -158,17 +159,18 @@ func (g *grouping) frameOf(k key, state row.Row) (_ row.Row, err error) {
 // passes reports whether HAVING keeps a group.
 func (g *grouping) passes(k key, startMs int64, state row.Row) bool {
 	if !g.beyond {
-		return g.having.Eval(state).True()
+		return g.having.Eval(g.q.meter(state)).True()
 	}
 	frame, err := g.frame(k, startMs, state)
-	return err == nil && g.having.Eval(frame).True()
+	return err == nil && g.having.Eval(g.q.meter(frame)).True()
 }
 
 // present makes the result of a stored state; nil where HAVING does not keep it.
 func (g *grouping) present(k key, startMs int64, state row.Row) row.Row {
 	frame, err := g.frame(k, startMs, state)
-	if err != nil || g.having != nil && !g.having.Eval(frame).True() {
+	if err != nil || g.having != nil && !g.having.Eval(g.q.meter(frame)).True() {
 		return nil
 	}
-	return evaluate(g.q.outputs, frame)
+	r, _ := g.q.project(frame) // one that is too wide was not written either
+	return r
 }

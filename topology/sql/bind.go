@@ -14,10 +14,11 @@ import (
 // query is a SELECT whose names are known.
 type query struct {
 	*syntax.Select
-	env   Env
-	from  from
-	items []item // without stars; those of the statement, then the parts of the key that it leaves out
-	shown int    // how many are of the statement
+	env      Env
+	revision int // see Options
+	from     from
+	items    []item // without stars; those of the statement, then the parts of the key that it leaves out
+	shown    int    // how many are of the statement
 
 	// What the latest binding has made.
 	errs     []error
@@ -26,6 +27,7 @@ type query struct {
 	where    *expr.Compiled
 	grouping *grouping // nil: it has no aggregates
 	outputs  []expr.Compiled
+	builders int // expressions whose results can be large
 }
 
 // item is a column of the result.
@@ -38,12 +40,15 @@ type item struct {
 }
 
 // newQuery finds the sources and the items of a SELECT, and binds it for the first time.
-func newQuery(s *syntax.Select, env Env) (*query, error) {
+func newQuery(s *syntax.Select, env Env, revision int) (*query, error) {
 	f, err := readFrom(s, env)
 	if err != nil {
 		return nil, err
 	}
-	q := &query{Select: s, env: env, from: f}
+	q := &query{Select: s, env: env, from: f, revision: revision}
+	for _, in := range f.inputs() {
+		in.revision = revision
+	}
 	if err := q.readItems(); err != nil {
 		return nil, err
 	}
@@ -66,7 +71,7 @@ func (q *query) settle() error {
 }
 
 func (q *query) bind() error {
-	q.errs, q.joins, q.outputs = nil, nil, nil
+	q.errs, q.joins, q.outputs, q.builders = nil, nil, nil, 0
 	for i := range q.Joins {
 		q.joins = append(q.joins, q.bindJoin(i))
 	}
@@ -107,7 +112,7 @@ func (q *query) refuse(at syntax.Pos, format string, args ...any) {
 }
 
 func (q *query) scope(resolve func(syntax.Expr) (expr.Compiled, bool, error)) expr.Scope {
-	return expr.Scope{Resolve: resolve, Failed: q.failed, Functions: q.env.Functions}
+	return expr.Scope{Resolve: resolve, Failed: q.failed, Functions: q.env.Functions, Builds: func() { q.builders++ }}
 }
 
 // compile notes an error and goes on, so that all of them are told together. The type is row.Unknown then.

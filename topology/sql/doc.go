@@ -7,8 +7,8 @@
 // only those.
 //
 // Invariants:
-//   - The same statement over the same sources gives the same stores and repartition topics, with the same bytes in them, in every
-//     build: statements are stored as text.
+//   - The same statement of the same revision over the same sources gives the same stores and repartition topics, with the same
+//     bytes in them, in every build: statements are stored as text.
 //   - Plan.State names all that those bytes mean.
 //   - Keys within a topology have one encoding for each type, whatever the formats of its topics.
 //

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// defaultGrace is long, because partitions of one topic are replayed at different speeds.
+	// defaultGrace is that of ksqlDB.
 	defaultGrace = 24 * time.Hour
 	// maxOverlap bounds in how many hopping windows a record is.
 	maxOverlap = 10_000
@@ -190,7 +190,11 @@ func (g *grouping) aggregate(call *syntax.Call, text string) (expr.Compiled, err
 	a, ok := g.aggregates[text]
 	if !ok {
 		var err error
-		if a, err = expr.BindAggregate(call, g.q.scope(g.inArguments)); err != nil {
+		scope := g.q.scope(g.inArguments)
+		if g.mixesPartitions() {
+			scope.Origin = g.origin
+		}
+		if a, err = expr.BindAggregate(call, scope); err != nil {
 			return expr.Compiled{}, err
 		}
 		if g.q.from[0].Table && a.Remove == nil {
@@ -201,6 +205,24 @@ func (g *grouping) aggregate(call *syntax.Call, text string) (expr.Compiled, err
 	}
 	from := g.state.place(text, a.Width)
 	return expr.Compiled{Type: a.Type, Eval: func(r row.Row) row.Value { return a.Result(r[from : from+a.Width]) }}, nil
+}
+
+// mixesPartitions reports whether the rows of a group may come from several partitions of a stream, and are told apart by these.
+func (g *grouping) mixesPartitions() bool {
+	q, first := g.q, g.q.from[0]
+	return q.revision > 0 && !first.Table && (len(q.Joins) > 0 || len(g.texts) > 1 || !slices.Contains(first.ownKey(), g.texts[0]))
+}
+
+// origin has the partition, the offset and the time of each record among the arguments.
+func (g *grouping) origin() expr.Origin {
+	first := g.q.from[0]
+	read := func(name string) expr.Compiled {
+		column := len(first.Columns) + slices.Index(first.names[len(first.Columns):], name)
+		text, t := first.canonical(column), first.all[column].Type
+		g.columns[text] = expr.Column(first.used.place(first.part(column), 1), t)
+		return expr.Column(g.arguments.place(text, 1), t)
+	}
+	return expr.Origin{Partition: read(rowPartition), Offset: read(rowOffset), Time: read(rowTime)}
 }
 
 func (g *grouping) inArguments(e syntax.Expr) (expr.Compiled, bool, error) {

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
 	"github.com/millstream-io/millstream/topology/sql/format"
 	"github.com/millstream-io/millstream/topology/sql/row"
-	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
 // The columns that rows have without a declaration. One that is declared with such a name comes first.
@@ -38,15 +38,17 @@ type input struct {
 	parts []string     // of all, as a layout names them
 	used  layout
 
-	records *stream
-	readKey format.Reader // into a row of the key columns; nil: there are none
+	revision int
+	unwrap   *unwrapper // nil: the keys cannot be wrapped
+	records  *stream
+	readKey  format.Reader // into a row of the key columns; nil: there are none
 }
 
 func newInput(s Source, formats format.Formats) (in *input, err error) {
 	if err := s.Check(formats); err != nil {
 		return nil, err
 	}
-	in = &input{Source: s}
+	in = &input{Source: s, unwrap: newUnwrapper(s, formats)}
 	for _, c := range s.Columns {
 		in.all = append(in.all, c.Column)
 	}
@@ -126,9 +128,10 @@ func (in *input) open(b *topology.Builder, formats format.Formats, latest bool) 
 	}
 	values := &formatted{width: in.used.width, read: read, lone: -1}
 	topic := topology.NewTopic[key, row.Row](in.Topic, keys, values)
-	if c, clock, _ := in.clock(); clock != nil {
-		topic = timed(topic, values, c.Name, in.used.find(in.part(slices.Index(in.names, c.Name))), clock)
+	if in.unwrap != nil && in.revision > 0 {
+		topic.Key = unwrappingKeys{unwrapper: in.unwrap}
 	}
+	topic, checkTime := in.timed(topic, values)
 	var opts []topology.SourceOption
 	if latest {
 		opts = append(opts, topology.FromLatest())
@@ -137,32 +140,57 @@ func (in *input) open(b *topology.Builder, formats format.Formats, latest bool) 
 	if fill := in.filler(); fill != nil {
 		s = topology.TryMapValues(s, fill)
 	}
+	if checkTime != nil {
+		s = topology.TryMapValues(s, checkTime)
+	}
 	s = s.WithSerdes(keys, packed(in.used.width))
 	in.records = &s
 	return s, nil
 }
 
-// timed takes event time from a column. A record without one there does not decode: its own time would put it into any window.
-func timed(
-	t topology.Topic[key, row.Row], values *formatted, column string, slot int, clock func(row.Value) (int64, bool),
-) topology.Topic[key, row.Row] {
-	read := values.read
-	values.read = func(b []byte, dst row.Row) error {
-		if err := read(b, dst); err != nil {
-			return err
-		}
-		if ms, ok := clock(dst[slot]); !ok || ms < 0 {
-			return fmt.Errorf("column %s is the TIMESTAMP, and has no time from 1970 on that can be read", syntax.QuoteName(column))
+// timed takes event time from the TIMESTAMP column, if there is one. A record without a time there is an error: its own time would put it
+// into any window. That of a key column is found by check, which may be nil, once the key is in the row.
+func (in *input) timed(
+	t topology.Topic[key, row.Row], values *formatted,
+) (_ topology.Topic[key, row.Row], check func(context.Context, record) (row.Row, error)) {
+	c, clock, _ := in.clock()
+	if clock == nil {
+		return t, nil
+	}
+	column := slices.Index(in.names, c.Name)
+	slot, keyColumns, read := in.used.find(in.part(column)), in.keyColumns(), values.read
+	usable := func(r row.Row) error {
+		if ms, ok := clock(r[slot]); !ok || ms < 0 {
+			return noTime(c.Name)
 		}
 		return nil
 	}
-	return t.EventTime(func(r record) time.Time {
-		if r.NullValue {
-			return time.Time{}
+	if c.Key {
+		check = func(_ context.Context, r record) (row.Row, error) { return r.Value, usable(r.Value) }
+	} else {
+		values.read = func(b []byte, dst row.Row) error {
+			if err := read(b, dst); err != nil {
+				return err
+			}
+			return usable(dst)
 		}
-		ms, _ := clock(r.Value[slot])
+	}
+	return t.EventTime(func(r record) time.Time {
+		var v row.Value
+		switch {
+		case r.NullValue && in.Table:
+			return time.Time{}
+		case r.NullValue: // it is passed over, and must not move the time
+		case c.Key && r.Key.set:
+			if _, all, _, err := in.splitKey(r.Key, len(keyColumns)); err == nil {
+				v = all[slices.Index(keyColumns, column)]
+			}
+		default:
+			v = r.Value[slot]
+		}
+		ms, _ := clock(v)
 		return time.UnixMilli(ms)
-	})
+	}), check
 }
 
 // filler returns what adds to a decoded value what the query uses of the rest of its record; nil where that is nothing.
@@ -211,6 +239,11 @@ func (in *input) splitKey(k key, columns int) (inner key, values row.Row, startM
 	if in.WindowMs > 0 {
 		if k, startMs, err = k.cutWindow(); err != nil {
 			return k, nil, 0, err
+		}
+	}
+	if in.revision == 0 && in.unwrap != nil && !in.unwrap.text && strings.HasPrefix(k.text, "{") { // later ones have done so before
+		if values, ok := in.unwrap.value([]byte(k.text)); ok {
+			return k, values, startMs, nil
 		}
 	}
 	if columns > 0 {

@@ -133,6 +133,15 @@ func (r *relation) keyedBy() []string {
 	return nil
 }
 
+// ownKey is keyedBy for a stream. Its key column may come from the value of a record without a key, so only a column that is in the key
+// alone is known to be where it belongs.
+func (r *relation) ownKey() []string {
+	if r.plainKey() && r.Columns[r.keyColumns()[0]].OnlyInKey {
+		return r.keyedBy()
+	}
+	return nil
+}
+
 // join adds the nodes of a join.
 func (p *planner) join(left flow, i int) (flow, error) {
 	j, r := p.joins[i], p.from[i+1]
@@ -159,9 +168,9 @@ func (p *planner) join(left flow, i int) (flow, error) {
 	}
 	switch {
 	case !p.from[0].Table && j.Kind == syntax.LeftJoin:
-		out.stream = topology.LeftJoinTable(p.keyed(left, j.left, name+"-left", &out), right.table, either)
+		out.stream = topology.LeftJoinTable(p.keyed(left, j.left, name+"-left", &out), right.table, either, topology.TableFirst())
 	case !p.from[0].Table:
-		out.stream = topology.JoinTable(p.keyed(left, j.left, name+"-left", &out), right.table, both)
+		out.stream = topology.JoinTable(p.keyed(left, j.left, name+"-left", &out), right.table, both, topology.TableFirst())
 	case j.Kind == syntax.FullJoin:
 		out.table = topology.OuterJoinTables(left.table, right.table, func(l, r topology.Opt[row.Row]) row.Row {
 			return both(l.Value, r.Value)
@@ -203,18 +212,19 @@ func (f flow) has(s side) bool { return s.same && slices.Contains(f.keyedBy, s.t
 
 // keyed is a stream with the keys and the partitions that a join gives out.
 func (p *planner) keyed(f flow, s side, name string, out *flow) stream {
-	if f.has(s) && f.partitions == out.partitions {
+	if f.has(s) && f.partitions == out.partitions && !f.foreign {
 		return f.stream
 	}
 	out.spread = true
-	return p.spread(topology.SelectKey(f.stream, keys, keyOf(out.keyTypes, []expr.Compiled{s.key})), name, out.partitions)
+	return p.spread(topology.SelectKey(f.stream, keys, p.keyOf(out.keyTypes, []expr.Compiled{s.key})), name, out.partitions)
 }
 
 // keyOf returns what makes the key of a row.
-func keyOf(types keyTypes, parts []expr.Compiled) func(key, row.Row) key {
+func (q *query) keyOf(types keyTypes, parts []expr.Compiled) func(key, row.Row) key {
 	return func(_ key, r row.Row) key {
 		var room [4]row.Value
 		values := room[:0]
+		r = q.meter(r)
 		for i := range parts {
 			values = append(values, parts[i].Eval(r))
 		}

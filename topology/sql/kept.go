@@ -13,6 +13,7 @@ import (
 type kept struct {
 	store      keptStore
 	windowed   bool
+	windows    topology.Windows
 	keyTypes   keyTypes
 	keyItems   []int // the sink's column for each value of a key
 	partitions int

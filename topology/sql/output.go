@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
@@ -241,7 +242,18 @@ func (p *planner) write(results stream, o *output) {
 	case o.sink.KeyFormat != kafkaFormat || o.keyTypes.plain() == row.Unknown:
 		results = topology.TrySelectKey(results, keys, o.tableKey())
 	}
-	results.To(topology.NewTopic[key, row.Row](o.sink.Topic, keys, o.encoder.value))
+	topic := topology.NewTopic[key, row.Row](o.sink.Topic, keys, o.encoder.value)
+	if c, clock, _ := o.sink.clock(); clock != nil { // queries that read the result have this time, and need its watermark
+		slot := slices.Index(o.sink.columnNames(), c.Name)
+		topic = topic.EventTime(func(r record) time.Time {
+			if r.Value == nil {
+				return time.Time{}
+			}
+			ms, _ := clock(r.Value[slot])
+			return time.UnixMilli(ms)
+		})
+	}
+	results.To(topic)
 }
 
 // keyOrder is, for each key column of the sink, which value of the key within the topology it is.

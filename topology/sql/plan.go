@@ -1,11 +1,13 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql/expr"
@@ -38,7 +40,22 @@ type Options struct {
 	Emit func(key string, r row.Row, deleted bool) error
 	// Unread is told of the records that a *syntax.Select passes over because they cannot be read. It may be nil.
 	Unread func(e topology.RecordError)
+
+	// Revision says which stores and repartition topics the statement gets: 0 for those of 0.2.0, up to NewestRevision. A query that has
+	// run keeps its revision.
+	Revision int
+	// AtLeastOnce writes results outside of transactions: they come sooner, and some come twice after a crash.
+	AtLeastOnce bool
+	// As the options of package topology. MaxAhead is DefaultMaxAhead for 0, and has no limit below that.
+	MaxAhead, IdleAfter, IdleInputsAfter time.Duration
 }
+
+// NewestRevision repartitions what no query has written before it is joined, gives keys such as {"id":1} the declared format, and has
+// LATEST_BY_OFFSET and EARLIEST_BY_OFFSET tell the partitions of their source apart.
+const NewestRevision = 1
+
+// DefaultMaxAhead is how far ahead of the clock a record may be and still move the time of a query. Topics refuse later ones by default.
+const DefaultMaxAhead = time.Hour
 
 // Plan is a query that is ready to run. It never changes.
 type Plan struct {
@@ -66,7 +83,10 @@ func Compile(st syntax.Statement, env Env, o Options) (*Plan, error) {
 	if s == nil {
 		return nil, syntax.Errorf(st.Span().Pos, "the statement has no SELECT")
 	}
-	q, err := newQuery(s, env)
+	if o.Revision < 0 || o.Revision > NewestRevision {
+		return nil, syntax.Errorf(s.Pos, "the query has revision %d, and this build knows up to %d", o.Revision, NewestRevision)
+	}
+	q, err := newQuery(s, env, o.Revision)
 	if err != nil {
 		return nil, err
 	}
@@ -117,6 +137,7 @@ type flow struct {
 	keyTypes   keyTypes
 	partitions int
 	spread     bool // this topology has shared the keys out, not some producer
+	foreign    bool // that producer may have another partitioner
 }
 
 // stopped is the error of Options.Emit.
@@ -125,10 +146,23 @@ type stopped struct{ error }
 func (s stopped) Unwrap() error { return s.error }
 
 func (p *planner) builderOptions() []topology.BuilderOption {
-	if !p.transient {
-		return []topology.BuilderOption{topology.OnError(topology.DeadLetter.Always)}
+	o, opts := p.options, []topology.BuilderOption{topology.MaxRecordBytes(maxRecordBytes)}
+	if o.MaxAhead >= 0 {
+		opts = append(opts, topology.MaxAhead(cmp.Or(o.MaxAhead, DefaultMaxAhead)))
 	}
-	opts := []topology.BuilderOption{topology.OnError(func(_ context.Context, e *topology.RecordError) topology.Decision {
+	if o.IdleAfter > 0 {
+		opts = append(opts, topology.IdleAfter(o.IdleAfter))
+	}
+	if o.IdleInputsAfter > 0 {
+		opts = append(opts, topology.IdleInputsAfter(o.IdleInputsAfter))
+	}
+	if !p.transient && !o.AtLeastOnce {
+		opts = append(opts, topology.ExactlyOnce())
+	}
+	if !p.transient {
+		return append(opts, topology.OnError(topology.DeadLetter.Always))
+	}
+	opts = append(opts, topology.OnError(func(_ context.Context, e *topology.RecordError) topology.Decision {
 		if errors.As(e.Err, new(stopped)) {
 			return topology.Fail
 		}
@@ -136,7 +170,7 @@ func (p *planner) builderOptions() []topology.BuilderOption {
 			p.options.Unread(*e)
 		}
 		return topology.Skip
-	})}
+	}))
 	if p.Emit == syntax.EmitNone {
 		opts = append(opts, topology.UntilEnd())
 	}
@@ -173,6 +207,10 @@ func (p *planner) spread(s stream, name string, partitions int) stream {
 // results adds all nodes up to those of SELECT.
 func (p *planner) results() (_ stream, err error) {
 	first := p.from[0]
+	keep := func(_ key, r row.Row) bool { return p.where == nil || p.where.Eval(p.meter(r)).True() }
+	if first.Table && p.transient && p.Emit == syntax.EmitNone && len(p.joins) == 0 && p.grouping == nil {
+		return p.scan(first, keep)
+	}
 	var f flow
 	if first.Table {
 		f, err = p.table(first, first.keyTypes(), first.Partitions, len(p.joins) == 0 && p.grouping == nil)
@@ -185,7 +223,6 @@ func (p *planner) results() (_ stream, err error) {
 	if err != nil {
 		return stream{}, err
 	}
-	keep := func(_ key, r row.Row) bool { return p.where == nil || p.where.Eval(r).True() }
 	if p.where != nil {
 		if p.at(p.Where.Position()); first.Table {
 			p.note(p.from.canonical(p.Where)) // it says which rows are taken back when they change
@@ -206,10 +243,34 @@ func (p *planner) results() (_ stream, err error) {
 			if !keep(k, r) {
 				return nil
 			}
-			return evaluate(p.outputs, r)
+			r, _ = p.project(r) // one that is too wide was not written either
+			return r
 		}
 	}
-	return topology.MapValues(f.stream, func(r row.Row) row.Row { return evaluate(p.outputs, r) }), nil
+	return p.projected(f.stream), nil
+}
+
+// scan reads a table once without a store: a row that WHERE does not keep is a deletion, so the caller holds only the result.
+func (p *planner) scan(r *relation, keep func(key, row.Row) bool) (stream, error) {
+	s, err := p.open(r, false)
+	if err != nil {
+		return s, err
+	}
+	rekey := r.rekey(r.keyTypes())
+	s = topology.TrySelectKey(s, keys, func(ctx context.Context, r record) (key, error) {
+		k, err := rekey(ctx, r)
+		if err == nil && !k.set {
+			err = errors.New("a row of a table needs a key that is not NULL")
+		}
+		return k, err
+	})
+	p.at(p.Pos)
+	return topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
+		if !keep(r.Key, r.Value) {
+			return nil, nil
+		}
+		return p.project(r.Value)
+	}), nil
 }
 
 // open adds the source of a relation.
@@ -231,11 +292,13 @@ func (p *planner) stream(r *relation) (flow, error) {
 		return flow{}, err
 	}
 	f := flow{stream: s.Filter(func(_ key, r row.Row) bool { return r != nil }), partitions: r.Partitions}
-	// A stream's key column may come from the value of a record without a key, so only its own key is known to be where it belongs.
-	if places := r.keyColumns(); r.plainKey() && r.Columns[places[0]].OnlyInKey {
-		f.keyedBy = r.keyedBy()
-	}
+	f.keyedBy, f.foreign = r.ownKey(), p.foreign(r)
 	return f, nil
+}
+
+// foreign reports whether a join cannot rely on the partitions that the records of a relation are in.
+func (p *planner) foreign(r *relation) bool {
+	return p.revision > 0 && len(p.joins) > 0 && !r.Hashed && r.Partitions != 1
 }
 
 // table keeps a relation in a store, with keys of the given types in so many partitions.
@@ -250,7 +313,8 @@ func (p *planner) table(r *relation, types keyTypes, partitions int, mayBeLatest
 	}
 	name := fmt.Sprintf("table-%d", r.number+1)
 	f := flow{store: p.store(name, r.used.width), keyTypes: types, partitions: partitions}
-	if f.spread = !r.plainKey() || partitions != r.Partitions || !slices.EqualFunc(types, r.keyTypes(), row.Type.Equal); f.spread {
+	f.spread = !r.plainKey() || partitions != r.Partitions || !slices.EqualFunc(types, r.keyTypes(), row.Type.Equal) || p.foreign(r)
+	if f.spread {
 		s = p.spread(topology.TrySelectKey(s, keys, r.rekey(types)), name, partitions)
 	}
 	p.note(name, types)

@@ -93,7 +93,7 @@ func run(t *testing.T, c catalog, text string) bench {
 	if err != nil {
 		t.Fatal(syntax.Marked(text, err))
 	}
-	return bench{topologytest.New(t, p.Topology, topologytest.Partitions(3)), t, p.Sink}
+	return bench{topologytest.New(t, p.Topology, topologytest.Partitions(3), topologytest.StartAt(hour.Add(24*time.Hour))), t, p.Sink}
 }
 
 // send writes a record some time after the hour. An empty key or value is null.

@@ -20,7 +20,8 @@ type Pull struct {
 	Columns []row.Column
 	ByKey   bool // else it scans the table
 
-	run func(context.Context, topology.Querier, func(row.Row) error) error // not the puller: see keptStore
+	complete func(streamTime time.Time) bool
+	run      func(context.Context, topology.Querier, func(row.Row) error) error // not the puller: see keptStore
 }
 
 // puller finds the rows of a Pull.
@@ -39,7 +40,7 @@ func CompilePull(s *syntax.Select, env Env, keeper *Plan) (_ *Pull, ok bool, err
 	if keeper == nil || keeper.kept == nil || !keeper.Sink.Table || len(s.Joins) > 0 || s.Emit != syntax.EmitNone || s.PartitionBy != nil {
 		return nil, false, nil
 	}
-	q, err := newQuery(s, env)
+	q, err := newQuery(s, env, NewestRevision)
 	if err == nil {
 		err = q.settle()
 	}
@@ -57,7 +58,19 @@ func CompilePull(s *syntax.Select, env Env, keeper *Plan) (_ *Pull, ok bool, err
 	conditions := conjuncts(nil, s.Where)
 	p.findKeys(conditions)
 	p.findWindows(conditions)
-	return &Pull{Columns: q.columns(), ByKey: p.byKey, run: p.run}, true, nil
+	return &Pull{Columns: q.columns(), ByKey: p.byKey, run: p.run, complete: p.complete}, true, nil
+}
+
+// Complete reports whether the stores have all rows that the statement asks for while no task is beyond a stream time. They drop old
+// windows, which the topic still has.
+func (p *Pull) Complete(streamTime time.Time) bool { return p.complete(streamTime) }
+
+func (p *puller) complete(streamTime time.Time) bool {
+	if !p.kept.windowed {
+		return true
+	}
+	last, some := p.kept.windows.LastExpired(streamTime.UnixMilli())
+	return !some || last < p.from.UnixMilli()
 }
 
 // Run gives the rows to emit, as they are committed. It blocks; its errors are those of topology.Querier, and of emit.
@@ -218,8 +231,12 @@ func (p *puller) give(k key, startMs int64, stored row.Row, at time.Time, emit f
 	put(r, in.slot(rowTime), row.FromInt(at.UnixMilli()))
 	put(r, in.slot(windowStart), row.FromInt(startMs))
 	put(r, in.slot(windowEnd), row.FromInt(startMs+in.WindowMs))
-	if p.q.where != nil && !p.q.where.Eval(r).True() {
+	if p.q.where != nil && !p.q.where.Eval(p.q.meter(r)).True() {
 		return nil
 	}
-	return emit(evaluate(p.q.outputs, r))
+	r, err := p.q.project(r)
+	if err != nil {
+		return err
+	}
+	return emit(r)
 }

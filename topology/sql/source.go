@@ -32,6 +32,10 @@ type Source struct {
 	TimestampFormat string `json:"timestamp_format,omitempty"`
 
 	WindowMs int64 `json:"window_ms,omitempty"` // size of the windows whose start ends each key; 0: none
+
+	// Hashed says that a query writes the topic, so that each key is in the partition of its murmur2 hash. Other producers may use other
+	// partitioners, and a join repartitions their records.
+	Hashed bool `json:"hashed,omitempty"`
 }
 
 // Column is a column of a Source.

@@ -204,7 +204,7 @@ func (r runtimeOf) LetGo(n *plan.Node) error {
 	c.cfg.Observer.Refused(e, plan.DeadLetter)
 	from := origin{node: n, input: c.current, offset: c.raw.Offset, dead: true, trace: c.tracer.present}
 	from.trace.note(n, FateDeadLetter, errSkipped.Error())
-	return c.out.add(c.cfg.Graph.DeadLetter, deadLetter(e), &from)
+	return c.sendLetter(deadLetter(e), from)
 }
 
 // CountRetried implements plan.CallRuntime.

@@ -21,6 +21,7 @@ func (c *Core) Clock() plan.Clock {
 	if at.MovedBy.Topic == "" && at.StreamTime.Equal(c.movedBy.Time) {
 		at.MovedBy = c.movedBy
 	}
+	at.HeldBy = c.heldBy(at)
 	return at
 }
 
@@ -33,6 +34,10 @@ func (c *Core) resumeTime(positions []Position) {
 		}
 		at, offset, known := decodeNote(p.Note)
 		c.inst.SetStreamTime(at)
+		if i := c.inputOf(p.Topic); i >= 0 && c.time.inst != nil {
+			t, _ := decodeTimes(p.Note)
+			c.time.inst.Resume(c.inputs[i].source, t.NewestMs, t.ShiftMs)
+		}
 		if known && at.After(c.movedBy.Time) {
 			c.movedBy = plan.TimedRecord{Topic: p.Topic, Offset: offset, Time: at}
 		}
@@ -47,10 +52,14 @@ func (c *Core) observeClock(at plan.Clock) {
 }
 
 // noteFor is what is stored with the position in a topic: the stream time, and the record that moved it if it is one
-// of that topic.
-func noteFor(at plan.Clock, topic string) string {
+// of that topic. Where times follow it has an @ in any case: 0.2.0 reads the stream time up to that.
+func noteFor(at plan.Clock, topic string, timesFollow bool) string {
 	if at.MovedBy.Topic == topic {
 		return encodeNote(at.StreamTime, at.MovedBy.Offset)
 	}
-	return encodeNote(at.StreamTime, NotCommitted)
+	note := encodeNote(at.StreamTime, NotCommitted)
+	if timesFollow && note != "" {
+		note += "@"
+	}
+	return note
 }

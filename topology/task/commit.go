@@ -25,8 +25,9 @@ type snapshot struct {
 	round     uint64
 	positions []record.Offset // by input
 	clock     plan.Clock
-	last      bool // nothing waits in the task any more: see Finish
-	applied   bool // its rows are in the database
+	times     []string // by input, what its note says of event time beside the clock
+	last      bool     // nothing waits in the task any more: see Finish
+	applied   bool     // its rows are in the database
 
 	unfinished []record.Offset // by input, the oldest record that waits for a call, or the position; nil without calls
 
@@ -70,6 +71,9 @@ func (c *Core) snapshot() (taken bool, err error) {
 	c.observeClock(s.clock)
 	if err := c.keepCalls(s); err != nil {
 		return false, err
+	}
+	if err := c.keepTimes(s); err != nil {
+		return false, c.loseStores(err)
 	}
 	if c.stores.changed() {
 		c.stores.dirty.freeze()
@@ -123,11 +127,11 @@ func (c *Core) commitOf(s *snapshot) *Commit {
 	commit := &Commit{Epoch: c.cfg.Epoch}
 	for i, in := range c.inputs {
 		next := s.positions[i]
-		in.noting = c.noteRun(s, in) + encodeOpen(in.skips, s.finished(i), next)
+		in.noting = c.noteRun(s, in) + s.times[i] + encodeOpen(in.skips, s.finished(i), next)
 		if in.there && (in.committed != next || in.noted != in.noting || s.proof != "") {
 			commit.Offsets = append(commit.Offsets, Committable{
 				Topic: in.source.Topic, Partition: c.cfg.ID.Partition, Next: next,
-				Note: noteFor(s.clock, in.source.Topic) + s.proof + in.noting,
+				Note: noteFor(s.clock, in.source.Topic, s.times[i] != "") + s.proof + in.noting,
 			})
 		}
 	}

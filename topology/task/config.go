@@ -53,6 +53,7 @@ type Config struct {
 	MaxFetchBytes  int           // asked for per input partition at a time; default 1 MiB
 	MaxUnsentBytes int           // not acknowledged outputs at which reading stops; default 16 MiB
 	MaxDirtyBytes  int           // changed rows in memory at which they are written out early; default 16 MiB
+	MaxAheadBytes  int           // that a source reads beyond the event time of the slowest one before it pauses; default 16 MiB
 	BatchBytes     int           // an output batch is closed before it grows beyond this; default 512 KiB
 	OpenWait       time.Duration // how long a database that is in use or unreadable is asked again; default 15 s
 	TrimInterval   time.Duration // between two trims of a repartition topic; default 30 s
@@ -94,6 +95,7 @@ const (
 	DefaultMaxFetchBytes  = 1 << 20
 	DefaultMaxUnsentBytes = 16 << 20
 	DefaultMaxDirtyBytes  = 16 << 20
+	DefaultMaxAheadBytes  = 16 << 20
 	DefaultOpenWait       = 15 * time.Second
 	DefaultTrimInterval   = 30 * time.Second
 	DefaultBatchBytes     = 512 << 10
@@ -112,6 +114,7 @@ func (c Config) withDefaults() Config {
 	def(&c.MaxFetchBytes, DefaultMaxFetchBytes)
 	def(&c.MaxUnsentBytes, DefaultMaxUnsentBytes)
 	def(&c.MaxDirtyBytes, DefaultMaxDirtyBytes)
+	def(&c.MaxAheadBytes, DefaultMaxAheadBytes)
 	def(&c.OpenWait, DefaultOpenWait)
 	def(&c.TrimInterval, DefaultTrimInterval)
 	def(&c.BatchBytes, DefaultBatchBytes)
@@ -152,7 +155,7 @@ func (c Config) validate() error {
 	if min(c.CommitInterval, c.DrainTimeout, c.DescribeWait, c.OpenWait, c.TrimInterval) < 0 {
 		errs = append(errs, errors.New("a duration is negative"))
 	}
-	if min(c.MaxFetchBytes, c.MaxUnsentBytes, c.MaxDirtyBytes, c.BatchBytes, c.FrameRoom) < 0 {
+	if min(c.MaxFetchBytes, c.MaxUnsentBytes, c.MaxDirtyBytes, c.MaxAheadBytes, c.BatchBytes, c.FrameRoom) < 0 {
 		errs = append(errs, errors.New("a number of bytes is negative"))
 	}
 	return errors.Join(errs...)

@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
+	"github.com/millstream-io/millstream/topology/watermark"
 )
 
 // Core is the state machine of one task. One goroutine at a time.
@@ -53,7 +54,9 @@ type Core struct {
 	raw       *record.Record  // that record
 	from      origin          // of what Send was last called with: scratch
 	idle      idleness
-	horizon   Horizon
+	time      eventTime
+	surveys   surveys
+	joins     JoinObserver // nil: nobody counts
 	finishing finishing
 	taken     int   // records of this Step
 	cut       bool  // this Step was interrupted
@@ -80,7 +83,8 @@ func New(cfg Config) (*Core, error) {
 	}
 	c := &Core{cfg: cfg.withDefaults(), sub: cfg.Graph.Subs[cfg.ID.Sub], paused: cfg.Paused, transacts: Transacts(cfg.Graph, cfg.ID)}
 	c.out, c.stores = newOutbox(c.cfg), newStores(c.sub, c.cfg.MaxDirtyBytes)
-	c.changelogs, c.horizon = newChangelogs(c.stores), Horizon{NoHorizon}
+	c.changelogs, c.surveys = newChangelogs(c.stores), surveys{pace: busySurvey, approachedMs: watermark.None}
+	c.joins, _ = c.cfg.Observer.(JoinObserver)
 	inst, err := c.sub.Open(runtimeOf{c})
 	if err != nil {
 		return nil, fmt.Errorf("open task %s: %w", cfg.ID, err)
@@ -95,6 +99,10 @@ func New(cfg Config) (*Core, error) {
 		})
 	}
 	c.inOrder = len(c.inputs) > 1 && (len(c.sub.Stores) > 0 || c.cfg.MaxTaskIdle > 0) && c.cfg.MaxTaskIdle >= 0
+	c.layTime()
+	if c.time.inst != nil {
+		c.stores.limit = recordLimit{most: cfg.Graph.MaxRecordBytes, inst: c.time.inst}
+	}
 	return c, nil
 }
 
@@ -219,8 +227,8 @@ func (c *Core) take(in Input) error {
 		c.commits.due = c.now
 	case Pause:
 		c.pause(in.Paused)
-	case Horizon:
-		c.horizon = in
+	case Surveyed:
+		return c.takeSurveyed(in)
 	case Skip:
 		c.takeSkip(in)
 	case Stop:
@@ -286,6 +294,9 @@ func (c *Core) work() error {
 		if c.calls != nil {
 			c.effects.Call = c.calls.Start(c.now, nil)
 		}
+		if err := c.survey(); err != nil {
+			return c.loseStores(err)
+		}
 	}
 	c.wake()
 	return nil
@@ -333,9 +344,15 @@ func (c *Core) process() error {
 		c.idle.looked = false // there may be more that waits now
 	}
 	for c.room() {
+		if reached, err := c.advanceTime(); !reached {
+			return err
+		}
 		in, until := c.nextInput()
 		if in == nil {
-			return c.goOn()
+			return c.rested()
+		}
+		if c.time.holds {
+			c.time.inst.Limit(c.limitFor(in))
 		}
 		before := c.taken
 		err := c.run(in, until)
@@ -345,6 +362,14 @@ func (c *Core) process() error {
 		}
 	}
 	return nil
+}
+
+// rested does what is left when no record can be taken. Looking for one may have passed the markers at the end of an input.
+func (c *Core) rested() error {
+	if reached, err := c.advanceTime(); !reached {
+		return err
+	}
+	return c.goOn()
 }
 
 // full reports whether nothing more may be written: outputs wait for acknowledgements, or changed rows for a
@@ -430,6 +455,9 @@ func (c *Core) wake() {
 			}
 		}
 	case phaseRunning:
+		if c.now.Before(c.surveys.failed.until) {
+			soonest(w, c.surveys.failed.until)
+		}
 		if c.paused || c.full() || c.out.asking || c.callsFull() || c.now.Before(c.globals.again) {
 			return // the next answer wakes the task; a time that has passed would do so for nothing
 		}
@@ -437,6 +465,7 @@ func (c *Core) wake() {
 			soonest(w, c.now)
 		}
 		soonest(w, c.inst.NextPunctuation())
+		soonest(w, c.time.again)
 		for _, in := range c.inputs {
 			soonest(w, in.wake(c))
 		}

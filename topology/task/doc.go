@@ -20,6 +20,10 @@
 //     (at the commit, where the task may have lived elsewhere);
 //   - where the database is lost or does not fit its changelogs: it is wiped, and comes back from them.
 //
+// Stream time is the task's watermark: the lowest time of its inputs that are not idle. Surveys (see package watermark) tell it how far
+// the writers of an input are, when a table is complete, and which source is the slowest. A task with one input that no application
+// writes needs none.
+//
 // Where nothing comes and Graph.IdleAfter is set, stream time goes on with the clock, as far as something waits for it and
 // the ends of the inputs say that there is nothing to read.
 //

@@ -76,16 +76,6 @@ func (in *inputPartition) reach() {
 	}
 }
 
-// passGap goes on behind records that compaction has taken, where a fetch has brought none up to stable. A run would wait for them.
-func (in *inputPartition) passGap(stable record.Offset) {
-	switch {
-	case in.bounded && stable >= in.to:
-		in.reach()
-	case !in.bounded && stable > in.position:
-		in.passed(stable)
-	}
-}
-
 // finish gives out what waits. In a circle of sub-topologies records may come afterwards: then it does so again.
 func (c *Core) finish() error {
 	inst, ok := c.inst.(plan.Finishing)

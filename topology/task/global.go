@@ -254,8 +254,9 @@ func (g *Global) takeFetched(n record.Partition, p *globalPart, a Fetched) error
 	if err != nil {
 		return fmt.Errorf("read %s/%d@%d: %w", g.topic, n, next, err)
 	}
-	if len(a.Batches) == 0 && a.End >= p.end { // compaction may have removed the last records
-		next = max(next, p.end)
+	if len(a.Batches) == 0 && p.next < a.End { // they are there, and were not sent
+		p.pause.begin(g.now)
+		return nil
 	}
 	before := p.next
 	if p.next = next; next > before {

@@ -116,6 +116,8 @@ func (w *globalWorld) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 		for o := f.From; a.Err == nil && o < a.End && a.Batches == nil; o++ {
 			if p.records[o] != "" {
 				a.Batches, w.fetched = [][]byte{rateBatch(w.t, o, p.records[o])}, w.fetched+1
+			} else if o == a.End-1 { // compaction leaves the header of the last batch
+				a.Batches = [][]byte{rateBatch(w.t, o, "gone").AppendEmptied(nil)}
 			}
 		}
 		done(a)

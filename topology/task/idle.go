@@ -1,6 +1,7 @@
 package task
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/topology/plan"
@@ -20,6 +21,10 @@ type idleness struct {
 	early     time.Time // not before
 	asked     time.Time // when the ends were asked for; zero: they were not
 	confirmed time.Time // until when nothing had come; zero: not known
+
+	// Where other tasks write an input, a survey confirms in place of Locate.
+	wantsSurvey bool
+	surveying   bool // the newest request was made for that
 }
 
 // goOn moves stream time on with the clock where nothing comes.
@@ -33,7 +38,7 @@ func (c *Core) goOn() error {
 	if after == 0 || !ok || c.inst.StreamTime().IsZero() || c.cfg.common.Run != nil { // a bounded run gives out what waits at its end
 		return nil
 	}
-	i, quiet := &c.idle, c.quiet()
+	i, quiet := &c.idle, c.quiet() && c.writersIdle()
 	if c.taken > 0 || !quiet {
 		*i = idleness{}
 	}
@@ -49,8 +54,7 @@ func (c *Core) goOn() error {
 	if !i.confirmed.IsZero() {
 		to := c.inst.StreamTime().Add(i.confirmed.Sub(i.since) - after).Truncate(time.Millisecond)
 		*i = idleness{since: i.confirmed.Add(-after), early: i.confirmed.Add(idlePause)}
-		c.begin()
-		if err := c.undone(inst.Advance(to)); err != nil {
+		if err := c.moveTime(func() error { return inst.Advance(to) }); err != nil || !c.time.again.IsZero() {
 			return err
 		}
 	}
@@ -67,8 +71,9 @@ func (c *Core) goOn() error {
 		}
 	}
 	if !i.due.IsZero() && !c.now.Before(i.due) && i.asked.IsZero() {
-		i.asked = c.now
-		c.locate()
+		if i.asked, i.wantsSurvey = c.now, c.followsWriters(); !i.wantsSurvey {
+			c.locate()
+		}
 	}
 	return nil
 }
@@ -83,10 +88,15 @@ func (c *Core) quiet() bool {
 	return !c.Unfinished()
 }
 
+// writersIdle reports whether nothing is under way to the task.
+func (c *Core) writersIdle() bool {
+	return !slices.ContainsFunc(c.inputs, func(in *inputPartition) bool { return in.holding() && in.time.Derived && !c.isIdle(in) })
+}
+
 // confirm takes the ends of the inputs into account, as they were asked for.
 func (i *idleness) confirm() {
 	if !i.asked.IsZero() {
-		i.confirmed, i.asked = i.asked, time.Time{}
+		i.confirmed, i.asked, i.wantsSurvey, i.surveying = i.asked, time.Time{}, false, false
 	}
 }
 

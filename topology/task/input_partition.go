@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -28,6 +29,14 @@ type inputPartition struct {
 	end       record.Offset // behind the newest record that is known to be there
 	bounded   bool          // no record is read from to on
 	to        record.Offset
+
+	time    inputTime
+	gate    gate
+	ahead   ahead
+	waiting bool // head waits for a table
+
+	partitions int  // of the topic, where keys are checked; else 0
+	misplaced  bool // a key was in another partition than that of its hash
 
 	asked   bool // a Fetch is on its way
 	pause   pause
@@ -100,6 +109,7 @@ func (c *Core) takeLocated(a Located) error {
 		if c.phase == phaseLocating {
 			c.inputs[i].begin(p, c.loaded)
 			c.bound(c.inputs[i], p)
+			c.watchKeys(c.inputs[i], p.Partitions)
 		} else if c.inputs[i].reset {
 			c.resetPosition(c.inputs[i], p)
 		} else {
@@ -123,8 +133,8 @@ func (c *Core) takeLocated(a Located) error {
 		return err
 	}
 	c.initCalls()
-	if c.stores.lost != nil {
-		return c.loseStores(c.stores.lost)
+	if err := cmp.Or(c.notePending(), c.stores.lost); err != nil {
+		return c.loseStores(err)
 	}
 	return nil
 }
@@ -156,7 +166,7 @@ func (in *inputPartition) begin(p Position, m mark) {
 	in.there, in.end = true, p.End
 	in.committed = p.Committed
 	in.finished = Finished(p.Note, p.Committed)
-	in.noted = encodeOpen(decodeSkips(p.Note), in.finished, p.Committed)
+	in.noted = encodeTimes(decodeTimes(p.Note)) + encodeOpen(decodeSkips(p.Note), in.finished, p.Committed)
 	in.dirty = len(in.skips) > 0 // told before the position was known
 	for _, s := range decodeSkips(p.Note) {
 		in.skips = addSpan(in.skips, s)
@@ -187,6 +197,7 @@ func (c *Core) resetPosition(in *inputPartition, p Position) {
 		in.position = p.End - p.Pending
 	}
 	in.dirty = true
+	in.gate.cleared, in.gate.waiting = 0, nil
 	in.within(p.End)
 	c.cfg.Observer.Reset(c.cfg.ID, in.source.Topic, from, in.position)
 }
@@ -199,6 +210,9 @@ func (c *Core) fetch() {
 	}
 	for _, in := range c.inputs {
 		if !in.there || in.asked || in.reset || !in.empty() || !in.pause.over(c.now) || in.reached() {
+			continue
+		}
+		if c.processed(in); c.tooFarAhead(in) {
 			continue
 		}
 		in.asked = true
@@ -235,15 +249,31 @@ func (c *Core) takeFetched(a Fetched) error {
 		in.drop()
 		return c.fetchFailed(in, a.Err)
 	}
-	in.pause, in.end = pause{}, max(in.end, a.End)
+	if a.Derived && !in.time.Derived {
+		in.time.Derived, in.time.unordered, c.surveys.settled = true, true, false
+	}
 	if in.chunks = a.Batches; len(a.Batches) == 0 {
-		in.drop()
-		in.end = in.position // what was there is compacted away, or in a transaction that takes long
-		if c.cfg.common.Run != nil {
-			in.passGap(a.Stable)
+		in.fetchedNothing(c.now, a.Stable)
+		return nil
+	}
+	in.pause, in.end = pause{}, max(in.end, a.End)
+	for _, chunk := range a.Batches {
+		if in.time.Aligned && !in.time.Derived {
+			in.ahead.reading += len(chunk)
 		}
 	}
 	return nil
+}
+
+// fetchedNothing takes an answer without batches. Nobody waits for the records of a transaction that takes long; those before stable
+// are there, and the broker has only not sent them.
+func (in *inputPartition) fetchedNothing(now time.Time, stable record.Offset) {
+	in.drop()
+	if in.end = max(in.position, stable); in.position < stable {
+		in.pause.begin(now)
+	} else {
+		in.pause = pause{}
+	}
 }
 
 func (c *Core) fetchFailed(in *inputPartition, err error) error {
@@ -267,23 +297,26 @@ func (c *Core) fetchFailed(in *inputPartition, err error) error {
 // that are not here yet and might be older.
 func (c *Core) nextInput() (next *inputPartition, until int64) {
 	for _, in := range c.inputs {
-		if !c.offers(in) {
-			continue
-		}
-		if !in.hasHead {
+		if c.offers(in) && !in.hasHead {
 			return in, 0 // damage, which run meets again and reports
 		}
-		if next == nil || in.headMs < next.headMs {
+	}
+	if c.surveys.round > 0 {
+		c.passMarks()
+	}
+	for _, in := range c.inputs {
+		in.waiting = c.awaitedTable(in) != nil
+	}
+	for _, in := range c.inputs {
+		offered := in.hasHead && !in.waiting && (c.inOrder || !c.now.Before(in.again))
+		if offered && (next == nil || in.headMs < next.headMs) && !c.behindWaiting(in) {
 			next = in
 		}
 	}
-	if next == nil {
+	if next == nil || c.now.Before(next.again) || c.inOrder && c.waits() || c.awaitsFirstSurvey() {
 		return nil, 0
 	}
-	if c.now.Before(next.again) || c.inOrder && c.waits() || next.headMs > c.horizon.UntilMs {
-		return nil, 0
-	}
-	return next, min(c.olderThanOthers(next), c.horizon.UntilMs)
+	return next, c.olderThanOthers(next)
 }
 
 // offers reports whether in has a record to process, or bytes that turned out not to be any.
@@ -323,7 +356,11 @@ func (c *Core) olderThanOthers(in *inputPartition) int64 {
 		case other == in:
 			before = false
 		case !other.hasHead:
-		case before:
+		case other.headMs < in.headMs: // it waits, and is looked at again behind this record
+			if !in.time.unordered && !in.time.Lookup {
+				until = min(until, in.headMs)
+			}
+		case before && other.headMs > in.headMs:
 			until = min(until, other.headMs-1)
 		default:
 			until = min(until, other.headMs)
@@ -440,7 +477,7 @@ func (c *Core) run(in *inputPartition, until int64) error {
 			}
 			return c.recordError(in, in.position, err)
 		}
-		if !in.hasHead || in.headMs > until {
+		if !in.hasHead || in.headMs > until || len(in.gate.tables) > 0 && c.awaitedTable(in) != nil {
 			return nil
 		}
 		c.current, c.raw = in, &in.head
@@ -452,7 +489,7 @@ func (c *Core) run(in *inputPartition, until int64) error {
 		if in.skips != nil && in.skipped(in.head.Offset) {
 			err = c.undone(c.letGo(in))
 		} else {
-			err = c.undone(in.chain.Process(&in.head))
+			err = c.processRecord(in)
 		}
 		c.current, c.raw = nil, nil
 		if c.tracer.present != nil {
@@ -465,7 +502,9 @@ func (c *Core) run(in *inputPartition, until int64) error {
 			}
 			return err
 		}
-		c.taken++
+		if c.taken++; in.partitions > 0 {
+			c.checkKey(in)
+		}
 		in.passed(in.head.Offset + 1)
 		in.hasHead = false
 	}

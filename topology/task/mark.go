@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/millstream-io/millstream/proto/disk/v1"
+	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -115,10 +115,7 @@ func encodeNote(streamTime time.Time, movedBy record.Offset) string {
 // decodeNote returns the stream time of a note, and the record that moved it if it is known. The time is zero where the
 // note tells none: somebody else has stored the position.
 func decodeNote(note string) (streamTime time.Time, movedBy record.Offset, known bool) {
-	note, _, _ = strings.Cut(note, skipNote)
-	note, _, _ = strings.Cut(note, unfinishedNote)
-	note, _, _ = strings.Cut(note, runNotePrefix)
-	note, _, _ = strings.Cut(note, proofNote)
+	note, _, _ = strings.Cut(note, " ")
 	rest, ours := strings.CutPrefix(note, notePrefix)
 	digits, offset, moved := strings.Cut(rest, "@")
 	ms, err := strconv.ParseInt(digits, 10, 64)

@@ -39,6 +39,8 @@ type Ports interface {
 	// fault.IllegalGeneration or fault.ProducerFenced where a newer life of the task has begun.
 	Commit(ID, Commit, func(Committed))
 
+	// Survey reads how far the application and those upstream are.
+	Survey(ID, Survey, func(Surveyed))
 	// Trim gives up the records of a repartition topic that everybody is done with. It has no answer: what does
 	// not come off is asked for again with what follows.
 	Trim(ID, Trim)
@@ -54,6 +56,7 @@ type Effects struct {
 	Send     []Send // at most one per output partition, and only when the one before has been answered
 	Commit   *Commit
 	Trim     []Trim
+	Survey   *Survey
 
 	// Call is user code to run beside the task, all at once, each with a context that ends at its Timeout and with the life of
 	// the task. Called answers.
@@ -140,8 +143,8 @@ type Committable struct {
 	Note      string        // stored with the position, and comes back with it; at most 2 KiB
 }
 
-// Input is what a Step takes: Open, TakenOver, Fenced, Located, Described, Fetched, Sent, Committed, Called, Tick, Flush,
-// Pause, Horizon, Skip or Stop.
+// Input is what a Step takes: Open, TakenOver, Fenced, Located, Described, Fetched, Sent, Committed, Surveyed, Called, Tick,
+// Flush, Pause, Skip or Stop.
 type Input interface{ input() }
 
 // Open is the first input of a task.
@@ -176,6 +179,8 @@ type Position struct {
 	Start     record.Offset // the oldest offset that is there
 	End       record.Offset // the offset behind the newest record
 	Pending   record.Offset // how many offsets before End cannot be read yet, because a transaction is open
+
+	Partitions int // of the topic; 0: not known
 }
 
 // NotCommitted is the committed offset of a partition that has none.
@@ -189,7 +194,8 @@ type Described struct {
 }
 
 // Fetched answers Fetch. The core takes Batches over and calls Release, if there is one, when it is done with
-// them. Errors: fault.OffsetOutOfRange; retryable ones are tried again after a pause, others stop the task.
+// them. An answer without batches moves no position: a broker may give one at any time. Errors: fault.OffsetOutOfRange;
+// retryable ones are tried again after a pause, others stop the task.
 type Fetched struct {
 	Topic   string
 	Batches [][]byte      // each one or more whole batches, ascending
@@ -198,6 +204,8 @@ type Fetched struct {
 	Release func()
 	Err     error
 
+	// Derived says that other applications write the topic now.
+	Derived bool
 	// Tombstones is as in Fenced, where compaction has left gaps in what was read of a changelog; else 0.
 	Tombstones record.Offset
 }
@@ -264,6 +272,9 @@ func Carry(p Ports, id ID, e Effects, deliver func(Input)) {
 	}
 	if e.Commit != nil {
 		p.Commit(id, *e.Commit, func(a Committed) { deliver(a) })
+	}
+	if e.Survey != nil {
+		p.Survey(id, *e.Survey, func(a Surveyed) { deliver(a) })
 	}
 	for _, t := range e.Trim {
 		p.Trim(id, t)

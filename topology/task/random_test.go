@@ -215,6 +215,10 @@ func (s *simulation) TakeOver(task.ID, task.TakeOver, func(task.TakenOver)) {
 	s.t.Error("a transaction in a task without")
 }
 
+func (s *simulation) Survey(task.ID, task.Survey, func(task.Surveyed)) {
+	s.t.Error("survey without event time")
+}
+
 func (s *simulation) Trim(task.ID, task.Trim) { s.t.Error("trim without a repartition topic") }
 
 // Send implements task.Ports.

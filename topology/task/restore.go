@@ -283,9 +283,13 @@ func (c *Core) takeRestored(l *changelog, a Fetched) error {
 			a.Topic, a.Tombstones, c.cfg.ID, l.next)}
 	}
 	if c.standby {
-		if l.end = max(l.end, a.End); len(a.Batches) == 0 && l.next >= l.end {
-			return nil // nothing new: the database may rest
+		l.end = max(l.end, a.End)
+	}
+	if len(a.Batches) == 0 {
+		if l.next < l.end { // they are there, and were not sent
+			l.pause.begin(c.now)
 		}
+		return nil
 	}
 	before := *l
 	rows, err := c.restoredRows(l, a)
@@ -307,13 +311,8 @@ func (c *Core) takeRestored(l *changelog, a Fetched) error {
 	return nil
 }
 
-// restoredRows decodes what was fetched. Where nothing is left to read up to the end, that is the end:
-// compaction may have removed the last records.
+// restoredRows decodes what was fetched.
 func (c *Core) restoredRows(l *changelog, a Fetched) ([]state.StateRow, error) {
-	if len(a.Batches) == 0 && a.End >= l.end {
-		l.next = l.end
-		return nil, nil
-	}
 	rows := l.changes[:0]
 	l.keys = l.keys[:0]
 	defer func() { l.changes = rows }()

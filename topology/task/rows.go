@@ -21,6 +21,7 @@ type stores struct {
 	disk     state.StateDB
 	memory   state.StateDB // of the stores that are declared InMemory
 	maxBytes int
+	limit    recordLimit
 	idle     []*walk
 	staged   bool  // disk has a row at stagedKey
 	lost     error // a database failed: nothing it says can be trusted
@@ -179,6 +180,9 @@ func (r *storeRows) Put(key, value []byte) error {
 	full := r.prefixed(key)
 	if err := state.CheckRow(state.StateRow{Key: full, Value: value}); err != nil {
 		return fmt.Errorf("write a row of store %s: %w", r.plan.Name, err)
+	}
+	if err := r.in.limit.spend(len(full) + len(value)); err != nil {
+		return err
 	}
 	r.in.dirty.put(full, value)
 	r.written = true

@@ -41,7 +41,8 @@ func TestBoundWithoutRecord(t *testing.T) {
 		answers []task.Input
 		want    record.Offset
 	}{
-		"compacted":   {[]task.Input{task.Fetched{Topic: "in", End: 14, Stable: 10}}, 10},
+		"compacted":   {[]task.Input{task.Fetched{Topic: "in", Batches: [][]byte{batch(t, 9, "gone").AppendEmptied(nil)}}}, 10},
+		"not sent":    {[]task.Input{task.Fetched{Topic: "in", End: 14, Stable: 10}}, -1},
 		"behind":      {[]task.Input{task.Fetched{Topic: "in", End: 14, Stable: 9}}, -1},
 		"gap":         {[]task.Input{task.Fetched{Topic: "in", Batches: [][]byte{batch(t, 12, "late")}}}, 10},
 		"marker":      {[]task.Input{task.Fetched{Topic: "in", Batches: [][]byte{marker, batch(t, 10, "late")}}}, 10},
@@ -209,5 +210,6 @@ func TestOwnTopicWithoutLastRecords(t *testing.T) {
 		topology.From(b, out, topology.UntilEnd()).To(in)
 	})
 	h, _ := beginBounded(t, topo, task.Position{Committed: 5, End: 14, Pending: 4})
-	wantCommit(t, h.after(time.Second, task.Fetched{Topic: "in", End: 14, Stable: 10}), 10)
+	header := batch(t, 9, "gone").AppendEmptied(nil)
+	wantCommit(t, h.after(time.Second, task.Fetched{Topic: "in", Batches: [][]byte{header}, End: 14, Stable: 10}), 10)
 }

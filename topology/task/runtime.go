@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -34,6 +33,9 @@ func (r runtimeOf) Send(n *plan.Node, topic string, rec *record.Record) error {
 	from.node, from.input, from.offset, from.trace = n, c.current, 0, c.tracer.present
 	if c.current != nil {
 		from.offset = c.raw.Offset
+	}
+	if err := c.stores.limit.spend(len(rec.Key) + len(rec.Value)); err != nil {
+		return err
 	}
 	if err := c.out.add(topic, rec, from); err != nil {
 		return c.refuse(plan.StageProduce, *from, rec, err)
@@ -76,6 +78,11 @@ const registryPause = time.Second
 
 // refuse applies the policy of the node where a record failed. raw is nil where there is no record to keep.
 func (c *Core) refuse(s plan.Stage, from origin, raw *record.Record, err error) error {
+	if from.dead && raw != nil {
+		if again := acceptable(raw, err, c.now); again != nil {
+			return c.sendLetter(again, from)
+		}
+	}
 	e := &plan.RecordError{Stage: s, Node: from.node, Task: c.cfg.ID.String(), Err: err, Record: raw}
 	if from.input != nil {
 		e.Topic, e.Partition, e.Offset = from.input.source.Topic, c.cfg.ID.Partition, from.offset
@@ -100,28 +107,19 @@ func (c *Core) refuse(s plan.Stage, from origin, raw *record.Record, err error) 
 	case plan.Retry:
 		return &plan.RetryError{After: decision.Wait(), Err: e}
 	case plan.DeadLetter:
-		from.dead = true
-		return c.out.add(c.cfg.Graph.DeadLetter, deadLetter(e), &from)
+		return c.sendLetter(deadLetter(e), from)
 	}
 	return e
 }
 
-// deadLetter is the raw record with headers that say what became of it.
-func deadLetter(e *plan.RecordError) *record.Record {
-	dead := *e.Record
-	dead.Headers = append(append(make([]record.Header, 0, len(e.Record.Headers)+8), e.Record.Headers...),
-		record.Header{Key: plan.HeaderError, Value: []byte(e.Err.Error())},
-		record.Header{Key: plan.HeaderStage, Value: []byte(e.Stage.String())},
-		record.Header{Key: plan.HeaderNode, Value: []byte(e.Node.Name)},
-		record.Header{Key: plan.HeaderPlace, Value: []byte(e.Node.Place())},
-		record.Header{Key: plan.HeaderTask, Value: []byte(e.Task)},
-	)
-	if e.Topic != "" {
-		dead.Headers = append(dead.Headers,
-			record.Header{Key: plan.HeaderTopic, Value: []byte(e.Topic)},
-			record.Header{Key: plan.HeaderPartition, Value: strconv.AppendInt(nil, int64(e.Partition), 10)},
-			record.Header{Key: plan.HeaderOffset, Value: strconv.AppendInt(nil, int64(e.Offset), 10)},
-		)
+// sendLetter writes a dead letter.
+func (c *Core) sendLetter(dead *record.Record, from origin) error {
+	if err := c.stores.limit.spend(len(dead.Key) + len(dead.Value)); err != nil {
+		return err
 	}
-	return &dead
+	from.dead = true
+	if err := c.out.add(c.cfg.Graph.DeadLetter, dead, &from); err != nil {
+		return c.refuse(plan.StageProduce, from, dead, err)
+	}
+	return nil
 }

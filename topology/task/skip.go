@@ -123,7 +123,7 @@ func (c *Core) letGo(in *inputPartition) error {
 	c.cfg.Observer.Refused(e, plan.DeadLetter)
 	from := origin{node: in.source, input: in, offset: in.head.Offset, dead: true, trace: c.tracer.present}
 	from.trace.note(in.source, FateDeadLetter, errSkipped.Error())
-	return c.out.add(c.cfg.Graph.DeadLetter, deadLetter(e), &from)
+	return c.sendLetter(deadLetter(e), from)
 }
 
 // leap goes on behind what cannot be read, where that is to be passed. What is fetched beyond is fetched again.

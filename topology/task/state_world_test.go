@@ -448,6 +448,9 @@ func (p statePorts) Commit(_ task.ID, c task.Commit, done func(task.Committed)) 
 	})
 }
 
+// Survey is never answered: these topologies keep no time.
+func (statePorts) Survey(task.ID, task.Survey, func(task.Surveyed)) {}
+
 func (p statePorts) Trim(_ task.ID, t task.Trim) { p.w.trims = append(p.w.trims, t) }
 
 // faultyStates lets a test break databases. A function that is nil does not.

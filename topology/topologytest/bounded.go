@@ -79,7 +79,7 @@ func (l *memoryLog) position(topic string, p record.Partition) task.Position {
 	part := l.topic(topic)[p]
 	return task.Position{
 		Topic: topic, Committed: l.committed(topic, p), Start: part.start, End: part.end, Pending: part.end - part.stable(),
-		Note: l.offsets[inputPartition{topic, p}].note,
+		Note: l.offsets[inputPartition{topic, p}].note, Partitions: len(l.topic(topic)),
 	}
 }
 

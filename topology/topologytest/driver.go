@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
+	"github.com/millstream-io/millstream/topology/watermark"
 )
 
 // Driver runs all tasks of one topology. One goroutine only.
@@ -31,6 +32,10 @@ type Driver struct {
 	crashIn int // events until a crash; 0: none planned
 	failure error
 	passed  map[string]int // see Passed
+
+	unmatched map[string]int
+	surveys   surveys
+	read      []string // the topics of its sources
 }
 
 // running is one task in one of its lives.
@@ -42,6 +47,9 @@ type running struct {
 	over bool
 
 	transacts bool // its commits end transactions
+	feeds     bool // other tasks wait for its commits
+	flushed   bool // it was told to commit, and has taken no other input since
+	survey    surveyRequest
 }
 
 // maxEvents bounds what one call of the driver may set off, so that a topology that feeds itself fails its
@@ -52,7 +60,7 @@ const maxEvents = 10_000_000
 // Those of a bounded topology begin with RunToEnd.
 func New(t testing.TB, topo *topology.Topology, opts ...Option) *Driver {
 	t.Helper()
-	d := &Driver{t: t, topo: topo, options: defaults(), passed: map[string]int{}}
+	d := &Driver{t: t, topo: topo, options: defaults(), passed: map[string]int{}, unmatched: map[string]int{}}
 	for _, o := range opts {
 		o.apply(&d.options)
 	}
@@ -64,6 +72,9 @@ func New(t testing.TB, topo *topology.Topology, opts ...Option) *Driver {
 			t.Fatalf("topologytest: %v", err)
 		}
 		d.log.own = own
+	}
+	for _, sub := range topo.Graph().Subs {
+		d.read = append(d.read, sub.SourceTopics()...)
 	}
 	if !topo.Graph().Bounded {
 		d.start()
@@ -88,7 +99,15 @@ func (d *Driver) Advance(by time.Duration) {
 	for {
 		d.settle()
 		r := d.nextWake()
-		if d.endNextCall(r, end) {
+		until := end
+		if at := d.surveys.nextIdle; !at.IsZero() && at.Before(end) {
+			until = at
+		}
+		if d.endNextCall(r, until) {
+			continue
+		}
+		if until != end && (r == nil || r.wake.After(until)) {
+			d.now = until
 			continue
 		}
 		if r == nil || r.wake.After(end) {
@@ -176,11 +195,12 @@ func (d *Driver) Committed(topic string, p record.Partition) record.Offset {
 func (d *Driver) start() {
 	d.t.Helper()
 	d.epoch++
-	d.tasks = nil
+	d.tasks, d.surveys = nil, surveys{tracker: watermark.NewTracker(d.topo.Graph(), d.options.idleInputs)}
 	d.startGlobals()
 	d.beginRun()
 	for _, id := range task.IDs(d.topo.Graph(), d.log.partitions) {
 		r := &running{id: id}
+		r.feeds = d.feedsOthers(r)
 		d.tasks = append(d.tasks, r)
 		d.live(r)
 	}
@@ -196,12 +216,12 @@ func (d *Driver) live(r *running) {
 	if d.options.tune != nil {
 		d.options.tune(&cfg)
 	}
-	cfg.Observer = watch(d.passed, cfg.Observer)
+	cfg.Observer = d.watch(cfg.Observer)
 	core, err := task.New(cfg)
 	if err != nil {
 		d.t.Fatalf("topologytest: %v", err)
 	}
-	r.core, r.life, r.over = core, d.epoch, false
+	r.core, r.life, r.over, r.survey = core, d.epoch, false, surveyRequest{seen: -1}
 	d.deliver(r, task.Open{})
 }
 
@@ -222,7 +242,7 @@ func (d *Driver) fail(err error) { d.failure = errors.Join(d.failure, err) }
 // settle runs events until there are none.
 func (d *Driver) settle() {
 	d.t.Helper()
-	for n := 0; len(d.events) > 0 || d.flush(); n++ {
+	for n := 0; len(d.events) > 0 || d.flush() || d.survey(); n++ {
 		if n == maxEvents {
 			d.t.Fatalf("topologytest: still busy after %d events: does the topology feed itself?", n)
 		}
@@ -253,6 +273,7 @@ func (d *Driver) step(r *running, in task.Input) {
 	if r.over {
 		return
 	}
+	_, r.flushed = in.(task.Flush)
 	e, err := r.core.Step(d.now, in)
 	r.wake = e.Wake
 	if again := (*task.RestartError)(nil); errors.As(err, &again) {

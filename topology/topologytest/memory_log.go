@@ -18,6 +18,7 @@ type memoryLog struct {
 	topics  map[string][]*partitionLog
 	offsets map[inputPartition]committed
 	open    map[task.ID]*transaction
+	changes int // counts appends and commits
 	round   int // spreads records without a key
 }
 
@@ -106,7 +107,7 @@ func (l *memoryLog) append(
 	if part.offered++; l.options.lossy && part.offered%lossyEvery == 0 {
 		return part.end, nil
 	}
-	if within != nil {
+	if l.changes++; within != nil {
 		within.add(part)
 	}
 	return part.add(b), nil
@@ -192,6 +193,7 @@ func (l *memoryLog) commit(c task.Commit) error {
 			return fault.New(fault.IllegalGeneration, "epoch %d is older than %d", c.Epoch, old.epoch)
 		}
 		l.offsets[at] = committed{o.Next, o.Note, c.Epoch}
+		l.changes++
 	}
 	return nil
 }

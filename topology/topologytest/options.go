@@ -19,6 +19,7 @@ type options struct {
 	startAt       time.Time
 	maxBatchBytes int
 	tune          func(*task.Config)
+	idleInputs    time.Duration
 	callTime      func(Call) time.Duration
 	lossy         bool // acknowledge some batches without keeping them: the negative control of our own tests
 	keepAborted   bool // another one: an abort takes nothing back

@@ -26,17 +26,23 @@ func (d *Driver) Passed() map[string]int {
 	return maps.Clone(d.passed)
 }
 
+// Unmatched counts the records that have found no partner in a join since the driver began, by operator.
+func (d *Driver) Unmatched() map[string]int {
+	d.settle()
+	return maps.Clone(d.unmatched)
+}
+
 // watcher counts what tasks let pass, for the driver, and passes everything on.
 type watcher struct {
 	task.Observer
-	passed map[string]int
+	passed, unmatched map[string]int
 }
 
-func watch(passed map[string]int, next task.Observer) task.Observer {
+func (d *Driver) watch(next task.Observer) task.Observer {
 	if next == nil {
 		next = task.Nobody{}
 	}
-	return watcher{next, passed}
+	return watcher{next, d.passed, d.unmatched}
 }
 
 // Late implements task.Observer.
@@ -65,3 +71,9 @@ func (w watcher) Clocked(id task.ID, c plan.Clock) {
 		o.Clocked(id, c)
 	}
 }
+
+// Unmatched implements task.JoinObserver.
+func (w watcher) Unmatched(_ task.ID, n *plan.Node) { w.unmatched[n.Name]++ }
+
+// Misplaced implements task.JoinObserver. The driver puts every key into the partition of its hash.
+func (watcher) Misplaced(task.ID, *plan.Node, bool) {}

@@ -43,6 +43,7 @@ func (l *memoryLog) end(id task.ID, commit bool) error {
 		return nil
 	}
 	delete(l.open, id)
+	l.changes++
 	for _, part := range t.parts {
 		for i, b := range part.batches {
 			if !commit && !l.options.keepAborted && slices.Contains(part.open, openBatch{t, b.BaseOffset()}) {
@@ -66,12 +67,14 @@ func (p *partitionLog) stable() record.Offset {
 	return p.end
 }
 
-// flush has tasks commit whose outputs nobody could read otherwise, and reports whether there were any. So a test need not
-// move the clock to see them.
+// flush has tasks commit whose outputs, or whose watermarks, nobody could read otherwise, and reports whether there were any. So a test
+// need not move the clock to see them.
 func (d *Driver) flush() bool {
 	for _, r := range d.tasks {
 		if t := d.log.open[r.id]; t != nil && !t.flushed && !r.over {
 			t.flushed = true
+			d.deliver(r, task.Flush{})
+		} else if r.feeds && !r.flushed && !r.over && r.core.Uncommitted() {
 			d.deliver(r, task.Flush{})
 		}
 	}

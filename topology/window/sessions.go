@@ -29,6 +29,14 @@ func (s Sessions) Retention(d time.Duration) Sessions {
 	return s
 }
 
+// Delayed returns the sessions for records that an operator upstream has kept for up to d: they stay open, and are kept, that much longer.
+func (s Sessions) Delayed(d time.Duration) Sessions {
+	if s.grace += d; s.retention > 0 {
+		s.retention += d
+	}
+	return s
+}
+
 // Gap is the longest time between two records of a session.
 func (s Sessions) Gap() time.Duration { return s.gap }
 

@@ -40,6 +40,14 @@ func (w Windows) Retention(d time.Duration) Windows {
 	return w
 }
 
+// Delayed returns the windows for records that an operator upstream has kept for up to d: they stay open, and are kept, that much longer.
+func (w Windows) Delayed(d time.Duration) Windows {
+	if w.grace += d; w.retention > 0 {
+		w.retention += d
+	}
+	return w
+}
+
 // Size is the length of a window. Those of a calendar differ: it is 24 hours, 7 or 31 days for them.
 func (w Windows) Size() time.Duration { return w.size }
 

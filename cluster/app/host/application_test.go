@@ -105,7 +105,9 @@ func (d *driver) end() error {
 	return d.jobs[0].(finish).err
 }
 
-func (d *driver) state(name string) app.TaskState { return d.a.view.task(name).report(name).State }
+func (d *driver) state(name string) app.TaskState {
+	return d.a.view.task(name).report("app", name).State
+}
 
 func (d *driver) crash(name string) {
 	d.step(ended{name, d.a.tasks[name].epoch, &taskactor.Crash{Err: errors.New("boom")}})

@@ -25,6 +25,7 @@ type passedBy struct {
 // clocked is what a life of a task has said of times and of records that it let pass. It is immutable.
 type clocked struct {
 	passed    map[passedBy]int64
+	joins     joinCounts
 	clock     plan.Clock
 	partition record.Partition
 }
@@ -32,8 +33,14 @@ type clocked struct {
 // passedNow gathers what one life of a task has let pass and not told yet. Its Steps alone touch it.
 type passedNow struct {
 	records map[passedBy]int64
+	joins   joinCounts
 	late    warning
 	ahead   warning
+
+	// The records that make the application degraded, and the last of them.
+	dropped int64
+	last    passedBy
+	cause   *plan.RecordError
 }
 
 // warning speaks of the same thing only now and then.
@@ -56,11 +63,13 @@ func (o taskObserver) Clocked(id task.ID, c plan.Clock) {
 	if said := o.life.said.Load(); said != nil {
 		before = *said
 	}
-	after := clocked{passed: before.passed, clock: c, partition: id.Partition}
+	after := clocked{passed: before.passed, joins: before.joins.plus(o.passed.joins), clock: c, partition: id.Partition}
 	if len(o.passed.records) > 0 {
 		after.passed = sum(before.passed, maps.Clone(o.passed.records))
 	}
+	o.reportDropped()
 	o.life.said.Store(&after)
+	o.passed.joins = joinCounts{}
 	for by, n := range o.passed.records {
 		if by.why == app.Late {
 			o.passed.late.records += n
@@ -91,11 +100,11 @@ func movedBy(id task.ID, r plan.TimedRecord) slog.Attr {
 }
 
 // times adds to a report what the task has let pass, and where its stream time is.
-func (t *shown) times(r *app.Task) {
-	passed, clock, partition := t.passed, t.clock, t.partition
+func (t *shown) times(r *app.Task, of string) {
+	passed, joins, clock, partition := t.passed, t.joins, t.clock, t.partition
 	if t.life != nil {
 		if said := t.life.said.Load(); said != nil {
-			passed, clock, partition = sum(passed, said.passed), said.clock, said.partition
+			passed, joins, clock, partition = sum(passed, said.passed), joins.plus(said.joins), said.clock, said.partition
 		}
 	}
 	for by, n := range passed {
@@ -109,13 +118,32 @@ func (t *shown) times(r *app.Task) {
 	slices.SortFunc(r.Passed, func(a, b app.Passed) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Why, b.Why))
 	})
-	if clock.StreamTime.IsZero() {
+	r.Unmatched, r.Misplaced = joins.unmatched, joins.misplaced
+	if clock.StreamTime.IsZero() && clock.HeldBy == (plan.Hold{}) {
 		return
 	}
 	r.Clock = &app.Clock{
-		StreamTimeMs: clock.StreamTime.UnixMilli(), MovedBy: timed(clock.MovedBy, partition),
-		Ahead: clock.Ahead, LastAhead: timed(clock.LastAhead, partition),
+		StreamTimeMs: orZeroMs(clock.StreamTime), NewestMs: orZeroMs(clock.Newest), MovedBy: timed(clock.MovedBy, partition),
+		Ahead: clock.Ahead, LastAhead: timed(clock.LastAhead, partition), HeldBy: heldBy(clock.HeldBy, of),
 	}
+}
+
+func orZeroMs(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMilli()
+}
+
+// heldBy leaves out the topics of other applications, which the reader may have no right to know.
+func heldBy(h plan.Hold, of string) *app.Hold {
+	switch {
+	case h == plan.Hold{}:
+		return nil
+	case h.App != of:
+		return &app.Hold{App: h.App, Reason: string(h.Reason)}
+	}
+	return &app.Hold{App: h.App, Topic: h.Topic, Partition: h.Partition, Reason: string(h.Reason)}
 }
 
 func timed(r plan.TimedRecord, p record.Partition) *app.TimedRecord {

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/global"
 	"github.com/millstream-io/millstream/actors/pool"
+	"github.com/millstream-io/millstream/actors/survey"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -44,6 +45,9 @@ type Config struct {
 	Observer        Observer
 
 	MaxTransactionTimeout time.Duration // that the cluster allows; 0: any
+
+	// Writers lists the applications that write a topic, as far as the cluster knows them. It must not block, and may be nil.
+	Writers func(topic string) []*plan.Graph
 
 	// TaskPorts may stand between a task and what the host gives it; tests only.
 	TaskPorts func(task.Ports) task.Ports
@@ -101,7 +105,7 @@ type Host struct {
 	roster atomic.Pointer[roster]
 	closed chan struct{} // closed when every Run is to end
 
-	keepers atomic.Uint64 // of global tables, that have begun
+	keepers atomic.Uint64 // of global tables and of surveys, that have begun
 	sizes   atomic.Pointer[sizes]
 	sizing  *pool.Pool // finds them for those who do not wait
 }
@@ -124,6 +128,7 @@ func New(c Config) *Host {
 	s := &shell{h: h, hosted: map[*view]*hosted{}, resets: map[string]bool{}, rng: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	c.System.Register(kind(s))
 	c.System.Register(global.Kind())
+	c.System.Register(survey.Kind())
 	return h
 }
 

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"fmt"
 	"log/slog"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -26,17 +27,15 @@ func (o taskObserver) tell(what any) { o.h.tell(o.view, told{o.task, o.epoch, wh
 func (taskObserver) Stepped(task.ID, int, int) {}
 
 // Late implements task.Observer.
-func (o taskObserver) Late(_ task.ID, n *plan.Node) { o.passed.records[passedBy{n, app.Late}]++ }
+func (o taskObserver) Late(_ task.ID, n *plan.Node) { o.count(n, app.Late, nil) }
 
 // Skipped implements task.Observer.
-func (o taskObserver) Skipped(_ task.ID, n *plan.Node, why string) {
-	o.passed.records[passedBy{n, why}]++
-}
+func (o taskObserver) Skipped(_ task.ID, n *plan.Node, why string) { o.count(n, why, nil) }
 
 // Refused implements task.Observer.
 func (o taskObserver) Refused(e *plan.RecordError, d plan.Decision) {
 	if why := e.Passed(d); why != "" {
-		o.passed.records[passedBy{e.Node, why}]++
+		o.count(e.Node, why, e)
 	}
 	o.h.c.Logger.Warn("record refused", "task", e.Task, "topic", e.Topic, "partition", e.Partition, "offset", e.Offset,
 		"decision", d.String(), "err", e.Err)
@@ -45,6 +44,9 @@ func (o taskObserver) Refused(e *plan.RecordError, d plan.Decision) {
 // Reset implements task.Observer.
 func (o taskObserver) Reset(id task.ID, topic string, from, to record.Offset) {
 	o.h.c.Logger.Warn("input position out of range", "task", id.String(), "topic", topic, "offset", from, "resumes", to)
+	if to > from {
+		o.degrade(int64(to-from), whyDeleted, fmt.Sprintf("offsets %d to %d of %s/%d", from, to-1, topic, id.Partition))
+	}
 }
 
 // Retried implements task.Observer.

@@ -90,6 +90,9 @@ func (p *taskPorts) Locate(id task.ID, l task.Locate, done func(task.Located)) {
 			}
 			p.port.Bounds(p.who, parts, p.deadline(), func(b []Bounds) {
 				a := located(c.Positions, b)
+				for i := range a.Positions {
+					a.Positions[i].Partitions = p.h.partitions(a.Positions[i].Topic)
+				}
 				p.begun.CompareAndSwap(false, a.Err == nil)
 				done(a)
 			})
@@ -139,6 +142,8 @@ func (p *taskPorts) Fetch(_ task.ID, f task.Fetch, done func(task.Fetched)) {
 		got := task.Fetched{Topic: f.Topic, Batches: a.Batches, End: a.HighWatermark, Stable: a.LastStable, Release: a.Release, Err: a.Err}
 		if f.Changelog {
 			got.End = a.LastStable
+		} else if writers := p.h.c.Writers; writers != nil && len(a.Batches) > 0 {
+			got.Derived = len(writers(f.Topic)) > 0
 		}
 		if !f.Changelog || a.Err != nil || gapless(f.From, a) {
 			done(got)
@@ -162,7 +167,7 @@ func gapless(from record.Offset, a Fetched) bool {
 			chunk, from = rest, b.LastOffset()+1
 		}
 	}
-	return len(a.Batches) > 0 || from >= a.LastStable
+	return true
 }
 
 // Commit implements task.Ports.

@@ -236,7 +236,7 @@ func (v *view) notRunning(name string, t *shown) error {
 	}
 	switch state {
 	case app.TaskRestoring:
-		for _, r := range t.report(name).Restoring {
+		for _, r := range t.report(v.graph.App, name).Restoring {
 			fmt.Fprintf(&far, ", store %s is at offset %d of %d", r.Store, r.Next, r.End)
 		}
 	case app.TaskFailed, app.TaskStopped:

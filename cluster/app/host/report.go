@@ -31,7 +31,7 @@ func (h *Host) Report(name string) (app.Report, error) { return h.reportOf(name,
 func (h *Host) reports(s *sizes) []app.Report {
 	reports := []app.Report{}
 	for _, v := range h.all() {
-		reports = append(reports, v.counted(s))
+		reports = append(reports, h.whole(v, s))
 	}
 	return reports
 }
@@ -41,7 +41,13 @@ func (h *Host) reportOf(name string, find func() *sizes) (app.Report, error) {
 	if err != nil {
 		return app.Report{}, err
 	}
-	return v.counted(find()), nil
+	return h.whole(v, find()), nil
+}
+
+func (h *Host) whole(v *view, s *sizes) app.Report {
+	r := v.counted(s)
+	r.Degraded = v.degraded.Load().AsOf(h.c.Now())
+	return r
 }
 
 // ListApps lists the applications that run here, by name, as Apps does.
@@ -51,7 +57,7 @@ func (h *Host) ListApps(who caller.Who) []app.Listing { return Listings(h.Apps(w
 func Listings(reports []app.Report) []app.Listing {
 	out := []app.Listing{}
 	for _, r := range reports {
-		l := app.Listing{Name: r.Name, State: stateOf(r.Paused), Tasks: len(r.Tasks), Usage: r.Usage}
+		l := app.Listing{Name: r.Name, State: stateOf(r.Paused), Tasks: len(r.Tasks), Usage: r.Usage, Degraded: r.Degraded}
 		for _, t := range r.Tasks {
 			switch t.State {
 			case app.TaskRunning, app.TaskPaused:
@@ -75,7 +81,7 @@ func stateOf(paused bool) string {
 func (v *view) report() app.Report {
 	r := app.Report{Name: v.graph.App, Paused: v.paused.Load(), Tasks: []app.Task{}}
 	for name, t := range v.each {
-		r.Tasks = append(r.Tasks, Located(t.report(name), v.table.Load()))
+		r.Tasks = append(r.Tasks, Located(t.report(v.graph.App, name), v.table.Load()))
 	}
 	return r
 }
@@ -88,7 +94,7 @@ func Located(t app.Task, a *placement.App) app.Task {
 	return t
 }
 
-func (t *shown) report(name string) app.Task {
+func (t *shown) report(of, name string) app.Task {
 	r := app.Task{Task: name, State: t.state, Epoch: t.epoch, Restarts: t.restarts}
 	if t.state == app.TaskRunning && t.paused {
 		r.State = app.TaskPaused
@@ -100,7 +106,7 @@ func (t *shown) report(name string) app.Task {
 			}
 		}
 	}
-	t.times(&r)
+	t.times(&r, of)
 	if t.last == nil {
 		return r
 	}

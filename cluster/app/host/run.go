@@ -33,6 +33,13 @@ func (h *Host) Run(ctx context.Context, t *topology.Topology) error {
 	if err := h.noOutsiders(ctx, v.who, t.App()); err != nil && !over(ctx) {
 		return err
 	}
+	stopSurveys, err := h.beginSurveys(v)
+	if err != nil && h.closing() {
+		return ErrClosed
+	} else if err != nil {
+		return err
+	}
+	defer stopSurveys()
 	if err := h.ask(add{v}); err != nil {
 		return err
 	}

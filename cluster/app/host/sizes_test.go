@@ -3,6 +3,7 @@ package host
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/state/mem"
@@ -15,7 +16,7 @@ func TestReportsDoNotWaitForSizes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		found := make(chan map[string]int64)
 		h := &Host{
-			c:      Config{States: mem.NewStates(), StateMemory: func() map[string]int64 { return <-found }},
+			c:      Config{Now: time.Now, States: mem.NewStates(), StateMemory: func() map[string]int64 { return <-found }},
 			sizing: pool.New(pool.Options{Size: 1, Limit: 1}),
 		}
 		defer h.sizing.Close()

@@ -35,6 +35,8 @@ type view struct {
 	run      atomic.Pointer[task.Run] // of a bounded topology, before its first task begins
 	complete bool                     // that run has come to its end; for the goroutine of Run
 
+	surveys actors.Ref // set before any task begins
+
 	self   record.MemberID
 	shared bool // others may host it too
 	job    bool // see Config.Job
@@ -43,6 +45,7 @@ type view struct {
 	lease    atomic.Pointer[time.Time] // until then its tasks here are nobody else's, where it is shared
 	caughtUp atomic.Pointer[[]string]  // the standbys that have
 	paused   atomic.Bool
+	degraded atomic.Pointer[app.Degraded] // the Steps of its tasks add to it
 	tasks    atomic.Pointer[map[string]*atomic.Pointer[shown]]
 }
 
@@ -58,6 +61,7 @@ type shown struct {
 	life     *life // nil: it has none
 
 	passed    map[passedBy]int64 // records, of the lives before
+	joins     joinCounts         // likewise
 	clock     plan.Clock         // of the last of them
 	partition record.Partition   // of its inputs, once clock is known
 }
@@ -69,6 +73,7 @@ func newView(who caller.Who, g *plan.Graph) *view {
 	v.tasks.Store(&map[string]*atomic.Pointer[shown]{})
 	v.table.Store(&placement.App{})
 	v.lease.Store(&time.Time{})
+	v.degraded.Store(&app.Degraded{})
 	v.caughtUp.Store(new([]string))
 	return v
 }
@@ -128,7 +133,7 @@ func (a *application) bury(t *hostedTask) {
 	}
 	t.life.end()
 	if said := t.life.said.Load(); said != nil {
-		t.passed = sum(t.passed, said.passed)
+		t.passed, t.joins = sum(t.passed, said.passed), t.joins.plus(said.joins)
 		t.clock, t.partition = said.clock, said.partition
 	}
 	t.life = nil

@@ -1,6 +1,10 @@
 package ksql
 
-import "github.com/millstream-io/millstream/proto/fault"
+import (
+	"github.com/millstream-io/millstream/proto/fault"
+
+	"github.com/millstream-io/millstream/cluster/app"
+)
 
 // Entity is the answer to a statement that is no query. Type says which of the other fields it has.
 type Entity struct {
@@ -91,14 +95,26 @@ type Query struct {
 	SinkTopics  []string `json:"sinkKafkaTopics,omitzero"`
 	DeadLetters string   `json:"deadLetterTopic,omitempty"`
 
+	Degraded app.Degraded `json:"degraded,omitzero"`
+
 	// Of EXPLAIN and EXTENDED only.
-	Fields     []Field   `json:"fields,omitempty"`
-	Plan       string    `json:"executionPlan,omitempty"`
-	Diagram    string    `json:"topology,omitempty"`
-	LagRecords int64     `json:"lagRecords,omitempty"`
-	Late       int64     `json:"lateRecords,omitempty"`
-	Skipped    int64     `json:"skippedRecords,omitempty"`
-	Failures   []Failure `json:"failures,omitempty"`
+	Fields     []Field     `json:"fields,omitempty"`
+	Plan       string      `json:"executionPlan,omitempty"`
+	Diagram    string      `json:"topology,omitempty"`
+	LagRecords int64       `json:"lagRecords,omitempty"`
+	Late       int64       `json:"lateRecords,omitempty"`
+	Skipped    int64       `json:"skippedRecords,omitempty"`
+	Failures   []Failure   `json:"failures,omitempty"`
+	Unmatched  int64       `json:"unmatchedRecords,omitempty"` // for which a join found no row
+	Misplaced  int64       `json:"misplacedKeys,omitempty"`    // rows of joined tables in another partition than their key's
+	Watermarks []Watermark `json:"watermarks,omitempty"`
+}
+
+// Watermark is how far event time has come in a task of a query.
+type Watermark struct {
+	Task   string `json:"task"`
+	TimeMs int64  `json:"timeMs"`           // 0: it has none yet
+	HeldBy string `json:"heldBy,omitempty"` // the input that holds it back, and why
 }
 
 // Failure is how often an expression has failed, and was NULL.

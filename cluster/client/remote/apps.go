@@ -20,7 +20,8 @@ func (t *transport) ListApps(ctx context.Context) ([]app.Listing, error) {
 	return convert(a.Apps, func(l *apiv1.ListedApp) app.Listing {
 		return app.Listing{
 			Name: l.Name, State: l.State, Tasks: int(l.Tasks), Running: int(l.Running), Failed: int(l.Failed),
-			Usage: app.Usage{CPUSeconds: l.CpuSeconds, MemoryBytes: l.MemoryBytes, DiskBytes: l.DiskBytes},
+			Usage:    app.Usage{CPUSeconds: l.CpuSeconds, MemoryBytes: l.MemoryBytes, DiskBytes: l.DiskBytes},
+			Degraded: degraded(l.Degraded),
 		}
 	}), nil
 }
@@ -38,7 +39,7 @@ func (t *transport) DescribeApp(ctx context.Context, name string, countRows bool
 		})
 	}
 	return app.Description{
-		Name: a.Name, State: a.State, LagRecords: a.LagRecords, RowsCounted: a.RowsCounted, Hosts: hosts,
+		Name: a.Name, State: a.State, LagRecords: a.LagRecords, RowsCounted: a.RowsCounted, Hosts: hosts, Degraded: degraded(a.Degraded),
 		Subs: convert(a.Subtopologies, func(s *apiv1.AppSub) app.Sub {
 			return app.Sub{
 				ID: int(s.Id), Inputs: names(s.Inputs), Outputs: names(s.Outputs), Stores: names(s.Stores), Tasks: int(s.Tasks),
@@ -68,7 +69,7 @@ func taskDetail(t *apiv1.AppTask) app.TaskDetail {
 		Task: app.Task{
 			Task: t.Task, State: app.TaskState(t.State), Epoch: t.Epoch, Restarts: int(t.Restarts), Error: t.Error,
 			Topic: t.Topic, Partition: record.Partition(t.Partition), Offset: record.Offset(t.Offset),
-			Late: t.Late, Skipped: t.Skipped, Clock: clockOf(t.Clock),
+			Late: t.Late, Skipped: t.Skipped, Clock: clockOf(t.Clock), Unmatched: t.Unmatched, Misplaced: t.Misplaced,
 			Member: record.MemberID(t.MemberId), MovesTo: record.MemberID(t.MovesTo),
 		},
 		LagRecords: t.LagRecords, StateBytes: t.StateBytes,
@@ -97,9 +98,17 @@ func clockOf(c *apiv1.AppClock) *app.Clock {
 	if c == nil {
 		return nil
 	}
-	return &app.Clock{
-		StreamTimeMs: c.StreamTimeMs, MovedBy: timedRecord(c.MovedBy), Ahead: c.Ahead, LastAhead: timedRecord(c.LastAhead),
+	out := &app.Clock{
+		StreamTimeMs: c.StreamTimeMs, MovedBy: timedRecord(c.MovedBy), Ahead: c.Ahead, LastAhead: timedRecord(c.LastAhead), NewestMs: c.NewestMs,
 	}
+	if h := c.HeldBy; h != nil {
+		out.HeldBy = &app.Hold{App: h.App, Topic: h.Topic, Partition: record.Partition(h.Partition), Reason: h.Reason}
+	}
+	return out
+}
+
+func degraded(d *apiv1.Degraded) app.Degraded {
+	return app.Degraded{Records: d.GetRecords(), Reason: d.GetReason(), Detail: d.GetDetail(), AtMs: d.GetAtMs()}
 }
 
 func timedRecord(r *apiv1.AppTimedRecord) *app.TimedRecord {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
+
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/record"
@@ -23,7 +25,15 @@ func (t *transport) ClusterState(ctx context.Context) (client.ClusterState, erro
 		ID: a.ClusterId, Member: record.MemberID(a.MemberId), Controller: record.MemberID(a.ControllerId),
 		Members: convert(a.Members, memberState), Partitions: int(a.Partitions), Troubled: convert(a.Troubled, partitionState),
 		TroubledTotal: int(a.TroubledTotal), ControllerErr: wire.Refusal(a.ControllerError),
+		Degraded: degradedEntries(a.Degraded),
 	}, nil
+}
+
+func degradedEntries(from []*apiv1.DegradedEntry) (all []app.DegradedEntry) {
+	for _, e := range from {
+		all = append(all, app.DegradedEntry{Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded)})
+	}
+	return all
 }
 
 func memberState(m *apiv1.MemberState) client.MemberState {

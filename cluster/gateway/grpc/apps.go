@@ -29,7 +29,7 @@ func (s *apps) ListApps(ctx context.Context, _ *apiv1.ListAppsRequest) (*apiv1.L
 	for _, a := range s.d.port.ListApps(whoOf(ctx)) {
 		out.Apps = append(out.Apps, &apiv1.ListedApp{
 			Name: a.Name, State: a.State, Tasks: int32(a.Tasks), Running: int32(a.Running), Failed: int32(a.Failed),
-			CpuSeconds: a.Usage.CPUSeconds, MemoryBytes: a.Usage.MemoryBytes, DiskBytes: a.Usage.DiskBytes,
+			CpuSeconds: a.Usage.CPUSeconds, MemoryBytes: a.Usage.MemoryBytes, DiskBytes: a.Usage.DiskBytes, Degraded: degraded(a.Degraded),
 		})
 	}
 	return out, nil
@@ -44,7 +44,7 @@ func (s *apps) DescribeApp(ctx context.Context, r *apiv1.DescribeAppRequest) (*a
 		return nil, err
 	}
 	out := &apiv1.DescribeAppResponse{
-		Name: d.Name, State: d.State, LagRecords: d.LagRecords, RowsCounted: d.RowsCounted,
+		Name: d.Name, State: d.State, LagRecords: d.LagRecords, RowsCounted: d.RowsCounted, Degraded: degraded(d.Degraded),
 	}
 	for _, sub := range d.Subs {
 		out.Subtopologies = append(out.Subtopologies, &apiv1.AppSub{
@@ -74,7 +74,7 @@ func appTask(t app.TaskDetail) *apiv1.AppTask {
 		Task: t.Task.Task, State: string(t.State), Epoch: t.Epoch, Restarts: int32(t.Restarts), Error: t.Error,
 		Topic: t.Topic, Partition: int32(t.Partition), Offset: int64(t.Offset), LagRecords: t.LagRecords,
 		StateBytes: t.StateBytes, Late: t.Late, Skipped: t.Skipped, Clock: appClock(t.Clock),
-		MemberId: uint64(t.Member), MovesTo: uint64(t.MovesTo),
+		MemberId: uint64(t.Member), MovesTo: uint64(t.MovesTo), Unmatched: t.Unmatched, Misplaced: t.Misplaced,
 	}
 	for _, m := range t.Standbys {
 		out.Standbys = append(out.Standbys, uint64(m))
@@ -100,9 +100,20 @@ func appClock(c *app.Clock) *apiv1.AppClock {
 	if c == nil {
 		return nil
 	}
-	return &apiv1.AppClock{
-		StreamTimeMs: c.StreamTimeMs, MovedBy: timedRecord(c.MovedBy), Ahead: c.Ahead, LastAhead: timedRecord(c.LastAhead),
+	out := &apiv1.AppClock{
+		StreamTimeMs: c.StreamTimeMs, MovedBy: timedRecord(c.MovedBy), Ahead: c.Ahead, LastAhead: timedRecord(c.LastAhead), NewestMs: c.NewestMs,
 	}
+	if h := c.HeldBy; h != nil {
+		out.HeldBy = &apiv1.AppHold{App: h.App, Topic: h.Topic, Partition: int32(h.Partition), Reason: h.Reason}
+	}
+	return out
+}
+
+func degraded(d app.Degraded) *apiv1.Degraded {
+	if d.Records == 0 {
+		return nil
+	}
+	return &apiv1.Degraded{Records: d.Records, Reason: d.Reason, Detail: d.Detail, AtMs: d.AtMs}
 }
 
 func timedRecord(r *app.TimedRecord) *apiv1.AppTimedRecord {

@@ -47,6 +47,12 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 			Behind: numbers(p.Behind), Moving: p.Moving,
 		})
 	}
+	if s.d.o.Degraded != nil {
+		waits(ctx)
+		for _, e := range s.d.o.Degraded(ctx) {
+			out.Degraded = append(out.Degraded, &apiv1.DegradedEntry{Kind: e.Kind, Name: e.Name, Degraded: degraded(e.Degraded)})
+		}
+	}
 	return out, nil
 }
 

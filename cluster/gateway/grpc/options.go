@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
+
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/cluster/subscription"
@@ -43,6 +45,8 @@ type Options struct {
 	// Ready says why the member should get no traffic now; none means that it should, and nil that it always should. It may
 	// block until ctx ends. The health service answers with it.
 	Ready func(ctx context.Context) []string
+	// Degraded lists the applications and connectors that have lately dropped records; nil means none. It may block until ctx ends.
+	Degraded func(ctx context.Context) []app.DegradedEntry
 	// MemberBytes is what may be in flight over all doors of the member; nil means no limit but the streams' own.
 	MemberBytes *budget.Bytes
 	// ReadBytes is what all readers together may have read ahead of what their clients take. Beyond it each reads a

@@ -99,6 +99,8 @@ func describedQuery(q statements.QueryReport) ksql.Query {
 		Failures: each(q.Failures, func(f statements.Failure) ksql.Failure {
 			return ksql.Failure{Line: f.Line, Column: f.Column, Why: f.Why, Count: f.Count}
 		}),
+		Degraded: q.Degraded, Unmatched: q.Unmatched, Misplaced: q.Misplaced,
+		Watermarks: each(q.Watermarks, func(w statements.Watermark) ksql.Watermark { return ksql.Watermark(w) }),
 	}
 	if q.Sink != "" {
 		d.Sinks, d.SinkTopics = []string{q.Sink}, []string{q.Topic}

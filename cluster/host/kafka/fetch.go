@@ -9,7 +9,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -27,17 +26,11 @@ func (p *Port) Fetch(who caller.Who, f host.Fetch, deadline time.Time, done func
 	p.start(deadline.Add(requestTime), func(ctx context.Context) {
 		w := &waiter{Fetch: f, deadline: deadline, answered: make(chan struct{}, 1)}
 		err := retry(ctx, func() error {
-			err := p.withLeader(ctx, f.Partition, func(broker int32) error {
+			return p.withLeader(ctx, f.Partition, func(broker int32) error {
 				p.poller(broker).add(w)
 				<-w.answered
 				return w.got.Err
 			})
-			if err == nil && w.empty() && w.behind() { // compaction has taken the rest, or a broker has given up waiting for it
-				if t, _ := p.topics.watch(f.Topic); t != nil && t.set().tiered {
-					return fault.New(fault.RequestTimedOut, "fetch %s at offset %d: remote storage is slow", nameOf(f.Partition), f.From)
-				}
-			}
-			return err
 		})
 		if err != nil {
 			w.got = host.Fetched{Err: err}
@@ -87,8 +80,8 @@ func pollRequest(waiters []*waiter, wait time.Duration) *kmsg.FetchRequest {
 
 // hear gives each waiter what an answer says of its partition, and reports whether any has got records.
 //
-// Only the first partition with records is sure to get a whole batch. So no batches do not mean that there are none, and a task
-// that is restored would take them for the end of its changelog: such a waiter is crowded, and goes first the next time.
+// Only the first partition with records is sure to get a whole batch. A waiter that has got none although its log goes on is
+// crowded, and goes first the next time.
 func hear(waiters []*waiter, resp *kmsg.FetchResponse) (records bool) {
 	said := make(map[host.Partition]*kmsg.FetchResponseTopicPartition, len(waiters))
 	for _, t := range resp.Topics {

@@ -38,7 +38,6 @@ type topic struct {
 type settings struct {
 	retentionMs int64
 	deletions   time.Duration // how long compaction keeps them at least; forEver where there is none
-	tiered      bool          // old records are in remote storage; such a topic is not compacted
 }
 
 const forEver = time.Duration(1<<63 - 1)
@@ -264,7 +263,7 @@ func (p *Port) askSettings(ctx context.Context, names []string) {
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-			ConfigNames: []string{keyCleanup, keyRetentionMs, keyDeletionsMs, keyTiered},
+			ConfigNames: []string{keyCleanup, keyRetentionMs, keyDeletionsMs},
 		})
 	}
 	resp, err := ask[*kmsg.DescribeConfigsResponse](ctx, p, anyBroker, req)
@@ -302,8 +301,6 @@ func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig) settings {
 		switch ms, err := strconv.ParseInt(*c.Value, 10, 64); {
 		case c.Name == keyCleanup:
 			compacted = strings.Contains(*c.Value, "compact")
-		case c.Name == keyTiered:
-			s.tiered = *c.Value == "true"
 		case err != nil:
 		case c.Name == keyRetentionMs:
 			s.retentionMs = max(ms, host.KeepAll)

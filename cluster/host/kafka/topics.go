@@ -21,7 +21,6 @@ const (
 	keyRetentionMs    = "retention.ms"
 	keyRetentionBytes = "retention.bytes"
 	keyDeletionsMs    = "delete.retention.ms"
-	keyTiered         = "remote.storage.enable"
 	keyTimestampAfter = "message.timestamp.after.max.ms"
 	keyTimestampType  = "message.timestamp.type"
 )

@@ -199,31 +199,3 @@ func TestRefusals(t *testing.T) {
 	denied := refusal(kerr.TopicAuthorizationFailed.Code, nil, "do")
 	same(t, denied.Error(), !passing(denied) && strings.Contains(denied.Error(), "allow this user"), true)
 }
-
-// Goal: records in remote storage that do not come in time are not taken for records that compaction has removed, behind which a bounded
-// run would end. Method: a cluster whose topic is tiered, and whose first answer has the end of the log and no records.
-func TestRemoteStorageIsSlow(t *testing.T) {
-	c := fake(t, kfake.NumBrokers(1))
-	c.ControlKey(kmsg.DescribeConfigs.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		c.KeepControl()
-		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
-		for _, asked := range req.(*kmsg.DescribeConfigsRequest).Resources {
-			resp.Resources = append(resp.Resources, kmsg.DescribeConfigsResponseResource{
-				ResourceType: asked.ResourceType, ResourceName: asked.ResourceName,
-				Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "remote.storage.enable", Value: new("true")}},
-			})
-		}
-		return resp, nil, true
-	})
-	r := newRig(t, Config{Seeds: c.ListenAddrs()}, false)
-	part := r.topic("", 1)[0]
-	r.ok(r.send(part, life(1), 0, "old").Err)
-	c.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		resp := req.ResponseKind().(*kmsg.FetchResponse)
-		resp.Topics = []kmsg.FetchResponseTopic{{
-			Topic: part.Topic, Partitions: []kmsg.FetchResponseTopicPartition{{HighWatermark: 1, LastStableOffset: 1}},
-		}}
-		return resp, nil, true
-	})
-	same(t, "read", r.read(part, true), "old")
-}

@@ -2,6 +2,7 @@ package transient
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
@@ -28,7 +29,7 @@ func (s *session) pull(st *syntax.Select) (ok bool, err error) {
 		return false, nil
 	}
 	p, ok, err := sql.CompilePull(st, s.Env, keeper)
-	if !ok || err != nil {
+	if !ok || err != nil || !s.complete(p, keeper) {
 		return false, err
 	}
 	s.header.Columns = p.Columns
@@ -40,7 +41,7 @@ func (s *session) pull(st *syntax.Select) (ok bool, err error) {
 		return true, errLimit
 	}
 	given := 0
-	return true, p.Run(s.ctx, stores{s}, func(r row.Row) error {
+	err = p.Run(s.ctx, stores{s}, func(r row.Row) error {
 		if given++; !p.ByKey && st.Limit < 0 && given > s.of.limits.ScanRows {
 			return s.end(s.of.limits.tooManyRows())
 		}
@@ -50,6 +51,23 @@ func (s *session) pull(st *syntax.Select) (ok bool, err error) {
 		}
 		return s.give(r, false)
 	})
+	if err == nil && !s.complete(p, keeper) {
+		err = fault.New(fault.TaskNotRunning, "windows of %s may have left its store while they were read", table.Name).WithHint("ask again")
+	}
+	return true, err
+}
+
+// complete reports whether the stores of a query have all windows that a pull asks for. The clock mostly tells without a request.
+func (s *session) complete(p *sql.Pull, keeper *sql.Plan) bool {
+	g := keeper.Topology.Graph()
+	if p.Complete(time.UnixMilli(math.MaxInt64/2)) || g.MaxAhead > 0 && p.Complete(time.Now().Add(g.MaxAhead)) {
+		return true
+	}
+	if s.StreamTime == nil {
+		return false
+	}
+	at, known := s.StreamTime(g.App)
+	return known && p.Complete(at)
 }
 
 // stores is the session's Querier with patience, for as long as the session may go on.

@@ -24,15 +24,15 @@ func (s *session) selectRows(st *syntax.Select) (message string, err error) {
 		}
 	}
 	collects := false
-	p, err := sql.Compile(st, s.Env, sql.Options{
-		App: "sql-" + s.entry.ID, Latest: push && !s.fromEarliest(), Unread: s.tally.unread,
-		Emit: func(key string, r row.Row, deleted bool) error {
-			if collects {
-				return s.collect(key, r, deleted)
-			}
-			return s.give(r, deleted)
-		},
-	})
+	o := s.Options
+	o.App, o.Latest, o.Unread = "sql-"+s.entry.ID, push && !s.fromEarliest(), s.tally.unread
+	o.Emit = func(key string, r row.Row, deleted bool) error {
+		if collects {
+			return s.collect(key, r, deleted)
+		}
+		return s.give(r, deleted)
+	}
+	p, err := sql.Compile(st, s.Env, o)
 	if err != nil {
 		return "", err
 	}

@@ -92,7 +92,9 @@ func (s *session) follow(t *topology.Topology) error {
 	if err := s.watch.begin(g.SourceTopics(), s.header.Push); err != nil {
 		return err
 	}
-	return solo.Run(s.ctx, solo.Config{Graph: g, Port: s.Port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s})
+	return solo.Run(s.ctx, solo.Config{
+		Graph: g, Port: s.Port, Who: s.Who, Topics: s.watch.topics, Observer: &s.tally, Owner: s, Upstream: s.Upstream,
+	})
 }
 
 // Located implements solo.Owner.

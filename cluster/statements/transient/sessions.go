@@ -12,6 +12,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
+	"github.com/millstream-io/millstream/cluster/statements/transient/solo"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/sql"
@@ -26,10 +27,16 @@ type Query struct {
 	Env       sql.Env     // Failed is set by the session
 	Earliest  *bool       // auto.offset.reset; nil: not set
 
+	Options sql.Options // of which the session sets App, Latest, Emit and Unread
+
+	// StreamTime is the highest stream time of the tasks of a query; false: not known. It blocks, and may be nil.
+	StreamTime func(app string) (time.Time, bool)
 	// Keeper returns the plan of the running query that keeps a table. It may be nil, and so may its answer.
 	Keeper func(table sql.Source) *sql.Plan
 	// Querier reads the stores of such a query. It is not guarded: the session checks Read on the table's topic first.
 	Querier topology.Querier
+	// Upstream tells of the persistent queries that write its topics. It may be the zero value.
+	Upstream solo.Upstream
 	// Allowed says whether Who is still let in. It is asked again, and the rights are, when changed is closed. It may be nil.
 	Allowed func() (changed <-chan struct{}, err error)
 

@@ -1,6 +1,10 @@
 package report
 
-import "time"
+import (
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
+)
 
 // State is one of the six that clients of Kafka Connect know.
 type State string
@@ -72,6 +76,8 @@ type Status struct {
 
 	Plugin    string `json:"plugin,omitempty"`
 	Guarantee string `json:"guarantee,omitempty"`
+
+	Degraded app.Degraded `json:"degraded,omitzero"` // of all tasks
 }
 
 // ConnectorState is the state of a connector as a whole.
@@ -104,6 +110,7 @@ type TaskState struct {
 	LastError    string           `json:"last_error,omitempty"`
 	LastErrorAt  time.Time        `json:"last_error_at,omitzero"`
 	Figures      map[string]int64 `json:"figures,omitempty"` // the plugin's own
+	Degraded     app.Degraded     `json:"degraded,omitzero"`
 }
 
 // Restart says what is to begin anew. Without IncludeTasks all tasks do that too, since a connector is nothing but its tasks here.

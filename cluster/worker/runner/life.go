@@ -48,6 +48,8 @@ type Life struct {
 	Scrub func(string) string
 	// Progress may be nil, and may serve one life after the other.
 	Progress *Progress
+	// Committed is called whenever records are done with for good. It may be nil.
+	Committed func()
 }
 
 // Port is the cluster: a broker.Inner that leads to the partitions and groups of all members.

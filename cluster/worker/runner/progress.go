@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/millstream-io/millstream/cluster/app"
 )
 
 // maxTopicsTold bounds Status.Topics: a router may make names without end.
@@ -34,6 +36,7 @@ type Status struct {
 
 	LastRecord time.Time // when one was last read; zero: never
 	LastDead   string    // why the last dead letter is one
+	Degraded   app.Degraded
 	// LagRecords and LagBytes are -1 where nobody knows. The plugin's own figures count first.
 	LagRecords, LagBytes int64
 	Figures              map[string]int64 // the plugin's; read-only

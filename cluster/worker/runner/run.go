@@ -10,6 +10,8 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
+
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/topology/connect"
 )
@@ -161,6 +163,12 @@ func (s *site) tell(t *tally) {
 		if t.in > 0 {
 			st.LastRecord = now
 		}
+		if t.dead > 0 {
+			st.Degraded = st.Degraded.AsOf(now).Plus(app.NewDegraded(now, t.dead, "dead letter", t.lastDead))
+		}
 	})
+	if t.settled > 0 && s.Committed != nil {
+		s.Committed()
+	}
 	*t = tally{}
 }

@@ -45,7 +45,7 @@ func (s *shell) appList(c *urfave.Context) error {
 		if err != nil {
 			return refused("the applications could not be listed", err)
 		}
-		l := listing{columns: []string{"name", "state", "tasks", "running", "failed", "cpu", "memory", "disk"}, value: apps}
+		l := listing{columns: []string{"name", "state", "tasks", "running", "failed", "cpu", "memory", "disk", "degraded"}, value: apps}
 		if len(apps) == 0 {
 			l.value = []app.Listing{} // an empty list is [] in JSON
 		}
@@ -54,6 +54,7 @@ func (s *shell) appList(c *urfave.Context) error {
 			l.rows = append(l.rows, []string{
 				a.Name, a.State, strconv.Itoa(a.Tasks), strconv.Itoa(a.Running), strconv.Itoa(a.Failed),
 				fmt.Sprintf("%.2fs", a.Usage.CPUSeconds), smallVolume(a.Usage.MemoryBytes), smallVolume(a.Usage.DiskBytes),
+				orDash(a.Degraded.Public().String()),
 			})
 		}
 		return s.show(c.String("output"), l)

@@ -61,9 +61,19 @@ func (s *shell) describeApp(c *urfave.Context, rows bool, show func(form string,
 
 // showApp shows a description for the eye.
 func (s *shell) showApp(d app.Description) error {
-	var late, skipped int64
+	var late, skipped, unmatched, misplaced int64
 	for _, t := range d.Tasks {
-		late, skipped = late+t.Late, skipped+t.Skipped
+		late, skipped, unmatched, misplaced = late+t.Late, skipped+t.Skipped, unmatched+t.Unmatched, misplaced+t.Misplaced
+	}
+	more := ""
+	if unmatched > 0 {
+		more += fmt.Sprintf("unmatched   %s found no row in a join\n", count(unmatched, "record"))
+	}
+	if misplaced > 0 {
+		more += fmt.Sprintf("misplaced   %s of joined tables in another partition than the join expects\n", count(misplaced, "key"))
+	}
+	if d.Degraded.Records > 0 {
+		more += fmt.Sprintf("degraded    %s, at %s\n", printable(oneLine(d.Degraded.String())), timeOf(d.Degraded.AtMs))
 	}
 	subs := listing{columns: []string{"sub-topology", "tasks", "inputs", "outputs", "stores"}}
 	for _, sub := range d.Subs {
@@ -73,8 +83,8 @@ func (s *shell) showApp(d app.Description) error {
 		})
 	}
 	_, err := fmt.Fprintf(s.Stdout,
-		"application %s\nstate       %s\ntasks       %d\nlag         %s\nlate        %s\nskipped     %s\n",
-		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "record"), count(late, "record"), count(skipped, "record"))
+		"application %s\nstate       %s\ntasks       %d\nlag         %s\nlate        %s\nskipped     %s\n%s",
+		d.Name, d.State, len(d.Tasks), count(d.LagRecords, "record"), count(late, "record"), count(skipped, "record"), more)
 	for _, l := range []listing{hostsListing(d), subs, storesListing(d), tasksListing(d.Tasks), timesListing(d.Tasks)} {
 		if err != nil {
 			return err
@@ -89,9 +99,9 @@ func (s *shell) showApp(d app.Description) error {
 	return err
 }
 
-// timesListing shows where stream time is, which record has moved it there, and what operators have let pass.
+// timesListing shows the watermarks, which record has moved each there and which input holds it back, and what operators have let pass.
 func timesListing(tasks []app.TaskDetail) listing {
-	l := listing{columns: []string{"task", "stream-time", "moved-by", "let-pass"}}
+	l := listing{columns: []string{"task", "watermark", "moved-by", "held-by", "let-pass"}}
 	for _, t := range tasks {
 		if t.Clock == nil {
 			continue
@@ -105,7 +115,8 @@ func timesListing(tasks []app.TaskDetail) listing {
 				placeOf(r), timeOf(r.TimeMs)))
 		}
 		l.rows = append(l.rows, []string{
-			t.Task.Task, timeOf(t.Clock.StreamTimeMs), orDash(placeOf(t.Clock.MovedBy)), orDash(strings.Join(passed, "; ")),
+			t.Task.Task, watermarkOf(t.Clock.StreamTimeMs), orDash(placeOf(t.Clock.MovedBy)), orDash(t.Clock.HeldBy.String()),
+			orDash(strings.Join(passed, "; ")),
 		})
 	}
 	return l
@@ -120,6 +131,13 @@ func placeOf(r *app.TimedRecord) string {
 }
 
 func timeOf(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
+
+func watermarkOf(ms int64) string {
+	if ms == 0 {
+		return "-"
+	}
+	return timeOf(ms)
+}
 
 func storesListing(d app.Description) listing {
 	l := listing{columns: []string{"store", "kind", "keys", "values", "kept", "changelog", "windows"}}

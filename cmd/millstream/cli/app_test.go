@@ -65,7 +65,10 @@ func shopAt(t *testing.T) (env []string, m *cluster.Member, end func()) {
 	}
 	settled := func() bool {
 		d, err := m.DescribeApp(t.Context(), "shop", true)
-		waits := func(t app.TaskDetail) bool { return t.State != app.TaskRunning }
+		waits := func(t app.TaskDetail) bool {
+			const newestMs = 1_700_006_000_000 // where the watermark of the windows goes once the inputs are idle
+			return t.State != app.TaskRunning || t.Task.Task > "1" && (t.Clock == nil || t.Clock.StreamTimeMs < newestMs)
+		}
 		return err == nil && !slices.ContainsFunc(d.Tasks, waits) && d.LagRecords == 0 && len(d.Tasks) == 4 &&
 			d.Stores[0].Rows == 6 && d.Stores[1].Rows == 4
 	}

@@ -55,6 +55,9 @@ func healthOf(s client.ClusterState) []check {
 	}
 	e.presence(s)
 	e.partitions(s)
+	for _, d := range s.Degraded { // the cluster itself is well, so the exit code stays
+		e.ok("degraded", "%s %s has lately dropped %s", d.Kind, printable(d.Name), d.Degraded)
+	}
 	return e.checks
 }
 

@@ -121,10 +121,11 @@ func (s *shell) connectList(c *urfave.Context) error {
 		if err != nil {
 			return err
 		}
-		l := listing{columns: []string{"name", "plugin", "state", "tasks", "records", "dead", "lag", "trouble"}, value: all}
+		l := listing{columns: []string{"name", "plugin", "state", "tasks", "records", "dead", "lag", "trouble", "degraded"}, value: all}
 		for _, st := range all {
 			row := []string{st.Name, st.Plugin, string(st.Connector.State), fmt.Sprintf("%d/%d", tasksIn(st, report.Running), len(st.Tasks))}
 			row = append(append(row, taskFigures(st.Tasks...)...), fmt.Sprintf("%.120s", cmp.Or(trouble(st), "-")))
+			row = append(row, orDash(st.Degraded.Public().String()))
 			l.rows, l.names = append(l.rows, row), append(l.names, st.Name)
 		}
 		return s.show(c.String("output"), l)
@@ -173,6 +174,7 @@ func (s *shell) printConnector(d describedConnector) error {
 	for _, line := range [][2]string{
 		{"name", d.Name}, {"plugin", st.Plugin}, {"type", d.Type}, {"guarantee", st.Guarantee}, {"owner", d.Owner},
 		{"state", string(st.Connector.State)}, {"why", cmp.Or(st.Connector.Trace, st.Connector.Reason)}, {"topics", strings.Join(d.Topics, ", ")},
+		{"degraded", oneLine(st.Degraded.String())},
 	} {
 		if line[1] != "" {
 			fmt.Fprintf(s.Stdout, "%-10s %s\n", line[0], printable(line[1]))

@@ -54,9 +54,9 @@ func listingOfEntity(e ksql.Entity) (l listing) {
 			add(t.Name, strconv.Itoa(len(t.Replicas)), strconv.Itoa(slices.Max(append(t.Replicas, 0))))
 		}
 	case "queries":
-		l.columns = []string{"id", "type", "state", "reads", "writes", "why"}
+		l.columns = []string{"id", "type", "state", "reads", "writes", "why", "degraded"}
 		for _, q := range e.Queries {
-			add(q.ID, q.Type, q.State, strings.Join(q.Sources, ", "), strings.Join(q.Sinks, ", "), oneLine(q.Why))
+			add(q.ID, q.Type, q.State, strings.Join(q.Sources, ", "), strings.Join(q.Sinks, ", "), oneLine(q.Why), q.Degraded.Public().String())
 		}
 	case "function_names":
 		l.columns = []string{"name", "type", "description"}
@@ -115,7 +115,10 @@ func describeSource(b *strings.Builder, s ksql.Source) {
 func queryFacts(b *strings.Builder, q ksql.Query) {
 	facts(b, "query", q.ID, "state", q.State, "why", oneLine(q.Why), "owner", q.Owner, "application", q.App,
 		"reads", strings.Join(q.Sources, ", "), "writes", strings.Join(q.Sinks, ", "), "dead letters", q.DeadLetters,
-		"lag", fmt.Sprint(q.LagRecords), "late", fmt.Sprint(q.Late), "skipped", fmt.Sprint(q.Skipped))
+		"lag", fmt.Sprint(q.LagRecords), "late", fmt.Sprint(q.Late), "skipped", fmt.Sprint(q.Skipped), "degraded", oneLine(q.Degraded.String()))
+	if q.Unmatched+q.Misplaced > 0 {
+		facts(b, "unmatched", fmt.Sprint(q.Unmatched), "misplaced keys", fmt.Sprint(q.Misplaced))
+	}
 	for _, f := range q.Failures {
 		facts(b, "NULL", fmt.Sprintf("%s at %d:%d: %s", count(f.Count, "time"), f.Line, f.Column, f.Why))
 	}
@@ -123,6 +126,13 @@ func queryFacts(b *strings.Builder, q ksql.Query) {
 
 func describeQuery(b *strings.Builder, q ksql.Query) {
 	queryFacts(b, q)
+	for _, w := range q.Watermarks {
+		text := fmt.Sprintf("task %s: %s", w.Task, watermarkOf(w.TimeMs))
+		if w.HeldBy != "" {
+			text += ", held by " + w.HeldBy
+		}
+		facts(b, "watermark", text)
+	}
 	describeFields(b, q.Fields)
 	for _, part := range []string{q.Statement, q.Plan, q.Diagram} {
 		if part != "" {

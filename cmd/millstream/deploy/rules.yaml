@@ -121,6 +121,35 @@ groups:
         annotations:
           summary: "Errors keep task {{ $labels.task }} of the connector {{ $labels.connector }} from its work."
           description: "millstream connect describe says why."
+      - alert: MillstreamConnectorDegraded
+        expr: sum by (job, connector, reason) (millstream_connect_degraded_records) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The connector {{ $labels.connector }} has lately dropped {{ $value }} records: {{ $labels.reason }}."
+          description: "millstream connect describe says why. The alert ends after an hour without any."
+      - alert: MillstreamApplicationDegraded
+        expr: sum by (job, app, reason) (millstream_app_degraded_records) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The application or query {{ $labels.app }} has lately dropped {{ $value }} records: {{ $labels.reason }}."
+          description: "millstream app describe says where. The alert ends after an hour without any."
+      - alert: MillstreamApplicationLags
+        expr: max by (job, app) (millstream_app_lag_seconds) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records have waited {{ $value | humanizeDuration }} for the application or query {{ $labels.app }}."
+          description: "millstream app describe shows its tasks, and what they wait for."
+      # A group that has had no consumer for a day counts as abandoned.
+      - alert: MillstreamGroupLags
+        expr: >-
+          max by (job, group) (millstream_group_lag_seconds) > 600
+          and max by (job, group) (max_over_time(millstream_group_members[1d])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records have waited {{ $value | humanizeDuration }} for the group {{ $labels.group }}."
+          description: "millstream group lag shows the partitions and their consumers."
       - alert: MillstreamCertificateExpires
         expr: millstream_security_certificate_expiry_seconds - time() < 14 * 86400
         for: 5m

@@ -29,7 +29,7 @@
 // Invariants:
 //   - A position never goes to a lower generation: neither than one that was committed, nor than one that
 //     this leader has admitted and that still waits for its commit. A commit without a generation (-1) is
-//     the lowest of all. A staged position fences like a committed one.
+//     the lowest of all. A staged position fences like a committed one. One that was taken back, to offset -1, may be deleted.
 //   - State is a function of the committed batches alone; what was admitted but not committed is no part
 //     of a snapshot.
 //   - In a generation each member has one id, and only members of the group's own generation commit; members

@@ -143,7 +143,11 @@ type OffsetsDeleted struct{ Errs []error }
 
 // Delete asks for a group without members to go, with its positions; answered with nothing. Errors:
 // fault.GroupIDNotFound, fault.NonEmptyGroup.
-type Delete struct{ Req ReqID }
+type Delete struct {
+	Req ReqID
+	// Fenced is positions of tasks that the log has. Tasks commit past the coordinator, which may not know them.
+	Fenced []TopicPartition
+}
 
 // Describe asks what the group is; answered by Description.
 type Describe struct{ Req ReqID }

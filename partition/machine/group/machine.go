@@ -94,7 +94,7 @@ func (m *Machine) Admit(t state.EntryType, payload []byte) error {
 		if r.ofGroup {
 			continue // written by the group's coordinator alone, whose term the replica checks
 		}
-		if newest := m.generation(r.key); r.generation < newest {
+		if newest := m.generation(r.key); r.generation < newest && !m.deletesTakenBack(r, newest) {
 			return fault.New(fault.IllegalGeneration,
 				"group %s, %s/%d: generation %d is older than %d", r.group, r.Topic,
 				r.Partition, r.generation, newest).WithHint("another owner has taken over: stop")
@@ -184,7 +184,7 @@ func (m *Machine) applyRow(r row) {
 		return
 	}
 	was, ok := m.groups[r.group][r.TopicPartition]
-	if ok && r.generation < was.generation {
+	if ok && r.generation < was.generation && !m.deletesTakenBack(r, was.generation) {
 		return
 	}
 	if r.producer != record.NoProducer {
@@ -205,6 +205,13 @@ func (m *Machine) settle(k key, generation int32) {
 	if g, ok := m.pending[k.group][k.TopicPartition]; ok && g <= generation {
 		drop(m.pending, k.group, k.TopicPartition)
 	}
+}
+
+// deletesTakenBack reports whether r deletes a position that the reset of its application has set to "none", under the newest generation.
+// A deletion has no generation of its own, so nothing else could remove the group of an application.
+func (m *Machine) deletesTakenBack(r row, newest int32) bool {
+	v, ok := m.groups[r.group][r.TopicPartition]
+	return r.deletes && ok && v.offset < 0 && v.metadata == "" && v.generation == newest && len(m.stage.of(r.key)) == 0
 }
 
 // generation is the highest that was committed or admitted for a key, or waits in a transaction.

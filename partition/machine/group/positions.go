@@ -125,6 +125,11 @@ func (g *Coordinator) onDeleteOffsets(in DeleteOffsets) {
 }
 
 func (g *Coordinator) onDelete(in Delete) {
+	for _, p := range in.Fenced {
+		if _, known := g.rows[p]; !known && !g.deleting {
+			g.rows[p] = kept{timeMs: g.wall().UnixMilli(), fenced: true}
+		}
+	}
 	switch {
 	case !g.exists():
 		g.refuse(in.Req, g.notFound())

@@ -136,6 +136,7 @@ const (
 	versionOfErasure       = 10 // no command has it: a member says by it that its replicas carry out orders to erase
 	versionOfAccess        = 11 // users, rules and quotas
 	versionOfDefinitions   = 12 // what users define, such as statements of SQL
+	versionOfRevisions     = 13 // no command has it: a member says by it that it compiles queries of SQL by their revision and settings
 )
 
 func command(c *diskv1.MetadataCommand) Command {

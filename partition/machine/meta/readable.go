@@ -10,7 +10,7 @@ import (
 )
 
 // Newest is the newest version of a command that this build reads: what it says of itself when it registers.
-const Newest = versionOfDefinitions
+const Newest = versionOfRevisions
 
 // Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
 // that says nothing of its build is taken to read what a single member writes. Error: fault.UnsupportedVersion.
@@ -56,6 +56,11 @@ func KnowAccess(t *placement.Table) error {
 // KnowDefinitions refuses definitions while a member has a build without them. Error: fault.UnsupportedVersion.
 func KnowDefinitions(t *placement.Table) error {
 	return know(t, versionOfDefinitions, "definitions can be stored when every member has a build that knows them")
+}
+
+// KnowRevisions refuses a query that a member would compile to another topology. Error: fault.UnsupportedVersion.
+func KnowRevisions(t *placement.Table) error {
+	return know(t, versionOfRevisions, "a query can have these settings when every member has a build that knows them")
 }
 
 func know(t *placement.Table, version uint32, when string) error {

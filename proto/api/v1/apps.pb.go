@@ -115,7 +115,8 @@ type ListedApp struct {
 	// What its tasks have in memory of rows and outputs.
 	MemoryBytes int64 `protobuf:"varint,7,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	// What the rows of its tasks take on the disk.
-	DiskBytes     int64 `protobuf:"varint,8,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	DiskBytes     int64     `protobuf:"varint,8,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	Degraded      *Degraded `protobuf:"bytes,9,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -206,6 +207,85 @@ func (x *ListedApp) GetDiskBytes() int64 {
 	return 0
 }
 
+func (x *ListedApp) GetDegraded() *Degraded {
+	if x != nil {
+		return x.Degraded
+	}
+	return nil
+}
+
+// Degraded says that records were dropped, skipped or written as dead letters within the last hour. It is absent where none was.
+type Degraded struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Since the last hour without any.
+	Records int64 `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"`
+	// Of the last one: late, dead letter, … It never quotes a record.
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Where that happened, and the error.
+	Detail        string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	AtMs          int64  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Degraded) Reset() {
+	*x = Degraded{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Degraded) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Degraded) ProtoMessage() {}
+
+func (x *Degraded) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Degraded.ProtoReflect.Descriptor instead.
+func (*Degraded) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Degraded) GetRecords() int64 {
+	if x != nil {
+		return x.Records
+	}
+	return 0
+}
+
+func (x *Degraded) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Degraded) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *Degraded) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
 type DescribeAppRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -217,7 +297,7 @@ type DescribeAppRequest struct {
 
 func (x *DescribeAppRequest) Reset() {
 	*x = DescribeAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[3]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -229,7 +309,7 @@ func (x *DescribeAppRequest) String() string {
 func (*DescribeAppRequest) ProtoMessage() {}
 
 func (x *DescribeAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[3]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -242,7 +322,7 @@ func (x *DescribeAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAppRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{3}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DescribeAppRequest) GetName() string {
@@ -271,13 +351,14 @@ type DescribeAppResponse struct {
 	RowsCounted   bool        `protobuf:"varint,7,opt,name=rows_counted,json=rowsCounted,proto3" json:"rows_counted,omitempty"`
 	// Ascending by member; empty on a member that nobody can join.
 	Hosts         []*AppHost `protobuf:"bytes,8,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	Degraded      *Degraded  `protobuf:"bytes,9,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeAppResponse) Reset() {
 	*x = DescribeAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[4]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -289,7 +370,7 @@ func (x *DescribeAppResponse) String() string {
 func (*DescribeAppResponse) ProtoMessage() {}
 
 func (x *DescribeAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[4]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -302,7 +383,7 @@ func (x *DescribeAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAppResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{4}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DescribeAppResponse) GetName() string {
@@ -361,6 +442,13 @@ func (x *DescribeAppResponse) GetHosts() []*AppHost {
 	return nil
 }
 
+func (x *DescribeAppResponse) GetDegraded() *Degraded {
+	if x != nil {
+		return x.Degraded
+	}
+	return nil
+}
+
 // AppHost is a member that runs an application.
 type AppHost struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -378,7 +466,7 @@ type AppHost struct {
 
 func (x *AppHost) Reset() {
 	*x = AppHost{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[5]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -390,7 +478,7 @@ func (x *AppHost) String() string {
 func (*AppHost) ProtoMessage() {}
 
 func (x *AppHost) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[5]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -403,7 +491,7 @@ func (x *AppHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHost.ProtoReflect.Descriptor instead.
 func (*AppHost) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{5}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AppHost) GetMemberId() uint64 {
@@ -456,7 +544,7 @@ type AppSub struct {
 
 func (x *AppSub) Reset() {
 	*x = AppSub{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[6]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +556,7 @@ func (x *AppSub) String() string {
 func (*AppSub) ProtoMessage() {}
 
 func (x *AppSub) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[6]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +569,7 @@ func (x *AppSub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSub.ProtoReflect.Descriptor instead.
 func (*AppSub) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{6}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AppSub) GetId() int32 {
@@ -551,7 +639,7 @@ type AppStore struct {
 
 func (x *AppStore) Reset() {
 	*x = AppStore{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[7]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -563,7 +651,7 @@ func (x *AppStore) String() string {
 func (*AppStore) ProtoMessage() {}
 
 func (x *AppStore) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[7]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -576,7 +664,7 @@ func (x *AppStore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppStore.ProtoReflect.Descriptor instead.
 func (*AppStore) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{7}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AppStore) GetName() string {
@@ -706,16 +794,19 @@ type AppTask struct {
 	Clock *AppClock `protobuf:"bytes,16,opt,name=clock,proto3" json:"clock,omitempty"`
 	// The member that it lives on, the one that it is about to move to, and those that follow its changelogs. None of them
 	// is there on a member that nobody can join.
-	MemberId      uint64   `protobuf:"varint,17,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	MovesTo       uint64   `protobuf:"varint,18,opt,name=moves_to,json=movesTo,proto3" json:"moves_to,omitempty"`
-	Standbys      []uint64 `protobuf:"varint,19,rep,packed,name=standbys,proto3" json:"standbys,omitempty"`
+	MemberId uint64   `protobuf:"varint,17,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	MovesTo  uint64   `protobuf:"varint,18,opt,name=moves_to,json=movesTo,proto3" json:"moves_to,omitempty"`
+	Standbys []uint64 `protobuf:"varint,19,rep,packed,name=standbys,proto3" json:"standbys,omitempty"`
+	// Records for which a join found no row, and rows of joined tables that are not in the partition of their key.
+	Unmatched     int64 `protobuf:"varint,20,opt,name=unmatched,proto3" json:"unmatched,omitempty"`
+	Misplaced     int64 `protobuf:"varint,21,opt,name=misplaced,proto3" json:"misplaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AppTask) Reset() {
 	*x = AppTask{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[8]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -727,7 +818,7 @@ func (x *AppTask) String() string {
 func (*AppTask) ProtoMessage() {}
 
 func (x *AppTask) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[8]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -740,7 +831,7 @@ func (x *AppTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppTask.ProtoReflect.Descriptor instead.
 func (*AppTask) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{8}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AppTask) GetTask() string {
@@ -876,6 +967,20 @@ func (x *AppTask) GetStandbys() []uint64 {
 	return nil
 }
 
+func (x *AppTask) GetUnmatched() int64 {
+	if x != nil {
+		return x.Unmatched
+	}
+	return 0
+}
+
+func (x *AppTask) GetMisplaced() int64 {
+	if x != nil {
+		return x.Misplaced
+	}
+	return 0
+}
+
 // AppPassed is how many records an operator has let pass for one reason: late, null key, "decode error, skip".
 type AppPassed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -890,7 +995,7 @@ type AppPassed struct {
 
 func (x *AppPassed) Reset() {
 	*x = AppPassed{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[9]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -902,7 +1007,7 @@ func (x *AppPassed) String() string {
 func (*AppPassed) ProtoMessage() {}
 
 func (x *AppPassed) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[9]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -915,7 +1020,7 @@ func (x *AppPassed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppPassed.ProtoReflect.Descriptor instead.
 func (*AppPassed) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{9}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AppPassed) GetNode() string {
@@ -946,22 +1051,26 @@ func (x *AppPassed) GetRecords() int64 {
 	return 0
 }
 
-// AppClock is the stream time of a task, and why it is there.
+// AppClock is the stream time of a task, which is its watermark, and why it is there.
 type AppClock struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	StreamTimeMs int64                  `protobuf:"varint,1,opt,name=stream_time_ms,json=streamTimeMs,proto3" json:"stream_time_ms,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0: it has none yet.
+	StreamTimeMs int64 `protobuf:"varint,1,opt,name=stream_time_ms,json=streamTimeMs,proto3" json:"stream_time_ms,omitempty"`
 	// The record that moved it there; absent where that is not known.
 	MovedBy *AppTimedRecord `protobuf:"bytes,2,opt,name=moved_by,json=movedBy,proto3" json:"moved_by,omitempty"`
 	// Records of the newest life that were too far ahead to move it, and the last of them.
-	Ahead         int64           `protobuf:"varint,3,opt,name=ahead,proto3" json:"ahead,omitempty"`
-	LastAhead     *AppTimedRecord `protobuf:"bytes,4,opt,name=last_ahead,json=lastAhead,proto3" json:"last_ahead,omitempty"`
+	Ahead     int64           `protobuf:"varint,3,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	LastAhead *AppTimedRecord `protobuf:"bytes,4,opt,name=last_ahead,json=lastAhead,proto3" json:"last_ahead,omitempty"`
+	// The highest event time that the task has read.
+	NewestMs      int64    `protobuf:"varint,5,opt,name=newest_ms,json=newestMs,proto3" json:"newest_ms,omitempty"`
+	HeldBy        *AppHold `protobuf:"bytes,6,opt,name=held_by,json=heldBy,proto3" json:"held_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AppClock) Reset() {
 	*x = AppClock{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1082,7 @@ func (x *AppClock) String() string {
 func (*AppClock) ProtoMessage() {}
 
 func (x *AppClock) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[10]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1095,7 @@ func (x *AppClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppClock.ProtoReflect.Descriptor instead.
 func (*AppClock) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AppClock) GetStreamTimeMs() int64 {
@@ -1017,6 +1126,91 @@ func (x *AppClock) GetLastAhead() *AppTimedRecord {
 	return nil
 }
 
+func (x *AppClock) GetNewestMs() int64 {
+	if x != nil {
+		return x.NewestMs
+	}
+	return 0
+}
+
+func (x *AppClock) GetHeldBy() *AppHold {
+	if x != nil {
+		return x.HeldBy
+	}
+	return nil
+}
+
+// AppHold is an input partition that holds a watermark back, or that records wait for.
+type AppHold struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The application that reads it. The topic is empty where that is another one.
+	App       string `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Topic     string `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32  `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
+	// oldest input, pending results, table or alignment.
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppHold) Reset() {
+	*x = AppHold{}
+	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppHold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppHold) ProtoMessage() {}
+
+func (x *AppHold) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppHold.ProtoReflect.Descriptor instead.
+func (*AppHold) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *AppHold) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *AppHold) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *AppHold) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *AppHold) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // AppTimedRecord is a record by its place, with its event time.
 type AppTimedRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1030,7 +1224,7 @@ type AppTimedRecord struct {
 
 func (x *AppTimedRecord) Reset() {
 	*x = AppTimedRecord{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1042,7 +1236,7 @@ func (x *AppTimedRecord) String() string {
 func (*AppTimedRecord) ProtoMessage() {}
 
 func (x *AppTimedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[11]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1055,7 +1249,7 @@ func (x *AppTimedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppTimedRecord.ProtoReflect.Descriptor instead.
 func (*AppTimedRecord) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{11}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AppTimedRecord) GetTopic() string {
@@ -1099,7 +1293,7 @@ type AppRestoring struct {
 
 func (x *AppRestoring) Reset() {
 	*x = AppRestoring{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1305,7 @@ func (x *AppRestoring) String() string {
 func (*AppRestoring) ProtoMessage() {}
 
 func (x *AppRestoring) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[12]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1318,7 @@ func (x *AppRestoring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppRestoring.ProtoReflect.Descriptor instead.
 func (*AppRestoring) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{12}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AppRestoring) GetStore() string {
@@ -1169,7 +1363,7 @@ type AppInput struct {
 
 func (x *AppInput) Reset() {
 	*x = AppInput{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1375,7 @@ func (x *AppInput) String() string {
 func (*AppInput) ProtoMessage() {}
 
 func (x *AppInput) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[13]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1388,7 @@ func (x *AppInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppInput.ProtoReflect.Descriptor instead.
 func (*AppInput) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{13}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AppInput) GetTopic() string {
@@ -1243,7 +1437,7 @@ type DrawAppRequest struct {
 
 func (x *DrawAppRequest) Reset() {
 	*x = DrawAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1449,7 @@ func (x *DrawAppRequest) String() string {
 func (*DrawAppRequest) ProtoMessage() {}
 
 func (x *DrawAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[14]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1462,7 @@ func (x *DrawAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawAppRequest.ProtoReflect.Descriptor instead.
 func (*DrawAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{14}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DrawAppRequest) GetName() string {
@@ -1294,7 +1488,7 @@ type DrawAppResponse struct {
 
 func (x *DrawAppResponse) Reset() {
 	*x = DrawAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1306,7 +1500,7 @@ func (x *DrawAppResponse) String() string {
 func (*DrawAppResponse) ProtoMessage() {}
 
 func (x *DrawAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[15]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1319,7 +1513,7 @@ func (x *DrawAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrawAppResponse.ProtoReflect.Descriptor instead.
 func (*DrawAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{15}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DrawAppResponse) GetText() string {
@@ -1340,7 +1534,7 @@ type PauseAppRequest struct {
 
 func (x *PauseAppRequest) Reset() {
 	*x = PauseAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1546,7 @@ func (x *PauseAppRequest) String() string {
 func (*PauseAppRequest) ProtoMessage() {}
 
 func (x *PauseAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[16]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1559,7 @@ func (x *PauseAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAppRequest.ProtoReflect.Descriptor instead.
 func (*PauseAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{16}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PauseAppRequest) GetName() string {
@@ -1390,7 +1584,7 @@ type PauseAppResponse struct {
 
 func (x *PauseAppResponse) Reset() {
 	*x = PauseAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1596,7 @@ func (x *PauseAppResponse) String() string {
 func (*PauseAppResponse) ProtoMessage() {}
 
 func (x *PauseAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[17]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1609,7 @@ func (x *PauseAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseAppResponse.ProtoReflect.Descriptor instead.
 func (*PauseAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{17}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{19}
 }
 
 type ResetAppRequest struct {
@@ -1429,7 +1623,7 @@ type ResetAppRequest struct {
 
 func (x *ResetAppRequest) Reset() {
 	*x = ResetAppRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1635,7 @@ func (x *ResetAppRequest) String() string {
 func (*ResetAppRequest) ProtoMessage() {}
 
 func (x *ResetAppRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[18]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1648,7 @@ func (x *ResetAppRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAppRequest.ProtoReflect.Descriptor instead.
 func (*ResetAppRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{18}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResetAppRequest) GetName() string {
@@ -1485,7 +1679,7 @@ type ResetAppResponse struct {
 
 func (x *ResetAppResponse) Reset() {
 	*x = ResetAppResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1691,7 @@ func (x *ResetAppResponse) String() string {
 func (*ResetAppResponse) ProtoMessage() {}
 
 func (x *ResetAppResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[19]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1704,7 @@ func (x *ResetAppResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetAppResponse.ProtoReflect.Descriptor instead.
 func (*ResetAppResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{19}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ResetAppResponse) GetName() string {
@@ -1560,7 +1754,7 @@ type AppOffset struct {
 
 func (x *AppOffset) Reset() {
 	*x = AppOffset{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1766,7 @@ func (x *AppOffset) String() string {
 func (*AppOffset) ProtoMessage() {}
 
 func (x *AppOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[20]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1779,7 @@ func (x *AppOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppOffset.ProtoReflect.Descriptor instead.
 func (*AppOffset) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{20}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AppOffset) GetTopic() string {
@@ -1624,7 +1818,7 @@ type SkipRecordRequest struct {
 
 func (x *SkipRecordRequest) Reset() {
 	*x = SkipRecordRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1636,7 +1830,7 @@ func (x *SkipRecordRequest) String() string {
 func (*SkipRecordRequest) ProtoMessage() {}
 
 func (x *SkipRecordRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[21]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1649,7 +1843,7 @@ func (x *SkipRecordRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipRecordRequest.ProtoReflect.Descriptor instead.
 func (*SkipRecordRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{21}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SkipRecordRequest) GetName() string {
@@ -1707,7 +1901,7 @@ type SkipRecordResponse struct {
 
 func (x *SkipRecordResponse) Reset() {
 	*x = SkipRecordResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +1913,7 @@ func (x *SkipRecordResponse) String() string {
 func (*SkipRecordResponse) ProtoMessage() {}
 
 func (x *SkipRecordResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[22]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +1926,7 @@ func (x *SkipRecordResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipRecordResponse.ProtoReflect.Descriptor instead.
 func (*SkipRecordResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{22}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SkipRecordResponse) GetFrom() int64 {
@@ -1800,7 +1994,7 @@ type StoreTarget struct {
 
 func (x *StoreTarget) Reset() {
 	*x = StoreTarget{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +2006,7 @@ func (x *StoreTarget) String() string {
 func (*StoreTarget) ProtoMessage() {}
 
 func (x *StoreTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[23]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +2019,7 @@ func (x *StoreTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreTarget.ProtoReflect.Descriptor instead.
 func (*StoreTarget) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{23}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StoreTarget) GetApp() string {
@@ -1878,7 +2072,7 @@ type GetRowRequest struct {
 
 func (x *GetRowRequest) Reset() {
 	*x = GetRowRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +2084,7 @@ func (x *GetRowRequest) String() string {
 func (*GetRowRequest) ProtoMessage() {}
 
 func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[24]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +2097,7 @@ func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowRequest.ProtoReflect.Descriptor instead.
 func (*GetRowRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{24}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetRowRequest) GetTarget() *StoreTarget {
@@ -1948,7 +2142,7 @@ type GetRowResponse struct {
 
 func (x *GetRowResponse) Reset() {
 	*x = GetRowResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2154,7 @@ func (x *GetRowResponse) String() string {
 func (*GetRowResponse) ProtoMessage() {}
 
 func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[25]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2167,7 @@ func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowResponse.ProtoReflect.Descriptor instead.
 func (*GetRowResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{25}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetRowResponse) GetFound() bool {
@@ -2026,7 +2220,7 @@ type ScanRowsRequest struct {
 
 func (x *ScanRowsRequest) Reset() {
 	*x = ScanRowsRequest{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2038,7 +2232,7 @@ func (x *ScanRowsRequest) String() string {
 func (*ScanRowsRequest) ProtoMessage() {}
 
 func (x *ScanRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[26]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2051,7 +2245,7 @@ func (x *ScanRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRowsRequest.ProtoReflect.Descriptor instead.
 func (*ScanRowsRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{26}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ScanRowsRequest) GetTarget() *StoreTarget {
@@ -2120,7 +2314,7 @@ type ScanCursor struct {
 
 func (x *ScanCursor) Reset() {
 	*x = ScanCursor{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2326,7 @@ func (x *ScanCursor) String() string {
 func (*ScanCursor) ProtoMessage() {}
 
 func (x *ScanCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[27]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2339,7 @@ func (x *ScanCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanCursor.ProtoReflect.Descriptor instead.
 func (*ScanCursor) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{27}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ScanCursor) GetPartition() int32 {
@@ -2175,7 +2369,7 @@ type ScanRowsResponse struct {
 
 func (x *ScanRowsResponse) Reset() {
 	*x = ScanRowsResponse{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2187,7 +2381,7 @@ func (x *ScanRowsResponse) String() string {
 func (*ScanRowsResponse) ProtoMessage() {}
 
 func (x *ScanRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[28]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2200,7 +2394,7 @@ func (x *ScanRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRowsResponse.ProtoReflect.Descriptor instead.
 func (*ScanRowsResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{28}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ScanRowsResponse) GetRows() []*StoreRow {
@@ -2239,7 +2433,7 @@ type StoreRow struct {
 
 func (x *StoreRow) Reset() {
 	*x = StoreRow{}
-	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2445,7 @@ func (x *StoreRow) String() string {
 func (*StoreRow) ProtoMessage() {}
 
 func (x *StoreRow) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_apps_proto_msgTypes[29]
+	mi := &file_proto_api_v1_apps_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2458,7 @@ func (x *StoreRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRow.ProtoReflect.Descriptor instead.
 func (*StoreRow) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{29}
+	return file_proto_api_v1_apps_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StoreRow) GetPartition() int32 {
@@ -2302,7 +2496,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x17proto/api/v1/apps.proto\x12\x11millstream.api.v1\"\x11\n" +
 	"\x0fListAppsRequest\"D\n" +
 	"\x10ListAppsResponse\x120\n" +
-	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\xe0\x01\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1c.millstream.api.v1.ListedAppR\x04apps\"\x99\x02\n" +
 	"\tListedApp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -2313,11 +2507,17 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"cpuSeconds\x12!\n" +
 	"\fmemory_bytes\x18\a \x01(\x03R\vmemoryBytes\x12\x1d\n" +
 	"\n" +
-	"disk_bytes\x18\b \x01(\x03R\tdiskBytes\"G\n" +
+	"disk_bytes\x18\b \x01(\x03R\tdiskBytes\x127\n" +
+	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"i\n" +
+	"\bDegraded\x12\x18\n" +
+	"\arecords\x18\x01 \x01(\x03R\arecords\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\x12\x13\n" +
+	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\"G\n" +
 	"\x12DescribeAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"count_rows\x18\x02 \x01(\bR\tcountRows\"\xdd\x02\n" +
+	"count_rows\x18\x02 \x01(\bR\tcountRows\"\x96\x03\n" +
 	"\x13DescribeAppResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -2327,7 +2527,8 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x06stores\x18\x05 \x03(\v2\x1b.millstream.api.v1.AppStoreR\x06stores\x120\n" +
 	"\x05tasks\x18\x06 \x03(\v2\x1a.millstream.api.v1.AppTaskR\x05tasks\x12!\n" +
 	"\frows_counted\x18\a \x01(\bR\vrowsCounted\x120\n" +
-	"\x05hosts\x18\b \x03(\v2\x1a.millstream.api.v1.AppHostR\x05hosts\"\x95\x01\n" +
+	"\x05hosts\x18\b \x03(\v2\x1a.millstream.api.v1.AppHostR\x05hosts\x127\n" +
+	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"\x95\x01\n" +
 	"\aAppHost\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x18\n" +
 	"\aworkers\x18\x02 \x01(\x05R\aworkers\x12 \n" +
@@ -2356,7 +2557,7 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x05bytes\x18\v \x01(\x03R\x05bytes\x12\x1a\n" +
 	"\bcalendar\x18\f \x01(\tR\bcalendar\x12\x18\n" +
 	"\asliding\x18\r \x01(\bR\asliding\x12\x15\n" +
-	"\x06gap_ms\x18\x0e \x01(\x03R\x05gapMs\"\xe8\x04\n" +
+	"\x06gap_ms\x18\x0e \x01(\x03R\x05gapMs\"\xa4\x05\n" +
 	"\aAppTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -2379,18 +2580,27 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\x05clock\x18\x10 \x01(\v2\x1b.millstream.api.v1.AppClockR\x05clock\x12\x1b\n" +
 	"\tmember_id\x18\x11 \x01(\x04R\bmemberId\x12\x19\n" +
 	"\bmoves_to\x18\x12 \x01(\x04R\amovesTo\x12\x1a\n" +
-	"\bstandbys\x18\x13 \x03(\x04R\bstandbys\"a\n" +
+	"\bstandbys\x18\x13 \x03(\x04R\bstandbys\x12\x1c\n" +
+	"\tunmatched\x18\x14 \x01(\x03R\tunmatched\x12\x1c\n" +
+	"\tmisplaced\x18\x15 \x01(\x03R\tmisplaced\"a\n" +
 	"\tAppPassed\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\tR\x05place\x12\x10\n" +
 	"\x03why\x18\x03 \x01(\tR\x03why\x12\x18\n" +
-	"\arecords\x18\x04 \x01(\x03R\arecords\"\xc6\x01\n" +
+	"\arecords\x18\x04 \x01(\x03R\arecords\"\x98\x02\n" +
 	"\bAppClock\x12$\n" +
 	"\x0estream_time_ms\x18\x01 \x01(\x03R\fstreamTimeMs\x12<\n" +
 	"\bmoved_by\x18\x02 \x01(\v2!.millstream.api.v1.AppTimedRecordR\amovedBy\x12\x14\n" +
 	"\x05ahead\x18\x03 \x01(\x03R\x05ahead\x12@\n" +
 	"\n" +
-	"last_ahead\x18\x04 \x01(\v2!.millstream.api.v1.AppTimedRecordR\tlastAhead\"u\n" +
+	"last_ahead\x18\x04 \x01(\v2!.millstream.api.v1.AppTimedRecordR\tlastAhead\x12\x1b\n" +
+	"\tnewest_ms\x18\x05 \x01(\x03R\bnewestMs\x123\n" +
+	"\aheld_by\x18\x06 \x01(\v2\x1a.millstream.api.v1.AppHoldR\x06heldBy\"g\n" +
+	"\aAppHold\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"u\n" +
 	"\x0eAppTimedRecord\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -2514,78 +2724,83 @@ func file_proto_api_v1_apps_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_apps_proto_rawDescData
 }
 
-var file_proto_api_v1_apps_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_proto_api_v1_apps_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_proto_api_v1_apps_proto_goTypes = []any{
 	(*ListAppsRequest)(nil),     // 0: millstream.api.v1.ListAppsRequest
 	(*ListAppsResponse)(nil),    // 1: millstream.api.v1.ListAppsResponse
 	(*ListedApp)(nil),           // 2: millstream.api.v1.ListedApp
-	(*DescribeAppRequest)(nil),  // 3: millstream.api.v1.DescribeAppRequest
-	(*DescribeAppResponse)(nil), // 4: millstream.api.v1.DescribeAppResponse
-	(*AppHost)(nil),             // 5: millstream.api.v1.AppHost
-	(*AppSub)(nil),              // 6: millstream.api.v1.AppSub
-	(*AppStore)(nil),            // 7: millstream.api.v1.AppStore
-	(*AppTask)(nil),             // 8: millstream.api.v1.AppTask
-	(*AppPassed)(nil),           // 9: millstream.api.v1.AppPassed
-	(*AppClock)(nil),            // 10: millstream.api.v1.AppClock
-	(*AppTimedRecord)(nil),      // 11: millstream.api.v1.AppTimedRecord
-	(*AppRestoring)(nil),        // 12: millstream.api.v1.AppRestoring
-	(*AppInput)(nil),            // 13: millstream.api.v1.AppInput
-	(*DrawAppRequest)(nil),      // 14: millstream.api.v1.DrawAppRequest
-	(*DrawAppResponse)(nil),     // 15: millstream.api.v1.DrawAppResponse
-	(*PauseAppRequest)(nil),     // 16: millstream.api.v1.PauseAppRequest
-	(*PauseAppResponse)(nil),    // 17: millstream.api.v1.PauseAppResponse
-	(*ResetAppRequest)(nil),     // 18: millstream.api.v1.ResetAppRequest
-	(*ResetAppResponse)(nil),    // 19: millstream.api.v1.ResetAppResponse
-	(*AppOffset)(nil),           // 20: millstream.api.v1.AppOffset
-	(*SkipRecordRequest)(nil),   // 21: millstream.api.v1.SkipRecordRequest
-	(*SkipRecordResponse)(nil),  // 22: millstream.api.v1.SkipRecordResponse
-	(*StoreTarget)(nil),         // 23: millstream.api.v1.StoreTarget
-	(*GetRowRequest)(nil),       // 24: millstream.api.v1.GetRowRequest
-	(*GetRowResponse)(nil),      // 25: millstream.api.v1.GetRowResponse
-	(*ScanRowsRequest)(nil),     // 26: millstream.api.v1.ScanRowsRequest
-	(*ScanCursor)(nil),          // 27: millstream.api.v1.ScanCursor
-	(*ScanRowsResponse)(nil),    // 28: millstream.api.v1.ScanRowsResponse
-	(*StoreRow)(nil),            // 29: millstream.api.v1.StoreRow
+	(*Degraded)(nil),            // 3: millstream.api.v1.Degraded
+	(*DescribeAppRequest)(nil),  // 4: millstream.api.v1.DescribeAppRequest
+	(*DescribeAppResponse)(nil), // 5: millstream.api.v1.DescribeAppResponse
+	(*AppHost)(nil),             // 6: millstream.api.v1.AppHost
+	(*AppSub)(nil),              // 7: millstream.api.v1.AppSub
+	(*AppStore)(nil),            // 8: millstream.api.v1.AppStore
+	(*AppTask)(nil),             // 9: millstream.api.v1.AppTask
+	(*AppPassed)(nil),           // 10: millstream.api.v1.AppPassed
+	(*AppClock)(nil),            // 11: millstream.api.v1.AppClock
+	(*AppHold)(nil),             // 12: millstream.api.v1.AppHold
+	(*AppTimedRecord)(nil),      // 13: millstream.api.v1.AppTimedRecord
+	(*AppRestoring)(nil),        // 14: millstream.api.v1.AppRestoring
+	(*AppInput)(nil),            // 15: millstream.api.v1.AppInput
+	(*DrawAppRequest)(nil),      // 16: millstream.api.v1.DrawAppRequest
+	(*DrawAppResponse)(nil),     // 17: millstream.api.v1.DrawAppResponse
+	(*PauseAppRequest)(nil),     // 18: millstream.api.v1.PauseAppRequest
+	(*PauseAppResponse)(nil),    // 19: millstream.api.v1.PauseAppResponse
+	(*ResetAppRequest)(nil),     // 20: millstream.api.v1.ResetAppRequest
+	(*ResetAppResponse)(nil),    // 21: millstream.api.v1.ResetAppResponse
+	(*AppOffset)(nil),           // 22: millstream.api.v1.AppOffset
+	(*SkipRecordRequest)(nil),   // 23: millstream.api.v1.SkipRecordRequest
+	(*SkipRecordResponse)(nil),  // 24: millstream.api.v1.SkipRecordResponse
+	(*StoreTarget)(nil),         // 25: millstream.api.v1.StoreTarget
+	(*GetRowRequest)(nil),       // 26: millstream.api.v1.GetRowRequest
+	(*GetRowResponse)(nil),      // 27: millstream.api.v1.GetRowResponse
+	(*ScanRowsRequest)(nil),     // 28: millstream.api.v1.ScanRowsRequest
+	(*ScanCursor)(nil),          // 29: millstream.api.v1.ScanCursor
+	(*ScanRowsResponse)(nil),    // 30: millstream.api.v1.ScanRowsResponse
+	(*StoreRow)(nil),            // 31: millstream.api.v1.StoreRow
 }
 var file_proto_api_v1_apps_proto_depIdxs = []int32{
 	2,  // 0: millstream.api.v1.ListAppsResponse.apps:type_name -> millstream.api.v1.ListedApp
-	6,  // 1: millstream.api.v1.DescribeAppResponse.subtopologies:type_name -> millstream.api.v1.AppSub
-	7,  // 2: millstream.api.v1.DescribeAppResponse.stores:type_name -> millstream.api.v1.AppStore
-	8,  // 3: millstream.api.v1.DescribeAppResponse.tasks:type_name -> millstream.api.v1.AppTask
-	5,  // 4: millstream.api.v1.DescribeAppResponse.hosts:type_name -> millstream.api.v1.AppHost
-	12, // 5: millstream.api.v1.AppTask.restoring:type_name -> millstream.api.v1.AppRestoring
-	13, // 6: millstream.api.v1.AppTask.inputs:type_name -> millstream.api.v1.AppInput
-	9,  // 7: millstream.api.v1.AppTask.passed:type_name -> millstream.api.v1.AppPassed
-	10, // 8: millstream.api.v1.AppTask.clock:type_name -> millstream.api.v1.AppClock
-	11, // 9: millstream.api.v1.AppClock.moved_by:type_name -> millstream.api.v1.AppTimedRecord
-	11, // 10: millstream.api.v1.AppClock.last_ahead:type_name -> millstream.api.v1.AppTimedRecord
-	20, // 11: millstream.api.v1.ResetAppResponse.offsets:type_name -> millstream.api.v1.AppOffset
-	23, // 12: millstream.api.v1.GetRowRequest.target:type_name -> millstream.api.v1.StoreTarget
-	23, // 13: millstream.api.v1.ScanRowsRequest.target:type_name -> millstream.api.v1.StoreTarget
-	27, // 14: millstream.api.v1.ScanRowsRequest.from:type_name -> millstream.api.v1.ScanCursor
-	29, // 15: millstream.api.v1.ScanRowsResponse.rows:type_name -> millstream.api.v1.StoreRow
-	27, // 16: millstream.api.v1.ScanRowsResponse.next:type_name -> millstream.api.v1.ScanCursor
-	0,  // 17: millstream.api.v1.Apps.ListApps:input_type -> millstream.api.v1.ListAppsRequest
-	3,  // 18: millstream.api.v1.Apps.DescribeApp:input_type -> millstream.api.v1.DescribeAppRequest
-	14, // 19: millstream.api.v1.Apps.DrawApp:input_type -> millstream.api.v1.DrawAppRequest
-	16, // 20: millstream.api.v1.Apps.PauseApp:input_type -> millstream.api.v1.PauseAppRequest
-	18, // 21: millstream.api.v1.Apps.ResetApp:input_type -> millstream.api.v1.ResetAppRequest
-	21, // 22: millstream.api.v1.Apps.SkipRecord:input_type -> millstream.api.v1.SkipRecordRequest
-	24, // 23: millstream.api.v1.Apps.GetRow:input_type -> millstream.api.v1.GetRowRequest
-	26, // 24: millstream.api.v1.Apps.ScanRows:input_type -> millstream.api.v1.ScanRowsRequest
-	1,  // 25: millstream.api.v1.Apps.ListApps:output_type -> millstream.api.v1.ListAppsResponse
-	4,  // 26: millstream.api.v1.Apps.DescribeApp:output_type -> millstream.api.v1.DescribeAppResponse
-	15, // 27: millstream.api.v1.Apps.DrawApp:output_type -> millstream.api.v1.DrawAppResponse
-	17, // 28: millstream.api.v1.Apps.PauseApp:output_type -> millstream.api.v1.PauseAppResponse
-	19, // 29: millstream.api.v1.Apps.ResetApp:output_type -> millstream.api.v1.ResetAppResponse
-	22, // 30: millstream.api.v1.Apps.SkipRecord:output_type -> millstream.api.v1.SkipRecordResponse
-	25, // 31: millstream.api.v1.Apps.GetRow:output_type -> millstream.api.v1.GetRowResponse
-	28, // 32: millstream.api.v1.Apps.ScanRows:output_type -> millstream.api.v1.ScanRowsResponse
-	25, // [25:33] is the sub-list for method output_type
-	17, // [17:25] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	3,  // 1: millstream.api.v1.ListedApp.degraded:type_name -> millstream.api.v1.Degraded
+	7,  // 2: millstream.api.v1.DescribeAppResponse.subtopologies:type_name -> millstream.api.v1.AppSub
+	8,  // 3: millstream.api.v1.DescribeAppResponse.stores:type_name -> millstream.api.v1.AppStore
+	9,  // 4: millstream.api.v1.DescribeAppResponse.tasks:type_name -> millstream.api.v1.AppTask
+	6,  // 5: millstream.api.v1.DescribeAppResponse.hosts:type_name -> millstream.api.v1.AppHost
+	3,  // 6: millstream.api.v1.DescribeAppResponse.degraded:type_name -> millstream.api.v1.Degraded
+	14, // 7: millstream.api.v1.AppTask.restoring:type_name -> millstream.api.v1.AppRestoring
+	15, // 8: millstream.api.v1.AppTask.inputs:type_name -> millstream.api.v1.AppInput
+	10, // 9: millstream.api.v1.AppTask.passed:type_name -> millstream.api.v1.AppPassed
+	11, // 10: millstream.api.v1.AppTask.clock:type_name -> millstream.api.v1.AppClock
+	13, // 11: millstream.api.v1.AppClock.moved_by:type_name -> millstream.api.v1.AppTimedRecord
+	13, // 12: millstream.api.v1.AppClock.last_ahead:type_name -> millstream.api.v1.AppTimedRecord
+	12, // 13: millstream.api.v1.AppClock.held_by:type_name -> millstream.api.v1.AppHold
+	22, // 14: millstream.api.v1.ResetAppResponse.offsets:type_name -> millstream.api.v1.AppOffset
+	25, // 15: millstream.api.v1.GetRowRequest.target:type_name -> millstream.api.v1.StoreTarget
+	25, // 16: millstream.api.v1.ScanRowsRequest.target:type_name -> millstream.api.v1.StoreTarget
+	29, // 17: millstream.api.v1.ScanRowsRequest.from:type_name -> millstream.api.v1.ScanCursor
+	31, // 18: millstream.api.v1.ScanRowsResponse.rows:type_name -> millstream.api.v1.StoreRow
+	29, // 19: millstream.api.v1.ScanRowsResponse.next:type_name -> millstream.api.v1.ScanCursor
+	0,  // 20: millstream.api.v1.Apps.ListApps:input_type -> millstream.api.v1.ListAppsRequest
+	4,  // 21: millstream.api.v1.Apps.DescribeApp:input_type -> millstream.api.v1.DescribeAppRequest
+	16, // 22: millstream.api.v1.Apps.DrawApp:input_type -> millstream.api.v1.DrawAppRequest
+	18, // 23: millstream.api.v1.Apps.PauseApp:input_type -> millstream.api.v1.PauseAppRequest
+	20, // 24: millstream.api.v1.Apps.ResetApp:input_type -> millstream.api.v1.ResetAppRequest
+	23, // 25: millstream.api.v1.Apps.SkipRecord:input_type -> millstream.api.v1.SkipRecordRequest
+	26, // 26: millstream.api.v1.Apps.GetRow:input_type -> millstream.api.v1.GetRowRequest
+	28, // 27: millstream.api.v1.Apps.ScanRows:input_type -> millstream.api.v1.ScanRowsRequest
+	1,  // 28: millstream.api.v1.Apps.ListApps:output_type -> millstream.api.v1.ListAppsResponse
+	5,  // 29: millstream.api.v1.Apps.DescribeApp:output_type -> millstream.api.v1.DescribeAppResponse
+	17, // 30: millstream.api.v1.Apps.DrawApp:output_type -> millstream.api.v1.DrawAppResponse
+	19, // 31: millstream.api.v1.Apps.PauseApp:output_type -> millstream.api.v1.PauseAppResponse
+	21, // 32: millstream.api.v1.Apps.ResetApp:output_type -> millstream.api.v1.ResetAppResponse
+	24, // 33: millstream.api.v1.Apps.SkipRecord:output_type -> millstream.api.v1.SkipRecordResponse
+	27, // 34: millstream.api.v1.Apps.GetRow:output_type -> millstream.api.v1.GetRowResponse
+	30, // 35: millstream.api.v1.Apps.ScanRows:output_type -> millstream.api.v1.ScanRowsResponse
+	28, // [28:36] is the sub-list for method output_type
+	20, // [20:28] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_apps_proto_init() }
@@ -2593,16 +2808,16 @@ func file_proto_api_v1_apps_proto_init() {
 	if File_proto_api_v1_apps_proto != nil {
 		return
 	}
-	file_proto_api_v1_apps_proto_msgTypes[24].OneofWrappers = []any{}
 	file_proto_api_v1_apps_proto_msgTypes[26].OneofWrappers = []any{}
-	file_proto_api_v1_apps_proto_msgTypes[27].OneofWrappers = []any{}
+	file_proto_api_v1_apps_proto_msgTypes[28].OneofWrappers = []any{}
+	file_proto_api_v1_apps_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_apps_proto_rawDesc), len(file_proto_api_v1_apps_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -74,8 +74,10 @@ type DescribeStateResponse struct {
 	TroubledTotal int32 `protobuf:"varint,7,opt,name=troubled_total,json=troubledTotal,proto3" json:"troubled_total,omitempty"`
 	// Why the member that leads the metadata did not say what it has heard; then what `members` say of being away is old.
 	ControllerError *Error `protobuf:"bytes,8,opt,name=controller_error,json=controllerError,proto3" json:"controller_error,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// By kind and name, without details.
+	Degraded      []*DegradedEntry `protobuf:"bytes,9,rep,name=degraded,proto3" json:"degraded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeStateResponse) Reset() {
@@ -164,6 +166,75 @@ func (x *DescribeStateResponse) GetControllerError() *Error {
 	return nil
 }
 
+func (x *DescribeStateResponse) GetDegraded() []*DegradedEntry {
+	if x != nil {
+		return x.Degraded
+	}
+	return nil
+}
+
+// DegradedEntry is an application or a connector that has lately dropped records.
+type DegradedEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// application, which a query is too, or connector.
+	Kind          string    `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name          string    `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Degraded      *Degraded `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DegradedEntry) Reset() {
+	*x = DegradedEntry{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DegradedEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DegradedEntry) ProtoMessage() {}
+
+func (x *DegradedEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DegradedEntry.ProtoReflect.Descriptor instead.
+func (*DegradedEntry) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *DegradedEntry) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *DegradedEntry) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DegradedEntry) GetDegraded() *Degraded {
+	if x != nil {
+		return x.Degraded
+	}
+	return nil
+}
+
 type MemberState struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
@@ -190,7 +261,7 @@ type MemberState struct {
 
 func (x *MemberState) Reset() {
 	*x = MemberState{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	mi := &file_proto_api_v1_members_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -202,7 +273,7 @@ func (x *MemberState) String() string {
 func (*MemberState) ProtoMessage() {}
 
 func (x *MemberState) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	mi := &file_proto_api_v1_members_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -215,7 +286,7 @@ func (x *MemberState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberState.ProtoReflect.Descriptor instead.
 func (*MemberState) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{2}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MemberState) GetMemberId() uint64 {
@@ -313,7 +384,7 @@ type PartitionState struct {
 
 func (x *PartitionState) Reset() {
 	*x = PartitionState{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	mi := &file_proto_api_v1_members_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +396,7 @@ func (x *PartitionState) String() string {
 func (*PartitionState) ProtoMessage() {}
 
 func (x *PartitionState) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	mi := &file_proto_api_v1_members_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +409,7 @@ func (x *PartitionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionState.ProtoReflect.Descriptor instead.
 func (*PartitionState) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{3}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PartitionState) GetTopic() string {
@@ -394,7 +465,7 @@ type AlterReplicasRequest struct {
 
 func (x *AlterReplicasRequest) Reset() {
 	*x = AlterReplicasRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[4]
+	mi := &file_proto_api_v1_members_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -406,7 +477,7 @@ func (x *AlterReplicasRequest) String() string {
 func (*AlterReplicasRequest) ProtoMessage() {}
 
 func (x *AlterReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[4]
+	mi := &file_proto_api_v1_members_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -419,7 +490,7 @@ func (x *AlterReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicasRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{4}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AlterReplicasRequest) GetTopics() []*ReplicaCount {
@@ -447,7 +518,7 @@ type ReplicaCount struct {
 
 func (x *ReplicaCount) Reset() {
 	*x = ReplicaCount{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[5]
+	mi := &file_proto_api_v1_members_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -459,7 +530,7 @@ func (x *ReplicaCount) String() string {
 func (*ReplicaCount) ProtoMessage() {}
 
 func (x *ReplicaCount) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[5]
+	mi := &file_proto_api_v1_members_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -472,7 +543,7 @@ func (x *ReplicaCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCount.ProtoReflect.Descriptor instead.
 func (*ReplicaCount) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{5}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReplicaCount) GetTopic() string {
@@ -498,7 +569,7 @@ type AlterReplicasResponse struct {
 
 func (x *AlterReplicasResponse) Reset() {
 	*x = AlterReplicasResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[6]
+	mi := &file_proto_api_v1_members_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +581,7 @@ func (x *AlterReplicasResponse) String() string {
 func (*AlterReplicasResponse) ProtoMessage() {}
 
 func (x *AlterReplicasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[6]
+	mi := &file_proto_api_v1_members_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +594,7 @@ func (x *AlterReplicasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicasResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicasResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{6}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AlterReplicasResponse) GetTopics() []*TopicResult {
@@ -544,7 +615,7 @@ type ReplaceMemberRequest struct {
 
 func (x *ReplaceMemberRequest) Reset() {
 	*x = ReplaceMemberRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[7]
+	mi := &file_proto_api_v1_members_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -556,7 +627,7 @@ func (x *ReplaceMemberRequest) String() string {
 func (*ReplaceMemberRequest) ProtoMessage() {}
 
 func (x *ReplaceMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[7]
+	mi := &file_proto_api_v1_members_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -569,7 +640,7 @@ func (x *ReplaceMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceMemberRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceMemberRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{7}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReplaceMemberRequest) GetOld() uint64 {
@@ -594,7 +665,7 @@ type ReplaceMemberResponse struct {
 
 func (x *ReplaceMemberResponse) Reset() {
 	*x = ReplaceMemberResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[8]
+	mi := &file_proto_api_v1_members_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +677,7 @@ func (x *ReplaceMemberResponse) String() string {
 func (*ReplaceMemberResponse) ProtoMessage() {}
 
 func (x *ReplaceMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[8]
+	mi := &file_proto_api_v1_members_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +690,7 @@ func (x *ReplaceMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceMemberResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceMemberResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{8}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{9}
 }
 
 type TransferLeaderRequest struct {
@@ -634,7 +705,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[9]
+	mi := &file_proto_api_v1_members_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +717,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[9]
+	mi := &file_proto_api_v1_members_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +730,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{9}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TransferLeaderRequest) GetTopic() string {
@@ -691,7 +762,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[10]
+	mi := &file_proto_api_v1_members_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +774,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[10]
+	mi := &file_proto_api_v1_members_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,15 +787,15 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{11}
 }
 
 var File_proto_api_v1_members_proto protoreflect.FileDescriptor
 
 const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\n" +
-	"\x1aproto/api/v1/members.proto\x12\x11millstream.api.v1\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/topics.proto\"\x16\n" +
-	"\x14DescribeStateRequest\"\xfd\x02\n" +
+	"\x1aproto/api/v1/members.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/topics.proto\"\x16\n" +
+	"\x14DescribeStateRequest\"\xbb\x03\n" +
 	"\x15DescribeStateResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -736,7 +807,12 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"partitions\x12=\n" +
 	"\btroubled\x18\x06 \x03(\v2!.millstream.api.v1.PartitionStateR\btroubled\x12%\n" +
 	"\x0etroubled_total\x18\a \x01(\x05R\rtroubledTotal\x12C\n" +
-	"\x10controller_error\x18\b \x01(\v2\x18.millstream.api.v1.ErrorR\x0fcontrollerError\"\xd1\x02\n" +
+	"\x10controller_error\x18\b \x01(\v2\x18.millstream.api.v1.ErrorR\x0fcontrollerError\x12<\n" +
+	"\bdegraded\x18\t \x03(\v2 .millstream.api.v1.DegradedEntryR\bdegraded\"p\n" +
+	"\rDegradedEntry\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x127\n" +
+	"\bdegraded\x18\x03 \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"\xd1\x02\n" +
 	"\vMemberState\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12#\n" +
 	"\rkafka_address\x18\x02 \x01(\tR\fkafkaAddress\x12!\n" +
@@ -793,41 +869,45 @@ func file_proto_api_v1_members_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_members_proto_rawDescData
 }
 
-var file_proto_api_v1_members_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_proto_api_v1_members_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_proto_api_v1_members_proto_goTypes = []any{
 	(*DescribeStateRequest)(nil),   // 0: millstream.api.v1.DescribeStateRequest
 	(*DescribeStateResponse)(nil),  // 1: millstream.api.v1.DescribeStateResponse
-	(*MemberState)(nil),            // 2: millstream.api.v1.MemberState
-	(*PartitionState)(nil),         // 3: millstream.api.v1.PartitionState
-	(*AlterReplicasRequest)(nil),   // 4: millstream.api.v1.AlterReplicasRequest
-	(*ReplicaCount)(nil),           // 5: millstream.api.v1.ReplicaCount
-	(*AlterReplicasResponse)(nil),  // 6: millstream.api.v1.AlterReplicasResponse
-	(*ReplaceMemberRequest)(nil),   // 7: millstream.api.v1.ReplaceMemberRequest
-	(*ReplaceMemberResponse)(nil),  // 8: millstream.api.v1.ReplaceMemberResponse
-	(*TransferLeaderRequest)(nil),  // 9: millstream.api.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 10: millstream.api.v1.TransferLeaderResponse
-	(*Error)(nil),                  // 11: millstream.api.v1.Error
-	(*TopicResult)(nil),            // 12: millstream.api.v1.TopicResult
+	(*DegradedEntry)(nil),          // 2: millstream.api.v1.DegradedEntry
+	(*MemberState)(nil),            // 3: millstream.api.v1.MemberState
+	(*PartitionState)(nil),         // 4: millstream.api.v1.PartitionState
+	(*AlterReplicasRequest)(nil),   // 5: millstream.api.v1.AlterReplicasRequest
+	(*ReplicaCount)(nil),           // 6: millstream.api.v1.ReplicaCount
+	(*AlterReplicasResponse)(nil),  // 7: millstream.api.v1.AlterReplicasResponse
+	(*ReplaceMemberRequest)(nil),   // 8: millstream.api.v1.ReplaceMemberRequest
+	(*ReplaceMemberResponse)(nil),  // 9: millstream.api.v1.ReplaceMemberResponse
+	(*TransferLeaderRequest)(nil),  // 10: millstream.api.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil), // 11: millstream.api.v1.TransferLeaderResponse
+	(*Error)(nil),                  // 12: millstream.api.v1.Error
+	(*Degraded)(nil),               // 13: millstream.api.v1.Degraded
+	(*TopicResult)(nil),            // 14: millstream.api.v1.TopicResult
 }
 var file_proto_api_v1_members_proto_depIdxs = []int32{
-	2,  // 0: millstream.api.v1.DescribeStateResponse.members:type_name -> millstream.api.v1.MemberState
-	3,  // 1: millstream.api.v1.DescribeStateResponse.troubled:type_name -> millstream.api.v1.PartitionState
-	11, // 2: millstream.api.v1.DescribeStateResponse.controller_error:type_name -> millstream.api.v1.Error
-	5,  // 3: millstream.api.v1.AlterReplicasRequest.topics:type_name -> millstream.api.v1.ReplicaCount
-	12, // 4: millstream.api.v1.AlterReplicasResponse.topics:type_name -> millstream.api.v1.TopicResult
-	0,  // 5: millstream.api.v1.Members.DescribeState:input_type -> millstream.api.v1.DescribeStateRequest
-	4,  // 6: millstream.api.v1.Members.AlterReplicas:input_type -> millstream.api.v1.AlterReplicasRequest
-	7,  // 7: millstream.api.v1.Members.ReplaceMember:input_type -> millstream.api.v1.ReplaceMemberRequest
-	9,  // 8: millstream.api.v1.Members.TransferLeader:input_type -> millstream.api.v1.TransferLeaderRequest
-	1,  // 9: millstream.api.v1.Members.DescribeState:output_type -> millstream.api.v1.DescribeStateResponse
-	6,  // 10: millstream.api.v1.Members.AlterReplicas:output_type -> millstream.api.v1.AlterReplicasResponse
-	8,  // 11: millstream.api.v1.Members.ReplaceMember:output_type -> millstream.api.v1.ReplaceMemberResponse
-	10, // 12: millstream.api.v1.Members.TransferLeader:output_type -> millstream.api.v1.TransferLeaderResponse
-	9,  // [9:13] is the sub-list for method output_type
-	5,  // [5:9] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	3,  // 0: millstream.api.v1.DescribeStateResponse.members:type_name -> millstream.api.v1.MemberState
+	4,  // 1: millstream.api.v1.DescribeStateResponse.troubled:type_name -> millstream.api.v1.PartitionState
+	12, // 2: millstream.api.v1.DescribeStateResponse.controller_error:type_name -> millstream.api.v1.Error
+	2,  // 3: millstream.api.v1.DescribeStateResponse.degraded:type_name -> millstream.api.v1.DegradedEntry
+	13, // 4: millstream.api.v1.DegradedEntry.degraded:type_name -> millstream.api.v1.Degraded
+	6,  // 5: millstream.api.v1.AlterReplicasRequest.topics:type_name -> millstream.api.v1.ReplicaCount
+	14, // 6: millstream.api.v1.AlterReplicasResponse.topics:type_name -> millstream.api.v1.TopicResult
+	0,  // 7: millstream.api.v1.Members.DescribeState:input_type -> millstream.api.v1.DescribeStateRequest
+	5,  // 8: millstream.api.v1.Members.AlterReplicas:input_type -> millstream.api.v1.AlterReplicasRequest
+	8,  // 9: millstream.api.v1.Members.ReplaceMember:input_type -> millstream.api.v1.ReplaceMemberRequest
+	10, // 10: millstream.api.v1.Members.TransferLeader:input_type -> millstream.api.v1.TransferLeaderRequest
+	1,  // 11: millstream.api.v1.Members.DescribeState:output_type -> millstream.api.v1.DescribeStateResponse
+	7,  // 12: millstream.api.v1.Members.AlterReplicas:output_type -> millstream.api.v1.AlterReplicasResponse
+	9,  // 13: millstream.api.v1.Members.ReplaceMember:output_type -> millstream.api.v1.ReplaceMemberResponse
+	11, // 14: millstream.api.v1.Members.TransferLeader:output_type -> millstream.api.v1.TransferLeaderResponse
+	11, // [11:15] is the sub-list for method output_type
+	7,  // [7:11] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_members_proto_init() }
@@ -835,6 +915,7 @@ func file_proto_api_v1_members_proto_init() {
 	if File_proto_api_v1_members_proto != nil {
 		return
 	}
+	file_proto_api_v1_apps_proto_init()
 	file_proto_api_v1_error_proto_init()
 	file_proto_api_v1_topics_proto_init()
 	type x struct{}
@@ -843,7 +924,7 @@ func file_proto_api_v1_members_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_members_proto_rawDesc), len(file_proto_api_v1_members_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -42,7 +42,13 @@ func BindAggregate(e *syntax.Call, s Scope) (Aggregate, error) {
 			}
 		}
 	}
-	return Aggregate{Type: a.typ, Width: a.width, Add: taking(a.add), Remove: taking(a.remove), Result: a.result}, nil
+	add := taking(a.add)
+	if a.addFrom != nil {
+		add = func(state, in row.Row) {
+			taking(func(state row.Row, v row.Value) { a.addFrom(state, in, v) })(state, in)
+		}
+	}
+	return Aggregate{Type: a.typ, Width: a.width, Add: add, Remove: taking(a.remove), Result: a.result}, nil
 }
 
 // accumulator is an aggregate of values.
@@ -51,6 +57,7 @@ type accumulator struct {
 	width       int
 	nulls       bool // it is given NULL too
 	add, remove func(state row.Row, v row.Value)
+	addFrom     func(state, in row.Row, v row.Value) // in place of add, for one that needs the row too
 	result      func(state row.Row) row.Value
 }
 

@@ -94,7 +94,7 @@ func (b *binder) bind(e syntax.Expr) operand {
 			return operand{c, e}
 		}
 	}
-	return operand{b.node(e), e}
+	return operand{b.metered(e, b.node(e)), e}
 }
 
 func (b *binder) bindAll(list ...syntax.Expr) []operand {

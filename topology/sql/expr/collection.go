@@ -152,13 +152,17 @@ func byOffset(latest bool) func(*call) accumulator {
 				state[0], state[1] = row.FromInt(1), v
 			}
 		}
+		n := int64(1)
 		if len(options) == 1 {
-			n := c.size(options[0])
+			n = c.size(options[0])
 			a = collecting(row.ArrayOf(t), func(s collection, v row.Value) {
 				if latest || s[0].Int() < n {
 					s.push(s.end(), v, n, 0, c.fail)
 				}
 			})
+		}
+		if c.scope.Origin != nil {
+			a = byOrigin{c.scope.Origin(), latest, int(n)}.accumulator(t, len(options) == 1)
 		}
 		a.nulls = nulls
 		return a

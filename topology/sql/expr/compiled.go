@@ -38,6 +38,10 @@ type Scope struct {
 
 	// Functions are those of the program, beside the built-in ones.
 	Functions []Function
+	// Builds is told of each expression that counts against the budget of a Metered row. It may be nil.
+	Builds func()
+	// Origin is asked by an aggregate that depends on the order of rows. nil: they come in the order of their partition.
+	Origin func() Origin
 }
 
 // Aggregate is a call of an aggregate that is ready to run. Its state is Width values, all NULL at first, which are stored: their

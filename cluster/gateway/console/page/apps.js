@@ -7,13 +7,16 @@ import {bytes, cores, count, many, moment, rate} from './format.js';
 import {graph} from './graph.js';
 import {all, live, trace} from './live.js';
 import {logsView} from './logs.js';
-import {asking, badge, button, card, figures, heading, link, links, loaded, named, number, problem, search, table, tabs} from './parts.js';
+import {
+  asking, badge, button, card, dropped, figures, heading, link, links, loaded, named, number, problem, search, table, tabs,
+} from './parts.js';
 import {storesView} from './stores.js';
 
 export function appsPage(signal) {
   let text = '', listed = null;
   const list = table('Applications', a => a.name, [
-    ['Name', 'name', a => link('app', a.name)], ['State', 'state', a => badge(a.failed ? 'failed' : a.state)],
+    ['Name', 'name', a => link('app', a.name)],
+    ['State', 'state', a => [badge(a.failed ? 'failed' : a.state), dropped(a) && [badge('degraded'), h('div.faint', dropped(a))]], 'wrap'],
     ['Tasks', 'tasks', a => `${a.running} of ${a.tasks}`, 'number minor'], number('Read', 'rate', rate, true), number('Lag', 'lag'),
     number('Processor', 'cpu', cores, true), number('Memory', 'memory_bytes', bytes, true), number('Disk', 'disk_bytes', bytes, true),
   ], 'No application to show. A topology in Go or a query in SQL is one.');
@@ -61,10 +64,11 @@ function topologyView(signal, name, app) {
 
 function tasksView(signal, name, app) {
   const restoring = t => t.restoring?.map(r => h('div.faint', `${r.store}: ${count(r.next)} of ${count(r.end)}`));
+  const held = by => by && h('div.faint', `held by ${by.topic ? `${by.topic}/${by.partition}` : by.app} (${by.reason})`);
   const list = table('Tasks', t => t.task, [
     ['Task', 'task'], ['State', 'state', t => [badge(t.state), t.error && h('div.error', t.error), restoring(t)], 'wrap'],
     ['Member', 'member', t => [t.member ?? live.state?.member, t.moves_to && ` → ${t.moves_to}`], 'minor'],
-    ['Stream time', t => t.clock?.stream_time_ms ?? -1, t => moment(t.clock?.stream_time_ms), 'minor'],
+    ['Watermark', t => t.clock?.stream_time_ms ?? -1, t => [moment(t.clock?.stream_time_ms || undefined), held(t.clock?.held_by)], 'minor'],
     number('Restarts', 'restarts', count, true), number('Late', 'late', count, true), number('Skipped', 'skipped', count, true),
     number('State size', 'state_bytes', bytes, true), number('Lag', 'lag_records'),
   ]);
@@ -84,11 +88,13 @@ export function appPage(signal, name, tab = 'topology') {
     return [
       heading(name, {
         within: ['Applications', '#/apps'],
-        beside: app.data && [badge(app.data.state), now?.failed > 0 && badge(`${many(now.failed, 'task')} failed`, 'bad')],
+        beside: app.data && [
+          badge(app.data.state), now?.failed > 0 && badge(`${many(now.failed, 'task')} failed`, 'bad'), dropped(now) && badge('degraded'),
+        ],
         actions: app.data && (paused ? steer('Resume', 'Its tasks go on where they stand.') :
           steer('Pause', 'Its tasks take no more records until they are resumed. Its stores can still be read.')),
       }),
-      problem(app.error),
+      problem(app.error), dropped(now) && h('p.problem', dropped(now), h('span.hint', app.data?.degraded?.detail)),
       figures(['Read', rate(now?.rate)], ['Lag', count(now?.lag ?? app.data?.lag_records)], ['Tasks', count(app.data?.tasks.length)],
         ['Of a core', cores(now?.cpu)], ['Memory', bytes(now?.memory_bytes)], ['Disk', bytes(now?.disk_bytes)]),
       tabs('app', name, tab, ['Topology', 'Tasks', 'Stores', 'Logs']),

@@ -32,12 +32,13 @@ function flowOf(state, internal) {
   }
   for (const a of named(all(state.apps))) {
     const work = /paused/i.test(a.state) ? 'paused' : `${many(a.tasks, 'task')} · ${cores(a.cpu)}`;
-    const detail = a.failed ? `${many(a.failed, 'task')} failed` : work;
+    const detail = a.failed ? `${many(a.failed, 'task')} failed` : a.degraded ? `degraded · ${work}` : work;
     add(node('app', 'application', a, detail, a.failed), a.inputs, a.outputs);
   }
   for (const c of named(all(state.connectors))) {
     const [reads, writes] = c.type === 'sink' ? [c.topics] : [null, c.topics], failed = c.failed || /failed/i.test(c.state);
-    add(node('connector', `${c.type} connector`, c, `${failed ? 'failed' : c.state.toLowerCase()} · ${c.class}`, failed), reads, writes);
+    const word = failed ? 'failed' : c.degraded ? 'degraded' : c.state.toLowerCase();
+    add(node('connector', `${c.type} connector`, c, `${word} · ${c.class}`, failed), reads, writes);
   }
   for (const g of named(all(state.groups)).filter(g => !g.owner)) add(node('group', 'group', g, many(g.members, 'member')), g.topics);
   for (const c of named(all(state.clients))) {

@@ -4,7 +4,7 @@ import {h} from './dom.js';
 import {count, many} from './format.js';
 import {all, live} from './live.js';
 import {stateOf} from './members.js';
-import {badge, card, empty, heading, link, loaded, number, table} from './parts.js';
+import {badge, card, dropped, empty, heading, link, loaded, number, table} from './parts.js';
 
 function findings(state) {
   const {reasons = [], damaged, troubled} = state.health;
@@ -17,6 +17,8 @@ function findings(state) {
     ...all(state.apps).filter(a => a.failed).map(a => [link('app', a.name), `: ${many(a.failed, 'task')} failed`]),
     ...all(state.connectors).filter(c => c.failed || /failed/i.test(c.state))
       .map(c => [link('connector', c.name), `: ${c.error ?? 'failed'}`]),
+    ...all(state.apps).filter(dropped).map(a => [link('app', a.name), ` is degraded: ${dropped(a)}`]),
+    ...all(state.connectors).filter(dropped).map(c => [link('connector', c.name), ` is degraded: ${dropped(c)}`]),
   ].filter(Boolean);
 }
 

@@ -1,7 +1,7 @@
 // What pages are put together from.
 import {Refusal, path} from './api.js';
 import {h, redraw} from './dom.js';
-import {count} from './format.js';
+import {count, many} from './format.js';
 
 const rooms = {topic: 'topics', group: 'groups', app: 'apps', connector: 'connectors'};
 
@@ -28,12 +28,19 @@ export const empty = (...text) => h('p.empty', text);
 const tones = {
   good: /^(running|stable|up|ok|healthy|written|stored|passed|done|leader)$/i,
   bad: /^(failed|dead|gone|error|dead letter|offline|unhealthy)$/i,
-  warn: /^(paused|warn|late|.*rebalance|restarting|restoring|moving|starting|unassigned|pending|waiting|retried|skipped)$/i,
+  warn: /^(paused|warn|late|.*rebalance|restarting|restoring|moving|starting|unassigned|pending|waiting|retried|skipped|degraded)$/i,
 };
 
 export function badge(word, tone = Object.keys(tones).find(t => tones[t].test(word))) {
   return h('span.badge', {class: tone}, String(word).replace(/([a-z])([A-Z])/g, '$1 $2').toLowerCase());
 }
+
+/**
+ * Says what an application or a connector of the live state has lately dropped.
+ * @param {{degraded?: number, degraded_reason?: string}} [one]
+ * @returns {string | false}
+ */
+export const dropped = one => one?.degraded > 0 && `${many(one.degraded, 'record')} dropped lately, last: ${one.degraded_reason}`;
 
 export function problem(error) {
   if (!error) return null;

@@ -16,8 +16,7 @@ import (
 
 const (
 	fetchBytes = 256 << 10
-	mostAhead  = 8       // fetches at a time of records that are known to be there
-	loopRoom   = 4 << 20 // with more bytes in the loops only the task that the others wait for gets records
+	mostAhead  = 8 // fetches at a time of records that are known to be there
 
 	fetchWait  = 10 * time.Second // of a fetch at the end of a partition
 	retryPause = 100 * time.Millisecond
@@ -27,13 +26,12 @@ const (
 // feed is a partition of a topic. Its End is where committed records are known to end.
 type feed struct {
 	input
-	of       *worker
-	latest   bool          // it begins at the newest record
-	firstEnd record.Offset // End at the start
-	cancel   func()        // of the fetch that is on its way; nil: none
-	ahead    bool          // that is one of mostAhead
-	failing  time.Time     // since when; zero: it is not
-	retryAt  time.Time
+	of      *worker
+	turn    int       // of its last fetch among those of the run
+	cancel  func()    // of the fetch that is on its way; nil: none
+	ahead   bool      // that is one of mostAhead
+	failing time.Time // since when; zero: it is not
+	retryAt time.Time
 }
 
 // behind reports whether the task waits for records that are there.
@@ -55,7 +53,7 @@ func (r *run) locate() error {
 			return context.Cause(r.ctx)
 		}
 		for i, f := range r.feeds {
-			f.Start, f.End, f.firstEnd = ends[2*i].Offset, ends[2*i+1].Offset, ends[2*i+1].Offset
+			f.Start, f.End = ends[2*i].Offset, ends[2*i+1].Offset
 			err = cmp.Or(err, ends[2*i].Err, ends[2*i+1].Err)
 		}
 		if !fault.CodeOf(err).Retryable() || !time.Now().Before(by) {
@@ -71,27 +69,24 @@ func (r *run) locate() error {
 	}
 }
 
-// fetch asks for what the tasks wait for. Of records that are there it asks for a few partitions at a time, the slowest tasks first.
+// fetch asks for what the tasks wait for. Of records that are there it asks for a few partitions at a time, in turns.
 func (r *run) fetch(now time.Time) {
-	r.loading = r.loading && slices.ContainsFunc(r.feeds, func(f *feed) bool {
-		return !f.latest && (!f.asked || f.from < min(f.firstEnd, f.End))
-	})
 	var behind []*feed
 	ahead := 0
 	for _, f := range r.feeds {
 		switch {
 		case f.cancel != nil && f.ahead:
 			ahead++
-		case f.cancel != nil, !f.asked, f.latest && r.loading:
+		case f.cancel != nil, !f.asked:
 		case f.behind():
 			behind = append(behind, f)
 		case !now.Before(f.retryAt):
 			r.ask(f, now)
 		}
 	}
-	slices.SortStableFunc(behind, func(a, b *feed) int { return cmp.Compare(a.of.timeMs, b.of.timeMs) })
+	slices.SortStableFunc(behind, func(a, b *feed) int { return cmp.Compare(a.turn, b.turn) })
 	for _, f := range behind {
-		if ahead == mostAhead || ahead > 0 && r.loopBytes > loopRoom {
+		if ahead == mostAhead {
 			return
 		}
 		if ahead++; !now.Before(f.retryAt) {
@@ -105,21 +100,15 @@ func (r *run) ask(f *feed, now time.Time) {
 		Topic: f.Topic, TopicID: r.Topics[f.Topic].ID, Partition: f.of.id.Partition, From: f.from, MaxBytes: fetchBytes,
 		Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
 	}}
-	q := broker.Fetch{Who: r.Who, Partitions: part, MaxBytes: fetchBytes, Deadline: now.Add(fetchWait), ReadCommitted: true}
-	if f.ahead = f.behind(); !f.ahead { // else it must not wait: compaction may have taken what was there
-		q.MinBytes = 1
-	}
+	q := broker.Fetch{Who: r.Who, Partitions: part, MinBytes: 1, MaxBytes: fetchBytes, Deadline: now.Add(fetchWait), ReadCommitted: true}
+	r.fetches++
+	f.ahead, f.turn = f.behind(), r.fetches
 	f.cancel = r.Port.Fetch(q, func(a broker.Fetched) { r.inbox.put(answer{f, a}) })
 }
 
-// takeAnswers hands the tasks what has come. One with several inputs takes no record before it has all of that: flow lets it go on.
+// takeAnswers hands the tasks what has come.
 func (r *run) takeAnswers() error {
 	for range r.inbox.count() {
-		if w := r.inbox.first().of; len(w.feeds)+len(w.lanes) > 1 {
-			if err := w.hold(noTime); err != nil {
-				return err
-			}
-		}
 		if err := r.inbox.take().deliver(); err != nil {
 			return err
 		}
@@ -149,13 +138,15 @@ func (a answer) deliver() error {
 	case got.Err != nil:
 		a.release()
 		return f.failed(got.Err)
-	case len(got.Batches) == 0:
-		f.End = f.from
 	default:
 		f.End = max(f.End, got.LastStable)
 	}
 	f.asked, f.failing = false, time.Time{}
-	return f.of.drive(task.Fetched{Topic: f.Topic, Batches: got.Batches, End: f.End, Stable: got.LastStable, Release: a.Release, Err: got.Err})
+	writers := f.of.run.Upstream.Writers
+	return f.of.drive(task.Fetched{
+		Topic: f.Topic, Batches: got.Batches, End: f.End, Stable: got.LastStable, Release: a.Release, Err: got.Err,
+		Derived: writers != nil && len(writers(f.Topic)) > 0,
+	})
 }
 
 // failed returns an error that will not pass, or has not for too long.
@@ -199,13 +190,6 @@ func (b *inbox) count() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.answers)
-}
-
-// first is whom the oldest answer is for.
-func (b *inbox) first() *feed {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.answers[0].to
 }
 
 func (b *inbox) take() answer {

@@ -12,17 +12,19 @@ import (
 	"github.com/millstream-io/millstream/state/mem"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
+	"github.com/millstream-io/millstream/topology/watermark"
 )
 
-// Config is what a run is made from. All fields are required.
+// Config is what a run is made from. All fields but Upstream are required.
 type Config struct {
-	// Graph has neither sinks, global tables, calls nor circles. All its stores are kept in memory, and changelogs are not written.
+	// Graph has neither sinks, global tables nor calls. All its stores are kept in memory, and changelogs are not written.
 	Graph    *plan.Graph
 	Port     Port
 	Who      broker.Who
 	Topics   map[string]broker.Topic // that Graph reads
 	Observer task.Observer
 	Owner    Owner
+	Upstream Upstream
 }
 
 // Port is what a run takes of broker.Port.
@@ -35,7 +37,7 @@ type Port interface {
 type Owner interface {
 	// Located tells that the positions are known, before the first record.
 	Located() error
-	// Look is called between records, at least every LookInterval, with the bytes that stores and loops hold. It has to be quick.
+	// Look is called between records, at least every LookInterval, with the bytes that stores and lanes hold. It has to be quick.
 	Look(heldBytes int64) error
 	// Idle tells that the run is about to wait.
 	Idle() error
@@ -48,30 +50,27 @@ const LookInterval = 200 * time.Millisecond
 type run struct {
 	Config
 	ctx     context.Context // of that call
-	stages  []*stage        // writers before their readers
+	tasks   []*worker
 	feeds   []*feed
-	loops   map[string]*loop
-	bounded *task.Run // nil: it has no end
+	lanes   map[string][]lane
+	inputs  map[string][]*input // of feeds and lanes, by topic and partition
+	bounded *task.Run           // nil: it has no end
+	tracker *watermark.Tracker
 	inbox   inbox
 
-	loading    bool // feeds that begin at the newest record wait for the others
 	storeBytes int64
-	loopBytes  int64
+	laneBytes  int64
+	fetches    int
 	records    int  // how often a task has asked whether to go on
 	cut        bool // the last Step was told not to
-}
-
-// stage is a sub-topology with its tasks, by partition.
-type stage struct {
-	sub     *plan.Sub
-	workers []*worker
-	markMs  int64 // the lowest of its tasks' marks
+	progressed bool // a task has taken records since the last survey
 }
 
 // Run runs a topology until ctx ends, whose cause it returns then, or until something fails. One that is bounded ends with nil. A
 // panic of the topology's functions passes through, after all has been released.
 func Run(ctx context.Context, c Config) error {
-	r := &run{Config: c, ctx: ctx, loops: map[string]*loop{}, inbox: inbox{bell: make(chan struct{}, 1)}}
+	r := &run{Config: c, ctx: ctx, lanes: map[string][]lane{}, inputs: map[string][]*input{}, inbox: inbox{bell: make(chan struct{}, 1)}}
+	r.tracker = watermark.NewTracker(c.Graph, watermark.IdleOf(c.Graph))
 	defer r.close()
 	if err := r.lay(); err != nil {
 		return err
@@ -97,7 +96,7 @@ func Run(ctx context.Context, c Config) error {
 	}
 }
 
-// lay makes the tasks, and connects them to feeds and loops.
+// lay makes the tasks, and connects them to feeds and lanes.
 func (r *run) lay() error {
 	g := r.Graph
 	if len(g.SinkTopics())+len(g.Globals) > 0 {
@@ -108,62 +107,38 @@ func (r *run) lay() error {
 		return err
 	}
 	for _, rp := range g.Repartitions {
-		r.loops[rp.Topic] = &loop{lanes: make([]lane, own[rp.Topic]), bytes: &r.loopBytes}
+		r.lanes[rp.Topic] = make([]lane, own[rp.Topic])
 	}
-	for left := slices.Clone(g.Subs); len(left) > 0; {
-		i := slices.IndexFunc(left, r.hasItsWriters)
-		if i < 0 {
-			return fault.New(fault.InvalidRequest, "topology %s feeds itself: it needs an application", g.App)
-		}
-		r.addStage(left[i])
-		left = slices.Delete(left, i, i+1)
+	for _, sub := range g.Subs {
+		r.addTasks(sub)
 	}
 	return nil
 }
 
-func (r *run) hasItsWriters(sub *plan.Sub) bool {
-	return !slices.ContainsFunc(sub.Sources, func(n *plan.Node) bool { return n.Internal && r.loops[n.Topic].writers == nil })
-}
-
-func (r *run) addStage(sub *plan.Sub) {
-	s := &stage{sub: sub}
+func (r *run) addTasks(sub *plan.Sub) {
+	first := len(r.tasks)
 	at := func(p int) *worker {
-		if p == len(s.workers) {
+		if first+p == len(r.tasks) {
 			id := task.ID{App: r.Graph.App, Sub: sub.ID, Partition: record.Partition(p)}
-			s.workers = append(s.workers, &worker{Observer: r.Observer, run: r, id: id, horizonMs: task.NoHorizon, timeMs: noTime})
+			r.tasks = append(r.tasks, &worker{Observer: r.Observer, run: r, id: id, writes: len(sub.SinkTopics()) > 0})
 		}
-		return s.workers[p]
+		return r.tasks[first+p]
 	}
 	for _, n := range sub.Sources {
-		if l := r.loops[n.Topic]; l != nil {
-			for p := range l.lanes {
-				l.lanes[p] = lane{input: newInput(n.Topic), of: l, givenMs: noTime, queues: map[*worker]*queue{}}
-				at(p).lanes = append(at(p).lanes, &l.lanes[p])
-			}
-			continue
+		for p := range r.lanes[n.Topic] {
+			l := &r.lanes[n.Topic][p]
+			l.input = newInput(n.Topic)
+			at(p).lanes, r.inputs[n.Topic] = append(at(p).lanes, l), append(r.inputs[n.Topic], &l.input)
 		}
 		for p := range r.Topics[n.Topic].Partitions {
-			f := &feed{input: newInput(n.Topic), of: at(p), latest: n.Start == plan.StartLatest}
-			f.of.feeds, r.feeds = append(f.of.feeds, f), append(r.feeds, f)
-			r.loading = r.loading || f.latest
+			f := &feed{input: newInput(n.Topic), of: at(p)}
+			f.of.feeds, r.feeds, r.inputs[n.Topic] = append(f.of.feeds, f), append(r.feeds, f), append(r.inputs[n.Topic], &f.input)
 		}
 	}
-	for _, topic := range sub.SinkTopics() {
-		r.loops[topic].writers = s
-	}
-	r.stages = append(r.stages, s)
 }
 
-// workers yields all tasks, writers before their readers.
-func (r *run) workers(yield func(*worker) bool) {
-	for _, s := range r.stages {
-		for _, w := range s.workers {
-			if !yield(w) {
-				return
-			}
-		}
-	}
-}
+// workers yields all tasks.
+func (r *run) workers(yield func(*worker) bool) { slices.Values(r.tasks)(yield) }
 
 func (r *run) open() (err error) {
 	if r.Graph.Bounded {
@@ -173,6 +148,7 @@ func (r *run) open() (err error) {
 	for w := range r.workers {
 		w.core, err = task.New(task.Common{Run: r.bounded}.Into(task.Config{
 			ID: w.id, Graph: r.Graph, States: states, Context: r.ctx, Observer: w, Interrupted: r.interrupted, MaxDirtyBytes: dirtyBytes,
+			MaxAheadBytes: aheadBytes,
 		}))
 		if err != nil {
 			return fmt.Errorf("begin the run: %w", err)
@@ -216,26 +192,35 @@ func (r *run) look() error {
 	if r.ctx.Err() != nil {
 		return context.Cause(r.ctx)
 	}
-	return r.Owner.Look(r.storeBytes + r.loopBytes)
+	return r.Owner.Look(r.storeBytes + r.laneBytes)
 }
 
-// flow lets records go through the loops as far as the marks allow.
+// flow lets records go through the lanes, and answers surveys, until no task can go on.
 func (r *run) flow() error {
-	for _, s := range r.stages {
-		s.markMs = task.NoHorizon
-		for _, w := range s.workers {
-			if err := w.drain(); err != nil {
-				return err
+	for {
+		moved := false
+		for w := range r.workers {
+			for _, l := range w.lanes {
+				if l.asked && len(l.batches) > 0 {
+					if err := w.drive(r.read(l)); err != nil {
+						return err
+					}
+					moved = true
+				}
 			}
-			s.markMs = min(s.markMs, w.mark())
+		}
+		if moved {
+			continue
+		}
+		if answered, err := r.survey(time.Now()); !answered || err != nil {
+			return err
 		}
 	}
-	return nil
 }
 
-// finish has the tasks give out what waits in them, stage after stage, where all input is processed.
+// finish has the tasks give out what waits in them, sub-topology after sub-topology, where all input is processed.
 func (r *run) finish() (done bool, err error) {
-	for range len(r.stages) + 1 {
+	for range len(r.Graph.Subs) + 1 {
 		for w := range r.workers {
 			if err := w.drive(task.Flush{}); err != nil {
 				return false, err
@@ -282,6 +267,9 @@ func (r *run) wait(timer *time.Timer) error {
 	for w := range r.workers {
 		if !w.wake.IsZero() {
 			pause = min(pause, time.Until(w.wake))
+		}
+		if w.survey != nil {
+			pause = min(pause, time.Until(w.surveyBy))
 		}
 	}
 	timer.Reset(pause)

@@ -38,11 +38,13 @@ func countsBySecond(s topology.Stream[string, string], into map[string]int64, op
 
 // Goal: no record is late because of the order in which partitions are fetched, and a bounded run gives out the windows that are open
 // at its end. Method: partitions that are each in order, in batches of all sizes that are answered in a seeded order, counted behind a
-// loop without any grace. The control has one record out of order in its own partition.
+// loop without any grace. The control has a single partition, with one record out of order.
 func TestWindowsBehindALoopLoseNothing(t *testing.T) {
 	for seed := range uint64(12) {
-		w, want, got := newWorld(t, seed, map[string]int{"left": 5}), map[string]int64{}, map[string]int64{}
-		for p := range 4 { // the last partition stays empty
+		control := int(seed % 2)
+		partitions := 5 - 4*control
+		w, want, got := newWorld(t, seed, map[string]int{"left": partitions}), map[string]int64{}, map[string]int64{}
+		for p := range min(partitions, 4) { // the fifth stays empty
 			var records []record.Record
 			for ms := int64(w.random.IntN(20_000)); len(records) < 600; ms += int64(w.random.IntN(100 * (p + 1))) {
 				value := fmt.Sprint("v", w.random.IntN(4))
@@ -51,9 +53,8 @@ func TestWindowsBehindALoopLoseNothing(t *testing.T) {
 			}
 			w.write("left", p, 1+w.random.IntN(600), records...)
 		}
-		control := int(seed % 2)
 		if control == 1 {
-			w.write("left", 3, 1, at(0, "k", "v0"))
+			w.write("left", 0, 1, at(0, "k", "v0"))
 		}
 		b := topology.NewBuilder("app", topology.UntilEnd())
 		countsBySecond(topology.From(b, left), got, topology.EmitFinal())
@@ -107,8 +108,8 @@ func TestTableIsLoadedBeforeTheStream(t *testing.T) {
 		var got []string
 		b := topology.NewBuilder("app")
 		table := topology.TableFrom(b, right, topology.KV[string, string]("rows", nil, nil, topology.InMemory(), topology.ChangelogOff()))
-		topology.LeftJoinTable(byValue(topology.From(b, left, topology.FromLatest())), table, func(_, r string, _ bool) string { return r }).
-			ForEach(func(_, v string) { got = append(got, v) })
+		topology.LeftJoinTable(byValue(topology.From(b, left, topology.FromLatest())), table, func(_, r string, _ bool) string { return r },
+			topology.TableFirst()).ForEach(func(_, v string) { got = append(got, v) })
 		if err := w.run(b); !errors.Is(err, errEnough) || !slices.Equal(got, []string{"row 49"}) {
 			t.Fatalf("seed %d: %v; found %q", seed, err, got)
 		}

@@ -1,18 +1,16 @@
 package solo
 
 import (
-	"math"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
 const (
-	noTime      int64 = math.MinInt64 // before all records
-	stepRecords       = 1024          // about how many a task takes before the owner gets a look
-	dirtyBytes        = 2 << 20       // changed rows of a task at which they go into its tree
+	stepRecords = 1024    // about how many a task takes before the owner gets a look
+	dirtyBytes  = 2 << 20 // changed rows of a task at which they go into its tree
+	aheadBytes  = 1 << 20 // that a partition is read ahead of the slowest: what waits for that is in memory
 )
 
 // worker is a task with its shell. It is the task's Observer, too.
@@ -24,12 +22,12 @@ type worker struct {
 	feeds []*feed
 	lanes []*lane
 
+	writes bool // it has readers
+
 	pending    []task.Input
-	now        time.Time // of its last Step
 	wake       time.Time
-	retryAt    time.Time // when a record is tried again
-	timeMs     int64     // its stream time
-	horizonMs  int64     // as it was told
+	survey     *task.Survey // that it has asked for; nil: none
+	surveyBy   time.Time
 	storeBytes int64
 }
 
@@ -57,13 +55,13 @@ func (w *worker) inputs(yield func(*input) bool) {
 	}
 }
 
-// drive gives the task an input, and goes on until it needs records or time. All that it has written is in the loops then.
+// drive gives the task an input, and goes on until it needs records or time. All that it has written is in the lanes then.
 func (w *worker) drive(in task.Input) error {
 	r := w.run
 	w.pending = append(w.pending[:0], in)
 	for i := 0; i < len(w.pending); i++ {
-		r.cut, w.now = false, time.Now()
-		e, err := w.core.Step(w.now, w.pending[i])
+		r.cut = false
+		e, err := w.core.Step(time.Now(), w.pending[i])
 		if err != nil {
 			return err
 		}
@@ -77,9 +75,6 @@ func (w *worker) drive(in task.Input) error {
 		if err := r.look(); err != nil {
 			return err
 		}
-	}
-	if t := w.core.Clock().StreamTime; !t.IsZero() {
-		w.timeMs = t.UnixMilli()
 	}
 	return nil
 }
@@ -101,18 +96,16 @@ func (w *worker) carry(e task.Effects) {
 		answer(task.Fenced{Topic: f.Topic})
 	}
 	for _, d := range e.Describe {
-		described := task.Described{Topic: d.Topic}
-		if l := w.run.loops[d.Topic]; l != nil {
-			described.Partitions = len(l.lanes)
-		}
-		answer(described)
+		answer(task.Described{Topic: d.Topic, Partitions: len(w.run.lanes[d.Topic])})
 	}
 	for _, s := range e.Send {
-		sent := task.Sent{Seq: s.Seq, Base: task.NoBase}
-		if l := w.run.loops[s.Topic]; l != nil { // else a changelog, from which nobody will be restored
-			sent.Err = l.lanes[s.Partition].add(w, s.Batch())
+		if lanes := w.run.lanes[s.Topic]; lanes != nil { // else a changelog, from which nobody will be restored
+			w.run.write(&lanes[s.Partition], s.Batch())
 		}
-		answer(sent)
+		answer(task.Sent{Seq: s.Seq, Base: task.NoBase})
+	}
+	if e.Survey != nil {
+		w.survey, w.surveyBy = e.Survey, time.Now().Add(e.Survey.Wait)
 	}
 	var located task.Located
 	for in := range w.inputs {
@@ -136,7 +129,7 @@ func (w *worker) carry(e task.Effects) {
 	}
 }
 
-// commit keeps what a bounded run is surveyed by.
+// commit keeps what surveys read.
 func (in *input) commit(c *task.Commit) {
 	for _, o := range c.Offsets {
 		if o.Topic == in.Topic {
@@ -145,59 +138,8 @@ func (in *input) commit(c *task.Commit) {
 	}
 }
 
-// hold tells the task how far it may go.
-func (w *worker) hold(untilMs int64) error {
-	if untilMs == w.horizonMs {
-		return nil
-	}
-	w.horizonMs = untilMs
-	return w.drive(task.Horizon{UntilMs: untilMs})
-}
-
-// drain gives the task all that its loops can give out, in the order of time over all its inputs.
-func (w *worker) drain() error {
-	for again := true; again; {
-		again = false
-		until := task.NoHorizon
-		for _, l := range w.lanes {
-			until = min(until, l.complete())
-		}
-		if err := w.hold(until); err != nil {
-			return err
-		}
-		for _, l := range w.lanes {
-			if !l.asked || !l.ready() {
-				continue
-			}
-			fetched, err := l.take()
-			if err != nil {
-				return err
-			}
-			if err := w.drive(fetched); err != nil {
-				return err
-			}
-			again = true
-		}
-	}
-	return nil
-}
-
-// mark is the time before which the task will write nothing more, as far as is known. It holds after drain.
-func (w *worker) mark() int64 {
-	busy := w.now.Before(w.retryAt)
-	for _, f := range w.feeds {
-		busy = busy || f.behind()
-	}
-	if busy {
-		return w.timeMs
-	}
-	return max(w.timeMs, w.horizonMs)
-}
-
-// Refused implements task.Observer.
-func (w *worker) Refused(e *plan.RecordError, d plan.Decision) {
-	if d.Kind() == plan.Retry {
-		w.retryAt = w.now.Add(d.Wait())
-	}
-	w.Observer.Refused(e, d)
+// Stepped implements task.Observer.
+func (w *worker) Stepped(id task.ID, taken, written int) {
+	w.run.progressed = w.run.progressed || taken > 0
+	w.Observer.Stepped(id, taken, written)
 }

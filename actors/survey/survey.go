@@ -1,0 +1,141 @@
+package survey
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/topology/task"
+	"github.com/millstream-io/millstream/topology/watermark"
+)
+
+// KindName is the name of the kind. Whoever activates it chooses the names of its identities.
+const KindName = "survey"
+
+// roundPause is the least time between two rounds.
+const roundPause = 2 * time.Millisecond
+
+// What the actor is told.
+type (
+	// Begin is its first message. Its functions must not block, and call done once, on any goroutine.
+	Begin struct {
+		Tracker  *watermark.Tracker
+		Catalog  watermark.Catalog
+		Progress func(g *watermark.Group, done func(error))
+		Ends     func(ends []watermark.End, done func(error))
+	}
+	// Request asks for a round. Done must not block.
+	Request struct {
+		task.Survey
+		Done func(task.Surveyed)
+	}
+	// Halt ends the actor. Requests that wait get no answer.
+	Halt struct{}
+)
+
+type (
+	due  struct{}
+	read struct{ err error }
+)
+
+// waiting is a request with the times between which its round is to begin.
+type waiting struct {
+	Request
+	from, by time.Time
+	came     time.Time
+}
+
+// Kind makes the kind.
+func Kind() actors.Kind {
+	return actors.Kind{Name: KindName, New: func(actors.Identity) actors.Actor { return &shell{} }}
+}
+
+type shell struct {
+	Begin
+	waiting []waiting
+	next    time.Time // the earliest by of these
+	rested  time.Time // no round begins before
+	alarm   actors.Alarm
+
+	round   *watermark.Request // nil: none is under way
+	step    int                // how many of its reads were begun
+	answers []waiting          // that it is for
+}
+
+// Receive implements actors.Actor.
+func (s *shell) Receive(c actors.Context, m any) {
+	switch m := m.(type) {
+	case actors.Started, actors.Stopping:
+		return
+	case Begin:
+		s.Begin = m
+	case Request:
+		s.wait(waiting{m, c.Now().Add(m.Wait / 2), c.Now().Add(m.Wait), c.Now()})
+	case due:
+		s.alarm.Rang()
+	case read:
+		s.goOn(c, m.err)
+	case Halt:
+		c.Stop(nil)
+		return
+	default:
+		c.Unknown(m)
+	}
+	s.plan(c)
+}
+
+func (s *shell) wait(w waiting) {
+	if s.waiting = append(s.waiting, w); len(s.waiting) == 1 || w.by.Before(s.next) {
+		s.next = w.by
+	}
+}
+
+// plan begins a round if one is due, and else sets the alarm.
+func (s *shell) plan(c actors.Context) {
+	if s.round != nil || len(s.waiting) == 0 {
+		return
+	}
+	now := c.Now()
+	if at := slices.MaxFunc([]time.Time{s.next, s.rested}, time.Time.Compare); now.Before(at) {
+		s.alarm.Set(c, at, due{})
+		return
+	}
+	all := s.waiting
+	s.waiting = nil
+	for _, w := range all {
+		if now.Before(w.from) {
+			s.wait(w)
+		} else {
+			s.answers = append(s.answers, w)
+		}
+	}
+	s.round, s.step = s.Tracker.Plan(s.Catalog), 0
+	s.goOn(c, nil)
+}
+
+// goOn makes the next read of the round, or ends it.
+func (s *shell) goOn(c actors.Context, err error) {
+	post := c.Post()
+	done := func(err error) { post(read{err}) }
+	switch s.step++; {
+	case err == nil && s.step <= len(s.round.Groups):
+		s.Progress(s.round.Groups[s.step-1], done)
+		return
+	case err == nil && s.step == len(s.round.Groups)+1:
+		s.Ends(s.round.Ends, done)
+		return
+	}
+	var result *watermark.Survey
+	if err == nil {
+		result = s.Tracker.Observe(c.Now(), s.round)
+	}
+	now := c.Now()
+	for _, w := range s.answers {
+		if err == nil && result.Changed <= w.Unchanged && now.Sub(w.came) < task.QuietSurvey {
+			s.wait(waiting{w.Request, now.Add(w.Wait / 2), now.Add(w.Wait), w.came})
+		} else {
+			w.Done(task.Surveyed{Seq: w.Seq, Survey: result, Err: err})
+		}
+	}
+	s.round, s.answers, s.rested = nil, nil, now.Add(roundPause)
+}

@@ -1,0 +1,160 @@
+package crashloop
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+)
+
+const (
+	// MaxDeaths is after how many deaths in a row the work starts paused.
+	MaxDeaths = 3
+
+	firstBackoff   = 30 * time.Second // it doubles with each further death
+	longestBackoff = 30 * time.Minute
+	// trialTime is how long a trial without progress keeps the next one waiting.
+	trialTime = time.Minute
+	// staleAfter is when the file of work that is gone is deleted.
+	staleAfter = 7 * 24 * time.Hour
+)
+
+// Guard counts the deaths of one node. It is safe for concurrent use. A nil Guard admits everything.
+type Guard struct {
+	dir    string
+	logger *slog.Logger
+	trial  chan struct{} // holds a token during a trial
+}
+
+// entry is the content of a file.
+type entry struct {
+	Name     string `json:"name"`
+	Position string `json:"position"` // a hash
+	Deaths   int    `json:"deaths"`
+	Running  bool   `json:"running"` // false while the work is paused: a death is not its fault then
+}
+
+// Open uses a folder, which is made when it is first needed.
+func Open(dir string, logger *slog.Logger) *Guard {
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		if info, err := f.Info(); err == nil && time.Since(info.ModTime()) > staleAfter {
+			_ = os.Remove(filepath.Join(dir, f.Name())) // it is tried again at the next start
+		}
+	}
+	return &Guard{dir: dir, logger: logger, trial: make(chan struct{}, 1)}
+}
+
+// Admit records that the named work begins at a position, which is any text that changes with its progress and its definition. Work
+// that is suspected waits first: paused is called with the reason, and with "" when the wait is over. The only error is that of ctx.
+// The caller ends an attempt before it makes the next one of that name.
+func (g *Guard) Admit(ctx context.Context, name, position string, paused func(why string)) (*Attempt, error) {
+	if g == nil {
+		return nil, nil
+	}
+	e := entry{Name: name, Position: hash(position)}
+	if last := g.read(name); last.Position == e.Position {
+		if e.Deaths = last.Deaths; last.Running {
+			e.Deaths++
+		}
+	}
+	a := &Attempt{guard: g, name: name}
+	if e.Deaths >= MaxDeaths {
+		g.write(e)
+		if err := g.awaitTrial(ctx, e, paused); err != nil {
+			return nil, err
+		}
+		a.endTrial = sync.OnceFunc(func() { <-g.trial })
+		a.timer = time.AfterFunc(trialTime, a.endTrial)
+	}
+	e.Running = true
+	g.write(e)
+	return a, nil
+}
+
+// Forget deletes what is recorded of work that has no input.
+func (g *Guard) Forget(name string) {
+	if g == nil {
+		return
+	}
+	if err := os.Remove(g.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		g.logger.Warn("the record of an attempt cannot be deleted", "name", name, "err", err)
+	}
+}
+
+func (g *Guard) awaitTrial(ctx context.Context, e entry, paused func(string)) error {
+	backoff := min(firstBackoff<<min(e.Deaths-MaxDeaths, 10), longestBackoff)
+	g.logger.Error("paused: the node died repeatedly while it had input and committed nothing", "name", e.Name, "deaths", e.Deaths,
+		"retry_in", backoff)
+	paused(fmt.Sprintf("its node died %d times in a row while it had input and committed nothing new, perhaps for lack of memory; "+
+		"it is tried again from %s on", e.Deaths, time.Now().Add(backoff).UTC().Format(time.RFC3339)))
+	defer paused("")
+	select {
+	case <-time.After(backoff):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case g.trial <- struct{}{}:
+		g.logger.Info("tried again after the node's deaths", "name", e.Name, "deaths", e.Deaths)
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func hash(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:16])
+}
+
+func (g *Guard) path(name string) string { return filepath.Join(g.dir, hash(name)+".json") }
+
+func (g *Guard) read(name string) (e entry) {
+	if b, err := os.ReadFile(g.path(name)); err != nil || json.Unmarshal(b, &e) != nil {
+		return entry{}
+	}
+	return e
+}
+
+func (g *Guard) write(e entry) {
+	b, _ := json.Marshal(e) // texts and numbers
+	path := g.path(e.Name)
+	if err := errors.Join(os.MkdirAll(g.dir, 0o700), os.WriteFile(path+".new", b, 0o600), os.Rename(path+".new", path)); err != nil {
+		g.logger.Warn("an attempt cannot be recorded: a death of the node is not counted for it", "name", e.Name, "err", err)
+	}
+}
+
+// Attempt is work that has begun and has not committed anything yet. It is safe for concurrent use, and may be nil.
+type Attempt struct {
+	guard *Guard
+	name  string
+	once  sync.Once
+
+	endTrial func() // nil: it is no trial
+	timer    *time.Timer
+}
+
+// IsTrial reports whether the work was paused before. Others may be waiting for End then.
+func (a *Attempt) IsTrial() bool { return a != nil && a.endTrial != nil }
+
+// End says that the work has made progress, has no input, or has ended without ending the node. Further calls do nothing.
+func (a *Attempt) End() {
+	if a == nil {
+		return
+	}
+	a.once.Do(func() {
+		if a.guard.Forget(a.name); a.IsTrial() {
+			a.timer.Stop()
+			a.endTrial()
+		}
+	})
+}

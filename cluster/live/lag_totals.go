@@ -1,0 +1,56 @@
+package live
+
+import "slices"
+
+// maxArrivals bounds what a row remembers of when its unread records came.
+const maxArrivals = 16
+
+// arrival says that a partition ended at an offset when it was looked at.
+type arrival struct{ end, atMs int64 }
+
+// track notes the end of the partition, and forgets the ends that the group has reached.
+func (r *row) track(nowMs, end, lag int64) {
+	r.lag = lag
+	// A single offset may be the marker that ends a transaction, and many consumers never commit beyond their last record.
+	r.unread = slices.DeleteFunc(r.unread, func(a arrival) bool { return a.end <= end-lag+1 })
+	if n := len(r.unread); lag <= 1 || n > 0 && r.unread[n-1].end >= end {
+		return
+	}
+	if r.unread = append(r.unread, arrival{end, nowMs}); len(r.unread) > maxArrivals {
+		closest := 1 // the oldest and the newest stay
+		gap := func(i int) int64 { return r.unread[i+1].atMs - r.unread[i-1].atMs }
+		for i := 2; i < maxArrivals; i++ {
+			if gap(i) < gap(closest) {
+				closest = i
+			}
+		}
+		r.unread = slices.Delete(r.unread, closest, closest+1)
+	}
+}
+
+// LagTotal is how far a group is behind over all partitions.
+type LagTotal struct {
+	Group   string
+	Members int64
+	Records int64
+	// Seconds is at least how long its oldest unread record has been in the log. It does not depend on the timestamps of records.
+	Seconds float64
+}
+
+// Totals gives the lags, as of the last Note, of the groups in its first part.
+func (h *History) Totals() []LagTotal {
+	all := make([]LagTotal, 0, len(h.own))
+	for _, g := range h.own {
+		t := LagTotal{Group: g.Name, Members: g.Members}
+		for _, r := range h.groups[g.Name].rows {
+			if r.seen != h.step {
+				continue
+			}
+			if t.Records += r.lag; len(r.unread) > 0 {
+				t.Seconds = max(t.Seconds, float64(h.nowMs-r.unread[0].atMs)/1000)
+			}
+		}
+		all = append(all, t)
+	}
+	return all
+}

@@ -1,0 +1,51 @@
+package observe
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// maxLags bounds the groups that have series on one node. Further ones share a series.
+const maxLags = 2048
+
+// Lag is how far a group that the node coordinates is behind.
+type Lag struct {
+	Group   string // valid UTF-8
+	App     bool   // the group is that of an application on the cluster's nodes
+	Members int64
+	Records int64
+	Seconds float64
+}
+
+// The metrics of groups, on the node that coordinates them.
+var (
+	groupMembers    = describe("millstream_group_members", "Consumers in a group.", "group")
+	groupLag        = describe("millstream_group_lag_records", "Records after the committed offsets of a group.", "group")
+	groupLagSeconds = describe("millstream_group_lag_seconds", "At least how long the oldest of them has been in the log.", "group")
+	appLag          = describe("millstream_app_lag_records", "Records after the committed offsets of an application.", "app")
+	appLagSeconds   = describe("millstream_app_lag_seconds", "At least how long the oldest of them has been in the log.", "app")
+
+	lagMetrics = []*prometheus.Desc{groupMembers, groupLag, groupLagSeconds, appLag, appLagSeconds}
+)
+
+func (s sink) lags(all []Lag) {
+	rest := Lag{Group: otherValue}
+	for i, l := range all {
+		if i < maxLags && l.Group != otherValue {
+			s.lag(l)
+		} else {
+			rest.Members, rest.Records, rest.Seconds = rest.Members+l.Members, rest.Records+l.Records, max(rest.Seconds, l.Seconds)
+		}
+	}
+	if rest != (Lag{Group: otherValue}) {
+		s.lag(rest)
+	}
+}
+
+func (s sink) lag(l Lag) {
+	if l.App {
+		s.gauge(appLag, float64(l.Records), l.Group)
+		s.gauge(appLagSeconds, l.Seconds, l.Group)
+		return
+	}
+	s.gauge(groupMembers, float64(l.Members), l.Group)
+	s.gauge(groupLag, float64(l.Records), l.Group)
+	s.gauge(groupLagSeconds, l.Seconds, l.Group)
+}

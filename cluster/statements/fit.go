@@ -1,0 +1,102 @@
+package statements
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// fit checks a declaration against the newest records of its topic. It takes the format of keys that change capture has written, where
+// none is named, and warns of all else that cannot be read. A topic that does not answer is not checked.
+func (b *binder) fit(c *syntax.Create, s *sql.Source) {
+	if b.before != nil || len(b.step.topics) > 0 || !b.may(access.Read, topicNamed(s.Topic)) {
+		return
+	}
+	records, err := b.sampler.newest(s.Topic, fitTime)
+	if err != nil {
+		b.remark("the declaration is not checked against the records of topic %s: %v", s.Topic, err)
+		return
+	}
+	if _, named := written(c, "FORMAT", "KEY_FORMAT"); (!named || s.KeyFormat == "JSON") && s.WrapsKeys(b.formats, records) {
+		s.KeyFormat, s.WrappedKey = "JSON", true
+		field := syntax.QuoteName(s.KeySpec().Columns[0].Name)
+		b.remark("the keys of topic %s are JSON objects with the field %s, and are read so", s.Topic, field)
+	}
+	m, err := s.Fit(b.formats, records)
+	if err != nil || m.KeyErr == nil && m.ValueErr == nil {
+		return
+	}
+	part, n := "values", m.Values
+	if m.KeyErr != nil {
+		part, n = "keys", m.Keys
+	}
+	advice := "no declaration was found that reads them all"
+	if better, ok := b.fitting(*s, m, records); ok {
+		advice = "this declaration reads them: " + declaration(better) + ";"
+	}
+	b.remark("warning: the %s of %d of the newest %d records of topic %s cannot be read so: %v; %s", part, n, len(records), s.Topic,
+		cmp.Or(m.KeyErr, m.ValueErr), advice)
+}
+
+// fitting looks for a declaration that reads all records, and keeps of s what does.
+func (b *binder) fitting(s sql.Source, m sql.Misfit, records []sql.Record) (sql.Source, bool) {
+	if m.ValueErr != nil {
+		s.Columns = slices.DeleteFunc(slices.Clone(s.Columns), func(c sql.Column) bool { return !c.Key })
+		s.ValueFormat, s.Unwrapped, s.Timestamp, s.TimestampFormat = "JSON", false, "", ""
+		if _, err := b.fillValue(&s, true); err != nil {
+			s.ValueFormat, s.Columns = "KAFKA", append(s.Columns, sql.Column{Column: row.Column{Name: "value", Type: row.Of(row.Varchar)}})
+		}
+	}
+	for _, candidate := range append([]sql.Source{s}, b.otherKeys(s, records)...) {
+		if m, err := candidate.Fit(b.formats, records); err == nil && m.KeyErr == nil && m.ValueErr == nil {
+			return candidate, true
+		}
+	}
+	return s, false
+}
+
+// otherKeys lists s with other keys, the nearest first: in another format, with the fields that they have, and as text.
+func (b *binder) otherKeys(s sql.Source, records []sql.Record) (all []sql.Source) {
+	with := func(name string, key []row.Column, wrapped bool) {
+		other := s
+		other.KeyFormat, other.WrappedKey, other.Columns = name, wrapped && len(key) == 1, nil
+		for _, c := range key {
+			other.Columns = append(other.Columns, sql.Column{Column: c, Key: true, OnlyInKey: true})
+		}
+		for _, c := range s.Columns {
+			if !c.Key && !slices.ContainsFunc(key, func(k row.Column) bool { return fold(k.Name) == fold(c.Name) }) {
+				other.Columns = append(other.Columns, c)
+			}
+		}
+		all = append(all, other)
+	}
+	declared := s.KeySpec().Columns
+	if len(declared) == 0 {
+		return nil
+	}
+	with("JSON", declared, false)
+	with("KAFKA", declared, false)
+	var keys [][]byte
+	for _, r := range records {
+		if r.Key != nil {
+			keys = append(keys, r.Key)
+		}
+	}
+	if columns, err := format.Infer(keys); err == nil && len(columns) > 0 {
+		with("JSON", columns, true)
+	}
+	for name, f := range b.formats {
+		if registered, ok := f.(format.Registered); ok {
+			if spec, ok, _ := b.sampler.lookUp(registered, s.Topic, true); ok {
+				with(name, spec.Columns, !spec.Unwrapped)
+			}
+		}
+	}
+	with("KAFKA", []row.Column{{Name: declared[0].Name, Type: row.Of(row.Varchar)}}, false)
+	return all
+}

@@ -1,0 +1,131 @@
+package statements
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/sql"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// The properties. They count for the queries that are made after them.
+const (
+	offsetReset     = "auto.offset.reset"    // where a query begins
+	guarantee       = "processing.guarantee" // whether its results are written in transactions
+	maxAhead        = "max.ahead"            // see topology.MaxAhead
+	idleAfter       = "idle.after"           // see topology.IdleAfter
+	idleInputsAfter = "idle.inputs.after"    // see topology.IdleInputsAfter
+)
+
+const (
+	atLeastOnce = "at_least_once"
+	unlimited   = "none"
+)
+
+// propertyValues says what each property takes: some words, and durations from the least on.
+var propertyValues = map[string]struct {
+	words []string
+	least time.Duration // 0: no duration
+}{
+	offsetReset:     {words: []string{"earliest", "latest"}},
+	guarantee:       {words: []string{"exactly_once", "exactly_once_v2", atLeastOnce}},
+	maxAhead:        {[]string{unlimited}, time.Millisecond},
+	idleAfter:       {[]string{unlimited}, time.Second},
+	idleInputsAfter: {nil, time.Millisecond},
+}
+
+// propertyKey is the key of a property as it is kept.
+func propertyKey(key string) (string, error) {
+	// Clients of ksqlDB send it with the prefix of Kafka Streams.
+	kept, known := strings.TrimPrefix(strings.ToLower(key), "ksql.streams."), slices.Sorted(maps.Keys(propertyValues))
+	if !slices.Contains(known, kept) {
+		return "", fault.New(fault.InvalidRequest, "there is no property %.100q%s", key,
+			cmp.Or(syntax.DidYouMean(key, known), "; there are "+strings.Join(known, ", ")))
+	}
+	return kept, nil
+}
+
+// property is the key and the value of a setting as they are kept.
+func property(key, value string) (string, string, error) {
+	key, err := propertyKey(key)
+	if err != nil {
+		return "", "", err
+	}
+	takes, lower := propertyValues[key], strings.ToLower(value)
+	if d, ok := syntax.ParseDuration(lower); slices.Contains(takes.words, lower) || ok && takes.least > 0 && d >= takes.least {
+		return key, lower, nil
+	}
+	var forms []string
+	for _, word := range takes.words {
+		forms = append(forms, syntax.QuoteString(word))
+	}
+	if takes.least > 0 {
+		forms = append(forms, fmt.Sprintf("a duration from %v on, such as '5 minutes'", takes.least))
+	}
+	return "", "", fault.New(fault.InvalidRequest, "%s is %s, not %.100q", key, strings.Join(forms, " or "), value)
+}
+
+// checked is the properties of a request as they are kept.
+func checked(properties map[string]string) (map[string]string, error) {
+	kept := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		key, value, err := property(key, properties[key])
+		if err != nil {
+			return nil, fmt.Errorf("the properties of the request: %w", err)
+		}
+		kept[key] = value
+	}
+	return kept, nil
+}
+
+func (b *binder) set(s *syntax.Set) error {
+	key, err := propertyKey(s.Key)
+	if err != nil {
+		return err
+	}
+	if s.Unset {
+		delete(b.properties, key)
+		b.say("%s is not set", key)
+	} else {
+		_, value, err := property(key, s.Value)
+		if err != nil {
+			return err
+		}
+		b.properties[key] = value
+		b.say("%s is %s", key, value)
+	}
+	b.step.result.Kind, b.step.result.Properties = Properties, maps.Clone(b.properties)
+	return nil
+}
+
+// settings is what the properties say of how a query runs. The zero value is the defaults. It is stored with the query.
+type settings struct {
+	AtLeastOnce       bool  `json:"at_least_once,omitempty"`
+	MaxAheadMs        int64 `json:"max_ahead_ms,omitempty"` // below 0: any distance
+	IdleAfterMs       int64 `json:"idle_after_ms,omitempty"`
+	IdleInputsAfterMs int64 `json:"idle_inputs_after_ms,omitempty"`
+}
+
+func (b *binder) settings() settings {
+	ms := func(key string) int64 {
+		d, _ := syntax.ParseDuration(b.properties[key])
+		return d.Milliseconds()
+	}
+	s := settings{b.properties[guarantee] == atLeastOnce, ms(maxAhead), ms(idleAfter), ms(idleInputsAfter)}
+	if b.properties[maxAhead] == unlimited {
+		s.MaxAheadMs = -1
+	}
+	return s
+}
+
+// options returns o with the settings.
+func (s settings) options(o sql.Options) sql.Options {
+	o.AtLeastOnce, o.MaxAhead = s.AtLeastOnce, time.Duration(s.MaxAheadMs)*time.Millisecond
+	o.IdleAfter, o.IdleInputsAfter = time.Duration(s.IdleAfterMs)*time.Millisecond, time.Duration(s.IdleInputsAfterMs)*time.Millisecond
+	return o
+}

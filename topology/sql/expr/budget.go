@@ -1,0 +1,62 @@
+package expr
+
+import (
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// MaxRowBytes is how many bytes all expressions together may build of one row.
+const MaxRowBytes = 32 << 20
+
+// WhyOverBudget is what Scope.Failed is told of an expression beyond MaxRowBytes.
+const WhyOverBudget = "the expressions build more than 32 MiB of one row"
+
+// meterText marks the value behind a row that counts what is built. No other value is NULL and has a text.
+const meterText = "\x00meter"
+
+// Metered returns a copy of r whose evaluations share MaxRowBytes. They count in the copy, so it is for one goroutine.
+func Metered(r row.Row) row.Row {
+	return append(append(make(row.Row, 0, len(r)+1), r...), row.Value{Text: meterText})
+}
+
+// OverBudget reports whether an expression was NULL because the budget of a Metered row was used up.
+func OverBudget(r row.Row) bool {
+	m := meterOf(r)
+	return m != nil && m.Num > MaxRowBytes
+}
+
+func meterOf(r row.Row) *row.Value {
+	if last := len(r) - 1; last >= 0 && !r[last].Set && r[last].Text == meterText {
+		return &r[last]
+	}
+	return nil
+}
+
+// metered lets an expression count its results, if these can be large.
+func (b *binder) metered(e syntax.Expr, c Compiled) Compiled {
+	if c.bad() || c.Constant || c.Type.Kind != row.Varchar && c.Type.Kind != row.Bytes && !c.Type.Nested() {
+		return c
+	}
+	if b.scope.Builds != nil {
+		b.scope.Builds()
+	}
+	eval, fail := c.Eval, b.failure(e)
+	c.Eval = func(r row.Row) row.Value {
+		m := meterOf(r)
+		if m == nil {
+			return eval(r)
+		}
+		if m.Num > MaxRowBytes { // counted where it happened
+			return null
+		}
+		v := eval(r)
+		if m.Num > MaxRowBytes {
+			return null
+		}
+		if m.Num += uint64(len(v.Text)); m.Num > MaxRowBytes {
+			return fail(WhyOverBudget)
+		}
+		return v
+	}
+	return c
+}

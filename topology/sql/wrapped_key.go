@@ -1,0 +1,62 @@
+package sql
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// unwrapper reads keys such as {"id":1}, which change capture writes, where the declaration has the column id alone for its key.
+type unwrapper struct {
+	name  string
+	text  bool          // the declared format reads any key, as its text
+	read  format.Reader // of the object
+	write format.Writer // in the declared format
+}
+
+// newUnwrapper returns nil for a source whose keys cannot be such.
+func newUnwrapper(s Source, formats format.Formats) *unwrapper {
+	spec := s.KeySpec()
+	if !spec.Unwrapped || spec.Columns[0].Type.Nested() || s.WindowMs > 0 || s.KeyFormat != kafkaFormat && s.KeyFormat != jsonFormat {
+		return nil
+	}
+	write, err := formats[s.KeyFormat].Writer(spec)
+	spec.Unwrapped = false
+	read, readErr := format.BuiltIn()[jsonFormat].Reader(spec, format.AllSlots(1))
+	if err != nil || readErr != nil {
+		return nil
+	}
+	return &unwrapper{spec.Columns[0].Name, spec.Columns[0].Type.Kind == row.Varchar && s.KeyFormat == kafkaFormat, read, write}
+}
+
+// value reads a key that is a JSON object whose only field is the column. u may be nil.
+func (u *unwrapper) value(b []byte) (v row.Row, ok bool) {
+	if u == nil || len(b) < len(`{"a":1}`) || b[0] != '{' || b[len(b)-1] != '}' {
+		return nil, false
+	}
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(b, &fields) != nil || len(fields) != 1 {
+		return nil, false
+	}
+	for name := range fields {
+		ok = strings.EqualFold(name, u.name)
+	}
+	v = make(row.Row, 1)
+	return v, ok && u.read(b, v) == nil && v[0].Set
+}
+
+// unwrappingKeys is the serde of a source's keys that gives each in the declared format.
+type unwrappingKeys struct {
+	keySerde
+	*unwrapper
+}
+
+func (k unwrappingKeys) Decode(b []byte, _ serde.Info) (_ key, err error) {
+	if v, ok := k.value(b); ok {
+		b, err = k.write(nil, v)
+	}
+	return key{string(b), true}, err
+}

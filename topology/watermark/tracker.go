@@ -1,0 +1,235 @@
+package watermark
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/plan"
+)
+
+// DefaultIdle is how long a partition has to be silent to be idle, unless the graph says otherwise.
+const DefaultIdle = 3 * time.Second
+
+// backlogAge is how old an end offset has to be for a reader that has not reached it to have a backlog. One that keeps up is never
+// waited for by alignment, however old its times are.
+const backlogAge = time.Second
+
+// IdleOf is how long a partition that a graph reads has to be silent to be idle.
+func IdleOf(g *plan.Graph) time.Duration {
+	return cmp.Or(g.IdleInputsAfter, min(cmp.Or(g.IdleAfter, DefaultIdle), DefaultIdle))
+}
+
+// Tracker makes the surveys of one application. It needs nothing from an earlier process. One goroutine at a time.
+type Tracker struct {
+	graph  *plan.Graph
+	idle   time.Duration
+	groups map[*plan.Node]int // of alignment
+	flows  map[*plan.Graph]*flow
+
+	round   uint64
+	queues  map[sourceKey][]Queue
+	silence silence
+	last    *Survey
+}
+
+// NewTracker makes one. With an idle of 0 a partition is idle as soon as it is read to its end.
+func NewTracker(g *plan.Graph, idle time.Duration) *Tracker {
+	return &Tracker{graph: g, idle: idle, groups: newFlow(g).alignment(), silence: silence{idle: idle}}
+}
+
+// Survey is the result of one round. It is immutable.
+type Survey struct {
+	Round   uint64 // from 1 on
+	Changed uint64 // the last round whose marks differed from those before it in more than their age
+	AtOnce  bool   // a partition is idle as soon as it is read to its end
+	// NextIdle is when another partition becomes idle if nothing is written; zero: none does.
+	NextIdle time.Time
+
+	marks   map[string][]Mark  // by topic and partition
+	slowest map[string]Slowest // by topic
+}
+
+// Slowest is the partition of an alignment group that has a backlog and the lowest event time. TimeMs is Never where none has a backlog.
+type Slowest struct {
+	TimeMs int64
+	Sub    int
+	Hold   plan.Hold
+}
+
+// Mark tells of a partition that the application reads; false where nothing is known of it.
+func (s *Survey) Mark(topic string, p record.Partition) (Mark, bool) {
+	if marks := s.marks[topic]; int(p) < len(marks) && !marks[p].At.IsZero() {
+		return marks[p], true
+	}
+	return Mark{}, false
+}
+
+// Slowest tells whom an aligned source must not leave far behind.
+func (s *Survey) Slowest(topic string) Slowest {
+	if slowest, ok := s.slowest[topic]; ok {
+		return slowest
+	}
+	return Slowest{TimeMs: Never}
+}
+
+// reading is how far a task is in one input.
+type reading struct {
+	Times
+	timeMs  int64
+	asOf    uint64
+	idle    bool
+	backlog bool
+	self    plan.Hold
+	heldBy  plan.Hold
+}
+
+// Observe takes what was read for the newest Plan.
+func (t *Tracker) Observe(now time.Time, r *Request) *Survey {
+	t.round++
+	t.silence.observe(now, r)
+	survey := &Survey{Round: t.round, AtOnce: t.idle == 0, NextIdle: t.silence.next(now), marks: map[string][]Mark{}}
+	queues := map[sourceKey][]Queue{}
+	for _, s := range r.sources {
+		s.mark = t.common(now, s)
+		marks := make([]Mark, s.partitions)
+		for p, end := range r.Ends[s.ends:][:s.partitions] {
+			if end.Known {
+				marks[p] = s.mark
+				marks[p].End = end.End
+				marks[p].Idle = s.mark.Idle || !s.mark.Derived && t.silence.silent(now, end.Partition)
+			}
+		}
+		if s.flow.graph == t.graph {
+			survey.marks[s.node.Topic] = marks
+		}
+		if key := (sourceKey{s.flow.graph.App, s.node.Topic}); s.group != nil {
+			queues[key] = t.queues[key]
+			for p := range marks {
+				if p == len(queues[key]) {
+					queues[key] = append(queues[key], NewQueue())
+				}
+				s.readers = append(s.readers, s.read(now, &queues[key][p], marks[p], r.Ends[s.ends+p]))
+			}
+		}
+	}
+	t.queues, survey.slowest, survey.Changed = queues, t.slowest(r), t.round
+	if t.last != nil && maps.EqualFunc(t.last.marks, survey.marks, sameMarks) {
+		survey.Changed = t.last.Changed
+	}
+	t.last = survey
+	return survey
+}
+
+func sameMarks(a, b []Mark) bool {
+	return slices.EqualFunc(a, b, func(a, b Mark) bool {
+		known := a.At.IsZero() == b.At.IsZero()
+		a.At, a.AsOf = b.At, b.AsOf
+		return known && a == b
+	})
+}
+
+// common is what the marks of all partitions of a source have in common: what its writers say.
+func (t *Tracker) common(now time.Time, s *source) Mark {
+	m := Mark{TimeMs: None, AsOf: t.round, At: now, Derived: len(s.writers) > 0 || s.foreign}
+	if len(s.writers) == 0 {
+		return m
+	}
+	all, inputs := minimum{activeMs: Never, pendingMs: Never, highestMs: None}, 0
+	m.Capped, m.Ordered = s.node.Timing.Retimes, true
+	for _, w := range s.writers {
+		m.Capped, m.Ordered = m.Capped || w.retimes, m.Ordered && w.ordered
+		for _, in := range w.inputs {
+			m.Capped, m.Ordered = m.Capped || in.mark.Capped, m.Ordered && (!in.mark.Derived || in.mark.Ordered)
+			for i := range in.readers {
+				inputs++
+				m.AsOf = min(m.AsOf, in.readers[i].asOf)
+				all.add(&in.readers[i], w)
+			}
+		}
+	}
+	m.Ordered = m.Ordered && inputs == 1
+	m.TimeMs, m.HeldBy, m.Idle = all.result()
+	return m
+}
+
+// minimum combines the inputs of the writers of a topic.
+type minimum struct {
+	activeMs, pendingMs, highestMs int64
+	active, pending                plan.Hold
+}
+
+func (m *minimum) add(in *reading, w writer) {
+	ms := in.timeMs
+	if w.retimes && ms != None {
+		ms -= in.ShiftMs
+	}
+	if m.highestMs = max(m.highestMs, ms); !in.idle && ms < m.activeMs {
+		m.activeMs, m.active = ms, in.heldBy
+	}
+	if w.defers && in.PendingMs < m.pendingMs {
+		m.pendingMs, m.pending = in.PendingMs, in.self
+		m.pending.Reason = plan.HoldPending
+	}
+}
+
+func (m *minimum) result() (ms int64, heldBy plan.Hold, idle bool) {
+	switch {
+	case m.pendingMs < m.activeMs:
+		return min(m.pendingMs, m.highestMs), m.pending, false
+	case m.activeMs < Never:
+		return m.activeMs, m.active, false
+	}
+	return m.highestMs, plan.Hold{}, true
+}
+
+// read works out how far the task of a partition is. m is the zero value where the partition has not answered.
+func (s *source) read(now time.Time, q *Queue, m Mark, end End) reading {
+	at := s.group.Partitions[s.first+int(end.Number)]
+	if s.bounded && end.Known {
+		if m.End, m.Idle = at.Bound, true; at.Bound < 0 {
+			m.End = math.MaxInt64
+		}
+	}
+	if end.Known {
+		q.Push(m)
+		q.Pass(max(at.Next, end.Start))
+	}
+	self := plan.Hold{App: s.group.App, Topic: end.Topic, Partition: end.Number, Reason: plan.HoldOldest}
+	r := reading{Times: at.Times, timeMs: at.NewestMs, asOf: q.Passed.AsOf, idle: end.Known && q.Idle(), self: self, heldBy: self}
+	r.backlog = !q.Drained() && now.Sub(q.Passed.At) > backlogAge
+	switch {
+	case s.foreign && !r.idle:
+		r.timeMs = None
+	case len(s.writers) > 0:
+		if r.timeMs = q.Passed.TimeMs; now.Sub(q.Passed.At) <= backlogAge && q.Passed.HeldBy.Topic != "" {
+			r.heldBy = q.Passed.HeldBy
+		}
+	}
+	return r
+}
+
+// slowest finds the slowest partition of each alignment group.
+func (t *Tracker) slowest(r *Request) map[string]Slowest {
+	groups := map[int]Slowest{}
+	for _, s := range r.sources {
+		group, aligned := t.groups[s.node]
+		for i := 0; aligned && !s.mark.Derived && i < len(s.readers); i++ {
+			if was, ok := groups[group]; s.readers[i].backlog && (!ok || s.readers[i].timeMs < was.TimeMs) {
+				hold := s.readers[i].self
+				hold.Reason = plan.HoldAlignment
+				groups[group] = Slowest{s.readers[i].timeMs, s.node.Sub, hold}
+			}
+		}
+	}
+	byTopic := map[string]Slowest{}
+	for n, group := range t.groups {
+		if slowest, ok := groups[group]; ok {
+			byTopic[n.Topic] = slowest
+		}
+	}
+	return byTopic
+}
