@@ -22,12 +22,13 @@ var (
 
 // Folders that several suites depend on.
 const (
-	core       = "partition/... actors/... "
-	storage    = "state state/engine/... "
-	node       = "cluster cluster/broker/... cluster/relay/... cluster/membership/... "
-	kafkaAPI   = "cluster/gateway/kafka/... actors/group/... actors/txn/... partition/machine/group/... partition/machine/txn/... "
-	natsAPI    = "cluster/gateway/nats/... proto/nats/... partition/stream/... partition/queue/... actors/stream/... cluster/queues/... "
-	tasks      = "cluster/app/... cluster/host/... topology/task/... actors/task/... actors/standby/... partition/placement/... "
+	core     = "partition/... actors/... "
+	storage  = "state state/engine/... "
+	node     = "cluster cluster/broker/... cluster/relay/... cluster/membership/... "
+	kafkaAPI = "cluster/gateway/kafka/... actors/group/... actors/txn/... partition/machine/group/... partition/machine/txn/... "
+	natsAPI  = "cluster/gateway/nats/... proto/nats/... partition/stream/... partition/queue/... actors/stream/... cluster/queues/... "
+	tasks    = "cluster/app/... cluster/host/... topology/task/... actors/task/... actors/standby/... partition/placement/... " +
+		"topology/watermark actors/survey "
 	security   = "cluster/security/... cluster/gateway/entrance/... cluster/gateway/listener/... partition/permit/... "
 	connectAPI = "cluster/worker/... actors/connector/... topology/connect/... "
 )
@@ -73,9 +74,6 @@ func memoryFolder() string {
 
 func simulationSuites(z *sizes) []step {
 	first, sqlSeeds := "-first-seed="+strconv.Itoa(z.seed), "-seeds="+z.count("SQL_SEEDS", 6, 30)
-	// Joins of tables keep fixed seeds while they have the fault that docs/sql.md names under Delivery, which would fail unrelated
-	// changes now and then. It shows with: go test ./tests/sql -run TestBatch/three_tables -args -seed 2042
-	const tableJoins = "^TestBatch$/^(table_table|three_tables)"
 	return []step{
 		suite("sim/log", 80, "partition/... proto/record/...", nil, goTest{
 			packages: "./partition/partitiontest", run: "^Test(Transaction|Erasure)?Seeds$",
@@ -86,8 +84,10 @@ func simulationSuites(z *sizes) []step {
 			args: []string{first, "-seeds=" + z.count("STREAM_SEEDS", 250, 2500)},
 		}),
 		suite("sim/sql", 20, "topology/... cluster/statements/... tests/sql", nil,
-			goTest{packages: "./tests/sql", run: "^TestBatch$", skip: tableJoins, args: []string{first, sqlSeeds}},
-			goTest{packages: "./tests/sql", run: tableJoins, args: []string{sqlSeeds}}),
+			goTest{packages: "./tests/sql", run: "^TestBatch$", args: []string{first, sqlSeeds}}),
+		suite("sim/event-time", 45, tasks+"topology/... cluster/statements/...", nil, inFakeTime(goTest{
+			run: "^TestEventTime", args: []string{first, "-event-time-seeds=" + z.count("EVENT_TIME_SEEDS", 20, 400)},
+		})),
 		suite("chaos", 60, core+node, nil, inFakeTime(goTest{
 			run:  "^Test(Chaos|TransactionsUnderFaults)$",
 			args: []string{first, "-chaos-seeds=" + z.count("CHAOS", 60, 2000), "-transaction-seeds=" + z.count("TXN_CHAOS", 4, 100)},

@@ -28,7 +28,7 @@ const release = "4b05a995"
 const saleKeys = 10
 
 // Goal: a cluster of 0.2.0 becomes one of this build node by node, and a node can go back. Meanwhile producers, a group,
-// transactions, an SQL aggregate and a connector go on, and nothing is lost or counted twice. Method: the two real binaries under
+// transactions, two SQL aggregates and a connector go on, and nothing is lost or counted twice. Method: the two real binaries under
 // load; after each step everything must make progress, and every node must answer queries that other builds serve. At the end the
 // table and the sink's files are compared with a batch computation over the topic; the control lacks one sale.
 func TestUpgradeFromRelease(t *testing.T) {
@@ -61,6 +61,10 @@ func TestUpgradeFromRelease(t *testing.T) {
 	sales := u.committedSales()
 	harness.Await(t, limit, func() bool { return slices.Equal(u.totals(0), totalsOf(sales)) }, "the table %q", totalsOf(sales))
 	harness.Await(t, limit, func() bool { return slices.Equal(u.copied(), sales) }, "each of %d sales once in the sink's files", len(sales))
+	harness.Await(t, limit, func() bool {
+		out, _ := sqlUser{u.Servers[2], t}.command("sql", "--output", "json", "-e", "SELECT sum(count) FROM seconds").Output()
+		return string(out) == fmt.Sprintf(`{"sum":%d}`+"\n", len(sales))
+	}, "each of %d sales once in the windows", len(sales))
 	if slices.Equal(u.totals(1), totalsOf(sales[1:])) {
 		t.Error("the control passes")
 	}
@@ -93,7 +97,8 @@ func startReleaseUpgrade(t *testing.T, build string) *releaseUpgrade {
 	createWith(t, u.Brokers(), 3)
 	user := sqlUser{u.Servers[0], t}
 	user.sql(`CREATE STREAM sales (k INT, n BIGINT) WITH (PARTITIONS = 3);
-		CREATE TABLE totals AS SELECT k, count(*), sum(n) FROM sales GROUP BY k`)
+		CREATE TABLE totals AS SELECT k, count(*), sum(n) FROM sales GROUP BY k;
+		CREATE TABLE seconds AS SELECT k, count(*) FROM sales WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 10 MINUTES) GROUP BY k`)
 	create := exec.Command(build, "connect", "create", "-", "--name", "copy", "--http", user.HTTP())
 	create.Stdin = strings.NewReader("connector.class=file-sink\ntopics=sales\nfile=sales-${partition}.txt\ntasks.max=3\n")
 	if out, err := create.CombinedOutput(); err != nil {
