@@ -33,9 +33,9 @@ const (
 	grace = 6 * time.Hour
 )
 
-// stronger brings one report into the result of a window.
+// stronger brings one report into the result of a window. The order of the reports makes no difference.
 func stronger(_ string, e records.Earthquake, s Strongest) Strongest {
-	if s.Reports++; s.Reports == 1 || e.Magnitude > s.Magnitude {
+	if s.Reports++; s.Reports == 1 || e.Magnitude > s.Magnitude || e.Magnitude == s.Magnitude && e.Place < s.Place {
 		s.Magnitude, s.Place = e.Magnitude, e.Place
 	}
 	return s
@@ -44,10 +44,11 @@ func stronger(_ string, e records.Earthquake, s Strongest) Strongest {
 // StrongestPerDay is the topology.
 func StrongestPerDay() (*topology.Topology, error) {
 	b := topology.NewBuilder("earthquakes")
-	windows := topology.AggregateWindowed(topology.From(b, Reports).GroupByKey(),
-		topology.Hopping(day, every).Grace(grace),
+	inTime, late := topology.From(b, Reports).Branch(func(_ string, e records.Earthquake) bool { return e.Updated.Sub(e.Time) <= grace })
+	late.To(Late)
+	byNetwork := topology.GroupBy(inTime, serde.String, func(_ string, e records.Earthquake) string { return e.Network })
+	windows := topology.AggregateWindowed(byNetwork, topology.Hopping(day, every).Grace(grace),
 		func() Strongest { return Strongest{} }, stronger, PerDay, topology.EmitFinal())
-	windows.Late().To(Late)
 	windows.ToStream().To(Results)
 	return b.Build()
 }

@@ -1,26 +1,28 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cmd/examples/records"
 	"github.com/millstream-io/millstream/cmd/examples/stage"
+	"github.com/millstream-io/millstream/topology"
 )
 
-// How many records come out. The last day stays open: no flight has ended it.
 const (
-	badDays     = 9
-	lateFlights = 8
+	partitions = 4
+	badDays    = 9 // how many come out. The last day stays open: no flight has ended it.
 )
 
 func main() { stage.Main("flights", run) }
 
-// run is the whole program: airports and flights in, bad days and late flights out.
+// run is the whole program: airports and flights in, bad days out.
 func run(ctx context.Context, out io.Writer) error {
 	topo, err := WorstDays()
 	if err != nil {
@@ -31,24 +33,17 @@ func run(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		late, err := client.Read(ctx, c, Late, client.FromEarliest(), lateFlights)
-		if err != nil {
-			return err
-		}
+		slices.SortFunc(days, func(a, b client.Typed[topology.Windowed[string], Delays]) int {
+			return cmp.Or(a.Key.Start.Compare(b.Key.Start), cmp.Compare(a.Key.Key, b.Key.Key))
+		})
 		fmt.Fprintln(out, "days on which ten or more flights were 45 minutes late in the mean:")
 		for _, r := range days {
 			fmt.Fprintf(out, "  %s  %-21s %d flights, %d minutes\n",
 				r.Key.Start.Format(time.DateOnly), r.Key.Key, r.Value.Flights, r.Value.Mean())
 		}
-		fmt.Fprintln(out, "landed too late to count:")
-		for _, r := range late {
-			f := r.Value.Flight
-			fmt.Fprintf(out, "  %s  %s to %s, %d minutes\n",
-				f.Scheduled.Format("2006-01-02 15:04"), f.Origin, f.Destination, f.Delay)
-		}
 		return nil
 	}
-	return stage.Run(ctx, topo, 1, feed, show)
+	return stage.Run(ctx, topo, partitions, feed, show)
 }
 
 // feed sends the real records, the airports first.

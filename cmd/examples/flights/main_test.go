@@ -5,13 +5,16 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
+	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cmd/examples/records"
+	"github.com/millstream-io/millstream/cmd/examples/stage"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/topologytest"
 )
@@ -32,17 +35,8 @@ func Example() {
 	//   2001-03-12  Chicago, IL           16 flights, 46 minutes
 	//   2001-03-14  Dallas-Fort Worth, TX 13 flights, 52 minutes
 	//   2001-03-15  Chicago, IL           15 flights, 48 minutes
-	//   2001-03-15  Dallas-Fort Worth, TX 11 flights, 57 minutes
+	//   2001-03-15  Dallas-Fort Worth, TX 12 flights, 69 minutes
 	//   2001-03-16  Chicago, IL           15 flights, 53 minutes
-	// landed too late to count:
-	//   2001-01-04 21:22  DCA to CMH, 261 minutes
-	//   2001-02-05 23:57  PVD to EWR, 390 minutes
-	//   2001-02-11 22:26  CLT to LAX, 221 minutes
-	//   2001-02-26 23:15  ORD to MKE, 140 minutes
-	//   2001-03-02 23:05  DFW to SDF, 163 minutes
-	//   2001-03-15 22:48  DFW to FLL, 205 minutes
-	//   2001-03-20 22:59  CLT to SFO, 205 minutes
-	//   2001-03-29 23:05  PHX to LAS, 155 minutes
 }
 
 // cityDay names one day of a city.
@@ -51,37 +45,56 @@ type cityDay struct {
 	start time.Time
 }
 
-// evaluate is the topology in a plain loop: the bad days among those that are over, and the number of late
-// flights.
-func evaluate() (bad map[cityDay]Delays, late int) {
+// evaluate is the batch computation: the bad days among those that are over.
+func evaluate() map[cityDay]Delays {
 	airports := map[string]records.Airport{}
 	for a := range records.Airports() {
 		airports[a.Code] = a
 	}
 	all := map[cityDay]Delays{}
-	var streamTime time.Time
+	var newest time.Time
 	for f := range records.Flights() {
-		if f.Scheduled.After(streamTime) {
-			streamTime = f.Scheduled
+		if f.Scheduled.After(newest) {
+			newest = f.Scheduled
 		}
 		a := airports[f.Origin]
 		k := cityDay{a.City + ", " + a.State, f.Scheduled.Truncate(day)}
-		if !streamTime.Before(k.start.Add(day + time.Hour)) {
-			late++
-			continue
-		}
 		all[k] = Delays{all[k].Flights + 1, all[k].Minutes + f.Delay}
 	}
-	bad = map[cityDay]Delays{}
-	for k, d := range all {
-		if !streamTime.Before(k.start.Add(day+time.Hour)) && d.Flights >= 10 && d.Mean() >= 45 {
-			bad[k] = d
-		}
-	}
-	return bad, late
+	maps.DeleteFunc(all, func(k cityDay, d Delays) bool {
+		return newest.Before(k.start.Add(day+grace)) || d.Flights < 10 || d.Mean() < 45
+	})
+	return all
 }
 
-// Goal: bad days and late flights are those of a plain loop over the same flights, though the tasks crash in
+func compare(t *testing.T, got map[cityDay]Delays) {
+	t.Helper()
+	want := evaluate()
+	if !maps.Equal(got, want) || len(want) != badDays {
+		t.Errorf("got  %v\nwant %v\nthe program says %d", got, want, badDays)
+	}
+}
+
+// Goal: over stored flights in several partitions, the bad days are those of the batch computation. Method: the program's own node.
+func TestWorstDaysOverStoredFlights(t *testing.T) {
+	topo, err := WorstDays()
+	if err == nil {
+		err = stage.Run(t.Context(), topo, partitions, feed, func(ctx context.Context, c *client.Client) error {
+			days, err := client.Read(ctx, c, BadDays, client.FromEarliest(), badDays)
+			got := map[cityDay]Delays{}
+			for _, r := range days {
+				got[cityDay{r.Key.Key, r.Key.Start.UTC()}] = r.Value
+			}
+			compare(t, got)
+			return err
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Goal: the bad days are those of a plain loop over the same flights, and none is late, though the tasks crash in
 // the middle. Method: the test driver on all flights, in batches, with a commit behind each and a crash
 // behind each fifth. (A crash between commits could count flights twice: at least once is what is promised.)
 func TestWorstDays(t *testing.T) {
@@ -89,7 +102,7 @@ func TestWorstDays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := topologytest.New(t, topo)
+	d := topologytest.New(t, topo, topologytest.Partitions(partitions))
 	for a := range records.Airports() {
 		topologytest.Send(d, Airports, a.Code, a)
 	}
@@ -106,18 +119,10 @@ func TestWorstDays(t *testing.T) {
 			d.Crash()
 		}
 	}
-	want, late := evaluate()
 	got := map[cityDay]Delays{}
 	for _, r := range topologytest.Read(d, BadDays) {
-		k := cityDay{r.Key.Key, r.Key.Start.UTC()}
-		if got[k] = r.Value; want[k] != r.Value {
-			t.Errorf("%v: %v, want %v", k, r.Value, want[k])
-		}
+		got[cityDay{r.Key.Key, r.Key.Start.UTC()}] = r.Value
 	}
-	if len(got) != len(want) || len(want) != badDays {
-		t.Errorf("%d bad days, want %d; the program says %d", len(got), len(want), badDays)
-	}
-	if n := len(topologytest.Read(d, Late)); n != late || n != lateFlights {
-		t.Errorf("%d late flights, want %d; the program says %d", n, late, lateFlights)
-	}
+	compare(t, got)
+	topologytest.ExpectNone(d, Late)
 }

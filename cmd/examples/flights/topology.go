@@ -38,7 +38,10 @@ var (
 	PerDay       = topology.WindowKV("delays-per-day", serde.String, serde.JSON[Delays]())
 )
 
-const day = 24 * time.Hour
+const (
+	day   = 24 * time.Hour
+	grace = 12 * time.Hour // more than the longest delay
+)
 
 // WorstDays is the topology.
 func WorstDays() (*topology.Topology, error) {
@@ -50,7 +53,7 @@ func WorstDays() (*topology.Topology, error) {
 
 	byCity := topology.GroupBy(departures, serde.String,
 		func(_ string, d Departure) string { return d.Airport.City + ", " + d.Airport.State })
-	perDay := topology.AggregateWindowed(byCity, topology.Tumbling(day).Grace(time.Hour),
+	perDay := topology.AggregateWindowed(byCity, topology.Tumbling(day).Grace(grace),
 		func() Delays { return Delays{} },
 		func(_ string, d Departure, sum Delays) Delays {
 			return Delays{sum.Flights + 1, sum.Minutes + d.Flight.Delay}
