@@ -45,6 +45,7 @@ var runs = []run{
 	{"capture", "capture", nil},
 	{"groups", "groups", nil},
 	{"nexmark", "nexmark", nil},
+	{"eventtime", "eventtime", []string{"-n", "3"}},
 }
 
 // run runs what is asked for. start runs one program and writes its output.
