@@ -51,9 +51,9 @@ func gives(ctx context.Context, t *testing.T, m *cluster.Member, text, want stri
 }
 
 // Goal: statements that an earlier build stored compile to what they did then: a window goes on counting, joins find what they have
-// kept, a pause holds, and no number of a query is given again. Method: both archives; one more click and one more reply.
+// kept, a pause holds, and no number of a query is given again. Method: the archives of each revision; one more click and one more reply.
 func TestStoredSQL(t *testing.T) {
-	for _, archive := range []string{"c01b47b-sql", "c01b47b-sql-killed"} {
+	for _, archive := range []string{"c01b47b-sql", "c01b47b-sql-killed", "4555d588-sql", "4555d588-sql-killed"} {
 		t.Run(archive, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
