@@ -211,7 +211,7 @@ func (run *eventRun) fault() {
 		run.slow(time.Millisecond)
 	default:
 		if !run.inSQL {
-			run.hosts.stop(n)
+			run.ok(run.runs[n]())
 		}
 		run.trio.stop(n)
 		if run.start(n); !run.inSQL {
