@@ -15,6 +15,7 @@ func TestQuick(t *testing.T) {
 	if _, err := measure.AnonymousMemory(os.Getpid()); err != nil {
 		t.Skip(err)
 	}
+	t.Chdir("../..") // the server is built from the module's folder
 	var out strings.Builder
 	if err := run(settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}}, &out); err != nil {
 		t.Fatalf("%v\n%s", err, &out)

@@ -37,7 +37,8 @@ type side struct {
 var sides = []side{{"sql", (*bench).startStatement}, {"go", (*bench).startTopology}}
 
 func (b *bench) execute(ctx context.Context, text string) ([]statements.Result, error) {
-	return b.SQL().Execute(ctx, statements.Request{Who: caller.Local("benchmark"), Text: text})
+	like := map[string]string{"processing.guarantee": "at_least_once"} // as the topologies that the statements are compared with
+	return b.SQL().Execute(ctx, statements.Request{Who: caller.Local("benchmark"), Text: text, Properties: like})
 }
 
 func (b *bench) startStatement(ctx context.Context, q query, topic string, _ func(error)) (stop func() error, err error) {
