@@ -16,6 +16,7 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 	"github.com/millstream-io/millstream/topology"
 	"github.com/millstream-io/millstream/topology/batchtest"
+	"github.com/millstream-io/millstream/topology/watermark"
 )
 
 var moveSeeds = flag.Int("move-seeds", 3, "how many seeds TestRandomMoves runs")
@@ -56,7 +57,7 @@ func (w *hosts) play(s batchtest.Scenario, rng *rand.Rand) {
 			<-time.After(time.Duration(rng.IntN(15)) * time.Millisecond)
 			w.upset(1+rng.IntN(3), cuts && rng.IntN(2) == 0)
 		}
-		w.quiet() // else a record that was held up would be late behind a repartition topic
+		w.quiet() // the evaluator takes the records in this order
 	}
 	if s.Lasting() {
 		w.closeWindows(s.Partitions)
@@ -119,6 +120,8 @@ func (w *hosts) closeWindows(partitions int) {
 			}
 		}
 	}
+	w.quiet()
+	<-time.After(2 * watermark.DefaultIdle) // watermarks follow the commits
 	w.quiet()
 }
 

@@ -87,24 +87,31 @@ func play(t *testing.T, address string, s batchtest.Scenario, seed uint64) {
 			_, stop = runHere(t, c, topo)
 		}
 		o.produce(in)
-		o.awaitQuiet(g.App, read...) // else a record that was held up would be late behind a repartition topic
+		o.awaitQuiet(g.App, read...) // the evaluator takes the records in this order
 	}
 	if s.Lasting() {
 		closeWindows(t, address, o.ends(read...))
+		for end := time.Now().Add(limit); time.Now().Before(end) && !maps.Equal(finalTable(t, address), s.Want()); {
+			<-time.After(100 * time.Millisecond) // watermarks follow the commits
+		}
 		o.awaitQuiet(g.App, read...)
 	}
 	stop()
-	got := batchtest.Result{}
+	if got := finalTable(t, address); !maps.Equal(got, s.Want()) {
+		t.Errorf("%s, exactly once: %t\ngot      %v\nexpected %v", s, g.ExactlyOnce, got, s.Want())
+	}
+}
+
+func finalTable(t *testing.T, address string) batchtest.Result {
+	table := batchtest.Result{}
 	for _, l := range stateful.ReadAll(t, address, batchtest.Finals.Name) {
 		for _, r := range l.Records {
-			if delete(got, string(r.Key)); r.Value != nil {
-				got[string(r.Key)] = string(r.Value)
+			if delete(table, string(r.Key)); r.Value != nil {
+				table[string(r.Key)] = string(r.Value)
 			}
 		}
 	}
-	if !maps.Equal(got, s.Want()) {
-		t.Errorf("%s, exactly once: %t\ngot      %v\nexpected %v", s, g.ExactlyOnce, got, s.Want())
-	}
+	return table
 }
 
 func (o *onlooker) produce(in batchtest.Input) {

@@ -93,17 +93,21 @@ func (q query) lacking(metrics string) (missing []string) {
 }
 
 // Goal: every metric and label that the dashboard and the alerts name is one that a member tells. Method: give a member a certificate,
-// a connector, a persistent query and a client of Kafka, and read its metrics until all are there.
+// connectors, a persistent query, a bad record and a client of Kafka, and read its metrics until all are there.
 func TestMetricsAreThere(t *testing.T) {
 	t.Parallel()
 	keys := harness.NewKeys(t)
-	member := harness.StartServer(t, t.TempDir(), "--nats-tls-cert", keys.Cert, "--nats-tls-key", keys.Key)
+	member := harness.StartServer(t, t.TempDir(), "--nats-tls-cert", keys.Cert, "--nats-tls-key", keys.Key, "--connect-files", t.TempDir())
 	millstream(t, "", "topic", "create", "orders", "--addr", member.GRPC())
 	millstream(t, "", "bench", "produce", "--for", "100ms", "--rate", "100", "--brokers", member.Kafka())
 	millstream(t, "", "connect", "create", "--http", member.HTTP(),
 		save(t, t.TempDir(), "orders.json", `{"name": "orders", "config": {"connector.class": "generator", "topic": "orders"}}`))
 	millstream(t, `CREATE STREAM orders (item STRING) WITH (kafka_topic='orders', value_format='JSON');
 		CREATE STREAM items AS SELECT item FROM orders;`, "sql", "--http", member.HTTP())
+	// A record that is no JSON is a dead letter of the query, and of a sink, which is a group too.
+	millstream(t, "no JSON\n", "produce", "orders", "--addr", member.GRPC())
+	millstream(t, "", "connect", "create", "--http", member.HTTP(), save(t, t.TempDir(), "copy.json",
+		`{"name": "copy", "config": {"connector.class": "file-sink", "topics": "orders", "file": "orders.txt", "value.converter": "json"}}`))
 	all := slices.Concat(alerts(t), charts(t))
 	var metrics string
 	var missing []string
@@ -144,6 +148,7 @@ func TestPrometheusTakesThem(t *testing.T) {
 }
 
 // story has the disk of member a fail after ten minutes. Member b ends then, and c comes back at another address.
+// A query drops records from then on, and two groups are behind, of which one never had a consumer.
 const story = `
 rule_files: [rules.yaml]
 tests:
@@ -156,11 +161,18 @@ tests:
       - {series: 'millstream_member_info{job="millstream", instance="b", cluster="x", node="2"}', values: 1x9 stale}
       - {series: 'millstream_member_info{job="millstream", instance="c", cluster="x", node="3"}', values: 1x9 stale}
       - {series: 'millstream_member_info{job="millstream", instance="d", cluster="x", node="3"}', values: _x11 1x19}
+      - {series: 'millstream_app_degraded_records{job="millstream", instance="a", app="q", reason="late"}', values: _x10 7x20}
+      - {series: 'millstream_group_lag_seconds{job="millstream", instance="a", group="g"}', values: 0x9 900x20}
+      - {series: 'millstream_group_members{job="millstream", instance="a", group="g"}', values: 1x9 0x20}
+      - {series: 'millstream_group_lag_seconds{job="millstream", instance="a", group="abandoned"}', values: 900x30}
+      - {series: 'millstream_group_members{job="millstream", instance="a", group="abandoned"}', values: 0x30}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 9m, exp_samples: []}
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples:
+          - {labels: '{alertname="MillstreamApplicationDegraded"}', value: 1}
+          - {labels: '{alertname="MillstreamGroupLags"}', value: 1}
           - {labels: '{alertname="MillstreamMemberDown"}', value: 1}
           - {labels: '{alertname="MillstreamMemberGone"}', value: 1}
           - {labels: '{alertname="MillstreamStoreFenced"}', value: 1}
