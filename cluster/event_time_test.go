@@ -43,12 +43,11 @@ func TestEventTime(t *testing.T) {
 }
 
 // Goal: the comparison finds records that were dropped as late, and the status tells of them. Method: the negative control; a run whose
-// input is further out of order than the grace allows.
+// last records come first, and have closed all windows before the others come.
 func TestEventTimeFindsLateRecords(t *testing.T) {
 	integration.Only(t)
 	run := newEventRun(1)
-	run.partitions, run.faults, run.stored = 1, false, true
-	slices.Reverse(run.in.e)
+	run.faults, run.stored, run.endsFirst = false, false, true
 	run.on(t, func(run *eventRun) {
 		if wrong := run.play(); !strings.Contains(wrong, "is missing") || !strings.Contains(wrong, "last: late") {
 			run.t.Errorf("%s\n%s", run, wrong)
@@ -62,6 +61,7 @@ type eventRun struct {
 	pipeline
 	seed, partitions      int
 	stored, faults, final bool
+	endsFirst             bool
 
 	producer *client.Client
 	pauses   [6]time.Duration // for each record, by partition
@@ -124,7 +124,10 @@ func (run *eventRun) play() string {
 	if run.stored {
 		run.writeStreams(func() {})
 	}
-	run.begin()
+	if run.begin(); run.endsFirst {
+		run.writeEnds()
+		<-time.After(time.Minute)
+	}
 	if run.stored {
 		for range 3 {
 			<-time.After(time.Duration(run.r.IntN(1500)) * time.Millisecond)
@@ -254,7 +257,6 @@ func (run *eventRun) writeTables() {
 }
 
 // writeStreams writes half a minute of event time at once, so that a partition that is silent for a while misses no more than that.
-// The last records are two days later, and end all windows.
 func (run *eventRun) writeStreams(between func()) {
 	left := [][]event{run.in.e, run.in.f}
 	for until := eventsBegin; len(left[0])+len(left[1]) > 0; until += 30_000 {
@@ -269,6 +271,11 @@ func (run *eventRun) writeStreams(between func()) {
 			between()
 		}
 	}
+	run.writeEnds()
+}
+
+// writeEnds writes records that are two days later, and end all windows.
+func (run *eventRun) writeEnds() {
 	last := event{A: "last", N: -1, ms: eventsBegin + 2*1440*minuteMs}
 	run.write([]client.Record{run.record("e", "any", last), run.record("f", "any", last)})
 }
