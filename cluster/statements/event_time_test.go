@@ -123,6 +123,21 @@ func TestWideRowDegradesItsQuery(t *testing.T) {
 	})
 }
 
+// Goal: a row whose WHERE exceeds the byte budget is a dead letter, and is not filtered out in silence. Method: ten texts of 4 MB.
+func TestWideConditionIsADeadLetter(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		var conditions []string
+		for i := range 10 {
+			conditions = append(conditions, fmt.Sprintf("LPAD(s, n + %d, 'x') <> ''", i))
+		}
+		w.do("CREATE STREAM t (s VARCHAR, n INT) WITH (PARTITIONS = 1); INSERT INTO t VALUES ('a', 4000000), ('b', 1);" +
+			"CREATE STREAM kept AS SELECT s FROM t WHERE " + strings.Join(conditions, " AND "))
+		w.gives("SELECT s FROM kept", `["b"]`)
+		q := w.states("CSAS_KEPT_1 RUNNING")[0]
+		w.equal(fmt.Sprint(len(w.records(q.DeadLetters)), q.Degraded.Records), "1 1")
+	})
+}
+
 // Goal: EXPLAIN tells the watermarks, what holds them, and what a join has missed. Method: a left join before a window.
 func TestExplainTellsWatermarks(t *testing.T) {
 	withMember(t, cluster.Config{}, func(w world) {

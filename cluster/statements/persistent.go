@@ -77,7 +77,7 @@ func (b *binder) revise(r *recipe) error {
 	case r.Settings != settings{}:
 		return notYet{err}
 	default:
-		b.remark("a member has an earlier build, so the query is planned as in 0.2.0, and stays so")
+		b.remark("a node has an earlier build, so the query is planned as in 0.2.0, and stays so")
 	}
 	return nil
 }

@@ -14,12 +14,36 @@ const maxRecordBytes = 128 << 20
 
 var errWideRow = errors.New(expr.WhyOverBudget + "; select fewer or shorter texts")
 
-// meter gives a row its budget, unless the query has too few expressions to exceed that.
+// mayExceed reports whether the query has enough expressions to exceed the budget of a row.
+func (q *query) mayExceed() bool { return q.builders*expr.MaxResultBytes > expr.MaxRowBytes }
+
+// meter gives a row its budget.
 func (q *query) meter(r row.Row) row.Row {
-	if q.builders*expr.MaxResultBytes <= expr.MaxRowBytes {
+	if !q.mayExceed() {
 		return r
 	}
 	return expr.Metered(r)
+}
+
+// passesWhere evaluates WHERE. A row beyond the budget is an error: nobody knows whether it would have passed.
+func (q *query) passesWhere(r row.Row) (bool, error) {
+	if q.where == nil {
+		return true, nil
+	}
+	r = q.meter(r)
+	kept := q.where.Eval(r).True()
+	if expr.OverBudget(r) {
+		return false, errWideRow
+	}
+	return kept, nil
+}
+
+// filtered adds the node of WHERE to a stream.
+func (p *planner) filtered(s stream, keep func(key, row.Row) bool) stream {
+	if !p.mayExceed() {
+		return s.Filter(keep)
+	}
+	return topology.TryFilter(s, func(_ context.Context, r record) (bool, error) { return p.passesWhere(r.Value) })
 }
 
 // project evaluates the items of SELECT. A column that is selected many times costs nothing here, but does when the row is written.

@@ -207,9 +207,8 @@ func (p *planner) spread(s stream, name string, partitions int) stream {
 // results adds all nodes up to those of SELECT.
 func (p *planner) results() (_ stream, err error) {
 	first := p.from[0]
-	keep := func(_ key, r row.Row) bool { return p.where == nil || p.where.Eval(p.meter(r)).True() }
 	if first.Table && p.transient && p.Emit == syntax.EmitNone && len(p.joins) == 0 && p.grouping == nil {
-		return p.scan(first, keep)
+		return p.scan(first)
 	}
 	var f flow
 	if first.Table {
@@ -223,12 +222,13 @@ func (p *planner) results() (_ stream, err error) {
 	if err != nil {
 		return stream{}, err
 	}
+	keep := func(_ key, r row.Row) bool { kept, _ := p.passesWhere(r); return kept } // an error is counted as the expression's failure
 	if p.where != nil {
 		if p.at(p.Where.Position()); first.Table {
 			p.note(p.from.canonical(p.Where)) // it says which rows are taken back when they change
 			f.table = f.table.Filter(keep)
 		} else {
-			f.stream = f.stream.Filter(keep)
+			f.stream = p.filtered(f.stream, keep)
 		}
 	}
 	if p.grouping != nil {
@@ -251,7 +251,7 @@ func (p *planner) results() (_ stream, err error) {
 }
 
 // scan reads a table once without a store: a row that WHERE does not keep is a deletion, so the caller holds only the result.
-func (p *planner) scan(r *relation, keep func(key, row.Row) bool) (stream, error) {
+func (p *planner) scan(r *relation) (stream, error) {
 	s, err := p.open(r, false)
 	if err != nil {
 		return s, err
@@ -266,8 +266,8 @@ func (p *planner) scan(r *relation, keep func(key, row.Row) bool) (stream, error
 	})
 	p.at(p.Pos)
 	return topology.TryMapValues(s, func(_ context.Context, r record) (row.Row, error) {
-		if !keep(r.Key, r.Value) {
-			return nil, nil
+		if kept, err := p.passesWhere(r.Value); !kept {
+			return nil, err
 		}
 		return p.project(r.Value)
 	}), nil

@@ -231,8 +231,8 @@ func (p *puller) give(k key, startMs int64, stored row.Row, at time.Time, emit f
 	put(r, in.slot(rowTime), row.FromInt(at.UnixMilli()))
 	put(r, in.slot(windowStart), row.FromInt(startMs))
 	put(r, in.slot(windowEnd), row.FromInt(startMs+in.WindowMs))
-	if p.q.where != nil && !p.q.where.Eval(p.q.meter(r)).True() {
-		return nil
+	if kept, err := p.q.passesWhere(r); !kept {
+		return err
 	}
 	r, err := p.q.project(r)
 	if err != nil {
