@@ -76,7 +76,8 @@ func newChaos(t *testing.T, seed uint64, changes *history) *chaos {
 		size = 5
 	}
 	c := &chaos{
-		trio: newMembers(t, size, seed), seed: seed, rng: rand.New(rand.NewPCG(seed, 1)),
+		trio: newMembers(t, size, seed, func(_ int, c *Config) { c.network.crashes = seed%4 != 3 }), seed: seed,
+		rng:     rand.New(rand.NewPCG(seed, 1)),
 		records: newAnnals(), group: newLedger(), reigns: newReigns(), changes: changes,
 	}
 	c.group.saw, c.group.several = c.records.read, true

@@ -64,5 +64,15 @@ func codecs(now func() time.Time) []actors.Codec {
 		plain.Message[controller.AccessChanged](40, now),
 		plain.Message[controller.ChangeDefinitions](41, now),
 		plain.Message[controller.DefinitionsChanged](42, now),
+		plain.Message[controller.Probe](43, now),
+		plain.Message[controller.Probed](44, now),
+		plain.Message[controller.ChangeMember](45, now),
+		plain.Message[controller.MemberChanged](46, now),
+		plain.Message[controller.Reassign](47, now),
+		plain.Message[controller.PinLeader](48, now),
+		plain.Message[controller.AlterBalancer](49, now),
+		plain.Message[controller.DescribeBalancer](70, now),
+		plain.Message[controller.BalancerDescribed](71, now),
+		plain.Message[controller.RecoverPartition](72, now),
 	})
 }

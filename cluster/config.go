@@ -45,6 +45,10 @@ type Config struct {
 	// listened on.
 	AdvertisedKafka string
 
+	// KafkaListeners are more listeners for Kafka's clients, for those that reach the members by another network. A client is told the
+	// addresses of the listeners that have the name of the one that it has asked. They have the TLS and the logins of Kafka.
+	KafkaListeners []NamedListener
+
 	// GRPC is the address on which the gRPC services of proto/api/v1 are served, "host:port", under the rules of
 	// Kafka (see Member.GRPCAddr).
 	GRPC string
@@ -52,12 +56,19 @@ type Config struct {
 	// GRPCListener, when not nil, is served instead of listening on GRPC. The member closes it.
 	GRPCListener net.Listener
 
+	// AdvertisedGRPC is the address that is shown for it, "host:port". Empty means the one listened on.
+	AdvertisedGRPC string
+
 	// NATS is the address on which the NATS protocol and JetStream are served, "host:port", under the rules of Kafka (see
 	// Member.NATSAddr).
 	NATS string
 
 	// NATSListener, when not nil, is served instead of listening on NATS. The member closes it.
 	NATSListener net.Listener
+
+	// AdvertisedNATS is the address that NATS clients of all members are told for this one, "host:port". Empty means the one listened
+	// on, with the host of AdvertisedLink where that is every address.
+	AdvertisedNATS string
 
 	// NATSOptional lets the member start without that door where it cannot listen on NATS, and log why.
 	NATSOptional bool
@@ -163,6 +174,9 @@ type Config struct {
 	// writes, and a member whose metadata is concerned does not start.
 	AcceptLoss bool
 
+	// ScrubInterval is how often the whole log is read and verified in the background. Negative means never.
+	ScrubInterval time.Duration
+
 	// CommitInterval is how often a stream task commits the offsets that it has finished.
 	CommitInterval time.Duration
 
@@ -233,6 +247,7 @@ func Defaults() Config {
 		TailCacheBytes:    32 << 20,
 		StateBytes:        128 << 20,
 		StateCleanupDelay: 10 * time.Minute,
+		ScrubInterval:     7 * 24 * time.Hour,
 		Now:               time.Now,
 		Logger:            slog.New(slog.DiscardHandler),
 
@@ -255,6 +270,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.StateCleanupDelay == 0 {
 		c.StateCleanupDelay = d.StateCleanupDelay
+	}
+	if c.ScrubInterval == 0 {
+		c.ScrubInterval = d.ScrubInterval
 	}
 	if c.BucketBytes == 0 {
 		c.BucketBytes = d.BucketBytes
@@ -311,6 +329,7 @@ func (c Config) Validate() error {
 		}
 	}
 	c.validateHTTPNames(bad)
+	c.validateAdvertised(bad)
 	c.validateLink(bad)
 	if c.AutoCreateTopics && c.OnlyKnownTopics {
 		bad("OnlyKnownTopics", "AutoCreateTopics asks for the opposite: set one of them")
@@ -361,6 +380,9 @@ func (c Config) validateTimes(bad func(field, format string, args ...any)) {
 	}
 	if c.StateCleanupDelay < time.Second {
 		bad("StateCleanupDelay", "%s is less than a second", c.StateCleanupDelay)
+	}
+	if c.ScrubInterval > 0 && c.ScrubInterval < time.Second {
+		bad("ScrubInterval", "%s is less than a second", c.ScrubInterval)
 	}
 	if c.CommitInterval < 0 {
 		bad("CommitInterval", "%s is negative", c.CommitInterval)

@@ -133,6 +133,9 @@ func (l *damageLog) forget(id record.ReplicaID) {
 type watchedStore struct {
 	state.LogStore
 	damage *damageLog
+
+	// elsewhere reports whether a whole replica can take over from a damaged one: a client is sent there then. Nil: never.
+	elsewhere func(record.ReplicaID) bool
 }
 
 // Load implements state.LogStore.
@@ -194,6 +197,10 @@ func (w *watchedStore) found(id record.ReplicaID, index uint64, err error) error
 	d, ok := w.damage.known(id, index)
 	if !ok {
 		d = w.damage.add(id, w.extent(id, index), err)
+	}
+	if w.elsewhere != nil && w.elsewhere(id) {
+		return fault.New(fault.NotLeader, "%s cannot be read on this member, and another takes over", d).
+			WithHint("refresh the metadata and ask the leader")
 	}
 	refusal := fault.New(fault.CorruptRecord, "%s cannot be read: %w", d, err)
 	if d.To >= 0 {

@@ -285,7 +285,7 @@ func TestSeekAroundDamage(t *testing.T) {
 			s.damaged[e.Index] = rng.IntN(4) == 0
 		}
 		names := func(record.ReplicaID) (string, record.Partition, state.Class) { return "t", 0, state.ClassLong }
-		w := &watchedStore{s, newDamageLog(slog.New(slog.DiscardHandler), names)}
+		w := &watchedStore{LogStore: s, damage: newDamageLog(slog.New(slog.DiscardHandler), names)}
 		for o := record.Offset(0); o < next; o++ {
 			checkSeek(t, w, s, o)
 		}

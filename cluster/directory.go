@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -38,7 +39,6 @@ type directory struct {
 	apps     *host.Host
 	groups   *groupHost
 	peers    *peers
-	renew    func(*placed, error) // has a replica made again that damage has ended
 
 	transactions *transactionHost
 	streams      *streamHost
@@ -57,6 +57,9 @@ type residents struct {
 
 func (r *residents) add(p *placed) { r.at[p.tp], r.byID[p.id] = p, p }
 
+// serves reports whether clients are led to a replica. They are not to a damaged one whose successor lives beside it.
+func (r *residents) serves(p *placed) bool { return r.at[p.tp] == p }
+
 // placed is a replica that lives here.
 type placed struct {
 	id       record.ReplicaID
@@ -72,6 +75,8 @@ type placed struct {
 	readOnly atomic.Bool        // since it ended its log is served without being written to
 	voters   []record.ReplicaID // of the group, where it begins with this replica
 	joins    bool               // the group is there: this replica gets the log from it
+
+	recoveredIn uint64 // see placement.Replica
 
 	unreadable atomic.Pointer[error] // why not even that can be done
 }
@@ -133,8 +138,13 @@ func (d *directory) changed(old, now *placement.Table) {
 	c := placement.Diff(old, now, d.self)
 	// The first table is all that the log says. Where nobody lives here by it, the store hears of that too: else it would
 	// keep what it has of topics that were deleted before the start.
+	for _, h := range c.Reconfigure {
+		if p := d.here.Load().byID[h.Replica]; p != nil && p.recoveredIn != h.RecoveredIn {
+			c.Start = append(c.Start, h) // it begins a new life, as the whole group
+		}
+	}
 	if len(c.Start)+len(c.Stop) > 0 || !d.settled {
-		d.replace(c.Start, c.Stop)
+		d.replace(c.Start, c.Stop, c.Reconfigure)
 		d.settled = true
 	}
 	for _, h := range c.Reconfigure {
@@ -146,7 +156,7 @@ func (d *directory) changed(old, now *placement.Table) {
 }
 
 // replace publishes a new set of residents, stops those that left and starts those that came.
-func (d *directory) replace(start, stop []placement.Hosted) {
+func (d *directory) replace(start, stop, stay []placement.Hosted) {
 	before := d.here.Load()
 	after := &residents{at: maps.Clone(before.at), byID: maps.Clone(before.byID)}
 	came, left := []record.ReplicaID{d.metadata}, []record.ReplicaID(nil) // no table names the first
@@ -158,8 +168,13 @@ func (d *directory) replace(start, stop []placement.Hosted) {
 	fresh := make([]*placed, len(start))
 	for i, h := range start {
 		fresh[i] = newPlaced(h)
-		after.add(fresh[i])
+		after.byID[h.Replica] = fresh[i]
 		came = append(came, h.Replica)
+	}
+	for _, h := range slices.Concat(start, stay) {
+		if p := after.byID[h.Replica]; p != nil && !h.Superseded {
+			after.add(p)
+		}
 	}
 	d.here.Store(after)
 	d.store.ChangeLive(came, left)
@@ -188,7 +203,7 @@ func (d *directory) reconfigure(h placement.Hosted) {
 }
 
 func (d *directory) activate(p *placed) error {
-	ref, err := d.system.Activate(replica.KindName, replica.Name(p.id), 1)
+	ref, err := d.system.Activate(replica.KindName, replica.Name(p.id), 1+p.recoveredIn)
 	if err != nil {
 		return err
 	}
@@ -242,12 +257,15 @@ func (d *directory) stopped(id actors.Identity, err error) {
 	}
 	p.hide()
 	p.failed.Store(&err)
+	if errors.Is(err, partition.ErrRemoved) { // it has moved, and the table will say so
+		p.endOnce.Do(func() { close(p.ended) })
+		return
+	}
 	d.log.Error("replica stopped", "topic", topic, "partition", p.tp.Partition, "identity", id.Name,
 		"code", fault.CodeOf(err).String(), "err", err)
 	if fault.CodeOf(err) == fault.CorruptRecord && p.topic != nil && len(p.voters) == 1 {
 		d.serveReadOnly(p)
 	}
-	d.renew(p, err)
 	p.endOnce.Do(func() { close(p.ended) })
 }
 
@@ -281,7 +299,7 @@ func (p *placed) name() string {
 }
 
 func newPlaced(h placement.Hosted) *placed {
-	p := &placed{id: h.Replica, tp: h.Partition, topic: h.Topic, joins: h.Joins, ended: make(chan struct{})}
+	p := &placed{id: h.Replica, tp: h.Partition, topic: h.Topic, joins: h.Joins, recoveredIn: h.RecoveredIn, ended: make(chan struct{})}
 	for _, peer := range h.Peers {
 		p.voters = append(p.voters, peer.ID)
 	}

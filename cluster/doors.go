@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -73,15 +74,24 @@ func (m *Member) openKafka(l net.Listener) {
 	}
 	m.kafka = newDoor(l)
 	m.kafka.advertised = m.advertised(l)
+	m.serveKafka(m.kafka, l, "")
+	for _, n := range m.named {
+		n.served = true
+		m.serveKafka(n.server, n.listener, n.name)
+	}
+}
+
+// serveKafka serves one listener; the default one has no name.
+func (m *Member) serveKafka(d *door, l net.Listener, name string) {
 	o := kafka.Options{
-		Logger: m.config.Logger, Advertised: m.kafka.advertised, Now: m.config.Now,
+		Logger: m.config.Logger, Advertised: d.advertised, Listener: name, Now: m.config.Now,
 		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.bulletins,
 		Observer: m.config.doorObserver, Entrance: m.entrance("kafka"),
 	}
 	if o.Observer == nil {
 		o.Observer = m.metrics.Kafka()
 	}
-	m.serve(m.kafka, "kafka", func(ctx context.Context) error { return kafka.Serve(ctx, l, m.guarded(m.broker), o) })
+	m.serve(d, "kafka", func(ctx context.Context) error { return kafka.Serve(ctx, l, m.guarded(m.broker), o) })
 }
 
 // advertised is what clients of the Kafka door are told, empty where it stays closed.
@@ -101,6 +111,7 @@ func (m *Member) openGRPC(l net.Listener) {
 		return
 	}
 	m.grpc = newDoor(l)
+	m.grpc.advertised = cmp.Or(m.config.AdvertisedGRPC, m.grpc.listens)
 	o := grpc.Options{
 		Logger: m.config.Logger, Now: m.config.Now, MemberBytes: m.inFlight, DrainTimeout: closeTimeout,
 		ReadBytes: m.config.RequestBytes / 4, Degraded: m.degraded,
@@ -122,5 +133,6 @@ func (m *Member) closeDoors() error {
 	}
 	m.grpc.drain()
 	m.nats.drain()
-	return errors.Join(m.kafka.close(), m.grpc.close(), m.nats.close())
+	m.kafka.drain()
+	return errors.Join(m.closeNamed(), m.kafka.close(), m.grpc.close(), m.nats.close())
 }

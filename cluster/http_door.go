@@ -6,8 +6,10 @@ import (
 	"fmt"
 	nethttp "net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
@@ -76,8 +78,16 @@ func (m *Member) unhealthy() []string {
 	if err := m.fenced.Load(); err != nil {
 		return []string{fmt.Sprintf("the store is fenced, nothing more is written: %v", *err)}
 	}
+	if m.ready.Load() {
+		if stalled := m.store.Stalled(); stalled >= hungDisk {
+			return []string{fmt.Sprintf("the disk has not finished a write for %s", stalled.Round(time.Second))}
+		}
+	}
 	return nil
 }
+
+// hungDisk is how long the disk may owe a write before the member asks to be restarted.
+const hungDisk = time.Minute
 
 // maxUnready bounds the replicas that one question asks, and so the reasons that it gives.
 const maxUnready = 10
@@ -101,7 +111,7 @@ func (m *Member) unready(ctx context.Context) []string {
 			reasons = append(reasons, fmt.Sprintf("partition %s/%d takes no writes: %v",
 				p.topicName(), p.tp.Partition, *p.failed.Load()))
 		}
-		if p.serving() {
+		if p.serving() || !here.serves(p) || m.incoming(p) {
 			continue
 		}
 		if err := m.awaitPlaced(ctx, p); err != nil && m.directory.here.Load().byID[p.id] == p {
@@ -112,7 +122,44 @@ func (m *Member) unready(ctx context.Context) []string {
 			return append(reasons, "there may be more")
 		}
 	}
-	return reasons
+	return append(reasons, m.catchingUp()...)
+}
+
+// incoming reports whether a replica is new here, and does not vote yet.
+func (m *Member) incoming(p *placed) bool {
+	_, where, _ := m.table.Load().Partition(p.tp)
+	return slices.ContainsFunc(where.Incoming(), func(r placement.Replica) bool { return r.ID == p.id })
+}
+
+// catchingUp holds readiness back after a start, until the leaders say that the replicas here keep up: a StatefulSet stops the
+// next node as soon as this one is ready. Later it says nothing, so that a slow node keeps its clients.
+func (m *Member) catchingUp() []string {
+	if m.peers == nil || m.inSync.Load() {
+		return nil
+	}
+	var behind []string
+	here := m.directory.here.Load()
+	for _, p := range here.at {
+		v := p.view.Load()
+		if v == nil || len(v.Voters) < 2 || !slices.Contains(v.Voters, p.id) || v.Leader || v.Damaged {
+			continue
+		}
+		// A leader of release 0.2.0 does not tell who keeps up with the metadata.
+		lead, known := m.directory.Elsewhere(p.tp)
+		if (known || v.LeaderReplica != 0) && !slices.Contains(lead.InSync, m.id.member) && (p.topic != nil || lead.InSync != nil) {
+			behind = append(behind, p.name())
+		}
+	}
+	if len(behind) > 0 {
+		return []string{fmt.Sprintf("%d replicas are catching up, such as %s", len(behind), slices.Min(behind))}
+	}
+	for _, p := range here.at {
+		if !p.serving() && p.failed.Load() == nil && !m.incoming(p) {
+			return nil // nobody can say yet
+		}
+	}
+	m.inSync.Store(true)
+	return nil
 }
 
 // awaitPlaced waits until a replica answers.
@@ -158,9 +205,11 @@ func (m *Member) snapshot() observe.Snapshot {
 		s.LostClasses = append(s.LostClasses, d.Class.String())
 	}
 	s.DamagedRanges, s.Connectors = m.damage.total(), m.connectorTasks()
+	s.Health, s.StalledFor = m.healthNow(), m.store.Stalled()
+	s.ScrubbedBytes, s.ScrubbedMs = m.scrubbed.bytes.Load(), m.scrubbed.passMs.Load()
 	s.Apps, s.Lags = m.apps.Apps(localWho), m.lookout.ownLags()
 	s.Partitions = func(yield func(observe.Partition) bool) {
-		for _, p := range m.directory.here.Load().byID {
+		for _, p := range m.directory.here.Load().at {
 			o := p.observed()
 			o.DamagedRanges = m.damage.count(p.id)
 			if !yield(o) {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
@@ -69,7 +68,7 @@ func (i *Inspection) open(dir string) (err error) {
 	if err != nil {
 		return fmt.Errorf("open the log in %s: %w", dir, err)
 	}
-	i.reader = &watchedStore{i.store, newDamageLog(slog.New(slog.DiscardHandler), i.name)}
+	i.reader = &watchedStore{LogStore: i.store, damage: newDamageLog(slog.New(slog.DiscardHandler), i.name)}
 	i.table, i.tableErr = readTable(i.store, i.id.metadata)
 	i.know(InspectedPartition{Topic: metadataName, Replica: i.id.metadata})
 	if i.tableErr == nil {
@@ -289,29 +288,10 @@ func rehearse(store state.LogStore, id record.ReplicaID, machine partition.Machi
 	if err != nil || tail.First == 0 {
 		return err
 	}
-	core, err := partition.New(partition.Config{
-		ID: id, Voters: []record.ReplicaID{id}, Incarnation: 1, Tail: tail, Rows: rows, Machine: machine,
-		Settings: partition.Settings{Class: state.ClassMeta},
-	})
-	if err != nil {
-		return err
-	}
-	now := time.Now()
-	for todo := []partition.Input{partition.Tick{}}; len(todo) > 0; {
-		e := core.Step(now, todo[0])
-		todo = todo[1:]
-		if e.Stop != nil {
-			return e.Stop
-		}
-		if r := e.Read; r != nil {
-			got, err := store.Entries(id, r.Lo, r.Hi, r.MaxBytes, nil)
-			todo = append(todo, partition.Loaded{By: 1, Lo: r.Lo, Hi: r.Hi, Entries: got, Err: err})
-		}
-		for _, p := range e.Persist {
-			todo = append(todo, partition.Persisted{By: 1, Token: p.Token})
-		}
-	}
-	return nil
+	_, err = openOffline(store, partition.Config{
+		ID: id, Tail: tail, Rows: rows, Machine: machine, Settings: partition.Settings{Class: state.ClassMeta},
+	}, false)
+	return err
 }
 
 // Identify says whose a data directory is. It takes no lock, so it may be asked while a member runs. Errors:

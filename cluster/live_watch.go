@@ -46,7 +46,7 @@ func (w *watch) Sample(ctx context.Context) *live.State {
 	layout := w.l.layouts.ofTable(table)
 	s := live.Sample{
 		AtMs: m.config.Now().UnixMilli(), Cluster: m.id.cluster, Self: m.id.member, Controller: w.controller(table),
-		Topics: layout.shapes, Apps: map[string]live.Placed{}, Leader: w.leader,
+		Topics: layout.shapes, Apps: map[string]live.Placed{}, Leader: w.leader, Warnings: m.warnings(),
 	}
 	for _, is := range table.MembersByID() {
 		seat := seats[is.ID]

@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/health"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -24,8 +26,12 @@ func (l local) ClusterState(ctx context.Context) (client.ClusterState, error) {
 		is := o.States[i]
 		s.Members = append(s.Members, client.MemberState{
 			ID: m.ID, Kafka: m.Address, GRPC: m.GRPC, Link: m.Link, Rack: m.Rack, Away: m.Away, Silent: is.Silent,
-			FreeBytes: is.FreeBytes, ClockAhead: is.Ahead, Leads: is.Leads, Replicas: is.Replicas,
+			FreeBytes: is.FreeBytes, ClockAhead: is.Ahead, Leads: is.Leads, Replicas: is.Replicas, State: m.State.String(),
+			Presence: health.Presence(o, i), Votes: is.Votes, Tasks: is.Tasks, Needed: strings.Join(health.Needed(o, m.ID), "; "),
 		})
+	}
+	for _, c := range health.Judge(o) {
+		s.Checks = append(s.Checks, client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Mend: c.Mend})
 	}
 	for _, p := range o.Troubled {
 		s.Troubled = append(s.Troubled, client.PartitionState{

@@ -55,6 +55,7 @@ type Member struct {
 	standing      membership.Standing
 	linkDoor      net.Listener // the link closes it, once there is one
 	linkAddress   string
+	listeners     string // the named Kafka listeners, as the table has them
 	secretFile    *secretFile
 	store         *engine.Store
 	reader        *watchedStore // the store as readers and replicas see it
@@ -86,7 +87,8 @@ type Member struct {
 	inFlight      *budget.Bytes      // bytes of requests and answers, over all doors
 	kafka, grpc   *door              // closed doors are nil
 	nats, http    *door
-	router        *router.Router // of plain NATS subjects; nil: that door stays closed
+	named         []*namedListener // more for Kafka
+	router        *router.Router   // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
 	traffic       *traffic.Table  // who writes and reads what here
 	lookout       *lookout        // of the live feed
@@ -94,10 +96,13 @@ type Member struct {
 	bulletins     *bulletin.Board // of jobs in processes of their own
 	protection    protection
 
-	stage    atomic.Pointer[string] // of the start
-	caughtUp atomic.Bool            // the table is not an old one from the disk any more
-	ready    atomic.Bool            // the start is over: what it set may be read by anybody
-	fenced   atomic.Pointer[error]  // why the store takes nothing more
+	stage       atomic.Pointer[string] // of the start
+	caughtUp    atomic.Bool            // the table is not an old one from the disk any more
+	ready       atomic.Bool            // the start is over: what it set may be read by anybody
+	inSync      atomic.Bool            // since the start, all its replicas have kept up with their leaders once
+	scrubbed    scrubbed
+	volumeBytes atomic.Int64          // the size of the volume; 0 until it is measured
+	fenced      atomic.Pointer[error] // why the store takes nothing more
 
 	expelled  atomic.Pointer[error] // why the cluster does not take this member
 	stopStart context.CancelCauseFunc
@@ -202,6 +207,10 @@ func (m *Member) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := m.listenNamed(); err != nil {
+		listener.Close(kafka)
+		return err
+	}
 	grpc, err := m.populate(ctx, m.advertised(kafka))
 	if err != nil {
 		listener.Close(kafka)
@@ -225,6 +234,9 @@ func (m *Member) start(ctx context.Context) error {
 	if broker.QueuesTopic(m.table.Load()) != nil {
 		_ = m.jobs.Submit(m.directory.streams.dropCaches) // of replicas that left while the member was off
 	}
+	if err := m.startScrubber(); err != nil {
+		return err
+	}
 	m.lookout.open()
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
@@ -244,7 +256,7 @@ func (m *Member) populate(ctx context.Context, kafka string) (grpc net.Listener,
 	if err := m.register(ctx, kafka); err != nil {
 		return nil, err
 	}
-	if err := m.startPresence(); err != nil {
+	if err := m.startPresence(kafka); err != nil {
 		return nil, err
 	}
 	if err := m.awaitFounders(ctx); err != nil {
@@ -301,7 +313,7 @@ func (m *Member) openDir() (err error) {
 	return nil
 }
 
-// Close drains the doors, stops the tasks and replicas, settles what is queued and closes the store. It is
+// Close hands on what the member leads, drains the doors, stops the tasks and replicas, settles what is queued and closes the store. It is
 // idempotent, and returns when no goroutine of the member is left. It waits for the calls of Run, so user
 // code of a topology must not call it.
 func (m *Member) Close() error {
@@ -325,6 +337,7 @@ func (m *Member) closing() bool {
 const closeTimeout = 10 * time.Second
 
 func (m *Member) shutdown() error {
+	m.handOverAll()
 	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()
 	faults := []error{m.closeDoors()}
 	m.closeSecurity()

@@ -80,6 +80,9 @@ func (m *Member) openNATS() error {
 	if m.config.linked() {
 		o.Cluster, o.Advertised = m.id.cluster, reachable(m.nats.listens, m.linkAddress)
 	}
+	if m.config.AdvertisedNATS != "" {
+		o.Advertised = m.config.AdvertisedNATS
+	}
 	m.serve(m.nats, "nats", func(ctx context.Context) error {
 		nats.Serve(ctx, l, o)
 		return nil

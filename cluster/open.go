@@ -52,7 +52,7 @@ func (m *Member) openStore() (err error) {
 	if err != nil {
 		return fmt.Errorf("open the log in %s: %w", m.dir, err)
 	}
-	m.reader = &watchedStore{m.store, m.damage}
+	m.reader = &watchedStore{LogStore: m.store, damage: m.damage}
 	if err := m.judgeDamage(); err != nil {
 		return err
 	}
@@ -71,17 +71,21 @@ func (m *Member) openStore() (err error) {
 // knows what there is to serve.
 func (m *Member) judgeDamage() error {
 	var faults []error
+	hint := "restore the directory from a copy, or start once with storage.accept_loss (AcceptLoss)"
+	if len(m.standing.Neighbours) > 0 {
+		hint = replaceItself
+	}
 	for _, d := range m.store.Damaged() {
 		if !m.config.AcceptLoss && d.Class == state.ClassMeta {
 			faults = append(faults, fault.New(fault.CorruptRecord, "the metadata log in %s has lost writes, so the member "+
 				"does not know for sure which topics it has: %w", m.dir, d.Err()).
-				WithHint("restore the directory from a copy, or set AcceptLoss (storage.accept_loss) once"))
+				WithHint("%s", hint))
 			continue
 		}
 		if !m.config.AcceptLoss {
 			m.config.Logger.Error("durable writes are lost: what is left is served, and nothing written to this class",
 				"class", d.Class.String(), "from", d.From, "to", d.To, "reason", d.Reason,
-				"hint", "restore the directory from a copy, or start once with storage.accept_loss")
+				"hint", hint)
 			continue
 		}
 		m.config.Logger.Error("loss accepted: durable writes are given up", "class", d.Class.String(),
@@ -115,13 +119,15 @@ func (m *Member) openActors(ctx context.Context) error {
 	}
 	m.directory = &directory{
 		log: m.config.Logger, self: m.id.member, metadata: m.id.metadata,
-		system: m.system, store: m.store, apps: m.apps, groups: groups, transactions: newTransactionHost(m), renew: m.renew,
+		system: m.system, store: m.store, apps: m.apps, groups: groups, transactions: newTransactionHost(m),
 		streams: newStreamHost(m),
 	}
 	m.table.Store(meta.New().Table())
 	m.broker = broker.New(broker.Config{
-		Self: m.id.member, Table: &m.table, Directory: m.directory, Store: m.reader, Submit: m.jobs.Submit,
-		Now: m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
+		Self: m.id.member, Table: &m.table, Directory: m.directory, Submit: m.jobs.Submit,
+		Store: &watchedStore{LogStore: m.store, damage: m.damage, elsewhere: m.wholeElsewhere}, Probe: m.probe,
+		Serves: func(r placement.Replica) bool { return m.peers.serves(r) },
+		Now:    m.config.Now, Ahead: m.clocks.ahead, AutoCreate: m.config.AutoCreateTopics, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		MemberConfig: m.describe, Volume: m.volume, Logger: m.config.Logger,
 		Apps: m.apps, Runs: m.apps.Runs, Damage: m.Damage, Traffic: m.traffic, Settle: m.settled,
 		LeaderOf: func(tp record.TopicPartition) (actors.Ref, bool) { return m.peers.leader(tp) },
@@ -153,7 +159,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		return fmt.Errorf("start the metadata replica: %w", err)
 	}
 	if err := m.patiently(ctx, func() error { return m.awaitReplica(ctx, record.TopicPartition{}) }); err != nil {
-		return fmt.Errorf("read the metadata log: %w", m.blamed(err))
+		return fmt.Errorf("read the metadata log: %w", m.advised(m.blamed(err)))
 	}
 	m.client = client.New(local{m: m, name: localWho.ClientID})
 	return nil
@@ -270,6 +276,18 @@ func (m *Member) blamed(err error) error {
 	return err
 }
 
+// advised adds to damage of the metadata log how a member of a cluster gets over it.
+func (m *Member) advised(err error) error {
+	if fault.CodeOf(err) != fault.CorruptRecord || len(m.standing.Neighbours) == 0 {
+		return err
+	}
+	return fault.New(fault.CorruptRecord, "%w", err).WithHint("%s", replaceItself)
+}
+
+// replaceItself is the way out of damage that a member of a cluster cannot heal in place. With a copy of its directory, or with less
+// than it has acknowledged, it would vote against that.
+const replaceItself = "start this node with an empty data directory at the same address: it replaces itself from the other nodes"
+
 // awaitReplica waits until a replica has a leader that answers: it asks for no bytes, which is answered at
 // once then.
 func (m *Member) awaitReplica(ctx context.Context, tp record.TopicPartition) error {
@@ -325,10 +343,11 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 		return replica.Ports{}
 	}
 	ports := replica.Ports{
-		Store: m.reader, View: &p.view, Shown: p.bell.Ring,
+		Store: m.reader, View: &p.view, Shown: p.bell.Ring, Machine: machineOf(p.topic),
 		Config: partition.Config{
 			Group: p.tp, Name: p.name(), ID: p.id, Voters: p.voters, Join: p.joins, Written: m.hasWritten(p), Settings: *p.settings.Load(),
-			Logger: slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),
+			RecoveredIn: p.recoveredIn,
+			Logger:      slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),
 		},
 	}
 	m.peers.ports(&ports, p.tp)
@@ -337,19 +356,15 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 	}
 	switch {
 	case p.topic == nil:
-		ports.Machine = func() partition.Machine { return meta.New() }
 		ports.Applied = func(machine partition.Machine) { m.publish(machine.(*meta.Machine).Table()) }
 		if ports.Leads = leads(controller.KindName); m.peers != nil { // all may have been off: then only the log tells where they are
 			ports.Replayed = ports.Applied
 		}
 	case p.topic.Name == config.OffsetsTopic:
-		ports.Machine = func() partition.Machine { return group.New() }
 		ports.Leads, ports.Enlist = leads(groupactor.WakerKind), m.directory.transactions.enlisting(p)
 	case p.topic.Name == config.TransactionsTopic:
-		ports.Machine = func() partition.Machine { return txn.New() }
 		ports.Leads = leads(txnactor.WakerKind)
 	case p.topic.Name == config.QueuesTopic && p.topic.Internal:
-		ports.Machine = func() partition.Machine { return queuestate.New() }
 		ports.Leads = m.directory.streams.keepsRows
 	default:
 		ports.Enlist = m.directory.transactions.enlisting(p)
@@ -357,6 +372,21 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 		ports.Config.SnapshotEntries, ports.Config.SnapshotBytes = replayShare(len(m.directory.here.Load().byID))
 	}
 	return ports
+}
+
+// machineOf returns what makes the machine behind the logs of a topic, or of the metadata for nil; nil for a plain topic.
+func machineOf(t *placement.Topic) func() partition.Machine {
+	switch {
+	case t == nil:
+		return func() partition.Machine { return meta.New() }
+	case t.Name == config.OffsetsTopic:
+		return func() partition.Machine { return group.New() }
+	case t.Name == config.TransactionsTopic:
+		return func() partition.Machine { return txn.New() }
+	case t.Name == config.QueuesTopic && t.Internal:
+		return func() partition.Machine { return queuestate.New() }
+	}
+	return nil
 }
 
 // readOnly makes a life of what serves a damaged partition.
@@ -445,6 +475,7 @@ func (m *Member) controllerPorts(id actors.Identity) controller.Ports {
 	}
 	if m.peers != nil {
 		ports.ChangeReplicas, ports.MetadataVoters, ports.Down = m.peers.changeReplicas, m.peers.metadataVoters, m.peers.isDown
+		ports.Leader, ports.TransferLeader, ports.Logger = m.broker.LeaderOfLog, m.peers.transferLeader, m.config.Logger
 	}
 	return ports
 }

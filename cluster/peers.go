@@ -18,6 +18,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -37,6 +38,11 @@ type peers struct {
 	noted []membership.Neighbour                               // in the member file; of follow
 	heard atomic.Pointer[map[record.ReplicaID]record.MemberID] // who sent what of the metadata log; immutable
 	dead  sync.Map                                             // members at whose address nobody has listened since they were last connected
+
+	connected sync.Map    // by member: whether it is; no entry for one that never was in this run
+	dials     sync.Map    // by member: how often its address was guessed
+	moved     atomic.Bool // the table had this member at another address
+	listed    atomic.Pointer[lastAnswer]
 }
 
 // openPeers connects the member with the others. It needs the actors, and nothing that lives on them.
@@ -45,6 +51,7 @@ func (m *Member) openPeers() error {
 		return nil
 	}
 	p := &peers{m: m, known: m.neighbours()}
+	p.listed.Store(&lastAnswer{})
 	p.heard.Store(&map[record.ReplicaID]record.MemberID{})
 	m.registerCodecs()
 	if err := p.startLeaders(); err != nil {
@@ -96,7 +103,7 @@ func (p *peers) close() {
 	}
 }
 
-// follow connects with the members that a table names, and forgets those that it names no more.
+// follow connects with the members that a table names, and forgets those that were removed.
 func (p *peers) follow(old, now *placement.Table) {
 	if p == nil {
 		return
@@ -106,10 +113,16 @@ func (p *peers) follow(old, now *placement.Table) {
 			p.link.Connect(id)
 		}
 	}
-	for id := range old.Members {
-		if now.Members[id] == nil {
+	if is := now.Members[p.m.id.member]; is != nil && is.Link != p.m.linkAddress {
+		p.moved.Store(true)
+	}
+	for id := range now.Removed {
+		if old.Removed[id] == nil {
 			p.link.Forget(id)
 		}
+	}
+	if now.Removed[p.m.id.member] != nil {
+		p.m.outcast(meta.Removed(p.m.id.member))
 	}
 	p.remember(now)
 }
@@ -148,7 +161,24 @@ func (p *peers) addresses(_ context.Context, id record.MemberID) ([]string, erro
 	if len(found) == 0 {
 		return nil, fault.New(fault.UnknownMember, "nobody has told the address of member %d", id)
 	}
-	return found, nil
+	return p.guess(id, found), nil
+}
+
+// guess tries the addresses of Config.Join by turns for a member that has not been reached in this run, where they or this member's
+// own differ from the stored ones: a cluster that was restored elsewhere has to find itself before it can store anything.
+func (p *peers) guess(id record.MemberID, stored []string) []string {
+	if _, reached := p.connected.Load(id); reached {
+		return stored
+	}
+	known := slices.Collect(maps.Values(p.known))
+	guesses := slices.DeleteFunc(slices.Clone(p.m.config.Join), func(a string) bool {
+		return a == p.m.linkAddress || slices.Contains(stored, a) || !p.moved.Load() && slices.Contains(known, a)
+	})
+	count, _ := p.dials.LoadOrStore(id, new(atomic.Int64))
+	if turn := int(count.(*atomic.Int64).Add(1)-1) % (len(guesses) + 1); turn > 0 {
+		return guesses[turn-1 : turn]
+	}
+	return stored
 }
 
 // on finds the member that has a replica of a partition.
@@ -181,10 +211,14 @@ func (p *peers) hear(id record.ReplicaID, on record.MemberID) {
 	}
 }
 
-// admit refuses an older copy of a member's directory, and a second one: it would vote against what the member has
-// acknowledged.
+// admit refuses a member that was removed, an older copy of a member's directory, and a second one: it would vote against what the
+// member has acknowledged.
 func (p *peers) admit(is link.Peer) error {
-	known := p.m.table.Load().Members[is.Member]
+	t := p.m.table.Load()
+	if t.Removed[is.Member] != nil {
+		return meta.Removed(is.Member)
+	}
+	known := t.Members[is.Member]
 	if known == nil || is.Start > known.Start || is.Start == known.Start && is.Life == known.Life {
 		return nil
 	}
@@ -192,7 +226,7 @@ func (p *peers) admit(is link.Peer) error {
 		WithHint("its data directory is an older copy, or used twice: give it an empty one, and let it join anew")
 }
 
-// refused hears that another member does not admit this one, which has one reason.
+// refused hears that another member does not admit this one, which is for good.
 func (p *peers) refused(by record.MemberID, why error) {
 	p.m.outcast(fmt.Errorf("member %d refuses this one: %w", by, why))
 }
@@ -214,16 +248,20 @@ func (p *peers) beside(replica *placed, kind, name string) (actors.Ref, bool) {
 }
 
 // changeReplicas implements controller.Ports.
-func (p *peers) changeReplicas(
-	tp record.TopicPartition, voters, learners []record.ReplicaID, deadline time.Time, done func(error),
-) {
+func (p *peers) changeReplicas(tp record.TopicPartition, m partition.ChangeMembers, done func([]record.ReplicaID, error)) {
 	to, ok := p.leader(tp)
 	if !ok {
-		done(fault.New(fault.LeaderNotAvailable, "nobody is known to lead partition %s", tp).WithHint("try again in a moment"))
+		done(nil, fault.New(fault.LeaderNotAvailable, "nobody is known to lead partition %s", tp).WithHint("try again in a moment"))
 		return
 	}
-	m := partition.ChangeMembers{Voters: voters, Learners: learners, Deadline: deadline}
-	broker.Ask(to, deadline, m, func(a partition.Reply, err error) { done(firstError(err, a.Err)) })
+	broker.Ask(to, m.Deadline, m, func(a partition.Reply, err error) { done(a.Voters, firstError(err, a.Err)) })
+}
+
+// transferLeader implements controller.Ports.
+func (p *peers) transferLeader(tp record.TopicPartition, to record.ReplicaID) {
+	if leader, ok := p.leader(tp); ok {
+		leader.Tell(partition.TransferLeader{To: to})
+	}
 }
 
 // leader finds the actor of the replica that leads a partition, wherever it lives.
@@ -236,12 +274,11 @@ func (p *peers) leader(tp record.TopicPartition) (actors.Ref, bool) {
 			return *ref, true
 		}
 	}
-	_, where, ok := p.m.table.Load().Partition(tp)
 	on, lead, known := p.told.Load().Leader(tp)
-	if !ok || !known {
+	if !known {
 		return actors.Ref{}, false
 	}
-	for _, r := range where.All() {
+	for _, r := range p.m.table.Load().ReplicasOfLog(tp) {
 		if r.ID == lead.Replica {
 			return p.m.system.On(on, replica.KindName, replica.Name(r.ID), actors.AnyEpoch), true
 		}
@@ -250,12 +287,12 @@ func (p *peers) leader(tp record.TopicPartition) (actors.Ref, bool) {
 }
 
 // metadataVoters implements controller.Ports.
-func (p *peers) metadataVoters() []record.ReplicaID {
+func (p *peers) metadataVoters() (voters, inSync []record.ReplicaID) {
 	here := p.m.directory.here.Load().byID[p.m.id.metadata]
 	if v := here.view.Load(); v != nil && v.Leader {
-		return v.Voters
+		return v.Voters, v.InSync
 	}
-	return nil
+	return nil, nil
 }
 
 // ports gives a replica its way to the others of its partition.
@@ -263,18 +300,21 @@ func (p *peers) ports(to *replica.Ports, tp record.TopicPartition) {
 	if p == nil {
 		return
 	}
+	self := to.Config.ID
+	to.Config.Unfit = func(id record.ReplicaID) bool { return p.unfit(tp, self, id) }
+	to.Config.Stall, to.Config.LastResort = placement.Stall, lastResort
+	to.Config.Witness = tp != record.TopicPartition{} // without the metadata the member knows nothing
 	to.Send = func(m partition.Message, bulk bool) {
 		if on, ok := p.on(tp, record.ReplicaID(m.To)); ok { // else its member has gone, or the table here is behind
 			p.link.Send(on, &m, bulk)
 		}
 	}
 	to.Stands = func(v *segment.View) {
-		l := leaders.Lead{Partition: tp, Epoch: record.NoEpoch}
+		l := leaders.Lead{Partition: tp, Replica: self, Epoch: record.NoEpoch}
 		if v != nil && v.Ready {
-			_, where, _ := p.m.table.Load().Partition(tp)
-			l.Epoch, l.Replica = v.Epoch, v.Replica
-			for _, r := range where.All() {
-				if slices.Contains(v.InSync, r.ID) {
+			l.Epoch = v.Epoch
+			for _, r := range p.m.table.Load().ReplicasOfLog(tp) {
+				if slices.Contains(v.InSync, r.ID) && !slices.Contains(l.InSync, r.Member) {
 					l.InSync = append(l.InSync, r.Member)
 				}
 			}
@@ -326,6 +366,7 @@ func (p *peers) isDown(id record.MemberID) bool {
 
 func (p *peers) came(is link.Peer) {
 	p.dead.Delete(is.Member)
+	p.connected.Store(is.Member, true)
 	p.m.hearClocks(p.m.config.Now(), map[record.MemberID]time.Duration{is.Member: is.Skew})
 	p.leads.Tell(leaders.Came{Member: is.Member})
 	if p.m.router != nil {
@@ -335,6 +376,7 @@ func (p *peers) came(is link.Peer) {
 
 // gone hears that a member is not connected any more. Replicas whose leader is there look for another.
 func (p *peers) gone(id record.MemberID, why error) {
+	p.connected.Store(id, false)
 	if p.m.router != nil {
 		p.m.router.Gone(id)
 	}

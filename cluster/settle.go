@@ -5,15 +5,12 @@ import (
 	"net"
 	"time"
 
-	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/actors/link"
-	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/partition/machine/meta"
-	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -23,6 +20,7 @@ type network struct {
 	settle func(context.Context, membership.Options) (membership.Standing, error)
 
 	secretFileEvery time.Duration // 0: the constant
+	crashes         bool          // Close hands no leader on, as if the process died
 }
 
 // oldestFormat is the oldest version of what members store and send that this build can work with.
@@ -116,13 +114,16 @@ func (m *Member) registration(kafka string, deadline time.Time) controller.Regis
 				"node", uint64(m.id.member), "data", m.dir)
 		}
 		r.Link, r.Metadata, r.Start, r.Life, r.Newest = m.linkAddress, m.id.metadata, m.started, m.life, meta.Newest
-		r.GRPC = m.config.grpcAddress()
+		r.GRPC, r.Listeners = m.config.grpcAddress(), m.listeners
 	}
 	return r
 }
 
 // grpcAddress is where the gRPC door will be, which opens last; empty where there is none, or only its port will tell.
 func (c Config) grpcAddress() string {
+	if c.AdvertisedGRPC != "" {
+		return c.AdvertisedGRPC
+	}
 	if c.GRPCListener != nil {
 		return c.GRPCListener.Addr().String()
 	}
@@ -157,32 +158,4 @@ func (m *Member) outcast(why error) {
 	}); err != nil {
 		m.quit(why)
 	}
-}
-
-// startPresence begins to tell the controller that this member is there.
-func (m *Member) startPresence() error {
-	if m.peers == nil {
-		return nil
-	}
-	m.system.Register(controller.Presence(func(actors.Identity) controller.PresencePorts {
-		return controller.PresencePorts{
-			Refused: m.outcast,
-			Here: func(done func(error)) {
-				now := m.config.Now()
-				here := controller.Here{
-					Member: m.id.member, Start: m.started, Life: m.life, FreeBytes: m.store.Free(), ClockMs: now.UnixMilli(),
-					Deadline: now.Add(placement.Beat),
-				}
-				broker.AskController(m.directory, here.Deadline, here, func(heard controller.MembersListed, err error) {
-					if err == nil {
-						m.hearClocks(now, skewsOf(m.id.member, heard.Members))
-						m.peers.leaveToOthers(here.FreeBytes, heard.Members)
-					}
-					done(err)
-				})
-			},
-		}
-	}, supervise.Task()))
-	_, err := m.system.Activate(controller.PresenceKind, "member", 1)
-	return err
 }

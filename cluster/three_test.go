@@ -132,7 +132,7 @@ func (w *trio) start(n int) {
 	c := Config{
 		DataDir: w.dirs[n], KafkaListener: door, AdvertisedKafka: address, AdvertisedLink: fmt.Sprintf("m%d:7080", n),
 		network: network{
-			settle: w.settle,
+			settle: w.settle, crashes: true,
 			open: func(o link.Options) (link.Link, error) {
 				o.Addresses = nil // found by id
 				return w.net.Open(o)

@@ -48,6 +48,17 @@ type Config struct {
 	Observer    Observer
 	Logger      *slog.Logger // may be nil: nothing is logged
 
+	// RecoveredIn, where it is above the stored term, makes this replica the whole group in that term, with all of its log committed.
+	RecoveredIn uint64
+	// Unfit reports whether a replica of the group, this one too, should not be given the leadership. Nil: none is known to be.
+	Unfit func(record.ReplicaID) bool
+	// Witness lets a replica whose log cannot be replayed go on voting, where it has peers; see witness.go. Else it stops.
+	Witness bool
+	// LastResort is how long a group may be without a leader before a replica that should not lead asks for votes; 0 is for ever.
+	LastResort time.Duration
+	// Stall is how long the disk may owe a write before a leader steps aside; 0 is for ever.
+	Stall time.Duration
+
 	TickInterval   time.Duration // default 100 ms
 	ElectionTicks  int           // default 10
 	HeartbeatTicks int           // default 1

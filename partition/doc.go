@@ -34,7 +34,8 @@
 //   - a replica that joins has no say before it holds the log, and gets no record whose deletion the group has given up;
 //   - a run of compacted entries is what it stands for: raft gets its entries one by one, the last of which keeps the
 //     offsets, and readers step over it at once;
-//   - a replica that knows of damage in its log does not begin to lead where another can;
+//   - a replica that knows of damage in its log does not begin to lead where another can; one that could not replay it
+//     never leads, and votes by the log that it has acknowledged;
 //   - the order of entries is the order in which appends arrived, also when raft refuses a proposal for a while;
 //     batches that wait for a coordinator keep it among those of their producer.
 //

@@ -99,7 +99,8 @@ type Reply struct {
 	AppendTimeMs int64
 	Epoch        record.Epoch
 	LogStart     record.Offset
-	View         *segment.View // for Watch
-	Answer       any           // for Query
+	View         *segment.View      // for Watch
+	Answer       any                // for Query
+	Voters       []record.ReplicaID `json:",omitempty"` // for ChangeMembers
 	Err          error
 }

@@ -42,7 +42,7 @@ type Propose struct {
 }
 
 // Query asks the Machine, or the replica with Producers and Leads, once everything committed before the question has
-// been applied (ReadIndex). Only the leader answers; Reply.Answer is what Machine.Query returned.
+// been applied (ReadIndex). Only the leader answers, but for Producers; Reply.Answer is what Machine.Query returned.
 type Query struct {
 	Req      ReqID
 	Question any
@@ -161,6 +161,9 @@ type ChangeMembers struct {
 	Voters   []record.ReplicaID
 	Learners []record.ReplicaID // get the log, too, and have no say
 	Deadline time.Time
+
+	Rate   int64 // bytes per second that are read from the disk for learners, beside what is written meanwhile; 0: no limit
+	Cancel bool  // instead of Voters and Learners: those who vote now stay, and learners go. Reply.Voters names them
 }
 
 // Dismissed says that the leader of the group does not know this replica any more.

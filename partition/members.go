@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -25,6 +26,8 @@ var ErrRemoved = errors.New("the replica was removed from its group")
 type members struct {
 	wanted wish // what was asked for; zero for nothing
 	asked  []asked
+	cancel bool // wanted is to be who votes, as soon as that is plain
+	pace   pace
 	sole   bool            // this life began as the whole group, and leads as soon as that is written
 	index  uint64          // changes through here are in Replica.conf
 	coming state.EntryType // what is on its way through the log; 0 for nothing
@@ -50,7 +53,7 @@ func (r *Replica) onChangeMembers(in ChangeMembers) {
 	wanted := wish{sortedIDs(in.Voters), sortedIDs(in.Learners)}
 	all := slices.Sorted(slices.Values(slices.Concat(wanted.voters, wanted.learners)))
 	switch m := &r.members; {
-	case len(wanted.voters) == 0 || all[0] == 0 || len(slices.Compact(slices.Clone(all))) < len(all):
+	case !in.Cancel && (len(wanted.voters) == 0 || all[0] == 0 || len(slices.Compact(slices.Clone(all))) < len(all)):
 		r.refuse(in.Req, fault.New(fault.InvalidReplicaAssignment, "replicas %v and learners %v of %s: none, one twice, or one without an id",
 			in.Voters, in.Learners, r.cfg.Name).WithHint("name each replica once"))
 	case len(wanted.voters) == 2:
@@ -59,10 +62,11 @@ func (r *Replica) onChangeMembers(in ChangeMembers) {
 	case !r.ready:
 		r.refuse(in.Req, r.notLeader())
 	default:
-		if !m.wanted.equal(wanted) {
+		if !m.wanted.equal(wanted) || in.Cancel {
 			r.refuseAsked(fault.New(fault.InvalidRequest, "somebody asked for other replicas of %s meanwhile", r.cfg.Name))
 			m.wanted, m.mark = wanted, r.commit
 		}
+		m.cancel, m.pace.rate = in.Cancel, in.Rate
 		m.asked = append(m.asked, asked{in.Req, in.Deadline})
 		r.due(in.Deadline)
 		r.stepMembers()
@@ -97,9 +101,12 @@ func (r *Replica) stepMembers() {
 		if slices.Contains(r.conf.Voters, uint64(r.cfg.ID)) {
 			r.proposeMembers(raftpb.ConfChangeV2{})
 		} else if r.node.BasicStatus().LeadTransferee == raft.None {
-			r.onTransferLeader(TransferLeader{})
+			r.onTransferLeader(TransferLeader{To: cmp.Or(r.successor(r.fit), r.successor(anybody))})
 		}
 		return
+	}
+	if m.cancel {
+		m.cancel, m.wanted = false, wish{voters: slices.Sorted(slices.Values(r.conf.Voters))}
 	}
 	if m.wanted.voters == nil {
 		return
@@ -113,8 +120,9 @@ func (r *Replica) stepMembers() {
 		r.proposeMembers(change)
 	}
 	if reached && r.settled() {
+		voters, _, _ := r.Members()
 		for _, a := range m.asked {
-			r.reply(Reply{Req: a.req, Base: segment.NoOffset, AppendTimeMs: -1})
+			r.reply(Reply{Req: a.req, Base: segment.NoOffset, AppendTimeMs: -1, Voters: voters})
 		}
 		m.wanted, m.asked = wish{}, nil
 	}
@@ -197,6 +205,9 @@ func (r *Replica) commitMembers(e state.Entry) {
 	err := conf.Unmarshal(r.tail.Conf)
 	must(err == nil, "membership in the tail row: %v", err)
 	conf, err = raftlog.Changed(conf, e.Payload())
+	if err != nil && r.witness {
+		return // it has missed a change
+	}
 	must(err == nil, "committed entry %d: %v", e.Index, err)
 	r.tail.Conf, err = conf.Marshal()
 	must(err == nil, "encode membership: %v", err)
@@ -221,6 +232,9 @@ func (r *Replica) applyMembers(e state.Entry) {
 	err := change.Unmarshal(e.Payload())
 	must(err == nil, "applied entry %d: %v", e.Index, err)
 	conf, err := raftlog.Changed(r.conf, e.Payload())
+	if err != nil && r.witness {
+		return
+	}
 	must(err == nil, "applied entry %d: %v", e.Index, err)
 	r.conf, r.members.index, r.members.sole, r.voters = conf, e.Index, false, nil
 	r.log.SetConf(conf) // first: raft may begin to send to who is new

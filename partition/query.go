@@ -37,6 +37,8 @@ func (r *Replica) onQuery(in Query) {
 	switch {
 	case r.cfg.Machine == nil && !producers && !leads:
 		r.refuse(in.Req, fault.New(fault.InvalidRequest, "%s has no machine that answers questions", r.cfg.Name))
+	case producers && r.lead != 0 && r.lead != uint64(r.cfg.ID) && !r.witness: // as far as it has come, as in Kafka
+		r.reply(Reply{Req: in.Req, Base: segment.NoOffset, AppendTimeMs: -1, Answer: r.answer(in.Question)})
 	case !r.leading:
 		r.refuse(in.Req, r.notLeader())
 	default:

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -34,7 +35,7 @@ func (r *Replica) drain() {
 				if m.Type == raftpb.MsgSnap {
 					r.noteSnapshot(m.To)
 				}
-				if r.aside() && solicits(m) || r.withheld(m) {
+				if solicits(m) && r.abstains() || r.withheld(m) {
 					continue
 				}
 				if m.Type == raftpb.MsgApp && slices.Contains(r.conf.Learners, m.To) {
@@ -77,7 +78,10 @@ func (r *Replica) takeRole(rd raft.Ready) {
 	must(term <= maxTerm, "raft term %d does not fit a leader epoch", term)
 	lost := r.leading && (!leading || term != r.term)
 	old := r.term
-	r.term, r.lead, r.leading = term, lead, leading
+	if r.lead != raft.None {
+		r.ledAt = r.now
+	}
+	r.term, r.lead, r.leading, r.lastLead = term, lead, leading, cmp.Or(lead, r.lastLead)
 	if lost {
 		r.ready = false
 		r.producers.Drop()
@@ -107,6 +111,7 @@ func (r *Replica) store(m raftpb.Message) {
 		e := r.open(m.Entries[i])
 		r.write.add(e)
 		r.log.Append(e)
+		r.members.pace.grew(len(e.Frame))
 	}
 	if m.Term != 0 {
 		r.write.dirty = true
@@ -186,7 +191,7 @@ func (r *Replica) takeCommit(commit uint64) {
 // commitProducers takes an entry into the producer table as soon as it is committed. Raft has it applied only when it is durable
 // here, too, and readers must not see it before it is known whether its transaction is open.
 func (r *Replica) commitProducers(e state.Entry) {
-	if e.Index <= r.has.producers {
+	if e.Index <= r.has.producers || r.witness {
 		return
 	}
 	err := r.applyProducers(e)
@@ -202,6 +207,9 @@ func (r *Replica) commitProducers(e state.Entry) {
 // commitUpkeep takes in what a committed entry says of the log itself. That cannot wait until it is applied: a snapshot may be taken
 // in between, and the replay begins behind all that was committed then. Error: fault.CorruptRecord.
 func (r *Replica) commitUpkeep(e state.Entry) error {
+	if r.witness {
+		return nil
+	}
 	switch e.Type {
 	case state.EntryTrim:
 		return r.commitTrim(e)
@@ -252,7 +260,7 @@ func (r *Replica) apply(m raftpb.Message) {
 func (r *Replica) snapshotDue() bool {
 	s := r.sinceSnapshot
 	enough := s.entries >= r.cfg.SnapshotEntries || s.bytes >= r.cfg.SnapshotBytes
-	return enough && s.bytes >= 4*s.size
+	return enough && !r.witness && s.bytes >= 4*s.size
 }
 
 // takeSnapshot puts the state as of the applied entry into the next write.
@@ -281,6 +289,9 @@ func (r *Replica) snapshots() (producers, machine []byte) {
 // applyOne takes one committed entry into the producer table and the machine, leaving out what a snapshot
 // brought. answer is what the machine said.
 func (r *Replica) applyOne(e state.Entry) (answer, err error) {
+	if r.witness {
+		return nil, nil
+	}
 	switch e.Type {
 	case state.EntryFence:
 		return nil, r.applyFence(e)
@@ -325,8 +336,15 @@ func (r *Replica) askWanted() {
 	if r.node == nil || r.fetching || r.stopped != nil {
 		return
 	}
-	if lo, hi, ok := r.log.Wanted(); ok {
-		r.fetching = true
-		r.eff.Read = &Read{Lo: lo, Hi: hi, MaxBytes: readAhead}
+	lo, hi, ok := r.log.Wanted()
+	if !ok {
+		return
 	}
+	most := r.allowance(lo)
+	if most == 0 {
+		r.log.AddWindow(lo, nil) // raft asks again with the next heartbeat
+		return
+	}
+	r.fetching = true
+	r.eff.Read = &Read{Lo: lo, Hi: hi, MaxBytes: most}
 }

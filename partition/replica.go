@@ -40,18 +40,21 @@ type Replica struct {
 	has       included // by snapshot, or the producers at the commit, and so not by applying entries
 	snapped   included // what the newest durable snapshots hold; 0 where there is none
 
-	heir    heir
-	follow  follow
-	quiet   quiet
-	aheadMs int64              // see SetClock
-	voters  []record.ReplicaID // of conf, for views
-	members members
-	trim    trimming
-	clean   cleaning
-	erase   erasing
-	durable lasting
-	damage  error // not nil: an entry can't be read, so this replica does not want to lead
-	snaps   []snapshotSent
+	heir     heir
+	follow   follow
+	quiet    quiet
+	aheadMs  int64              // see SetClock
+	voters   []record.ReplicaID // of conf, for views
+	members  members
+	trim     trimming
+	clean    cleaning
+	erase    erasing
+	durable  lasting
+	damage   error     // not nil: an entry can't be read, so this replica does not want to lead
+	witness  bool      // and it is one that the replay needed
+	ledAt    time.Time // when somebody was last known to lead
+	lastLead uint64    // and who
+	snaps    []snapshotSent
 
 	gather  gather
 	intake  intake
@@ -120,7 +123,7 @@ func (r *Replica) Step(now time.Time, in Input) Effects {
 		return r.eff
 	}
 	if !r.started {
-		r.started = true
+		r.started, r.ledAt = true, now
 		r.startReplay()
 	}
 	r.dispatch(in)
@@ -274,6 +277,7 @@ func (r *Replica) onTick() {
 	r.stepMembers()
 	r.takeLeave()
 	r.countInSync()
+	r.countCopied()
 	r.members.mark = r.commit
 	r.becomeQuiet()
 }
@@ -381,7 +385,8 @@ func (r *Replica) publish() {
 			LeaderReplica: record.ReplicaID(r.lead), Voters: r.voters, InSync: r.follow.inSync, LogStart: start,
 			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones, Aborts: r.producers.Aborts(),
 			HighWatermark: highWatermark, LastStable: r.lastStable(), LogEnd: end, Epochs: r.epochs, Open: r.producers.OpenTransactions(),
-			Erasures: len(r.erase.waiting),
+			Erasures: len(r.erase.waiting), Damaged: r.damage != nil, Witness: r.witness, Copied: r.members.pace.copied,
+			LastLeader: record.ReplicaID(r.lastLead),
 		}, r.commit, r.shown())
 		r.eff.View = r.view
 	}

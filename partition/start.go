@@ -39,6 +39,9 @@ const foundedAt = 1
 
 // openNew starts the log of a new group: behind a written start at index 1, term 1, on all its voters alike.
 func (r *Replica) openNew() error {
+	if r.cfg.RecoveredIn > 0 {
+		r.cfg.Voters = []record.ReplicaID{r.cfg.ID}
+	}
 	for _, id := range r.cfg.Voters {
 		r.conf.Voters = append(r.conf.Voters, uint64(id))
 	}
@@ -47,7 +50,7 @@ func (r *Replica) openNew() error {
 	if err != nil {
 		return fmt.Errorf("encode membership: %w", err)
 	}
-	r.tail = state.Tail{First: 2, Last: 1, LastTerm: 1, Term: 1, Commit: 1, Conf: conf, ConfIndex: 1}
+	r.tail = state.Tail{First: 2, Last: 1, LastTerm: 1, Term: max(1, r.cfg.RecoveredIn), Commit: 1, Conf: conf, ConfIndex: 1}
 	r.log = raftlog.New(r.tail, r.conf, []raftlog.TermStart{{Term: 1, Index: 1}}, 0, r.cfg.MaxTailCacheBytes)
 	r.write.dirty, r.write.sync = true, true
 	r.write.row(RowTerms, raftlog.EncodeTerms(r.log.Terms()))
@@ -70,6 +73,9 @@ func (r *Replica) openJoining() error {
 
 func (r *Replica) openExisting() error {
 	r.tail = r.cfg.Tail
+	if err := r.recover(); err != nil {
+		return err
+	}
 	r.members.index = r.tail.ConfIndex
 	if err := r.conf.Unmarshal(r.tail.Conf); err != nil {
 		return fault.New(fault.CorruptRecord, "membership in the tail row: %w", err)
@@ -203,13 +209,14 @@ func (r *Replica) onLoaded(in Loaded) {
 			r.stale, in.Entries = false, nil
 		}
 		r.log.AddWindow(in.Lo, in.Entries)
+		r.fetched(in.Entries)
 		return
 	}
 	err := in.Err
 	if err == nil {
 		err = r.replayChunk(in.Entries)
 	}
-	if err != nil {
+	if err != nil && !r.replayPast(err) {
 		r.stop(fmt.Errorf("replay replica %d of %s from entry %d: %w", r.cfg.ID, r.cfg.Name, r.replay, err))
 		return
 	}
@@ -310,8 +317,8 @@ func (r *Replica) onReceived(m raftpb.Message) {
 	case m.Type == raftpb.MsgProp, raft.IsLocalMsg(m.Type):
 		r.cfg.Observer.dropped("message of a type that members do not exchange")
 		return
-	case m.Type == raftpb.MsgTimeoutNow && r.aside():
-		r.cfg.Observer.dropped("leadership for a damaged replica")
+	case m.Type == raftpb.MsgTimeoutNow && r.reluctant():
+		r.cfg.Observer.dropped("leadership for a replica that should not lead")
 		return
 	case m.Type == raftpb.MsgSnap && !r.fits(m):
 		r.cfg.Observer.dropped("damaged snapshot")

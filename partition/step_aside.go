@@ -17,24 +17,28 @@ func (r *Replica) onTransferLeader(in TransferLeader) {
 	}
 	to := in.To
 	if to == 0 {
-		to = r.successor()
+		to = r.successor(r.fit)
 	}
 	if to != 0 && to != r.cfg.ID && slices.Contains(r.conf.Voters, uint64(to)) {
 		r.node.TransferLeader(uint64(to))
 	}
 }
 
-// successor is the voter that was heard of lately and has most of the log, or 0.
-func (r *Replica) successor() record.ReplicaID {
-	best, match := uint64(0), uint64(0)
+// successor is the suitable voter that was heard of lately and has most of the log, or 0.
+func (r *Replica) successor(suits func(record.ReplicaID) bool) record.ReplicaID {
+	best, match, progress := uint64(0), uint64(0), r.node.Status().Progress
 	for _, id := range r.conf.Voters { // in order, so that equals are not a matter of luck
-		p := r.node.Status().Progress[id]
-		if id != uint64(r.cfg.ID) && p.RecentActive && p.Match > match {
+		if p := progress[id]; id != uint64(r.cfg.ID) && p.RecentActive && p.Match > match && suits(record.ReplicaID(id)) {
 			best, match = id, p.Match
 		}
 	}
 	return record.ReplicaID(best)
 }
+
+// fit reports whether a replica would take the leadership. Raft takes no proposals while it waits for one that does not.
+func (r *Replica) fit(id record.ReplicaID) bool { return r.cfg.Unfit == nil || !r.cfg.Unfit(id) }
+
+func anybody(record.ReplicaID) bool { return true }
 
 // onDamaged hears from who reads the store.
 func (r *Replica) onDamaged(in Damaged) {
@@ -49,7 +53,7 @@ func (r *Replica) onDamaged(in Damaged) {
 // to send that entry one day. It is healed by being made again from the others.
 func (r *Replica) spoil(err error) {
 	if r.damage == nil {
-		r.damage = err
+		r.damage, r.viewStale = err, true
 		r.cfg.Logger.Error("the log of a replica is damaged", "partition", r.cfg.Name, "replica", uint64(r.cfg.ID),
 			"leads", !r.aside(), "err", err)
 		r.stepAside()
@@ -61,16 +65,42 @@ func (r *Replica) aside() bool {
 	return r.damage != nil && slices.ContainsFunc(r.conf.Voters, func(id uint64) bool { return id != uint64(r.cfg.ID) })
 }
 
-// stepAside hands on the leadership of a damaged replica, or of one whose disk is full; again at each tick, because it may
+// stalled reports whether the disk has owed a write for too long.
+func (r *Replica) stalled() bool {
+	at := slices.IndexFunc(r.writes, func(w issued) bool { return w.Write.Sync && !w.done })
+	return r.cfg.Stall > 0 && at >= 0 && r.now.Sub(r.writes[at].at) >= r.cfg.Stall
+}
+
+// reluctant reports whether this replica should not begin to lead.
+func (r *Replica) reluctant() bool {
+	return r.aside() || len(r.conf.Voters) > 1 && (r.stalled() || !r.fit(r.cfg.ID))
+}
+
+// abstains reports whether this replica keeps from asking for votes: it stays a candidate that nobody hears of until another
+// leads. Where none does, a bad leader is better than none.
+func (r *Replica) abstains() bool {
+	return r.witness || r.reluctant() && (r.cfg.LastResort == 0 || r.now.Sub(r.ledAt) < r.cfg.LastResort)
+}
+
+// stepAside hands on the leadership of a damaged replica, or of one whose disk is full or hangs; again at each tick, because it may
 // fail.
 func (r *Replica) stepAside() {
-	if (r.aside() || r.full != nil && len(r.conf.Voters) > 1) && r.leading && r.node.BasicStatus().LeadTransferee == raft.None {
+	if !r.leading || len(r.conf.Voters) < 2 || r.node.BasicStatus().LeadTransferee != raft.None {
+		return
+	}
+	switch {
+	case r.aside() || r.full != nil:
 		r.onTransferLeader(TransferLeader{})
+	case r.stalled():
+		// Only to one that has more on its disk: else all disks may be slow.
+		progress := r.node.Status().Progress
+		if to := r.successor(r.fit); to != 0 && progress[uint64(to)].Match > progress[uint64(r.cfg.ID)].Match {
+			r.onTransferLeader(TransferLeader{To: to})
+		}
 	}
 }
 
-// solicits reports whether a message asks others to make this replica the leader. A damaged one never sends
-// it: it stays a candidate that nobody hears of until another leads.
+// solicits reports whether a message asks others to make this replica the leader.
 func solicits(m raftpb.Message) bool {
 	return m.Type == raftpb.MsgVote || m.Type == raftpb.MsgPreVote
 }

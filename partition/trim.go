@@ -162,6 +162,9 @@ func (r *Replica) lookAfter(idle time.Duration) {
 
 // askSpans emits the question about the log on the disk when its time has come.
 func (r *Replica) askSpans() {
+	if r.witness {
+		r.trim.lookAt = time.Time{} // it neither trims nor compacts: it does not know what may go
+	}
 	if r.node == nil || r.trim.asked || r.stopped != nil || r.trim.lookAt.IsZero() || r.now.Before(r.trim.lookAt) {
 		return
 	}

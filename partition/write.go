@@ -50,6 +50,7 @@ func (w *building) row(kind uint8, value []byte) {
 type issued struct {
 	Persist
 	term      uint64 // raft's term when it was issued
+	at        time.Time
 	awaited   bool
 	done      bool
 	full      bool // the disk had no room for it
@@ -84,7 +85,7 @@ func (r *Replica) issueWrite() {
 		Sync: sync, Within: within,
 	}}
 	r.eff.Persist = append(r.eff.Persist, p)
-	r.writes = append(r.writes, issued{Persist: p, term: r.term, awaited: w.awaited, responses: w.responses})
+	r.writes = append(r.writes, issued{Persist: p, term: r.term, at: r.now, awaited: w.awaited, responses: w.responses})
 	*w = building{}
 }
 
@@ -117,7 +118,7 @@ func (r *Replica) retry() bool {
 	for i := range r.writes {
 		w := &r.writes[i]
 		r.token++
-		w.Token, w.done, w.full = r.token, false, false
+		w.Token, w.done, w.full, w.at = r.token, false, false, r.now
 		r.eff.Persist = append(r.eff.Persist, w.Persist)
 	}
 	return true

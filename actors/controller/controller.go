@@ -1,10 +1,13 @@
 package controller
 
 import (
+	"cmp"
+	"log/slog"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/supervise"
+	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -36,12 +39,18 @@ type Ports struct {
 
 	// ChangeReplicas asks the leader of a partition, or, for the zero TopicPartition, of the metadata log, to make voters
 	// the replicas that decide about it, and learners those that only get the log; see partition.ChangeMembers. done runs
-	// exactly once, on any goroutine: with nil when the group needs nobody else any more. It does not wait until learners
+	// exactly once, on any goroutine: with the voters when the group needs nobody else any more. It does not wait until learners
 	// have the log. Asking again for the same goes on with it. nil where no replica can live elsewhere: nothing moves.
-	ChangeReplicas func(tp record.TopicPartition, voters, learners []record.ReplicaID, deadline time.Time, done func(error))
-	// MetadataVoters tells which replicas vote about the metadata log, as its leader here has applied it; none where it
-	// does not lead any more. nil leaves the replicas of that log as they are.
-	MetadataVoters func() []record.ReplicaID
+	ChangeReplicas func(tp record.TopicPartition, m partition.ChangeMembers, done func(voters []record.ReplicaID, err error))
+	// Leader tells who leads a partition, 0 for nobody, and the members whose voters keep up. It comes with ChangeReplicas.
+	Leader func(record.TopicPartition) (record.MemberID, []record.MemberID)
+	// TransferLeader asks the leader of a partition to hand over to a replica. It comes with ChangeReplicas.
+	TransferLeader func(record.TopicPartition, record.ReplicaID)
+	// Logger hears what the controller decides by itself. May be nil.
+	Logger *slog.Logger
+	// MetadataVoters tells which replicas vote about the metadata log, as its leader here has applied it, and which of them
+	// keep up; none where it does not lead any more. nil leaves the replicas of that log as they are.
+	MetadataVoters func() (voters, inSync []record.ReplicaID)
 	// Down reports whether the address of a member refuses connections: its process is gone. nil: that is never known.
 	Down func(record.MemberID) bool
 }
@@ -52,7 +61,9 @@ func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Ki
 		Name:    KindName,
 		Restart: restart,
 		New: func(id actors.Identity) actors.Actor {
-			return &shell{p: ports(id), jobs: map[uint64]*job{}, apps: map[string]*hosted{}}
+			s := &shell{p: ports(id), jobs: map[uint64]*job{}, apps: map[string]*hosted{}}
+			s.p.Logger = cmp.Or(s.p.Logger, slog.New(slog.DiscardHandler))
+			return s
 		},
 	}
 }
@@ -145,9 +156,7 @@ func (s *shell) receiveOfSeveral(c actors.Context, m any) {
 	case AlterReplicas:
 		s.alterReplicas(c, m)
 	case RenewReplica:
-		s.single(c, m.Deadline)(s.p.Policy.RenewReplica(s.table(), m.Partition, m.Replica), nil)
-	case ReplaceMember:
-		s.replaceMember(c, m)
+		s.noteDamage(c, m)
 	case OfferTasks:
 		s.offer(c, m)
 	case PauseApp:
@@ -163,6 +172,30 @@ func (s *shell) receiveOfSeveral(c actors.Context, m any) {
 		s.look(c)
 	case asked:
 		s.answered(c, m)
+	case retry:
+		s.tend(c)
+	default:
+		s.receiveOfOperators(c, m)
+	}
+}
+
+// receiveOfOperators takes the requests that change where things live.
+func (s *shell) receiveOfOperators(c actors.Context, m any) {
+	switch m := m.(type) {
+	case ReplaceMember:
+		s.replaceMember(c, m)
+	case ChangeMember:
+		s.changeMember(c, m)
+	case Reassign:
+		s.reassign(c, m)
+	case PinLeader:
+		s.single(c, m.Deadline)(s.p.Policy.PinLeader(s.table(), m.Partition, m.Member), nil)
+	case AlterBalancer:
+		s.alterBalancer(c, m)
+	case DescribeBalancer:
+		s.describeBalancer(c, m)
+	case RecoverPartition:
+		s.single(c, m.Deadline)(s.p.Policy.RecoverPartition(m.Partition, m.Survivor), nil)
 	default:
 		c.Unknown(m)
 	}

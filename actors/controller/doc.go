@@ -12,7 +12,8 @@
 // Where others can join the cluster, it also has a beat of its own:
 //
 //	Here, each second → leases → MarkMember, when somebody goes or comes
-//	table, members → ChangeReplicas → the leader of that log → ReplicasMoved
+//	table, beats → placement.PlanBalance → moves, leader transfers; a member that has left is removed
+//	table, members → placement.Schedule → ChangeReplicas → the leader of that log → ReplicasMoved
 //	OfferTasks, twice a second → placement.Hosting → placement.PlanTasks → ChangeApp
 //
 // All that it does by itself follows from the table and from what members say, so the next controller goes on where this

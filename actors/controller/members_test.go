@@ -67,12 +67,13 @@ func TestClusterOfThree(t *testing.T) {
 				}
 			}
 		}
+		w.pass(100) // the balancer spreads the leaders
 		entries, asks := w.entries(), len(w.since(0))
 		w.pass(100)
 		if w.entries() != entries || len(w.since(0)) != asks {
 			t.Errorf("at rest: %d entries, requests %v", w.entries()-entries, w.since(asks))
 		}
-		if listed := get[MembersListed](t, w.ref, ListMembers{}).Members; len(listed) != 3 || listed[2].FreeBytes != 1000 ||
+		if listed := get[MembersListed](t, w.ref, ListMembers{}).Members; len(listed) != 3 || listed[2].FreeBytes != 1<<30 ||
 			listed[2].Member != 3 || listed[2].Silent != 0 || listed[2].Ahead.Round(time.Minute) != time.Hour {
 			t.Errorf("%+v", listed)
 		}

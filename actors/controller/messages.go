@@ -50,6 +50,8 @@ type RegisterMember struct {
 	Life     uint64           // random number of this run of the process
 	Newest   uint32           // meta.Newest of its build
 	Deadline time.Time
+
+	Listeners string `json:",omitempty"` // see placement.Member
 }
 
 // Here says that a member is there; answered by MembersListed. Each member that others can reach sends it every
@@ -62,13 +64,31 @@ type Here struct {
 	FreeBytes int64 // that the volume of its logs still takes
 	ClockMs   int64 // what its clock says, in ms since 1970
 	Deadline  time.Time
+
+	Report *placement.Report          `json:",omitempty"` // nil from release 0.2.0
+	Copies []Copy                     `json:",omitempty"` // of the moves that it leads
+	Sizes  map[record.ReplicaID]int64 `json:",omitempty"` // in bytes, of its larger logs; only now and then
+}
+
+// Copy is how far the new replicas of a partition have come, in entries.
+type Copy struct {
+	Partition   record.TopicPartition
+	Done, Total uint64
 }
 
 // ListMembers asks what this controller has heard of the members; answered by MembersListed.
 type ListMembers struct{}
 
 // MembersListed answers ListMembers, ascending by member. Who was not heard of since the controller began is not in it.
-type MembersListed struct{ Members []MemberState }
+type MembersListed struct {
+	Members []MemberState
+
+	Voters, InSync []record.MemberID   `json:",omitempty"` // of the metadata log
+	Stalled        []MoveState         `json:",omitempty"` // the first moves that make no progress
+	StalledTotal   int                 `json:",omitempty"`
+	Blocked        []placement.Blocked `json:",omitempty"` // the first replicas that have to move, and cannot
+	BlockedTotal   int                 `json:",omitempty"`
+}
 
 // MemberState is what a member said last.
 type MemberState struct {
@@ -76,6 +96,8 @@ type MemberState struct {
 	Silent    time.Duration // since then
 	FreeBytes int64         // that the volume of its logs still takes
 	Ahead     time.Duration // of its clock before the controller's, with the way of the message
+
+	Report *placement.Report `json:",omitempty"`
 }
 
 // CreateTopics asks for topics; answered by TopicsCreated. With ValidateOnly nothing is made. A name that
@@ -152,8 +174,8 @@ type AlterReplicas struct {
 // ReplicasAltered answers AlterReplicas: one error, or nil, for each topic of the request.
 type ReplicasAltered struct{ Errs []error }
 
-// RenewReplica says that a replica has lost its log, and asks for a new one in its place; answered by Done. Repeating it is no
-// fault.
+// RenewReplica says that a replica has lost its log, and asks for a new one in its place; answered by Done. Only release
+// 0.2.0 sends it: later builds report damage with each beat.
 type RenewReplica struct {
 	Partition record.TopicPartition
 	Replica   record.ReplicaID
@@ -161,7 +183,8 @@ type RenewReplica struct {
 }
 
 // ReplaceMember asks for the replicas of a member, which is dead or is to go, to live on New, or on all others where that is 0;
-// answered by Done as soon as that is decided. See placement.Replace for what stays. Error: fault.InvalidReplicaAssignment.
+// answered by Done as soon as that is decided. It is ChangeMember with Replace, as release 0.2.0 sends it.
+// Error: fault.InvalidReplicaAssignment.
 type ReplaceMember struct {
 	Old, New record.MemberID
 	Deadline time.Time

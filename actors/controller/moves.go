@@ -1,10 +1,13 @@
 package controller
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -12,15 +15,16 @@ import (
 
 // How moves are carried out.
 const (
-	// MaxMoves is how many partitions move at a time. Each copies a whole log, from disks and over links that clients use.
-	MaxMoves = 4
 	// maxRaised is how many topics get more replicas with one beat. All of them would fill the log with one burst.
 	maxRaised = 100
 	// askWithin is how long one request for other replicas waits. Copying a log may take longer: then it is asked for
 	// again, and the leader has gone on meanwhile.
 	askWithin = time.Minute
-	// askPause is how long a request that failed rests: most often the log has no leader for a moment.
-	askPause = 5 * time.Second
+	// A request that failed rests, twice as long each time: most often the log has no leader for a moment.
+	leastPause = 100 * time.Millisecond
+	mostPause  = 5 * time.Second
+	// StalledAfter is how long a move may make no progress before it is reported.
+	StalledAfter = time.Minute
 )
 
 // asks are the requests for other replicas, by partition.
@@ -28,31 +32,43 @@ type asks map[record.TopicPartition]*replicaAsk
 
 // replicaAsk is one of them. While it is open the leader works on it, or it is being noted in the table that it has.
 type replicaAsk struct {
-	voters, learners []record.ReplicaID
-	number           uint64 // tells the answer from those to requests before
-	open, done       bool
-	rests            time.Time // until then
+	partition.ChangeMembers
+	number     uint64 // tells the answer from those to requests before
+	open, done bool
+	pause      time.Duration
+	rests      time.Time // until then
+	err        error     // of the last answer
+
+	copied   Copy
+	advanced time.Time // when the move began, or last came further
 }
 
 // asked is the answer.
 type asked struct {
 	tp     record.TopicPartition
 	number uint64
+	voters []record.ReplicaID
 	err    error
 }
 
-// waits reports whether the same has been asked for, and there is nothing to do at the moment.
-func (a *replicaAsk) waits(now time.Time, voters, learners []record.ReplicaID) bool {
-	return a != nil && slices.Equal(a.voters, voters) && slices.Equal(a.learners, learners) && (a.open || now.Before(a.rests))
+// retry says that a request has rested.
+type retry struct{}
+
+// is reports whether this was asked for, at whatever rate.
+func (a *replicaAsk) is(m partition.ChangeMembers) bool {
+	return a != nil && slices.Equal(a.Voters, m.Voters) && slices.Equal(a.Learners, m.Learners) && a.Cancel == m.Cancel
 }
 
-func (a asks) open() (n int) {
-	for tp, ask := range a {
-		if ask.open && tp != (record.TopicPartition{}) {
-			n++
-		}
+// waits reports whether the same has been asked for, and there is nothing to do at the moment.
+func (a *replicaAsk) waits(now time.Time, m partition.ChangeMembers) bool {
+	return a.is(m) && (a.open && a.Rate == m.Rate || now.Before(a.rests))
+}
+
+func (a *replicaAsk) advance(now time.Time, is Copy) {
+	if is.Done != a.copied.Done {
+		a.advanced = now
 	}
-	return n
+	a.copied = is
 }
 
 // moveMetadata has the replicas of the metadata log follow the members.
@@ -60,24 +76,26 @@ func (s *shell) moveMetadata(c actors.Context, t *placement.Table) {
 	if s.p.ChangeReplicas == nil || s.p.MetadataVoters == nil {
 		return
 	}
-	now := slices.Sorted(slices.Values(s.p.MetadataVoters()))
+	voting, _ := s.p.MetadataVoters()
+	now := slices.Sorted(slices.Values(voting))
 	if len(now) == 0 {
 		return // the log has no leader here any more
 	}
 	voters, learners := placement.MetadataReplicas(t, now, func(m record.MemberID) bool {
-		return s.tending.leases.Silent(c.Now(), m) >= placement.LongAway
+		return s.tending.leases.Absent(c.Now(), t.Members[m]) >= placement.LongAway
 	})
 	a, same := s.tending.asks[record.TopicPartition{}], slices.Equal(now, voters)
+	m := partition.ChangeMembers{Voters: voters, Learners: learners}
 	switch {
 	case a == nil && same && len(learners) == 0:
-	case a != nil && a.done && same && slices.Equal(a.learners, learners):
-	case a.waits(c.Now(), voters, learners):
+	case a != nil && a.done && same && a.is(m):
+	case a.waits(c.Now(), m):
 	default:
-		s.ask(c, record.TopicPartition{}, voters, learners)
+		s.ask(c, record.TopicPartition{}, m)
 	}
 }
 
-// moveReplicas begins what the table wants to live elsewhere, as far as MaxMoves allows.
+// moveReplicas carries out what the table wants to live elsewhere, as far as the members have slots for it.
 func (s *shell) moveReplicas(c actors.Context, t *placement.Table) {
 	d := s.tending
 	if s.p.ChangeReplicas == nil {
@@ -91,30 +109,36 @@ func (s *shell) moveReplicas(c actors.Context, t *placement.Table) {
 			}
 		}
 	}
-	open := d.asks.open()
-	for _, tp := range d.moving {
-		_, p, _ := t.Partition(tp)
-		a, voters := d.asks[tp], idsOf(p.Next)
-		if a.waits(c.Now(), voters, nil) {
-			continue
+	begun := func(tp record.TopicPartition) bool { return d.asks[tp] != nil }
+	for _, m := range placement.Schedule(t, d.moving, begun, s.leaderOf) {
+		_, p, _ := t.Partition(m.Partition)
+		want := partition.ChangeMembers{Voters: idsOf(p.Next), Rate: m.Rate}
+		if p.Cancelled {
+			want = partition.ChangeMembers{Cancel: true}
 		}
-		if a == nil || !a.open { // else others are wished for meanwhile: it keeps its place
-			if open == MaxMoves {
-				continue
-			}
-			open++
+		if !d.asks[m.Partition].waits(c.Now(), want) {
+			s.ask(c, m.Partition, want)
 		}
-		s.ask(c, tp, voters, nil)
 	}
 }
 
-func (s *shell) ask(c actors.Context, tp record.TopicPartition, voters, learners []record.ReplicaID) {
+func (s *shell) leaderOf(tp record.TopicPartition) record.MemberID {
+	leader, _ := s.p.Leader(tp)
+	return leader
+}
+
+func (s *shell) ask(c actors.Context, tp record.TopicPartition, m partition.ChangeMembers) {
 	s.lastAsk++
-	number, post := s.lastAsk, c.Post()
-	s.tending.asks[tp] = &replicaAsk{voters: voters, learners: learners, number: number, open: true}
-	s.p.ChangeReplicas(tp, slices.Clone(voters), slices.Clone(learners), c.Now().Add(askWithin), func(err error) {
-		post(asked{tp, number, err})
-	})
+	a, post := s.tending.asks[tp], c.Post()
+	if !a.is(m) {
+		a = &replicaAsk{advanced: c.Now()}
+		s.tending.asks[tp] = a
+	}
+	m.Deadline = c.Now().Add(askWithin)
+	a.ChangeMembers, a.number, a.open, a.done = m, s.lastAsk, true, false
+	number := a.number
+	m.Voters, m.Learners = slices.Clone(m.Voters), slices.Clone(m.Learners)
+	s.p.ChangeReplicas(tp, m, func(voters []record.ReplicaID, err error) { post(asked{tp, number, voters, err}) })
 }
 
 func (s *shell) answered(c actors.Context, m asked) {
@@ -126,26 +150,64 @@ func (s *shell) answered(c actors.Context, m asked) {
 		return // something else was asked for meanwhile
 	}
 	if m.err != nil || m.tp == (record.TopicPartition{}) {
-		a.settle(c.Now(), m.err)
-		s.tend(c)
+		s.settleAsk(c, a, m.err)
 		return
 	}
-	moved := []step{{command: s.p.Policy.ReplicasMoved(m.tp, a.voters)}}
-	s.propose(c, moved, c.Now().Add(tendWithin), func(c actors.Context, steps []step) {
-		a.settle(c.Now(), steps[0].err)
-		s.tend(c)
+	moved := s.p.Policy.ReplicasMoved(m.tp, a.Voters)
+	if a.Cancel {
+		moved = s.p.Policy.MoveCancelled(m.tp, m.voters)
+	}
+	s.propose(c, []step{{command: moved}}, c.Now().Add(tendWithin), func(c actors.Context, steps []step) {
+		s.settleAsk(c, a, steps[0].err)
 	})
 }
 
-func (a *replicaAsk) settle(now time.Time, err error) {
-	if a.open, a.done = false, err == nil; err != nil {
-		a.rests = now.Add(askPause)
+func (s *shell) settleAsk(c actors.Context, a *replicaAsk, err error) {
+	if a.open, a.done, a.err = false, err == nil, err; err != nil {
+		a.pause = min(max(2*a.pause, leastPause), mostPause)
+		a.rests = c.Now().Add(a.pause)
+		c.After(a.pause, retry{})
 	}
+	s.tend(c)
+}
+
+// underWay describes the moves of the table.
+func (s *shell) underWay(now time.Time, t *placement.Table) (all []MoveState) {
+	d := s.tending
+	for _, tp := range d.moving {
+		_, p, _ := t.Partition(tp)
+		if len(p.Next) == 0 {
+			continue
+		}
+		m := MoveState{
+			Partition: tp, From: placement.MembersOf(p.Replicas), To: placement.MembersOf(p.Next), Reason: d.reasons[tp], Bytes: d.size(t, tp),
+		}
+		a := d.asks[tp]
+		if a != nil {
+			m.Done, m.Total, m.Stalled = a.copied.Done, a.copied.Total, now.Sub(a.advanced) >= StalledAfter
+		}
+		away := slices.IndexFunc(p.Incoming(), func(r placement.Replica) bool { return t.Members[r.Member].Away })
+		switch {
+		case s.leaderOf(tp) == 0:
+			m.Waits = "the partition has no leader"
+		case p.Cancelled:
+			m.Waits = "it is being cancelled"
+		case away >= 0:
+			m.Waits = fmt.Sprintf("node %d is away", p.Incoming()[away].Member)
+			m.Stalled = d.leases.Absent(now, t.Members[p.Incoming()[away].Member]) >= StalledAfter
+		case a == nil:
+			m.Waits = "other moves go first"
+		case m.Stalled:
+			m.Waits = "its new replicas do not take the log"
+		}
+		all = append(all, m)
+	}
+	return all
 }
 
 // raise plans more replicas for topics whose number nobody named. Where there is nothing to do, it looks again when the
 // table has changed.
-func (s *shell) raise(t *placement.Table) (steps []step) {
+func (s *shell) raise(_ time.Time, t *placement.Table) (steps []step) {
 	if t == s.tending.raised {
 		return nil
 	}
@@ -169,24 +231,6 @@ func (s *shell) movesByTopic(t *placement.Table, moves []placement.Move) (steps 
 	return steps
 }
 
-// replaceMember plans the replicas of a member elsewhere. Where some of it fails, asking again does the rest.
-func (s *shell) replaceMember(c actors.Context, m ReplaceMember) {
-	asker, t := c.Asker(), s.table()
-	if err := placement.CheckReplace(t, m.Old, m.New); err != nil {
-		c.Reply(err)
-		return
-	}
-	s.propose(c, s.movesByTopic(t, placement.Replace(t, m.Old, m.New)), m.Deadline, func(c actors.Context, steps []step) {
-		for _, err := range errsOf(steps) {
-			if err != nil {
-				c.ReplyTo(asker, err)
-				return
-			}
-		}
-		c.ReplyTo(asker, Done{})
-	})
-}
-
 func (s *shell) alterReplicas(c actors.Context, m AlterReplicas) {
 	table, asker := s.table(), c.Asker()
 	twice := repeated(m.Topics, func(r meta.ReplicaChange) any { return r.Topic })
@@ -204,6 +248,70 @@ func (s *shell) alterReplicas(c actors.Context, m AlterReplicas) {
 	s.propose(c, steps, m.Deadline, func(c actors.Context, steps []step) {
 		c.ReplyTo(asker, ReplicasAltered{errsOf(steps)})
 		s.tend(c)
+	})
+}
+
+// cancelling is a request that is answered when the moves that it has cancelled are over: whoever asks moves them again at once.
+type cancelling struct {
+	asker      actors.Asker
+	answer     ReplicasAltered
+	partitions []record.TopicPartition
+	until      time.Time
+}
+
+// cancelWithin is how long the answer waits for that. A partition without a leader takes longer.
+const cancelWithin = 3 * time.Second
+
+// reassign has one change for each topic, and leaves out of it the partitions that are refused.
+func (s *shell) reassign(c actors.Context, m Reassign) {
+	t, errs := s.table(), make([]error, len(m.Partitions))
+	plans := map[string]map[record.Partition][]record.MemberID{}
+	wait, check := cancelling{asker: c.Asker(), answer: ReplicasAltered{errs}}, placement.NewReassigner(t)
+	for i, r := range m.Partitions {
+		topic, err := meta.Find(t, meta.TopicRef{Name: r.Topic})
+		if errs[i] = err; err == nil && r.Members != nil {
+			errs[i] = check(topic, r.Partition, r.Members)
+		}
+		if errs[i] != nil {
+			continue
+		}
+		if plans[r.Topic] == nil {
+			plans[r.Topic] = map[record.Partition][]record.MemberID{}
+		}
+		plans[r.Topic][r.Partition] = r.Members
+		wait.partitions = append(wait.partitions, record.TopicPartition{Topic: topic.ID, Partition: r.Partition})
+	}
+	topics := slices.Sorted(maps.Keys(plans))
+	steps := make([]step, len(topics))
+	for i, name := range topics {
+		steps[i].command, steps[i].err = s.p.Policy.AlterReplicas(t, meta.ReplicaChange{Topic: name, Assignment: plans[name]})
+	}
+	s.propose(c, steps, m.Deadline, func(c actors.Context, steps []step) {
+		for i, r := range m.Partitions {
+			if at, ok := slices.BinarySearch(topics, r.Topic); ok && errs[i] == nil {
+				errs[i] = steps[at].err
+			}
+		}
+		if s.tending == nil {
+			c.ReplyTo(wait.asker, wait.answer)
+			return
+		}
+		wait.until = c.Now().Add(cancelWithin)
+		s.tending.cancelling = append(s.tending.cancelling, wait)
+		s.tend(c)
+	})
+}
+
+func (s *shell) answerCancels(c actors.Context, t *placement.Table) {
+	s.tending.cancelling = slices.DeleteFunc(s.tending.cancelling, func(w cancelling) bool {
+		if c.Now().Before(w.until) && slices.ContainsFunc(w.partitions, func(tp record.TopicPartition) bool {
+			_, p, _ := t.Partition(tp)
+			return p.Cancelled
+		}) {
+			return false
+		}
+		c.ReplyTo(w.asker, w.answer)
+		return true
 	})
 }
 

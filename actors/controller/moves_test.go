@@ -53,32 +53,29 @@ func TestMoveOutlivesItsController(t *testing.T) {
 	})
 }
 
-// Goal: few partitions move at a time, what fails is tried again with pauses and does not keep others back for ever, and all get
-// there. Method: more partitions than that, with leaders that are slow, then missing, then there.
+// Goal: a member sends few copies at a time, what fails is tried again with pauses, and all get there. Method: more partitions than
+// there are slots, with leaders that are slow, then fail, then work.
 func TestMovesAreFew(t *testing.T) {
 	inFour(t, func(w *world) {
-		w.create("t", 3*MaxMoves, 1)
+		w.create("t", 12, 1)
 		w.hold(true, nil)
 		asks := len(w.since(0))
 		if err := w.alter(meta.ReplicaChange{Topic: "t", Replicas: 3}); err != nil {
 			t.Fatal(err)
 		}
-		if w.pass(30); len(w.since(asks)) != MaxMoves {
-			t.Errorf("%d moves at a time", len(w.since(asks)))
+		w.pass(30)
+		begun, from := w.since(asks), map[record.MemberID]bool{}
+		for _, tp := range begun {
+			leader, _ := w.leader(tp)
+			from[leader] = true
+		}
+		if len(slices.Compact(slices.SortedFunc(slices.Values(begun), byNumber))) != len(from) { // each takes both slots of its leader
+			t.Errorf("%v move at a time", begun)
 		}
 		w.hold(false, errNoLeader)
 		w.pass(20)
-		tried := map[record.TopicPartition]int{}
-		for _, tp := range w.since(asks) {
-			tried[tp]++
-		}
-		for tp, n := range tried {
-			if n < 2 || n > 6 {
-				t.Errorf("%v was tried %d times", tp, n)
-			}
-		}
-		if len(tried) != 3*MaxMoves || len(placement.Moving(w.table())) != 3*MaxMoves {
-			t.Errorf("%d were tried, %d move", len(tried), len(placement.Moving(w.table())))
+		if n := w.asked(begun[0]); n < 3 || n > 15 {
+			t.Errorf("%v was tried %d times", begun[0], n)
 		}
 		w.hold(false, nil)
 		if w.pass(10); len(placement.Moving(w.table())) != 0 {
@@ -86,6 +83,8 @@ func TestMovesAreFew(t *testing.T) {
 		}
 	})
 }
+
+func byNumber(a, b record.TopicPartition) int { return int(a.Partition - b.Partition) }
 
 // Goal: a wish that changes on the way counts at once, a late answer to the old one does not, and a topic that goes takes its moves
 // with it. Method: two wishes for one partition that is held, then the topic is deleted while it moves.
@@ -168,7 +167,7 @@ func TestAlterReplicas(t *testing.T) {
 			}
 		}
 		bad := fault.InvalidReplicationFactor
-		for replicas, code := range map[int]fault.Code{0: bad, 2: bad, 3: fault.None, -1: fault.None} {
+		for replicas, code := range map[int]fault.Code{0: bad, 5: bad, 2: fault.None, 3: fault.None, -1: fault.None} {
 			if err := w.alter(meta.ReplicaChange{Topic: "t", Replicas: replicas}); fault.CodeOf(err) != code || w.table() != table {
 				t.Errorf("%d replicas: %v", replicas, err)
 			}

@@ -5,10 +5,35 @@ import (
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // PresenceKind is the name of the kind that tells the controller that a member is there.
 const PresenceKind = "presence"
+
+// PresenceName is the name of its one activation on each member.
+const PresenceName = "member"
+
+// Probe asks the presence of a member how that is at this moment; answered by Probed. The last beat may be a second old, and its
+// sender dead.
+type Probe struct {
+	Log *record.TopicPartition // also how far its replica of this partition has come
+}
+
+// Probed answers Probe.
+type Probed struct {
+	FreeBytes int64
+	Report    placement.Report
+	Log       *LogState // nil without a replica that has a log
+}
+
+// LogState is the end of a replica's log.
+type LogState struct {
+	Replica        record.ReplicaID
+	Term, LastTerm uint64 // the newest that it knows of, and that of its last entry
+	End            record.Offset
+	Damaged        bool
+}
 
 // PresencePorts is what it works with. Its functions are called in Receive and must not block.
 type PresencePorts struct {
@@ -16,6 +41,8 @@ type PresencePorts struct {
 	Here func(done func(error))
 	// Refused is told when the controller takes this member for a copy of itself.
 	Refused func(error)
+	// Probe answers the message of that name.
+	Probe func(Probe) Probed
 }
 
 // Presence makes the kind. A beat that is not answered is not repeated: the next one is due in a second.
@@ -40,6 +67,8 @@ func (s *presence) Receive(c actors.Context, m any) {
 		post := c.Post()
 		s.p.Here(func(err error) { post(answered{err}) })
 		c.After(placement.Beat, beat{})
+	case Probe:
+		c.Reply(s.p.Probe(m))
 	case answered:
 		if fault.CodeOf(m.err) == fault.FencedInstanceID {
 			s.p.Refused(m.err)

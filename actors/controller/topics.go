@@ -20,6 +20,9 @@ func (s *shell) createTopics(c actors.Context, m CreateTopics) {
 		planned, err := s.p.Policy.CreateTopic(table, n)
 		steps[i].err = err
 		made[i].Config, made[i].Partitions, made[i].Replicas = planned.Config, planned.Partitions, planned.Replicas
+		if err == nil && !m.ValidateOnly && n.Wanted.Replicas == 2 {
+			s.p.Logger.Info("topic gets 3 replicas instead of 2: it takes three to survive the failure of one", "topic", n.Name)
+		}
 		if !m.ValidateOnly {
 			steps[i].command, steps[i].partitions = planned.Command, int(planned.Partitions)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/supervise"
+	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -63,15 +64,29 @@ func (w *world) ports(id actors.Identity) Ports {
 	p := w.log.ports(id)
 	p.Policy.Defaults.Replicas = 0
 	p.ChangeReplicas = w.change
-	p.MetadataVoters = func() []record.ReplicaID {
+	p.Leader = w.leader
+	p.TransferLeader = func(record.TopicPartition, record.ReplicaID) {}
+	p.MetadataVoters = func() (voters, inSync []record.ReplicaID) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		return w.voters[metadataLog]
+		return w.voters[metadataLog], w.voters[metadataLog]
 	}
 	return p
 }
 
-func (w *world) change(tp record.TopicPartition, voters, learners []record.ReplicaID, _ time.Time, done func(error)) {
+// leader is the first replica whose member is there.
+func (w *world) leader(tp record.TopicPartition) (record.MemberID, []record.MemberID) {
+	t := w.table()
+	_, p, _ := t.Partition(tp)
+	there := slices.DeleteFunc(placement.MembersOf(p.Replicas), func(m record.MemberID) bool { return t.Members[m].Away })
+	if len(there) == 0 {
+		return 0, nil
+	}
+	return there[0], there
+}
+
+func (w *world) change(tp record.TopicPartition, m partition.ChangeMembers, done func([]record.ReplicaID, error)) {
+	voters, learners := m.Voters, m.Learners
 	w.mu.Lock()
 	w.requests = append(w.requests, tp)
 	finish := func(err error) {
@@ -80,7 +95,7 @@ func (w *world) change(tp record.TopicPartition, voters, learners []record.Repli
 			w.voters[tp], w.learners[tp] = voters, learners
 		}
 		w.mu.Unlock()
-		done(err)
+		done(voters, err)
 	}
 	fail, held := w.fail, w.held
 	if held {
@@ -147,7 +162,7 @@ func (w *world) start(m record.MemberID, metadata record.ReplicaID, start uint64
 	w.t.Helper()
 	is := RegisterMember{ID: m, Link: fmt.Sprintf("a:%d", m), Metadata: metadata, Start: start, Life: start + 100, Newest: meta.Newest}
 	get[Done](w.t, w.ref, is)
-	w.members[m] = Here{Member: m, Start: is.Start, Life: is.Life, FreeBytes: 1000}
+	w.members[m] = Here{Member: m, Start: is.Start, Life: is.Life, FreeBytes: 1 << 30}
 }
 
 // join brings a member into the cluster.

@@ -109,6 +109,9 @@ func (s *shell) Receive(c actors.Context, m any) {
 }
 
 func (s *shell) change(c actors.Context, l Lead) {
+	if is, leads := s.mine[l.Partition]; leads && l.Epoch == record.NoEpoch && l.Replica != 0 && l.Replica != is.Replica {
+		return // a damaged replica, whose successor on this member leads
+	}
 	if l.Epoch == record.NoEpoch {
 		delete(s.mine, l.Partition)
 	} else {

@@ -65,12 +65,12 @@ func (h *hub) visit(g *Greeting) (*Visit, error) {
 	if g.Lane >= Lanes {
 		return nil, fmt.Errorf("member %d begins lane %d, there are %d", g.Member, g.Lane, Lanes)
 	}
+	if err := h.admits(h.peerOf(g, 0)); err != nil { // first: a member that was removed is no peer, and has to hear why
+		return nil, notAdmitted{err}
+	}
 	p := h.peer(record.MemberID(g.Member))
 	if p == nil {
 		return nil, stranger(g, h.o.Member)
-	}
-	if err := h.admits(h.peerOf(g, 0)); err != nil {
-		return nil, notAdmitted{err}
 	}
 	s, err := p.enter(g)
 	if err != nil {

@@ -29,7 +29,7 @@ func (b *Broker) admit(t *placement.Topic, frame []byte) error {
 		if len(batch) > t.Config.MaxMessageBytes {
 			return fault.New(fault.RecordTooLarge, "a batch of %d bytes is over max.message.bytes=%d of topic %q",
 				len(batch), t.Config.MaxMessageBytes, t.Name).
-				WithHint("send smaller batches, or raise max.message.bytes of the topic")
+				WithHint("%s", smallerBatches(t))
 		}
 		if err := admitHeader(t, batch); err != nil {
 			return err
@@ -40,6 +40,14 @@ func (b *Broker) admit(t *placement.Topic, frame []byte) error {
 		rest = tail
 	}
 	return nil
+}
+
+// smallerBatches is the hint for a batch above the limit of its topic.
+func smallerBatches(t *placement.Topic) string {
+	if t.Config.MaxMessageBytes >= config.MaxMaxMessageBytes {
+		return "send smaller batches: no topic takes larger ones, whatever its max.message.bytes says"
+	}
+	return "send smaller batches, or raise max.message.bytes of the topic"
 }
 
 // admitHeader checks what the header of a batch says. Only a wrong checksum is called damage: whoever hears

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/traffic"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -74,6 +75,12 @@ type Config struct {
 	// LeaderOf finds the actor of the replica that leads a partition, on whichever member.
 	LeaderOf func(record.TopicPartition) (actors.Ref, bool)
 
+	// Probe asks a member, this one too, how it is at this moment. done runs exactly once. Nil: only the controller is asked.
+	Probe func(m record.MemberID, p controller.Probe, deadline time.Time, done func(controller.Probed, error))
+
+	// Serves reports whether readers may be sent to a replica on another member. Nil: to none.
+	Serves func(placement.Replica) bool
+
 	// Volume is where the logs are, the size of its volume and what may still be written there in bytes, -1 where
 	// nobody knows. It may block.
 	Volume func() (path string, total, usable int64)
@@ -119,8 +126,19 @@ func (b *Broker) Leader(_ Who, ref TopicRef, p record.Partition) Leadership {
 	if err != nil || int(p) >= len(t.Partitions) || p < 0 {
 		return Leadership{}
 	}
-	tp := record.TopicPartition{Topic: t.ID, Partition: p}
-	all := t.Partitions[p].All()
+	if l := b.leadership(record.TopicPartition{Topic: t.ID, Partition: p}, t.Partitions[p].All()); l.Known {
+		return l
+	}
+	for _, r := range t.Partitions[p].Replicas {
+		if m := b.Table().Members[r.Member]; m != nil && !m.Away {
+			return Leadership{Member: r.Member, Epoch: record.NoEpoch, Known: true}
+		}
+	}
+	return Leadership{}
+}
+
+// leadership is who is known to lead a log with these replicas: by the replica here, or by what the leader has told.
+func (b *Broker) leadership(tp record.TopicPartition, all []placement.Replica) Leadership {
 	told, known := b.c.Directory.Elsewhere(tp)
 	if r, ok := b.c.Directory.Replica(tp); ok {
 		if v := r.View.Load(); v != nil && (!known || v.Epoch > told.Epoch) {
@@ -131,21 +149,26 @@ func (b *Broker) Leader(_ Who, ref TopicRef, p record.Partition) Leadership {
 			}
 		}
 	}
-	if known {
-		return told
+	return told
+}
+
+// LeaderOfLog is who leads a partition, 0 where nobody is known to, and the members whose voters keep up.
+func (b *Broker) LeaderOfLog(tp record.TopicPartition) (record.MemberID, []record.MemberID) {
+	all := b.Table().ReplicasOfLog(tp)
+	switch l := b.leadership(tp, all); {
+	case !l.Known:
+		return 0, nil
+	case l.InSync == nil: // it is alone, or has only just been elected
+		return l.Member, []record.MemberID{l.Member}
+	default:
+		return l.Member, l.InSync
 	}
-	for _, r := range t.Partitions[p].Replicas {
-		if m := b.Table().Members[r.Member]; m != nil && !m.Away {
-			return Leadership{Member: r.Member, Epoch: record.NoEpoch, Known: true}
-		}
-	}
-	return Leadership{}
 }
 
 // membersOf is where replicas live.
 func membersOf(all []placement.Replica, ids []record.ReplicaID) (on []record.MemberID) {
 	for _, r := range all {
-		if slices.Contains(ids, r.ID) {
+		if slices.Contains(ids, r.ID) && !slices.Contains(on, r.Member) {
 			on = append(on, r.Member)
 		}
 	}
@@ -187,6 +210,9 @@ func (b *Broker) view(name string, id record.TopicID, p record.Partition, epoch 
 			WithHint("retry in a moment")
 	}
 	switch {
+	case v.Witness:
+		return nil, r, fault.New(fault.NotLeader, "the replica of %s/%d on this member is damaged", t.Name, p).
+			WithHint("refresh the metadata and ask the leader")
 	case epoch == record.NoEpoch || epoch == v.Epoch:
 		return v, r, nil
 	case epoch < v.Epoch:

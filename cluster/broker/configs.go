@@ -41,7 +41,7 @@ func (b *Broker) describe(r ConfigResource) ([]config.Entry, error) {
 		if err := b.isSelf(r.Name); err != nil {
 			return nil, err
 		}
-		return b.c.MemberConfig(), nil
+		return append(b.c.MemberConfig(), b.throttles()...), nil
 	}
 	return nil, noConfig(r.Type)
 }
@@ -55,8 +55,8 @@ func (b *Broker) isSelf(name string) error {
 		WithHint("ask the member whose configuration it is")
 }
 
-// AlterConfigs implements Port. Only topics have something that can change: a member's configuration is read
-// when it starts. What asks for no change of it is done.
+// AlterConfigs implements Port. Of a member only the throttles of moves can change: the rest of its
+// configuration is read when it starts. What asks for no change of it is done.
 func (b *Broker) AlterConfigs(_ Who, a []AlterConfig, validateOnly bool, deadline time.Time,
 	done func([]AlteredConfig)) {
 	out := make([]AlteredConfig, len(a))
@@ -69,8 +69,9 @@ func (b *Broker) AlterConfigs(_ Who, a []AlterConfig, validateOnly bool, deadlin
 			at = append(at, i)
 		}
 	}
+	throttle := func() { b.throttle(a, out, validateOnly, deadline, func() { done(out) }) }
 	if len(at) == 0 {
-		done(out)
+		throttle()
 		return
 	}
 	ask(b, deadline, m, func(altered controller.TopicsAltered, err error) {
@@ -79,7 +80,7 @@ func (b *Broker) AlterConfigs(_ Who, a []AlterConfig, validateOnly bool, deadlin
 				out[i].Err = altered.Errs[n]
 			}
 		}
-		done(out)
+		throttle()
 	})
 }
 
@@ -96,6 +97,9 @@ func (b *Broker) alterable(r AlterConfig) error {
 		entries := b.c.MemberConfig()
 		for _, op := range r.Ops {
 			same := func(e config.Entry) bool { return e.Key == op.Key && op.Value != nil && e.Value == *op.Value }
+			if isThrottle(op.Key) && r.Name != "" {
+				continue
+			}
 			if op.Verb != config.Delete && (op.Verb != config.Set || !slices.ContainsFunc(entries, same)) {
 				return fault.New(fault.InvalidRequest, "the configuration of a member cannot change while it runs: %q", op.Key).
 					WithHint("change its file, environment or flags, and restart it; topics have keys of their own")

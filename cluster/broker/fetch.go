@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"slices"
 	"sync/atomic"
 
 	"github.com/millstream-io/millstream/actors/replica"
@@ -67,7 +68,7 @@ func (r *read) attempt() {
 		replicas[i] = at
 		if err == nil {
 			views[i] = r.visible(v)
-			err = inRange(views[i], p, r.f.Near)
+			err = inRange(views[i], p, r.f.Near || r.f.Rack != "" && r.b.follows(v, p))
 			if beyondLeader(v, p.From) {
 				refusal, asked := r.confirmed[i]
 				if err = cmp.Or(refusal, err); !asked {
@@ -79,7 +80,12 @@ func (r *read) attempt() {
 		if err != nil {
 			out[i].Err = err
 		}
-		if out[i].Diverging != nil || out[i].Err != nil {
+		if r.f.Rack != "" && out[i].Diverging == nil && out[i].Err == nil {
+			out[i].Preferred = r.b.inRack(v, p, r.f.Rack, r.f.Listener)
+		} else if r.f.Rack != "" && v != nil && fault.CodeOf(out[i].Err) == fault.NotLeader {
+			out[i].Preferred = r.b.lastLeader(v, p)
+		}
+		if out[i].Diverging != nil || out[i].Err != nil || out[i].Preferred != 0 {
 			views[i], refused = nil, true
 		}
 	}
@@ -286,7 +292,7 @@ func (r *read) wait(views []*segment.View, replicas []Replica, got int) {
 		}
 		m := replica.Watch{
 			ID: w.watches[i].id, From: max(p.From, w.watches[i].from), MinBytes: need, Deadline: r.f.Deadline,
-			Near: r.f.Near, Committed: r.f.ReadCommitted,
+			Near: r.f.Near || r.f.Rack != "", Committed: r.f.ReadCommitted,
 		}
 		w.watches[i].at.Ref.Ask(r.f.Deadline, m, func(answer any, err error) {
 			_, err = replyOf(answer, err)
@@ -367,6 +373,7 @@ func answer(v *segment.View, p FetchPartition, err error) FetchedPartition {
 // inRange refuses an offset that the log does not have. Behind the watermark but within the log a reader
 // waits: an out-of-range answer would make it start over.
 func inRange(v *segment.View, p FetchPartition, near bool) error {
+	near = near && v.LeaderReplica != 0 && slices.Contains(v.Voters, v.Replica) // else nothing may come for long
 	if !v.Leader && v.LeaderReplica != v.Replica && p.From >= v.HighWatermark && (!near || p.From > v.LogEnd) {
 		// It may lag behind, and nobody knows for how long: who waits, waits at the leader.
 		return fault.New(fault.NotLeader, "this member does not lead partition %d, and has nothing from offset %d on", p.Partition,

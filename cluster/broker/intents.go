@@ -90,6 +90,10 @@ type Fetch struct {
 	// until the deadline, once.
 	Near bool
 
+	// Rack is the reader's, or empty. A leader in another rack names a follower there in the place of records, if that has the Kafka
+	// Listener by which the reader has come; the follower lets it wait as if it were Near (KIP-392). Neither travels to other members.
+	Rack, Listener string
+
 	// Rest, where it is not nil, may take partitions of the answer, and has others of this reader, for which the fetch waits too.
 	Rest *Rest
 }
@@ -102,7 +106,8 @@ type FetchedPartition struct {
 	LastStable    record.Offset
 	LogStart      record.Offset
 	Batches       [][]byte
-	Diverging     *EpochEnd // the reader's log has diverged: it must truncate to there
+	Diverging     *EpochEnd       // the reader's log has diverged: it must truncate to there
+	Preferred     record.MemberID // not 0: the reader is to go there
 
 	Aborted []record.Aborted // that have records in Batches, ascending by First; only for Fetch.ListAborted
 

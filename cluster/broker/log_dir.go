@@ -36,7 +36,9 @@ type residence struct {
 func (b *Broker) hosted(wanted []PartitionName) []residence {
 	var here []residence
 	for _, h := range placement.ReplicasOf(b.Table(), b.c.Self) {
-		here = append(here, residence{PartitionName{h.Topic.Name, h.Partition.Partition}, h.Replica})
+		if !h.Superseded {
+			here = append(here, residence{PartitionName{h.Topic.Name, h.Partition.Partition}, h.Replica})
+		}
 	}
 	if wanted != nil {
 		asked := make(map[PartitionName]bool, len(wanted))

@@ -130,7 +130,7 @@ func (c Catalog) CheckProduce(_ Who, ref TopicRef, p record.Partition, size int)
 	case t.Config.MaxMessageBytes > 0 && size > t.Config.MaxMessageBytes:
 		return fault.New(fault.RecordTooLarge, "batch of %d bytes for %s/%d, its max.message.bytes is %d",
 			size, t.Name, p, t.Config.MaxMessageBytes).
-			WithHint("send smaller batches, or raise max.message.bytes of the topic")
+			WithHint("%s", smallerBatches(t))
 	}
 	return nil
 }

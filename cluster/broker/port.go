@@ -36,7 +36,7 @@ type Port interface {
 	// DescribeLogDir tells where this member keeps logs, and the size of those that it has of the wanted
 	// partitions, nil for all, each once, by topic and number.
 	DescribeLogDir(who Who, wanted []PartitionName, deadline time.Time, done func(LogDir))
-	// DescribeProducers tells which idempotent producers have written to partitions that this member leads,
+	// DescribeProducers tells which idempotent producers have written to partitions that live on this member,
 	// answers in the order of wanted, of which each may be named once.
 	DescribeProducers(who Who, wanted []PartitionName, deadline time.Time, done func([]DescribedProducers))
 	// InitProducer gives a producer id.

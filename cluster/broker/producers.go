@@ -13,7 +13,7 @@ import (
 const mostProducers = 100_000
 
 // DescribedProducers answers one partition of DescribeProducers: the producers that have written to it, ascending
-// by id, as of an instant after the question.
+// by id. A leader tells them as of an instant after the question, a follower as far as it has come.
 type DescribedProducers struct {
 	Active []producer.Active
 	Err    error

@@ -40,6 +40,15 @@ type ClusterState struct {
 	TroubledTotal int
 	ControllerErr error
 	Degraded      []app.DegradedEntry // by kind and name
+	Checks        []HealthCheck       // the verdict of `millstream cluster health`; none from a member of release 0.2.0
+}
+
+// HealthCheck is one finding about the cluster, with what mends it. Level is 0 (well), 1 (all works, but less may fail than usual) or 2
+// (something cannot be used).
+type HealthCheck struct {
+	Name       string
+	Level      int
+	Says, Mend string
 }
 
 // MemberState tells how a member is. Its addresses are empty where it has no such door, and Link where no other member can
@@ -55,6 +64,13 @@ type MemberState struct {
 	ClockAhead        time.Duration
 	Leads             int // partitions
 	Replicas          int
+
+	// A member of release 0.2.0 tells nothing of what follows.
+	State    string // MemberActive, MemberDraining or MemberLeaving
+	Presence string // "here", "silent", "away" or "unknown"
+	Votes    bool   // about the metadata
+	Tasks    int
+	Needed   string // why it must not be stopped now; empty where all stays writable without it
 }
 
 // PartitionState is a partition without a leader (0), with members that do not keep up with it, or with replicas that are on
@@ -121,8 +137,8 @@ func (c *Client) setReplicas(ctx context.Context, topic string, replicas int, va
 }
 
 // ReplaceMember has member new take the replicas of old, which is dead or is to go, or all others where new is 0. It returns
-// when that is decided; ClusterState tells what is still on its way. A partition whose only replica is on a dead member stays
-// there. Error: fault.InvalidReplicaAssignment.
+// when that is decided; ClusterState tells what is still on its way. The member is removed once it has nothing left: a
+// partition whose only replica is on a dead member stays there. Error: fault.InvalidReplicaAssignment.
 func (c *Client) ReplaceMember(ctx context.Context, old, new record.MemberID) error {
 	t, err := c.members()
 	if err != nil {

@@ -23,6 +23,7 @@ type Sample struct {
 	Seats            []Seat // ascending by id
 	Topics           []Shape
 	Apps             map[string]Placed // of a cluster: also those whose hosts tell nothing
+	Warnings         []string          // see Health
 
 	// Leader is who is known to lead a partition, or 0. It is asked only of those that no Part has.
 	Leader func(topic string, p record.Partition) record.MemberID
@@ -66,7 +67,8 @@ type watched struct {
 // Step takes the next sample. Rates are 0 in the first state.
 func (c *Core) Step(s Sample) *State {
 	is := &State{
-		AtMs: s.AtMs, Cluster: s.Cluster, Member: int64(s.Self), Health: Health{Reasons: []string{}, Notes: []string{}},
+		AtMs: s.AtMs, Cluster: s.Cluster, Member: int64(s.Self),
+		Health:  Health{Reasons: []string{}, Warnings: append([]string{}, s.Warnings...), Notes: []string{}},
 		Members: map[string]Member{}, Topics: make(map[string]Topic, len(s.Topics)), Groups: map[string]Group{},
 		Apps: map[string]App{}, Connectors: map[string]Connector{}, Clients: map[string]Client{},
 	}

@@ -29,6 +29,7 @@ func (s *State) JSON() []byte { return marshal(s) }
 func (a Health) diff(b Health) (o object) {
 	o.flag("ok", a.OK, b.OK)
 	o.list("reasons", a.Reasons, b.Reasons)
+	o.list("warnings", a.Warnings, b.Warnings)
 	o.list("notes", a.Notes, b.Notes)
 	o.number("damaged", a.Damaged, b.Damaged)
 	o.number("troubled", a.Troubled, b.Troubled)

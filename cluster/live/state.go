@@ -18,6 +18,7 @@ type State struct {
 type Health struct {
 	OK       bool     `json:"ok"`
 	Reasons  []string `json:"reasons"`
+	Warnings []string `json:"warnings"` // what else keeps `millstream cluster health` from being well
 	Notes    []string `json:"notes"`
 	Damaged  int64    `json:"damaged"`  // ranges, classes and partitions
 	Troubled int64    `json:"troubled"` // partitions without a leader, with replicas that are behind, or on the move

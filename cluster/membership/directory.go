@@ -53,7 +53,12 @@ type Directory struct {
 
 // Open reads the member file. It writes nothing: a directory without one is new until Found or Join. Errors: the file
 // is damaged or of a newer format; a log lies there without it.
-func Open(path string) (*Directory, error) {
+func Open(path string) (*Directory, error) { return open(path, false) }
+
+// OpenToRecover is Open that also takes a directory whose recovery was interrupted.
+func OpenToRecover(path string) (*Directory, error) { return open(path, true) }
+
+func open(path string, toRecover bool) (*Directory, error) {
 	file, err := readFile(path)
 	if err != nil {
 		return nil, err
@@ -64,7 +69,11 @@ func Open(path string) (*Directory, error) {
 				"restore the file named %q, or use an empty directory", path, FileName)
 		}
 	}
-	if why := file.GetRefused(); why != "" {
+	if file.GetRecovering() && !toRecover {
+		return nil, fault.New(fault.FencedInstanceID, "data directory %s cannot be used: %s", path, interrupted).
+			WithHint("run millstream recover --execute again, with the same directories")
+	}
+	if why := file.GetRefused(); why != "" && !file.GetRecovering() {
 		return nil, fault.New(fault.FencedInstanceID, "the cluster does not take data directory %s any more: %s", path, why).
 			WithHint("give this member an empty directory: it joins anew and gets its data from the others")
 	}
@@ -98,6 +107,27 @@ func (d *Directory) Refuse(why string) error {
 	})
 }
 
+const interrupted = "its recovery was interrupted"
+
+// BeginRecovery keeps the directory from being started until EndRecovery: in between it belongs to neither cluster.
+func (d *Directory) BeginRecovery() error {
+	return d.change(func(f *diskv1.MemberFile) bool {
+		f.Recovering, f.Refused = true, interrupted
+		return true
+	})
+}
+
+// Recovering reports whether a recovery has begun, and not ended.
+func (d *Directory) Recovering() bool { return d.now().Recovering }
+
+// EndRecovery makes the directory a member of the recovered cluster.
+func (d *Directory) EndRecovery(cluster string, metadata record.ReplicaID, others []Neighbour) error {
+	return d.change(func(f *diskv1.MemberFile) bool {
+		f.Recovering, f.Refused, f.ClusterId, f.MetadataReplicaId, f.Neighbours = false, "", cluster, uint64(metadata), stored(others)
+		return true
+	})
+}
+
 // ID is a random number that the directory keeps for good. Copies of it have the same.
 func (d *Directory) ID() uint64 { return d.now().Directory }
 
@@ -109,7 +139,7 @@ func (d *Directory) Identity() Identity {
 
 // Found makes the directory the first member of a new cluster.
 func (d *Directory) Found() error {
-	return d.Join(Identity{newClusterID(), firstMember, FirstReplica}, nil)
+	return d.Join(Identity{NewClusterID(), firstMember, FirstReplica}, nil)
 }
 
 // Join makes the directory a member of a cluster, for good and in one step.
@@ -204,8 +234,8 @@ func stored(others []Neighbour) []*diskv1.MemberFile_Neighbour {
 	return out
 }
 
-// newClusterID returns 16 random bytes in the URL-safe form that Kafka's tools print.
-func newClusterID() string {
+// NewClusterID returns 16 random bytes in the URL-safe form that Kafka's tools print.
+func NewClusterID() string {
 	var b [16]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return base64.RawURLEncoding.EncodeToString(b[:])

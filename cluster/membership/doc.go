@@ -6,7 +6,7 @@
 //
 // Invariants:
 //   - A start is counted before anything else of the directory is opened, so an older copy of it tells on itself.
-//   - A directory belongs to one cluster for good, and learns so in one durable step.
+//   - A directory belongs to one cluster for good, and learns so in one durable step. Only a recovery gives it another.
 //   - With a list of addresses nobody founds a cluster alone.
 //
 // It must not know the controller: who lets others in is handed to it.

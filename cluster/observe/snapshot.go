@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -30,6 +31,11 @@ type Snapshot struct {
 
 	LostClasses   []string // retention classes that lost durable writes and take no more
 	DamagedRanges int      // of entries that readers found, over all partitions
+
+	Health        Health
+	StalledFor    time.Duration // the disk has owed a write
+	ScrubbedBytes uint64
+	ScrubbedMs    int64 // when the last pass of the scrubber ended; 0 before the first
 
 	// Partitions yields those that live here, the metadata log included. No two have the same topic and
 	// number.
@@ -148,7 +154,7 @@ func (c *snapshotCollector) Describe(to chan<- *prometheus.Desc) {
 	} {
 		to <- d
 	}
-	for _, d := range slices.Concat(connectMetrics, appMetrics, lagMetrics) {
+	for _, d := range slices.Concat(healthMetrics, connectMetrics, appMetrics, lagMetrics) {
 		to <- d
 	}
 }
@@ -185,6 +191,7 @@ func (c *snapshotCollector) Collect(to chan<- prometheus.Metric) {
 	out.gauge(jobs, float64(s.WaitingJobs))
 	out.gauge(free, float64(s.FreeBytes))
 	out.gauge(ranges, float64(s.DamagedRanges))
+	out.health(s)
 	c.transactions.collect(out, s.NowMs)
 	c.collectApps(out, s.Apps)
 	out.lags(s.Lags)

@@ -209,7 +209,11 @@ func (b *behind) Topic(_ who, t broker.TopicRef) (broker.Topic, error) {
 }
 
 func (b *behind) Overview(_ who, _ when, done func(broker.Overview)) {
-	done(broker.Overview{Troubled: []broker.PartitionState{{PartitionName: bothPartitions[1]}}, Err: b.do("Overview", nil)})
+	done(broker.Overview{
+		Troubled: []broker.PartitionState{{PartitionName: bothPartitions[1]}}, Stalled: slices.Clone(bothMoves), Blocked: slices.Clone(bothMoves),
+		Fragile: broker.Topics{Names: []string{"secret"}}, OneRack: broker.Topics{Names: []string{"secret"}},
+		States: []broker.MemberState{{Critical: 1, FirstCritical: bothPartitions[1]}}, Err: b.do("Overview", nil),
+	})
 }
 
 func (b *behind) AlterReplicas(_ who, r []broker.ReplicaCount, _ bool, _ when, done func([]broker.TopicResult)) {
@@ -222,6 +226,35 @@ func (b *behind) ReplaceMember(_ who, _, _ record.MemberID, _ when, done func(er
 
 func (b *behind) TransferLeader(who, broker.PartitionName, record.MemberID) error {
 	return b.do("TransferLeader", nil)
+}
+
+var bothMoves = []broker.Move{{PartitionName: bothPartitions[0]}, {PartitionName: bothPartitions[1]}}
+
+func (b *behind) ChangeMember(_ who, _ broker.MemberChange, _ when, done func(broker.MemberChanged)) {
+	done(broker.MemberChanged{Moves: bothMoves, Blocked: bothMoves, Err: b.do("ChangeMember", nil)})
+}
+
+func (b *behind) DescribeBalancer(_ who, _ when, done func(broker.BalancerStatus)) {
+	done(broker.BalancerStatus{
+		Moving: bothMoves, Planned: bothMoves, Blocked: bothMoves, Pinned: broker.Topics{Names: []string{"secret"}},
+		Err: b.do("DescribeBalancer", nil),
+	})
+}
+
+func (b *behind) AlterBalancer(_ who, _ broker.BalancerChange, _ when, done func(error)) {
+	done(b.do("AlterBalancer", nil))
+}
+
+func (b *behind) Reassign(_ who, r []broker.Reassignment, _ when, done func([]error)) {
+	done(each(b, "Reassign", r, func(broker.Reassignment) error { return b.err }))
+}
+
+func (b *behind) ElectLeaders(_ who, p []broker.PartitionName, _ when, done func([]error)) {
+	done(each(b, "ElectLeaders", p, func(broker.PartitionName) error { return b.err }))
+}
+
+func (b *behind) RecoverPartition(_ who, _ broker.PartitionName, _ bool, _ when, done func(broker.Recovered)) {
+	done(broker.Recovered{Err: b.do("RecoverPartition", nil)})
 }
 
 func (b *behind) Coordinator(_ who, name string, _ when, done func(broker.Coordinated)) {

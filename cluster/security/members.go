@@ -60,7 +60,7 @@ func (g *Guard) Overview(who broker.Who, deadline time.Time, done func(broker.Ov
 		return
 	}
 	g.port.Overview(who, deadline, func(o broker.Overview) {
-		o.Troubled = only(o.Troubled, func(p broker.PartitionState) bool { return a.sees(p.Topic) })
+		o.Only(a.sees)
 		done(o)
 	})
 }

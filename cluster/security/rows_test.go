@@ -240,6 +240,13 @@ var clusterRows = []row{
 	{method: "AlterReplicas to try", args: args(one(broker.ReplicaCount{Topic: "orders"}), true), least: least(onCluster(alter))},
 	{method: "ReplaceMember", args: args(1, 2), least: least(onCluster(alter)), traits: changes},
 	{method: "TransferLeader", args: args(orders0, 0), least: least(onCluster(alter)), traits: changes},
+	{method: "ChangeMember", args: args(broker.MemberChange{Member: 2}), least: least(onCluster(alter)), traits: changes | filters},
+	{method: "ChangeMember to try", args: args(broker.MemberChange{DryRun: true}), least: least(onCluster(alter)), traits: filters},
+	{method: "DescribeBalancer", least: least(onCluster(describe)), traits: filters},
+	{method: "AlterBalancer", args: args(broker.BalancerChange{}), least: least(onCluster(alter)), traits: changes},
+	{method: "Reassign", args: args(one(broker.Reassignment{Topic: "orders"})), least: least(onCluster(alter)), traits: changes},
+	{method: "ElectLeaders", args: args(one(orders0)), least: least(onCluster(alter)), traits: changes},
+	{method: "RecoverPartition", args: args(orders0, true), least: least(onCluster(alter), onOrders(access.Delete)), traits: changes},
 	{method: "Authorize", args: args(read, access.Resource{Kind: access.Subject, Name: "sales.eu"}), least: least(readSales), traits: own},
 	{
 		method: "Operations", args: args(topicNamed("orders")), least: least(onOrders(create)), traits: own | mute | unheard,

@@ -142,8 +142,8 @@ func TestSettingsOfKafkaAreTaken(t *testing.T) {
 		{KeyRemoteDeleteOff, "true", "no remote storage"},
 		{KeyLocalRetentionMs, "-2", "no remote storage"},
 		{KeyLocalRetention, "1000", "no remote storage"},
-		{KeyThrottledLeaders, "*", "not throttled"},
-		{KeyThrottledFollower, "0:1,1:1", "not throttled"},
+		{KeyThrottledLeaders, "*", "that move are throttled"},
+		{KeyThrottledFollower, "0:1,1:1", "that move are throttled"},
 	} {
 		topic, err := Parse(map[string]*string{c.key: &c.value})
 		if err != nil {
@@ -170,8 +170,8 @@ func TestSettingsOfKafkaAreTaken(t *testing.T) {
 // limit and what is accepted. Method: one bad setting each, look for the words.
 func TestParseRefuses(t *testing.T) {
 	for _, c := range []struct{ key, value, says string }{
-		{KeyMaxMessageBytes, "1023", "from 1024 to 10485760"},
-		{KeyMaxMessageBytes, "10485761", "from 1024 to 10485760"},
+		{KeyMaxMessageBytes, "1023", "from 1024 to 2147483647"},
+		{KeyMaxMessageBytes, "2147483648", "from 1024 to 2147483647"},
 		{KeyMaxMessageBytes, "+2048", "whole number"},
 		{KeyMaxMessageBytes, " 2048", "whole number"},
 		{KeyMaxMessageBytes, "99999999999999999999", "whole number"},
@@ -249,7 +249,7 @@ func TestStoredRefusesNothing(t *testing.T) {
 	if topic.MaxMessageBytes != DefaultMaxMessageBytes || len(topic.Overrides) != 3 {
 		t.Fatalf("%+v", topic)
 	}
-	if got := Stored(map[string]string{KeyMaxMessageBytes: "100000000"}); got.MaxMessageBytes != 100_000_000 {
+	if got := Stored(map[string]string{KeyMaxMessageBytes: "100000000"}); got.MaxMessageBytes != MaxMaxMessageBytes {
 		t.Errorf("a value beyond today's bound became %d", got.MaxMessageBytes)
 	}
 }

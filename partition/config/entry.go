@@ -5,9 +5,10 @@ type Source int8
 
 // The sources.
 const (
-	SourceTopic   Source = 1 // set on the topic
-	SourceBroker  Source = 4 // set in the member's configuration
-	SourceDefault Source = 5 // this build's default
+	SourceTopic         Source = 1 // set on the topic
+	SourceDynamicBroker Source = 2 // set for this member while it runs
+	SourceBroker        Source = 4 // set in the member's configuration
+	SourceDefault       Source = 5 // this build's default
 )
 
 // ValueType is the type of a key's value; numbers as in Kafka's DescribeConfigs.

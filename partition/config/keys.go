@@ -65,7 +65,8 @@ const (
 //
 // The upper bound is what a member can afford: one write of a replica is up to 4 MiB of entries and one more, is
 // held in memory until it is durable, and goes to the disk in one piece beside a copy of itself. A write that the
-// store does not take would stop the replica, so this bound also holds for all batches of one append together.
+// store does not take would stop the replica, so this bound also holds for all batches of one append together. A topic
+// may name more, as those do that are mirrored from Kafka: only a batch above the bound is refused.
 const (
 	DefaultMaxMessageBytes = 1<<20 + 12
 	MinMaxMessageBytes     = 1 << 10
@@ -105,11 +106,11 @@ var none = strconv.FormatInt(Unbounded, 10)
 var keys = []*key{
 	{
 		name: KeyMaxMessageBytes, kind: TypeInt, preset: strconv.Itoa(DefaultMaxMessageBytes),
-		min: MinMaxMessageBytes, max: MaxMaxMessageBytes,
-		doc: "Largest batch in bytes, as stored (after compression), that the topic takes.",
+		min: MinMaxMessageBytes, max: math.MaxInt32,
+		doc: "Largest batch in bytes, as stored (after compression), that the topic takes; never more than 10485760, whatever is set.",
 		set: func(t *Topic, value string) {
 			if n, ok := atoi(value); ok {
-				t.MaxMessageBytes = n
+				t.MaxMessageBytes = min(n, MaxMaxMessageBytes)
 			}
 		},
 	},
@@ -280,12 +281,12 @@ func remote(k key) *key {
 const (
 	withoutEffect = "Taken for the sake of Kafka's tools and without effect: topics share the files of a member, " +
 		"which are rolled and given back for all of them together."
-	unthrottled = "Taken for the sake of Kafka's tools and without effect: nobody slows replicas down that catch up."
+	unthrottled = "Taken for the sake of Kafka's tools and without effect: the rates of the members hold for all replicas that move."
 
 	sharedFiles        = "topics share the files of a member"
 	producerCompresses = "batches are kept in the compression that their producer chose"
 	nothingRemote      = "there is no remote storage"
-	notThrottled       = "replicas are not throttled"
+	notThrottled       = "all replicas that move are throttled"
 )
 
 // otherwise says, for keys that Kafka has and this engine has not, how what they are for is done here.

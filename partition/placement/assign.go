@@ -53,7 +53,8 @@ func (d Defaults) ofNew(t *Table) int {
 
 // Assign plans a new topic: for each partition the members that get a replica, preferred leader first.
 // Partitions go round robin over the members that are there, beginning with the one that has the fewest replicas, and those
-// of one partition to as many racks as members name. Where too few are there, members that are away make up a minority.
+// of one partition to as many racks as members name. Where too few are active, drained members fill up, and then those that
+// are away, as a minority.
 // Errors: fault.InvalidPartitions, fault.InvalidReplicationFactor, fault.InvalidReplicaAssignment,
 // fault.InvalidRequest,
 // fault.PolicyViolation where a member would hold too many replicas.
@@ -68,6 +69,7 @@ func Assign(t *Table, w Wanted, d Defaults) ([][]record.MemberID, error) {
 	if replicas == -1 {
 		replicas = int16(d.ofNew(t))
 	}
+	replicas = int16(atLeastThree(t, int(replicas)))
 	if err := checkPartitions(partitions); err != nil {
 		return nil, err
 	}
@@ -140,9 +142,18 @@ func checkPartitions(n int32) error {
 	return nil
 }
 
+// atLeastThree turns a count of two into three where the cluster has room for that. Whoever asks for two, as MirrorMaker does by
+// default, wants to survive one failure, and with majorities that takes three.
+func atLeastThree(t *Table, n int) int {
+	if n == 2 && len(staying(t)) >= 3 {
+		return 3
+	}
+	return n
+}
+
 // checkReplicas refuses counts that cannot be placed, and the count of two.
 func checkReplicas(t *Table, n int) error {
-	there, members := len(present(t)), len(t.MembersByID())
+	there, members := len(present(t)), len(staying(t))
 	switch {
 	case n < 1:
 		return fault.New(fault.InvalidReplicationFactor, "replication factor %d is below 1", n).
@@ -191,6 +202,9 @@ func checkMember(t *Table, p int, m record.MemberID) error {
 	case member.Away:
 		return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names member %d, which is away", p, m).
 			WithHint("start the member, or choose another one")
+	case member.State != StateActive:
+		return fault.New(fault.InvalidReplicaAssignment, "assigned partition %d names member %d, which is %s", p, m, member.State).
+			WithHint("choose another one, or first: millstream cluster undrain %d", m)
 	}
 	return nil
 }
@@ -211,11 +225,14 @@ func checkLoad(load map[record.MemberID]int, plan [][]record.MemberID) error {
 // roundRobin gives partition p the members p, p+1, … of a ring that begins with the least loaded.
 func roundRobin(t *Table, partitions, replicas int) ([][]record.MemberID, error) {
 	load := loads(t)
-	ring := byRack(t, byLoad(t, load))
-	away := slices.DeleteFunc(sorting.Keys(t.Members), func(m record.MemberID) bool { return !t.Members[m].Away })
+	drains := func(m record.MemberID) bool { return t.Members[m].State == StateDraining }
+	ring := byRack(t, slices.DeleteFunc(byLoad(t, load), drains))
+	drained := slices.DeleteFunc(present(t), func(m record.MemberID) bool { return !drains(m) })
+	away := slices.DeleteFunc(staying(t), func(m record.MemberID) bool { return !t.Members[m].Away })
 	plan := make([][]record.MemberID, partitions)
 	for p := range plan {
 		plan[p] = pick(t, ring, p, replicas)
+		plan[p] = append(plan[p], pick(t, drained, p, replicas-len(plan[p]))...)
 		plan[p] = append(plan[p], pick(t, away, p, replicas-len(plan[p]))...)
 	}
 	return plan, checkLoad(load, plan)
@@ -264,15 +281,20 @@ func loads(t *Table) map[record.MemberID]int {
 	return load
 }
 
-// present lists the members that are not away, ascending by id.
+// present lists the members that are neither away nor leaving, ascending by id.
 func present(t *Table) []record.MemberID {
-	var there []record.MemberID
+	return slices.DeleteFunc(staying(t), func(m record.MemberID) bool { return t.Members[m].Away })
+}
+
+// staying lists the members that are not leaving, ascending by id.
+func staying(t *Table) []record.MemberID {
+	var all []record.MemberID
 	for _, m := range t.MembersByID() {
-		if !m.Away {
-			there = append(there, m.ID)
+		if m.State != StateLeaving {
+			all = append(all, m.ID)
 		}
 	}
-	return there
+	return all
 }
 
 // byLoad lists the members that are there, those with fewer replicas first, equals by id.

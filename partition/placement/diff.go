@@ -15,6 +15,9 @@ type Hosted struct {
 	Peers     []Replica // all replicas of the partition, this one too; immutable
 	Joins     bool      // it gets the log from its peers
 	Topic     *Topic
+
+	RecoveredIn uint64 // see Replica
+	Superseded  bool   // it is damaged, and the member has its successor beside it
 }
 
 // HostedTask is one task that a member hosts.
@@ -124,9 +127,17 @@ func diffReplicas(c *Change, was, is []Hosted) {
 
 func (t *Topic) appendHosted(to []Hosted, m record.MemberID) []Hosted {
 	for p, partition := range t.Partitions {
-		if r, ok := partition.On(m); ok {
-			tp := record.TopicPartition{Topic: t.ID, Partition: record.Partition(p)}
-			to = append(to, Hosted{Partition: tp, Replica: r.ID, Peers: partition.All(), Joins: r.Joins, Topic: t})
+		newest, ok := partition.On(m)
+		if !ok {
+			continue
+		}
+		tp, all := record.TopicPartition{Topic: t.ID, Partition: record.Partition(p)}, partition.All()
+		for _, r := range all {
+			if r.Member == m {
+				to = append(to, Hosted{
+					Partition: tp, Replica: r.ID, Peers: all, Joins: r.Joins, Topic: t, RecoveredIn: r.RecoveredIn, Superseded: r != newest,
+				})
+			}
 		}
 	}
 	return to

@@ -123,6 +123,10 @@ func (h *Hosting) Heard(now time.Time, t *Table, down func(record.MemberID) bool
 		}
 		delete(h.offers, m)
 	}
+	for m := range t.Removed {
+		all.Lost[m] = HostDown
+		delete(h.offers, m)
+	}
 	for name, task := range t.App(h.name).Tasks {
 		if h.arrivals[name].on != task.Member {
 			h.arrivals[name] = arrival{task.Member, now}

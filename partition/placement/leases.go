@@ -47,6 +47,18 @@ func (l *Leases) Silent(now time.Time, m record.MemberID) time.Duration {
 	return now.Sub(l.since)
 }
 
+// Absent is for how long a member has been away, also before this controller began; 0 for one that is not.
+func (l *Leases) Absent(now time.Time, m *Member) time.Duration {
+	if !m.Away {
+		return 0
+	}
+	silent := l.Silent(now, m.ID)
+	if m.AwaySinceMs == 0 || silent < Lease { // after an outage of all, everybody gets the time to come back
+		return silent
+	}
+	return max(silent, now.Sub(time.UnixMilli(m.AwaySinceMs)))
+}
+
 // Marks lists what the table does not say yet of who is there, ascending by member. It is asked about every Beat. If it was
 // not for half a lease, the controller itself stood still: what members sent meanwhile may wait behind this question, so
 // they all get a new lease.

@@ -8,47 +8,95 @@ import (
 )
 
 // MetadataReplicas says who is to vote about the metadata log, given who does, and who only gets it: every member has a
-// replica, and 1, 3 or 5 of them vote, as many as there are members. The number never goes down, and there are never two.
-// A voter stays one while its member is away, unless that is lost and another one is there in its place. Both lists ascend.
+// replica, and 1, 3 or 5 of them vote, as many as there are members. There are never two.
+//
+// A voter stays one while its member is away, unless that is lost and another one is there in its place. One that leaves, or is
+// abandoned, passes its vote on at once, and only for such a one do five voters become three: members that fail one after the
+// other must not leave the decision to the last. Both lists ascend.
 func MetadataReplicas(
 	t *Table, voting []record.ReplicaID, lost func(record.MemberID) bool,
 ) (voters, learners []record.ReplicaID) {
-	voters = slices.Clone(voting)
-	var waiting, gone []*Member
+	e := &election{t: t, voters: slices.Clone(voting)}
+	var gone, failed []record.ReplicaID
 	for _, m := range t.MembersByID() {
 		switch votes := slices.Contains(voting, m.Metadata); {
 		case m.Metadata == 0:
-		case !votes && !m.Away:
-			waiting = append(waiting, m)
+		case !votes && !m.Away && m.State != StateLeaving:
+			e.waiting = append(e.waiting, m)
+		case votes && (m.State == StateLeaving || t.Abandoned(m.ID)):
+			gone = append(gone, m.Metadata)
 		case votes && m.Away && lost(m.ID):
-			gone = append(gone, m)
+			failed = append(failed, m.Metadata)
 		}
 	}
-	elect := func() {
-		m := slices.MinFunc(waiting, func(a, b *Member) int {
-			return cmp.Or(cmp.Compare(t.votersIn(a.Rack, voters), t.votersIn(b.Rack, voters)), cmp.Compare(a.ID, b.ID))
-		})
-		waiting = slices.DeleteFunc(waiting, func(w *Member) bool { return w == m })
-		voters = append(voters, m.Metadata)
+	if slices.ContainsFunc(e.exchange(slices.Concat(gone, failed)), func(id record.ReplicaID) bool { return slices.Contains(gone, id) }) {
+		e.shrink()
 	}
-	for _, m := range gone {
-		if len(waiting) > 0 {
-			voters = slices.DeleteFunc(voters, func(id record.ReplicaID) bool { return id == m.Metadata })
-			elect()
-		}
+	for size := metadataVoters(len(present(t))); len(e.voters)+2 <= size && len(e.waiting) >= 2; {
+		e.elect()
+		e.elect()
 	}
-	for size := metadataVoters(len(present(t))); len(voters)+2 <= size && len(waiting) >= 2; {
-		elect()
-		elect()
-	}
-	slices.Sort(voters)
+	e.spread()
+	slices.Sort(e.voters)
 	for _, m := range t.MembersByID() {
-		if m.Metadata != 0 && !slices.Contains(voters, m.Metadata) {
+		if m.Metadata != 0 && !slices.Contains(e.voters, m.Metadata) {
 			learners = append(learners, m.Metadata)
 		}
 	}
 	slices.Sort(learners)
-	return voters, learners
+	return e.voters, learners
+}
+
+// election is the voters of the metadata log while they are being chosen.
+type election struct {
+	t       *Table
+	voters  []record.ReplicaID
+	waiting []*Member // they are there, and do not vote
+}
+
+// elect gives the vote to one that waits, of the rack with the fewest voters.
+func (e *election) elect() {
+	m := slices.MinFunc(e.waiting, func(a, b *Member) int {
+		return cmp.Or(cmp.Compare(e.t.votersIn(a.Rack, e.voters), e.t.votersIn(b.Rack, e.voters)), cmp.Compare(a.ID, b.ID))
+	})
+	e.waiting = slices.DeleteFunc(e.waiting, func(w *Member) bool { return w == m })
+	e.voters = append(e.voters, m.Metadata)
+}
+
+// exchange passes votes on as long as somebody waits, and returns those that are left.
+func (e *election) exchange(out []record.ReplicaID) (left []record.ReplicaID) {
+	for ; len(out) > 0 && len(e.waiting) > 0; out = out[1:] {
+		e.voters = slices.DeleteFunc(e.voters, func(id record.ReplicaID) bool { return id == out[0] })
+		e.elect()
+	}
+	return out
+}
+
+// spread passes a vote from a rack that has two more than that of a member that waits.
+func (e *election) spread() {
+	for _, m := range e.t.MembersByID() {
+		fewer := func(w *Member) bool { return e.t.votersIn(w.Rack, e.voters)+2 <= e.t.votersIn(m.Rack, e.voters) }
+		if len(e.voters) >= 3 && slices.Contains(e.voters, m.Metadata) && len(present(e.t)) == len(e.t.Members) &&
+			slices.ContainsFunc(e.waiting, fewer) {
+			e.exchange([]record.ReplicaID{m.Metadata})
+		}
+	}
+}
+
+// shrink goes from five voters to three, if three of them are there to stay.
+func (e *election) shrink() {
+	three := &election{t: e.t}
+	for _, m := range present(e.t) {
+		if is := e.t.Members[m]; slices.Contains(e.voters, is.Metadata) {
+			three.waiting = append(three.waiting, is)
+		}
+	}
+	if len(e.voters) > 3 && len(three.waiting) >= 3 {
+		for range 3 {
+			three.elect()
+		}
+		*e = *three
+	}
 }
 
 // metadataVoters is how many vote where so many members are there. More than five would make each change slower, and three

@@ -16,19 +16,25 @@ type Move struct {
 	Partition record.Partition
 	Members   []record.MemberID
 	Lost      []record.ReplicaID
+
+	Renewed  []record.ReplicaID // damaged replicas, which stay beside their successors until the move is over
+	Pin      Pin                // NotPinned leaves it as it is
+	Cancel   bool               // ends the move that is under way
+	Expected []record.ReplicaID // unless empty, the move holds only while these are the replicas that are wished for
 }
 
 // Resize plans n replicas for each partition of a topic, and leaves out the partitions that have them. Replicas stay where
 // they are: what is too much goes where members are away, then from the end. Errors: fault.InvalidReplicationFactor,
 // fault.PolicyViolation where a member would hold too many replicas.
 func Resize(t *Table, topic *Topic, n int) ([]Move, error) {
+	n = atLeastThree(t, n)
 	if err := checkReplicas(t, n); err != nil {
 		return nil, err
 	}
 	c := newChooser(t)
 	var moves []Move
 	for p, partition := range topic.Partitions {
-		members := membersOf(partition.Wished())
+		members := MembersOf(partition.Wished())
 		if len(members) == n {
 			continue
 		}
@@ -46,7 +52,10 @@ func Resize(t *Table, topic *Topic, n int) ([]Move, error) {
 		}
 		moves = append(moves, Move{Topic: topic.ID, Partition: record.Partition(p), Members: members})
 	}
-	return moves, c.err
+	if c.err != nil {
+		return nil, c.err
+	}
+	return moves, nil
 }
 
 // Reassign checks a plan of somebody else for some partitions of a topic, and leaves out those that live so already. Members
@@ -54,53 +63,72 @@ func Resize(t *Table, topic *Topic, n int) ([]Move, error) {
 // fault.InvalidReplicationFactor, fault.UnknownTopicOrPartition, fault.PolicyViolation.
 func Reassign(t *Table, topic *Topic, plan map[record.Partition][]record.MemberID) ([]Move, error) {
 	var moves []Move
-	load := loads(t)
+	check := NewReassigner(t)
 	for _, p := range slices.Sorted(maps.Keys(plan)) {
-		if p < 0 || int(p) >= len(topic.Partitions) {
-			return nil, fault.New(fault.UnknownTopicOrPartition, "topic %s has no partition %d", topic.Name, p)
+		if err := check(topic, p, plan[p]); err != nil {
+			return nil, err
 		}
-		have, members := membersOf(topic.Partitions[p].Wished()), plan[p]
-		if slices.Equal(have, members) {
-			continue
+		if !slices.Equal(MembersOf(topic.Partitions[p].Wished()), plan[p]) {
+			moves = append(moves, Move{Topic: topic.ID, Partition: p, Members: plan[p]})
 		}
-		if len(members) == 0 || len(members) == 2 {
-			return nil, fault.New(fault.InvalidReplicationFactor, "partition %s/%d cannot have %d replicas", topic.Name, p,
+	}
+	return moves, nil
+}
+
+// NewReassigner returns what checks one partition after the other as Reassign does.
+func NewReassigner(t *Table) func(*Topic, record.Partition, []record.MemberID) error {
+	load := loads(t)
+	return func(topic *Topic, p record.Partition, members []record.MemberID) error {
+		switch {
+		case p < 0 || int(p) >= len(topic.Partitions):
+			return fault.New(fault.UnknownTopicOrPartition, "topic %s has no partition %d", topic.Name, p)
+		case topic.Partitions[p].Cancelled:
+			return Cancelling()
+		case len(members) == 0 || len(members) == 2:
+			return fault.New(fault.InvalidReplicationFactor, "partition %s/%d cannot have %d replicas", topic.Name, p,
 				len(members)).WithHint("use 1 (no copy) or 3 (survives one failure)")
 		}
 		var added []record.MemberID
 		for i, m := range members {
 			if slices.Contains(members[:i], m) {
-				return nil, fault.New(fault.InvalidReplicaAssignment, "partition %s/%d names member %d twice", topic.Name, p, m)
+				return fault.New(fault.InvalidReplicaAssignment, "partition %s/%d names member %d twice", topic.Name, p, m)
 			}
-			if slices.Contains(have, m) {
+			if slices.Contains(MembersOf(topic.Partitions[p].Wished()), m) {
 				continue
 			}
 			if _, leaves := topic.Partitions[p].On(m); leaves {
-				return nil, Leaving(m)
+				return Leaving(m)
 			}
 			if err := checkMember(t, int(p), m); err != nil {
-				return nil, err
+				return err
 			}
 			added = append(added, m)
 		}
-		if err := checkLoad(load, [][]record.MemberID{added}); err != nil {
-			return nil, err
-		}
-		moves = append(moves, Move{Topic: topic.ID, Partition: p, Members: members})
+		return checkLoad(load, [][]record.MemberID{added})
 	}
-	return moves, nil
 }
 
 // Raise plans more replicas for the topics whose number nobody named, once the default is higher: those of the cluster
-// itself, and those with DefaultReplicas. It never plans fewer: a member that is away for a while must not cost a copy.
+// itself, and those with DefaultReplicas. It also restores the replicas that a recovery has dropped. It never plans fewer: a
+// member that is away for a while must not cost a copy.
 func Raise(t *Table, d Defaults) []Move {
 	var moves []Move
-	n := d.ReplicasIn(t)
+	byDefault, there := d.ReplicasIn(t), len(present(t))
 	for _, topic := range t.TopicsByName() {
-		if (topic.Internal || topic.DefaultReplicas) && topic.Replicas() < n {
-			more, err := Resize(t, topic, n)
-			if err == nil { // else there are too few members for it, and a later table may have them
-				moves = append(moves, more...)
+		n := topic.RestoreReplicas
+		if n > there {
+			n = 3 * oneIf(there >= 3) // some copies at least, until there are enough members
+		}
+		if topic.Internal || topic.DefaultReplicas {
+			n = max(n, byDefault)
+		}
+		if !slices.ContainsFunc(topic.Partitions, func(p Partition) bool { return len(p.Wished()) < n }) {
+			continue
+		}
+		more, _ := Resize(t, topic, n) // without a plan there are too few members, and a later table may have them
+		for _, m := range more {
+			if p := topic.Partitions[m.Partition]; len(p.Wished()) < n && !p.Cancelled {
+				moves = append(moves, m)
 			}
 		}
 	}
@@ -115,7 +143,7 @@ func Replace(t *Table, old, new record.MemberID) []Move {
 	var moves []Move
 	for _, topic := range t.TopicsByName() {
 		for p, partition := range topic.Partitions {
-			members := membersOf(partition.Wished())
+			members := MembersOf(partition.Wished())
 			at := slices.Index(members, old)
 			if at < 0 || len(members) == 1 && t.Members[old].Away {
 				continue
@@ -141,6 +169,9 @@ func CheckReplace(t *Table, old, new record.MemberID) error {
 	case !ok || new != 0 && !known:
 		return fault.New(fault.InvalidReplicaAssignment, "member %d cannot be replaced by %d: one of them is unknown", old, new).
 			WithHint("name members that have joined the cluster")
+	case known && is.State != StateActive:
+		return fault.New(fault.InvalidReplicaAssignment, "member %d cannot take the replicas of member %d: it is %s", new, old, is.State).
+			WithHint("name an active member, or let the cluster choose")
 	case old == new || known && is.Away:
 		return fault.New(fault.InvalidReplicaAssignment, "member %d cannot take the replicas of member %d: it is away or the same", new, old).
 			WithHint("start it, or let the cluster choose")
@@ -151,7 +182,12 @@ func CheckReplace(t *Table, old, new record.MemberID) error {
 // Leaving refuses to call a replica back that was to leave. It may have left already, and its id must never come back.
 func Leaving(m record.MemberID) error {
 	return fault.New(fault.InvalidReplicaAssignment, "member %d is giving up its replica at the moment", m).
-		WithHint("wait until the replicas have moved, or choose another member")
+		WithHint("wait until the replicas have moved, cancel that move, or choose another member")
+}
+
+// Cancelling refuses to move a partition whose last move is being cancelled: nobody knows yet which replicas stay.
+func Cancelling() error {
+	return fault.New(fault.InvalidReplicaAssignment, "the last move of the partition is being cancelled").WithHint("try again in a moment")
 }
 
 // Moving lists the partitions that are to live elsewhere, ascending by topic and partition.
@@ -180,7 +216,7 @@ func newChooser(t *Table) *chooser { return &chooser{t: t, load: loads(t)} }
 func (c *chooser) can(p Partition, m record.MemberID) bool {
 	member, ok := c.t.Members[m]
 	_, has := p.On(m)
-	return ok && !member.Away && !has
+	return ok && !member.Away && member.State != StateLeaving && !has
 }
 
 // next gives the partition to the member with the fewest replicas, of a rack that beside has not, if there is one.
@@ -195,7 +231,8 @@ func (c *chooser) next(p Partition, beside []record.MemberID) (record.MemberID, 
 		return 0, false
 	}
 	m := slices.MinFunc(can, func(a, b record.MemberID) int {
-		return cmp.Or(cmp.Compare(c.sharing(a, beside), c.sharing(b, beside)), cmp.Compare(c.load[a], c.load[b]), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(c.t.Members[a].State, c.t.Members[b].State), cmp.Compare(c.t.sharing(a, beside), c.t.sharing(b, beside)),
+			cmp.Compare(c.load[a], c.load[b]), cmp.Compare(a, b))
 	})
 	if err := checkLoad(c.load, [][]record.MemberID{{m}}); err != nil && c.err == nil {
 		c.err = err
@@ -203,10 +240,10 @@ func (c *chooser) next(p Partition, beside []record.MemberID) (record.MemberID, 
 	return m, true
 }
 
-// sharing counts the members that are in the rack of m.
-func (c *chooser) sharing(m record.MemberID, beside []record.MemberID) (n int) {
+// sharing counts the other members that are in the rack of m.
+func (t *Table) sharing(m record.MemberID, beside []record.MemberID) (n int) {
 	for _, other := range beside {
-		if rack := c.t.Members[m].Rack; rack != "" && c.t.Members[other].Rack == rack {
+		if rack := t.Members[m].Rack; rack != "" && other != m && t.Members[other].Rack == rack {
 			n++
 		}
 	}
@@ -216,14 +253,15 @@ func (c *chooser) sharing(m record.MemberID, beside []record.MemberID) (n int) {
 // withoutSpare takes out the member that can best be done without.
 func (c *chooser) withoutSpare(members []record.MemberID) []record.MemberID {
 	for i, m := range slices.Backward(members) {
-		if c.t.Members[m].Away {
+		if is := c.t.Members[m]; is.Away || is.State == StateLeaving {
 			return slices.Delete(members, i, i+1)
 		}
 	}
 	return members[:len(members)-1]
 }
 
-func membersOf(replicas []Replica) []record.MemberID {
+// MembersOf lists where replicas live, in their order.
+func MembersOf(replicas []Replica) []record.MemberID {
 	members := make([]record.MemberID, len(replicas))
 	for i, r := range replicas {
 		members[i] = r.Member

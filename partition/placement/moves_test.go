@@ -74,7 +74,8 @@ type plan = map[record.Partition]ids
 func TestResize(t *testing.T) {
 	moving := cluster(4, ids{1})
 	moving.ByID[record.TopicID{1}].Partitions[0] = Partition{
-		Replicas: []Replica{{1, 1, false}, {2, 2, true}, {3, 3, true}}, Next: []Replica{{1, 1, false}},
+		Replicas: []Replica{{ID: 1, Member: 1}, {ID: 2, Member: 2, Joins: true}, {ID: 3, Member: 3, Joins: true}},
+		Next:     []Replica{{ID: 1, Member: 1}},
 	}
 	for name, c := range map[string]struct {
 		table *Table
@@ -86,7 +87,7 @@ func TestResize(t *testing.T) {
 		"other racks first": {in(cluster(4, ids{1}), "a", "a", "b", "c"), 3, plan{0: {1, 3, 4}}, fault.None},
 		"has them":          {cluster(3, ids{1}), 1, plan{}, fault.None},
 		"too many":          {cluster(2, ids{1}), 3, nil, fault.InvalidReplicationFactor},
-		"two":               {cluster(3, ids{1}), 2, nil, fault.InvalidReplicationFactor},
+		"two":               {cluster(3, ids{1}), 2, plan{0: {1, 2, 3}}, fault.None},
 		"others leave":      {moving, 3, nil, fault.InvalidReplicationFactor},
 	} {
 		moves, err := Resize(c.table, c.table.Topics["t0"], c.n)
@@ -95,7 +96,9 @@ func TestResize(t *testing.T) {
 		}
 	}
 	table := away(cluster(5), 2)
-	table.Topics["t"] = &Topic{Name: "t", Partitions: []Partition{{Replicas: []Replica{{1, 1, false}, {2, 2, false}, {3, 3, false}}}}}
+	table.Topics["t"] = &Topic{Name: "t", Partitions: []Partition{
+		{Replicas: []Replica{{ID: 1, Member: 1}, {ID: 2, Member: 2}, {ID: 3, Member: 3}}},
+	}}
 	if moves, err := Resize(table, table.Topics["t"], 1); err != nil || !slices.Equal(moves[0].Members, ids{1}) {
 		t.Errorf("%+v, %v", moves, err)
 	}
@@ -109,7 +112,7 @@ func TestResize(t *testing.T) {
 // whose members is away.
 func TestReassign(t *testing.T) {
 	table := away(cluster(5, ids{1, 2}), 2, 5)
-	table.Topics["t0"].Partitions[1].Next = []Replica{{9, 3, true}}
+	table.Topics["t0"].Partitions[1].Next = []Replica{{ID: 9, Member: 3, Joins: true}}
 	for name, c := range map[string]struct {
 		plan plan
 		want plan
@@ -152,7 +155,7 @@ func TestRaise(t *testing.T) {
 			}
 			p := &table.ByID[m.Topic].Partitions[0]
 			for i, on := range m.Members {
-				p.Next = append(p.Next, Replica{record.ReplicaID(10 + i), on, i > 0})
+				p.Next = append(p.Next, Replica{ID: record.ReplicaID(10 + i), Member: on, Joins: i > 0})
 			}
 		}
 		if again := Raise(table, Defaults{}); len(again) != 0 {
@@ -167,7 +170,7 @@ func TestRaise(t *testing.T) {
 // Goal: the replicas of a dead member go elsewhere, in their places, but for those whose log nobody else has. Method: a member
 // with each, replaced by one member and by all.
 func TestReplace(t *testing.T) {
-	three := Partition{Replicas: []Replica{{11, 2, false}, {12, 1, false}, {13, 3, false}}}
+	three := Partition{Replicas: []Replica{{ID: 11, Member: 2}, {ID: 12, Member: 1}, {ID: 13, Member: 3}}}
 	table := away(cluster(5, ids{1}), 1)
 	table.Topics["u"] = &Topic{Name: "u", ID: record.TopicID{9}, Partitions: []Partition{three, three}}
 	if moves := Replace(table, 1, 4); len(moves) != 2 || !reflect.DeepEqual(membersIn(moves), plan{0: {2, 4, 3}, 1: {2, 4, 3}}) {

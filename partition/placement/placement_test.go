@@ -74,7 +74,6 @@ func TestAssignRefuses(t *testing.T) {
 		{3, Wanted{10_001, 1, nil}, fault.InvalidPartitions, "1 to 10000"},
 		{3, Wanted{1, 0, nil}, fault.InvalidReplicationFactor, "below 1"},
 		{3, Wanted{1, -2, nil}, fault.InvalidReplicationFactor, "below 1"},
-		{3, Wanted{1, 2, nil}, fault.InvalidReplicationFactor, "use 1 (no copy) or 3 (survives one failure)"},
 		{3, Wanted{1, 4, nil}, fault.InvalidReplicationFactor, "more than the 3 members"},
 		{1, Wanted{1, 3, nil}, fault.InvalidReplicationFactor, "more than the 1 members"},
 		{0, Wanted{1, 1, nil}, fault.InvalidReplicationFactor, "more than the 0 members"},

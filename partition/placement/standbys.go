@@ -31,7 +31,7 @@ func (p *taskPlan) placeStandbys(settled bool) {
 
 // standBehind spreads the standbys of one host's tasks over the others, which then share its work when it dies.
 func (p *taskPlan) standBehind(owner record.MemberID, tasks []slot, settled bool) {
-	others := slices.DeleteFunc(slices.Clone(p.takers), func(m record.MemberID) bool { return m == owner })
+	others := slices.DeleteFunc(p.active(), func(m record.MemberID) bool { return m == owner })
 	want := min(p.standbys(), len(others))
 	if want == 0 {
 		return

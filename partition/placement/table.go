@@ -23,6 +23,9 @@ type Table struct {
 	Access       *permit.Table     // users, rules and quotas; nil where there are none
 
 	Definitions map[string][]definition.Definition // by kind, ascending by name
+
+	Removed  map[record.MemberID]*Member // no longer in Members; their ids and data directories never come back
+	Balancer Balancer
 }
 
 // Member is one process of the cluster. All below Rack is zero for the only member of a cluster that nobody can join.
@@ -40,6 +43,13 @@ type Member struct {
 	Away     bool             // the controller has not heard of it for a while, or it has not registered yet
 
 	Directory uint64 // the number that its data directory joined with, 0 for the first member
+
+	Listeners   string // its named Kafka listeners, "name=host:port" with commas
+	AwaySinceMs int64  // when it was last heard of, while it is away; 0 where that is not known
+	State       State
+	Successor   record.MemberID // takes its replicas while it leaves; 0: all others
+
+	LeaderRate, FollowerRate int64 // bytes per second that moves may copy from it and to it; 0: Balancer.Rate
 }
 
 // Topic is one life of a topic.
@@ -51,6 +61,7 @@ type Topic struct {
 	Partitions []Partition // by partition number
 
 	DefaultReplicas bool // nobody named the number of its replicas, so it goes up with the default
+	RestoreReplicas int  // how many it had before a recovery, and is to have again; 0 without one
 }
 
 // Partition lists the replicas of one partition; the first is the preferred leader. Next, where it is not empty, are those
@@ -58,6 +69,9 @@ type Topic struct {
 type Partition struct {
 	Replicas []Replica
 	Next     []Replica
+
+	Pin       Pin
+	Cancelled bool // the move is to end with whichever replicas vote by then
 }
 
 // Replica is one placement of one partition on one member.
@@ -65,6 +79,8 @@ type Replica struct {
 	ID     record.ReplicaID
 	Member record.MemberID
 	Joins  bool // it gets the log from others, and so must never begin one
+
+	RecoveredIn uint64 // the term in which a recovery made it the whole group; 0 without one
 }
 
 // Topic returns the topic of that name.
@@ -148,7 +164,7 @@ func (t *Table) Joinable() bool {
 	return false
 }
 
-// On returns the replica that lives on a member. One that is made anew takes the place of the old one at once.
+// On returns the replica that lives on a member. Where a damaged one is being renewed, that is the new one.
 func (p Partition) On(m record.MemberID) (Replica, bool) {
 	for _, replicas := range [...][]Replica{p.Next, p.Replicas} {
 		for _, r := range replicas {
@@ -158,6 +174,23 @@ func (p Partition) On(m record.MemberID) (Replica, bool) {
 		}
 	}
 	return Replica{}, false
+}
+
+// Members lists where the partition has replicas, each member once: first those that are wished for, as Kafka does.
+func (p Partition) Members() []record.MemberID {
+	members := MembersOf(p.Wished())
+	for _, r := range p.Replicas {
+		if !slices.Contains(members, r.Member) {
+			members = append(members, r.Member)
+		}
+	}
+	return members
+}
+
+// Changing lists the members that are getting their first replica of the partition, and those that are giving up their last.
+func (p Partition) Changing() (adding, removing []record.MemberID) {
+	all, have, wished := p.Members(), MembersOf(p.Replicas), len(p.Wished())
+	return slices.DeleteFunc(slices.Clone(all[:wished]), func(m record.MemberID) bool { return slices.Contains(have, m) }), all[wished:]
 }
 
 // All lists every replica that the partition has at the moment.

@@ -38,7 +38,10 @@ func (p *taskPlan) shareOut() {
 			l.add(s, 1)
 		}
 	}
-	all := sortedValues(p.loads)
+	var all []*hostLoad
+	for _, m := range p.active() {
+		all = append(all, p.loads[m])
+	}
 	for range p.slots {
 		slices.MinFunc(all, func(a, b *hostLoad) int {
 			return cmp.Or(cmp.Compare((a.share+1)*b.workers, (b.share+1)*a.workers), cmp.Compare(a.room(), b.room()))

@@ -86,6 +86,18 @@ func (p *taskPlan) stays(m record.MemberID) bool {
 
 func (p *taskPlan) takes(m record.MemberID) bool { return slices.Contains(p.takers, m) }
 
+// active lists the takers that are to have tasks. A drained member keeps those that no active one can run.
+func (p *taskPlan) active() []record.MemberID {
+	active := slices.DeleteFunc(slices.Clone(p.takers), func(m record.MemberID) bool {
+		is := p.table.Members[m]
+		return is != nil && is.State != StateActive
+	})
+	if len(active) == 0 {
+		return slices.Clone(p.takers)
+	}
+	return active
+}
+
 // last is a task as it was, and what its host says of that very life.
 func (p *taskPlan) last(s slot) (Task, Life) {
 	t := p.was.Tasks[s.name]
@@ -158,7 +170,7 @@ func (p *taskPlan) house(homeless []slot) {
 	} {
 		var left []slot
 		for _, s := range homeless {
-			suited := slices.DeleteFunc(slices.Clone(p.takers), func(m record.MemberID) bool { return !suits(m, s) })
+			suited := slices.DeleteFunc(p.active(), func(m record.MemberID) bool { return !suits(m, s) })
 			if len(suited) == 0 {
 				left = append(left, s)
 				continue

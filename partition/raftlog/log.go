@@ -129,6 +129,9 @@ func (l *Log) Restore(e state.Entry) {
 	}
 }
 
+// Skip lets go of what was restored, so that the next entry may be any later one up to the applied.
+func (l *Log) Skip() { l.release(len(l.entries)) }
+
 // Append adds entries that are being written; where they overlap the log they replace its tail.
 func (l *Log) Append(e state.Entry) {
 	if e.Index <= l.last {

@@ -21,6 +21,7 @@ type View struct {
 	Ready         bool         // it leads and has committed an entry of its own term: LATEST may be answered
 	Epoch         record.Epoch // the leader epoch (raft term) as this replica knows it
 	LeaderReplica record.ReplicaID
+	LastLeader    record.ReplicaID   // the same, or the one before where none is known
 	Voters        []record.ReplicaID // who decides about the log, as this replica has applied it; immutable
 	VotersSettled bool               // they need nobody who decided before them
 	InSync        []record.ReplicaID // that hold what the leader has committed; told by a leader that is not alone; immutable
@@ -34,9 +35,16 @@ type View struct {
 	Open          int             // how many transactions are open
 	Erasures      int             // how many records wait to be erased from the files of this replica
 
+	Damaged bool   // an entry cannot be read
+	Witness bool   // it only votes: nothing else that the view says can be relied on
+	Copied  Copied // by a leader
+
 	commit uint64        // the index of the last entry that readers may see
 	tail   []state.Entry // recent entries up to commit, ascending and contiguous; never changed
 }
+
+// Copied is how many entries the slowest learner has, of how many. It is zero without a learner.
+type Copied struct{ Done, Total uint64 }
 
 // EpochStart says at which offset a leader epoch began.
 type EpochStart struct {

@@ -35,13 +35,15 @@ type class struct {
 
 	manifestMu sync.Mutex // held while the manifest, and buckets with it, are replaced
 
-	mu      sync.Mutex
-	cond    *sync.Cond
-	queue   []*item
-	waiting groupSize
-	urgent  int // items that do not wait for another: synced writes, refusals, barriers
-	stopped bool
-	flight  *flight // only the committer sets it, and reads it without the lock
+	mu        sync.Mutex
+	cond      *sync.Cond
+	queue     []*item
+	waiting   groupSize
+	urgent    int       // items that do not wait for another: synced writes, refusals, barriers
+	owed      int       // writes that somebody waits for, queued or under way
+	owedSince time.Time // when the last group was settled, or the first of them came
+	stopped   bool
+	flight    *flight // only the committer sets it, and reads it without the lock
 }
 
 func newClass(s *Store, id state.Class, vol volume) *class {

@@ -31,6 +31,7 @@ func (c *class) step(all bool) bool {
 // answer tells the writers of a group how it went, and passes the barrier or the turn behind it.
 func (c *class) answer(g *group, err error) {
 	c.settled(g)
+	c.progressed(g)
 	for _, it := range g.items {
 		if it.err == nil {
 			it.err = err

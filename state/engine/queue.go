@@ -15,6 +15,7 @@ type item struct {
 	w       state.Write
 	done    func(error)
 	err     error
+	owed    bool // somebody waits for it; see Store.Stalled
 	counted bool // in its replica's count of queued writes
 	barrier *barrier
 	turn    func() // runs on the committer in its turn
@@ -120,6 +121,11 @@ func (c *class) push(it *item) {
 	c.waiting = c.waiting.plus(it.size)
 	if it.hurries() {
 		c.urgent++
+	}
+	if it.owed = it.hurries() && it.done != nil; it.owed {
+		if c.owed++; c.owed == 1 {
+			c.owedSince = c.s.o.Now()
+		}
 	}
 	if c.dueLocked() {
 		c.cond.Signal()

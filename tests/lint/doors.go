@@ -11,6 +11,7 @@ import (
 var doors = map[string][]string{
 	"cluster/gateway/api": {
 		"cluster/app/rows", "cluster/broker", "cluster/gateway/exchange", "cluster/seek", "partition/config", "partition/machine/group",
+		"cluster/health", // judges what the port has told
 		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
 		"cluster/registry", "state/schema", // the schemas of records, which it shows to who may know their subjects
 		"topology/connect", "topology/connect/data", // what a filter sees
@@ -63,6 +64,7 @@ var doors = map[string][]string{
 	"cluster/gateway/grpc": {
 		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
 		"cluster/caller", "cluster/gateway/visit",
+		"cluster/health",       // judges what the port has told
 		"cluster/queues",       // makes one queue of those of a topic's partitions, and asks the port
 		"cluster/subscription", // the memberships behind Consume, which ask the port
 		"partition/config", "partition/machine/group", "proto/access", "proto/api/v1", "proto/api/wire", "proto/fault", "proto/record",

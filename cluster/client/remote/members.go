@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -25,7 +26,9 @@ func (t *transport) ClusterState(ctx context.Context) (client.ClusterState, erro
 		ID: a.ClusterId, Member: record.MemberID(a.MemberId), Controller: record.MemberID(a.ControllerId),
 		Members: convert(a.Members, memberState), Partitions: int(a.Partitions), Troubled: convert(a.Troubled, partitionState),
 		TroubledTotal: int(a.TroubledTotal), ControllerErr: wire.Refusal(a.ControllerError),
-		Degraded: degradedEntries(a.Degraded),
+		Degraded: degradedEntries(a.Degraded), Checks: convert(a.Checks, func(c *apiv1.HealthCheck) client.HealthCheck {
+			return client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Mend: c.Mend}
+		}),
 	}, nil
 }
 
@@ -44,7 +47,8 @@ func memberState(m *apiv1.MemberState) client.MemberState {
 	return client.MemberState{
 		ID: record.MemberID(m.MemberId), Kafka: m.KafkaAddress, GRPC: m.GrpcAddress, Link: m.LinkAddress, Rack: m.Rack,
 		Away: m.Away, Silent: silent, FreeBytes: m.FreeBytes, ClockAhead: time.Duration(m.ClockAheadMs) * time.Millisecond,
-		Leads: int(m.Leads), Replicas: int(m.Replicas),
+		Leads: int(m.Leads), Replicas: int(m.Replicas), State: m.State, Presence: m.Presence, Votes: m.Votes, Tasks: int(m.Tasks),
+		Needed: strings.Join(m.Needed, "; "),
 	}
 }
 

@@ -3,10 +3,13 @@ package api
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/health"
 	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -19,6 +22,21 @@ type shownCluster struct {
 	Troubled      []trouble       `json:"troubled"`
 	TroubledTotal int             `json:"troubled_total"`
 	Note          string          `json:"note,omitempty"` // why the controller has not said what it has heard of the members
+	Health        string          `json:"health"`
+	Checks        []shownCheck    `json:"checks"`
+}
+
+type shownCheck struct {
+	Check string `json:"check"`
+	State string `json:"state"`
+	Says  string `json:"says"`
+	Mend  string `json:"mend,omitempty"`
+}
+
+type stoppable struct {
+	Member  record.MemberID `json:"member"`
+	OK      bool            `json:"ok"`
+	Reasons []string        `json:"reasons"`
 }
 
 type shownMember struct {
@@ -34,6 +52,8 @@ type shownMember struct {
 	FreeBytes    int64           `json:"free_bytes"`
 	Leads        int             `json:"leads"`
 	Replicas     int             `json:"replicas"`
+	State        string          `json:"state"`
+	Votes        bool            `json:"votes"`
 }
 
 type trouble struct {
@@ -42,11 +62,33 @@ type trouble struct {
 	What      string           `json:"what"`
 }
 
-func (c call) showCluster() error {
+func (c call) overview() (broker.Overview, error) {
 	if err := c.Need(access.Describe); err != nil {
+		return broker.Overview{}, err
+	}
+	return broker.Await(c.Context(), func(done func(broker.Overview)) { c.Port.Overview(c.Who, c.Now().Add(lookPatience), done) })
+}
+
+// okToStop answers 200 where all stays writable without a member, and else 409.
+func (c call) okToStop() error {
+	o, err := c.overview()
+	if err != nil {
 		return err
 	}
-	o, err := broker.Await(c.Context(), func(done func(broker.Overview)) { c.Port.Overview(c.Who, c.Now().Add(lookPatience), done) })
+	word := c.PathValue("member")
+	at := slices.IndexFunc(o.Members, func(m *broker.Member) bool { return fmt.Sprint(m.ID) == word || word == "self" && m.ID == o.Self })
+	if at < 0 {
+		return fault.New(fault.ResourceNotFound, "the cluster has no member %.40q", word).WithHint("name its number, or self")
+	}
+	s := stoppable{Member: o.Members[at].ID, Reasons: append([]string{}, health.Needed(o, o.Members[at].ID)...)}
+	if s.OK = len(s.Reasons) == 0; !s.OK {
+		return c.JSON(http.StatusConflict, s)
+	}
+	return c.JSON(http.StatusOK, s)
+}
+
+func (c call) showCluster() error {
+	o, err := c.overview()
 	if err != nil {
 		return err
 	}
@@ -57,12 +99,17 @@ func (c call) showCluster() error {
 	if o.Err != nil {
 		s.Note = o.Err.Error()
 	}
+	checks := health.Judge(o)
+	s.Health = health.Worst(checks).String()
+	for _, k := range checks {
+		s.Checks = append(s.Checks, shownCheck{k.Name, k.Level.String(), k.Says, k.Mend})
+	}
 	for i, m := range o.Members {
 		is := o.States[i]
 		s.Members = append(s.Members, shownMember{
 			ID: m.ID, Address: m.Address, GRPC: m.GRPC, Link: m.Link, Rack: m.Rack, Controller: m.ID == o.Controller, Up: !m.Away,
 			SilentMs: max(is.Silent.Milliseconds(), 0), ClockAheadMs: is.Ahead.Milliseconds(), FreeBytes: is.FreeBytes,
-			Leads: is.Leads, Replicas: is.Replicas,
+			Leads: is.Leads, Replicas: is.Replicas, State: m.State.String(), Votes: is.Votes,
 		})
 	}
 	for _, p := range o.Troubled {
@@ -78,6 +125,8 @@ func troubleOf(p broker.PartitionState) string {
 	switch {
 	case p.Leader == 0:
 		return "it has no leader; it is kept by " + members(p.Replicas)
+	case len(p.Damaged) > 0:
+		return "it is damaged on " + members(p.Damaged)
 	case len(p.Behind) > 0:
 		return "it is behind on " + members(p.Behind)
 	}

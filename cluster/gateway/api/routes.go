@@ -77,7 +77,8 @@ func Mount(d *exchange.Door, o Options) {
 		"GET /api/v1/apps/{app}/stores/{store}/rows": r.route(call.readRows,
 			"key", "prefix", "from", "to", "since", "until", "partition", "limit", "cursor"),
 
-		"GET /api/v1/cluster": r.route(call.showCluster),
+		"GET /api/v1/cluster":                             r.route(call.showCluster),
+		"GET /api/v1/cluster/members/{member}/ok-to-stop": r.route(call.okToStop),
 	}})
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	verdict "github.com/millstream-io/millstream/cluster/health"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -38,8 +39,12 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 		out.Members = append(out.Members, &apiv1.MemberState{
 			MemberId: uint64(m.ID), KafkaAddress: m.Address, GrpcAddress: m.GRPC, LinkAddress: m.Link, Rack: m.Rack, Away: m.Away,
 			SilentMs: silent, FreeBytes: is.FreeBytes, ClockAheadMs: is.Ahead.Milliseconds(),
-			Leads: int32(is.Leads), Replicas: int32(is.Replicas),
+			Leads: int32(is.Leads), Replicas: int32(is.Replicas), State: m.State.String(), Presence: verdict.Presence(o, i),
+			Votes: is.Votes, Tasks: int32(is.Tasks), Needed: verdict.Needed(o, m.ID),
 		})
+	}
+	for _, c := range verdict.Judge(o) {
+		out.Checks = append(out.Checks, &apiv1.HealthCheck{Name: c.Name, Level: int32(c.Level), Says: c.Says, Mend: c.Mend})
 	}
 	for _, p := range o.Troubled {
 		out.Troubled = append(out.Troubled, &apiv1.PartitionState{

@@ -2,7 +2,7 @@ package kafka
 
 // Fetch, versions 4 to 18.
 //
-// v5 log start · v7 sessions (fetch_session.go) · v9 leader epochs · v11 rack: reads go to the leader · v12
+// v5 log start · v7 sessions (fetch_session.go) · v9 leader epochs · v11 rack: a follower there is named (KIP-392) · v12
 // flexible, divergence · v13 topics by id · v16 current leader and its address beside NOT_LEADER and
 // FENCED_LEADER_EPOCH · v15, v17 and v18 change what followers send only.
 //
@@ -12,6 +12,7 @@ package kafka
 // read_committed, as Kafka has it: the client leaves their records out.
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -66,6 +67,7 @@ func (c *conn) fetch(k *call, body []byte) error {
 	f := broker.Fetch{
 		Who: k.who, MinBytes: int(req.MinBytes), Deadline: c.after(req.MaxWaitMillis),
 		ReadCommitted: committed, ListAborted: committed, Partitions: partitions, Borrow: true,
+		Rack: req.Rack, Listener: c.s.o.Listener,
 	}
 	if session != nil {
 		f.Rest = session.take()
@@ -245,7 +247,7 @@ func (fc *fetchCall) partition(o *output, t *kmsg.FetchRequestTopic, p int32, r 
 		o.count(-1, flexible)
 	}
 	if v >= fetchReplica {
-		o.int32(noNode) // no better replica to read from
+		o.int32(cmp.Or(int32(r.Preferred), noNode))
 	}
 	n := 0
 	for _, b := range r.Batches {

@@ -10,11 +10,13 @@ package kafka
 // A topic that was made just now, and a partition whose leader is not known or cannot be dialled, is
 // answered LEADER_NOT_AVAILABLE with leader -1; clients ask again. What can be no topic's name is answered
 // INVALID_TOPIC_EXCEPTION: Java waits until its time is up for a topic that is only unknown. This member stands in the answer under
-// the address that the door advertises. Every replica counts as in sync.
+// the address that the door advertises. A member that is away stands in it only while it leads one of the partitions. During an
+// election the answer waits for its end, for half a second at most: franz-go asks again only after five.
 //
 // A topic that the client may not describe is TOPIC_AUTHORIZATION_FAILED by name and UNKNOWN_TOPIC_ID by id, whether it exists or not.
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,10 +54,11 @@ func (c *conn) metadata(k *call, body []byte) error {
 	m := &metadataCall{c: c, k: k, req: req}
 	k.answer = func(o *output) { o.message(m.answer()) }
 	missing := m.missing()
+	k.owe()
 	if len(missing) == 0 {
+		c.whenAllLed(k.who, m.asked(), k.done)
 		return nil
 	}
-	k.owe()
 	deadline := c.s.o.Now().Add(autoCreateTimeout)
 	c.s.port.CreateTopics(k.who, missing, false, deadline, func(made []broker.CreatedTopic) {
 		m.made = make(map[string]error, len(made))
@@ -65,6 +68,36 @@ func (c *conn) metadata(k *call, body []byte) error {
 		k.done()
 	})
 	return nil
+}
+
+// all reports whether the request is for all topics.
+func (m *metadataCall) all() bool {
+	return m.req.Topics == nil || m.k.version < metadataNullIsAll && len(m.req.Topics) == 0
+}
+
+// asked lists the topics of the request that exist, each once. A member alone has no elections to wait for, and lists none.
+func (m *metadataCall) asked() (topics []broker.Topic) {
+	port, who := m.c.s.port, m.k.who
+	switch {
+	case len(port.Cluster(who).Members) < 3:
+		return nil
+	case m.all():
+		return port.Topics(who)
+	}
+	seen := map[record.TopicID]bool{}
+	for i := range m.req.Topics {
+		if t, err := port.Topic(who, refOf(&m.req.Topics[i])); err == nil && !seen[t.ID] {
+			seen[t.ID], topics = true, append(topics, t)
+		}
+	}
+	return topics
+}
+
+func refOf(q *kmsg.MetadataRequestTopic) broker.TopicRef {
+	if byID(q) {
+		return broker.TopicRef{ID: q.TopicID}
+	}
+	return broker.TopicRef{Name: *q.Topic}
 }
 
 // missing lists the topics to make: those asked by name that do not exist, where client and member allow it.
@@ -94,46 +127,49 @@ func (m *metadataCall) missing() (list []broker.NewTopic) {
 func (m *metadataCall) answer() kmsg.Response {
 	port, who := m.c.s.port, m.k.who
 	cluster := port.Cluster(who)
-	nodes := m.c.nodes(cluster)
+	nodes := m.c.allNodes(cluster)
 	r := kmsg.NewPtrMetadataResponse()
-	r.ClusterID = &cluster.ID
-	r.ControllerID = controllerID(cluster, nodes)
+	r.ClusterID, r.Topics = &cluster.ID, m.topics(nodes)
 	if m.req.IncludeClusterAuthorizedOperations {
 		r.AuthorizedOperations = m.k.operations(access.Cluster, access.ClusterName)
 	}
+	nodes = slices.DeleteFunc(nodes, func(n node) bool {
+		return n.away && !slices.ContainsFunc(r.Topics, func(t kmsg.MetadataResponseTopic) bool {
+			return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == n.id })
+		})
+	})
+	r.ControllerID = controllerID(cluster, nodes)
 	for _, n := range nodes {
 		b := kmsg.NewMetadataResponseBroker()
 		b.NodeID, b.Host, b.Port, b.Rack = n.id, n.host, n.port, n.rack
 		r.Brokers = append(r.Brokers, b)
 	}
-	all := m.req.Topics == nil
-	if m.k.version < metadataNullIsAll {
-		all = len(m.req.Topics) == 0
-	}
-	if all {
+	return r
+}
+
+// topics describes those that were asked for.
+func (m *metadataCall) topics(nodes []node) (described []kmsg.MetadataResponseTopic) {
+	port, who := m.c.s.port, m.k.who
+	if m.all() {
 		topics := port.Topics(who)
 		for i := range topics {
-			r.Topics = append(r.Topics, m.topic(nodes, &topics[i]))
+			described = append(described, m.topic(nodes, &topics[i]))
 		}
-		return r
+		return described
 	}
 	told := map[record.TopicID]bool{}
 	for i := range m.req.Topics {
 		q := &m.req.Topics[i]
-		ref := broker.TopicRef{ID: q.TopicID}
-		if !byID(q) {
-			ref = broker.TopicRef{Name: *q.Topic}
-		}
-		t, err := port.Topic(who, ref)
+		t, err := port.Topic(who, refOf(q))
 		switch {
 		case err != nil:
-			r.Topics = append(r.Topics, m.refused(q, err))
+			described = append(described, m.refused(q, err))
 		case !told[t.ID]: // once: a small request must not make an answer of any size
 			told[t.ID] = true
-			r.Topics = append(r.Topics, m.topic(nodes, &t))
+			described = append(described, m.topic(nodes, &t))
 		}
 	}
-	return r
+	return described
 }
 
 func controllerID(cluster broker.Cluster, nodes []node) int32 {
@@ -185,12 +221,9 @@ func (m *metadataCall) topic(nodes []node, t *broker.Topic) kmsg.MetadataRespons
 		p := &r.Partitions[i]
 		p.Default()
 		p.Partition = int32(i)
-		p.Replicas = make([]int32, 0, len(t.Partitions[i].Replicas))
-		for _, replica := range t.Partitions[i].Replicas {
-			p.Replicas = append(p.Replicas, int32(replica.Member))
-		}
+		p.Replicas = nodeIDs(t.Partitions[i].Members())
 		var ok bool
-		p.Leader, p.LeaderEpoch, p.ISR, ok = m.c.standing(m.k.who, nodes, broker.TopicRef{ID: t.ID}, record.Partition(i), p.Replicas)
+		p.Leader, p.LeaderEpoch, p.ISR, ok = m.c.standing(m.k.who, nodes, t, record.Partition(i))
 		if !ok {
 			p.ErrorCode = fault.LeaderNotAvailable.Kafka()
 		}

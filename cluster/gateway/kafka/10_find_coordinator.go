@@ -66,7 +66,7 @@ func once(names []string) []string {
 
 func (c *conn) foundCoordinators(k *call, keys []string, found []broker.Coordinated) kmsg.Response {
 	r := kmsg.NewPtrFindCoordinatorResponse()
-	known := c.nodes(c.s.port.Cluster(k.who))
+	known := c.allNodes(c.s.port.Cluster(k.who))
 	for i, key := range keys {
 		rc := kmsg.NewFindCoordinatorResponseCoordinator()
 		rc.Key, rc.NodeID, rc.Port = key, noNode, -1

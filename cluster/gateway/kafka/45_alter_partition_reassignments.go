@@ -2,17 +2,17 @@ package kafka
 
 // AlterPartitionReassignments, versions 0 and 1, flexible from the first.
 //
-// v1 whether the number of replicas may change. A partition stays where it was placed: to ask for the members that it has
-// already is done at once, other members are INVALID_REPLICA_ASSIGNMENT, and to cancel is NO_REASSIGNMENT_IN_PROGRESS.
+// v1 whether the number of replicas may change. The order of the replicas is kept, and the balancer leaves the partition alone from
+// then on. Null cancels: the partition keeps the replicas that vote by then. Two replicas are refused, since the tool that asks would
+// take a third for a failure.
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 func (c *conn) alterPartitionReassignments(k *call, body []byte) error {
@@ -20,46 +20,59 @@ func (c *conn) alterPartitionReassignments(k *call, body []byte) error {
 	if err := k.decode(body, req); err != nil {
 		return err
 	}
-	k.answer = func(o *output) {
-		r := kmsg.NewPtrAlterPartitionAssignmentsResponse()
-		r.AllowReplicationFactorChange = req.AllowReplicationFactorChange
-		r.Topics = []kmsg.AlterPartitionAssignmentsResponseTopic{}
-		denied := k.onCluster(access.Alter)
-		r.ErrorCode, r.ErrorMessage = k.code(denied), kafkaMessage(denied)
-		for _, t := range req.Topics {
-			rt := kmsg.NewAlterPartitionAssignmentsResponseTopic()
-			rt.Topic = t.Topic
-			topic, err := k.topicUnless(denied, t.Topic)
-			for _, p := range t.Partitions {
-				rp := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-				rp.Partition = p.Partition
-				rp.ErrorCode, rp.ErrorMessage = reassigned(k, topic, err, p)
-				rt.Partitions = append(rt.Partitions, rp)
+	r := kmsg.NewPtrAlterPartitionAssignmentsResponse()
+	r.AllowReplicationFactorChange = req.AllowReplicationFactorChange
+	r.Topics = []kmsg.AlterPartitionAssignmentsResponseTopic{}
+	denied := k.onCluster(access.Alter)
+	r.ErrorCode, r.ErrorMessage = k.code(denied), kafkaMessage(denied)
+	k.answer = func(o *output) { o.message(r) }
+	var asked []broker.Reassignment
+	var answers []*kmsg.AlterPartitionAssignmentsResponseTopicPartition
+	for _, t := range req.Topics {
+		rt := kmsg.NewAlterPartitionAssignmentsResponseTopic()
+		rt.Topic, rt.Partitions = t.Topic, make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
+		topic, err := k.topicUnless(denied, t.Topic)
+		for i, p := range t.Partitions {
+			rp := &rt.Partitions[i]
+			rp.Partition = p.Partition
+			if rp.ErrorCode, rp.ErrorMessage = checkReassignment(k, req, topic, err, p); rp.ErrorCode != 0 {
+				continue
 			}
-			r.Topics = append(r.Topics, rt)
+			one := broker.Reassignment{Topic: t.Topic, Partition: record.Partition(p.Partition)}
+			if p.Replicas != nil {
+				one.Members = memberIDs(p.Replicas)
+			}
+			asked, answers = append(asked, one), append(answers, rp)
 		}
-		o.message(r)
+		r.Topics = append(r.Topics, rt)
 	}
+	if len(asked) == 0 {
+		return nil
+	}
+	k.owe()
+	c.s.port.Reassign(k.who, asked, c.after(req.TimeoutMillis), func(errs []error) {
+		for i, err := range errs {
+			answers[i].ErrorCode, answers[i].ErrorMessage = k.code(err), kafkaMessage(err)
+		}
+		k.done()
+	})
 	return nil
 }
 
-// reassigned says what becomes of a wish for replicas of a partition; nil cancels.
-func reassigned(k *call, t broker.Topic, err error, p kmsg.AlterPartitionAssignmentsRequestTopicPartition,
+// checkReassignment refuses what the controller need not be asked; err is why the topic is not told of.
+func checkReassignment(
+	k *call, req *kmsg.AlterPartitionAssignmentsRequest, t broker.Topic, err error, p kmsg.AlterPartitionAssignmentsRequestTopicPartition,
 ) (code int16, message *string) {
-	err = partitionIn(t, err, p.Partition)
-	if err == nil && p.Replicas == nil {
-		text := "no reassignment of this partition is under way"
-		return wireNoReassignment, &text
-	}
-	if err == nil {
-		var at []int32
-		for _, r := range t.Partitions[p.Partition].Replicas {
-			at = append(at, int32(r.Member))
-		}
-		if !slices.Equal(slices.Sorted(slices.Values(at)), slices.Sorted(slices.Values(p.Replicas))) {
-			err = fault.New(fault.InvalidReplicaAssignment, "the partition is on members %v and cannot move", at).
-				WithHint("name these members, or make a new topic and copy the records")
-		}
+	switch err = partitionIn(t, err, p.Partition); {
+	case err != nil:
+	case p.Replicas == nil && len(t.Partitions[p.Partition].Next) == 0:
+		return wireNoReassignment, new("no reassignment of this partition is under way")
+	case p.Replicas == nil:
+	case len(p.Replicas) == 0:
+		err = fault.New(fault.InvalidReplicaAssignment, "the list of replicas is empty")
+	case k.version >= 1 && !req.AllowReplicationFactorChange && len(p.Replicas) != len(t.Partitions[p.Partition].Wished()):
+		err = fault.New(fault.InvalidReplicationFactor, "the partition has %d replicas, and the request does not allow to change that",
+			len(t.Partitions[p.Partition].Wished()))
 	}
 	return k.code(err), kafkaMessage(err)
 }

@@ -3,7 +3,7 @@ package kafka
 // DescribeProducers, version 0, flexible.
 //
 // Who has written to the partitions with an idempotent producer and is not forgotten: a week, or when there are too
-// many. Only the leader of a partition is asked. The last timestamp is the time of the append. The coordinator
+// many. A follower answers as far as it has come. The last timestamp is the time of the append. The coordinator
 // epoch is that of the producer's last marker, and the first offset that of its open transaction; -1 where it has none.
 // A partition that is named twice, and those behind the producers that one answer holds, are INVALID_REQUEST.
 

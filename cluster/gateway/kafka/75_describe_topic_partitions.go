@@ -72,7 +72,7 @@ func (c *conn) describedTopicPartitions(k *call, req *kmsg.DescribeTopicPartitio
 			func(t askedTopic, name string) int { return strings.Compare(t.Name, name) })
 		topics = topics[from:]
 	}
-	nodes := c.nodes(c.s.port.Cluster(k.who))
+	nodes := c.allNodes(c.s.port.Cluster(k.who))
 	left := int(min(max(req.ResponsePartitionLimit, 1), mostPartitionsTold))
 	for i := range topics {
 		t, first := &topics[i], int32(0)
@@ -129,12 +129,9 @@ func (c *conn) topicPartitions(who broker.Who, nodes []node, t *broker.Topic, fi
 	for i := first; i < end; i++ {
 		p := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 		p.Partition = int32(i)
-		p.Replicas = make([]int32, 0, len(t.Partitions[i].Replicas))
-		for _, replica := range t.Partitions[i].Replicas {
-			p.Replicas = append(p.Replicas, int32(replica.Member))
-		}
+		p.Replicas = nodeIDs(t.Partitions[i].Members())
 		var ok bool
-		p.LeaderID, p.LeaderEpoch, p.ISR, ok = c.standing(who, nodes, broker.TopicRef{ID: t.ID}, record.Partition(i), p.Replicas)
+		p.LeaderID, p.LeaderEpoch, p.ISR, ok = c.standing(who, nodes, t, record.Partition(i))
 		if !ok {
 			p.ErrorCode = fault.LeaderNotAvailable.Kafka()
 		}

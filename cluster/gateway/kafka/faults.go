@@ -12,6 +12,8 @@ import (
 const (
 	wireFetchSessionIDNotFound   int16 = 70
 	wireInvalidFetchSessionEpoch int16 = 71
+	wirePreferredNotAvailable    int16 = 80
+	wireEligibleNotAvailable     int16 = 83
 	wireElectionNotNeeded        int16 = 84
 	wireNoReassignment           int16 = 85
 	wireFetchSessionTopicIDError int16 = 106

@@ -216,7 +216,7 @@ func (s *fetchSession) answered(all []broker.FetchedPartition, committed bool) (
 	for n, i := range s.awake {
 		a, p := &all[n], &s.partitions[i]
 		now := watermarks{a.HighWatermark, a.LastStable, a.LogStart}
-		if a.Err != nil || a.Diverging != nil {
+		if a.Err != nil || a.Diverging != nil || a.Preferred != 0 {
 			now = untold // so that the end of it is told too
 		}
 		end := now.high

@@ -47,6 +47,20 @@ type memPort struct {
 // unheard is what the protocol has no word for. It stands a level below those that it is embedded beside.
 type unheard struct{ broker.Port }
 
+// Reassign checks as the controller does, and moves nothing.
+func (m *memPort) Reassign(_ broker.Who, all []broker.Reassignment, _ time.Time, done func([]error)) {
+	t, errs := m.Table(), make([]error, len(all))
+	for i, r := range all {
+		errs[i] = placement.NewReassigner(t)(t.Topics[r.Topic], r.Partition, r.Members)
+	}
+	done(errs)
+}
+
+// ElectLeaders is asked only while nobody leads.
+func (m *memPort) ElectLeaders(_ broker.Who, all []broker.PartitionName, _ time.Time, done func([]error)) {
+	done(slices.Repeat([]error{fault.New(fault.LeaderNotAvailable, "nobody leads")}, len(all)))
+}
+
 type memLog struct {
 	batches []record.Batch
 	start   record.Offset

@@ -169,7 +169,7 @@ func TestNodes(t *testing.T) {
 	})
 	c := &conn{s: &server{port: port, self: endpoint{"self", 7}}}
 	nodes := c.nodes(port.Cluster(broker.Who{}))
-	want := []node{{endpoint{"self", 7}, 1, nil}, {endpoint{"c.example", 9092}, 3, nil}}
+	want := []node{{endpoint{"self", 7}, 1, nil, false}, {endpoint{"c.example", 9092}, 3, nil, false}}
 	if !slices.Equal(nodes, want) {
 		t.Fatalf("%+v", nodes)
 	}

@@ -15,6 +15,7 @@ type node struct {
 	endpoint
 	id   int32
 	rack *string
+	away bool
 }
 
 // noNode is the id of a member that is not known.
@@ -23,6 +24,11 @@ const noNode int32 = -1
 // nodes lists the members that clients can dial, by id. This member is always there, under the address
 // that the door advertises.
 func (c *conn) nodes(cluster broker.Cluster) []node {
+	return slices.DeleteFunc(c.allNodes(cluster), func(n node) bool { return n.away }) // clients would wait for them
+}
+
+// allNodes also has those that the controller does not hear of. One of them may still lead, behind a cut link.
+func (c *conn) allNodes(cluster broker.Cluster) []node {
 	list := make([]node, 0, len(cluster.Members)+1)
 	self := node{endpoint: c.s.self, id: int32(cluster.Self)}
 	for _, m := range cluster.Members {
@@ -30,16 +36,21 @@ func (c *conn) nodes(cluster broker.Cluster) []node {
 			self.rack = orNull(m.Rack)
 			continue
 		}
-		if m.Away {
-			continue // clients would wait for it
-		}
-		if e, err := parseEndpoint(m.Address); err == nil {
-			list = append(list, node{e, int32(m.ID), orNull(m.Rack)})
+		if e, err := parseEndpoint(m.Listener(c.s.o.Listener)); err == nil {
+			list = append(list, node{e, int32(m.ID), orNull(m.Rack), m.Away})
 		}
 	}
 	list = append(list, self)
 	sorting.SortFunc(list, func(a, b node) int { return cmp.Compare(a.id, b.id) })
 	return list
+}
+
+func nodeIDs(members []record.MemberID) []int32 {
+	ids := make([]int32, len(members))
+	for i, m := range members {
+		ids[i] = int32(m)
+	}
+	return ids
 }
 
 func findNode(list []node, id int32) (node, bool) {
@@ -65,20 +76,16 @@ func reachable(l broker.Leadership, list []node) (id, epoch int32, ok bool) {
 	return int32(l.Member), int32(l.Epoch), true
 }
 
-// standing is who leads a partition, and which of its replicas keep up: all of them where that is not known.
-func (c *conn) standing(who broker.Who, list []node, t broker.TopicRef, p record.Partition, replicas []int32) (
-	leader, epoch int32, inSync []int32, ok bool,
-) {
-	l := c.s.port.Leader(who, t, p)
+// standing is who leads a partition, and which of its replicas keep up: where that is not known, all but those that a move adds.
+func (c *conn) standing(who broker.Who, list []node, t *broker.Topic, p record.Partition) (leader, epoch int32, inSync []int32, ok bool) {
+	l := c.s.port.Leader(who, broker.TopicRef{ID: t.ID}, p)
 	leader, epoch, ok = reachable(l, list)
 	if l.InSync == nil {
-		return leader, epoch, replicas, ok
+		for _, r := range t.Partitions[p].Replicas {
+			l.InSync = append(l.InSync, r.Member)
+		}
 	}
-	inSync = make([]int32, len(l.InSync))
-	for i, m := range l.InSync {
-		inSync[i] = int32(m)
-	}
-	return leader, epoch, inSync, ok
+	return leader, epoch, nodeIDs(l.InSync), ok
 }
 
 // A refusal waits so long for the next leader to be known, and looks so often: a client that hears of one goes there at once,
@@ -86,6 +93,9 @@ func (c *conn) standing(who broker.Who, list []node, t broker.TopicRef, p record
 const (
 	successorWait = 500 * time.Millisecond
 	successorLook = 5 * time.Millisecond
+	// noticeDeath is how long Metadata waits before it looks at replicated partitions. A client may see its connection to a killed
+	// leader end a moment before this member does, and franz-go asks again only after 5 s.
+	noticeDeath = 10 * time.Millisecond
 )
 
 // whenLed calls done when somebody is known to lead a partition, or the wait is over.
@@ -95,6 +105,42 @@ func (c *conn) whenLed(who broker.Who, t broker.TopicRef, p record.Partition, wa
 		return
 	}
 	time.AfterFunc(successorLook, func() { c.whenLed(who, t, p, wait-successorLook, done) })
+}
+
+// whenAllLed is whenLed for the partitions of some topics. It does not wait for a single replica, for which nobody else is elected.
+func (c *conn) whenAllLed(who broker.Who, topics []broker.Topic, done func()) {
+	type partition struct {
+		topic broker.TopicRef
+		n     record.Partition
+	}
+	unled := func(p partition) bool {
+		l := c.s.port.Leader(who, p.topic, p.n)
+		return l.Known && l.Epoch == record.NoEpoch
+	}
+	var open []partition
+	for _, t := range topics {
+		for n := range t.Partitions {
+			if len(t.Partitions[n].Replicas) > 2 {
+				open = append(open, partition{broker.TopicRef{ID: t.ID}, record.Partition(n)})
+			}
+		}
+	}
+	if len(open) == 0 {
+		done()
+		return
+	}
+	var look func(wait time.Duration)
+	look = func(wait time.Duration) {
+		for len(open) > 0 && !unled(open[0]) {
+			open = open[1:]
+		}
+		if len(open) == 0 || wait <= 0 || c.stopping.Load() {
+			done()
+			return
+		}
+		time.AfterFunc(successorLook, func() { look(wait - successorLook) })
+	}
+	time.AfterFunc(noticeDeath, func() { look(successorWait) })
 }
 
 // leaderNodes collects the leaders that an answer names beside a refusal, so that the client need not ask
@@ -110,7 +156,7 @@ type leaderNodes struct {
 // request.
 func (l *leaderNodes) leader(name string, id record.TopicID, p record.Partition) (leader, epoch int32) {
 	if l.known == nil {
-		l.known = l.c.nodes(l.c.s.port.Cluster(l.who))
+		l.known = l.c.allNodes(l.c.s.port.Cluster(l.who))
 	}
 	leader, epoch, ok := l.c.leaderOf(l.who, l.known, broker.TopicRef{Name: name, ID: id}, p)
 	if ok && !slices.ContainsFunc(l.used, func(n node) bool { return n.id == leader }) {

@@ -31,6 +31,8 @@ type Options struct {
 	// Advertised is the "host:port" that clients are told to dial. Empty means the listener's own
 	// address, which must then be one that can be dialled.
 	Advertised string
+	// Listener is the name of this listener, empty for the default one. Clients are told the listeners of that name of other members.
+	Listener string
 	// Entrance is what the door asks of its clients: TLS, a login, and to keep to their quotas.
 	Entrance entrance.Entrance
 	// MaxFrameBytes is the largest request; a larger one costs its connection.

@@ -14,9 +14,10 @@ import (
 
 func (s *shell) clusterCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "cluster", Usage: "list members, check how they are, and have them take over from each other",
+		Name: "cluster", Usage: "list and check nodes; drain, replace and remove them; steer the balancer",
 		Subcommands: []*urfave.Command{
-			s.clusterListCommand(), s.clusterHealthCommand(), s.clusterTransferCommand(), s.clusterReplaceCommand(),
+			s.clusterListCommand(), s.clusterHealthCommand(), s.clusterOKToStopCommand(), s.clusterDrainCommand(), s.clusterUndrainCommand(),
+			s.clusterRemoveCommand(), s.clusterReplaceCommand(), s.clusterBalanceCommand(), s.clusterTransferCommand(),
 		},
 		Action: func(c *urfave.Context) error { return urfave.ShowSubcommandHelp(c) },
 	}
@@ -37,6 +38,9 @@ type memberRow struct {
 	AheadMs    int64           `json:"clock_ahead_ms"`
 	Leads      int             `json:"leads"`
 	Replicas   int             `json:"replicas"`
+	Lifecycle  string          `json:"lifecycle"` // active, draining or leaving
+	Votes      bool            `json:"votes"`     // about the metadata
+	Tasks      int             `json:"tasks"`
 }
 
 func (s *shell) clusterListCommand() *urfave.Command {
@@ -60,14 +64,16 @@ func (s *shell) clusterList(c *urfave.Context) error {
 		if err != nil {
 			return refused("the members could not be listed", err)
 		}
+		state = judged(state)
 		rows := make([]memberRow, len(state.Members))
 		l := listing{columns: []string{
 			"id", "state", "metadata", "kafka", "grpc", "link", "rack", "free", "clock", "leads", "replicas",
 		}, value: rows}
 		for i, m := range state.Members {
 			rows[i] = memberRow{
-				ID: m.ID, State: stateOf(state, m), SilentMs: -1, Controller: m.ID == state.Controller, Kafka: m.Kafka, GRPC: m.GRPC,
+				ID: m.ID, State: m.Presence, SilentMs: -1, Controller: m.ID == state.Controller, Kafka: m.Kafka, GRPC: m.GRPC,
 				Link: m.Link, Rack: m.Rack, Free: m.FreeBytes, AheadMs: m.ClockAhead.Milliseconds(), Leads: m.Leads, Replicas: m.Replicas,
+				Lifecycle: m.State, Votes: m.Votes, Tasks: m.Tasks,
 			}
 			if m.Silent >= 0 {
 				rows[i].SilentMs = m.Silent.Milliseconds()
@@ -82,33 +88,18 @@ func (s *shell) clusterList(c *urfave.Context) error {
 	})
 }
 
-// mostSilence is how long a member may say nothing before it is worth a word. It speaks every second, and is away after six.
-const mostSilence = 3 * time.Second
-
-// stateOf is whether a member is there. Only who leads the metadata hears of all.
-func stateOf(s client.ClusterState, m client.MemberState) string {
-	switch {
-	case m.ID == s.Member:
-		return "here"
-	case s.ControllerErr != nil:
-		return "unknown"
-	case m.Away:
-		return "away"
-	case m.Silent < 0 && m.Link != "":
-		return "unknown" // who leads the metadata has just begun to listen
-	case m.Silent >= mostSilence:
-		return "silent"
-	}
-	return "here"
-}
-
 func (r memberRow) cells() []string {
 	state, leads, free, clock := r.State, "-", "-", "-"
 	if state != "here" && r.SilentMs >= 0 {
 		state += " " + (time.Duration(r.SilentMs) * time.Millisecond).Round(time.Second).String()
 	}
+	if r.Lifecycle != client.MemberActive {
+		state += ", " + r.Lifecycle
+	}
 	if r.Controller {
 		leads = "leads"
+	} else if r.Votes {
+		leads = "votes"
 	}
 	if r.Free >= 0 {
 		free = volume(r.Free)

@@ -3,24 +3,19 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strings"
-	"time"
+	"slices"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
-)
-
-// What `cluster health` puts up with.
-const (
-	mostSkew  = time.Second // of clocks, with the way of the message that tells
-	leastFree = 1 << 30
-	mostNamed = 5 // partitions in one line
+	"github.com/millstream-io/millstream/cluster/health"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 func (s *shell) clusterHealthCommand() *urfave.Command {
 	return &urfave.Command{
-		Name: "health", Usage: "say whether all members are there, and every partition has its leader and its replicas",
+		Name: "health", Usage: "say whether everything works, and any one node may fail now",
 		Description: "The exit code is 0 (well), 1 (it works, but less may fail than usual) or 2 (something cannot be used).",
 		Flags:       []urfave.Flag{outputFlag(), addrFlag(), timeoutFlag()},
 		Action:      s.clusterHealth,
@@ -44,101 +39,103 @@ func (s *shell) clusterHealth(c *urfave.Context) error {
 	})
 }
 
-// healthOf judges what a member tells of its cluster.
+// healthOf lists the verdict on a cluster, and what has lately dropped records.
 func healthOf(s client.ClusterState) []check {
 	e := &examination{}
-	if s.Controller == 0 || s.ControllerErr != nil {
-		e.bad("metadata", "start members until more than half of them are there",
-			"no member leads the metadata: topics cannot change, and nobody knows which members are there")
-	} else {
-		e.ok("metadata", "member %d leads it", s.Controller)
+	for _, k := range judged(s).Checks {
+		level := health.Level(min(max(k.Level, int(health.Well)), int(health.Bad)))
+		e.checks = append(e.checks, check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Mend)})
 	}
-	e.presence(s)
-	e.partitions(s)
 	for _, d := range s.Degraded { // the cluster itself is well, so the exit code stays
 		e.ok("degraded", "%s %s has lately dropped %s", d.Kind, printable(d.Name), d.Degraded)
 	}
 	return e.checks
 }
 
-// presence judges the members.
-func (e *examination) presence(s client.ClusterState) {
-	before, there := len(e.checks), 0
-	var unheard []string
+// judged adds the verdict to what a node of release 0.2.0 tells, as far as that goes. Later ones bring it along.
+func judged(s client.ClusterState) client.ClusterState {
+	if len(s.Checks) > 0 {
+		return s
+	}
+	o := broker.Overview{
+		Cluster: broker.Cluster{Self: s.Member, Controller: s.Controller}, Partitions: s.Partitions, Err: s.ControllerErr, Earlier: true,
+		UnderReplicated: s.TroubledTotal - len(s.Troubled),
+	}
 	for _, m := range s.Members {
-		switch state := stateOf(s, m); state {
-		case "unknown":
-			unheard = append(unheard, fmt.Sprintf("member %d", m.ID))
-			continue
-		case "silent", "away":
-			since := ""
-			if m.Silent >= 0 {
-				since = " for " + m.Silent.Round(time.Second).String()
-			}
-			if m.Replicas == 0 {
-				e.ok("members", "member %d is %s%s, and keeps nothing", m.ID, state, since)
-				continue
-			}
-			e.warn("members", fmt.Sprintf("start it again; if it is gone for good: millstream cluster replace %d", m.ID),
-				"member %d is %s%s; it keeps %s", m.ID, state, since, count(int64(m.Replicas), "replica"))
-			continue
-		}
-		there++
-		if m.FreeBytes >= 0 && m.FreeBytes < leastFree {
-			e.warn("free space", "free space on its volume", "member %d takes %s more, then no writes", m.ID, volume(m.FreeBytes))
-		}
-		if m.ClockAhead.Abs() > mostSkew {
-			e.warn("clock", "timedatectl set-ntp true", "the clock of member %d differs from that of member %d by %s", m.ID, s.Controller,
-				m.ClockAhead.Abs().Round(time.Millisecond))
-		}
+		o.Members = append(o.Members, &broker.Member{ID: m.ID, Link: m.Link, Away: m.Away})
+		o.States = append(o.States, broker.MemberState{Silent: m.Silent, FreeBytes: m.FreeBytes, Ahead: m.ClockAhead, Replicas: m.Replicas})
 	}
-	if len(unheard) > 0 && s.ControllerErr == nil {
-		e.warn("members", "look again in a moment", "member %d has not heard of %s since it leads the metadata", s.Controller,
-			strings.Join(unheard, ", "))
-	}
-	if len(e.checks) == before && there == len(s.Members) {
-		e.ok("members", "%s, all there", count(int64(there), "member"))
-	}
-}
-
-// partitions judges who leads them, and who keeps up.
-func (e *examination) partitions(s client.ClusterState) {
-	var headless, behind, moving []string
 	for _, p := range s.Troubled {
-		name := fmt.Sprintf("%s/%d", p.Topic, p.Partition)
-		if p.Leader == 0 {
-			headless = append(headless, name)
-		} else if len(p.Behind) > 0 {
-			behind = append(behind, name+" (member "+strings.Trim(fmt.Sprint(p.Behind), "[]")+")")
-		}
-		if p.Moving {
-			moving = append(moving, name)
-		}
+		o.Count(broker.PartitionState{
+			PartitionName: broker.PartitionName{Topic: p.Topic, Partition: p.Partition}, Leader: p.Leader, Behind: p.Behind, Moving: p.Moving,
+		})
 	}
-	if len(headless) > 0 {
-		e.bad("leaders", "start the members that keep them: millstream cluster ls", "%s without a leader: %s",
-			count(int64(len(headless)), "partition"), some(headless))
-	} else {
-		e.ok("leaders", "%s, each with a leader", count(int64(s.Partitions), "partition"))
+	s.Members = slices.Clone(s.Members)
+	for i := range s.Members {
+		s.Members[i].State, s.Members[i].Presence = client.MemberActive, health.Presence(o, i)
 	}
-	if len(behind) > 0 {
-		e.warn("replicas", "they catch up by themselves once their members are there", "%s with replicas that do not keep up: %s",
-			count(int64(len(behind)), "partition"), some(behind))
-	} else if len(headless) == 0 {
-		e.ok("replicas", "all keep up")
+	for _, k := range health.Judge(o) {
+		s.Checks = append(s.Checks, client.HealthCheck{Name: k.Name, Level: int(k.Level), Says: k.Says, Mend: k.Mend})
 	}
-	if len(moving) > 0 {
-		e.ok("moves", "%s on the way to other members: %s", count(int64(len(moving)), "partition"), some(moving))
-	}
-	if left := s.TroubledTotal - len(s.Troubled); left > 0 {
-		e.warn("more", "", "%s more are not as they should be", count(int64(left), "partition"))
+	return s
+}
+
+func (s *shell) clusterOKToStopCommand() *urfave.Command {
+	return &urfave.Command{
+		Name: "ok-to-stop", Usage: "say whether everything stays writable without a node", ArgsUsage: "NODE",
+		Description: "The exit code is 0 where it does, and 1 where it does not.",
+		Flags:       []urfave.Flag{waitFlag("it does"), addrFlag(), timeoutFlag()},
+		Action:      s.clusterOKToStop,
 	}
 }
 
-// some names the first ones of many.
-func some(names []string) string {
-	if left := len(names) - mostNamed; left > 0 {
-		return strings.Join(names[:mostNamed], ", ") + fmt.Sprintf(" and %d more", left)
+func (s *shell) clusterOKToStop(c *urfave.Context) error {
+	id, err := oneNode(c)
+	if err != nil {
+		return err
 	}
-	return strings.Join(names, ", ")
+	ask := func(state client.ClusterState) (progress, error) {
+		m, ok := nodeIn(state, id)
+		switch {
+		case !ok:
+			return progress{}, noSuchNode(id)
+		case len(state.Checks) == 0:
+			return progress{}, fail(exitFailure, fmt.Sprintf("node %d cannot tell", state.Member)).because("it runs release 0.2.0").
+				hint("ask a node that has been upgraded, or wait until `millstream cluster health` is well")
+		}
+		return progress{done: m.Needed == "", says: printable(m.Needed)}, nil
+	}
+	patience := noPatience
+	if c.Bool("wait") {
+		patience = stallPatience
+	}
+	left, err := s.await(c, patience, ask)
+	if err != nil {
+		return err
+	}
+	if !left.done {
+		return fail(exitFailure, fmt.Sprintf("node %d must not be stopped now", id)).because("%s", left.says).hint("millstream cluster health")
+	}
+	fmt.Fprintf(s.Stdout, "node %d can be stopped\n", id)
+	return nil
+}
+
+func nodeIn(s client.ClusterState, id record.MemberID) (client.MemberState, bool) {
+	at := slices.IndexFunc(s.Members, func(m client.MemberState) bool { return m.ID == id })
+	if at < 0 {
+		return client.MemberState{}, false
+	}
+	return s.Members[at], true
+}
+
+func noSuchNode(id record.MemberID) error {
+	return fail(exitNotFound, fmt.Sprintf("the cluster has no node %d", id)).hint("millstream cluster ls")
+}
+
+// oneNode reads the only argument of a command.
+func oneNode(c *urfave.Context) (record.MemberID, error) {
+	if c.NArg() != 1 || c.Args().First() == "" {
+		return 0, usage("%s takes the number of a node", c.Command.HelpName).hint("millstream cluster ls")
+	}
+	return memberNumber(c.Args().First())
 }

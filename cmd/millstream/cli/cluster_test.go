@@ -21,6 +21,7 @@ func TestClusterOfOne(t *testing.T) {
 	var said strings.Builder
 	for _, line := range []string{
 		"cluster ls", "cluster ls --output json", "cluster ls --output name", "cluster health", "cluster health --output json",
+		"cluster balance status", "cluster balance status --output json",
 	} {
 		said.WriteString("$ " + line + "\n" + cmd(line).must(t, 0).stdout)
 	}
@@ -32,12 +33,22 @@ func TestClusterOfOne(t *testing.T) {
 	cmd("cluster transfer-leader orders/7").must(t, 3).says(t, "no partition 7", "it has 2 partitions")
 	cmd("cluster transfer-leader none/0").must(t, 3)
 	cmd("cluster replace 9").must(t, 1).says(t, "unknown")
+	cmd("cluster drain 1").must(t, 1).says(t, "node 1 was not drained")
+	cmd("cluster ok-to-stop 1").must(t, 1).says(t, "would take no writes")
+	cmd("cluster balance pause").must(t, 1).says(t, "--link-listen")
+	cmd("topic recover orders/0").must(t, 1).says(t, "nothing to recover")
 	cmd("topic alter orders --replicas 3").must(t, 1).says(t, "3 is more than the 1 member")
 	cmd("topic alter orders --replicas 1").must(t, 0)
 	refusals(t, []refusal{
 		{"cluster transfer-leader orders", 2, []string{"TOPIC/N"}},
 		{"cluster transfer-leader orders/0 two", 2, []string{`"two" is no number of a member`}},
 		{"cluster replace", 2, []string{"number of a member"}},
+		{"cluster remove one", 2, []string{`"one" is no number`}},
+		{"cluster balance set", 2, []string{"--move-rate"}},
+		{"cluster balance set --move-rate fast", 2, []string{"64MiB"}},
+		{"cluster balance unpin", 2, []string{"one or more topics"}},
+		{"recover", 2, []string{"data directories"}},
+		{"topic recover orders", 2, []string{"TOPIC/N"}},
 		{"dev --nodes 2", 2, []string{"--nodes 3"}},
 		{"dev --nodes 3 --demo", 2, []string{"--demo"}},
 		{"dev --nodes 0", 2, []string{"out of range"}},

@@ -114,14 +114,20 @@ func (d *secured) findPassword() (err error) {
 // hostsOf are the names under which clients may come to a member.
 func hostsOf(m *cluster.Config) []string {
 	hosts := []string{"localhost", "127.0.0.1", "::1"}
-	hosts = append(hosts, machineName())
+	hosts = append(append(hosts, machineName()), m.HTTPHosts...)
 	own, _ := net.InterfaceAddrs() // a machine that does not tell them has its name
 	for _, a := range own {
 		if n, ok := a.(*net.IPNet); ok && n.IP.IsGlobalUnicast() {
 			hosts = append(hosts, n.IP.String())
 		}
 	}
-	for _, addr := range []string{m.AdvertisedKafka, m.AdvertisedLink, m.AdvertisedHTTP, m.Kafka, m.GRPC, m.NATS, m.HTTP} {
+	addresses := []string{
+		m.AdvertisedKafka, m.AdvertisedLink, m.AdvertisedHTTP, m.AdvertisedGRPC, m.AdvertisedNATS, m.Kafka, m.GRPC, m.NATS, m.HTTP,
+	}
+	for _, l := range m.KafkaListeners {
+		addresses = append(addresses, l.Address, l.Advertised)
+	}
+	for _, addr := range addresses {
 		if host, _, err := net.SplitHostPort(addr); err == nil && !net.ParseIP(host).IsUnspecified() {
 			hosts = append(hosts, host)
 		}

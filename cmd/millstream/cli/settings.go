@@ -84,16 +84,23 @@ var placeSettings = []setting{
 			c.member.AdvertisedKafka = v
 			return nil
 		}},
+	{"kafka.listeners", "", "more Kafka listeners, for clients in other networks: NAME=HOST:PORT with commas", takeListeners},
+	{"kafka.advertised_listeners", "", "addresses that their clients are told, in the same form; empty is those listened on",
+		takeAdvertisedListeners},
 	{"grpc.listen", defaultGRPC, "address of the gRPC door; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.GRPC = v
 			return nil
 		}},
+	textSetting("grpc.advertise", "address that is shown for gRPC; empty is the one listened on",
+		func(c *serverConfig) *string { return &c.member.AdvertisedGRPC }),
 	{natsKey, defaultNATS, "address of the NATS door; empty closes it, and so does a default that is in use",
 		func(c *serverConfig, v string) error {
 			c.member.NATS = v
 			return nil
 		}},
+	textSetting("nats.advertise", "address that NATS clients are told; empty is the one listened on",
+		func(c *serverConfig) *string { return &c.member.AdvertisedNATS }),
 	{"http.listen", defaultHTTP, "address of SQL, connectors, the schema registry, metrics, health and profiles; empty closes it",
 		func(c *serverConfig, v string) error {
 			c.member.HTTP = v
@@ -166,6 +173,7 @@ var workSettings = []setting{
 		func(c *serverConfig, v string) error { return takeInt64(&c.member.TailCacheBytes, v) }},
 	{"storage.accept_loss", "false", "start on a log that has lost durable writes, and give them up",
 		func(c *serverConfig, v string) error { return takeBool(&c.member.AcceptLoss, v) }},
+	{"storage.scrub_interval", "168h", "how often the whole log is verified in the background; 0 is never", takeScrubInterval},
 	{"log.level", "info", "debug, info, warn or error", func(c *serverConfig, v string) error {
 		if err := c.logLevel.UnmarshalText([]byte(v)); err != nil {
 			return fmt.Errorf("%q is none of debug, info, warn, error", v)

@@ -56,6 +56,7 @@ func (s *shell) topicAlter(c *urfave.Context) error {
 			}
 		}
 		fmt.Fprintf(s.Stdout, "%s topic %s\n", done, name)
+		s.noteThree(replicas)
 		return nil
 	})
 }

@@ -53,8 +53,16 @@ func (s *shell) topicCreate(c *urfave.Context) error {
 			return f
 		}
 		fmt.Fprintf(s.Stdout, "created topic %s with %s\n", name, count(int64(partitions), "partition"))
+		s.noteThree(replicas)
 		return nil
 	})
+}
+
+// noteThree says what has become of a wish for two replicas.
+func (s *shell) noteThree(replicas int) {
+	if replicas == 2 {
+		s.notef("it gets 3 replicas instead of 2: it takes three to survive the failure of one")
+	}
 }
 
 // parseConfigs reads KEY=VALUE pairs.

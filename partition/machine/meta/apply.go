@@ -61,6 +61,12 @@ func (m *Machine) apply(c *diskv1.MetadataCommand, index uint64) error {
 		return nil
 	case *diskv1.MetadataCommand_ChangeDefinitions:
 		return m.changeDefinitions(c.ChangeDefinitions)
+	case *diskv1.MetadataCommand_SetMemberState:
+		return m.setMemberState(c.SetMemberState)
+	case *diskv1.MetadataCommand_SetBalancer:
+		return m.setBalancer(c.SetBalancer)
+	case *diskv1.MetadataCommand_RecoverPartition:
+		return m.recoverPartition(c.RecoverPartition)
 	default:
 		must(false, "command %T was decoded but is not applied", c)
 		return nil
@@ -73,6 +79,9 @@ func (m *Machine) initCluster(c *diskv1.InitCluster) error {
 	}
 	t := m.edit()
 	t.ClusterID, t.NextProducer = c.ClusterId, firstProducer
+	if c.Balanced {
+		t.Balancer.Mode = placement.Balancing
+	}
 	m.nextReplica = record.ReplicaID(c.MetadataReplicaId) + 1
 	return nil
 }
@@ -90,7 +99,7 @@ func (m *Machine) createTopic(c *diskv1.CreateTopic) error {
 	}
 	topic := &placement.Topic{
 		Name: c.Name, ID: m.takeTopicID(), Internal: c.Internal, Config: settings,
-		Partitions: m.placed(nil, c.Partitions), DefaultReplicas: c.DefaultReplicas,
+		Partitions: m.placed(nil, c.Partitions, c.Pinned), DefaultReplicas: c.DefaultReplicas,
 	}
 	m.putTopic(topic)
 	return nil
@@ -124,7 +133,7 @@ func (m *Machine) createPartitions(c *diskv1.CreatePartitions) error {
 		return err
 	}
 	grown := *topic
-	grown.Partitions = m.placed(topic.Partitions, c.Added)
+	grown.Partitions = m.placed(topic.Partitions, c.Added, c.Pinned)
 	m.putTopic(&grown)
 	return nil
 }
@@ -240,7 +249,11 @@ func (m *Machine) knownMembers(plan []*diskv1.PartitionMembers) error {
 }
 
 // placed returns a new list: the partitions that are there, and those of the plan with new replica ids.
-func (m *Machine) placed(have []placement.Partition, plan []*diskv1.PartitionMembers) []placement.Partition {
+func (m *Machine) placed(have []placement.Partition, plan []*diskv1.PartitionMembers, pinned bool) []placement.Partition {
+	pin := placement.NotPinned
+	if pinned {
+		pin = placement.Pinned
+	}
 	all := make([]placement.Partition, 0, len(have)+len(plan))
 	all = append(all, have...)
 	for _, p := range plan {
@@ -249,7 +262,7 @@ func (m *Machine) placed(have []placement.Partition, plan []*diskv1.PartitionMem
 			replicas[i] = placement.Replica{ID: m.nextReplica, Member: record.MemberID(id)}
 			m.nextReplica++
 		}
-		all = append(all, placement.Partition{Replicas: replicas})
+		all = append(all, placement.Partition{Replicas: replicas, Pin: pin})
 	}
 	return all
 }

@@ -137,6 +137,7 @@ const (
 	versionOfAccess        = 11 // users, rules and quotas
 	versionOfDefinitions   = 12 // what users define, such as statements of SQL
 	versionOfRevisions     = 13 // no command has it: a member says by it that it compiles queries of SQL by their revision and settings
+	versionOfOperations    = 14 // states of members, the balancer, pins, renewals, recoveries, named listeners
 )
 
 func command(c *diskv1.MetadataCommand) Command {
@@ -175,7 +176,8 @@ func decode(payload []byte) (*diskv1.MetadataCommand, error) {
 			c.Version, diskv1.MetadataCommandVersion).
 			WithHint("start a build that is not older than the data directory")
 	}
-	if c.Version == 0 || !wellFormed(c) || c.Version < versionOfSeveral && ofSeveral(c) {
+	if c.Version == 0 || !wellFormed(c) || c.Version < versionOfSeveral && ofSeveral(c) ||
+		c.Version < versionOfOperations && ofOperations(c) {
 		return nil, fault.New(fault.CorruptRecord, "metadata command of version %d has no valid shape: %T",
 			c.Version, c.Change)
 	}
@@ -222,7 +224,7 @@ func wellFormed(c *diskv1.MetadataCommand) bool {
 	case *diskv1.MetadataCommand_ChangeDefinitions:
 		return version >= versionOfDefinitions && wellFormedDefinitions(c.ChangeDefinitions)
 	default:
-		return false
+		return wellFormedOperation(c)
 	}
 }
 

@@ -17,6 +17,7 @@ type Machine struct {
 	changed bool // by the command at hand
 
 	nextReplica record.ReplicaID
+	nextMember  record.MemberID // no member gets a lower id; 0 without a recovery
 	nextTopic   uint64
 	epochs      map[string]uint64 // last epoch by application, also of those without tasks
 	// The producer of each task by application and task, also of tasks that have gone.

@@ -17,6 +17,9 @@ func (p Policy) RegisterMember(t *placement.Table, m placement.Member) (Command,
 	if m.ID == 0 || m.ID > math.MaxInt32 {
 		return Command{}, fault.New(fault.InvalidRequest, "member id %d is not in 1 to %d", m.ID, math.MaxInt32)
 	}
+	if t.Removed[m.ID] != nil {
+		return Command{}, Removed(m.ID)
+	}
 	if m.Link == "" {
 		return registerMember(m.ID, m.Address, m.Rack), nil
 	}
@@ -30,7 +33,12 @@ func (p Policy) RegisterMember(t *placement.Table, m placement.Member) (Command,
 			return Command{}, err
 		}
 	}
-	return registerReachable(m), nil
+	c := registerReachable(m)
+	if c.stored.Version = versionOfOperations; m.Listeners == "" || Readable(t, c) != nil {
+		m.Listeners = "" // it registers them once all can read that
+		c = registerReachable(m)
+	}
+	return c, nil
 }
 
 // JoinMember gives a new data directory its ids, which the table has afterwards (placement.Table.ByDirectory); there is no
@@ -60,17 +68,22 @@ func (p Policy) JoinMember(t *placement.Table, directory uint64, link string, ne
 	}}), nil
 }
 
-// MarkMember says that nobody hears of a member any more, or that it is back.
-func (p Policy) MarkMember(m record.MemberID, away bool) Command {
-	return several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_MarkMember{
-		MarkMember: &diskv1.MarkMember{MemberId: uint64(m), Away: away},
-	}})
+// MarkMember says that nobody has heard of a member since a time, in ms since 1970, or that it is back.
+func (p Policy) MarkMember(m record.MemberID, away bool, sinceMs int64) Command {
+	mark := &diskv1.MarkMember{MemberId: uint64(m), Away: away}
+	if away {
+		mark.SinceMs = sinceMs
+	}
+	return several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_MarkMember{MarkMember: mark}})
 }
 
 // CheckLife refuses who speaks for a member and is not what registered as it last. Errors: fault.FencedInstanceID for an
 // older start or another life of the same one; fault.InvalidRequest for a member or a start that has not registered.
 func CheckLife(t *placement.Table, m record.MemberID, start, life uint64) error {
 	was, ok := t.Members[m]
+	if t.Removed[m] != nil {
+		return Removed(m)
+	}
 	if !ok || was.Start == 0 || start > was.Start {
 		return fault.New(fault.InvalidRequest, "start %d of member %d has not registered", start, m).
 			WithHint("register it first")
@@ -126,7 +139,7 @@ func ofSeveral(c *diskv1.MetadataCommand) bool {
 
 func wellFormedMember(c *diskv1.RegisterMember) bool {
 	is := memberOf(c)
-	return is.ID != 0 && !c.GetAway() && c.GetDirectory() == 0 &&
+	return is.ID != 0 && !c.GetAway() && c.GetDirectory() == 0 && is == withStanding(is, c) &&
 		(!reachable(&is) || is.Link != "" && is.Metadata != 0 && is.Start != 0)
 }
 
@@ -135,13 +148,23 @@ func memberOf(c *diskv1.RegisterMember) placement.Member {
 	return placement.Member{
 		ID: record.MemberID(c.GetMemberId()), Address: c.GetAddress(), Rack: c.GetRack(), Link: c.GetLink(), GRPC: c.GetGrpc(),
 		Metadata: record.ReplicaID(c.GetMetadataReplicaId()), Start: c.GetStart(), Life: c.GetLife(), Newest: c.GetNewest(),
+		Listeners: c.GetListeners(),
 	}
+}
+
+// withStanding adds what the cluster has decided of a member, which only snapshots have.
+func withStanding(is placement.Member, c *diskv1.RegisterMember) placement.Member {
+	is.State, is.Successor, is.AwaySinceMs = placement.State(c.GetState()), record.MemberID(c.GetSuccessor()), c.GetAwaySinceMs()
+	is.LeaderRate, is.FollowerRate = c.GetLeaderRate(), c.GetFollowerRate()
+	return is
 }
 
 func (m *Machine) registerMember(c *diskv1.RegisterMember) error {
 	is := memberOf(c)
 	was, known := m.table.Members[is.ID]
 	switch {
+	case m.table.Removed[is.ID] != nil:
+		return Removed(is.ID)
 	case is.Link == "":
 		if known && was.Link != "" && len(m.table.Members) > 1 {
 			return fault.New(fault.InvalidRequest, "member %d does not say any more where %d others reach it", is.ID,
@@ -155,7 +178,8 @@ func (m *Machine) registerMember(c *diskv1.RegisterMember) error {
 			return fenced("member %d has replica %d of the metadata log, not %d: another data directory has its id",
 				is.ID, was.Metadata, is.Metadata)
 		}
-		is.Directory = was.Directory
+		is.Directory, is.State, is.Successor = was.Directory, was.State, was.Successor
+		is.LeaderRate, is.FollowerRate = was.LeaderRate, was.FollowerRate
 	case len(m.table.Members) > 0:
 		return fenced("member %d has never joined this cluster, or the cluster has lost that", is.ID)
 	}
@@ -179,16 +203,13 @@ func (m *Machine) freeMetadata(is placement.Member) bool {
 	return is.Metadata < m.nextReplica
 }
 
-// joinMember gives ids. No member ever leaves the table, so the id behind the highest was never given. The new one is away
+// joinMember gives ids. Removed members keep their rows, so the id behind the highest was never given. The new one is away
 // until it registers.
 func (m *Machine) joinMember(c *diskv1.JoinMember) error {
 	if _, joined := m.table.ByDirectory(c.Directory); joined {
 		return nil
 	}
-	var last record.MemberID
-	for id := range m.table.Members {
-		last = max(last, id)
-	}
+	last := m.lastMember()
 	if last >= math.MaxInt32 {
 		return fault.New(fault.PolicyViolation, "no member can join: the ids are used up")
 	}
@@ -200,13 +221,24 @@ func (m *Machine) joinMember(c *diskv1.JoinMember) error {
 	return nil
 }
 
+// lastMember is the highest id that a member may ever have had.
+func (m *Machine) lastMember() record.MemberID {
+	last := max(m.nextMember, 1) - 1
+	for _, members := range []map[record.MemberID]*placement.Member{m.table.Members, m.table.Removed} {
+		for id := range members {
+			last = max(last, id)
+		}
+	}
+	return last
+}
+
 func (m *Machine) markMember(c *diskv1.MarkMember) error {
 	was, ok := m.table.Members[record.MemberID(c.MemberId)]
 	if !ok {
 		return unknownMember(record.MemberID(c.MemberId))
 	}
 	is := *was
-	is.Away = c.Away
+	is.Away, is.AwaySinceMs = c.Away, c.SinceMs
 	m.putMember(is)
 	return nil
 }

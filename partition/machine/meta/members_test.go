@@ -104,8 +104,8 @@ func TestOlderCopiesAreRefused(t *testing.T) {
 // builds; one that registers with another build.
 func TestReadable(t *testing.T) {
 	c := newCluster(t, 3)
-	mark := policy.MarkMember(2, true)
-	newer := policy.MarkMember(2, true)
+	mark := policy.MarkMember(2, true, 0)
+	newer := policy.MarkMember(2, true, 0)
 	newer.stored.Version = Newest + 1
 	alone, _ := replay([]state.Entry{entry(1, initCluster("c", 1)), entry(2, registerMember(1, "", ""))})
 	first := registerReachable(placement.Member{ID: 1, Link: "a:1", Metadata: 1, Start: 1, Newest: Newest})
@@ -163,7 +163,7 @@ func TestStoredSeveral(t *testing.T) {
 		func() Command {
 			return policy.ReplicasMoved(record.TopicPartition{Topic: id}, []record.ReplicaID{4, 3})
 		},
-		func() Command { return policy.MarkMember(2, false) },
+		func() Command { return policy.MarkMember(2, false, 0) },
 		func() Command {
 			return policy.MoveReplicas(c.m.Table().Topics["t"],
 				[]placement.Move{{Members: []record.MemberID{2, 1}, Lost: []record.ReplicaID{3}}}, false)
@@ -197,7 +197,7 @@ func TestSingleMemberWritesAsBefore(t *testing.T) {
 	topic := func() *placement.Topic { return m.Table().Topics["t"] }
 	offsets := map[string]string{"k": "v"}
 	for i, next := range []func() (Command, error){
-		func() (Command, error) { return policy.InitCluster("c", 1) },
+		func() (Command, error) { return initCluster("c", 1), nil },
 		func() (Command, error) {
 			return policy.RegisterMember(m.Table(), placement.Member{ID: 1, Address: "h:1", Rack: "r"})
 		},

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/partition/placement"
@@ -11,7 +12,8 @@ import (
 )
 
 // ReplicaChange asks for the partitions of a topic to have other replicas: as many as Replicas says, -1 for the default, or,
-// where Assignment is not empty, on the members that it names for each partition, preferred leader first.
+// where Assignment is not empty, on the members that it names for each partition, preferred leader first. No members
+// cancel the move of a partition.
 type ReplicaChange struct {
 	Topic      string
 	Replicas   int
@@ -26,11 +28,7 @@ func (p Policy) AlterReplicas(t *placement.Table, r ReplicaChange) (Command, err
 		return Command{}, unknownTopic(r.Topic)
 	}
 	if len(r.Assignment) > 0 {
-		moves, err := placement.Reassign(t, topic, r.Assignment)
-		if err != nil {
-			return Command{}, err
-		}
-		return p.MoveReplicas(topic, moves, true), nil
+		return p.reassign(t, topic, r.Assignment)
 	}
 	n := r.Replicas
 	if n == -1 {
@@ -43,24 +41,72 @@ func (p Policy) AlterReplicas(t *placement.Table, r ReplicaChange) (Command, err
 	return p.MoveReplicas(topic, moves, r.Replicas != -1), nil
 }
 
-// RenewReplica gives a member a new replica in the place of one that has lost its log. There is no command where the table
-// does not name that one any more.
-func (p Policy) RenewReplica(t *placement.Table, tp record.TopicPartition, lost record.ReplicaID) Command {
-	topic, partition, ok := t.Partition(tp)
-	if !ok || !slices.ContainsFunc(partition.All(), func(r placement.Replica) bool { return r.ID == lost }) {
+// reassign puts partitions where somebody wants them, and pins them there.
+func (p Policy) reassign(t *placement.Table, topic *placement.Topic, plan map[record.Partition][]record.MemberID) (Command, error) {
+	var cancels []placement.Move
+	plan = maps.Clone(plan)
+	for n, members := range plan {
+		if _, is, ok := t.Partition(record.TopicPartition{Topic: topic.ID, Partition: n}); ok && members == nil {
+			if delete(plan, n); len(is.Next) > 0 {
+				cancels = append(cancels, placement.Move{Topic: topic.ID, Partition: n, Cancel: true})
+			}
+		}
+	}
+	moves, err := placement.Reassign(t, topic, plan)
+	if err != nil {
+		return Command{}, err
+	}
+	if canPin(t) {
+		moves = moves[:0] // also those that are there already are to stay
+		for n, members := range plan {
+			moves = append(moves, placement.Move{Topic: topic.ID, Partition: n, Members: members, Pin: placement.Pinned})
+		}
+	}
+	return p.MoveReplicas(topic, append(moves, cancels...), len(plan) > 0), nil
+}
+
+// canPin reports whether what somebody places by hand is noted. A member that nobody can join has no balancer.
+func canPin(t *placement.Table) bool { return t.Joinable() && KnowOperations(t) == nil }
+
+// PinLeader makes the replica on a member the preferred leader of a partition, for good. There is no command where that cannot be
+// noted, or the member is to give up its replica.
+func (p Policy) PinLeader(t *placement.Table, tp record.TopicPartition, m record.MemberID) Command {
+	topic, partition, _ := t.Partition(tp)
+	move := staying(tp, partition)
+	at := slices.Index(move.Members, m)
+	if at < 0 || partition.Cancelled || !canPin(t) {
 		return Command{}
 	}
-	move := placement.Move{Topic: tp.Topic, Partition: tp.Partition, Lost: []record.ReplicaID{lost}}
-	for _, r := range partition.Wished() {
-		move.Members = append(move.Members, r.Member)
-	}
+	move.Members[at], move.Members[0], move.Pin = move.Members[0], m, max(partition.Pin, placement.LeaderPinned)
 	return p.MoveReplicas(topic, []placement.Move{move}, false)
+}
+
+// Unpin leaves the partitions of a topic to the balancer.
+func (p Policy) Unpin(topic *placement.Topic) Command {
+	var moves []placement.Move
+	for n, partition := range topic.Partitions {
+		if partition.Pin != placement.NotPinned {
+			move := staying(record.TopicPartition{Topic: topic.ID, Partition: record.Partition(n)}, partition)
+			move.Pin = placement.Unpin
+			moves = append(moves, move)
+		}
+	}
+	return p.MoveReplicas(topic, moves, false)
+}
+
+// staying is the move that changes nothing, and holds only while nobody else does.
+func staying(tp record.TopicPartition, p placement.Partition) placement.Move {
+	move := placement.Move{Topic: tp.Topic, Partition: tp.Partition}
+	for _, r := range p.Wished() {
+		move.Members, move.Expected = append(move.Members, r.Member), append(move.Expected, r.ID)
+	}
+	return move
 }
 
 // MoveReplicas puts the replicas of partitions of one topic where a plan says. named tells that somebody named their number,
 // so that it does not follow the default any more. Nothing to do is no command.
 func (p Policy) MoveReplicas(topic *placement.Topic, moves []placement.Move, named bool) Command {
-	if len(moves) == 0 && (!named || !topic.DefaultReplicas) {
+	if len(moves) == 0 && (!named || !topic.DefaultReplicas && topic.RestoreReplicas == 0) {
 		return Command{}
 	}
 	c := &diskv1.MoveReplicas{TopicId: topic.ID[:], Named: named}
@@ -68,7 +114,11 @@ func (p Policy) MoveReplicas(topic *placement.Topic, moves []placement.Move, nam
 		c.Moves = append(c.Moves, storedMove(m))
 	}
 	slices.SortFunc(c.Moves, func(a, b *diskv1.PartitionMove) int { return cmp.Compare(a.Partition, b.Partition) })
-	return several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_MoveReplicas{MoveReplicas: c}})
+	moved := several(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_MoveReplicas{MoveReplicas: c}})
+	if ofOperations(moved.stored) {
+		moved.stored.Version = versionOfOperations
+	}
+	return moved
 }
 
 // ReplicasMoved says that those who were to take over a partition have done so. It is refused where others are wished for
@@ -79,9 +129,17 @@ func (p Policy) ReplicasMoved(tp record.TopicPartition, replicas []record.Replic
 	}}})
 }
 
+// MoveCancelled ends a move that was cancelled, with the replicas that vote.
+func (p Policy) MoveCancelled(tp record.TopicPartition, voters []record.ReplicaID) Command {
+	c := p.ReplicasMoved(tp, voters)
+	c.stored.GetReplicasMoved().Cancelled, c.stored.Version = true, versionOfOperations
+	return c
+}
+
 func storedMove(m placement.Move) *diskv1.PartitionMove {
 	return &diskv1.PartitionMove{
 		Partition: int32(m.Partition), Members: numbers(m.Members), Lost: slices.Sorted(slices.Values(numbers(m.Lost))),
+		Renewed: slices.Sorted(slices.Values(numbers(m.Renewed))), Pin: uint32(m.Pin), Cancel: m.Cancel, Expected: numbers(m.Expected),
 	}
 }
 
@@ -96,7 +154,8 @@ func numbers[T ~uint64](ids []T) []uint64 {
 // wellFormedMoves says that partitions ascend, and that each names members once.
 func wellFormedMoves(moves []*diskv1.PartitionMove) bool {
 	for i, m := range moves {
-		if m.GetPartition() < 0 || i > 0 && moves[i-1].GetPartition() >= m.GetPartition() || len(m.GetMembers()) == 0 {
+		if m.GetPartition() < 0 || i > 0 && moves[i-1].GetPartition() >= m.GetPartition() || len(m.GetMembers()) == 0 && !m.GetCancel() ||
+			m.GetPin() > uint32(placement.Unpin) {
 			return false
 		}
 		sorted := slices.Sorted(slices.Values(m.GetMembers()))
@@ -115,18 +174,22 @@ func (m *Machine) moveReplicas(c *diskv1.MoveReplicas) error {
 	moved, next := *topic, m.nextReplica
 	moved.Partitions = slices.Clone(topic.Partitions)
 	moved.DefaultReplicas = topic.DefaultReplicas && !c.Named
-	same := moved.DefaultReplicas == topic.DefaultReplicas
+	if c.Named {
+		moved.RestoreReplicas = 0
+	}
+	same := moved.DefaultReplicas == topic.DefaultReplicas && moved.RestoreReplicas == topic.RestoreReplicas
 	for _, move := range c.Moves {
 		if int(move.Partition) >= len(topic.Partitions) {
 			return fault.New(fault.UnknownTopicOrPartition, "topic %s has no partition %d", topic.Name, move.Partition)
 		}
 		was := topic.Partitions[move.Partition]
-		is, err := m.wish(was, move, &next)
+		is, err := m.move(was, move, &next)
 		if err != nil {
 			return fault.New(fault.CodeOf(err), "move partition %s/%d: %w", topic.Name, move.Partition, err)
 		}
 		moved.Partitions[move.Partition] = is
-		same = same && slices.Equal(was.Replicas, is.Replicas) && slices.Equal(was.Next, is.Next)
+		same = same && slices.Equal(was.Replicas, is.Replicas) && slices.Equal(was.Next, is.Next) && was.Pin == is.Pin &&
+			was.Cancelled == is.Cancelled
 	}
 	if same {
 		return nil
@@ -134,6 +197,28 @@ func (m *Machine) moveReplicas(c *diskv1.MoveReplicas) error {
 	m.putTopic(&moved)
 	m.nextReplica = next
 	return nil
+}
+
+// move says how a partition goes on after one move of a command.
+func (m *Machine) move(was placement.Partition, c *diskv1.PartitionMove, next *record.ReplicaID) (placement.Partition, error) {
+	switch {
+	case len(c.Expected) > 0 && !hasIDs(was.Wished(), c.Expected):
+		return was, fault.New(fault.InvalidReplicaAssignment, "its replicas have changed since this was planned").WithHint("try again")
+	case c.Cancel:
+		was.Cancelled = len(was.Next) > 0
+		return was, nil
+	case was.Cancelled:
+		return was, placement.Cancelling()
+	}
+	is, err := m.wish(was, c, next)
+	if is.Pin = cmp.Or(placement.Pin(c.Pin), was.Pin); is.Pin == placement.Unpin {
+		is.Pin = placement.NotPinned
+	}
+	return is, err
+}
+
+func hasIDs(replicas []placement.Replica, ids []uint64) bool {
+	return slices.EqualFunc(replicas, ids, func(r placement.Replica, id uint64) bool { return uint64(r.ID) == id })
 }
 
 // wish says how a partition goes on when it is to live on other members. next is the next free replica id.
@@ -153,8 +238,11 @@ func (m *Machine) wish(was placement.Partition, c *diskv1.PartitionMove, next *r
 			return is, unknownMember(on)
 		}
 		at := slices.IndexFunc(have, func(r placement.Replica) bool { return r.Member == on })
+		if newest, _ := was.On(on); slices.Contains(have, newest) { // the member may have a damaged one beside it
+			at = slices.Index(have, newest)
+		}
 		switch {
-		case at < 0:
+		case at < 0 || slices.Contains(c.Renewed, uint64(have[at].ID)):
 			is.Next = append(is.Next, placement.Replica{ID: *next, Member: on, Joins: true})
 			*next++
 		case slices.Contains(was.Wished(), have[at]):
@@ -187,9 +275,12 @@ func (m *Machine) replicasMoved(c *diskv1.ReplicasMoved) error {
 		return err
 	}
 	_, was, ok := m.table.Partition(record.TopicPartition{Topic: topic.ID, Partition: record.Partition(c.Partition)})
-	same := slices.EqualFunc(was.Wished(), c.Replicas, func(r placement.Replica, id uint64) bool { return uint64(r.ID) == id })
+	stay := was.Next
+	if c.Cancelled {
+		stay = voting(was, c.Replicas)
+	}
 	switch {
-	case !ok || !same:
+	case !ok || c.Cancelled != was.Cancelled || c.Cancelled && stay == nil || !c.Cancelled && !hasIDs(was.Wished(), c.Replicas):
 		return fault.New(fault.InvalidRequest, "partition %s/%d is not to live in the replicas %v", topic.Name, c.Partition, c.Replicas).
 			WithHint("somebody asked for others meanwhile: look again")
 	case len(was.Next) == 0:
@@ -197,8 +288,23 @@ func (m *Machine) replicasMoved(c *diskv1.ReplicasMoved) error {
 	}
 	moved := *topic
 	moved.Partitions = slices.Clone(topic.Partitions)
-	moved.Partitions[c.Partition] = placement.Partition{Replicas: was.Next}
+	moved.Partitions[c.Partition] = placement.Partition{Replicas: stay, Pin: was.Pin}
+	if !slices.ContainsFunc(moved.Partitions, func(p placement.Partition) bool { return len(p.Replicas) < moved.RestoreReplicas }) {
+		moved.RestoreReplicas = 0
+	}
 	m.putTopic(&moved)
+	return nil
+}
+
+// voting picks the replicas with these ids: in the order that was wished where the move was too far to be cancelled. It is nil where
+// the partition lacks one of them.
+func voting(p placement.Partition, ids []uint64) []placement.Replica {
+	for _, among := range [][]placement.Replica{p.Replicas, p.Next, p.All()} {
+		picked := slices.DeleteFunc(slices.Clone(among), func(r placement.Replica) bool { return !slices.Contains(ids, uint64(r.ID)) })
+		if len(picked) == len(ids) {
+			return picked
+		}
+	}
 	return nil
 }
 

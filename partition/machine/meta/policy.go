@@ -72,6 +72,9 @@ func (p Policy) CreateTopic(t *placement.Table, n NewTopic) (PlannedTopic, error
 	if n.Wanted.Replicas == -1 && len(n.Wanted.Assignment) == 0 && t.Joinable() {
 		c = followsDefault(c)
 	}
+	if len(n.Wanted.Assignment) > 0 && canPin(t) {
+		c.stored.GetCreateTopic().Pinned, c.stored.Version = true, versionOfOperations
+	}
 	return PlannedTopic{c, topic, int32(len(plan)), int16(len(plan[0]))}, nil
 }
 
@@ -105,7 +108,11 @@ func (p Policy) CreatePartitions(t *placement.Table, r MorePartitions) (Command,
 	if err != nil {
 		return Command{}, err
 	}
-	return createPartitions(topic.ID, len(topic.Partitions), plan), nil
+	c := createPartitions(topic.ID, len(topic.Partitions), plan)
+	if r.Assignment != nil && canPin(t) {
+		c.stored.GetCreatePartitions().Pinned, c.stored.Version = true, versionOfOperations
+	}
+	return c, nil
 }
 
 // TopicChange asks for the configuration of a topic to change. With Replace, what Ops do not set goes back
@@ -144,7 +151,9 @@ func (p Policy) InitCluster(clusterID string, metadata record.ReplicaID) (Comman
 	if clusterID == "" || metadata == 0 {
 		return Command{}, fault.New(fault.InvalidRequest, "a cluster needs an id and a metadata replica")
 	}
-	return initCluster(clusterID, metadata), nil
+	c := initCluster(clusterID, metadata)
+	c.stored.GetInitCluster().Balanced = true // earlier builds skip the field
+	return c, nil
 }
 
 // AllocateProducers takes the next block of producer ids. Once the command was applied, [from,

@@ -10,10 +10,11 @@ import (
 )
 
 // Newest is the newest version of a command that this build reads: what it says of itself when it registers.
-const Newest = versionOfRevisions
+const Newest = versionOfOperations
 
 // Readable refuses a command that a member would not understand, which would end its replica of the metadata log. A member
-// that says nothing of its build is taken to read what a single member writes. Error: fault.UnsupportedVersion.
+// that says nothing of its build is taken to read what a single member writes. One that is away does not count where the cluster
+// has given it up, or does so by this command: it would block every later feature for ever. Error: fault.UnsupportedVersion.
 func Readable(t *placement.Table, c Command) error {
 	if v := c.stored.Version; v >= versionOfTransactions && v <= Newest && len(t.Members) == 1 {
 		return nil // a single member writes it too, and is who asks
@@ -23,13 +24,36 @@ func Readable(t *placement.Table, c Command) error {
 		if r := c.stored.GetRegisterMember(); record.MemberID(r.GetMemberId()) == m.ID {
 			newest = r.GetNewest() // it has another build now
 		}
-		if newest = max(newest, versionOfSeveral-1); c.stored.Version > newest {
+		if newest = max(newest, versionOfSeveral-1); c.stored.Version > newest && !givenUp(t, m, c) {
 			return fault.New(fault.UnsupportedVersion, "this needs version %d of the metadata, and member %d reads up to %d",
 				c.stored.Version, m.ID, newest).
 				WithHint("start every member with the newest build, then ask again")
 		}
 	}
 	return nil
+}
+
+func givenUp(t *placement.Table, m *placement.Member, c Command) bool {
+	set := c.stored.GetSetMemberState()
+	named := record.MemberID(set.GetMemberId()) == m.ID && placement.State(set.GetState()) >= placement.StateLeaving
+	return m.Away && (named || m.State == placement.StateLeaving || t.Abandoned(m.ID))
+}
+
+// KnowOperations refuses states of members, the balancer and recoveries while a member has a build without them. Error:
+// fault.UnsupportedVersion.
+func KnowOperations(t *placement.Table) error {
+	return know(t, versionOfOperations, "this works when every member has a build that knows it")
+}
+
+// Upgrading reports whether a member lacks the commands of the balancer, or members that are there run different builds.
+func Upgrading(t *placement.Table) bool {
+	versions := map[uint32]bool{}
+	for _, m := range t.Members {
+		if !m.Away {
+			versions[m.Newest] = true
+		}
+	}
+	return len(versions) > 1 || KnowOperations(t) != nil
 }
 
 // KnowTransactions refuses to begin with transactions while a member has a build without them. Error:
@@ -75,7 +99,9 @@ func know(t *placement.Table, version uint32, when string) error {
 func readByAll(t *placement.Table) uint32 {
 	version := uint32(Newest)
 	for _, m := range t.Members {
-		version = min(version, m.Newest)
+		if m.Newest < version && !givenUp(t, m, Command{}) {
+			version = m.Newest
+		}
 	}
 	return max(version, versionOfSeveral)
 }

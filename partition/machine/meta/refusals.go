@@ -30,6 +30,12 @@ func internalTopic(name, verb string) error {
 		WithHint("choose another topic")
 }
 
+// Removed refuses a member that the cluster has removed.
+func Removed(id record.MemberID) error {
+	return fault.New(fault.FencedInstanceID, "node %d was removed from the cluster", id).
+		WithHint("to use this machine again, start it with an empty data directory")
+}
+
 // fenced refuses a member whose data directory must not be used any more.
 func fenced(format string, args ...any) error {
 	return fault.New(fault.FencedInstanceID, format, args...).

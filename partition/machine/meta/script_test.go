@@ -118,7 +118,7 @@ func anyOfSeveral(rng *rand.Rand, t *placement.Table, topic string) Command {
 		}
 		return registerReachable(is)
 	case 2:
-		return policy.MarkMember(member, rng.IntN(2) == 0)
+		return policy.MarkMember(member, rng.IntN(2) == 0, 0)
 	default:
 		if !ok {
 			return policy.ReplicasMoved(record.TopicPartition{}, []record.ReplicaID{1})

@@ -17,7 +17,7 @@ import (
 // with the producer of a task or with a topic that is not durable before it is acknowledged, one with what only
 // clusters of several members have, one with the hosts of an application, one with the topic of transactions,
 // one with the topic of queues or a topic key of streams, one with subject delete markers, one with a user, a rule or a quota,
-// and one of a cluster that has had a definition.
+// one of a cluster that has had a definition, and one with what a command of versionOfOperations has left.
 const (
 	snapshotOfMost          = 1
 	snapshotOfCompaction    = 2
@@ -30,6 +30,7 @@ const (
 	snapshotOfMarkers       = 8
 	snapshotOfAccess        = 9
 	snapshotOfDefinitions   = 10
+	snapshotOfOperations    = 11
 )
 
 // Snapshot returns the whole state, encoded. Equal states give equal bytes within one build.
@@ -84,6 +85,7 @@ func (m *Machine) Snapshot() []byte {
 	if len(m.requests) > 0 {
 		s.Version, s.Definitions = snapshotOfDefinitions, m.storedDefinitions()
 	}
+	m.storeOperations(s)
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
 	must(err == nil, "encode snapshot: %v", err)
 	return b
@@ -113,6 +115,9 @@ func (m *Machine) Restore(snapshot []byte) error {
 			return err
 		}
 	}
+	if err := r.restoreOperations(s); err != nil {
+		return err
+	}
 	for _, topic := range s.Topics {
 		if err := r.restoreTopic(topic); err != nil {
 			return err
@@ -138,13 +143,21 @@ func (m *Machine) restoreMember(s *diskv1.RegisterMember) error {
 	if _, ok := m.table.Members[id]; ok || id == 0 {
 		return damaged("member %d stands in it twice or has no id", id)
 	}
-	is := memberOf(s)
-	is.Away, is.Directory = s.GetAway(), s.GetDirectory()
+	is := restoredMember(s)
+	if is.State >= placement.StateRemoved {
+		return damaged("member %d is in state %d", id, s.GetState())
+	}
 	if _, twice := m.table.ByDirectory(is.Directory); twice || !m.freeMetadata(is) {
 		return damaged("member %d shares its data directory or replica %d of the metadata log", id, is.Metadata)
 	}
 	m.table.Members[id] = &is
 	return nil
+}
+
+func restoredMember(s *diskv1.RegisterMember) placement.Member {
+	is := withStanding(memberOf(s), s)
+	is.Away, is.Directory = s.GetAway(), s.GetDirectory()
+	return is
 }
 
 func (m *Machine) restoreTopic(s *diskv1.StoredTopic) error {
@@ -155,6 +168,7 @@ func (m *Machine) restoreTopic(s *diskv1.StoredTopic) error {
 	topic := &placement.Topic{
 		Name: s.GetName(), ID: record.TopicID(s.GetTopicId()), Internal: s.GetInternal(),
 		Config: config.Stored(settingsOf(s.GetSettings())), DefaultReplicas: s.GetDefaultReplicas(),
+		RestoreReplicas: int(s.GetRestoreReplicas()),
 	}
 	if _, ok := m.table.ByID[topic.ID]; ok || len(s.GetPartitions()) == 0 {
 		return damaged("topic %s shares its id or has no partition", topic.Name)
@@ -162,6 +176,7 @@ func (m *Machine) restoreTopic(s *diskv1.StoredTopic) error {
 	topic.Partitions = make([]placement.Partition, len(s.Partitions))
 	for p, partition := range s.Partitions {
 		var err error
+		topic.Partitions[p].Pin, topic.Partitions[p].Cancelled = placement.Pin(partition.GetPin()), partition.GetCancelled()
 		if topic.Partitions[p].Replicas, err = m.restoreReplicas(topic.Name, partition.GetReplicas()); err != nil {
 			return err
 		}
@@ -182,7 +197,7 @@ func (m *Machine) restoreReplicas(topic string, stored []*diskv1.StoredReplica) 
 		if _, ok := m.table.Members[on]; !ok || id == 0 || id >= m.nextReplica {
 			return nil, damaged("topic %s has replica %d on member %d", topic, id, on)
 		}
-		replicas = append(replicas, placement.Replica{ID: id, Member: on, Joins: r.GetJoins()})
+		replicas = append(replicas, placement.Replica{ID: id, Member: on, Joins: r.GetJoins(), RecoveredIn: r.GetRecoveredIn()})
 	}
 	return replicas, nil
 }
@@ -198,7 +213,7 @@ func (m *Machine) restoreApp(s *diskv1.StoredApp) error {
 	app := hostedApp(s.Name, s.Epoch, s.Hosting)
 	for _, t := range s.Tasks {
 		on := record.MemberID(t.GetMemberId())
-		if _, ok := m.table.Members[on]; !ok || t.GetName() == "" || t.GetEpoch() > s.GetEpoch() {
+		if m.table.Members[on] == nil && m.table.Removed[on] == nil || t.GetName() == "" || t.GetEpoch() > s.GetEpoch() {
 			return damaged("application %s has task %q of epoch %d on member %d",
 				s.Name, t.GetName(), t.GetEpoch(), on)
 		}
@@ -234,10 +249,12 @@ func storedTopic(t *placement.Topic) *diskv1.StoredTopic {
 	s := &diskv1.StoredTopic{
 		Name: t.Name, TopicId: t.ID[:], Internal: t.Internal, Settings: storedSettings(t.Config.Overrides),
 		Partitions: make([]*diskv1.StoredPartition, len(t.Partitions)), DefaultReplicas: t.DefaultReplicas,
+		RestoreReplicas: int32(t.RestoreReplicas),
 	}
 	for p, partition := range t.Partitions {
 		s.Partitions[p] = &diskv1.StoredPartition{
 			Replicas: storedReplicas(partition.Replicas), Next: storedReplicas(partition.Next),
+			Pin: uint32(partition.Pin), Cancelled: partition.Cancelled,
 		}
 	}
 	return s
@@ -246,7 +263,7 @@ func storedTopic(t *placement.Topic) *diskv1.StoredTopic {
 func storedReplicas(replicas []placement.Replica) []*diskv1.StoredReplica {
 	stored := make([]*diskv1.StoredReplica, len(replicas))
 	for i, r := range replicas {
-		stored[i] = &diskv1.StoredReplica{ReplicaId: uint64(r.ID), MemberId: uint64(r.Member), Joins: r.Joins}
+		stored[i] = &diskv1.StoredReplica{ReplicaId: uint64(r.ID), MemberId: uint64(r.Member), Joins: r.Joins, RecoveredIn: r.RecoveredIn}
 	}
 	return stored
 }
@@ -256,7 +273,8 @@ func storedMember(m *placement.Member) *diskv1.RegisterMember {
 	return &diskv1.RegisterMember{
 		MemberId: uint64(m.ID), Address: m.Address, Rack: m.Rack, Link: m.Link, Grpc: m.GRPC,
 		MetadataReplicaId: uint64(m.Metadata), Start: m.Start, Life: m.Life, Newest: m.Newest,
-		Away: m.Away, Directory: m.Directory,
+		Away: m.Away, Directory: m.Directory, Listeners: m.Listeners, State: uint32(m.State), Successor: uint64(m.Successor),
+		AwaySinceMs: m.AwaySinceMs, LeaderRate: m.LeaderRate, FollowerRate: m.FollowerRate,
 	}
 }
 

@@ -75,7 +75,9 @@ type DescribeStateResponse struct {
 	// Why the member that leads the metadata did not say what it has heard; then what `members` say of being away is old.
 	ControllerError *Error `protobuf:"bytes,8,opt,name=controller_error,json=controllerError,proto3" json:"controller_error,omitempty"`
 	// By kind and name, without details.
-	Degraded      []*DegradedEntry `protobuf:"bytes,9,rep,name=degraded,proto3" json:"degraded,omitempty"`
+	Degraded []*DegradedEntry `protobuf:"bytes,9,rep,name=degraded,proto3" json:"degraded,omitempty"`
+	// The verdict of `millstream cluster health`; empty from release 0.2.0.
+	Checks        []*HealthCheck `protobuf:"bytes,10,rep,name=checks,proto3" json:"checks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -173,6 +175,84 @@ func (x *DescribeStateResponse) GetDegraded() []*DegradedEntry {
 	return nil
 }
 
+func (x *DescribeStateResponse) GetChecks() []*HealthCheck {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
+}
+
+// HealthCheck is one finding about the cluster.
+type HealthCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// 0: well; 1: all works, but less may fail than usual; 2: something cannot be used.
+	Level int32  `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
+	Says  string `protobuf:"bytes,3,opt,name=says,proto3" json:"says,omitempty"`
+	// What mends it; may be empty.
+	Mend          string `protobuf:"bytes,4,opt,name=mend,proto3" json:"mend,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HealthCheck) Reset() {
+	*x = HealthCheck{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HealthCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HealthCheck) ProtoMessage() {}
+
+func (x *HealthCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
+func (*HealthCheck) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *HealthCheck) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *HealthCheck) GetLevel() int32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
+}
+
+func (x *HealthCheck) GetSays() string {
+	if x != nil {
+		return x.Says
+	}
+	return ""
+}
+
+func (x *HealthCheck) GetMend() string {
+	if x != nil {
+		return x.Mend
+	}
+	return ""
+}
+
 // DegradedEntry is an application or a connector that has lately dropped records.
 type DegradedEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -186,7 +266,7 @@ type DegradedEntry struct {
 
 func (x *DegradedEntry) Reset() {
 	*x = DegradedEntry{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	mi := &file_proto_api_v1_members_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -198,7 +278,7 @@ func (x *DegradedEntry) String() string {
 func (*DegradedEntry) ProtoMessage() {}
 
 func (x *DegradedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[2]
+	mi := &file_proto_api_v1_members_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -211,7 +291,7 @@ func (x *DegradedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedEntry.ProtoReflect.Descriptor instead.
 func (*DegradedEntry) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{2}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *DegradedEntry) GetKind() string {
@@ -253,15 +333,25 @@ type MemberState struct {
 	// Its clock before that of the member that leads the metadata.
 	ClockAheadMs int64 `protobuf:"varint,9,opt,name=clock_ahead_ms,json=clockAheadMs,proto3" json:"clock_ahead_ms,omitempty"`
 	// Partitions that it leads, and that it has a replica of.
-	Leads         int32 `protobuf:"varint,10,opt,name=leads,proto3" json:"leads,omitempty"`
-	Replicas      int32 `protobuf:"varint,11,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	Leads    int32 `protobuf:"varint,10,opt,name=leads,proto3" json:"leads,omitempty"`
+	Replicas int32 `protobuf:"varint,11,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	// active, draining or leaving.
+	State string `protobuf:"bytes,12,opt,name=state,proto3" json:"state,omitempty"`
+	// here, silent, away or unknown.
+	Presence string `protobuf:"bytes,13,opt,name=presence,proto3" json:"presence,omitempty"`
+	// It votes about the metadata.
+	Votes bool `protobuf:"varint,14,opt,name=votes,proto3" json:"votes,omitempty"`
+	// Tasks of applications, queries and connectors that run on it.
+	Tasks int32 `protobuf:"varint,15,opt,name=tasks,proto3" json:"tasks,omitempty"`
+	// Why it must not be stopped now; empty where all stays writable without it.
+	Needed        []string `protobuf:"bytes,16,rep,name=needed,proto3" json:"needed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MemberState) Reset() {
 	*x = MemberState{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	mi := &file_proto_api_v1_members_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -273,7 +363,7 @@ func (x *MemberState) String() string {
 func (*MemberState) ProtoMessage() {}
 
 func (x *MemberState) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[3]
+	mi := &file_proto_api_v1_members_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -286,7 +376,7 @@ func (x *MemberState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberState.ProtoReflect.Descriptor instead.
 func (*MemberState) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{3}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *MemberState) GetMemberId() uint64 {
@@ -366,6 +456,41 @@ func (x *MemberState) GetReplicas() int32 {
 	return 0
 }
 
+func (x *MemberState) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *MemberState) GetPresence() string {
+	if x != nil {
+		return x.Presence
+	}
+	return ""
+}
+
+func (x *MemberState) GetVotes() bool {
+	if x != nil {
+		return x.Votes
+	}
+	return false
+}
+
+func (x *MemberState) GetTasks() int32 {
+	if x != nil {
+		return x.Tasks
+	}
+	return 0
+}
+
+func (x *MemberState) GetNeeded() []string {
+	if x != nil {
+		return x.Needed
+	}
+	return nil
+}
+
 // PartitionState is a partition without a leader, with replicas that do not keep up, or with replicas on their way to other
 // members.
 type PartitionState struct {
@@ -384,7 +509,7 @@ type PartitionState struct {
 
 func (x *PartitionState) Reset() {
 	*x = PartitionState{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[4]
+	mi := &file_proto_api_v1_members_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -396,7 +521,7 @@ func (x *PartitionState) String() string {
 func (*PartitionState) ProtoMessage() {}
 
 func (x *PartitionState) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[4]
+	mi := &file_proto_api_v1_members_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -409,7 +534,7 @@ func (x *PartitionState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionState.ProtoReflect.Descriptor instead.
 func (*PartitionState) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{4}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PartitionState) GetTopic() string {
@@ -465,7 +590,7 @@ type AlterReplicasRequest struct {
 
 func (x *AlterReplicasRequest) Reset() {
 	*x = AlterReplicasRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[5]
+	mi := &file_proto_api_v1_members_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +602,7 @@ func (x *AlterReplicasRequest) String() string {
 func (*AlterReplicasRequest) ProtoMessage() {}
 
 func (x *AlterReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[5]
+	mi := &file_proto_api_v1_members_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +615,7 @@ func (x *AlterReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicasRequest.ProtoReflect.Descriptor instead.
 func (*AlterReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{5}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AlterReplicasRequest) GetTopics() []*ReplicaCount {
@@ -518,7 +643,7 @@ type ReplicaCount struct {
 
 func (x *ReplicaCount) Reset() {
 	*x = ReplicaCount{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[6]
+	mi := &file_proto_api_v1_members_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -530,7 +655,7 @@ func (x *ReplicaCount) String() string {
 func (*ReplicaCount) ProtoMessage() {}
 
 func (x *ReplicaCount) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[6]
+	mi := &file_proto_api_v1_members_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -543,7 +668,7 @@ func (x *ReplicaCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCount.ProtoReflect.Descriptor instead.
 func (*ReplicaCount) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{6}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReplicaCount) GetTopic() string {
@@ -569,7 +694,7 @@ type AlterReplicasResponse struct {
 
 func (x *AlterReplicasResponse) Reset() {
 	*x = AlterReplicasResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[7]
+	mi := &file_proto_api_v1_members_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +706,7 @@ func (x *AlterReplicasResponse) String() string {
 func (*AlterReplicasResponse) ProtoMessage() {}
 
 func (x *AlterReplicasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[7]
+	mi := &file_proto_api_v1_members_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +719,7 @@ func (x *AlterReplicasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterReplicasResponse.ProtoReflect.Descriptor instead.
 func (*AlterReplicasResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{7}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AlterReplicasResponse) GetTopics() []*TopicResult {
@@ -615,7 +740,7 @@ type ReplaceMemberRequest struct {
 
 func (x *ReplaceMemberRequest) Reset() {
 	*x = ReplaceMemberRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[8]
+	mi := &file_proto_api_v1_members_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -627,7 +752,7 @@ func (x *ReplaceMemberRequest) String() string {
 func (*ReplaceMemberRequest) ProtoMessage() {}
 
 func (x *ReplaceMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[8]
+	mi := &file_proto_api_v1_members_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -640,7 +765,7 @@ func (x *ReplaceMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceMemberRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceMemberRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{8}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReplaceMemberRequest) GetOld() uint64 {
@@ -665,7 +790,7 @@ type ReplaceMemberResponse struct {
 
 func (x *ReplaceMemberResponse) Reset() {
 	*x = ReplaceMemberResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[9]
+	mi := &file_proto_api_v1_members_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +802,7 @@ func (x *ReplaceMemberResponse) String() string {
 func (*ReplaceMemberResponse) ProtoMessage() {}
 
 func (x *ReplaceMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[9]
+	mi := &file_proto_api_v1_members_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +815,7 @@ func (x *ReplaceMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceMemberResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceMemberResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{9}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{10}
 }
 
 type TransferLeaderRequest struct {
@@ -705,7 +830,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[10]
+	mi := &file_proto_api_v1_members_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +842,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[10]
+	mi := &file_proto_api_v1_members_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +855,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{10}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TransferLeaderRequest) GetTopic() string {
@@ -762,7 +887,7 @@ type TransferLeaderResponse struct {
 
 func (x *TransferLeaderResponse) Reset() {
 	*x = TransferLeaderResponse{}
-	mi := &file_proto_api_v1_members_proto_msgTypes[11]
+	mi := &file_proto_api_v1_members_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +899,7 @@ func (x *TransferLeaderResponse) String() string {
 func (*TransferLeaderResponse) ProtoMessage() {}
 
 func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_api_v1_members_proto_msgTypes[11]
+	mi := &file_proto_api_v1_members_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +912,702 @@ func (x *TransferLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{11}
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{12}
+}
+
+type ChangeMemberRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// active, draining or leaving.
+	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	// The member that takes the replicas of one that leaves; 0: all others.
+	Successor uint64 `protobuf:"varint,3,opt,name=successor,proto3" json:"successor,omitempty"`
+	// Let it leave although some of its replicas cannot move yet.
+	Replace bool `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`
+	// Only say what would move, or be refused.
+	DryRun        bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeMemberRequest) Reset() {
+	*x = ChangeMemberRequest{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeMemberRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeMemberRequest) ProtoMessage() {}
+
+func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeMemberRequest.ProtoReflect.Descriptor instead.
+func (*ChangeMemberRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ChangeMemberRequest) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
+}
+
+func (x *ChangeMemberRequest) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *ChangeMemberRequest) GetSuccessor() uint64 {
+	if x != nil {
+		return x.Successor
+	}
+	return 0
+}
+
+func (x *ChangeMemberRequest) GetReplace() bool {
+	if x != nil {
+		return x.Replace
+	}
+	return false
+}
+
+func (x *ChangeMemberRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type ChangeMemberResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first 1000 of `total` moves that follow.
+	Moves []*ReplicaMove `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	Total int32          `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
+	// That they copy.
+	Bytes int64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Replicas that cannot move.
+	Blocked       []*ReplicaMove `protobuf:"bytes,4,rep,name=blocked,proto3" json:"blocked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeMemberResponse) Reset() {
+	*x = ChangeMemberResponse{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeMemberResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeMemberResponse) ProtoMessage() {}
+
+func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeMemberResponse.ProtoReflect.Descriptor instead.
+func (*ChangeMemberResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ChangeMemberResponse) GetMoves() []*ReplicaMove {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+func (x *ChangeMemberResponse) GetTotal() int32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *ChangeMemberResponse) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ChangeMemberResponse) GetBlocked() []*ReplicaMove {
+	if x != nil {
+		return x.Blocked
+	}
+	return nil
+}
+
+// ReplicaMove is a move of a partition's replicas: planned, under way or blocked.
+type ReplicaMove struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// Members, preferred leader first. A blocked move has only the member whose replica has to go.
+	From []uint64 `protobuf:"varint,3,rep,packed,name=from,proto3" json:"from,omitempty"`
+	To   []uint64 `protobuf:"varint,4,rep,packed,name=to,proto3" json:"to,omitempty"`
+	// Why it moves; empty where somebody asked for it.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Why it does not go on.
+	Waits string `protobuf:"bytes,6,opt,name=waits,proto3" json:"waits,omitempty"`
+	// Of the log; 0 for a small one.
+	Bytes int64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Entries that were copied, of how many.
+	Done  uint64 `protobuf:"varint,8,opt,name=done,proto3" json:"done,omitempty"`
+	Total uint64 `protobuf:"varint,9,opt,name=total,proto3" json:"total,omitempty"`
+	// It has made no progress for a minute.
+	Stalled       bool `protobuf:"varint,10,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaMove) Reset() {
+	*x = ReplicaMove{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaMove) ProtoMessage() {}
+
+func (x *ReplicaMove) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaMove.ProtoReflect.Descriptor instead.
+func (*ReplicaMove) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ReplicaMove) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *ReplicaMove) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *ReplicaMove) GetFrom() []uint64 {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *ReplicaMove) GetTo() []uint64 {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *ReplicaMove) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ReplicaMove) GetWaits() string {
+	if x != nil {
+		return x.Waits
+	}
+	return ""
+}
+
+func (x *ReplicaMove) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ReplicaMove) GetDone() uint64 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
+func (x *ReplicaMove) GetTotal() uint64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *ReplicaMove) GetStalled() bool {
+	if x != nil {
+		return x.Stalled
+	}
+	return false
+}
+
+type DescribeBalancerRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeBalancerRequest) Reset() {
+	*x = DescribeBalancerRequest{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeBalancerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeBalancerRequest) ProtoMessage() {}
+
+func (x *DescribeBalancerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeBalancerRequest.ProtoReflect.Descriptor instead.
+func (*DescribeBalancerRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{16}
+}
+
+type DescribeBalancerResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// on, paused or leaders only.
+	Mode string `protobuf:"bytes,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	// Bytes per second from a member, and to it; -1: no limit.
+	MoveRate       int64 `protobuf:"varint,2,opt,name=move_rate,json=moveRate,proto3" json:"move_rate,omitempty"`
+	ReplaceAfterMs int64 `protobuf:"varint,3,opt,name=replace_after_ms,json=replaceAfterMs,proto3" json:"replace_after_ms,omitempty"`
+	// Why replicas and leaders are not evened out now.
+	Waiting string `protobuf:"bytes,4,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// Each list has the first 1000 of its total. Planned is what the balancer would do if it were on and nothing had to wait.
+	Moving       []*ReplicaMove `protobuf:"bytes,5,rep,name=moving,proto3" json:"moving,omitempty"`
+	MovingTotal  int32          `protobuf:"varint,6,opt,name=moving_total,json=movingTotal,proto3" json:"moving_total,omitempty"`
+	Planned      []*ReplicaMove `protobuf:"bytes,7,rep,name=planned,proto3" json:"planned,omitempty"`
+	PlannedTotal int32          `protobuf:"varint,8,opt,name=planned_total,json=plannedTotal,proto3" json:"planned_total,omitempty"`
+	Blocked      []*ReplicaMove `protobuf:"bytes,9,rep,name=blocked,proto3" json:"blocked,omitempty"`
+	BlockedTotal int32          `protobuf:"varint,10,opt,name=blocked_total,json=blockedTotal,proto3" json:"blocked_total,omitempty"`
+	// Leaders that are to go back to their preferred replica.
+	Transfers int32 `protobuf:"varint,11,opt,name=transfers,proto3" json:"transfers,omitempty"`
+	// Topics with something that was placed by hand.
+	Pinned        []string `protobuf:"bytes,12,rep,name=pinned,proto3" json:"pinned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeBalancerResponse) Reset() {
+	*x = DescribeBalancerResponse{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeBalancerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeBalancerResponse) ProtoMessage() {}
+
+func (x *DescribeBalancerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeBalancerResponse.ProtoReflect.Descriptor instead.
+func (*DescribeBalancerResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *DescribeBalancerResponse) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *DescribeBalancerResponse) GetMoveRate() int64 {
+	if x != nil {
+		return x.MoveRate
+	}
+	return 0
+}
+
+func (x *DescribeBalancerResponse) GetReplaceAfterMs() int64 {
+	if x != nil {
+		return x.ReplaceAfterMs
+	}
+	return 0
+}
+
+func (x *DescribeBalancerResponse) GetWaiting() string {
+	if x != nil {
+		return x.Waiting
+	}
+	return ""
+}
+
+func (x *DescribeBalancerResponse) GetMoving() []*ReplicaMove {
+	if x != nil {
+		return x.Moving
+	}
+	return nil
+}
+
+func (x *DescribeBalancerResponse) GetMovingTotal() int32 {
+	if x != nil {
+		return x.MovingTotal
+	}
+	return 0
+}
+
+func (x *DescribeBalancerResponse) GetPlanned() []*ReplicaMove {
+	if x != nil {
+		return x.Planned
+	}
+	return nil
+}
+
+func (x *DescribeBalancerResponse) GetPlannedTotal() int32 {
+	if x != nil {
+		return x.PlannedTotal
+	}
+	return 0
+}
+
+func (x *DescribeBalancerResponse) GetBlocked() []*ReplicaMove {
+	if x != nil {
+		return x.Blocked
+	}
+	return nil
+}
+
+func (x *DescribeBalancerResponse) GetBlockedTotal() int32 {
+	if x != nil {
+		return x.BlockedTotal
+	}
+	return 0
+}
+
+func (x *DescribeBalancerResponse) GetTransfers() int32 {
+	if x != nil {
+		return x.Transfers
+	}
+	return 0
+}
+
+func (x *DescribeBalancerResponse) GetPinned() []string {
+	if x != nil {
+		return x.Pinned
+	}
+	return nil
+}
+
+// AlterBalancerRequest leaves what is empty or 0 as it is.
+type AlterBalancerRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// on or paused.
+	Mode           string `protobuf:"bytes,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	MoveRate       int64  `protobuf:"varint,2,opt,name=move_rate,json=moveRate,proto3" json:"move_rate,omitempty"`
+	ReplaceAfterMs int64  `protobuf:"varint,3,opt,name=replace_after_ms,json=replaceAfterMs,proto3" json:"replace_after_ms,omitempty"`
+	// Topics that are left to the balancer from now on.
+	Unpin         []string `protobuf:"bytes,4,rep,name=unpin,proto3" json:"unpin,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterBalancerRequest) Reset() {
+	*x = AlterBalancerRequest{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterBalancerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterBalancerRequest) ProtoMessage() {}
+
+func (x *AlterBalancerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterBalancerRequest.ProtoReflect.Descriptor instead.
+func (*AlterBalancerRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *AlterBalancerRequest) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *AlterBalancerRequest) GetMoveRate() int64 {
+	if x != nil {
+		return x.MoveRate
+	}
+	return 0
+}
+
+func (x *AlterBalancerRequest) GetReplaceAfterMs() int64 {
+	if x != nil {
+		return x.ReplaceAfterMs
+	}
+	return 0
+}
+
+func (x *AlterBalancerRequest) GetUnpin() []string {
+	if x != nil {
+		return x.Unpin
+	}
+	return nil
+}
+
+type AlterBalancerResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterBalancerResponse) Reset() {
+	*x = AlterBalancerResponse{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterBalancerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterBalancerResponse) ProtoMessage() {}
+
+func (x *AlterBalancerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterBalancerResponse.ProtoReflect.Descriptor instead.
+func (*AlterBalancerResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{19}
+}
+
+type RecoverPartitionRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// Without it nothing changes.
+	Execute       bool `protobuf:"varint,3,opt,name=execute,proto3" json:"execute,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoverPartitionRequest) Reset() {
+	*x = RecoverPartitionRequest{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoverPartitionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoverPartitionRequest) ProtoMessage() {}
+
+func (x *RecoverPartitionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoverPartitionRequest.ProtoReflect.Descriptor instead.
+func (*RecoverPartitionRequest) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *RecoverPartitionRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *RecoverPartitionRequest) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *RecoverPartitionRequest) GetExecute() bool {
+	if x != nil {
+		return x.Execute
+	}
+	return false
+}
+
+type RecoverPartitionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The member whose replica stays, and the offset behind its last record.
+	MemberId  uint64 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	EndOffset int64  `protobuf:"varint,2,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
+	// No replica is left: the partition begins anew on that member.
+	Empty   bool `protobuf:"varint,3,opt,name=empty,proto3" json:"empty,omitempty"`
+	Damaged bool `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// The members of all other replicas.
+	Dropped       []uint64 `protobuf:"varint,5,rep,packed,name=dropped,proto3" json:"dropped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoverPartitionResponse) Reset() {
+	*x = RecoverPartitionResponse{}
+	mi := &file_proto_api_v1_members_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoverPartitionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoverPartitionResponse) ProtoMessage() {}
+
+func (x *RecoverPartitionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_api_v1_members_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoverPartitionResponse.ProtoReflect.Descriptor instead.
+func (*RecoverPartitionResponse) Descriptor() ([]byte, []int) {
+	return file_proto_api_v1_members_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RecoverPartitionResponse) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
+}
+
+func (x *RecoverPartitionResponse) GetEndOffset() int64 {
+	if x != nil {
+		return x.EndOffset
+	}
+	return 0
+}
+
+func (x *RecoverPartitionResponse) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
+func (x *RecoverPartitionResponse) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
+}
+
+func (x *RecoverPartitionResponse) GetDropped() []uint64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return nil
 }
 
 var File_proto_api_v1_members_proto protoreflect.FileDescriptor
@@ -795,7 +1615,7 @@ var File_proto_api_v1_members_proto protoreflect.FileDescriptor
 const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\n" +
 	"\x1aproto/api/v1/members.proto\x12\x11millstream.api.v1\x1a\x17proto/api/v1/apps.proto\x1a\x18proto/api/v1/error.proto\x1a\x19proto/api/v1/topics.proto\"\x16\n" +
-	"\x14DescribeStateRequest\"\xbb\x03\n" +
+	"\x14DescribeStateRequest\"\xf3\x03\n" +
 	"\x15DescribeStateResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -808,11 +1628,18 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\btroubled\x18\x06 \x03(\v2!.millstream.api.v1.PartitionStateR\btroubled\x12%\n" +
 	"\x0etroubled_total\x18\a \x01(\x05R\rtroubledTotal\x12C\n" +
 	"\x10controller_error\x18\b \x01(\v2\x18.millstream.api.v1.ErrorR\x0fcontrollerError\x12<\n" +
-	"\bdegraded\x18\t \x03(\v2 .millstream.api.v1.DegradedEntryR\bdegraded\"p\n" +
+	"\bdegraded\x18\t \x03(\v2 .millstream.api.v1.DegradedEntryR\bdegraded\x126\n" +
+	"\x06checks\x18\n" +
+	" \x03(\v2\x1e.millstream.api.v1.HealthCheckR\x06checks\"_\n" +
+	"\vHealthCheck\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05level\x18\x02 \x01(\x05R\x05level\x12\x12\n" +
+	"\x04says\x18\x03 \x01(\tR\x04says\x12\x12\n" +
+	"\x04mend\x18\x04 \x01(\tR\x04mend\"p\n" +
 	"\rDegradedEntry\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x127\n" +
-	"\bdegraded\x18\x03 \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"\xd1\x02\n" +
+	"\bdegraded\x18\x03 \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"\xc7\x03\n" +
 	"\vMemberState\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12#\n" +
 	"\rkafka_address\x18\x02 \x01(\tR\fkafkaAddress\x12!\n" +
@@ -826,7 +1653,12 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x0eclock_ahead_ms\x18\t \x01(\x03R\fclockAheadMs\x12\x14\n" +
 	"\x05leads\x18\n" +
 	" \x01(\x05R\x05leads\x12\x1a\n" +
-	"\breplicas\x18\v \x01(\x05R\breplicas\"\xa8\x01\n" +
+	"\breplicas\x18\v \x01(\x05R\breplicas\x12\x14\n" +
+	"\x05state\x18\f \x01(\tR\x05state\x12\x1a\n" +
+	"\bpresence\x18\r \x01(\tR\bpresence\x12\x14\n" +
+	"\x05votes\x18\x0e \x01(\bR\x05votes\x12\x14\n" +
+	"\x05tasks\x18\x0f \x01(\x05R\x05tasks\x12\x16\n" +
+	"\x06needed\x18\x10 \x03(\tR\x06needed\"\xa8\x01\n" +
 	"\x0ePartitionState\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
@@ -850,12 +1682,71 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\"\x18\n" +
-	"\x16TransferLeaderResponse2\x9c\x03\n" +
+	"\x16TransferLeaderResponse\"\x99\x01\n" +
+	"\x13ChangeMemberRequest\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1c\n" +
+	"\tsuccessor\x18\x03 \x01(\x04R\tsuccessor\x12\x18\n" +
+	"\areplace\x18\x04 \x01(\bR\areplace\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\xb2\x01\n" +
+	"\x14ChangeMemberResponse\x124\n" +
+	"\x05moves\x18\x01 \x03(\v2\x1e.millstream.api.v1.ReplicaMoveR\x05moves\x12\x14\n" +
+	"\x05total\x18\x02 \x01(\x05R\x05total\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x128\n" +
+	"\ablocked\x18\x04 \x03(\v2\x1e.millstream.api.v1.ReplicaMoveR\ablocked\"\xed\x01\n" +
+	"\vReplicaMove\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x12\n" +
+	"\x04from\x18\x03 \x03(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x04 \x03(\x04R\x02to\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05waits\x18\x06 \x01(\tR\x05waits\x12\x14\n" +
+	"\x05bytes\x18\a \x01(\x03R\x05bytes\x12\x12\n" +
+	"\x04done\x18\b \x01(\x04R\x04done\x12\x14\n" +
+	"\x05total\x18\t \x01(\x04R\x05total\x12\x18\n" +
+	"\astalled\x18\n" +
+	" \x01(\bR\astalled\"\x19\n" +
+	"\x17DescribeBalancerRequest\"\xde\x03\n" +
+	"\x18DescribeBalancerResponse\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1b\n" +
+	"\tmove_rate\x18\x02 \x01(\x03R\bmoveRate\x12(\n" +
+	"\x10replace_after_ms\x18\x03 \x01(\x03R\x0ereplaceAfterMs\x12\x18\n" +
+	"\awaiting\x18\x04 \x01(\tR\awaiting\x126\n" +
+	"\x06moving\x18\x05 \x03(\v2\x1e.millstream.api.v1.ReplicaMoveR\x06moving\x12!\n" +
+	"\fmoving_total\x18\x06 \x01(\x05R\vmovingTotal\x128\n" +
+	"\aplanned\x18\a \x03(\v2\x1e.millstream.api.v1.ReplicaMoveR\aplanned\x12#\n" +
+	"\rplanned_total\x18\b \x01(\x05R\fplannedTotal\x128\n" +
+	"\ablocked\x18\t \x03(\v2\x1e.millstream.api.v1.ReplicaMoveR\ablocked\x12#\n" +
+	"\rblocked_total\x18\n" +
+	" \x01(\x05R\fblockedTotal\x12\x1c\n" +
+	"\ttransfers\x18\v \x01(\x05R\ttransfers\x12\x16\n" +
+	"\x06pinned\x18\f \x03(\tR\x06pinned\"\x87\x01\n" +
+	"\x14AlterBalancerRequest\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1b\n" +
+	"\tmove_rate\x18\x02 \x01(\x03R\bmoveRate\x12(\n" +
+	"\x10replace_after_ms\x18\x03 \x01(\x03R\x0ereplaceAfterMs\x12\x14\n" +
+	"\x05unpin\x18\x04 \x03(\tR\x05unpin\"\x17\n" +
+	"\x15AlterBalancerResponse\"g\n" +
+	"\x17RecoverPartitionRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x18\n" +
+	"\aexecute\x18\x03 \x01(\bR\aexecute\"\xa0\x01\n" +
+	"\x18RecoverPartitionResponse\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x1d\n" +
+	"\n" +
+	"end_offset\x18\x02 \x01(\x03R\tendOffset\x12\x14\n" +
+	"\x05empty\x18\x03 \x01(\bR\x05empty\x12\x18\n" +
+	"\adamaged\x18\x04 \x01(\bR\adamaged\x12\x18\n" +
+	"\adropped\x18\x05 \x03(\x04R\adropped2\xbb\x06\n" +
 	"\aMembers\x12b\n" +
 	"\rDescribeState\x12'.millstream.api.v1.DescribeStateRequest\x1a(.millstream.api.v1.DescribeStateResponse\x12b\n" +
 	"\rAlterReplicas\x12'.millstream.api.v1.AlterReplicasRequest\x1a(.millstream.api.v1.AlterReplicasResponse\x12b\n" +
 	"\rReplaceMember\x12'.millstream.api.v1.ReplaceMemberRequest\x1a(.millstream.api.v1.ReplaceMemberResponse\x12e\n" +
-	"\x0eTransferLeader\x12(.millstream.api.v1.TransferLeaderRequest\x1a).millstream.api.v1.TransferLeaderResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3"
+	"\x0eTransferLeader\x12(.millstream.api.v1.TransferLeaderRequest\x1a).millstream.api.v1.TransferLeaderResponse\x12_\n" +
+	"\fChangeMember\x12&.millstream.api.v1.ChangeMemberRequest\x1a'.millstream.api.v1.ChangeMemberResponse\x12k\n" +
+	"\x10DescribeBalancer\x12*.millstream.api.v1.DescribeBalancerRequest\x1a+.millstream.api.v1.DescribeBalancerResponse\x12b\n" +
+	"\rAlterBalancer\x12'.millstream.api.v1.AlterBalancerRequest\x1a(.millstream.api.v1.AlterBalancerResponse\x12k\n" +
+	"\x10RecoverPartition\x12*.millstream.api.v1.RecoverPartitionRequest\x1a+.millstream.api.v1.RecoverPartitionResponseB8Z6github.com/millstream-io/millstream/proto/api/v1;apiv1b\x06proto3"
 
 var (
 	file_proto_api_v1_members_proto_rawDescOnce sync.Once
@@ -869,45 +1760,69 @@ func file_proto_api_v1_members_proto_rawDescGZIP() []byte {
 	return file_proto_api_v1_members_proto_rawDescData
 }
 
-var file_proto_api_v1_members_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_proto_api_v1_members_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_proto_api_v1_members_proto_goTypes = []any{
-	(*DescribeStateRequest)(nil),   // 0: millstream.api.v1.DescribeStateRequest
-	(*DescribeStateResponse)(nil),  // 1: millstream.api.v1.DescribeStateResponse
-	(*DegradedEntry)(nil),          // 2: millstream.api.v1.DegradedEntry
-	(*MemberState)(nil),            // 3: millstream.api.v1.MemberState
-	(*PartitionState)(nil),         // 4: millstream.api.v1.PartitionState
-	(*AlterReplicasRequest)(nil),   // 5: millstream.api.v1.AlterReplicasRequest
-	(*ReplicaCount)(nil),           // 6: millstream.api.v1.ReplicaCount
-	(*AlterReplicasResponse)(nil),  // 7: millstream.api.v1.AlterReplicasResponse
-	(*ReplaceMemberRequest)(nil),   // 8: millstream.api.v1.ReplaceMemberRequest
-	(*ReplaceMemberResponse)(nil),  // 9: millstream.api.v1.ReplaceMemberResponse
-	(*TransferLeaderRequest)(nil),  // 10: millstream.api.v1.TransferLeaderRequest
-	(*TransferLeaderResponse)(nil), // 11: millstream.api.v1.TransferLeaderResponse
-	(*Error)(nil),                  // 12: millstream.api.v1.Error
-	(*Degraded)(nil),               // 13: millstream.api.v1.Degraded
-	(*TopicResult)(nil),            // 14: millstream.api.v1.TopicResult
+	(*DescribeStateRequest)(nil),     // 0: millstream.api.v1.DescribeStateRequest
+	(*DescribeStateResponse)(nil),    // 1: millstream.api.v1.DescribeStateResponse
+	(*HealthCheck)(nil),              // 2: millstream.api.v1.HealthCheck
+	(*DegradedEntry)(nil),            // 3: millstream.api.v1.DegradedEntry
+	(*MemberState)(nil),              // 4: millstream.api.v1.MemberState
+	(*PartitionState)(nil),           // 5: millstream.api.v1.PartitionState
+	(*AlterReplicasRequest)(nil),     // 6: millstream.api.v1.AlterReplicasRequest
+	(*ReplicaCount)(nil),             // 7: millstream.api.v1.ReplicaCount
+	(*AlterReplicasResponse)(nil),    // 8: millstream.api.v1.AlterReplicasResponse
+	(*ReplaceMemberRequest)(nil),     // 9: millstream.api.v1.ReplaceMemberRequest
+	(*ReplaceMemberResponse)(nil),    // 10: millstream.api.v1.ReplaceMemberResponse
+	(*TransferLeaderRequest)(nil),    // 11: millstream.api.v1.TransferLeaderRequest
+	(*TransferLeaderResponse)(nil),   // 12: millstream.api.v1.TransferLeaderResponse
+	(*ChangeMemberRequest)(nil),      // 13: millstream.api.v1.ChangeMemberRequest
+	(*ChangeMemberResponse)(nil),     // 14: millstream.api.v1.ChangeMemberResponse
+	(*ReplicaMove)(nil),              // 15: millstream.api.v1.ReplicaMove
+	(*DescribeBalancerRequest)(nil),  // 16: millstream.api.v1.DescribeBalancerRequest
+	(*DescribeBalancerResponse)(nil), // 17: millstream.api.v1.DescribeBalancerResponse
+	(*AlterBalancerRequest)(nil),     // 18: millstream.api.v1.AlterBalancerRequest
+	(*AlterBalancerResponse)(nil),    // 19: millstream.api.v1.AlterBalancerResponse
+	(*RecoverPartitionRequest)(nil),  // 20: millstream.api.v1.RecoverPartitionRequest
+	(*RecoverPartitionResponse)(nil), // 21: millstream.api.v1.RecoverPartitionResponse
+	(*Error)(nil),                    // 22: millstream.api.v1.Error
+	(*Degraded)(nil),                 // 23: millstream.api.v1.Degraded
+	(*TopicResult)(nil),              // 24: millstream.api.v1.TopicResult
 }
 var file_proto_api_v1_members_proto_depIdxs = []int32{
-	3,  // 0: millstream.api.v1.DescribeStateResponse.members:type_name -> millstream.api.v1.MemberState
-	4,  // 1: millstream.api.v1.DescribeStateResponse.troubled:type_name -> millstream.api.v1.PartitionState
-	12, // 2: millstream.api.v1.DescribeStateResponse.controller_error:type_name -> millstream.api.v1.Error
-	2,  // 3: millstream.api.v1.DescribeStateResponse.degraded:type_name -> millstream.api.v1.DegradedEntry
-	13, // 4: millstream.api.v1.DegradedEntry.degraded:type_name -> millstream.api.v1.Degraded
-	6,  // 5: millstream.api.v1.AlterReplicasRequest.topics:type_name -> millstream.api.v1.ReplicaCount
-	14, // 6: millstream.api.v1.AlterReplicasResponse.topics:type_name -> millstream.api.v1.TopicResult
-	0,  // 7: millstream.api.v1.Members.DescribeState:input_type -> millstream.api.v1.DescribeStateRequest
-	5,  // 8: millstream.api.v1.Members.AlterReplicas:input_type -> millstream.api.v1.AlterReplicasRequest
-	8,  // 9: millstream.api.v1.Members.ReplaceMember:input_type -> millstream.api.v1.ReplaceMemberRequest
-	10, // 10: millstream.api.v1.Members.TransferLeader:input_type -> millstream.api.v1.TransferLeaderRequest
-	1,  // 11: millstream.api.v1.Members.DescribeState:output_type -> millstream.api.v1.DescribeStateResponse
-	7,  // 12: millstream.api.v1.Members.AlterReplicas:output_type -> millstream.api.v1.AlterReplicasResponse
-	9,  // 13: millstream.api.v1.Members.ReplaceMember:output_type -> millstream.api.v1.ReplaceMemberResponse
-	11, // 14: millstream.api.v1.Members.TransferLeader:output_type -> millstream.api.v1.TransferLeaderResponse
-	11, // [11:15] is the sub-list for method output_type
-	7,  // [7:11] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	4,  // 0: millstream.api.v1.DescribeStateResponse.members:type_name -> millstream.api.v1.MemberState
+	5,  // 1: millstream.api.v1.DescribeStateResponse.troubled:type_name -> millstream.api.v1.PartitionState
+	22, // 2: millstream.api.v1.DescribeStateResponse.controller_error:type_name -> millstream.api.v1.Error
+	3,  // 3: millstream.api.v1.DescribeStateResponse.degraded:type_name -> millstream.api.v1.DegradedEntry
+	2,  // 4: millstream.api.v1.DescribeStateResponse.checks:type_name -> millstream.api.v1.HealthCheck
+	23, // 5: millstream.api.v1.DegradedEntry.degraded:type_name -> millstream.api.v1.Degraded
+	7,  // 6: millstream.api.v1.AlterReplicasRequest.topics:type_name -> millstream.api.v1.ReplicaCount
+	24, // 7: millstream.api.v1.AlterReplicasResponse.topics:type_name -> millstream.api.v1.TopicResult
+	15, // 8: millstream.api.v1.ChangeMemberResponse.moves:type_name -> millstream.api.v1.ReplicaMove
+	15, // 9: millstream.api.v1.ChangeMemberResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
+	15, // 10: millstream.api.v1.DescribeBalancerResponse.moving:type_name -> millstream.api.v1.ReplicaMove
+	15, // 11: millstream.api.v1.DescribeBalancerResponse.planned:type_name -> millstream.api.v1.ReplicaMove
+	15, // 12: millstream.api.v1.DescribeBalancerResponse.blocked:type_name -> millstream.api.v1.ReplicaMove
+	0,  // 13: millstream.api.v1.Members.DescribeState:input_type -> millstream.api.v1.DescribeStateRequest
+	6,  // 14: millstream.api.v1.Members.AlterReplicas:input_type -> millstream.api.v1.AlterReplicasRequest
+	9,  // 15: millstream.api.v1.Members.ReplaceMember:input_type -> millstream.api.v1.ReplaceMemberRequest
+	11, // 16: millstream.api.v1.Members.TransferLeader:input_type -> millstream.api.v1.TransferLeaderRequest
+	13, // 17: millstream.api.v1.Members.ChangeMember:input_type -> millstream.api.v1.ChangeMemberRequest
+	16, // 18: millstream.api.v1.Members.DescribeBalancer:input_type -> millstream.api.v1.DescribeBalancerRequest
+	18, // 19: millstream.api.v1.Members.AlterBalancer:input_type -> millstream.api.v1.AlterBalancerRequest
+	20, // 20: millstream.api.v1.Members.RecoverPartition:input_type -> millstream.api.v1.RecoverPartitionRequest
+	1,  // 21: millstream.api.v1.Members.DescribeState:output_type -> millstream.api.v1.DescribeStateResponse
+	8,  // 22: millstream.api.v1.Members.AlterReplicas:output_type -> millstream.api.v1.AlterReplicasResponse
+	10, // 23: millstream.api.v1.Members.ReplaceMember:output_type -> millstream.api.v1.ReplaceMemberResponse
+	12, // 24: millstream.api.v1.Members.TransferLeader:output_type -> millstream.api.v1.TransferLeaderResponse
+	14, // 25: millstream.api.v1.Members.ChangeMember:output_type -> millstream.api.v1.ChangeMemberResponse
+	17, // 26: millstream.api.v1.Members.DescribeBalancer:output_type -> millstream.api.v1.DescribeBalancerResponse
+	19, // 27: millstream.api.v1.Members.AlterBalancer:output_type -> millstream.api.v1.AlterBalancerResponse
+	21, // 28: millstream.api.v1.Members.RecoverPartition:output_type -> millstream.api.v1.RecoverPartitionResponse
+	21, // [21:29] is the sub-list for method output_type
+	13, // [13:21] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_proto_api_v1_members_proto_init() }
@@ -924,7 +1839,7 @@ func file_proto_api_v1_members_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_api_v1_members_proto_rawDesc), len(file_proto_api_v1_members_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

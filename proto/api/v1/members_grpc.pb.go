@@ -19,10 +19,14 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Members_DescribeState_FullMethodName  = "/millstream.api.v1.Members/DescribeState"
-	Members_AlterReplicas_FullMethodName  = "/millstream.api.v1.Members/AlterReplicas"
-	Members_ReplaceMember_FullMethodName  = "/millstream.api.v1.Members/ReplaceMember"
-	Members_TransferLeader_FullMethodName = "/millstream.api.v1.Members/TransferLeader"
+	Members_DescribeState_FullMethodName    = "/millstream.api.v1.Members/DescribeState"
+	Members_AlterReplicas_FullMethodName    = "/millstream.api.v1.Members/AlterReplicas"
+	Members_ReplaceMember_FullMethodName    = "/millstream.api.v1.Members/ReplaceMember"
+	Members_TransferLeader_FullMethodName   = "/millstream.api.v1.Members/TransferLeader"
+	Members_ChangeMember_FullMethodName     = "/millstream.api.v1.Members/ChangeMember"
+	Members_DescribeBalancer_FullMethodName = "/millstream.api.v1.Members/DescribeBalancer"
+	Members_AlterBalancer_FullMethodName    = "/millstream.api.v1.Members/AlterBalancer"
+	Members_RecoverPartition_FullMethodName = "/millstream.api.v1.Members/RecoverPartition"
 )
 
 // MembersClient is the client API for Members service.
@@ -36,10 +40,19 @@ type MembersClient interface {
 	DescribeState(ctx context.Context, in *DescribeStateRequest, opts ...grpc.CallOption) (*DescribeStateResponse, error)
 	// AlterReplicas changes how many replicas topics have. It returns when that is decided: the replicas follow.
 	AlterReplicas(ctx context.Context, in *AlterReplicasRequest, opts ...grpc.CallOption) (*AlterReplicasResponse, error)
-	// ReplaceMember has others take the replicas of a member, which is dead or is to go. It returns when that is decided.
+	// ReplaceMember has others take the replicas of a member, which is dead or is to go. It returns when that is decided, and
+	// the member is removed once it has nothing left.
 	ReplaceMember(ctx context.Context, in *ReplaceMemberRequest, opts ...grpc.CallOption) (*ReplaceMemberResponse, error)
 	// TransferLeader asks the leader of a partition to let another member lead. DescribeTopics tells whether it did.
 	TransferLeader(ctx context.Context, in *TransferLeaderRequest, opts ...grpc.CallOption) (*TransferLeaderResponse, error)
+	// ChangeMember drains a member, has it leave the cluster, or makes it active again. It returns when that is decided.
+	ChangeMember(ctx context.Context, in *ChangeMemberRequest, opts ...grpc.CallOption) (*ChangeMemberResponse, error)
+	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
+	DescribeBalancer(ctx context.Context, in *DescribeBalancerRequest, opts ...grpc.CallOption) (*DescribeBalancerResponse, error)
+	// AlterBalancer changes its settings, and unpins topics.
+	AlterBalancer(ctx context.Context, in *AlterBalancerRequest, opts ...grpc.CallOption) (*AlterBalancerResponse, error)
+	// RecoverPartition goes on with the best replica that is left of a partition without a majority. Records may be lost by it.
+	RecoverPartition(ctx context.Context, in *RecoverPartitionRequest, opts ...grpc.CallOption) (*RecoverPartitionResponse, error)
 }
 
 type membersClient struct {
@@ -90,6 +103,46 @@ func (c *membersClient) TransferLeader(ctx context.Context, in *TransferLeaderRe
 	return out, nil
 }
 
+func (c *membersClient) ChangeMember(ctx context.Context, in *ChangeMemberRequest, opts ...grpc.CallOption) (*ChangeMemberResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeMemberResponse)
+	err := c.cc.Invoke(ctx, Members_ChangeMember_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *membersClient) DescribeBalancer(ctx context.Context, in *DescribeBalancerRequest, opts ...grpc.CallOption) (*DescribeBalancerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeBalancerResponse)
+	err := c.cc.Invoke(ctx, Members_DescribeBalancer_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *membersClient) AlterBalancer(ctx context.Context, in *AlterBalancerRequest, opts ...grpc.CallOption) (*AlterBalancerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AlterBalancerResponse)
+	err := c.cc.Invoke(ctx, Members_AlterBalancer_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *membersClient) RecoverPartition(ctx context.Context, in *RecoverPartitionRequest, opts ...grpc.CallOption) (*RecoverPartitionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecoverPartitionResponse)
+	err := c.cc.Invoke(ctx, Members_RecoverPartition_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MembersServer is the server API for Members service.
 // All implementations must embed UnimplementedMembersServer
 // for forward compatibility.
@@ -101,10 +154,19 @@ type MembersServer interface {
 	DescribeState(context.Context, *DescribeStateRequest) (*DescribeStateResponse, error)
 	// AlterReplicas changes how many replicas topics have. It returns when that is decided: the replicas follow.
 	AlterReplicas(context.Context, *AlterReplicasRequest) (*AlterReplicasResponse, error)
-	// ReplaceMember has others take the replicas of a member, which is dead or is to go. It returns when that is decided.
+	// ReplaceMember has others take the replicas of a member, which is dead or is to go. It returns when that is decided, and
+	// the member is removed once it has nothing left.
 	ReplaceMember(context.Context, *ReplaceMemberRequest) (*ReplaceMemberResponse, error)
 	// TransferLeader asks the leader of a partition to let another member lead. DescribeTopics tells whether it did.
 	TransferLeader(context.Context, *TransferLeaderRequest) (*TransferLeaderResponse, error)
+	// ChangeMember drains a member, has it leave the cluster, or makes it active again. It returns when that is decided.
+	ChangeMember(context.Context, *ChangeMemberRequest) (*ChangeMemberResponse, error)
+	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
+	DescribeBalancer(context.Context, *DescribeBalancerRequest) (*DescribeBalancerResponse, error)
+	// AlterBalancer changes its settings, and unpins topics.
+	AlterBalancer(context.Context, *AlterBalancerRequest) (*AlterBalancerResponse, error)
+	// RecoverPartition goes on with the best replica that is left of a partition without a majority. Records may be lost by it.
+	RecoverPartition(context.Context, *RecoverPartitionRequest) (*RecoverPartitionResponse, error)
 	mustEmbedUnimplementedMembersServer()
 }
 
@@ -126,6 +188,18 @@ func (UnimplementedMembersServer) ReplaceMember(context.Context, *ReplaceMemberR
 }
 func (UnimplementedMembersServer) TransferLeader(context.Context, *TransferLeaderRequest) (*TransferLeaderResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TransferLeader not implemented")
+}
+func (UnimplementedMembersServer) ChangeMember(context.Context, *ChangeMemberRequest) (*ChangeMemberResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ChangeMember not implemented")
+}
+func (UnimplementedMembersServer) DescribeBalancer(context.Context, *DescribeBalancerRequest) (*DescribeBalancerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeBalancer not implemented")
+}
+func (UnimplementedMembersServer) AlterBalancer(context.Context, *AlterBalancerRequest) (*AlterBalancerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AlterBalancer not implemented")
+}
+func (UnimplementedMembersServer) RecoverPartition(context.Context, *RecoverPartitionRequest) (*RecoverPartitionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RecoverPartition not implemented")
 }
 func (UnimplementedMembersServer) mustEmbedUnimplementedMembersServer() {}
 func (UnimplementedMembersServer) testEmbeddedByValue()                 {}
@@ -220,6 +294,78 @@ func _Members_TransferLeader_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Members_ChangeMember_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeMemberRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MembersServer).ChangeMember(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Members_ChangeMember_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MembersServer).ChangeMember(ctx, req.(*ChangeMemberRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Members_DescribeBalancer_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeBalancerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MembersServer).DescribeBalancer(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Members_DescribeBalancer_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MembersServer).DescribeBalancer(ctx, req.(*DescribeBalancerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Members_AlterBalancer_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AlterBalancerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MembersServer).AlterBalancer(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Members_AlterBalancer_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MembersServer).AlterBalancer(ctx, req.(*AlterBalancerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Members_RecoverPartition_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RecoverPartitionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MembersServer).RecoverPartition(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Members_RecoverPartition_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MembersServer).RecoverPartition(ctx, req.(*RecoverPartitionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Members_ServiceDesc is the grpc.ServiceDesc for Members service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -242,6 +388,22 @@ var Members_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TransferLeader",
 			Handler:    _Members_TransferLeader_Handler,
+		},
+		{
+			MethodName: "ChangeMember",
+			Handler:    _Members_ChangeMember_Handler,
+		},
+		{
+			MethodName: "DescribeBalancer",
+			Handler:    _Members_DescribeBalancer_Handler,
+		},
+		{
+			MethodName: "AlterBalancer",
+			Handler:    _Members_AlterBalancer_Handler,
+		},
+		{
+			MethodName: "RecoverPartition",
+			Handler:    _Members_RecoverPartition_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

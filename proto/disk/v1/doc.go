@@ -14,8 +14,8 @@ package diskv1
 // command carries the oldest version that knows it, so that an older build can still read what it
 // understands.
 const (
-	MetadataCommandVersion  = 12
-	MetadataSnapshotVersion = 10
+	MetadataCommandVersion  = 14
+	MetadataSnapshotVersion = 11
 	MemberFileVersion       = 1
 	TaskMarkVersion         = 1
 )

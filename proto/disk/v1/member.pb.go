@@ -40,7 +40,9 @@ type MemberFile struct {
 	// Where the links of other members were last.
 	Neighbours []*MemberFile_Neighbour `protobuf:"bytes,8,rep,name=neighbours,proto3" json:"neighbours,omitempty"`
 	// Why the cluster does not take this directory any more: it is an older copy, for example. Empty where it does.
-	Refused       string `protobuf:"bytes,9,opt,name=refused,proto3" json:"refused,omitempty"`
+	Refused string `protobuf:"bytes,9,opt,name=refused,proto3" json:"refused,omitempty"`
+	// A recovery has begun to change the directory. `refused` is set beside it, for builds that do not know this.
+	Recovering    bool `protobuf:"varint,10,opt,name=recovering,proto3" json:"recovering,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +140,13 @@ func (x *MemberFile) GetRefused() string {
 	return ""
 }
 
+func (x *MemberFile) GetRecovering() bool {
+	if x != nil {
+		return x.Recovering
+	}
+	return false
+}
+
 type MemberFile_Neighbour struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
@@ -195,7 +204,7 @@ var File_proto_disk_v1_member_proto protoreflect.FileDescriptor
 
 const file_proto_disk_v1_member_proto_rawDesc = "" +
 	"\n" +
-	"\x1aproto/disk/v1/member.proto\x12\x12millstream.disk.v1\"\x9e\x03\n" +
+	"\x1aproto/disk/v1/member.proto\x12\x12millstream.disk.v1\"\xbe\x03\n" +
 	"\n" +
 	"MemberFile\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1d\n" +
@@ -209,7 +218,11 @@ const file_proto_disk_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"neighbours\x18\b \x03(\v2(.millstream.disk.v1.MemberFile.NeighbourR\n" +
 	"neighbours\x12\x18\n" +
-	"\arefused\x18\t \x01(\tR\arefused\x1aB\n" +
+	"\arefused\x18\t \x01(\tR\arefused\x12\x1e\n" +
+	"\n" +
+	"recovering\x18\n" +
+	" \x01(\bR\n" +
+	"recovering\x1aB\n" +
 	"\tNeighbour\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddressB:Z8github.com/millstream-io/millstream/proto/disk/v1;diskv1b\x06proto3"

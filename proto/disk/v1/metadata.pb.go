@@ -31,7 +31,8 @@ type MetadataCommand struct {
 	// The oldest format version that knows the command: 2 for AlterTopic, 3 where a topic begins to
 	// compact, 4 where it gets flush.policy interval and for PlaceTasks, 5 for what only clusters of several members have
 	// (JoinMember, MarkMember, MoveReplicas, ReplicasMoved, a RegisterMember with link, a CreateTopic with default_replicas),
-	// 6 for ChangeApp and PauseApp, 11 for change_access, 12 for ChangeDefinitions, 1 for all others; never 0.
+	// 6 for ChangeApp and PauseApp, 11 for change_access, 12 for ChangeDefinitions, 14 for SetMemberState, SetBalancer,
+	// RecoverPartition and the fields that say so, 1 for all others; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// What changes; exactly one is set.
 	//
@@ -54,6 +55,9 @@ type MetadataCommand struct {
 	//	*MetadataCommand_PauseApp
 	//	*MetadataCommand_ChangeAccess
 	//	*MetadataCommand_ChangeDefinitions
+	//	*MetadataCommand_SetMemberState
+	//	*MetadataCommand_SetBalancer
+	//	*MetadataCommand_RecoverPartition
 	Change        isMetadataCommand_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -256,6 +260,33 @@ func (x *MetadataCommand) GetChangeDefinitions() *ChangeDefinitions {
 	return nil
 }
 
+func (x *MetadataCommand) GetSetMemberState() *SetMemberState {
+	if x != nil {
+		if x, ok := x.Change.(*MetadataCommand_SetMemberState); ok {
+			return x.SetMemberState
+		}
+	}
+	return nil
+}
+
+func (x *MetadataCommand) GetSetBalancer() *SetBalancer {
+	if x != nil {
+		if x, ok := x.Change.(*MetadataCommand_SetBalancer); ok {
+			return x.SetBalancer
+		}
+	}
+	return nil
+}
+
+func (x *MetadataCommand) GetRecoverPartition() *RecoverPartition {
+	if x != nil {
+		if x, ok := x.Change.(*MetadataCommand_RecoverPartition); ok {
+			return x.RecoverPartition
+		}
+	}
+	return nil
+}
+
 type isMetadataCommand_Change interface {
 	isMetadataCommand_Change()
 }
@@ -328,6 +359,18 @@ type MetadataCommand_ChangeDefinitions struct {
 	ChangeDefinitions *ChangeDefinitions `protobuf:"bytes,18,opt,name=change_definitions,json=changeDefinitions,proto3,oneof"`
 }
 
+type MetadataCommand_SetMemberState struct {
+	SetMemberState *SetMemberState `protobuf:"bytes,19,opt,name=set_member_state,json=setMemberState,proto3,oneof"`
+}
+
+type MetadataCommand_SetBalancer struct {
+	SetBalancer *SetBalancer `protobuf:"bytes,20,opt,name=set_balancer,json=setBalancer,proto3,oneof"`
+}
+
+type MetadataCommand_RecoverPartition struct {
+	RecoverPartition *RecoverPartition `protobuf:"bytes,21,opt,name=recover_partition,json=recoverPartition,proto3,oneof"`
+}
+
 func (*MetadataCommand_InitCluster) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_RegisterMember) isMetadataCommand_Change() {}
@@ -362,6 +405,12 @@ func (*MetadataCommand_ChangeAccess) isMetadataCommand_Change() {}
 
 func (*MetadataCommand_ChangeDefinitions) isMetadataCommand_Change() {}
 
+func (*MetadataCommand_SetMemberState) isMetadataCommand_Change() {}
+
+func (*MetadataCommand_SetBalancer) isMetadataCommand_Change() {}
+
+func (*MetadataCommand_RecoverPartition) isMetadataCommand_Change() {}
+
 // InitCluster is the first command of a cluster; a second one is refused.
 type InitCluster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -369,8 +418,10 @@ type InitCluster struct {
 	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Replica id of the metadata replica that the first member began with; ids given later are higher.
 	MetadataReplicaId uint64 `protobuf:"varint,2,opt,name=metadata_replica_id,json=metadataReplicaId,proto3" json:"metadata_replica_id,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The balancer is on. It needs no version: a build that reads past it only leaves the balancer off.
+	Balanced      bool `protobuf:"varint,3,opt,name=balanced,proto3" json:"balanced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InitCluster) Reset() {
@@ -417,6 +468,13 @@ func (x *InitCluster) GetMetadataReplicaId() uint64 {
 	return 0
 }
 
+func (x *InitCluster) GetBalanced() bool {
+	if x != nil {
+		return x.Balanced
+	}
+	return false
+}
+
 // RegisterMember adds a member or replaces what is known of it. Fields 4 to 9 are all there, but for grpc, where other
 // members can reach it, and none of them where nobody can.
 type RegisterMember struct {
@@ -443,7 +501,15 @@ type RegisterMember struct {
 	// In snapshots only: nobody hears of it at the moment.
 	Away bool `protobuf:"varint,10,opt,name=away,proto3" json:"away,omitempty"`
 	// In snapshots only: the number that its data directory joined with, 0 for the first member.
-	Directory     uint64 `protobuf:"varint,11,opt,name=directory,proto3" json:"directory,omitempty"`
+	Directory uint64 `protobuf:"varint,11,opt,name=directory,proto3" json:"directory,omitempty"`
+	// Version 14: its named Kafka listeners, "name=host:port" with commas, ascending by name.
+	Listeners string `protobuf:"bytes,12,opt,name=listeners,proto3" json:"listeners,omitempty"`
+	// In snapshots only: as in SetMemberState, MarkMember and SetBalancer.
+	State         uint32 `protobuf:"varint,13,opt,name=state,proto3" json:"state,omitempty"`
+	Successor     uint64 `protobuf:"varint,14,opt,name=successor,proto3" json:"successor,omitempty"`
+	AwaySinceMs   int64  `protobuf:"varint,15,opt,name=away_since_ms,json=awaySinceMs,proto3" json:"away_since_ms,omitempty"`
+	LeaderRate    int64  `protobuf:"varint,16,opt,name=leader_rate,json=leaderRate,proto3" json:"leader_rate,omitempty"`
+	FollowerRate  int64  `protobuf:"varint,17,opt,name=follower_rate,json=followerRate,proto3" json:"follower_rate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -555,6 +621,48 @@ func (x *RegisterMember) GetDirectory() uint64 {
 	return 0
 }
 
+func (x *RegisterMember) GetListeners() string {
+	if x != nil {
+		return x.Listeners
+	}
+	return ""
+}
+
+func (x *RegisterMember) GetState() uint32 {
+	if x != nil {
+		return x.State
+	}
+	return 0
+}
+
+func (x *RegisterMember) GetSuccessor() uint64 {
+	if x != nil {
+		return x.Successor
+	}
+	return 0
+}
+
+func (x *RegisterMember) GetAwaySinceMs() int64 {
+	if x != nil {
+		return x.AwaySinceMs
+	}
+	return 0
+}
+
+func (x *RegisterMember) GetLeaderRate() int64 {
+	if x != nil {
+		return x.LeaderRate
+	}
+	return 0
+}
+
+func (x *RegisterMember) GetFollowerRate() int64 {
+	if x != nil {
+		return x.FollowerRate
+	}
+	return 0
+}
+
 // JoinMember gives a new data directory the next member id, and the next replica id for its replica of the metadata log.
 // A directory that has them already keeps them.
 type JoinMember struct {
@@ -621,9 +729,11 @@ func (x *JoinMember) GetNewest() uint32 {
 
 // MarkMember says that nobody hears of a member any more, or that it is back.
 type MarkMember struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	MemberId      uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	Away          bool                   `protobuf:"varint,2,opt,name=away,proto3" json:"away,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	Away     bool                   `protobuf:"varint,2,opt,name=away,proto3" json:"away,omitempty"`
+	// When it was last heard of, in ms since 1970. It needs no version: without it each controller counts from its own start.
+	SinceMs       int64 `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,6 +782,244 @@ func (x *MarkMember) GetAway() bool {
 	return false
 }
 
+func (x *MarkMember) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+// SetMemberState drains a member, has it leave, or removes it. A removal is refused while the member has a replica.
+type SetMemberState struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MemberId uint64                 `protobuf:"varint,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// 0 active, 1 draining, 2 leaving, 3 removed.
+	State uint32 `protobuf:"varint,2,opt,name=state,proto3" json:"state,omitempty"`
+	// The member that takes the replicas of one that leaves; 0 for all others.
+	Successor     uint64 `protobuf:"varint,3,opt,name=successor,proto3" json:"successor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMemberState) Reset() {
+	*x = SetMemberState{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMemberState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMemberState) ProtoMessage() {}
+
+func (x *SetMemberState) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMemberState.ProtoReflect.Descriptor instead.
+func (*SetMemberState) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SetMemberState) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
+}
+
+func (x *SetMemberState) GetState() uint32 {
+	if x != nil {
+		return x.State
+	}
+	return 0
+}
+
+func (x *SetMemberState) GetSuccessor() uint64 {
+	if x != nil {
+		return x.Successor
+	}
+	return 0
+}
+
+// SetBalancer changes settings of the balancer. 0 leaves a setting as it is.
+type SetBalancer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 on, 2 paused.
+	Mode uint32 `protobuf:"varint,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	// Bytes per second; -1 for no limit.
+	MoveRate       int64 `protobuf:"varint,2,opt,name=move_rate,json=moveRate,proto3" json:"move_rate,omitempty"`
+	ReplaceAfterMs int64 `protobuf:"varint,3,opt,name=replace_after_ms,json=replaceAfterMs,proto3" json:"replace_after_ms,omitempty"`
+	// The member whose own rates follow, in bytes per second; -1 returns to move_rate.
+	MemberId      uint64 `protobuf:"varint,4,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	LeaderRate    int64  `protobuf:"varint,5,opt,name=leader_rate,json=leaderRate,proto3" json:"leader_rate,omitempty"`
+	FollowerRate  int64  `protobuf:"varint,6,opt,name=follower_rate,json=followerRate,proto3" json:"follower_rate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetBalancer) Reset() {
+	*x = SetBalancer{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetBalancer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetBalancer) ProtoMessage() {}
+
+func (x *SetBalancer) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetBalancer.ProtoReflect.Descriptor instead.
+func (*SetBalancer) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SetBalancer) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *SetBalancer) GetMoveRate() int64 {
+	if x != nil {
+		return x.MoveRate
+	}
+	return 0
+}
+
+func (x *SetBalancer) GetReplaceAfterMs() int64 {
+	if x != nil {
+		return x.ReplaceAfterMs
+	}
+	return 0
+}
+
+func (x *SetBalancer) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
+}
+
+func (x *SetBalancer) GetLeaderRate() int64 {
+	if x != nil {
+		return x.LeaderRate
+	}
+	return 0
+}
+
+func (x *SetBalancer) GetFollowerRate() int64 {
+	if x != nil {
+		return x.FollowerRate
+	}
+	return 0
+}
+
+// RecoverPartition makes one replica the whole group of a partition that has lost its majority.
+type RecoverPartition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 16 bytes.
+	TopicId   []byte `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Partition int32  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The replica that stays; 0 for a new, empty one on member_id.
+	ReplicaId uint64 `protobuf:"varint,3,opt,name=replica_id,json=replicaId,proto3" json:"replica_id,omitempty"`
+	MemberId  uint64 `protobuf:"varint,4,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The term that it goes on with: far above any that the old group may have reached.
+	Term          uint64 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoverPartition) Reset() {
+	*x = RecoverPartition{}
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoverPartition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoverPartition) ProtoMessage() {}
+
+func (x *RecoverPartition) ProtoReflect() protoreflect.Message {
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoverPartition.ProtoReflect.Descriptor instead.
+func (*RecoverPartition) Descriptor() ([]byte, []int) {
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RecoverPartition) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *RecoverPartition) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *RecoverPartition) GetReplicaId() uint64 {
+	if x != nil {
+		return x.ReplicaId
+	}
+	return 0
+}
+
+func (x *RecoverPartition) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
+}
+
+func (x *RecoverPartition) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
 // Setting is one configuration value that was set on a topic, as it was set.
 type Setting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -683,7 +1031,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[5]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -695,7 +1043,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[5]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -708,7 +1056,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{5}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Setting) GetKey() string {
@@ -735,7 +1083,7 @@ type PartitionMembers struct {
 
 func (x *PartitionMembers) Reset() {
 	*x = PartitionMembers{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[6]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +1095,7 @@ func (x *PartitionMembers) String() string {
 func (*PartitionMembers) ProtoMessage() {}
 
 func (x *PartitionMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[6]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +1108,7 @@ func (x *PartitionMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionMembers.ProtoReflect.Descriptor instead.
 func (*PartitionMembers) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{6}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PartitionMembers) GetMembers() []uint64 {
@@ -782,13 +1130,15 @@ type CreateTopic struct {
 	Partitions []*PartitionMembers `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// True where nobody named the number of replicas, in a cluster that others can join: it follows the default.
 	DefaultReplicas bool `protobuf:"varint,5,opt,name=default_replicas,json=defaultReplicas,proto3" json:"default_replicas,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Version 14: somebody named the members, so the balancer leaves the partitions alone.
+	Pinned        bool `protobuf:"varint,6,opt,name=pinned,proto3" json:"pinned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateTopic) Reset() {
 	*x = CreateTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[7]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +1150,7 @@ func (x *CreateTopic) String() string {
 func (*CreateTopic) ProtoMessage() {}
 
 func (x *CreateTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[7]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +1163,7 @@ func (x *CreateTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopic.ProtoReflect.Descriptor instead.
 func (*CreateTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{7}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CreateTopic) GetName() string {
@@ -851,6 +1201,13 @@ func (x *CreateTopic) GetDefaultReplicas() bool {
 	return false
 }
 
+func (x *CreateTopic) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
+	}
+	return false
+}
+
 // DeleteTopic removes one life of a topic.
 type DeleteTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -862,7 +1219,7 @@ type DeleteTopic struct {
 
 func (x *DeleteTopic) Reset() {
 	*x = DeleteTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[8]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +1231,7 @@ func (x *DeleteTopic) String() string {
 func (*DeleteTopic) ProtoMessage() {}
 
 func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[8]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +1244,7 @@ func (x *DeleteTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopic.ProtoReflect.Descriptor instead.
 func (*DeleteTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{8}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteTopic) GetTopicId() []byte {
@@ -905,14 +1262,16 @@ type CreatePartitions struct {
 	// Number of partitions that the proposer saw.
 	From int32 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
 	// The new partitions, by number from `from` on.
-	Added         []*PartitionMembers `protobuf:"bytes,3,rep,name=added,proto3" json:"added,omitempty"`
+	Added []*PartitionMembers `protobuf:"bytes,3,rep,name=added,proto3" json:"added,omitempty"`
+	// As in CreateTopic.
+	Pinned        bool `protobuf:"varint,4,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreatePartitions) Reset() {
 	*x = CreatePartitions{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[9]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1283,7 @@ func (x *CreatePartitions) String() string {
 func (*CreatePartitions) ProtoMessage() {}
 
 func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[9]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1296,7 @@ func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions.ProtoReflect.Descriptor instead.
 func (*CreatePartitions) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{9}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CreatePartitions) GetTopicId() []byte {
@@ -961,6 +1320,13 @@ func (x *CreatePartitions) GetAdded() []*PartitionMembers {
 	return nil
 }
 
+func (x *CreatePartitions) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
+	}
+	return false
+}
+
 // MoveReplicas says on which members partitions of a topic are to have their replicas. Replicas that stay keep their ids.
 type MoveReplicas struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -976,7 +1342,7 @@ type MoveReplicas struct {
 
 func (x *MoveReplicas) Reset() {
 	*x = MoveReplicas{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[10]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1354,7 @@ func (x *MoveReplicas) String() string {
 func (*MoveReplicas) ProtoMessage() {}
 
 func (x *MoveReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[10]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1367,7 @@ func (x *MoveReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReplicas.ProtoReflect.Descriptor instead.
 func (*MoveReplicas) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{10}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MoveReplicas) GetTopicId() []byte {
@@ -1032,14 +1398,22 @@ type PartitionMove struct {
 	// Preferred leader first.
 	Members []uint64 `protobuf:"varint,2,rep,packed,name=members,proto3" json:"members,omitempty"`
 	// Ids of replicas that have lost their log, ascending. Where their member is to have a replica it gets a new one.
-	Lost          []uint64 `protobuf:"varint,3,rep,packed,name=lost,proto3" json:"lost,omitempty"`
+	Lost []uint64 `protobuf:"varint,3,rep,packed,name=lost,proto3" json:"lost,omitempty"`
+	// Ids of damaged replicas, ascending. Their member gets a new one, and keeps the old one until the move is over.
+	Renewed []uint64 `protobuf:"varint,4,rep,packed,name=renewed,proto3" json:"renewed,omitempty"`
+	// 0 leaves it as it is, 1 pins the preferred leader, 2 all replicas, 3 nothing.
+	Pin uint32 `protobuf:"varint,5,opt,name=pin,proto3" json:"pin,omitempty"`
+	// The move under way is to end with whichever replicas vote by then; members is not looked at.
+	Cancel bool `protobuf:"varint,6,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	// Ids of the replicas that were wished for when this was planned. Unless it is empty, it is refused where others are.
+	Expected      []uint64 `protobuf:"varint,7,rep,packed,name=expected,proto3" json:"expected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionMove) Reset() {
 	*x = PartitionMove{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[11]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1051,7 +1425,7 @@ func (x *PartitionMove) String() string {
 func (*PartitionMove) ProtoMessage() {}
 
 func (x *PartitionMove) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[11]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1064,7 +1438,7 @@ func (x *PartitionMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionMove.ProtoReflect.Descriptor instead.
 func (*PartitionMove) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{11}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PartitionMove) GetPartition() int32 {
@@ -1088,6 +1462,34 @@ func (x *PartitionMove) GetLost() []uint64 {
 	return nil
 }
 
+func (x *PartitionMove) GetRenewed() []uint64 {
+	if x != nil {
+		return x.Renewed
+	}
+	return nil
+}
+
+func (x *PartitionMove) GetPin() uint32 {
+	if x != nil {
+		return x.Pin
+	}
+	return 0
+}
+
+func (x *PartitionMove) GetCancel() bool {
+	if x != nil {
+		return x.Cancel
+	}
+	return false
+}
+
+func (x *PartitionMove) GetExpected() []uint64 {
+	if x != nil {
+		return x.Expected
+	}
+	return nil
+}
+
 // ReplicasMoved says that the replicas that were to take over a partition have done so.
 type ReplicasMoved struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1095,14 +1497,16 @@ type ReplicasMoved struct {
 	TopicId   []byte `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Partition int32  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Ids of those that took over. It is refused where others are wished for by now.
-	Replicas      []uint64 `protobuf:"varint,3,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
+	Replicas []uint64 `protobuf:"varint,3,rep,packed,name=replicas,proto3" json:"replicas,omitempty"`
+	// Version 14: the move was cancelled, and these are the replicas that vote.
+	Cancelled     bool `protobuf:"varint,4,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReplicasMoved) Reset() {
 	*x = ReplicasMoved{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[12]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1518,7 @@ func (x *ReplicasMoved) String() string {
 func (*ReplicasMoved) ProtoMessage() {}
 
 func (x *ReplicasMoved) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[12]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1531,7 @@ func (x *ReplicasMoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicasMoved.ProtoReflect.Descriptor instead.
 func (*ReplicasMoved) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{12}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReplicasMoved) GetTopicId() []byte {
@@ -1151,6 +1555,13 @@ func (x *ReplicasMoved) GetReplicas() []uint64 {
 	return nil
 }
 
+func (x *ReplicasMoved) GetCancelled() bool {
+	if x != nil {
+		return x.Cancelled
+	}
+	return false
+}
+
 // AlterTopic changes what is set on a topic, key by key, so that two changes of different keys do not undo each
 // other: first all goes if `replace` says so, then what `deleted` names, then what `set` names is set.
 type AlterTopic struct {
@@ -1168,7 +1579,7 @@ type AlterTopic struct {
 
 func (x *AlterTopic) Reset() {
 	*x = AlterTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1591,7 @@ func (x *AlterTopic) String() string {
 func (*AlterTopic) ProtoMessage() {}
 
 func (x *AlterTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[13]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1604,7 @@ func (x *AlterTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopic.ProtoReflect.Descriptor instead.
 func (*AlterTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{13}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AlterTopic) GetTopicId() []byte {
@@ -1236,7 +1647,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1659,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[14]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1672,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{14}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AllocateProducerIds) GetFrom() int64 {
@@ -1290,7 +1701,7 @@ type TaskOn struct {
 
 func (x *TaskOn) Reset() {
 	*x = TaskOn{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1713,7 @@ func (x *TaskOn) String() string {
 func (*TaskOn) ProtoMessage() {}
 
 func (x *TaskOn) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[15]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1726,7 @@ func (x *TaskOn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskOn.ProtoReflect.Descriptor instead.
 func (*TaskOn) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{15}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TaskOn) GetTask() string {
@@ -1345,7 +1756,7 @@ type PlaceTasks struct {
 
 func (x *PlaceTasks) Reset() {
 	*x = PlaceTasks{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1357,7 +1768,7 @@ func (x *PlaceTasks) String() string {
 func (*PlaceTasks) ProtoMessage() {}
 
 func (x *PlaceTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[16]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1370,7 +1781,7 @@ func (x *PlaceTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceTasks.ProtoReflect.Descriptor instead.
 func (*PlaceTasks) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{16}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PlaceTasks) GetApp() string {
@@ -1399,7 +1810,7 @@ type RemoveTasks struct {
 
 func (x *RemoveTasks) Reset() {
 	*x = RemoveTasks{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1411,7 +1822,7 @@ func (x *RemoveTasks) String() string {
 func (*RemoveTasks) ProtoMessage() {}
 
 func (x *RemoveTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[17]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1424,7 +1835,7 @@ func (x *RemoveTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveTasks.ProtoReflect.Descriptor instead.
 func (*RemoveTasks) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{17}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemoveTasks) GetApp() string {
@@ -1457,7 +1868,7 @@ type ChangeApp struct {
 
 func (x *ChangeApp) Reset() {
 	*x = ChangeApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1880,7 @@ func (x *ChangeApp) String() string {
 func (*ChangeApp) ProtoMessage() {}
 
 func (x *ChangeApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[18]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1893,7 @@ func (x *ChangeApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeApp.ProtoReflect.Descriptor instead.
 func (*ChangeApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{18}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangeApp) GetApp() string {
@@ -1524,7 +1935,7 @@ type PauseApp struct {
 
 func (x *PauseApp) Reset() {
 	*x = PauseApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1947,7 @@ func (x *PauseApp) String() string {
 func (*PauseApp) ProtoMessage() {}
 
 func (x *PauseApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[19]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1960,7 @@ func (x *PauseApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseApp.ProtoReflect.Descriptor instead.
 func (*PauseApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{19}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PauseApp) GetApp() string {
@@ -1580,7 +1991,7 @@ type AppHosting struct {
 
 func (x *AppHosting) Reset() {
 	*x = AppHosting{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1592,7 +2003,7 @@ func (x *AppHosting) String() string {
 func (*AppHosting) ProtoMessage() {}
 
 func (x *AppHosting) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[20]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1605,7 +2016,7 @@ func (x *AppHosting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHosting.ProtoReflect.Descriptor instead.
 func (*AppHosting) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{20}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AppHosting) GetHosts() []*AppHost {
@@ -1647,7 +2058,7 @@ type AppHost struct {
 
 func (x *AppHost) Reset() {
 	*x = AppHost{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1659,7 +2070,7 @@ func (x *AppHost) String() string {
 func (*AppHost) ProtoMessage() {}
 
 func (x *AppHost) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[21]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1672,7 +2083,7 @@ func (x *AppHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppHost.ProtoReflect.Descriptor instead.
 func (*AppHost) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AppHost) GetMemberId() uint64 {
@@ -1731,7 +2142,7 @@ type AppSub struct {
 
 func (x *AppSub) Reset() {
 	*x = AppSub{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +2154,7 @@ func (x *AppSub) String() string {
 func (*AppSub) ProtoMessage() {}
 
 func (x *AppSub) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[22]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +2167,7 @@ func (x *AppSub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSub.ProtoReflect.Descriptor instead.
 func (*AppSub) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AppSub) GetTasks() int32 {
@@ -1796,7 +2207,7 @@ type AppStore struct {
 
 func (x *AppStore) Reset() {
 	*x = AppStore{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +2219,7 @@ func (x *AppStore) String() string {
 func (*AppStore) ProtoMessage() {}
 
 func (x *AppStore) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[23]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +2232,7 @@ func (x *AppStore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppStore.ProtoReflect.Descriptor instead.
 func (*AppStore) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AppStore) GetName() string {
@@ -1858,7 +2269,8 @@ type MetadataSnapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The oldest format version that knows the snapshot: 2 with a topic that compacts, 3 with the producer of a task or with a
 	// topic of flush.policy interval, 4 with what only clusters of several members have, 5 with the hosts of an
-	// application, 9 with a user, a rule or a quota, 10 once there was a definition, else 1; never 0.
+	// application, 9 with a user, a rule or a quota, 10 once there was a definition, 11 with anything that a command of
+	// version 14 has left, else 1; never 0.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// Raft index of the last change that is in it.
 	Index     uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
@@ -1876,14 +2288,20 @@ type MetadataSnapshot struct {
 	// Absent where there is no user, rule or quota.
 	Access *StoredAccess `protobuf:"bytes,10,opt,name=access,proto3" json:"access,omitempty"`
 	// Absent where there never was one.
-	Definitions   *StoredDefinitions `protobuf:"bytes,11,opt,name=definitions,proto3" json:"definitions,omitempty"`
+	Definitions *StoredDefinitions `protobuf:"bytes,11,opt,name=definitions,proto3" json:"definitions,omitempty"`
+	// Mode, move_rate and replace_after_ms; absent where none is set.
+	Balancer *SetBalancer `protobuf:"bytes,12,opt,name=balancer,proto3" json:"balancer,omitempty"`
+	// Members that were removed, ascending by id: their ids and data directories never come back.
+	Removed []*RegisterMember `protobuf:"bytes,13,rep,name=removed,proto3" json:"removed,omitempty"`
+	// No member gets a lower id. It is set by a recovery, which may not know of the newest members.
+	NextMemberId  uint64 `protobuf:"varint,14,opt,name=next_member_id,json=nextMemberId,proto3" json:"next_member_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MetadataSnapshot) Reset() {
 	*x = MetadataSnapshot{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +2313,7 @@ func (x *MetadataSnapshot) String() string {
 func (*MetadataSnapshot) ProtoMessage() {}
 
 func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[24]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +2326,7 @@ func (x *MetadataSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataSnapshot.ProtoReflect.Descriptor instead.
 func (*MetadataSnapshot) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *MetadataSnapshot) GetVersion() uint32 {
@@ -1988,6 +2406,27 @@ func (x *MetadataSnapshot) GetDefinitions() *StoredDefinitions {
 	return nil
 }
 
+func (x *MetadataSnapshot) GetBalancer() *SetBalancer {
+	if x != nil {
+		return x.Balancer
+	}
+	return nil
+}
+
+func (x *MetadataSnapshot) GetRemoved() []*RegisterMember {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *MetadataSnapshot) GetNextMemberId() uint64 {
+	if x != nil {
+		return x.NextMemberId
+	}
+	return 0
+}
+
 // StoredTopic is one topic in a snapshot.
 type StoredTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2001,13 +2440,15 @@ type StoredTopic struct {
 	Partitions []*StoredPartition `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// As in CreateTopic.
 	DefaultReplicas bool `protobuf:"varint,6,opt,name=default_replicas,json=defaultReplicas,proto3" json:"default_replicas,omitempty"`
+	// How many replicas its partitions had before a recovery, and are to have again; 0 without one.
+	RestoreReplicas int32 `protobuf:"varint,7,opt,name=restore_replicas,json=restoreReplicas,proto3" json:"restore_replicas,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StoredTopic) Reset() {
 	*x = StoredTopic{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2019,7 +2460,7 @@ func (x *StoredTopic) String() string {
 func (*StoredTopic) ProtoMessage() {}
 
 func (x *StoredTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[25]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2473,7 @@ func (x *StoredTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTopic.ProtoReflect.Descriptor instead.
 func (*StoredTopic) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{25}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StoredTopic) GetName() string {
@@ -2077,19 +2518,29 @@ func (x *StoredTopic) GetDefaultReplicas() bool {
 	return false
 }
 
+func (x *StoredTopic) GetRestoreReplicas() int32 {
+	if x != nil {
+		return x.RestoreReplicas
+	}
+	return 0
+}
+
 // StoredPartition lists the replicas of one partition, preferred leader first.
 type StoredPartition struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Replicas []*StoredReplica       `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// Those that are to take over, preferred leader first; empty where nothing moves.
-	Next          []*StoredReplica `protobuf:"bytes,2,rep,name=next,proto3" json:"next,omitempty"`
+	Next []*StoredReplica `protobuf:"bytes,2,rep,name=next,proto3" json:"next,omitempty"`
+	// As in PartitionMove, with 0 for nothing.
+	Pin           uint32 `protobuf:"varint,3,opt,name=pin,proto3" json:"pin,omitempty"`
+	Cancelled     bool   `protobuf:"varint,4,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredPartition) Reset() {
 	*x = StoredPartition{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2552,7 @@ func (x *StoredPartition) String() string {
 func (*StoredPartition) ProtoMessage() {}
 
 func (x *StoredPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[26]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2565,7 @@ func (x *StoredPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPartition.ProtoReflect.Descriptor instead.
 func (*StoredPartition) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{26}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StoredPartition) GetReplicas() []*StoredReplica {
@@ -2131,20 +2582,36 @@ func (x *StoredPartition) GetNext() []*StoredReplica {
 	return nil
 }
 
+func (x *StoredPartition) GetPin() uint32 {
+	if x != nil {
+		return x.Pin
+	}
+	return 0
+}
+
+func (x *StoredPartition) GetCancelled() bool {
+	if x != nil {
+		return x.Cancelled
+	}
+	return false
+}
+
 // StoredReplica is one placement of a partition on a member.
 type StoredReplica struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ReplicaId uint64                 `protobuf:"varint,1,opt,name=replica_id,json=replicaId,proto3" json:"replica_id,omitempty"`
 	MemberId  uint64                 `protobuf:"varint,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// True where it got its log from others.
-	Joins         bool `protobuf:"varint,3,opt,name=joins,proto3" json:"joins,omitempty"`
+	Joins bool `protobuf:"varint,3,opt,name=joins,proto3" json:"joins,omitempty"`
+	// The term of RecoverPartition; 0 without one.
+	RecoveredIn   uint64 `protobuf:"varint,4,opt,name=recovered_in,json=recoveredIn,proto3" json:"recovered_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredReplica) Reset() {
 	*x = StoredReplica{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2623,7 @@ func (x *StoredReplica) String() string {
 func (*StoredReplica) ProtoMessage() {}
 
 func (x *StoredReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[27]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2636,7 @@ func (x *StoredReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredReplica.ProtoReflect.Descriptor instead.
 func (*StoredReplica) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{27}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StoredReplica) GetReplicaId() uint64 {
@@ -2193,6 +2660,13 @@ func (x *StoredReplica) GetJoins() bool {
 	return false
 }
 
+func (x *StoredReplica) GetRecoveredIn() uint64 {
+	if x != nil {
+		return x.RecoveredIn
+	}
+	return 0
+}
+
 // StoredApp is one application in a snapshot.
 type StoredApp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2211,7 +2685,7 @@ type StoredApp struct {
 
 func (x *StoredApp) Reset() {
 	*x = StoredApp{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2697,7 @@ func (x *StoredApp) String() string {
 func (*StoredApp) ProtoMessage() {}
 
 func (x *StoredApp) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[28]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2710,7 @@ func (x *StoredApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredApp.ProtoReflect.Descriptor instead.
 func (*StoredApp) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{28}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StoredApp) GetName() string {
@@ -2289,7 +2763,7 @@ type StoredProducer struct {
 
 func (x *StoredProducer) Reset() {
 	*x = StoredProducer{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2775,7 @@ func (x *StoredProducer) String() string {
 func (*StoredProducer) ProtoMessage() {}
 
 func (x *StoredProducer) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[29]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2788,7 @@ func (x *StoredProducer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredProducer.ProtoReflect.Descriptor instead.
 func (*StoredProducer) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{29}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoredProducer) GetTask() string {
@@ -2368,7 +2842,7 @@ type StoredTask struct {
 
 func (x *StoredTask) Reset() {
 	*x = StoredTask{}
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2854,7 @@ func (x *StoredTask) String() string {
 func (*StoredTask) ProtoMessage() {}
 
 func (x *StoredTask) ProtoReflect() protoreflect.Message {
-	mi := &file_proto_disk_v1_metadata_proto_msgTypes[30]
+	mi := &file_proto_disk_v1_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2867,7 @@ func (x *StoredTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTask.ProtoReflect.Descriptor instead.
 func (*StoredTask) Descriptor() ([]byte, []int) {
-	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{30}
+	return file_proto_disk_v1_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StoredTask) GetName() string {
@@ -2463,8 +2937,7 @@ var File_proto_disk_v1_metadata_proto protoreflect.FileDescriptor
 
 const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\x1a\x1aproto/disk/v1/access.proto\x1a\x1fproto/disk/v1/definitions.proto\"\x8f\n" +
-	"\n" +
+	"\x1cproto/disk/v1/metadata.proto\x12\x12millstream.disk.v1\x1a\x1aproto/disk/v1/access.proto\x1a\x1fproto/disk/v1/definitions.proto\"\xfa\v\n" +
 	"\x0fMetadataCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12D\n" +
 	"\finit_cluster\x18\x02 \x01(\v2\x1f.millstream.disk.v1.InitClusterH\x00R\vinitCluster\x12M\n" +
@@ -2489,12 +2962,16 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"change_app\x18\x0f \x01(\v2\x1d.millstream.disk.v1.ChangeAppH\x00R\tchangeApp\x12;\n" +
 	"\tpause_app\x18\x10 \x01(\v2\x1c.millstream.disk.v1.PauseAppH\x00R\bpauseApp\x12G\n" +
 	"\rchange_access\x18\x11 \x01(\v2 .millstream.disk.v1.StoredAccessH\x00R\fchangeAccess\x12V\n" +
-	"\x12change_definitions\x18\x12 \x01(\v2%.millstream.disk.v1.ChangeDefinitionsH\x00R\x11changeDefinitionsB\b\n" +
-	"\x06change\"\\\n" +
+	"\x12change_definitions\x18\x12 \x01(\v2%.millstream.disk.v1.ChangeDefinitionsH\x00R\x11changeDefinitions\x12N\n" +
+	"\x10set_member_state\x18\x13 \x01(\v2\".millstream.disk.v1.SetMemberStateH\x00R\x0esetMemberState\x12D\n" +
+	"\fset_balancer\x18\x14 \x01(\v2\x1f.millstream.disk.v1.SetBalancerH\x00R\vsetBalancer\x12S\n" +
+	"\x11recover_partition\x18\x15 \x01(\v2$.millstream.disk.v1.RecoverPartitionH\x00R\x10recoverPartitionB\b\n" +
+	"\x06change\"x\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12.\n" +
-	"\x13metadata_replica_id\x18\x02 \x01(\x04R\x11metadataReplicaId\"\xa7\x02\n" +
+	"\x13metadata_replica_id\x18\x02 \x01(\x04R\x11metadataReplicaId\x12\x1a\n" +
+	"\bbalanced\x18\x03 \x01(\bR\bbalanced\"\xe3\x03\n" +
 	"\x0eRegisterMember\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x12\n" +
@@ -2507,21 +2984,48 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x06newest\x18\t \x01(\rR\x06newest\x12\x12\n" +
 	"\x04away\x18\n" +
 	" \x01(\bR\x04away\x12\x1c\n" +
-	"\tdirectory\x18\v \x01(\x04R\tdirectory\"V\n" +
+	"\tdirectory\x18\v \x01(\x04R\tdirectory\x12\x1c\n" +
+	"\tlisteners\x18\f \x01(\tR\tlisteners\x12\x14\n" +
+	"\x05state\x18\r \x01(\rR\x05state\x12\x1c\n" +
+	"\tsuccessor\x18\x0e \x01(\x04R\tsuccessor\x12\"\n" +
+	"\raway_since_ms\x18\x0f \x01(\x03R\vawaySinceMs\x12\x1f\n" +
+	"\vleader_rate\x18\x10 \x01(\x03R\n" +
+	"leaderRate\x12#\n" +
+	"\rfollower_rate\x18\x11 \x01(\x03R\ffollowerRate\"V\n" +
 	"\n" +
 	"JoinMember\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\x04R\tdirectory\x12\x12\n" +
 	"\x04link\x18\x02 \x01(\tR\x04link\x12\x16\n" +
-	"\x06newest\x18\x03 \x01(\rR\x06newest\"=\n" +
+	"\x06newest\x18\x03 \x01(\rR\x06newest\"X\n" +
 	"\n" +
 	"MarkMember\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x12\n" +
-	"\x04away\x18\x02 \x01(\bR\x04away\"1\n" +
+	"\x04away\x18\x02 \x01(\bR\x04away\x12\x19\n" +
+	"\bsince_ms\x18\x03 \x01(\x03R\asinceMs\"a\n" +
+	"\x0eSetMemberState\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\x04R\bmemberId\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\rR\x05state\x12\x1c\n" +
+	"\tsuccessor\x18\x03 \x01(\x04R\tsuccessor\"\xcb\x01\n" +
+	"\vSetBalancer\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x1b\n" +
+	"\tmove_rate\x18\x02 \x01(\x03R\bmoveRate\x12(\n" +
+	"\x10replace_after_ms\x18\x03 \x01(\x03R\x0ereplaceAfterMs\x12\x1b\n" +
+	"\tmember_id\x18\x04 \x01(\x04R\bmemberId\x12\x1f\n" +
+	"\vleader_rate\x18\x05 \x01(\x03R\n" +
+	"leaderRate\x12#\n" +
+	"\rfollower_rate\x18\x06 \x01(\x03R\ffollowerRate\"\x9b\x01\n" +
+	"\x10RecoverPartition\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1d\n" +
+	"\n" +
+	"replica_id\x18\x03 \x01(\x04R\treplicaId\x12\x1b\n" +
+	"\tmember_id\x18\x04 \x01(\x04R\bmemberId\x12\x12\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\"1\n" +
 	"\aSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\",\n" +
 	"\x10PartitionMembers\x12\x18\n" +
-	"\amembers\x18\x01 \x03(\x04R\amembers\"\xe7\x01\n" +
+	"\amembers\x18\x01 \x03(\x04R\amembers\"\xff\x01\n" +
 	"\vCreateTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\binternal\x18\x02 \x01(\bR\binternal\x127\n" +
@@ -2529,25 +3033,32 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2$.millstream.disk.v1.PartitionMembersR\n" +
 	"partitions\x12)\n" +
-	"\x10default_replicas\x18\x05 \x01(\bR\x0fdefaultReplicas\"(\n" +
+	"\x10default_replicas\x18\x05 \x01(\bR\x0fdefaultReplicas\x12\x16\n" +
+	"\x06pinned\x18\x06 \x01(\bR\x06pinned\"(\n" +
 	"\vDeleteTopic\x12\x19\n" +
-	"\btopic_id\x18\x01 \x01(\fR\atopicId\"}\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\"\x95\x01\n" +
 	"\x10CreatePartitions\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x05R\x04from\x12:\n" +
-	"\x05added\x18\x03 \x03(\v2$.millstream.disk.v1.PartitionMembersR\x05added\"x\n" +
+	"\x05added\x18\x03 \x03(\v2$.millstream.disk.v1.PartitionMembersR\x05added\x12\x16\n" +
+	"\x06pinned\x18\x04 \x01(\bR\x06pinned\"x\n" +
 	"\fMoveReplicas\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x127\n" +
 	"\x05moves\x18\x02 \x03(\v2!.millstream.disk.v1.PartitionMoveR\x05moves\x12\x14\n" +
-	"\x05named\x18\x03 \x01(\bR\x05named\"[\n" +
+	"\x05named\x18\x03 \x01(\bR\x05named\"\xbb\x01\n" +
 	"\rPartitionMove\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x18\n" +
 	"\amembers\x18\x02 \x03(\x04R\amembers\x12\x12\n" +
-	"\x04lost\x18\x03 \x03(\x04R\x04lost\"d\n" +
+	"\x04lost\x18\x03 \x03(\x04R\x04lost\x12\x18\n" +
+	"\arenewed\x18\x04 \x03(\x04R\arenewed\x12\x10\n" +
+	"\x03pin\x18\x05 \x01(\rR\x03pin\x12\x16\n" +
+	"\x06cancel\x18\x06 \x01(\bR\x06cancel\x12\x1a\n" +
+	"\bexpected\x18\a \x03(\x04R\bexpected\"\x82\x01\n" +
 	"\rReplicasMoved\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
-	"\breplicas\x18\x03 \x03(\x04R\breplicas\"\x8a\x01\n" +
+	"\breplicas\x18\x03 \x03(\x04R\breplicas\x12\x1c\n" +
+	"\tcancelled\x18\x04 \x01(\bR\tcancelled\"\x8a\x01\n" +
 	"\n" +
 	"AlterTopic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x18\n" +
@@ -2595,7 +3106,7 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04form\x18\x02 \x01(\tR\x04form\x12\x16\n" +
 	"\x06logged\x18\x03 \x01(\bR\x06logged\x12\x14\n" +
-	"\x05feeds\x18\x04 \x03(\tR\x05feeds\"\xff\x03\n" +
+	"\x05feeds\x18\x04 \x03(\tR\x05feeds\"\xa0\x05\n" +
 	"\x10MetadataSnapshot\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x1d\n" +
@@ -2610,7 +3121,10 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\x04apps\x18\t \x03(\v2\x1d.millstream.disk.v1.StoredAppR\x04apps\x128\n" +
 	"\x06access\x18\n" +
 	" \x01(\v2 .millstream.disk.v1.StoredAccessR\x06access\x12G\n" +
-	"\vdefinitions\x18\v \x01(\v2%.millstream.disk.v1.StoredDefinitionsR\vdefinitions\"\x81\x02\n" +
+	"\vdefinitions\x18\v \x01(\v2%.millstream.disk.v1.StoredDefinitionsR\vdefinitions\x12;\n" +
+	"\bbalancer\x18\f \x01(\v2\x1f.millstream.disk.v1.SetBalancerR\bbalancer\x12<\n" +
+	"\aremoved\x18\r \x03(\v2\".millstream.disk.v1.RegisterMemberR\aremoved\x12$\n" +
+	"\x0enext_member_id\x18\x0e \x01(\x04R\fnextMemberId\"\xac\x02\n" +
 	"\vStoredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1a\n" +
@@ -2619,15 +3133,19 @@ const file_proto_disk_v1_metadata_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x05 \x03(\v2#.millstream.disk.v1.StoredPartitionR\n" +
 	"partitions\x12)\n" +
-	"\x10default_replicas\x18\x06 \x01(\bR\x0fdefaultReplicas\"\x87\x01\n" +
+	"\x10default_replicas\x18\x06 \x01(\bR\x0fdefaultReplicas\x12)\n" +
+	"\x10restore_replicas\x18\a \x01(\x05R\x0frestoreReplicas\"\xb7\x01\n" +
 	"\x0fStoredPartition\x12=\n" +
 	"\breplicas\x18\x01 \x03(\v2!.millstream.disk.v1.StoredReplicaR\breplicas\x125\n" +
-	"\x04next\x18\x02 \x03(\v2!.millstream.disk.v1.StoredReplicaR\x04next\"a\n" +
+	"\x04next\x18\x02 \x03(\v2!.millstream.disk.v1.StoredReplicaR\x04next\x12\x10\n" +
+	"\x03pin\x18\x03 \x01(\rR\x03pin\x12\x1c\n" +
+	"\tcancelled\x18\x04 \x01(\bR\tcancelled\"\x84\x01\n" +
 	"\rStoredReplica\x12\x1d\n" +
 	"\n" +
 	"replica_id\x18\x01 \x01(\x04R\treplicaId\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\x04R\bmemberId\x12\x14\n" +
-	"\x05joins\x18\x03 \x01(\bR\x05joins\"\xe7\x01\n" +
+	"\x05joins\x18\x03 \x01(\bR\x05joins\x12!\n" +
+	"\frecovered_in\x18\x04 \x01(\x04R\vrecoveredIn\"\xe7\x01\n" +
 	"\tStoredApp\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x124\n" +
@@ -2664,89 +3182,97 @@ func file_proto_disk_v1_metadata_proto_rawDescGZIP() []byte {
 	return file_proto_disk_v1_metadata_proto_rawDescData
 }
 
-var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_proto_disk_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_proto_disk_v1_metadata_proto_goTypes = []any{
 	(*MetadataCommand)(nil),     // 0: millstream.disk.v1.MetadataCommand
 	(*InitCluster)(nil),         // 1: millstream.disk.v1.InitCluster
 	(*RegisterMember)(nil),      // 2: millstream.disk.v1.RegisterMember
 	(*JoinMember)(nil),          // 3: millstream.disk.v1.JoinMember
 	(*MarkMember)(nil),          // 4: millstream.disk.v1.MarkMember
-	(*Setting)(nil),             // 5: millstream.disk.v1.Setting
-	(*PartitionMembers)(nil),    // 6: millstream.disk.v1.PartitionMembers
-	(*CreateTopic)(nil),         // 7: millstream.disk.v1.CreateTopic
-	(*DeleteTopic)(nil),         // 8: millstream.disk.v1.DeleteTopic
-	(*CreatePartitions)(nil),    // 9: millstream.disk.v1.CreatePartitions
-	(*MoveReplicas)(nil),        // 10: millstream.disk.v1.MoveReplicas
-	(*PartitionMove)(nil),       // 11: millstream.disk.v1.PartitionMove
-	(*ReplicasMoved)(nil),       // 12: millstream.disk.v1.ReplicasMoved
-	(*AlterTopic)(nil),          // 13: millstream.disk.v1.AlterTopic
-	(*AllocateProducerIds)(nil), // 14: millstream.disk.v1.AllocateProducerIds
-	(*TaskOn)(nil),              // 15: millstream.disk.v1.TaskOn
-	(*PlaceTasks)(nil),          // 16: millstream.disk.v1.PlaceTasks
-	(*RemoveTasks)(nil),         // 17: millstream.disk.v1.RemoveTasks
-	(*ChangeApp)(nil),           // 18: millstream.disk.v1.ChangeApp
-	(*PauseApp)(nil),            // 19: millstream.disk.v1.PauseApp
-	(*AppHosting)(nil),          // 20: millstream.disk.v1.AppHosting
-	(*AppHost)(nil),             // 21: millstream.disk.v1.AppHost
-	(*AppSub)(nil),              // 22: millstream.disk.v1.AppSub
-	(*AppStore)(nil),            // 23: millstream.disk.v1.AppStore
-	(*MetadataSnapshot)(nil),    // 24: millstream.disk.v1.MetadataSnapshot
-	(*StoredTopic)(nil),         // 25: millstream.disk.v1.StoredTopic
-	(*StoredPartition)(nil),     // 26: millstream.disk.v1.StoredPartition
-	(*StoredReplica)(nil),       // 27: millstream.disk.v1.StoredReplica
-	(*StoredApp)(nil),           // 28: millstream.disk.v1.StoredApp
-	(*StoredProducer)(nil),      // 29: millstream.disk.v1.StoredProducer
-	(*StoredTask)(nil),          // 30: millstream.disk.v1.StoredTask
-	(*StoredAccess)(nil),        // 31: millstream.disk.v1.StoredAccess
-	(*ChangeDefinitions)(nil),   // 32: millstream.disk.v1.ChangeDefinitions
-	(*StoredDefinitions)(nil),   // 33: millstream.disk.v1.StoredDefinitions
+	(*SetMemberState)(nil),      // 5: millstream.disk.v1.SetMemberState
+	(*SetBalancer)(nil),         // 6: millstream.disk.v1.SetBalancer
+	(*RecoverPartition)(nil),    // 7: millstream.disk.v1.RecoverPartition
+	(*Setting)(nil),             // 8: millstream.disk.v1.Setting
+	(*PartitionMembers)(nil),    // 9: millstream.disk.v1.PartitionMembers
+	(*CreateTopic)(nil),         // 10: millstream.disk.v1.CreateTopic
+	(*DeleteTopic)(nil),         // 11: millstream.disk.v1.DeleteTopic
+	(*CreatePartitions)(nil),    // 12: millstream.disk.v1.CreatePartitions
+	(*MoveReplicas)(nil),        // 13: millstream.disk.v1.MoveReplicas
+	(*PartitionMove)(nil),       // 14: millstream.disk.v1.PartitionMove
+	(*ReplicasMoved)(nil),       // 15: millstream.disk.v1.ReplicasMoved
+	(*AlterTopic)(nil),          // 16: millstream.disk.v1.AlterTopic
+	(*AllocateProducerIds)(nil), // 17: millstream.disk.v1.AllocateProducerIds
+	(*TaskOn)(nil),              // 18: millstream.disk.v1.TaskOn
+	(*PlaceTasks)(nil),          // 19: millstream.disk.v1.PlaceTasks
+	(*RemoveTasks)(nil),         // 20: millstream.disk.v1.RemoveTasks
+	(*ChangeApp)(nil),           // 21: millstream.disk.v1.ChangeApp
+	(*PauseApp)(nil),            // 22: millstream.disk.v1.PauseApp
+	(*AppHosting)(nil),          // 23: millstream.disk.v1.AppHosting
+	(*AppHost)(nil),             // 24: millstream.disk.v1.AppHost
+	(*AppSub)(nil),              // 25: millstream.disk.v1.AppSub
+	(*AppStore)(nil),            // 26: millstream.disk.v1.AppStore
+	(*MetadataSnapshot)(nil),    // 27: millstream.disk.v1.MetadataSnapshot
+	(*StoredTopic)(nil),         // 28: millstream.disk.v1.StoredTopic
+	(*StoredPartition)(nil),     // 29: millstream.disk.v1.StoredPartition
+	(*StoredReplica)(nil),       // 30: millstream.disk.v1.StoredReplica
+	(*StoredApp)(nil),           // 31: millstream.disk.v1.StoredApp
+	(*StoredProducer)(nil),      // 32: millstream.disk.v1.StoredProducer
+	(*StoredTask)(nil),          // 33: millstream.disk.v1.StoredTask
+	(*StoredAccess)(nil),        // 34: millstream.disk.v1.StoredAccess
+	(*ChangeDefinitions)(nil),   // 35: millstream.disk.v1.ChangeDefinitions
+	(*StoredDefinitions)(nil),   // 36: millstream.disk.v1.StoredDefinitions
 }
 var file_proto_disk_v1_metadata_proto_depIdxs = []int32{
 	1,  // 0: millstream.disk.v1.MetadataCommand.init_cluster:type_name -> millstream.disk.v1.InitCluster
 	2,  // 1: millstream.disk.v1.MetadataCommand.register_member:type_name -> millstream.disk.v1.RegisterMember
-	7,  // 2: millstream.disk.v1.MetadataCommand.create_topic:type_name -> millstream.disk.v1.CreateTopic
-	8,  // 3: millstream.disk.v1.MetadataCommand.delete_topic:type_name -> millstream.disk.v1.DeleteTopic
-	9,  // 4: millstream.disk.v1.MetadataCommand.create_partitions:type_name -> millstream.disk.v1.CreatePartitions
-	14, // 5: millstream.disk.v1.MetadataCommand.allocate_producer_ids:type_name -> millstream.disk.v1.AllocateProducerIds
-	16, // 6: millstream.disk.v1.MetadataCommand.place_tasks:type_name -> millstream.disk.v1.PlaceTasks
-	17, // 7: millstream.disk.v1.MetadataCommand.remove_tasks:type_name -> millstream.disk.v1.RemoveTasks
-	13, // 8: millstream.disk.v1.MetadataCommand.alter_topic:type_name -> millstream.disk.v1.AlterTopic
+	10, // 2: millstream.disk.v1.MetadataCommand.create_topic:type_name -> millstream.disk.v1.CreateTopic
+	11, // 3: millstream.disk.v1.MetadataCommand.delete_topic:type_name -> millstream.disk.v1.DeleteTopic
+	12, // 4: millstream.disk.v1.MetadataCommand.create_partitions:type_name -> millstream.disk.v1.CreatePartitions
+	17, // 5: millstream.disk.v1.MetadataCommand.allocate_producer_ids:type_name -> millstream.disk.v1.AllocateProducerIds
+	19, // 6: millstream.disk.v1.MetadataCommand.place_tasks:type_name -> millstream.disk.v1.PlaceTasks
+	20, // 7: millstream.disk.v1.MetadataCommand.remove_tasks:type_name -> millstream.disk.v1.RemoveTasks
+	16, // 8: millstream.disk.v1.MetadataCommand.alter_topic:type_name -> millstream.disk.v1.AlterTopic
 	3,  // 9: millstream.disk.v1.MetadataCommand.join_member:type_name -> millstream.disk.v1.JoinMember
 	4,  // 10: millstream.disk.v1.MetadataCommand.mark_member:type_name -> millstream.disk.v1.MarkMember
-	10, // 11: millstream.disk.v1.MetadataCommand.move_replicas:type_name -> millstream.disk.v1.MoveReplicas
-	12, // 12: millstream.disk.v1.MetadataCommand.replicas_moved:type_name -> millstream.disk.v1.ReplicasMoved
-	18, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
-	19, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
-	31, // 15: millstream.disk.v1.MetadataCommand.change_access:type_name -> millstream.disk.v1.StoredAccess
-	32, // 16: millstream.disk.v1.MetadataCommand.change_definitions:type_name -> millstream.disk.v1.ChangeDefinitions
-	5,  // 17: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
-	6,  // 18: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
-	6,  // 19: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
-	11, // 20: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
-	5,  // 21: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
-	15, // 22: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
-	20, // 23: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	30, // 24: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	21, // 25: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
-	22, // 26: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
-	23, // 27: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
-	2,  // 28: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
-	25, // 29: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
-	28, // 30: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
-	31, // 31: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
-	33, // 32: millstream.disk.v1.MetadataSnapshot.definitions:type_name -> millstream.disk.v1.StoredDefinitions
-	5,  // 33: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
-	26, // 34: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
-	27, // 35: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
-	27, // 36: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
-	30, // 37: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
-	29, // 38: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
-	20, // 39: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	13, // 11: millstream.disk.v1.MetadataCommand.move_replicas:type_name -> millstream.disk.v1.MoveReplicas
+	15, // 12: millstream.disk.v1.MetadataCommand.replicas_moved:type_name -> millstream.disk.v1.ReplicasMoved
+	21, // 13: millstream.disk.v1.MetadataCommand.change_app:type_name -> millstream.disk.v1.ChangeApp
+	22, // 14: millstream.disk.v1.MetadataCommand.pause_app:type_name -> millstream.disk.v1.PauseApp
+	34, // 15: millstream.disk.v1.MetadataCommand.change_access:type_name -> millstream.disk.v1.StoredAccess
+	35, // 16: millstream.disk.v1.MetadataCommand.change_definitions:type_name -> millstream.disk.v1.ChangeDefinitions
+	5,  // 17: millstream.disk.v1.MetadataCommand.set_member_state:type_name -> millstream.disk.v1.SetMemberState
+	6,  // 18: millstream.disk.v1.MetadataCommand.set_balancer:type_name -> millstream.disk.v1.SetBalancer
+	7,  // 19: millstream.disk.v1.MetadataCommand.recover_partition:type_name -> millstream.disk.v1.RecoverPartition
+	8,  // 20: millstream.disk.v1.CreateTopic.settings:type_name -> millstream.disk.v1.Setting
+	9,  // 21: millstream.disk.v1.CreateTopic.partitions:type_name -> millstream.disk.v1.PartitionMembers
+	9,  // 22: millstream.disk.v1.CreatePartitions.added:type_name -> millstream.disk.v1.PartitionMembers
+	14, // 23: millstream.disk.v1.MoveReplicas.moves:type_name -> millstream.disk.v1.PartitionMove
+	8,  // 24: millstream.disk.v1.AlterTopic.set:type_name -> millstream.disk.v1.Setting
+	18, // 25: millstream.disk.v1.PlaceTasks.tasks:type_name -> millstream.disk.v1.TaskOn
+	23, // 26: millstream.disk.v1.ChangeApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	33, // 27: millstream.disk.v1.ChangeApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	24, // 28: millstream.disk.v1.AppHosting.hosts:type_name -> millstream.disk.v1.AppHost
+	25, // 29: millstream.disk.v1.AppHosting.subs:type_name -> millstream.disk.v1.AppSub
+	26, // 30: millstream.disk.v1.AppSub.stores:type_name -> millstream.disk.v1.AppStore
+	2,  // 31: millstream.disk.v1.MetadataSnapshot.members:type_name -> millstream.disk.v1.RegisterMember
+	28, // 32: millstream.disk.v1.MetadataSnapshot.topics:type_name -> millstream.disk.v1.StoredTopic
+	31, // 33: millstream.disk.v1.MetadataSnapshot.apps:type_name -> millstream.disk.v1.StoredApp
+	34, // 34: millstream.disk.v1.MetadataSnapshot.access:type_name -> millstream.disk.v1.StoredAccess
+	36, // 35: millstream.disk.v1.MetadataSnapshot.definitions:type_name -> millstream.disk.v1.StoredDefinitions
+	6,  // 36: millstream.disk.v1.MetadataSnapshot.balancer:type_name -> millstream.disk.v1.SetBalancer
+	2,  // 37: millstream.disk.v1.MetadataSnapshot.removed:type_name -> millstream.disk.v1.RegisterMember
+	8,  // 38: millstream.disk.v1.StoredTopic.settings:type_name -> millstream.disk.v1.Setting
+	29, // 39: millstream.disk.v1.StoredTopic.partitions:type_name -> millstream.disk.v1.StoredPartition
+	30, // 40: millstream.disk.v1.StoredPartition.replicas:type_name -> millstream.disk.v1.StoredReplica
+	30, // 41: millstream.disk.v1.StoredPartition.next:type_name -> millstream.disk.v1.StoredReplica
+	33, // 42: millstream.disk.v1.StoredApp.tasks:type_name -> millstream.disk.v1.StoredTask
+	32, // 43: millstream.disk.v1.StoredApp.producers:type_name -> millstream.disk.v1.StoredProducer
+	23, // 44: millstream.disk.v1.StoredApp.hosting:type_name -> millstream.disk.v1.AppHosting
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_proto_disk_v1_metadata_proto_init() }
@@ -2774,6 +3300,9 @@ func file_proto_disk_v1_metadata_proto_init() {
 		(*MetadataCommand_PauseApp)(nil),
 		(*MetadataCommand_ChangeAccess)(nil),
 		(*MetadataCommand_ChangeDefinitions)(nil),
+		(*MetadataCommand_SetMemberState)(nil),
+		(*MetadataCommand_SetBalancer)(nil),
+		(*MetadataCommand_RecoverPartition)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2781,7 +3310,7 @@ func file_proto_disk_v1_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_proto_disk_v1_metadata_proto_rawDesc), len(file_proto_disk_v1_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

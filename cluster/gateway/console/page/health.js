@@ -7,12 +7,11 @@ import {stateOf} from './members.js';
 import {badge, card, dropped, empty, heading, link, loaded, number, table} from './parts.js';
 
 function findings(state) {
-  const {reasons = [], damaged, troubled} = state.health;
+  const {reasons = [], warnings = [], damaged} = state.health;
   return [
-    ...reasons,
+    ...reasons, ...warnings,
     ...all(state.members).filter(m => !m.up).map(m => [`Member ${m.name} `, stateOf(m)]),
     ...all(state.members).filter(m => m.up && m.error).map(m => `Member ${m.name} tells no figures: ${m.error}`),
-    troubled > 0 && `${many(troubled, 'partition')} without a leader or with replicas that do not keep up`,
     damaged > 0 && `Damage in ${many(damaged, 'place')}: the console of each member lists its own`,
     ...all(state.apps).filter(a => a.failed).map(a => [link('app', a.name), `: ${many(a.failed, 'task')} failed`]),
     ...all(state.connectors).filter(c => c.failed || /failed/i.test(c.state))
@@ -39,6 +38,10 @@ export function healthPage(signal) {
     'Every partition has a leader, and its replicas keep up.');
   const ranges = table('Damage', d => d.line, [...place, ['What', 'what', null, 'wrap'], ['Why', 'why', null, 'wrap']],
     'This member has found no damage.');
+  const checks = table('Checks of the cluster', c => c.line, [
+    ['Check', 'check'], ['State', 'state', c => badge(c.state, c.state === 'ok' ? undefined : c.state)], ['Finding', 'says', null, 'wrap'],
+    ['What to do', 'mend', c => c.mend ?? '–', 'wrap minor'],
+  ]);
   const summary = state => {
     const [found, notes] = [findings(state), state.health.notes ?? []];
     return card('Now', found.length ? badge('needs care', 'warn') : badge('healthy'),
@@ -47,6 +50,7 @@ export function healthPage(signal) {
   };
   return () => [
     heading('Health'), live.state && summary(live.state),
+    card('Cluster', null, loaded(cluster, c => checks(c.checks.map((one, line) => ({...one, line}))))),
     card('Partitions', null, loaded(cluster, c => partitions(c.troubled))),
     card('Damage', null, loaded(damage, d => [
       ranges(damageOf(d)), d.unlisted > 0 && h('footer', `${count(d.unlisted)} more are not listed`),

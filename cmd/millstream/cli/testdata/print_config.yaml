@@ -4,10 +4,14 @@ listen: ""
 kafka:
   listen: 127.0.0.1:9092
   advertise: ""
+  listeners: ""
+  advertised_listeners: ""
 grpc:
   listen: 127.0.0.1:7070
+  advertise: ""
 nats:
   listen: 127.0.0.1:4222
+  advertise: ""
 http:
   listen: 127.0.0.1:8080
   advertise: ""
@@ -52,6 +56,7 @@ storage:
   bucket_bytes: 1073741824
   tail_cache_bytes: 33554432
   accept_loss: false
+  scrub_interval: 168h
 log:
   level: info
   format: json

@@ -1,0 +1,323 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/actors/controller"
+	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Operating is the part of Port by which operators drain and remove nodes, steer the balancer and place replicas.
+type Operating interface {
+	// ChangeMember drains a member, has it leave, or makes it active again. The answer comes as soon as that is decided.
+	ChangeMember(who Who, c MemberChange, deadline time.Time, done func(MemberChanged))
+	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
+	DescribeBalancer(who Who, deadline time.Time, done func(BalancerStatus))
+	// AlterBalancer changes its settings, and unpins topics.
+	AlterBalancer(who Who, c BalancerChange, deadline time.Time, done func(error))
+	// Reassign puts partitions on members and pins them there, or cancels their moves; answers in the order of r.
+	Reassign(who Who, r []Reassignment, deadline time.Time, done func([]error))
+	// ElectLeaders hands partitions to their preferred replicas, and waits until these lead; answers in the order of p.
+	ElectLeaders(who Who, p []PartitionName, deadline time.Time, done func([]error))
+	// RecoverPartition goes on with the best replica that is left of a partition without a majority, or only tells which that is.
+	RecoverPartition(who Who, p PartitionName, execute bool, deadline time.Time, done func(Recovered))
+}
+
+// A member, its states, and the modes of the balancer; see package placement.
+type (
+	Member = placement.Member
+	State  = placement.State
+	Mode   = placement.Mode
+)
+
+// Their values.
+const (
+	Active   = placement.StateActive
+	Draining = placement.StateDraining
+	Leaving  = placement.StateLeaving
+
+	LeadersOnly = placement.LeadersOnly
+	Balancing   = placement.Balancing
+	Paused      = placement.Paused
+)
+
+// MemberChange asks for a member to be in a state; see controller.ChangeMember.
+type MemberChange struct {
+	Member    record.MemberID
+	State     State
+	Successor record.MemberID
+	Replace   bool
+	DryRun    bool
+}
+
+// MemberChanged tells the first moves that follow from a MemberChange, and those that cannot begin.
+type MemberChanged struct {
+	Moves, Blocked []Move
+	Total          int
+	Bytes          int64
+	Err            error
+}
+
+// Move is a move of replicas: planned, under way or blocked. See controller.MoveState.
+type Move struct {
+	PartitionName
+	From, To    []record.MemberID
+	Reason      string
+	Waits       string
+	Bytes       int64
+	Done, Total uint64
+	Stalled     bool
+}
+
+// BalancerStatus is what the balancer does. Lists have the first of their totals; see controller.BalancerDescribed.
+type BalancerStatus struct {
+	Mode         Mode
+	MoveRate     int64 // bytes per second, -1 for no limit
+	ReplaceAfter time.Duration
+	Waiting      string
+
+	Moving, Planned, Blocked                []Move
+	MovingTotal, PlannedTotal, BlockedTotal int
+	Transfers                               int
+	Pinned                                  Topics
+	Err                                     error
+}
+
+// BalancerChange changes settings of the balancer, and leaves the partitions of some topics to it. Zero leaves a setting as it is.
+type BalancerChange struct {
+	Mode         Mode
+	MoveRate     int64
+	ReplaceAfter time.Duration
+	Unpin        []string
+}
+
+// Reassignment names the members of a partition, preferred leader first. Nil cancels its move.
+type Reassignment = controller.Reassignment
+
+// Recovered tells the replica that a partition goes on with. Where none is left, it begins empty on Member.
+type Recovered struct {
+	Member  record.MemberID
+	End     record.Offset
+	Empty   bool
+	Damaged bool
+	Dropped []record.MemberID // the members of all other replicas
+	Err     error
+}
+
+// movesOf names the topics of moves, and leaves out those that have gone.
+func movesOf(t *placement.Table, moves []controller.MoveState) (all []Move) {
+	for _, m := range moves {
+		if topic, ok := t.TopicByID(m.Partition.Topic); ok {
+			all = append(all, Move{
+				PartitionName: PartitionName{topic.Name, m.Partition.Partition}, From: m.From, To: m.To, Reason: m.Reason, Waits: m.Waits,
+				Bytes: m.Bytes, Done: m.Done, Total: m.Total, Stalled: m.Stalled,
+			})
+		}
+	}
+	return all
+}
+
+func blockedOf(t *placement.Table, blocked []placement.Blocked) []Move {
+	moves := make([]controller.MoveState, len(blocked))
+	for i, b := range blocked {
+		moves[i] = controller.MoveState{Partition: b.Partition, From: []record.MemberID{b.Member}, Reason: b.Reason, Waits: b.Why}
+	}
+	return movesOf(t, moves)
+}
+
+// ChangeMember implements Port.
+func (b *Broker) ChangeMember(_ Who, c MemberChange, deadline time.Time, done func(MemberChanged)) {
+	m := controller.ChangeMember{
+		Member: c.Member, State: c.State, Successor: c.Successor, Replace: c.Replace, ValidateOnly: c.DryRun, Deadline: deadline,
+	}
+	ask(b, deadline, m, func(a controller.MemberChanged, err error) {
+		if c.Replace && !c.DryRun && fault.CodeOf(err) == fault.UnsupportedVersion { // the controller is of release 0.2.0
+			b.ReplaceMember(Who{}, c.Member, c.Successor, deadline, func(err error) { done(MemberChanged{Err: err}) })
+			return
+		}
+		t := b.Table()
+		done(MemberChanged{Moves: movesOf(t, a.Moves), Blocked: blockedOf(t, a.Blocked), Total: a.Total, Bytes: a.Bytes, Err: err})
+	})
+}
+
+// DescribeBalancer implements Port.
+func (b *Broker) DescribeBalancer(_ Who, deadline time.Time, done func(BalancerStatus)) {
+	ask(b, deadline, controller.DescribeBalancer{}, func(a controller.BalancerDescribed, err error) {
+		t := b.Table()
+		s := BalancerStatus{
+			Mode: t.Balancer.Mode, MoveRate: t.Balancer.Rate(), ReplaceAfter: t.Balancer.Patience(), Waiting: a.Waiting,
+			Moving: movesOf(t, a.Moving), Planned: movesOf(t, a.Planned), Blocked: blockedOf(t, a.Blocked),
+			MovingTotal: a.MovingTotal, PlannedTotal: a.PlannedTotal, BlockedTotal: a.BlockedTotal, Transfers: a.Transfers, Err: err,
+		}
+		for _, topic := range t.TopicsByName() {
+			if slices.ContainsFunc(topic.Partitions, func(p placement.Partition) bool { return p.Pin != placement.NotPinned }) {
+				s.Pinned.add(topic.Name)
+			}
+		}
+		done(s)
+	})
+}
+
+// AlterBalancer implements Port.
+func (b *Broker) AlterBalancer(_ Who, c BalancerChange, deadline time.Time, done func(error)) {
+	m := controller.AlterBalancer{
+		Change: meta.BalancerChange{Mode: c.Mode, MoveRate: c.MoveRate, ReplaceAfter: c.ReplaceAfter}, Unpin: c.Unpin, Deadline: deadline,
+	}
+	ask(b, deadline, m, func(_ controller.Done, err error) { done(err) })
+}
+
+// Reassign implements Port.
+func (b *Broker) Reassign(_ Who, r []Reassignment, deadline time.Time, done func([]error)) {
+	ask(b, deadline, controller.Reassign{Partitions: r, Deadline: deadline}, func(a controller.ReplicasAltered, err error) {
+		if err != nil {
+			a.Errs = slices.Repeat([]error{err}, len(r))
+		}
+		done(a.Errs)
+	})
+}
+
+// partition finds one by name.
+func (b *Broker) partition(p PartitionName) (record.TopicPartition, placement.Partition, error) {
+	t, err := b.topic(p.Topic, record.TopicID{})
+	switch {
+	case err != nil:
+		return record.TopicPartition{}, placement.Partition{}, err
+	case p.Partition < 0 || int(p.Partition) >= len(t.Partitions):
+		return record.TopicPartition{}, placement.Partition{}, fault.New(fault.UnknownTopicOrPartition,
+			"topic %q has no partition %d, it has %d", t.Name, p.Partition, len(t.Partitions)).WithHint("partitions are numbered from 0")
+	}
+	return record.TopicPartition{Topic: t.ID, Partition: p.Partition}, t.Partitions[p.Partition], nil
+}
+
+// How an election is waited for. Raft gives a transfer up after a second.
+const (
+	electionWait = 3 * time.Second
+	electionLook = 10 * time.Millisecond
+)
+
+// ElectLeaders implements Port. Errors of a partition: fault.UnknownTopicOrPartition, and fault.LeaderNotAvailable where its preferred
+// replica cannot lead, or has not taken over in time.
+func (b *Broker) ElectLeaders(_ Who, partitions []PartitionName, deadline time.Time, done func([]error)) {
+	errs := make([]error, len(partitions))
+	var open []int
+	for i, name := range partitions {
+		if errs[i] = b.elect(name); errs[i] == nil {
+			open = append(open, i)
+		}
+	}
+	deadline = slices.MinFunc([]time.Time{deadline, b.c.Now().Add(electionWait)}, time.Time.Compare)
+	var look func()
+	look = func() {
+		open = slices.DeleteFunc(open, func(i int) bool {
+			tp, p, err := b.partition(partitions[i])
+			leader, _ := b.LeaderOfLog(tp)
+			return err != nil || leader == p.Wished()[0].Member
+		})
+		if len(open) > 0 && b.c.Now().Before(deadline) {
+			time.AfterFunc(electionLook, look)
+			return
+		}
+		for _, i := range open {
+			errs[i] = fault.New(fault.LeaderNotAvailable, "the preferred replica has not taken over in time").WithHint("try again")
+		}
+		done(errs)
+	}
+	look()
+}
+
+// elect asks the leader of a partition to hand over to the preferred replica.
+func (b *Broker) elect(name PartitionName) error {
+	tp, p, err := b.partition(name)
+	if err != nil {
+		return err
+	}
+	first := p.Wished()[0]
+	_, inSync := b.LeaderOfLog(tp)
+	leader, led := b.c.LeaderOf(tp)
+	if is := b.Table().Members[first.Member]; !led || is == nil || is.State != Active || !slices.Contains(inSync, first.Member) {
+		return fault.New(fault.LeaderNotAvailable, "the preferred replica, on member %d, is not in sync or its member is drained", first.Member).
+			WithHint("millstream cluster health says more")
+	}
+	leader.Tell(partition.TransferLeader{To: first.ID})
+	return nil
+}
+
+// RecoverPartition implements Port. Error: fault.InvalidRequest where the partition has a leader, or a member that has a replica of it
+// is neither away nor answers.
+func (b *Broker) RecoverPartition(_ Who, name PartitionName, execute bool, deadline time.Time, done func(Recovered)) {
+	tp, p, err := b.partition(name)
+	if leader, _ := b.LeaderOfLog(tp); err == nil && leader != 0 {
+		err = fault.New(fault.InvalidRequest, "node %d leads %s/%d: there is nothing to recover", leader, name.Topic, name.Partition).
+			WithHint("a partition with a majority heals by itself")
+	}
+	if err != nil {
+		done(Recovered{Err: err})
+		return
+	}
+	holders := slices.DeleteFunc(b.Table().MembersByID(), func(m *placement.Member) bool { _, has := p.On(m.ID); return !has })
+	b.probeAll(holders, controller.Probe{Log: &tp}, deadline, func(probes map[record.MemberID]probed) {
+		r, survivor := b.survivor(p, probes)
+		if r.Err != nil || !execute {
+			done(r)
+			return
+		}
+		ask(b, deadline, controller.RecoverPartition{Partition: tp, Survivor: survivor, Deadline: deadline}, func(_ controller.Done, err error) {
+			r.Err = err
+			done(r)
+		})
+	})
+}
+
+// survivor chooses the whole replica that has come furthest, and a damaged one only where there is no other.
+func (b *Broker) survivor(p placement.Partition, probes map[record.MemberID]probed) (Recovered, meta.Survivor) {
+	r, s := Recovered{Member: b.c.Self, Empty: true}, meta.Survivor{Member: b.c.Self}
+	var best controller.LogState
+	for _, replica := range p.All() {
+		a, asked := probes[replica.Member]
+		if a.err != nil {
+			r.Err = fault.New(fault.InvalidRequest, "node %d has a replica and does not answer: %v", replica.Member, a.err).
+				WithHint("wait until it is back, or counts as away")
+		}
+		if !asked || a.Log == nil {
+			continue
+		}
+		l := *a.Log
+		s.Term = max(s.Term, l.Term)
+		if r.Empty || best.Damaged && !l.Damaged ||
+			best.Damaged == l.Damaged && cmp.Or(cmp.Compare(l.LastTerm, best.LastTerm), cmp.Compare(l.End, best.End)) > 0 {
+			best, s.Replica, s.Member = l, l.Replica, replica.Member
+			r.Member, r.End, r.Empty, r.Damaged = replica.Member, l.End, false, l.Damaged
+		}
+	}
+	for _, replica := range p.All() {
+		if replica.ID != s.Replica {
+			r.Dropped = append(r.Dropped, replica.Member)
+		}
+	}
+	return r, s
+}
+
+// StateNamed reads what State.String writes, of the states that can be asked for. Error: fault.InvalidRequest.
+func StateNamed(name string) (State, error) {
+	for _, s := range []State{Active, Draining, Leaving} {
+		if s.String() == name {
+			return s, nil
+		}
+	}
+	return 0, fault.New(fault.InvalidRequest, "a member has no state %.40q", name).WithHint("active, draining or leaving")
+}
+
+// ModeNamed reads a mode for BalancerChange: "on", "paused", or empty for no change. Error: fault.InvalidRequest.
+func ModeNamed(name string) (Mode, error) {
+	mode, ok := map[string]Mode{"": 0, Balancing.String(): Balancing, Paused.String(): Paused}[name]
+	if !ok {
+		return 0, fault.New(fault.InvalidRequest, "the balancer has no mode %.40q", name).WithHint("on or paused")
+	}
+	return mode, nil
+}

@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/actors/controller"
+	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The times of handing leaders on.
+const (
+	// lastResort is how long a partition may be without a leader before a damaged or stalled replica asks for votes.
+	lastResort = 5 * time.Second
+	// handOverWithin bounds each of the two rounds before a shutdown. Raft gives a transfer up after a second, so there is a second try.
+	handOverWithin = 2500 * time.Millisecond
+	handOverLook   = 20 * time.Millisecond
+	// redirectFor is how long the listeners stay open then, so that clients hear who leads now (KIP-951).
+	redirectFor = 500 * time.Millisecond
+	// claimAfter is for how many beats a member must be better connected than a leader: links of a node that starts come one by one.
+	claimAfter = 3
+)
+
+// handOver asks the leaders here that it is told to, to hand over to a replica that is in sync and fit. It returns how many it has
+// asked.
+func (m *Member) handOver(nodes placement.Nodes, which func(*placed) bool) (asked int) {
+	t := m.table.Load()
+	for _, p := range m.directory.here.Load().byID {
+		v, ref := p.view.Load(), p.ref.Load()
+		if v == nil || !v.Leader || ref == nil || !which(p) {
+			continue
+		}
+		if to, ok := nodes.Successor(t, p.tp, m.id.member, v.InSync); ok {
+			ref.Tell(partition.TransferLeader{To: to})
+			asked++
+		}
+	}
+	return asked
+}
+
+// handOverAll comes before a shutdown: all partitions go to other members, then the metadata, while clients are still answered.
+func (m *Member) handOverAll() {
+	if m.peers == nil || !m.ready.Load() || m.expelled.Load() != nil || m.config.network.crashes {
+		return
+	}
+	handed := false
+	for _, metadata := range []bool{false, true} {
+		for end := time.Now().Add(handOverWithin); time.Now().Before(end); <-time.After(handOverLook) {
+			if m.handOver(m.peers.nodes(m.probed(controller.Probe{})), func(p *placed) bool { return metadata || p.topic != nil }) == 0 {
+				break
+			}
+			handed = true
+		}
+	}
+	if handed && m.kafka != nil {
+		<-time.After(redirectFor)
+	}
+}
+
+// claim takes over from leaders that a cut link hides from the controller or from another member, where this one reaches both.
+// The leader cannot decide that: without the controller it does not know whether anybody else has one.
+func (p *presence) claim(now time.Time, nodes placement.Nodes) {
+	m, t := p.m, p.m.table.Load()
+	informed, due := now.Sub(m.peers.listed.Load().at) < 2*placement.Beat, false
+	for id := range t.Members {
+		if p.claims[id]++; !informed || id == m.id.member || !nodes.BetterConnected(m.id.member, id) {
+			delete(p.claims, id)
+		}
+		due = due || p.claims[id] >= claimAfter
+	}
+	if !due {
+		return
+	}
+	for _, r := range m.directory.here.Load().at {
+		lead, known := m.directory.Elsewhere(r.tp)
+		if known && p.claims[lead.Member] >= claimAfter && slices.Contains(lead.InSync, m.id.member) &&
+			nodes.CanLead(t, placement.Replica{ID: r.id, Member: m.id.member}) {
+			m.peers.transferLeader(r.tp, r.id)
+		}
+	}
+}
+
+// claimMetadata takes the metadata from a controller of release 0.2.0 while a member that it has replaced still votes. That controller
+// would leave the vote where it is, and no other voter could be stopped for its upgrade.
+func (p *presence) claimMetadata() {
+	m, t, heard := p.m, p.m.table.Load(), p.m.peers.listed.Load()
+	if heard.Voters != nil || len(heard.Members) == 0 || m.closing() {
+		return
+	}
+	if voters := m.broker.Quorum(localWho).Voters; slices.Contains(voters, m.id.member) && slices.ContainsFunc(voters, t.Abandoned) {
+		m.peers.transferLeader(record.TopicPartition{}, m.id.metadata)
+	}
+}
+
+// unfit implements partition.Config.Unfit for the replica self.
+func (p *peers) unfit(tp record.TopicPartition, self, id record.ReplicaID) bool {
+	if id == self {
+		return p.m.closing()
+	}
+	return slices.ContainsFunc(p.m.table.Load().ReplicasOfLog(tp), func(r placement.Replica) bool { return r.ID == id && !p.serves(r) })
+}
+
+// serves reports whether a replica on another member is a good place for clients, by what the controller has said last.
+func (p *peers) serves(r placement.Replica) bool {
+	return p != nil && p.listed.Load().nodes.CanLead(p.m.table.Load(), r)
+}
+
+// wholeElsewhere reports whether another member can lead in the place of a replica here.
+func (m *Member) wholeElsewhere(id record.ReplicaID) bool {
+	p := m.directory.here.Load().byID[id]
+	if m.peers == nil || p == nil || p.topic == nil {
+		return false
+	}
+	_, where, _ := m.table.Load().Partition(p.tp)
+	return slices.ContainsFunc(where.Replicas, func(r placement.Replica) bool {
+		return r.Member != m.id.member && m.peers.serves(r)
+	})
+}

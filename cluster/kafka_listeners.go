@@ -1,0 +1,112 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
+)
+
+// NamedListener is one more listener for Kafka's clients.
+type NamedListener struct {
+	// Name is the same on all members: letters, digits, '-' and '_'.
+	Name string
+	// Address is listened on, "host:port", under the rules of Config.Kafka.
+	Address string
+	// Advertised is what its clients are told, "host:port". Empty means the one listened on.
+	Advertised string
+}
+
+// namedListener is one that is open.
+type namedListener struct {
+	name     string
+	listener net.Listener
+	server   *door
+	served   bool
+}
+
+var listenerName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+
+// validateAdvertised reports what is wrong with the named listeners, and with what is advertised for gRPC and NATS.
+func (c Config) validateAdvertised(bad func(field, format string, args ...any)) {
+	dialable := func(field, address string) {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil || host == "" || net.ParseIP(host).IsUnspecified() || strings.ContainsAny(address, ",= ") {
+			bad(field, "%q is no host:port that a client can dial", address)
+		}
+	}
+	if c.AdvertisedGRPC != "" {
+		dialable("AdvertisedGRPC", c.AdvertisedGRPC)
+	}
+	if c.AdvertisedNATS != "" {
+		dialable("AdvertisedNATS", c.AdvertisedNATS)
+	}
+	if len(c.KafkaListeners) > 0 && c.Kafka == "" && c.KafkaListener == nil {
+		bad("KafkaListeners", "they come beside the default listener, and Kafka is empty")
+	}
+	for i, l := range c.KafkaListeners {
+		twice := slices.ContainsFunc(c.KafkaListeners[:i], func(o NamedListener) bool { return o.Name == l.Name })
+		if twice || !listenerName.MatchString(l.Name) {
+			bad("KafkaListeners", "%q stands twice, or is no name of 1 to 64 letters, digits, '-' and '_'", l.Name)
+		}
+		at, err := listener.Resolve(l.Address, c.door("kafka").Anywhere)
+		if errors.Is(err, listener.ErrExposed) {
+			bad("KafkaListeners", "%s: %v, and has %s: protect it as the Kafka listener, or set Insecure (--insecure)", l.Name, err,
+				c.lacks(c.doorNamed("kafka")))
+		} else if err != nil {
+			bad("KafkaListeners", "%s: %v", l.Name, err)
+		} else {
+			dialable(fmt.Sprintf("KafkaListeners[%s].Advertised", l.Name), cmp.Or(l.Advertised, at))
+		}
+	}
+}
+
+// listenNamed opens the named listeners, whose addresses the member registers.
+func (m *Member) listenNamed() error {
+	var pairs []string
+	for _, c := range m.config.KafkaListeners {
+		d := m.config.door("kafka")
+		d.Name, d.Given, d.Address = "Kafka "+c.Name, nil, c.Address
+		l, err := d.Open()
+		if err != nil {
+			return err
+		}
+		n := &namedListener{name: c.Name, listener: l, server: newDoor(l)}
+		n.server.advertised = cmp.Or(c.Advertised, n.server.listens)
+		m.named, pairs = append(m.named, n), append(pairs, c.Name+"="+n.server.advertised)
+	}
+	slices.Sort(pairs)
+	m.listeners = strings.Join(pairs, ",")
+	return nil
+}
+
+// KafkaListenerAddr is the address that clients of a named listener are told, "host:port", or empty where there is no such listener.
+func (m *Member) KafkaListenerAddr(name string) string {
+	for _, n := range m.named {
+		if n.name == name {
+			return n.server.address()
+		}
+	}
+	return ""
+}
+
+func (m *Member) closeNamed() (err error) {
+	for _, n := range m.named {
+		if n.served {
+			n.server.drain()
+		} else {
+			listener.Close(n.listener)
+		}
+	}
+	for _, n := range m.named {
+		if n.served {
+			err = errors.Join(err, n.server.close())
+		}
+	}
+	return err
+}

@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"sync/atomic"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/state"
+)
+
+// How the balancer learns the sizes of logs.
+const (
+	measureEvery = 10      // beats
+	remeasureAll = 30      // measurements: compaction makes a log smaller without a change of its ends
+	leastTold    = 1 << 20 // bytes: a smaller log counts as empty, which keeps the beat short
+)
+
+// logSizes measures the member's logs in the background.
+type logSizes struct {
+	busy   atomic.Bool // a job has the rest of the fields
+	fresh  atomic.Pointer[map[record.ReplicaID]int64]
+	known  map[record.ReplicaID]measuredLog
+	rounds int
+}
+
+type measuredLog struct {
+	start, end record.Offset
+	spans      []state.Span
+}
+
+// due returns the sizes that were measured since the last beat, if any, and begins the next measurement when it is time.
+func (s *logSizes) due(m *Member, beat int) map[record.ReplicaID]int64 {
+	if beat%measureEvery == 0 && s.busy.CompareAndSwap(false, true) {
+		if m.jobs.Submit(func() { s.measure(m) }) != nil {
+			s.busy.Store(false)
+		}
+	}
+	if sizes := s.fresh.Swap(nil); sizes != nil {
+		return *sizes
+	}
+	return nil
+}
+
+// measure blocks on the disk, for the logs that have changed.
+func (s *logSizes) measure(m *Member) {
+	defer s.busy.Store(false)
+	_, total, _ := m.volume()
+	m.volumeBytes.Store(max(total, 0))
+	s.rounds++
+	// The metadata log is always told: an empty map would not arrive, and leave the last sizes in place.
+	known, sizes := map[record.ReplicaID]measuredLog{}, map[record.ReplicaID]int64{m.id.metadata: 0}
+	for id, p := range m.directory.here.Load().byID {
+		v, log := p.view.Load(), s.known[id]
+		if v == nil || v.LogEnd == v.LogStart || m.closing() {
+			continue
+		}
+		if log.start != v.LogStart || log.end != v.LogEnd || s.rounds%remeasureAll == 0 {
+			if spans, err := m.store.Spans(id, log.spans); err == nil { // else the last size stands
+				log = measuredLog{v.LogStart, v.LogEnd, spans}
+			}
+		}
+		var bytes int64
+		for _, span := range log.spans {
+			bytes += span.Bytes
+		}
+		if known[id] = log; bytes >= leastTold {
+			sizes[id] = bytes
+		}
+	}
+	s.known = known
+	s.fresh.Store(&sizes)
+}

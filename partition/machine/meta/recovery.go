@@ -1,0 +1,120 @@
+package meta
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/millstream-io/millstream/partition/placement"
+	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/proto/sorting"
+)
+
+// How far a recovery raises counters. The survivors may not know the last values that were given, and clients and logs may.
+const (
+	TermGap     = 1000
+	memberGap   = 100
+	epochGap    = 1000
+	idGap       = 1_000_000
+	producerGap = 1_000_000_000
+)
+
+// Survivor is the replica that a partition goes on with. Without a Replica it begins anew, empty, on the member.
+type Survivor struct {
+	Replica record.ReplicaID
+	Member  record.MemberID
+	Term    uint64 // the newest that is known of the partition
+}
+
+// RecoverPartition makes one replica the whole group of a partition. The others are dropped, and new ones follow by
+// placement.Raise.
+func (p Policy) RecoverPartition(tp record.TopicPartition, s Survivor) Command {
+	return operation(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_RecoverPartition{RecoverPartition: &diskv1.RecoverPartition{
+		TopicId: tp.Topic[:], Partition: int32(tp.Partition), ReplicaId: uint64(s.Replica), MemberId: uint64(s.Member), Term: s.Term + TermGap,
+	}}})
+}
+
+func (m *Machine) recoverPartition(c *diskv1.RecoverPartition) error {
+	topic, err := m.topic(c.TopicId)
+	if err != nil {
+		return err
+	}
+	_, was, ok := m.table.Partition(record.TopicPartition{Topic: topic.ID, Partition: record.Partition(c.Partition)})
+	s := Survivor{Replica: record.ReplicaID(c.ReplicaId), Member: record.MemberID(c.MemberId)}
+	has := slices.ContainsFunc(was.All(), func(r placement.Replica) bool { return r.ID == s.Replica && r.Member == s.Member })
+	switch {
+	case m.table.Members[s.Member] == nil:
+		return unknownMember(s.Member)
+	case !ok || s.Replica != 0 && !has:
+		return fault.New(fault.InvalidReplicaAssignment, "partition %s/%d has no replica %d on member %d", topic.Name, c.Partition,
+			s.Replica, s.Member).WithHint("it has changed meanwhile: look again")
+	}
+	recovered := *topic
+	recovered.Partitions = slices.Clone(topic.Partitions)
+	m.keepOnly(&recovered, int(c.Partition), s, c.Term)
+	m.putTopic(&recovered)
+	return nil
+}
+
+// keepOnly leaves a partition one replica, and remembers how many it had. The topic must be the caller's own.
+func (m *Machine) keepOnly(topic *placement.Topic, n int, s Survivor, term uint64) {
+	was := topic.Partitions[n]
+	if copies := len(was.Wished()); copies > 1 {
+		topic.RestoreReplicas = max(topic.RestoreReplicas, copies)
+	}
+	for _, r := range was.All() {
+		term = max(term, r.RecoveredIn+1)
+	}
+	is := placement.Replica{ID: s.Replica, Member: s.Member, RecoveredIn: term}
+	if is.ID == 0 {
+		is.ID = m.nextReplica
+		m.nextReplica++
+	}
+	topic.Partitions[n] = placement.Partition{Replicas: []placement.Replica{is}}
+}
+
+// Recovery says how a cluster goes on that has lost the majority of its metadata.
+type Recovery struct {
+	ClusterID string            // a new one, so that the other members cannot come back
+	Index     uint64            // at which the new metadata log begins
+	Members   []record.MemberID // the survivors, which the table must know
+	Survivor  func(record.TopicPartition) Survivor
+}
+
+// Recover rewrites the state outside of any log: the caller stores its Snapshot as the beginning of a new one. Each survivor gets a
+// new replica of that log, and no task stays placed.
+func (m *Machine) Recover(r Recovery) {
+	t := m.editTopics()
+	t.ClusterID, t.Version, t.NextProducer = r.ClusterID, r.Index, t.NextProducer+producerGap
+	m.nextMember, m.nextReplica, m.nextTopic = m.lastMember()+memberGap, m.nextReplica+idGap, m.nextTopic+idGap
+	m.lastDefinition += idGap
+	for _, was := range t.MembersByID() {
+		if !slices.Contains(r.Members, was.ID) {
+			m.remove(was.ID)
+			continue
+		}
+		is := *was
+		is.Metadata, is.State, is.Successor, is.Away, is.AwaySinceMs = m.nextReplica, placement.StateActive, 0, true, 0
+		is.Newest = Newest // no earlier build reads what is stored now
+		m.nextReplica++
+		m.putMember(is)
+	}
+	for _, was := range t.TopicsByName() {
+		is := *was
+		is.Partitions = slices.Clone(was.Partitions)
+		for n := range is.Partitions {
+			s := r.Survivor(record.TopicPartition{Topic: is.ID, Partition: record.Partition(n)})
+			m.keepOnly(&is, n, s, s.Term+TermGap)
+		}
+		m.putTopic(&is)
+	}
+	clear(m.editApps().Apps)
+	for _, app := range sorting.Keys(m.epochs) {
+		m.epochs[app] += epochGap
+		for task, p := range maps.Clone(m.producers[app]) {
+			p.Epoch = record.ProducerEpoch(min(int(p.Epoch)+epochGap, int(placement.RetiredEpoch)-1))
+			m.producers[app][task] = p
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package partition
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"github.com/millstream-io/millstream/partition/segment"
+	"github.com/millstream-io/millstream/state"
+)
+
+// Limits of the throttle.
+const (
+	paceBurst = 200 * time.Millisecond // of its rate that a copy may make up for: raft asks only with each heartbeat
+	leastRead = 64 << 10
+)
+
+// pace throttles the copy of the log to learners. It holds back reads from the disk, and no messages: raft would take those for
+// lost. What is written meanwhile is allowed on top of the rate, so a copy always comes to an end.
+type pace struct {
+	rate   int64     // bytes per second; 0 for no limit
+	next   time.Time // no read begins before
+	paid   bool      // the read under way counts
+	copied segment.Copied
+}
+
+func (p *pace) timeFor(bytes int) time.Duration {
+	return time.Duration(float64(bytes) / float64(p.rate) * float64(time.Second))
+}
+
+// grew notes that the log has become longer.
+func (p *pace) grew(bytes int) {
+	if p.rate > 0 {
+		p.next = p.next.Add(-p.timeFor(bytes))
+	}
+}
+
+// allowance is how many bytes may be read now from an index on, for whoever lags there; 0 for none. A voter is never held back.
+func (r *Replica) allowance(from uint64) int {
+	p := &r.members.pace
+	p.paid = p.rate > 0 && len(r.conf.Learners) > 0
+	r.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
+		p.paid = p.paid && (pr.IsLearner || pr.Next != from || !pr.RecentActive)
+	})
+	switch {
+	case !p.paid:
+		return readAhead
+	case r.now.Before(p.next):
+		return 0
+	}
+	return int(min(max(p.rate/32, leastRead), readAhead))
+}
+
+// fetched hands entries from the disk to those who wait for them, without waiting for their next heartbeat.
+func (r *Replica) fetched(entries []state.Entry) {
+	if len(entries) == 0 || !r.leading {
+		return
+	}
+	if p := &r.members.pace; p.paid && p.rate > 0 {
+		if earliest := r.now.Add(-paceBurst); p.next.Before(earliest) {
+			p.next = earliest
+		}
+		for _, e := range entries {
+			p.next = p.next.Add(p.timeFor(len(e.Frame)))
+		}
+	}
+	var waiting []uint64
+	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if p.RecentActive && p.State == tracker.StateReplicate && p.Next >= entries[0].Index && p.Next <= entries[len(entries)-1].Through() {
+			waiting = append(waiting, id)
+		}
+	})
+	for _, id := range waiting {
+		if err := r.node.Step(raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: id, To: uint64(r.cfg.ID), Term: r.term}); err != nil {
+			r.cfg.Observer.dropped("message that raft refused")
+		}
+	}
+}
+
+// countCopied tells readers how far the learners that are to vote have come. It runs at each tick.
+func (r *Replica) countCopied() {
+	var now segment.Copied
+	if r.ready && len(r.conf.Learners) > 0 {
+		before := r.tail.First - 1
+		r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+			done := max(p.Match, before) - before
+			if p.IsLearner && slices.Contains(r.members.wanted.voters, id) && (now.Total == 0 || done < now.Done) {
+				now = segment.Copied{Done: done, Total: r.log.End().Index - before}
+			}
+		})
+	}
+	if p := &r.members.pace; now != p.copied {
+		p.copied, r.viewStale = now, true
+	}
+}

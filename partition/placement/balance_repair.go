@@ -1,0 +1,255 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// renew plans a new replica beside a damaged one, on the same member: one of a partition at a time, and only from a leader that
+// is whole. The leader verifies each entry that it sends, so the old copy goes only for one that is known to be right.
+func (b *balance) renew() {
+	for _, p := range b.parts {
+		for _, r := range p.Wished() {
+			if !b.o.Nodes.Damaged(r) || len(p.All()) == 1 || b.t.Members[r.Member].State == StateLeaving {
+				continue
+			}
+			if why := b.unrenewable(p, r); why != "" {
+				b.block(p, r.Member, ForDamage, "%s", why)
+				continue
+			}
+			// One that is damaged before it votes would hold up its own move for ever.
+			turn := p.move.Reason == "" && !p.Cancelled && (len(p.Next) == 0 || slices.Contains(p.Incoming(), r))
+			if b.busy = true; turn && (len(p.Next) > 0 || b.free(p, r.Member)) {
+				p.move.Renewed = []record.ReplicaID{r.ID}
+				b.copies(p, r.Member, ForDamage)
+			}
+		}
+	}
+}
+
+// unrenewable says what keeps a damaged replica from being renewed; empty for nothing.
+func (b *balance) unrenewable(p *part, r Replica) string {
+	leader, led := p.On(p.leader)
+	switch {
+	case !slices.ContainsFunc(p.All(), func(o Replica) bool { return !b.o.Nodes.Damaged(o) }):
+		return "all its replicas are damaged"
+	case !led:
+		return "the partition has no leader"
+	case b.o.Nodes.Damaged(leader):
+		return "no whole replica leads the partition"
+	case b.o.Nodes[r.Member].Broken != "":
+		return "the store of its node takes no writes"
+	case !b.fits(p, r.Member):
+		return "its node has no room for a second copy"
+	case b.o.Upgrading && slices.ContainsFunc(p.All(), func(o Replica) bool {
+		return o != r && (b.o.Nodes.Damaged(o) || !slices.Contains(p.inSync, o.Member))
+	}):
+		return "another replica is damaged or behind, and not all nodes can keep two copies yet"
+	}
+	return ""
+}
+
+// cancelStuck ends the balancer's kind of move where a new replica is on a member that will not take it soon. A move that somebody
+// asked for, or that changes the number of replicas, waits for its member.
+func (b *balance) cancelStuck() {
+	for _, p := range b.parts {
+		if p.Cancelled || p.Pin == Pinned || len(p.Next) != len(p.Replicas) || p.leader == 0 || p.move.Reason != "" {
+			continue
+		}
+		if slices.ContainsFunc(p.Incoming(), func(r Replica) bool {
+			n := b.o.Nodes[r.Member]
+			return b.o.Absent[r.Member] >= Steady || n.Reported && (n.Broken != "" || n.FreeBytes < RoomToLead)
+		}) {
+			p.move.Cancel, p.move.Reason = true, ForStuck
+		}
+	}
+}
+
+// evacuate moves the replicas of members that are lost, and then of those that leave.
+func (b *balance) evacuate(mode Mode) {
+	outage := b.outage()
+	for _, reason := range []string{ForRepair, ForLeaving} {
+		for _, p := range b.parts {
+			for _, m := range p.members {
+				leaves := b.t.Members[m].State == StateLeaving
+				switch {
+				case reason == ForLeaving && leaves:
+					b.moveOff(p, m, reason)
+				case reason == ForLeaving || leaves || !b.lost(m):
+				case mode != Balancing:
+					b.block(p, m, reason, "the balancer is not on: millstream cluster balance resume")
+				case outage != "":
+					b.block(p, m, reason, "%s", outage)
+				default:
+					b.moveOff(p, m, reason)
+				}
+			}
+		}
+	}
+}
+
+// outage says why members that are away are not replaced unasked: where many are, they more likely come back together than the rest
+// can hold their replicas.
+func (c *forecast) outage() string {
+	away, members, racks := 0, 0, map[string]bool{}
+	for _, m := range staying(c.t) {
+		is := c.t.Members[m]
+		if is.Away && c.count[m] == 0 {
+			continue
+		}
+		if members++; is.Away {
+			away++
+			racks[is.Rack] = true
+		}
+	}
+	delete(racks, "")
+	switch {
+	case len(racks) > 1:
+		return "nodes of more than one rack are away; millstream cluster remove gives one up"
+	case 3*away > members:
+		return "more than a third of the nodes are away; millstream cluster remove gives one up"
+	}
+	return ""
+}
+
+// moveOff finds a replica another member, whether it is pinned or not.
+func (b *balance) moveOff(p *part, from record.MemberID, reason string) {
+	to, why := b.bestTarget(p, from)
+	switch {
+	case p.Cancelled || p.move.Cancel || len(p.move.Renewed) > 0:
+		b.busy = true
+	case len(p.All()) == 1 && b.t.Members[from].Away:
+		b.block(p, from, reason, "node %d has its only replica; start it, or give the records up: millstream topic recover", from)
+	case p.leader == 0:
+		b.block(p, from, reason, "the partition has no leader")
+	case to == 0:
+		b.block(p, from, reason, "%s", why)
+	default:
+		b.substitute(p, from, to, reason)
+	}
+}
+
+// bestTarget chooses the member that takes a replica from another, or says why there is none.
+func (c *forecast) bestTarget(p *part, from record.MemberID) (best record.MemberID, why string) {
+	why = "no active node is without a replica of it"
+	var most []int
+	for _, m := range c.targets {
+		if p.has(m) {
+			continue
+		}
+		if !c.fits(p, m) {
+			why = "no node has room for it"
+			continue
+		}
+		merits := []int{
+			oneIf(m == c.t.Members[from].Successor), -c.sharing(p, from, m), oneIf(c.roomy(p, from, m)), -p.inTopic[m], -c.count[m],
+		}
+		if slices.Compare(merits, most) > 0 {
+			best, most = m, merits
+		}
+	}
+	return best, why
+}
+
+// has reports whether a member has a replica of the partition, or is to get one.
+func (p *part) has(m record.MemberID) bool {
+	_, has := p.On(m)
+	return has || slices.Contains(p.members, m)
+}
+
+// sharing counts the replicas that would be in the rack of to, if that took the place of from.
+func (c *forecast) sharing(p *part, from, to record.MemberID) int {
+	n := c.t.sharing(to, p.members)
+	if from != to {
+		n -= c.t.sharing(to, []record.MemberID{from})
+	}
+	return n
+}
+
+// fits reports whether a member has room for a copy of the partition.
+func (c *forecast) fits(p *part, m record.MemberID) bool {
+	return c.count[m] < MaxReplicasPerMember && c.o.Nodes[m].FreeBytes-c.coming[m]-p.size >= RoomToLead+p.size/10
+}
+
+// Parts of a volume that are in use.
+const (
+	fullDisk  = 0.80 // above it replicas move off
+	roomyDisk = 0.75 // up to it they move in
+)
+
+// used is the part of a member's volume that is in use with so many bytes more; 0 where that is not known.
+func (c *forecast) used(m record.MemberID, more int64) float64 {
+	n := c.o.Nodes[m]
+	if n.TotalBytes <= 0 {
+		return 0
+	}
+	return float64(n.TotalBytes-n.FreeBytes+c.coming[m]+more) / float64(n.TotalBytes)
+}
+
+// roomy reports whether a move leaves its target with room to spare, or about as full as its source.
+func (c *forecast) roomy(p *part, from, to record.MemberID) bool {
+	return c.used(to, p.size) <= max(roomyDisk, c.used(from, 0)+0.01)
+}
+
+// movable reports whether a replica may move for any reason but need: its partition is whole and at rest, and nobody has pinned it.
+func (c *forecast) movable(p *part, m record.MemberID) bool {
+	switch {
+	case len(p.Next) > 0, p.leader == 0, p.Pin == Pinned, p.Pin == LeaderPinned && m == p.members[0], len(p.move.Renewed) > 0:
+		return false
+	case len(p.Replicas) > 1 && len(p.inSync) < len(p.Replicas), slices.ContainsFunc(p.Replicas, c.o.Nodes.Damaged):
+		return false
+	}
+	_, placed := p.On(m) // and not only planned
+	return placed && !c.o.Resting(p.tp, m)
+}
+
+// takes reports whether a member may get a replica for balance.
+func (c *forecast) takes(p *part, from, to record.MemberID) bool {
+	return !p.has(to) && !c.o.Resting(p.tp, to) && c.fits(p, to) && c.roomy(p, from, to) &&
+		c.sharing(p, from, to) <= c.sharing(p, from, from)
+}
+
+// spreadRacks moves replicas that share a rack to one that has fewer of the partition.
+func (b *balance) spreadRacks() {
+	for _, p := range b.parts {
+		var crowded []record.MemberID
+		for _, m := range p.members {
+			if b.sharing(p, m, m) > 0 && b.movable(p, m) {
+				crowded = append(crowded, m)
+			}
+		}
+		slices.SortStableFunc(crowded, func(x, y record.MemberID) int { return cmp.Compare(b.count[y], b.count[x]) })
+		for _, from := range crowded {
+			if to, _ := b.bestTarget(p, from); to != 0 && b.sharing(p, from, to) < b.sharing(p, from, from) {
+				b.substitute(p, from, to, ForRacks)
+			}
+		}
+	}
+}
+
+// relieveDisks moves the largest replicas off disks that are nearly full.
+func (b *balance) relieveDisks() {
+	for _, from := range present(b.t) {
+		full := func() bool { return b.used(from, -b.going[from]-b.o.Freed[from]) > fullDisk }
+		if !full() {
+			continue
+		}
+		for _, p := range b.largestOn(from) {
+			roomy := slices.DeleteFunc(slices.Clone(b.targets), func(m record.MemberID) bool {
+				return !b.takes(p, from, m) || b.used(m, p.size) > roomyDisk
+			})
+			if p.size > 0 && len(roomy) > 0 && full() {
+				b.substitute(p, from, slices.MinFunc(roomy, func(x, y record.MemberID) int { return cmp.Compare(b.used(x, 0), b.used(y, 0)) }), ForDisk)
+			}
+		}
+	}
+}
+
+// largestOn lists the partitions whose replica on a member is movable, the largest first.
+func (b *balance) largestOn(m record.MemberID) []*part {
+	on := slices.DeleteFunc(slices.Clone(b.parts), func(p *part) bool { return !slices.Contains(p.members, m) || !b.movable(p, m) })
+	slices.SortStableFunc(on, func(x, y *part) int { return cmp.Compare(y.size, x.size) })
+	return on
+}

@@ -1,0 +1,127 @@
+package placement
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Mode says what the balancer does by itself. Whatever it is, members that leave are emptied and damaged replicas renewed. The
+// numbers are stored.
+type Mode uint8
+
+// The modes.
+const (
+	// LeadersOnly is that of a cluster that release 0.2.0 or an earlier one founded: its table does not tell which replicas were
+	// placed by hand.
+	LeadersOnly Mode = iota
+	Balancing
+	Paused
+)
+
+// String returns the mode as the command line shows it.
+func (m Mode) String() string {
+	if m > Paused {
+		return "unknown"
+	}
+	return [...]string{"leaders only", "on", "paused"}[m]
+}
+
+// The defaults and limits of the balancer.
+const (
+	// DefaultMoveRate is how many bytes per second moves may copy from a node, and how many to it.
+	DefaultMoveRate = 32 << 20
+	// DefaultReplaceAfter is how long a node may be away before its replicas are copied to others.
+	DefaultReplaceAfter = 15 * time.Minute
+	// Unlimited is the rate without a limit.
+	Unlimited = -1
+	// Slots is how many replicas are copied from a node at a time, and how many to it.
+	Slots = 2
+	// Steady is how long all nodes must have been sound before replicas and leaders are evened out.
+	Steady = 30 * time.Second
+	// Rest is how long a replica that was moved for balance stays, and does not return to the node that it left.
+	Rest = 10 * time.Minute
+)
+
+// Balancer is the settings of the balancer. A zero rate or duration stands for the default.
+type Balancer struct {
+	Mode         Mode
+	MoveRate     int64
+	ReplaceAfter time.Duration
+}
+
+// Rate is MoveRate or its default.
+func (b Balancer) Rate() int64 { return cmp.Or(b.MoveRate, DefaultMoveRate) }
+
+// Patience is ReplaceAfter or its default.
+func (b Balancer) Patience() time.Duration { return cmp.Or(b.ReplaceAfter, DefaultReplaceAfter) }
+
+// Pin says what somebody has placed by hand. That stays, except to repair, drain or remove. The numbers are stored.
+type Pin uint8
+
+// What may be pinned.
+const (
+	NotPinned Pin = iota
+	LeaderPinned
+	Pinned
+	Unpin // only in a Move
+)
+
+// Why a replica moves.
+const (
+	ForRepair  = "its node is away"
+	ForDamage  = "it is damaged"
+	ForLeaving = "its node leaves"
+	ForRacks   = "to spread over racks"
+	ForDisk    = "its disk is nearly full"
+	ForCount   = "to even out replicas"
+	ForBytes   = "to even out bytes"
+	ForLeaders = "to even out leaders"
+	ForStuck   = "its new node cannot take it"
+)
+
+// Observed is what a plan goes by beside the table.
+type Observed struct {
+	Nodes  Nodes
+	Absent map[record.MemberID]time.Duration // for how long members have been away
+	Steady map[record.MemberID]time.Duration // for how long they have been sound, in one run
+	Freed  map[record.MemberID]int64         // bytes that moves have lately taken away: disks get them back late
+
+	// Leader is who leads a partition, 0 for nobody, and the members whose voters keep up.
+	Leader  func(record.TopicPartition) (record.MemberID, []record.MemberID)
+	Size    func(record.TopicPartition) int64
+	Resting func(record.TopicPartition, record.MemberID) bool
+
+	Upgrading bool // a node does not know the balancer's commands, or runs another build than the others
+	DryRun    bool // plan everything at once, as if the balancer were on and the nodes steady
+}
+
+// Plan is what the balancer wants next.
+type Plan struct {
+	Moves     []Planned
+	Transfers []Transfer // they wait while Waiting is set
+	Blocked   []Blocked
+	Waiting   string // why replicas and leaders are not evened out now
+}
+
+// Planned is a move with its reason.
+type Planned struct {
+	Move
+	Reason string
+	Bytes  int64 // to be copied
+}
+
+// Transfer hands a partition to its preferred leader.
+type Transfer struct {
+	Partition record.TopicPartition
+	To        Replica
+}
+
+// Blocked is a replica that has to move, and cannot.
+type Blocked struct {
+	Partition record.TopicPartition
+	Member    record.MemberID
+	Reason    string // of the move
+	Why       string // it cannot
+}

@@ -1,0 +1,50 @@
+package partition
+
+import (
+	"errors"
+
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state"
+)
+
+// A replica that cannot replay its log knows neither its producers nor its machine. It still knows the index and the term of each
+// entry that it has acknowledged, and that is all that raft needs of a follower. So it goes on as a witness: it votes and stores
+// what is appended, and never leads, serves or applies anything. Without it, one wrong byte on each of two replicas would take the
+// majority from the third, which is whole and the only one that could renew them.
+
+// replayPast goes on behind an entry that the replay could not take, and reports whether it does.
+func (r *Replica) replayPast(err error) bool {
+	if !r.cfg.Witness || !errors.Is(err, fault.CorruptRecord) || len(r.conf.Voters) < 2 {
+		return false
+	}
+	if !r.witness {
+		r.witness, r.damage = true, err
+		r.cfg.Logger.Error("the log of a replica is damaged: it only votes until it is renewed", "partition", r.cfg.Name,
+			"replica", uint64(r.cfg.ID), "err", err)
+	}
+	switch {
+	case r.replay < r.tail.Commit: // raft needs the entries from there on
+		r.log.Skip()
+		r.replay = r.tail.Commit
+	case r.replay <= r.tail.Last:
+		r.log.Restore(r.placeholder(r.replay))
+		r.replay++
+	}
+	return true
+}
+
+// placeholder stands in memory for an entry that cannot be read. It is never stored or sent.
+func (r *Replica) placeholder(index uint64) state.Entry {
+	term, err := r.log.Term(index)
+	must(err == nil, "term of entry %d: %v", index, err)
+	e := state.Entry{
+		Index: index, Term: term, Type: state.EntryControl, Base: r.tail.LogStart, Last: r.tail.LogStart - 1, MaxTimestampMs: -1,
+		Frame: make([]byte, state.FrameRoom),
+	}
+	if before := r.log.Tail(index - 1); len(before) > 0 {
+		prev := before[len(before)-1]
+		e.Base, e.Last, e.AppendTimeMs, e.MaxTimestampMs = prev.Next(), prev.Last, prev.AppendTimeMs, prev.MaxTimestampMs
+	}
+	e.Seal()
+	return e
+}
