@@ -26,13 +26,16 @@ func (s *shell) genCommand() *urfave.Command {
 				return deploy.Kubernetes{
 					Cluster: deployed(c), Namespace: c.String("namespace"), Storage: c.String("storage"),
 					StorageClass: c.String("storage-class"), Memory: c.String("memory"), Secret: c.String("secret"),
+					Secure: c.Bool("secure"), ExternalDomain: c.String("external-domain"),
 				}.Text()
 			}, deployedFlags(
 				text("namespace", "", "`NAME` of the namespace; else the one that kubectl is told"),
 				text("storage", "20Gi", "`SIZE` of each member's volume"),
 				text("storage-class", "", "`NAME` of its class; else the default one"),
 				text("memory", "2Gi", "`SIZE` of each member's memory"),
-				text("secret", "", "`NAME` of a Secret that is there, with the key link.secret; else a new one is printed"))...),
+				text("secret", "", "`NAME` of a Secret that is there, with the key link.secret; else a new one is printed"),
+				&urfave.BoolFlag{Name: "secure", Usage: "require TLS and logins; the Secret has the files of secure init", DisableDefaultText: true},
+				text("external-domain", "", "give each pod a load balancer for Kafka's clients, as its name in `DOMAIN`; needs --secure"))...),
 			s.printing("compose", "print a cluster for Docker Compose", func(c *urfave.Context) (string, error) {
 				return deploy.Compose{Cluster: deployed(c), KafkaClients: c.String("kafka-clients")}.Text()
 			}, deployedFlags(

@@ -19,6 +19,7 @@ var (
 	clusterName = form{`[a-z]([-a-z0-9]{0,38}[a-z0-9])?`, "up to 40 small letters, digits and hyphens, from a letter on, such as millstream"}
 	namespace   = form{`[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?`, "up to 63 small letters, digits and hyphens, such as streaming"}
 	objectName  = form{`[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?`, "the name of an object: small letters, digits, dots and hyphens"}
+	domainName  = form{`([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\.){1,8}[a-z]{2,63}`, "a domain in small letters, such as kafka.example.com"}
 	imageName   = form{`[A-Za-z0-9][-\w./:@]{0,500}`, "the name of an image, such as millstream:1.2.3"}
 	quantity    = form{`[1-9][0-9]{0,5}(Mi|Gi|Ti)`, "a whole number with Mi, Gi or Ti, such as 20Gi"}
 	unitPath    = form{`(/[-\w.+]+)+`, "a whole path of letters, digits and . _ + -"}

@@ -8,11 +8,17 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/goccy/go-yaml"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -55,6 +61,7 @@ type podContainer struct {
 	Mounts []struct {
 		Name string
 		Path string `yaml:"mountPath"`
+		Key  string `yaml:"subPath"`
 	} `yaml:"volumeMounts"`
 	Readiness probe `yaml:"readinessProbe"`
 	Liveness  probe `yaml:"livenessProbe"`
@@ -83,7 +90,10 @@ func pods(t *testing.T, all map[string]object, set object) (out []container) {
 	spec := set.Spec.Template.Spec
 	for i := range set.Spec.Replicas {
 		name := fmt.Sprint(set.Metadata.Name, "-", i)
-		fields := map[string]string{"metadata.name": name, "metadata.namespace": set.Metadata.Namespace}
+		fields := map[string]string{
+			"metadata.name": name, "metadata.namespace": set.Metadata.Namespace,
+			"metadata.labels['topology.kubernetes.io/zone']": fmt.Sprint("zone-", i%3),
+		}
 		c := container{host: name + "." + set.Spec.Service + "." + set.Metadata.Namespace + ".svc", args: spec.Containers[0].Args}
 		var earlier []string
 		for _, v := range spec.Containers[0].Env {
@@ -92,6 +102,10 @@ func pods(t *testing.T, all map[string]object, set object) (out []container) {
 		}
 		c.mounts = map[string]string{}
 		for _, m := range spec.Containers[0].Mounts {
+			if m.Key != "" { // one file of the Secret, in a folder that is mounted before
+				save(t, c.mounts[filepath.Dir(m.Path)], filepath.Base(m.Path), all["Secret/"+set.Metadata.Name+"-security"].StringData[m.Key])
+				continue
+			}
 			dir := t.TempDir()
 			c.mounts[m.Path] = dir
 			if err := os.Mkdir(filepath.Join(dir, "lost+found"), 0o700); err != nil { // as a new volume has
@@ -149,6 +163,70 @@ func TestKubernetesStartsACluster(t *testing.T) {
 		harness.Await(t, patience, func() bool { return passes(c, said.Readiness) }, "%s is ready", c.host)
 	}
 	n.oneCluster(members)
+	for host, want := range map[string]bool{"localhost:8080": true, "log.007.svc:8080": true, members[0].host: true,
+		"evil.example:8080": false} {
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.at(members[0], "0.0.0.0:8080")+"/api/v1/topics", nil)
+		r.Host = host
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil || (answer.StatusCode == http.StatusOK) != want {
+			t.Fatalf("a request for %s: %v, %v", host, answer, err)
+		}
+		_ = answer.Body.Close()
+	}
+}
+
+// Goal: with --secure the pods found a cluster of the files of `secure init`, in which zones are racks, the commands of kubectl exec work,
+// and nobody gets in without a login; clients outside are told the names of --external-domain. Method: as above, with the Secret that the
+// printed comment says to make.
+func TestKubernetesSecure(t *testing.T) {
+	t.Parallel()
+	all, dir := objects(t, "--namespace a --secure --external-domain kafka.example"), filepath.Join(t.TempDir(), "security")
+	millstream(t, "", "secure", "init", dir)
+	secret := object{StringData: map[string]string{}}
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		text, _ := os.ReadFile(filepath.Join(dir, f.Name())) // without it no member starts
+		secret.StringData[f.Name()] = string(text)
+	}
+	all["Secret/millstream-security"] = secret
+	members, published := pods(t, all, all["StatefulSet/millstream"]), map[string]string{}
+	for i, c := range members {
+		published[fmt.Sprintf("millstream-%d.kafka.example:9094", i)] = c.host + ":9094"
+		if service := all[fmt.Sprint("Service/millstream-", i)].Spec; service.Type != "LoadBalancer" {
+			t.Errorf("pod %d has the service %+v", i, service)
+		}
+	}
+	n := newNetwork(t, members, published)
+	for _, c := range members {
+		n.start(c)
+	}
+	at, exec := n.at(members[0], "0.0.0.0:7070"), n.moved(members[0], members[0].mounted(t))
+	harness.Await(t, patience, func() bool {
+		_, _, err := try(t, exec, "", harness.Binary(t), "cluster", "health", "--addr", at)
+		return err == nil
+	}, "a cluster that is well")
+	if listed := succeed(t, exec, "", harness.Binary(t), "cluster", "ls", "--addr", at); !strings.Contains(listed, "zone-2") {
+		t.Errorf("the zones are no racks:\n%s", listed)
+	}
+	if _, _, err := try(t, bare, "", harness.Binary(t), "topic", "ls", "--addr", at, "--tls-ca", filepath.Join(dir, "ca.pem")); err == nil {
+		t.Error("somebody gets in without a login")
+	}
+	trust, err := certs.Client(certs.ClientFiles{CA: filepath.Join(dir, "ca.pem")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	admin := scram.Auth{User: "admin", Pass: strings.TrimSpace(secret.StringData["admin.password"])}.AsSha256Mechanism()
+	outside, err := kgo.NewClient(kgo.SeedBrokers(n.at(members[0], "0.0.0.0:9094")), kgo.DialTLSConfig(trust), kgo.SASL(admin))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer outside.Close()
+	brokers, err := kadm.NewClient(outside).ListBrokers(t.Context())
+	for _, c := range members {
+		if !slices.ContainsFunc(brokers, func(b kadm.BrokerDetail) bool { return fmt.Sprint(b.Host, ":", b.Port) == n.at(c, "0.0.0.0:9094") }) {
+			t.Errorf("a client outside is told %v (%v)", brokers, err)
+		}
+	}
 }
 
 // Goal: a member alone starts, and a later print makes a cluster of it. Method: leave its pod as it is, and add the other two of three.
@@ -191,6 +269,7 @@ func TestKubernetesSchemas(t *testing.T) {
 	validate, dir := outside(t, "kubernetes-validate"), t.TempDir()
 	usual := gen(t, "k8s")
 	succeed(t, nil, "", validate, "--strict", save(t, dir, "usual.yaml", usual),
+		save(t, dir, "secure.yaml", gen(t, "k8s --secure --external-domain kafka.example")),
 		save(t, dir, "odd.yaml", gen(t, "k8s --name no --namespace 1 --image 1 --secret 1.0 --storage-class null --members 1")))
 	wrong := save(t, dir, "wrong.yaml", strings.Replace(usual, "fsGroup:", "fsgroup:", 1))
 	if _, _, err := try(t, nil, "", validate, "--strict", wrong); err == nil {

@@ -34,6 +34,40 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready."
           description: "Its route /readyz says what it waits for."
+      - alert: MillstreamPartitionsOffline
+        expr: max by (job) (millstream_cluster_offline_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions have no leader."
+          description: "millstream cluster health names them."
+      - alert: MillstreamPartitionsUnderReplicated
+        expr: max by (job) (millstream_cluster_under_replicated_partitions) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions have a replica that does not keep up."
+          description: "millstream cluster health names them and their nodes."
+      - alert: MillstreamMovesStuck
+        expr: max by (job) (millstream_cluster_stuck_moves) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} moves of replicas make no progress, or cannot begin."
+          description: "millstream cluster balance status says what blocks each."
+      - alert: MillstreamClusterUnhealthy
+        expr: max by (job) (millstream_cluster_health) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has not been well for half an hour."
+          description: "millstream cluster health says why, and what mends it."
+      - alert: MillstreamDiskHangs
+        expr: millstream_store_stalled_seconds > 10
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has not finished a write for {{ $value | humanizeDuration }}."
+          description: "Look at the disk. Other nodes lead meanwhile, where there are any."
       - alert: MillstreamStoreFenced
         expr: millstream_store_fenced == 1
         labels: {severity: critical}
