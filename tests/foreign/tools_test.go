@@ -19,7 +19,7 @@ import (
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
-// tools is one JVM that runs kafka-acls.sh and kafka-configs.sh. They are those of 3.9.1, the last that the server's jars have.
+// tools is one JVM that runs Kafka's scripts. kafka-acls.sh and kafka-configs.sh are those of 3.9.1, the last that the server's jars have.
 type tools struct {
 	*child
 	address  string
@@ -30,7 +30,7 @@ type tools struct {
 // run returns what a command prints, which has to end with that status and to have all those words.
 func (k *tools) run(status int, command string, says ...string) string {
 	k.t.Helper()
-	words := append(strings.Fields(command), "--bootstrap-server", k.address, "--command-config", k.settings)
+	words := slices.Insert(strings.Fields(command), 1, "--bootstrap-server", k.address, "--command-config", k.settings)
 	ran := len(k.facts("exit"))
 	if _, err := fmt.Fprintln(k.stdin, strings.Join(words, "\t")); err != nil {
 		k.t.Fatal(err)

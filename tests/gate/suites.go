@@ -92,6 +92,10 @@ func simulationSuites(z *sizes) []step {
 			run:  "^Test(Chaos|TransactionsUnderFaults)$",
 			args: []string{first, "-chaos-seeds=" + z.count("CHAOS", 60, 2000), "-transaction-seeds=" + z.count("TXN_CHAOS", 4, 100)},
 		})),
+		suite("sim/balancer", 30, "partition/placement actors/controller", nil,
+			goTest{packages: "./partition/placement", run: "^TestBalancerComesToRest$",
+				args: []string{"-balance-seeds=" + z.count("BALANCE_SEEDS", 300, 5000)}},
+			inFakeTime(goTest{run: "^TestQuietHour$"})),
 		suite("moves", 30, tasks, nil, inFakeTime(goTest{
 			run: "^Test(RandomMoves|HostsComeAndGo)$",
 			args: []string{
@@ -133,11 +137,14 @@ func faultSuites(z *sizes) []step {
 		state    = []string{"Bank", "WordCount", "Sums", "State", "Transformer", "TasksMove", "SQL"}
 		secured  = []string{"Certificate", "Crowd", "Secrets", "HasFinds", "Secured", "Storm"}
 		upgrades = []string{"RollingUpgrade", "UpgradeFromRelease"}
+		runbooks = []string{"OperatorRe"}
 		network  = []string{"root", "ip"}
 	)
+	victims := "-victims=" + z.count("VICTIMS", 1, 5)
 	const real3 = " tests/real tests/harness tests/stateful"
 	return []step{
-		suite("faults/kills", 20, storage+core+real3, nil, real("", names(slices.Concat(clusters, state, secured, upgrades)...))),
+		suite("faults/kills", 20, storage+core+real3, nil,
+			real("", names(slices.Concat(clusters, state, secured, upgrades, []string{"Operator"})...))),
 		suite("faults/cluster", 60, core+node+real3, network, real(names(clusters...), "")),
 		suite("faults/state", 80, tasks+"state/engine/statedb cluster/statements/..."+real3, network, real(names(state...), "")),
 		suite("faults/security", 40, security+real3, nil, real(names(secured...), "")),
@@ -146,6 +153,9 @@ func faultSuites(z *sizes) []step {
 		suite("faults/disk", 50, storage+"tests/fault", diskTools, disk("", names("PowerCut", "KillWhile", "BitFlips"))),
 		suite("upgrade", 50, core+node+"proto/peer/... cluster/worker/... cluster/statements/..."+real3, []string{"commit/" + release2},
 			real(names("UpgradeFromRelease"), "")),
+		suite("operator/runbooks", 150, core+node+"docs/maintenance.md cmd/millstream/cli"+real3, nil, real(names(runbooks...), "", victims)),
+		suite("operator/healing", 480, core+node+real3, slices.Concat(network, []string{"mkfs.ext4", "commit/" + release2}),
+			real(names("Operator"), names(runbooks...), victims)),
 		// The last commit without transactions: its nodes must hold back what they do not know.
 		onlyFull(suite("upgrade/no-transactions", 0, "", []string{"commit/8434e65"}, real(names("RollingUpgrade"), "", "-upgrade-from=8434e65"))),
 	}
@@ -162,6 +172,7 @@ func protocolSuites(z *sizes) []step {
 		transactions = []string{"Transactions", "AbandonedTransactions", "KcatTransactions", "Streams"}
 		connect      = []string{"ApacheKafkaConnect", "KafkaConnectPy", "Consoles", "Envelopes", "Converted", "Transforms"}
 		secured      = []string{"Secured", "KafkaTools"}
+		operations   = []string{"AdminTools", "FalseDataLoss"}
 	)
 	const (
 		own     = " tests/foreign/... tests/kafkaserver"
@@ -174,10 +185,11 @@ func protocolSuites(z *sizes) []step {
 		onlyFull(suite("conformance/franz-go-kills", 0, "", nil, franzGo("^TestFranzGo.*WhileMembersDie$"))),
 		suite("foreign/go", 70, kafkaAPI+own, []string{"modules/tests/foreign/golang"}, goTest{dir: "tests/foreign/golang", packages: "./..."}),
 		suite("foreign/records", 90, kafkaAPI+natsAPI+own+restAPI, clients,
-			foreign("", names(slices.Concat(groups, transactions, connect, secured, []string{"OpenSearch"})...))),
+			foreign("", names(slices.Concat(groups, transactions, connect, secured, operations, []string{"OpenSearch"})...))),
 		suite("foreign/groups", 130, kafkaAPI+own, clients, foreign(names(groups...), "")),
 		suite("foreign/transactions", 80, kafkaAPI+own, clients, foreign(names(transactions...), "")),
 		suite("foreign/secured", 60, kafkaAPI+security+own, clients, foreign(names(secured...), "")),
+		suite("foreign/operations", 70, kafkaAPI+own, slices.Concat(java, []string{"clients/tools/4.4.0"}), foreign(names(operations...), "")),
 		suite("foreign/connect", 60, connectAPI+"cluster/gateway/rest/... tests/connectworker"+own,
 			slices.Concat(clients, connectJVM, []string{"postgres"}), foreign(names(connect...), "")),
 		{name: "fuzz/kafka", takes: 90 * time.Second, folders: []string{"cluster/gateway/kafka"}, run: func(g *gate) error {

@@ -1,6 +1,6 @@
 import java.io.OutputStream;
 
-/** Formats a folder and runs Kafka on it, until standard input closes. Its argument is the file of properties. */
+/** Formats a new folder and runs Kafka on it, until standard input closes. Its argument is the file of properties. */
 public class Server {
     public static void main(String[] args) {
         Thread watch = new Thread(() -> {
@@ -14,7 +14,8 @@ public class Server {
         watch.setDaemon(true);
         watch.start();
         String id = org.apache.kafka.common.Uuid.randomUuid().toString();
-        int status = kafka.tools.StorageTool.execute(new String[] {"format", "--cluster-id", id, "--config", args[0]}, System.out);
+        String[] format = {"format", "--cluster-id", id, "--config", args[0]};
+        int status = new java.io.File("data").exists() ? 0 : kafka.tools.StorageTool.execute(format, System.out);
         if (status != 0) {
             System.exit(status);
         }

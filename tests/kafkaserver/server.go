@@ -80,6 +80,7 @@ type Server struct {
 
 	dir  string
 	java *Java // nil where it is somebody else's
+	run  func() (*Java, error)
 }
 
 // Start returns the address of a Kafka that ends with the test. It skips the test, with the reason, where none can be had.
@@ -187,8 +188,19 @@ func (s *Server) launch(jars string, o Options) error {
 	s.Address = addresses[0]
 	settings := fmt.Appendf(nil, properties, addresses[0], addresses[1])
 	settings = append(settings, strings.Join(o.Properties, "\n")...)
-	s.java, err = StartJava(s.dir, "Server", launcher, settings, jars, o)
+	s.run = func() (*Java, error) { return StartJava(s.dir, "Server", launcher, settings, jars, o) }
+	s.java, err = s.run()
 	return err
+}
+
+// Restart kills a Kafka that Launch has started, starts it on its folder again, and waits until it serves. That takes
+// broker.session.timeout.ms at least.
+func (s *Server) Restart() (err error) {
+	s.java.Kill()
+	if s.java, err = s.run(); err != nil {
+		return err
+	}
+	return s.await()
 }
 
 // await waits until the broker names coordinators of groups and of transactions. Their topics are made when somebody first asks,

@@ -5,6 +5,7 @@ package real
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -185,4 +186,22 @@ func TestReadingFindsFaults(t *testing.T) {
 	if faults := r.missing(&acked); len(faults) != 1 {
 		t.Fatalf("a record that was read again: %v", faults)
 	}
+}
+
+// awaitCommits waits until the group has committed n more records of every partition.
+func (r *reading) awaitCommits(t *testing.T, n int64) {
+	t.Helper()
+	r.mu.Lock()
+	before := maps.Clone(r.committed)
+	r.mu.Unlock()
+	harness.Await(t, limit, func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for p := range int32(partitions) {
+			if r.committed[p] < before[p]+n {
+				return false
+			}
+		}
+		return true
+	}, "the group to commit more of every partition")
 }

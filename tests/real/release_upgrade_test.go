@@ -3,18 +3,13 @@
 package real
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -23,9 +18,6 @@ import (
 
 // release is the commit of 0.2.0, the first release with clusters.
 const release = "4b05a995"
-
-// saleKeys is how many keys the sales are spread over.
-const saleKeys = 10
 
 // Goal: a cluster of 0.2.0 becomes one of this build node by node, and a node can go back. Meanwhile producers, a group,
 // transactions, two SQL aggregates and a connector go on, and nothing is lost or counted twice. Method: the two real binaries under
@@ -38,7 +30,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	defer stopLoad()
 	leave := u.group.consume(t, u.Brokers(), "readers")
 	defer leave()
-	stopSales := u.sell()
+	stopSales := u.sales.sell()
 	defer stopSales()
 	u.awaitProgress()
 	for _, step := range []struct {
@@ -58,7 +50,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	if faults := append(check(t, u.Brokers(), &u.acked), u.group.missing(&u.acked)...); len(faults) > 0 {
 		t.Errorf("%d faults, the first ones %v", len(faults), faults[:min(5, len(faults))])
 	}
-	sales := u.committedSales()
+	sales := u.sales.committed()
 	harness.Await(t, limit, func() bool { return slices.Equal(u.totals(0), totalsOf(sales)) }, "the table %q", totalsOf(sales))
 	harness.Await(t, limit, func() bool { return slices.Equal(u.copied(), sales) }, "each of %d sales once in the sink's files", len(sales))
 	harness.Await(t, limit, func() bool {
@@ -79,13 +71,11 @@ func TestUpgradeFromRelease(t *testing.T) {
 type releaseUpgrade struct {
 	*upgrade
 	files string
-
-	sold   atomic.Int64 // how many transactions were committed
-	ending map[int]bool // by sale: committed or aborted; absent where the producer did not learn which
+	sales *seller
 }
 
 func startReleaseUpgrade(t *testing.T, build string) *releaseUpgrade {
-	u := &releaseUpgrade{files: t.TempDir(), ending: map[int]bool{}}
+	u := &releaseUpgrade{files: t.TempDir()}
 	u.upgrade = &upgrade{Cluster: harness.NewCluster(t), t: t, builds: [3]string{build, build, build}, group: newReading()}
 	u.Program = func(i int, dir string) *exec.Cmd {
 		return exec.Command(u.builds[i], "server", "--data", dir, "--join", strings.Join(u.Link[:], ","), "--link-listen", u.Link[i],
@@ -93,6 +83,7 @@ func startReleaseUpgrade(t *testing.T, build string) *releaseUpgrade {
 			"--connect-files", u.files)
 	}
 	u.Found()
+	u.sales = newSeller(t, u.Brokers)
 	t.Cleanup(u.showLogs)
 	createWith(t, u.Brokers(), 3)
 	user := sqlUser{u.Servers[0], t}
@@ -107,45 +98,11 @@ func startReleaseUpgrade(t *testing.T, build string) *releaseUpgrade {
 	return u
 }
 
-func sale(n int) string { return fmt.Sprintf(`{"k":%d,"n":%d}`, n%saleKeys, n) }
-
-// sell writes each sale in a transaction of its own, and aborts every seventh. The last one is committed.
-func (u *releaseUpgrade) sell() (stop func()) {
-	var stopping atomic.Bool
-	var running sync.WaitGroup
-	newProducer := func() *kgo.Client {
-		return connect(u.t, u.Brokers(), kgo.TransactionalID("sales"), kgo.DefaultProduceTopic("sales"), kgo.ProducerLinger(0),
-			kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	}
-	running.Go(func() {
-		c := newProducer()
-		defer func() { c.Close() }()
-		for n := 0; (!stopping.Load() || !u.ending[n-1]) && !u.t.Failed(); n++ {
-			ctx, cancel := context.WithTimeout(u.t.Context(), limit)
-			commit := n%7 != 0
-			err := errors.Join(c.BeginTransaction(), c.ProduceSync(ctx, kgo.StringRecord(sale(n))).FirstErr())
-			if err == nil {
-				err = c.EndTransaction(ctx, kgo.TransactionEndTry(commit))
-			}
-			cancel()
-			if err != nil { // as an application would: the next producer of the id ends what is open
-				u.t.Logf("sale %d: %v", n, err)
-				c.Close()
-				c = newProducer()
-			} else if u.ending[n] = commit; commit {
-				u.sold.Add(1)
-			}
-			<-time.After(5 * time.Millisecond) // the pace of the load
-		}
-	})
-	return func() { stopping.Store(true); running.Wait() }
-}
-
 // awaitProgress waits until more sales are committed, the sink has them, and every node tells a table that has counted them.
 func (u *releaseUpgrade) awaitProgress() {
 	u.t.Helper()
 	u.awaitLog()
-	want := u.sold.Load() + 20
+	want := u.sales.sold.Load() + 20
 	harness.Await(u.t, limit, func() bool { return int64(len(u.copied())) >= want }, "%d sales in the sink's files", want)
 	for i := range u.Servers {
 		harness.Await(u.t, limit, func() bool {
@@ -175,56 +132,4 @@ func (u *releaseUpgrade) copied() (lines []string) {
 	}
 	slices.Sort(lines)
 	return lines
-}
-
-// committedSales reads the topic as a read_committed consumer, compares it with what the producer was told, and returns it sorted.
-func (u *releaseUpgrade) committedSales() (sales []string) {
-	u.t.Helper()
-	ctx, cancel := context.WithTimeout(u.t.Context(), limit)
-	defer cancel()
-	c := connect(u.t, u.Brokers(), kgo.ConsumeTopics("sales"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	defer c.Close()
-	seen := map[int]bool{}
-	// After a quiet second nothing more comes: the producer has ended, and its last transaction is committed.
-	for missing, quiet := u.sold.Load(), false; missing > 0 || !quiet; {
-		if ctx.Err() != nil {
-			u.t.Fatalf("%d committed sales are lost", missing)
-		}
-		poll, cancel := context.WithTimeout(ctx, time.Second)
-		records := c.PollFetches(poll).Records()
-		cancel()
-		quiet = len(records) == 0
-		for _, r := range records {
-			_, n := readSale(string(r.Value))
-			committed, known := u.ending[n]
-			if seen[n] || known && !committed {
-				u.t.Fatalf("sale %d is there twice, or was aborted", n)
-			}
-			if committed {
-				missing--
-			}
-			seen[n], sales = true, append(sales, string(r.Value))
-		}
-	}
-	slices.Sort(sales)
-	return sales
-}
-
-func readSale(text string) (k, n int) {
-	_, _ = fmt.Sscanf(text, `{"k":%d,"n":%d}`, &k, &n) // any other text is sale 0, which was aborted
-	return k, n
-}
-
-// totalsOf is the batch computation of the table.
-func totalsOf(sales []string) (rows []string) {
-	var count, sum [saleKeys]int
-	for _, text := range sales {
-		k, n := readSale(text)
-		count[k], sum[k] = count[k]+1, sum[k]+n
-	}
-	for k := range saleKeys {
-		rows = append(rows, fmt.Sprintf(`{"k":%d,"count":%d,"sum":%d}`, k, count[k], sum[k]))
-	}
-	slices.Sort(rows)
-	return rows
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -127,20 +126,8 @@ func (u *upgrade) awaitTraffic() {
 // awaitLog waits until more is written to every partition, and the group has read and committed it.
 func (u *upgrade) awaitLog() {
 	u.t.Helper()
-	u.group.mu.Lock()
-	before := maps.Clone(u.group.committed)
-	u.group.mu.Unlock()
 	u.acked.awaitAll(u.t, 100)
-	harness.Await(u.t, limit, func() bool {
-		u.group.mu.Lock()
-		defer u.group.mu.Unlock()
-		for p := range int32(partitions) {
-			if u.group.committed[p] < before[p]+100 {
-				return false
-			}
-		}
-		return true
-	}, "the group to commit more of every partition")
+	u.group.awaitCommits(u.t, 100)
 }
 
 // earlierBuild is what refusals say of a build without transactions.
