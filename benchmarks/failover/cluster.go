@@ -17,7 +17,7 @@ import (
 )
 
 // patience is how long the cluster may take for anything.
-const patience = time.Minute
+const patience = 2 * time.Minute
 
 // trio is three members, each a process on its ports and its directory for good.
 type trio struct {

@@ -5,7 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
@@ -15,8 +15,12 @@ import (
 
 type settings struct {
 	measure.Settings
-	rounds int           // of each client and blow; a part of them where a blow is slow
-	idle   time.Duration // how long the members are left alone
+	rounds    int           // of each client and blow; a part of them where a blow is slow
+	idle      time.Duration // how long the members are left alone
+	rest      time.Duration // between two rounds
+	megabytes int           // that a follower has to catch up with
+	python    string        // a folder of Python packages with confluent-kafka; empty leaves librdkafka out
+	only      string        // the name of a blow; empty for everything
 
 	binary string
 }
@@ -24,8 +28,12 @@ type settings struct {
 func main() {
 	var c settings
 	c.Register(flag.CommandLine)
-	flag.IntVar(&c.rounds, "rounds", 50, "how often each client loses its leader in each way; a fifth as often to a freeze")
+	flag.IntVar(&c.rounds, "rounds", 20, "how often each client loses its leader in each way; a fifth as often to a freeze")
 	flag.DurationVar(&c.idle, "idle", 30*time.Second, "how long the members are left alone")
+	flag.DurationVar(&c.rest, "rest", 11*time.Second, "time before each round: franz-go asks for metadata at most every 5 s, and twice")
+	flag.StringVar(&c.only, "only", "", "measure the pauses of one `blow` only, such as killed")
+	flag.IntVar(&c.megabytes, "megabytes", 1000, "how far a follower is behind; half as much is moved")
+	flag.StringVar(&c.python, "librdkafka", "", "`folder` of Python packages with confluent-kafka, such as $FOREIGN_CLIENTS/python")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
 
@@ -36,7 +44,7 @@ func run(c settings, w io.Writer) error {
 	}
 	defer restore()
 	if c.Quick {
-		c.rounds, c.idle = 1, 100*time.Millisecond
+		c.rounds, c.idle, c.rest, c.megabytes = 1, 100*time.Millisecond, 0, 10
 	}
 	dir, remove, err := server.Scratch(c.Dir, &c.binary)
 	if err != nil {
@@ -58,6 +66,10 @@ func run(c settings, w io.Writer) error {
 	out.Bar("p99_ms", "killed/millstream", "≤ 1500")
 	out.Bar("p50_ms", "frozen/millstream", "≤ 2500")
 	out.Bar("p50_ms", "handed on/millstream", "≤ 50")
+	out.Bar("most_ms", "stopped/franz-go", "≤ 1000")
+	out.Bar("p90_ms", "killed/franz-go", "≤ 1500")
+	out.Bar("mb_per_s", catchUpName, "≥ 150")
+	out.Ratio("p99_ms", movingName, restName, "≤ 1.5")
 	return nil
 }
 
@@ -77,39 +89,49 @@ func (c settings) measure(ctx context.Context, out *measure.Results, t *trio) er
 	if err := kafka.Create(ctx, 1, topic); err != nil {
 		return err
 	}
-	doors := []struct {
-		name string
-		load.Door
-	}{{"millstream", load.GRPC{Address: strings.Join(t.grpc, ",")}}, {"franz-go", kafka}}
 	for _, b := range blows {
-		doors, rounds := doors, c.rounds
-		if b.name == "frozen" { // franz-go waits for many seconds
-			if rounds = (rounds + 4) / 5; c.Quick {
-				doors = doors[:1]
-			}
+		if b.name == c.only {
+			return c.pauses(ctx, out, t, b)
 		}
-		took := make([][]time.Duration, len(doors))
-		clients := make([]load.Writer, len(doors)) // they stay: a new one pauses for longer
-		for i, d := range doors {
-			to, err := d.Writer(ctx, topic)
-			if err != nil {
-				return err
-			}
-			defer to.Close()
-			clients[i] = to
+	}
+	for _, b := range blows {
+		if err := c.pauses(ctx, out, t, b); err != nil {
+			return err
 		}
-		for n := range rounds {
-			for i, d := range doors {
-				stood, err := t.round(ctx, b, clients[i])
-				if err != nil {
-					return fmt.Errorf("%s, leader %s, round %d: %w", d.name, b.name, n, err)
-				}
-				took[i] = append(took[i], stood)
-			}
+	}
+	return c.copies(ctx, out, t)
+}
+
+// pauses measures how long each client stands still at one kind of blow.
+func (c settings) pauses(ctx context.Context, out *measure.Results, t *trio, b blow) error {
+	rounds, frozen := c.rounds, b.name == "frozen"
+	if frozen {
+		rounds = (rounds + 4) / 5
+	}
+	subjects := slices.DeleteFunc(c.subjects(t), func(s subject) bool { return !frozen && s.tuned || frozen && s.slow && c.Quick })
+	clients, took := make([]writer, len(subjects)), make([][]time.Duration, len(subjects))
+	for i, s := range subjects {
+		to, err := s.connect(ctx) // it stays: a new one pauses for longer
+		if err != nil {
+			return err
 		}
-		for i, d := range doors {
-			out.Add(b.name+"/"+d.name, 0, figures(took[i]))
+		defer to.Close()
+		if clients[i] = to; to.Put(ctx, make([]byte, 100)) != nil {
+			return fmt.Errorf("%s cannot write", s.name)
 		}
+	}
+	for n := range rounds {
+		<-time.After(c.rest)
+		stood, err := t.round(ctx, b, clients)
+		if err != nil {
+			return fmt.Errorf("leader %s, round %d: %w", b.name, n, err)
+		}
+		for i := range stood {
+			took[i] = append(took[i], stood[i])
+		}
+	}
+	for i, s := range subjects {
+		out.Add(b.name+"/"+s.name, 0, figures(took[i]))
 	}
 	return nil
 }

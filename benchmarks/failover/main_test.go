@@ -35,7 +35,8 @@ func TestQuick(t *testing.T) {
 	}
 	for _, want := range []string{
 		"# cpu_percent of idle, 17 partitions = ", "# p50_ms of killed/millstream = ", "# p50_ms of handed on/millstream = ",
-		`"subject":"frozen/millstream"`, `"subject":"killed/franz-go"`,
+		`"subject":"frozen/millstream"`, `"subject":"killed/franz-go"`, `"subject":"frozen/franz-go, short timeouts"`,
+		"# most_ms of stopped/franz-go = ", "# mb_per_s of a follower catches up = ", "# ratio p99_ms writer, during a move",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, &out)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/cluster/client/remote"
-	"github.com/millstream-io/millstream/cmd/millstream/load"
 )
 
 const topic = "failover"
@@ -26,6 +25,9 @@ var blows = []blow{
 	{"killed", func(_ context.Context, t *trio, i int) (func() error, error) {
 		t.members[i].Kill()
 		return func() error { return t.start(i) }, nil
+	}},
+	{"stopped", func(_ context.Context, t *trio, i int) (func() error, error) {
+		return func() error { return t.start(i) }, t.members[i].Stop()
 	}},
 	{"frozen", func(_ context.Context, t *trio, i int) (func() error, error) {
 		pid := t.members[i].Pid()
@@ -43,14 +45,14 @@ var blows = []blow{
 
 // writing has one record after the other written, and watches the time between answers.
 type writing struct {
-	to      load.Writer
+	to      writer
 	answers atomic.Int64
 	longest atomic.Int64 // ns between two answers
 	stop    context.CancelFunc
 	done    chan struct{}
 }
 
-func write(ctx context.Context, to load.Writer) *writing {
+func write(ctx context.Context, to writer) *writing {
 	w := &writing{to: to, done: make(chan struct{})}
 	ctx, w.stop = context.WithCancel(ctx)
 	go func() {
@@ -90,25 +92,32 @@ func (w *writing) close() {
 // after is how long writers must stand still before it counts: that much passes between a blow and the look at its effect.
 const after = 300 * time.Millisecond
 
-// round lets a blow fall on the leader while a client writes, and returns how long that stood still.
-func (t *trio) round(ctx context.Context, b blow, to load.Writer) (stood time.Duration, err error) {
+// round lets a blow fall on the leader while clients write, and returns how long each stood still.
+func (t *trio) round(ctx context.Context, b blow, clients []writer) (stood []time.Duration, err error) {
 	at, err := t.leader(ctx, topic)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	w := write(ctx, to)
-	defer w.close()
-	if err := w.more(50); err != nil {
-		return 0, err
+	all := make([]*writing, len(clients))
+	for i, to := range clients {
+		all[i] = write(ctx, to)
+		defer all[i].close()
+		if err := all[i].more(50); err != nil {
+			return nil, err
+		}
 	}
-	w.longest.Store(0)
+	for _, w := range all {
+		w.longest.Store(0)
+	}
 	mend, err := b.hit(ctx, t, at)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	<-time.After(after) // what was acknowledged before is on its way
-	err = w.more(50)
-	stood = time.Duration(w.longest.Load())
+	for _, w := range all {
+		err = errors.Join(err, w.more(50))
+		stood = append(stood, time.Duration(w.longest.Load()))
+	}
 	return stood, errors.Join(err, mend())
 }
 
@@ -125,7 +134,7 @@ func (t *trio) idle(long time.Duration) (map[string]float64, error) {
 func figures(took []time.Duration) map[string]float64 {
 	f := map[string]float64{"rounds": float64(len(took))}
 	measure.Latencies(f, took)
-	f["most_ms"] = measure.Quantile(took, 1)
+	f["p90_ms"], f["most_ms"] = measure.Quantile(took, 0.9), measure.Quantile(took, 1)
 	delete(f, "p999_ms")
 	return f
 }

@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/benchmarks/measure"
+	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/cluster/client/remote"
+	"github.com/millstream-io/millstream/cmd/millstream/load"
+)
+
+// The names of what is measured about copies.
+const (
+	catchUpName = "a follower catches up"
+	restName    = "writer, no move"
+	movingName  = "writer, during a move"
+)
+
+// copies measures how fast a follower catches up, and what a move at the default rate costs a writer.
+func (c settings) copies(ctx context.Context, out *measure.Results, t *trio) error {
+	cl, err := remote.Dial(ctx, strings.Join(t.grpc, ","))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	if _, err := cl.CreateTopic(ctx, client.NewTopic{Name: "behind", Partitions: 1}); err != nil {
+		return err
+	}
+	leader, err := t.leader(ctx, "behind")
+	if err != nil {
+		return err
+	}
+	follower := (leader + 1) % len(t.members)
+	if err := errors.Join(t.members[follower].Stop(), t.fill(ctx, "behind", c.megabytes)); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := t.start(follower); err != nil {
+		return err
+	}
+	if _, err := t.leader(ctx, "behind"); err != nil {
+		return err
+	}
+	out.Add(catchUpName, 0, map[string]float64{"mb_per_s": float64(c.megabytes) / time.Since(began).Seconds()})
+	return c.move(ctx, out, t, cl)
+}
+
+// move gives a topic of one replica two more, and has a writer of another topic go on before and meanwhile.
+func (c settings) move(ctx context.Context, out *measure.Results, t *trio, cl *client.Client) error {
+	if _, err := cl.CreateTopic(ctx, client.NewTopic{Name: "moves", Partitions: 1, Replicas: 1}); err != nil {
+		return err
+	}
+	if err := t.fill(ctx, "moves", c.megabytes/2); err != nil {
+		return err
+	}
+	to, err := load.Kafka{Brokers: t.kafka}.Writer(ctx, topic)
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	latencies := func(name string, while func() error) error {
+		var took []time.Duration
+		var writing sync.WaitGroup
+		ctx, stop := context.WithCancel(ctx)
+		writing.Go(func() {
+			for ; ctx.Err() == nil; <-time.After(time.Millisecond) {
+				if began := time.Now(); to.Put(ctx, make([]byte, 100)) == nil {
+					took = append(took, time.Since(began))
+				}
+			}
+		})
+		err := while()
+		stop()
+		writing.Wait()
+		out.Add(name, 0, figures(took))
+		return err
+	}
+	<-time.After(c.idle / 3) // for the disk to finish with what was filled in
+	if err := latencies(restName, func() error { <-time.After(c.idle); return nil }); err != nil {
+		return err
+	}
+	return latencies(movingName, func() error {
+		if err := cl.SetReplicas(ctx, "moves", 3); err != nil {
+			return err
+		}
+		_, err := t.leader(ctx, "moves")
+		return err
+	})
+}
+
+// fill writes so many MB to a topic.
+func (t *trio) fill(ctx context.Context, topic string, megabytes int) error {
+	to, err := load.Kafka{Brokers: t.kafka, Options: []kgo.Opt{kgo.MaxBufferedRecords(5000)}}.Writer(ctx, topic)
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	failed := make(chan error, 1)
+	value := make([]byte, 1000)
+	for range megabytes * 1000 {
+		to.Send(ctx, value, func(err error) {
+			if err != nil && len(failed) == 0 { // one goroutine runs these
+				failed <- err
+			}
+		})
+	}
+	if err := to.Put(ctx, value); err != nil || len(failed) == 0 {
+		return err
+	}
+	return <-failed
+}
