@@ -11,7 +11,7 @@
 // with a subject delete marker to that. The word erasure adds erased records, and a topic that keeps two records of a key.
 // With the word access there are users, rules and quotas. With the word schemas the registry has some of each language.
 // With the word sql there are declarations and persistent queries that have state. With the word connect a source and a sink
-// have copied a file.
+// have copied a file. With the word operations the node was recovered from a cluster of three, and its balancer has settings.
 //
 // A release gets all of that at once: with the word node on one node, and with the word cluster on three.
 package main

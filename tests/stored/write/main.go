@@ -26,6 +26,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 var features = map[string]string{
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
+	"operations": "linked operations",
 }
 
 // contents is the set of features of one archive.
@@ -57,6 +58,11 @@ func write(name string, what contents) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
+	if what.has("operations") {
+		if err := survive(ctx, dir); err != nil {
+			return err
+		}
+	}
 	nodes, err := stored.StartNodes(ctx, what.config(dir, files), what.has("three"))
 	if err != nil {
 		return err
@@ -122,6 +128,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 			err = define(ctx, m)
 		case "connect":
 			err = copyLines(ctx, m, files, &w)
+		case "operations":
+			err = steer(ctx, m)
 		}
 	}
 	return w, err
