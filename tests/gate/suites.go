@@ -137,7 +137,6 @@ func faultSuites(z *sizes) []step {
 		state    = []string{"Bank", "WordCount", "Sums", "State", "Transformer", "TasksMove", "SQL"}
 		secured  = []string{"Certificate", "Crowd", "Secrets", "HasFinds", "Secured", "Storm"}
 		upgrades = []string{"RollingUpgrade", "UpgradeFromRelease"}
-		runbooks = []string{"OperatorRe"}
 		network  = []string{"root", "ip"}
 	)
 	victims := "-victims=" + z.count("VICTIMS", 1, 5)
@@ -153,9 +152,10 @@ func faultSuites(z *sizes) []step {
 		suite("faults/disk", 50, storage+"tests/fault", diskTools, disk("", names("PowerCut", "KillWhile", "BitFlips"))),
 		suite("upgrade", 50, core+node+"proto/peer/... cluster/worker/... cluster/statements/..."+real3, []string{"commit/" + release2},
 			real(names("UpgradeFromRelease"), "")),
-		suite("operator/runbooks", 150, core+node+"docs/maintenance.md cmd/millstream/cli"+real3, nil, real(names(runbooks...), "", victims)),
-		suite("operator/healing", 480, core+node+real3, slices.Concat(network, []string{"mkfs.ext4", "commit/" + release2}),
-			real(names("Operator"), names(runbooks...), victims)),
+		suite("operator/runbooks", 150, core+node+"cmd/millstream/cli"+real3, nil, real(names("OperatorRe"), "", victims)),
+		suite("operator/healing", 230, core+node+real3, append(network, "mkfs.ext4"), real(names("OperatorSees"), "", victims)),
+		suite("operator/growing", 170, core+node+real3, nil, real(names("OperatorGrows"), "", victims)),
+		suite("operator/upgrade", 130, core+node+real3, []string{"commit/" + release2}, real(names("OperatorUpgrades"), "", victims)),
 		// The last commit without transactions: its nodes must hold back what they do not know.
 		onlyFull(suite("upgrade/no-transactions", 0, "", []string{"commit/8434e65"}, real(names("RollingUpgrade"), "", "-upgrade-from=8434e65"))),
 	}
