@@ -131,11 +131,12 @@ var rpcTable = []rpcRow{
 	{method: "Members/DescribeState", needs: "describe cluster"},
 	{method: "Members/AlterReplicas", request: `{"topics":[{"topic":"t@","replicas":1}]}`, needs: "alter cluster"},
 	{method: "Members/ReplaceMember", request: `{"old":"9"}`, needs: "alter cluster", fails: fault.InvalidReplicaAssignment},
-	{method: "Members/ChangeMember", request: `{"memberId":"1","state":"active"}`, needs: "alter cluster"},
-	{method: "Members/DescribeBalancer", needs: "describe cluster"},
-	{method: "Members/AlterBalancer", request: `{"mode":"on"}`, needs: "alter cluster", fails: fault.InvalidRequest},
-	{method: "Members/RecoverPartition", request: `{"topic":"t@"}`, needs: "alter cluster, delete topic t@", fails: fault.InvalidRequest},
 	{method: "Members/TransferLeader", request: `{"topic":"t@","to":"9"}`, needs: "alter cluster", fails: fault.InvalidReplicaAssignment},
+
+	{method: "Operations/ChangeMember", request: `{"memberId":"1","state":"active"}`, needs: "alter cluster"},
+	{method: "Operations/DescribeBalancer", needs: "describe cluster"},
+	{method: "Operations/AlterBalancer", request: `{"mode":"on"}`, needs: "alter cluster", fails: fault.InvalidRequest},
+	{method: "Operations/RecoverPartition", request: `{"topic":"t@"}`, needs: "alter cluster, delete topic t@", fails: fault.InvalidRequest},
 
 	{method: "Apps/ListApps", needs: "describe topic a@-", lists: true},
 	{method: "Apps/DescribeApp", request: `{"name":"a@"}`, needs: "describe topic a@-"},

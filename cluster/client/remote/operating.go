@@ -13,7 +13,7 @@ var _ client.OperatingTransport = (*transport)(nil)
 
 // ChangeMember implements client.OperatingTransport.
 func (t *transport) ChangeMember(ctx context.Context, c client.MemberChange) (client.MemberPlan, error) {
-	a, err := t.members.ChangeMember(t.with(ctx), &apiv1.ChangeMemberRequest{
+	a, err := t.operations.ChangeMember(t.with(ctx), &apiv1.ChangeMemberRequest{
 		MemberId: uint64(c.Member), State: c.State, Successor: uint64(c.Successor), Replace: c.Replace, DryRun: c.DryRun,
 	})
 	if err != nil {
@@ -34,7 +34,7 @@ func replicaMove(m *apiv1.ReplicaMove) client.ReplicaMove {
 
 // Balancer implements client.OperatingTransport.
 func (t *transport) Balancer(ctx context.Context) (client.BalancerStatus, error) {
-	a, err := t.members.DescribeBalancer(t.with(ctx), &apiv1.DescribeBalancerRequest{})
+	a, err := t.operations.DescribeBalancer(t.with(ctx), &apiv1.DescribeBalancerRequest{})
 	if err != nil {
 		return client.BalancerStatus{}, t.refusal(ctx, err)
 	}
@@ -48,7 +48,7 @@ func (t *transport) Balancer(ctx context.Context) (client.BalancerStatus, error)
 
 // AlterBalancer implements client.OperatingTransport.
 func (t *transport) AlterBalancer(ctx context.Context, c client.BalancerChange) error {
-	_, err := t.members.AlterBalancer(t.with(ctx), &apiv1.AlterBalancerRequest{
+	_, err := t.operations.AlterBalancer(t.with(ctx), &apiv1.AlterBalancerRequest{
 		Mode: c.Mode, MoveRate: c.MoveRate, ReplaceAfterMs: c.ReplaceAfter.Milliseconds(), Unpin: c.Unpin,
 	})
 	return t.refusal(ctx, err)
@@ -56,7 +56,7 @@ func (t *transport) AlterBalancer(ctx context.Context, c client.BalancerChange) 
 
 // RecoverPartition implements client.OperatingTransport.
 func (t *transport) RecoverPartition(ctx context.Context, p client.TopicPartition, execute bool) (client.RecoveredPartition, error) {
-	a, err := t.members.RecoverPartition(t.with(ctx), &apiv1.RecoverPartitionRequest{
+	a, err := t.operations.RecoverPartition(t.with(ctx), &apiv1.RecoverPartitionRequest{
 		Topic: p.Topic, Partition: int32(p.Partition), Execute: execute,
 	})
 	if err != nil {

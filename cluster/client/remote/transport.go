@@ -23,18 +23,19 @@ import (
 
 // transport is a client.Transport over one gRPC connection.
 type transport struct {
-	addr     string
-	o        options
-	conn     *grpc.ClientConn
-	records  apiv1.RecordsClient
-	topics   apiv1.TopicsClient
-	groups   apiv1.GroupsClient
-	consumer apiv1.ConsumerClient
-	apps     apiv1.AppsClient
-	members  apiv1.MembersClient
-	txns     apiv1.TransactionsClient
-	queues   apiv1.QueueClient
-	access   apiv1.AccessClient
+	addr       string
+	o          options
+	conn       *grpc.ClientConn
+	records    apiv1.RecordsClient
+	topics     apiv1.TopicsClient
+	groups     apiv1.GroupsClient
+	consumer   apiv1.ConsumerClient
+	apps       apiv1.AppsClient
+	members    apiv1.MembersClient
+	operations apiv1.OperationsClient
+	txns       apiv1.TransactionsClient
+	queues     apiv1.QueueClient
+	access     apiv1.AccessClient
 
 	failure atomic.Pointer[error] // the last of a handshake
 

@@ -11,8 +11,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// ChangeMember implements apiv1.MembersServer.
-func (s *members) ChangeMember(ctx context.Context, r *apiv1.ChangeMemberRequest) (*apiv1.ChangeMemberResponse, error) {
+// operations serves apiv1.Operations.
+type operations struct {
+	apiv1.UnsafeOperationsServer
+	d *door
+}
+
+// ChangeMember implements apiv1.OperationsServer.
+func (s *operations) ChangeMember(ctx context.Context, r *apiv1.ChangeMemberRequest) (*apiv1.ChangeMemberResponse, error) {
 	state, err := broker.StateNamed(r.State)
 	if err != nil {
 		return nil, err
@@ -37,8 +43,8 @@ func moves(all []broker.Move) (out []*apiv1.ReplicaMove) {
 	return out
 }
 
-// DescribeBalancer implements apiv1.MembersServer.
-func (s *members) DescribeBalancer(ctx context.Context, _ *apiv1.DescribeBalancerRequest) (*apiv1.DescribeBalancerResponse, error) {
+// DescribeBalancer implements apiv1.OperationsServer.
+func (s *operations) DescribeBalancer(ctx context.Context, _ *apiv1.DescribeBalancerRequest) (*apiv1.DescribeBalancerResponse, error) {
 	a, err := answerOf(ctx, func(done func(broker.BalancerStatus)) { s.d.port.DescribeBalancer(whoOf(ctx), s.d.by(ctx), done) })
 	if err := cmp.Or(err, a.Err); err != nil {
 		return nil, err
@@ -50,8 +56,8 @@ func (s *members) DescribeBalancer(ctx context.Context, _ *apiv1.DescribeBalance
 	}, nil
 }
 
-// AlterBalancer implements apiv1.MembersServer.
-func (s *members) AlterBalancer(ctx context.Context, r *apiv1.AlterBalancerRequest) (*apiv1.AlterBalancerResponse, error) {
+// AlterBalancer implements apiv1.OperationsServer.
+func (s *operations) AlterBalancer(ctx context.Context, r *apiv1.AlterBalancerRequest) (*apiv1.AlterBalancerResponse, error) {
 	mode, err := broker.ModeNamed(r.Mode)
 	if err == nil && len(r.Unpin) > 0 {
 		err = s.d.some("topics", len(r.Unpin))
@@ -72,8 +78,8 @@ func (s *members) AlterBalancer(ctx context.Context, r *apiv1.AlterBalancerReque
 	return &apiv1.AlterBalancerResponse{}, nil
 }
 
-// RecoverPartition implements apiv1.MembersServer.
-func (s *members) RecoverPartition(ctx context.Context, r *apiv1.RecoverPartitionRequest) (*apiv1.RecoverPartitionResponse, error) {
+// RecoverPartition implements apiv1.OperationsServer.
+func (s *operations) RecoverPartition(ctx context.Context, r *apiv1.RecoverPartitionRequest) (*apiv1.RecoverPartitionResponse, error) {
 	p := broker.PartitionName{Topic: r.Topic, Partition: record.Partition(r.Partition)}
 	a, err := answerOf(ctx, func(done func(broker.Recovered)) {
 		s.d.port.RecoverPartition(whoOf(ctx), p, r.Execute, s.d.by(ctx), done)

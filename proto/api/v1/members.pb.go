@@ -1737,12 +1737,14 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"end_offset\x18\x02 \x01(\x03R\tendOffset\x12\x14\n" +
 	"\x05empty\x18\x03 \x01(\bR\x05empty\x12\x18\n" +
 	"\adamaged\x18\x04 \x01(\bR\adamaged\x12\x18\n" +
-	"\adropped\x18\x05 \x03(\x04R\adropped2\xbb\x06\n" +
+	"\adropped\x18\x05 \x03(\x04R\adropped2\x9c\x03\n" +
 	"\aMembers\x12b\n" +
 	"\rDescribeState\x12'.millstream.api.v1.DescribeStateRequest\x1a(.millstream.api.v1.DescribeStateResponse\x12b\n" +
 	"\rAlterReplicas\x12'.millstream.api.v1.AlterReplicasRequest\x1a(.millstream.api.v1.AlterReplicasResponse\x12b\n" +
 	"\rReplaceMember\x12'.millstream.api.v1.ReplaceMemberRequest\x1a(.millstream.api.v1.ReplaceMemberResponse\x12e\n" +
-	"\x0eTransferLeader\x12(.millstream.api.v1.TransferLeaderRequest\x1a).millstream.api.v1.TransferLeaderResponse\x12_\n" +
+	"\x0eTransferLeader\x12(.millstream.api.v1.TransferLeaderRequest\x1a).millstream.api.v1.TransferLeaderResponse2\xab\x03\n" +
+	"\n" +
+	"Operations\x12_\n" +
 	"\fChangeMember\x12&.millstream.api.v1.ChangeMemberRequest\x1a'.millstream.api.v1.ChangeMemberResponse\x12k\n" +
 	"\x10DescribeBalancer\x12*.millstream.api.v1.DescribeBalancerRequest\x1a+.millstream.api.v1.DescribeBalancerResponse\x12b\n" +
 	"\rAlterBalancer\x12'.millstream.api.v1.AlterBalancerRequest\x1a(.millstream.api.v1.AlterBalancerResponse\x12k\n" +
@@ -1806,18 +1808,18 @@ var file_proto_api_v1_members_proto_depIdxs = []int32{
 	6,  // 14: millstream.api.v1.Members.AlterReplicas:input_type -> millstream.api.v1.AlterReplicasRequest
 	9,  // 15: millstream.api.v1.Members.ReplaceMember:input_type -> millstream.api.v1.ReplaceMemberRequest
 	11, // 16: millstream.api.v1.Members.TransferLeader:input_type -> millstream.api.v1.TransferLeaderRequest
-	13, // 17: millstream.api.v1.Members.ChangeMember:input_type -> millstream.api.v1.ChangeMemberRequest
-	16, // 18: millstream.api.v1.Members.DescribeBalancer:input_type -> millstream.api.v1.DescribeBalancerRequest
-	18, // 19: millstream.api.v1.Members.AlterBalancer:input_type -> millstream.api.v1.AlterBalancerRequest
-	20, // 20: millstream.api.v1.Members.RecoverPartition:input_type -> millstream.api.v1.RecoverPartitionRequest
+	13, // 17: millstream.api.v1.Operations.ChangeMember:input_type -> millstream.api.v1.ChangeMemberRequest
+	16, // 18: millstream.api.v1.Operations.DescribeBalancer:input_type -> millstream.api.v1.DescribeBalancerRequest
+	18, // 19: millstream.api.v1.Operations.AlterBalancer:input_type -> millstream.api.v1.AlterBalancerRequest
+	20, // 20: millstream.api.v1.Operations.RecoverPartition:input_type -> millstream.api.v1.RecoverPartitionRequest
 	1,  // 21: millstream.api.v1.Members.DescribeState:output_type -> millstream.api.v1.DescribeStateResponse
 	8,  // 22: millstream.api.v1.Members.AlterReplicas:output_type -> millstream.api.v1.AlterReplicasResponse
 	10, // 23: millstream.api.v1.Members.ReplaceMember:output_type -> millstream.api.v1.ReplaceMemberResponse
 	12, // 24: millstream.api.v1.Members.TransferLeader:output_type -> millstream.api.v1.TransferLeaderResponse
-	14, // 25: millstream.api.v1.Members.ChangeMember:output_type -> millstream.api.v1.ChangeMemberResponse
-	17, // 26: millstream.api.v1.Members.DescribeBalancer:output_type -> millstream.api.v1.DescribeBalancerResponse
-	19, // 27: millstream.api.v1.Members.AlterBalancer:output_type -> millstream.api.v1.AlterBalancerResponse
-	21, // 28: millstream.api.v1.Members.RecoverPartition:output_type -> millstream.api.v1.RecoverPartitionResponse
+	14, // 25: millstream.api.v1.Operations.ChangeMember:output_type -> millstream.api.v1.ChangeMemberResponse
+	17, // 26: millstream.api.v1.Operations.DescribeBalancer:output_type -> millstream.api.v1.DescribeBalancerResponse
+	19, // 27: millstream.api.v1.Operations.AlterBalancer:output_type -> millstream.api.v1.AlterBalancerResponse
+	21, // 28: millstream.api.v1.Operations.RecoverPartition:output_type -> millstream.api.v1.RecoverPartitionResponse
 	21, // [21:29] is the sub-list for method output_type
 	13, // [13:21] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
@@ -1841,7 +1843,7 @@ func file_proto_api_v1_members_proto_init() {
 			NumEnums:      0,
 			NumMessages:   22,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_proto_api_v1_members_proto_goTypes,
 		DependencyIndexes: file_proto_api_v1_members_proto_depIdxs,

@@ -19,14 +19,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Members_DescribeState_FullMethodName    = "/millstream.api.v1.Members/DescribeState"
-	Members_AlterReplicas_FullMethodName    = "/millstream.api.v1.Members/AlterReplicas"
-	Members_ReplaceMember_FullMethodName    = "/millstream.api.v1.Members/ReplaceMember"
-	Members_TransferLeader_FullMethodName   = "/millstream.api.v1.Members/TransferLeader"
-	Members_ChangeMember_FullMethodName     = "/millstream.api.v1.Members/ChangeMember"
-	Members_DescribeBalancer_FullMethodName = "/millstream.api.v1.Members/DescribeBalancer"
-	Members_AlterBalancer_FullMethodName    = "/millstream.api.v1.Members/AlterBalancer"
-	Members_RecoverPartition_FullMethodName = "/millstream.api.v1.Members/RecoverPartition"
+	Members_DescribeState_FullMethodName  = "/millstream.api.v1.Members/DescribeState"
+	Members_AlterReplicas_FullMethodName  = "/millstream.api.v1.Members/AlterReplicas"
+	Members_ReplaceMember_FullMethodName  = "/millstream.api.v1.Members/ReplaceMember"
+	Members_TransferLeader_FullMethodName = "/millstream.api.v1.Members/TransferLeader"
 )
 
 // MembersClient is the client API for Members service.
@@ -45,14 +41,6 @@ type MembersClient interface {
 	ReplaceMember(ctx context.Context, in *ReplaceMemberRequest, opts ...grpc.CallOption) (*ReplaceMemberResponse, error)
 	// TransferLeader asks the leader of a partition to let another member lead. DescribeTopics tells whether it did.
 	TransferLeader(ctx context.Context, in *TransferLeaderRequest, opts ...grpc.CallOption) (*TransferLeaderResponse, error)
-	// ChangeMember drains a member, has it leave the cluster, or makes it active again. It returns when that is decided.
-	ChangeMember(ctx context.Context, in *ChangeMemberRequest, opts ...grpc.CallOption) (*ChangeMemberResponse, error)
-	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
-	DescribeBalancer(ctx context.Context, in *DescribeBalancerRequest, opts ...grpc.CallOption) (*DescribeBalancerResponse, error)
-	// AlterBalancer changes its settings, and unpins topics.
-	AlterBalancer(ctx context.Context, in *AlterBalancerRequest, opts ...grpc.CallOption) (*AlterBalancerResponse, error)
-	// RecoverPartition goes on with the best replica that is left of a partition without a majority. Records may be lost by it.
-	RecoverPartition(ctx context.Context, in *RecoverPartitionRequest, opts ...grpc.CallOption) (*RecoverPartitionResponse, error)
 }
 
 type membersClient struct {
@@ -103,46 +91,6 @@ func (c *membersClient) TransferLeader(ctx context.Context, in *TransferLeaderRe
 	return out, nil
 }
 
-func (c *membersClient) ChangeMember(ctx context.Context, in *ChangeMemberRequest, opts ...grpc.CallOption) (*ChangeMemberResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ChangeMemberResponse)
-	err := c.cc.Invoke(ctx, Members_ChangeMember_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *membersClient) DescribeBalancer(ctx context.Context, in *DescribeBalancerRequest, opts ...grpc.CallOption) (*DescribeBalancerResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DescribeBalancerResponse)
-	err := c.cc.Invoke(ctx, Members_DescribeBalancer_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *membersClient) AlterBalancer(ctx context.Context, in *AlterBalancerRequest, opts ...grpc.CallOption) (*AlterBalancerResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(AlterBalancerResponse)
-	err := c.cc.Invoke(ctx, Members_AlterBalancer_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *membersClient) RecoverPartition(ctx context.Context, in *RecoverPartitionRequest, opts ...grpc.CallOption) (*RecoverPartitionResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(RecoverPartitionResponse)
-	err := c.cc.Invoke(ctx, Members_RecoverPartition_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // MembersServer is the server API for Members service.
 // All implementations must embed UnimplementedMembersServer
 // for forward compatibility.
@@ -159,14 +107,6 @@ type MembersServer interface {
 	ReplaceMember(context.Context, *ReplaceMemberRequest) (*ReplaceMemberResponse, error)
 	// TransferLeader asks the leader of a partition to let another member lead. DescribeTopics tells whether it did.
 	TransferLeader(context.Context, *TransferLeaderRequest) (*TransferLeaderResponse, error)
-	// ChangeMember drains a member, has it leave the cluster, or makes it active again. It returns when that is decided.
-	ChangeMember(context.Context, *ChangeMemberRequest) (*ChangeMemberResponse, error)
-	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
-	DescribeBalancer(context.Context, *DescribeBalancerRequest) (*DescribeBalancerResponse, error)
-	// AlterBalancer changes its settings, and unpins topics.
-	AlterBalancer(context.Context, *AlterBalancerRequest) (*AlterBalancerResponse, error)
-	// RecoverPartition goes on with the best replica that is left of a partition without a majority. Records may be lost by it.
-	RecoverPartition(context.Context, *RecoverPartitionRequest) (*RecoverPartitionResponse, error)
 	mustEmbedUnimplementedMembersServer()
 }
 
@@ -188,18 +128,6 @@ func (UnimplementedMembersServer) ReplaceMember(context.Context, *ReplaceMemberR
 }
 func (UnimplementedMembersServer) TransferLeader(context.Context, *TransferLeaderRequest) (*TransferLeaderResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TransferLeader not implemented")
-}
-func (UnimplementedMembersServer) ChangeMember(context.Context, *ChangeMemberRequest) (*ChangeMemberResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ChangeMember not implemented")
-}
-func (UnimplementedMembersServer) DescribeBalancer(context.Context, *DescribeBalancerRequest) (*DescribeBalancerResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DescribeBalancer not implemented")
-}
-func (UnimplementedMembersServer) AlterBalancer(context.Context, *AlterBalancerRequest) (*AlterBalancerResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method AlterBalancer not implemented")
-}
-func (UnimplementedMembersServer) RecoverPartition(context.Context, *RecoverPartitionRequest) (*RecoverPartitionResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method RecoverPartition not implemented")
 }
 func (UnimplementedMembersServer) mustEmbedUnimplementedMembersServer() {}
 func (UnimplementedMembersServer) testEmbeddedByValue()                 {}
@@ -294,78 +222,6 @@ func _Members_TransferLeader_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Members_ChangeMember_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ChangeMemberRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(MembersServer).ChangeMember(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Members_ChangeMember_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(MembersServer).ChangeMember(ctx, req.(*ChangeMemberRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Members_DescribeBalancer_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DescribeBalancerRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(MembersServer).DescribeBalancer(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Members_DescribeBalancer_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(MembersServer).DescribeBalancer(ctx, req.(*DescribeBalancerRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Members_AlterBalancer_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(AlterBalancerRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(MembersServer).AlterBalancer(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Members_AlterBalancer_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(MembersServer).AlterBalancer(ctx, req.(*AlterBalancerRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _Members_RecoverPartition_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(RecoverPartitionRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(MembersServer).RecoverPartition(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Members_RecoverPartition_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(MembersServer).RecoverPartition(ctx, req.(*RecoverPartitionRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // Members_ServiceDesc is the grpc.ServiceDesc for Members service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -389,21 +245,233 @@ var Members_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "TransferLeader",
 			Handler:    _Members_TransferLeader_Handler,
 		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "proto/api/v1/members.proto",
+}
+
+const (
+	Operations_ChangeMember_FullMethodName     = "/millstream.api.v1.Operations/ChangeMember"
+	Operations_DescribeBalancer_FullMethodName = "/millstream.api.v1.Operations/DescribeBalancer"
+	Operations_AlterBalancer_FullMethodName    = "/millstream.api.v1.Operations/AlterBalancer"
+	Operations_RecoverPartition_FullMethodName = "/millstream.api.v1.Operations/RecoverPartition"
+)
+
+// OperationsClient is the client API for Operations service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Operations drains and removes members, steers the balancer and recovers partitions. Any member may be asked.
+type OperationsClient interface {
+	// ChangeMember drains a member, has it leave the cluster, or makes it active again. It returns when that is decided.
+	ChangeMember(ctx context.Context, in *ChangeMemberRequest, opts ...grpc.CallOption) (*ChangeMemberResponse, error)
+	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
+	DescribeBalancer(ctx context.Context, in *DescribeBalancerRequest, opts ...grpc.CallOption) (*DescribeBalancerResponse, error)
+	// AlterBalancer changes its settings, and unpins topics.
+	AlterBalancer(ctx context.Context, in *AlterBalancerRequest, opts ...grpc.CallOption) (*AlterBalancerResponse, error)
+	// RecoverPartition goes on with the best replica that is left of a partition without a majority. Records may be lost by it.
+	RecoverPartition(ctx context.Context, in *RecoverPartitionRequest, opts ...grpc.CallOption) (*RecoverPartitionResponse, error)
+}
+
+type operationsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewOperationsClient(cc grpc.ClientConnInterface) OperationsClient {
+	return &operationsClient{cc}
+}
+
+func (c *operationsClient) ChangeMember(ctx context.Context, in *ChangeMemberRequest, opts ...grpc.CallOption) (*ChangeMemberResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChangeMemberResponse)
+	err := c.cc.Invoke(ctx, Operations_ChangeMember_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operationsClient) DescribeBalancer(ctx context.Context, in *DescribeBalancerRequest, opts ...grpc.CallOption) (*DescribeBalancerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeBalancerResponse)
+	err := c.cc.Invoke(ctx, Operations_DescribeBalancer_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operationsClient) AlterBalancer(ctx context.Context, in *AlterBalancerRequest, opts ...grpc.CallOption) (*AlterBalancerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AlterBalancerResponse)
+	err := c.cc.Invoke(ctx, Operations_AlterBalancer_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operationsClient) RecoverPartition(ctx context.Context, in *RecoverPartitionRequest, opts ...grpc.CallOption) (*RecoverPartitionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RecoverPartitionResponse)
+	err := c.cc.Invoke(ctx, Operations_RecoverPartition_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// OperationsServer is the server API for Operations service.
+// All implementations must embed UnimplementedOperationsServer
+// for forward compatibility.
+//
+// Operations drains and removes members, steers the balancer and recovers partitions. Any member may be asked.
+type OperationsServer interface {
+	// ChangeMember drains a member, has it leave the cluster, or makes it active again. It returns when that is decided.
+	ChangeMember(context.Context, *ChangeMemberRequest) (*ChangeMemberResponse, error)
+	// DescribeBalancer tells the settings of the balancer, what moves, what would, and what cannot.
+	DescribeBalancer(context.Context, *DescribeBalancerRequest) (*DescribeBalancerResponse, error)
+	// AlterBalancer changes its settings, and unpins topics.
+	AlterBalancer(context.Context, *AlterBalancerRequest) (*AlterBalancerResponse, error)
+	// RecoverPartition goes on with the best replica that is left of a partition without a majority. Records may be lost by it.
+	RecoverPartition(context.Context, *RecoverPartitionRequest) (*RecoverPartitionResponse, error)
+	mustEmbedUnimplementedOperationsServer()
+}
+
+// UnimplementedOperationsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedOperationsServer struct{}
+
+func (UnimplementedOperationsServer) ChangeMember(context.Context, *ChangeMemberRequest) (*ChangeMemberResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ChangeMember not implemented")
+}
+func (UnimplementedOperationsServer) DescribeBalancer(context.Context, *DescribeBalancerRequest) (*DescribeBalancerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeBalancer not implemented")
+}
+func (UnimplementedOperationsServer) AlterBalancer(context.Context, *AlterBalancerRequest) (*AlterBalancerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AlterBalancer not implemented")
+}
+func (UnimplementedOperationsServer) RecoverPartition(context.Context, *RecoverPartitionRequest) (*RecoverPartitionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RecoverPartition not implemented")
+}
+func (UnimplementedOperationsServer) mustEmbedUnimplementedOperationsServer() {}
+func (UnimplementedOperationsServer) testEmbeddedByValue()                    {}
+
+// UnsafeOperationsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to OperationsServer will
+// result in compilation errors.
+type UnsafeOperationsServer interface {
+	mustEmbedUnimplementedOperationsServer()
+}
+
+func RegisterOperationsServer(s grpc.ServiceRegistrar, srv OperationsServer) {
+	// If the following call panics, it indicates UnimplementedOperationsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Operations_ServiceDesc, srv)
+}
+
+func _Operations_ChangeMember_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeMemberRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperationsServer).ChangeMember(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operations_ChangeMember_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperationsServer).ChangeMember(ctx, req.(*ChangeMemberRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operations_DescribeBalancer_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeBalancerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperationsServer).DescribeBalancer(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operations_DescribeBalancer_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperationsServer).DescribeBalancer(ctx, req.(*DescribeBalancerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operations_AlterBalancer_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AlterBalancerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperationsServer).AlterBalancer(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operations_AlterBalancer_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperationsServer).AlterBalancer(ctx, req.(*AlterBalancerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operations_RecoverPartition_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RecoverPartitionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperationsServer).RecoverPartition(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operations_RecoverPartition_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperationsServer).RecoverPartition(ctx, req.(*RecoverPartitionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Operations_ServiceDesc is the grpc.ServiceDesc for Operations service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Operations_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "millstream.api.v1.Operations",
+	HandlerType: (*OperationsServer)(nil),
+	Methods: []grpc.MethodDesc{
 		{
 			MethodName: "ChangeMember",
-			Handler:    _Members_ChangeMember_Handler,
+			Handler:    _Operations_ChangeMember_Handler,
 		},
 		{
 			MethodName: "DescribeBalancer",
-			Handler:    _Members_DescribeBalancer_Handler,
+			Handler:    _Operations_DescribeBalancer_Handler,
 		},
 		{
 			MethodName: "AlterBalancer",
-			Handler:    _Members_AlterBalancer_Handler,
+			Handler:    _Operations_AlterBalancer_Handler,
 		},
 		{
 			MethodName: "RecoverPartition",
-			Handler:    _Members_RecoverPartition_Handler,
+			Handler:    _Operations_RecoverPartition_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
