@@ -55,14 +55,14 @@ func TestDevNodes(t *testing.T) {
 		processes = append(processes, pid)
 	}
 	says(`(Ctrl-C) ends`)
-	contains("3 members, all there")(t, bash(t, env, "millstream cluster health"))
+	contains("3 nodes, all there")(t, bash(t, env, "until millstream cluster health; do :; done"))
 	bash(t, env, "millstream topic create t") // with three replicas: else nobody could take over
 	contains("member 2 leads t/0")(t, bash(t, env, "millstream cluster transfer-leader t/0 2"))
 	if err := syscall.Kill(processes[1], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	says(`member 2 has (gone)`)
-	contains("t/0 (member 2)")(t, bash(t, env, "until millstream cluster health | grep 'not keep up'; do :; done"))
+	contains("not keep up")(t, bash(t, env, "until millstream cluster health | grep -F 't/0 (node 2)'; do :; done"))
 	again, err := strconv.Atoi(says(`member 2 is back after .*: kill -9 (\d+)`))
 	if err != nil {
 		t.Fatal(err)
