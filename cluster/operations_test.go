@@ -211,6 +211,7 @@ func TestRollingRestart(t *testing.T) {
 
 		w.stop(3)
 		w.fill(cl, 6, 10, 200_000)
+		w.awaitHealth(1, 1, "node 3 is away")
 		w.between(3, mem.Faults{Delay: 100 * time.Millisecond})
 		w.start(3)
 		w.until("readiness", func() bool { return len(w.member(3).unready(w.t.Context())) == 0 })
