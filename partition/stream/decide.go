@@ -87,7 +87,7 @@ func (c *Core) prepare(d *draft, p *publishing, r *proposed) bool {
 	conditional := r.LastSequence != nil || r.SubjectSequence != nil || r.LastID != "" || c.discardsNew()
 	d.guarded = d.guarded && d.records > 0
 	if pub := &c.pub; conditional || len(r.id) > 0 && (!pub.told || d.guarded) {
-		if !c.ready() || len(pub.flights) > 0 || d.records > 0 && !d.guarded || c.index.End() < max(p.view.End, pub.end) {
+		if !c.ready() || len(pub.flights) > 0 || d.records > 0 && !d.guarded || c.index.End() < max(p.view.End, pub.end, c.wholeAt) {
 			return false
 		}
 		if d.records == 0 {

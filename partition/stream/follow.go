@@ -20,6 +20,9 @@ type follower struct {
 	loading bool
 	goal    record.Offset // the index is built when it has come here
 
+	// Compaction takes a record for a newer one, which the index may not have yet. Until it has come here, it may miss a subject.
+	wholeAt record.Offset
+
 	fetching   bool
 	fetchFrom  record.Offset
 	fetchSince time.Time
@@ -170,6 +173,9 @@ func (c *Core) add(batches [][]byte) error {
 			b, behind, err := record.Next(rest)
 			if err != nil {
 				return err
+			}
+			if b.BaseOffset() > c.index.End() || !b.Control() && record.Offset(b.Count()) <= b.LastOffset()-b.BaseOffset() {
+				c.wholeAt = c.view.LastStable
 			}
 			if rest = behind; !b.Control() && b.Count() > 0 {
 				if err = reader.Open(b, 0); err == nil {

@@ -445,6 +445,14 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+// Goal: no condition is decided on an index that lacks a compacted record, and not yet the newer one of its subject. Method: a seed in
+// which compaction overtakes the index.
+func TestConditionWaitsBehindCompaction(t *testing.T) {
+	if findings := simulate(25882822, ""); len(findings) > 0 {
+		t.Error(findings)
+	}
+}
+
 // Goal: each checker finds what it is there for. Method: a world that breaks its contract in one way.
 func TestControls(t *testing.T) {
 	t.Parallel()
