@@ -31,7 +31,7 @@ func (l local) ClusterState(ctx context.Context) (client.ClusterState, error) {
 		})
 	}
 	for _, c := range health.Judge(o) {
-		s.Checks = append(s.Checks, client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Mend: c.Mend})
+		s.Checks = append(s.Checks, client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Remedy: c.Remedy})
 	}
 	for _, p := range o.Troubled {
 		s.Troubled = append(s.Troubled, client.PartitionState{

@@ -46,8 +46,8 @@ func (l *offlineLog) ask(in partition.Input) (partition.Reply, error) {
 // run steps an input and all that follows from it. It blocks on the disk.
 func (l *offlineLog) run(in partition.Input) (replies []partition.Reply, err error) {
 	now := time.Now()
-	for todo := []partition.Input{in}; len(todo) > 0; todo = todo[1:] {
-		e := l.core.Step(now, todo[0])
+	for inputs := []partition.Input{in}; len(inputs) > 0; inputs = inputs[1:] {
+		e := l.core.Step(now, inputs[0])
 		if e.Stop != nil {
 			return nil, e.Stop
 		}
@@ -56,7 +56,7 @@ func (l *offlineLog) run(in partition.Input) (replies []partition.Reply, err err
 		}
 		if r := e.Read; r != nil {
 			got, err := l.store.Entries(l.id, r.Lo, r.Hi, r.MaxBytes, nil)
-			todo = append(todo, partition.Loaded{By: 1, Lo: r.Lo, Hi: r.Hi, Entries: got, Err: err})
+			inputs = append(inputs, partition.Loaded{By: 1, Lo: r.Lo, Hi: r.Hi, Entries: got, Err: err})
 		}
 		for _, p := range e.Persist {
 			if l.writes {
@@ -64,7 +64,7 @@ func (l *offlineLog) run(in partition.Input) (replies []partition.Reply, err err
 					return nil, err
 				}
 			}
-			todo = append(todo, partition.Persisted{By: 1, Token: p.Token})
+			inputs = append(inputs, partition.Persisted{By: 1, Token: p.Token})
 		}
 	}
 	return replies, nil

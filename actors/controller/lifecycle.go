@@ -100,7 +100,7 @@ func (s *shell) planLeave(now time.Time, t *placement.Table, m ChangeMember) (ch
 	if len(changed.Blocked) > 0 && !m.Replace {
 		b := changed.Blocked[0]
 		return changed, fault.New(fault.InvalidReplicaAssignment, "its replica of %s/%d cannot move: %s", t.ByID[b.Partition.Topic].Name,
-			b.Partition.Partition, b.Why).WithHint("mend that first; millstream cluster replace moves what can move meanwhile")
+			b.Partition.Partition, b.Why).WithHint("repair that first; millstream cluster replace moves what can move meanwhile")
 	}
 	return changed, nil
 }

@@ -43,12 +43,12 @@ type ClusterState struct {
 	Checks        []HealthCheck       // the verdict of `millstream cluster health`; none from a member of release 0.2.0
 }
 
-// HealthCheck is one finding about the cluster, with what mends it. Level is 0 (well), 1 (all works, but less may fail than usual) or 2
+// HealthCheck is one finding about the cluster, with its remedy. Level is 0 (well), 1 (all works, but less may fail than usual) or 2
 // (something cannot be used).
 type HealthCheck struct {
-	Name       string
-	Level      int
-	Says, Mend string
+	Name         string
+	Level        int
+	Says, Remedy string
 }
 
 // MemberState tells how a member is. Its addresses are empty where it has no such door, and Link where no other member can

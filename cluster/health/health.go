@@ -22,11 +22,11 @@ const (
 // String returns "ok", "warn" or "bad".
 func (l Level) String() string { return [...]string{"ok", "warn", "bad"}[l] }
 
-// Check is one finding, with what mends it.
+// Check is one finding, with its remedy.
 type Check struct {
-	Name       string
-	Level      Level
-	Says, Mend string
+	Name         string
+	Level        Level
+	Says, Remedy string
 }
 
 // Worst is the level of a cluster with these checks.
@@ -83,8 +83,8 @@ type judge struct {
 	checks []Check
 }
 
-func (j *judge) say(level Level, name, mend, format string, args ...any) {
-	j.checks = append(j.checks, Check{Name: name, Level: level, Says: fmt.Sprintf(format, args...), Mend: mend})
+func (j *judge) say(level Level, name, remedy, format string, args ...any) {
+	j.checks = append(j.checks, Check{Name: name, Level: level, Says: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
 func (j *judge) led() bool { return j.Controller != 0 && j.Err == nil }

@@ -98,17 +98,17 @@ func (j *judge) present(m *broker.Member, is broker.MemberState) {
 }
 
 func (j *judge) disk(m *broker.Member, r placement.Report) {
-	level, mend := Warning, "start it with an empty data directory at the same address, and it replaces itself"
+	level, remedy := Warning, "start it with an empty data directory at the same address, and it replaces itself"
 	if len(j.Members) < 2 {
-		level, mend = Bad, "ask millstream doctor"
+		level, remedy = Bad, "ask millstream doctor"
 	}
 	if r.Stalled >= placement.Stall {
 		j.say(level, "disk", "look at its disk", "the disk of node %d has not finished a write for %s", m.ID, r.Stalled.Round(time.Second))
 	}
 	if r.Broken != "" {
-		j.say(level, "disk", "look at its disk, and restart it; or else "+mend, "node %d: %s", m.ID, r.Broken)
+		j.say(level, "disk", "look at its disk, and restart it; or else "+remedy, "node %d: %s", m.ID, r.Broken)
 	}
 	if slices.Contains(r.Damaged, m.Metadata) {
-		j.say(Warning, "damage", mend, "the metadata log of node %d is damaged", m.ID)
+		j.say(Warning, "damage", remedy, "the metadata log of node %d is damaged", m.ID)
 	}
 }

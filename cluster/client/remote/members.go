@@ -27,7 +27,7 @@ func (t *transport) ClusterState(ctx context.Context) (client.ClusterState, erro
 		Members: convert(a.Members, memberState), Partitions: int(a.Partitions), Troubled: convert(a.Troubled, partitionState),
 		TroubledTotal: int(a.TroubledTotal), ControllerErr: wire.Refusal(a.ControllerError),
 		Degraded: degradedEntries(a.Degraded), Checks: convert(a.Checks, func(c *apiv1.HealthCheck) client.HealthCheck {
-			return client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Mend: c.Mend}
+			return client.HealthCheck{Name: c.Name, Level: int(c.Level), Says: c.Says, Remedy: c.Remedy}
 		}),
 	}, nil
 }

@@ -27,10 +27,10 @@ type shownCluster struct {
 }
 
 type shownCheck struct {
-	Check string `json:"check"`
-	State string `json:"state"`
-	Says  string `json:"says"`
-	Mend  string `json:"mend,omitempty"`
+	Check  string `json:"check"`
+	State  string `json:"state"`
+	Says   string `json:"says"`
+	Remedy string `json:"remedy,omitempty"`
 }
 
 type stoppable struct {
@@ -102,7 +102,7 @@ func (c call) showCluster() error {
 	checks := health.Judge(o)
 	s.Health = health.Worst(checks).String()
 	for _, k := range checks {
-		s.Checks = append(s.Checks, shownCheck{k.Name, k.Level.String(), k.Says, k.Mend})
+		s.Checks = append(s.Checks, shownCheck{k.Name, k.Level.String(), k.Says, k.Remedy})
 	}
 	for i, m := range o.Members {
 		is := o.States[i]

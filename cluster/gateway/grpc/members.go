@@ -44,7 +44,7 @@ func (s *members) DescribeState(ctx context.Context, _ *apiv1.DescribeStateReque
 		})
 	}
 	for _, c := range verdict.Judge(o) {
-		out.Checks = append(out.Checks, &apiv1.HealthCheck{Name: c.Name, Level: int32(c.Level), Says: c.Says, Mend: c.Mend})
+		out.Checks = append(out.Checks, &apiv1.HealthCheck{Name: c.Name, Level: int32(c.Level), Says: c.Says, Remedy: c.Remedy})
 	}
 	for _, p := range o.Troubled {
 		out.Troubled = append(out.Troubled, &apiv1.PartitionState{

@@ -44,7 +44,7 @@ func healthOf(s client.ClusterState) []check {
 	e := &examination{}
 	for _, k := range judged(s).Checks {
 		level := health.Level(min(max(k.Level, int(health.Well)), int(health.Bad)))
-		e.checks = append(e.checks, check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Mend)})
+		e.checks = append(e.checks, check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Remedy)})
 	}
 	for _, d := range s.Degraded { // the cluster itself is well, so the exit code stays
 		e.ok("degraded", "%s %s has lately dropped %s", d.Kind, printable(d.Name), d.Degraded)
@@ -75,7 +75,7 @@ func judged(s client.ClusterState) client.ClusterState {
 		s.Members[i].State, s.Members[i].Presence = client.MemberActive, health.Presence(o, i)
 	}
 	for _, k := range health.Judge(o) {
-		s.Checks = append(s.Checks, client.HealthCheck{Name: k.Name, Level: int(k.Level), Says: k.Says, Mend: k.Mend})
+		s.Checks = append(s.Checks, client.HealthCheck{Name: k.Name, Level: int(k.Level), Says: k.Says, Remedy: k.Remedy})
 	}
 	return s
 }

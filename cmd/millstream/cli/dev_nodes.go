@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -211,13 +212,12 @@ func (s *shell) spread(base string, count int, asked bool) ([]string, error) {
 	}
 	for i := range out {
 		at := net.JoinHostPort(host, strconv.Itoa(port+i))
+		var l net.Listener
 		if port == 0 {
-			at = base
-		}
-		l, err := net.Listen("tcp", at)
-		if err != nil && !asked && addressTaken(err) {
+			l, err = listenBelowEphemeral(host)
+		} else if l, err = net.Listen("tcp", at); err != nil && !asked && addressTaken(err) {
 			s.notef("%s is in use: taking a free port", at)
-			l, err = net.Listen("tcp", freePort)
+			l, err = listenBelowEphemeral("127.0.0.1")
 		}
 		if err != nil {
 			return nil, notStarted(context.Background(), err)
@@ -226,6 +226,18 @@ func (s *shell) spread(base string, count int, asked bool) ([]string, error) {
 		out[i] = l.Addr().String()
 	}
 	return out, nil
+}
+
+// listenBelowEphemeral takes a free port that the kernel does not give to outgoing connections. A node binds its port later, and again
+// after each restart, and any connection of the machine could take an ephemeral one in between.
+func listenBelowEphemeral(host string) (net.Listener, error) {
+	const first, end, tries = 20000, 32768, 100
+	for range tries {
+		if l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(first+rand.IntN(end-first)))); !addressTaken(err) {
+			return l, err
+		}
+	}
+	return net.Listen("tcp", net.JoinHostPort(host, "0"))
 }
 
 // spreadNATS is spread for the NATS door. Where somebody else has the usual port, clients find that one and no member gets a door.

@@ -61,7 +61,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The cluster has not been well for half an hour."
-          description: "millstream cluster health says why, and what mends it."
+          description: "millstream cluster health says why, and what to do."
       - alert: MillstreamDiskHangs
         expr: millstream_store_stalled_seconds > 10
         labels: {severity: critical}

@@ -189,8 +189,8 @@ type HealthCheck struct {
 	// 0: well; 1: all works, but less may fail than usual; 2: something cannot be used.
 	Level int32  `protobuf:"varint,2,opt,name=level,proto3" json:"level,omitempty"`
 	Says  string `protobuf:"bytes,3,opt,name=says,proto3" json:"says,omitempty"`
-	// What mends it; may be empty.
-	Mend          string `protobuf:"bytes,4,opt,name=mend,proto3" json:"mend,omitempty"`
+	// What to do about it; may be empty.
+	Remedy        string `protobuf:"bytes,4,opt,name=remedy,proto3" json:"remedy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,9 +246,9 @@ func (x *HealthCheck) GetSays() string {
 	return ""
 }
 
-func (x *HealthCheck) GetMend() string {
+func (x *HealthCheck) GetRemedy() string {
 	if x != nil {
-		return x.Mend
+		return x.Remedy
 	}
 	return ""
 }
@@ -1630,12 +1630,12 @@ const file_proto_api_v1_members_proto_rawDesc = "" +
 	"\x10controller_error\x18\b \x01(\v2\x18.millstream.api.v1.ErrorR\x0fcontrollerError\x12<\n" +
 	"\bdegraded\x18\t \x03(\v2 .millstream.api.v1.DegradedEntryR\bdegraded\x126\n" +
 	"\x06checks\x18\n" +
-	" \x03(\v2\x1e.millstream.api.v1.HealthCheckR\x06checks\"_\n" +
+	" \x03(\v2\x1e.millstream.api.v1.HealthCheckR\x06checks\"c\n" +
 	"\vHealthCheck\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\x05R\x05level\x12\x12\n" +
-	"\x04says\x18\x03 \x01(\tR\x04says\x12\x12\n" +
-	"\x04mend\x18\x04 \x01(\tR\x04mend\"p\n" +
+	"\x04says\x18\x03 \x01(\tR\x04says\x12\x16\n" +
+	"\x06remedy\x18\x04 \x01(\tR\x06remedy\"p\n" +
 	"\rDegradedEntry\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x127\n" +

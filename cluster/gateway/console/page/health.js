@@ -40,7 +40,7 @@ export function healthPage(signal) {
     'This member has found no damage.');
   const checks = table('Checks of the cluster', c => c.line, [
     ['Check', 'check'], ['State', 'state', c => badge(c.state, c.state === 'ok' ? undefined : c.state)], ['Finding', 'says', null, 'wrap'],
-    ['What to do', 'mend', c => c.mend ?? '–', 'wrap minor'],
+    ['What to do', 'remedy', c => c.remedy ?? '–', 'wrap minor'],
   ]);
   const summary = state => {
     const [found, notes] = [findings(state), state.health.notes ?? []];
