@@ -21,7 +21,7 @@ func (m *Member) degradedHere() (all []app.DegradedEntry) {
 	for _, t := range m.connectorTasks() {
 		all = append(all, app.DegradedEntry{Kind: app.KindConnector, Name: t.Connector, Degraded: t.Degraded.Public()})
 	}
-	return slices.DeleteFunc(all, func(e app.DegradedEntry) bool { return e.Degraded.Records == 0 })
+	return slices.DeleteFunc(all, func(e app.DegradedEntry) bool { return !e.Degraded.Any() })
 }
 
 // degraded adds up degradedHere of the nodes that answer, by kind and name.

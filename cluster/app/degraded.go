@@ -18,7 +18,13 @@ type Degraded struct {
 	Reason  string `json:"reason"`           // of the last one: "late", "dead letter", … It never quotes a record.
 	Detail  string `json:"detail,omitempty"` // where that happened, and the error
 	AtMs    int64  `json:"at_ms"`            // when, in milliseconds since 1970
+
+	// Warnings counts what a connector goes on without now, such as tables whose topics lack changes. Its status has their texts.
+	Warnings int64 `json:"warnings,omitempty"`
 }
+
+// Any reports whether there is a dropped record or a warning.
+func (d Degraded) Any() bool { return d.Records > 0 || d.Warnings > 0 }
 
 // NewDegraded describes records that were dropped at now.
 func NewDegraded(now time.Time, records int64, reason, detail string) Degraded {
@@ -28,21 +34,21 @@ func NewDegraded(now time.Time, records int64, reason, detail string) Degraded {
 	return Degraded{Records: records, Reason: reason, Detail: strings.ToValidUTF8(detail, ""), AtMs: now.UnixMilli()}
 }
 
-// AsOf is d, or the zero value if its last record was DegradedFor or more before now.
+// AsOf is d, without its records if its last record was DegradedFor or more before now.
 func (d Degraded) AsOf(now time.Time) Degraded {
 	if now.UnixMilli()-d.AtMs >= DegradedFor.Milliseconds() {
-		return Degraded{}
+		return Degraded{Warnings: d.Warnings}
 	}
 	return d
 }
 
 // Plus adds the counts, and keeps the reason of the later record.
 func (d Degraded) Plus(other Degraded) Degraded {
-	records := d.Records + other.Records
+	records, warnings := d.Records+other.Records, d.Warnings+other.Warnings
 	if other.Records > 0 && other.AtMs >= d.AtMs {
 		d = other
 	}
-	d.Records = records
+	d.Records, d.Warnings = records, warnings
 	return d
 }
 
@@ -54,6 +60,14 @@ func (d Degraded) Public() Degraded {
 
 // String gives the count and the last reason; it is empty for the zero value.
 func (d Degraded) String() string {
+	if d.Warnings > 0 {
+		text := fmt.Sprintf("%d warnings", d.Warnings)
+		if d.Warnings == 1 {
+			text = "1 warning"
+		}
+		d.Warnings = 0
+		return strings.TrimSuffix(text+"; "+d.String(), "; ")
+	}
 	if d.Records == 0 {
 		return ""
 	}

@@ -163,7 +163,8 @@ func (s *slot) tell(now time.Time, withTopics bool) (t seen, calm bool) {
 	defer s.mu.Unlock()
 	p := s.progress.Status()
 	t.TaskState = report.TaskState{Reason: s.held, Records: p.Out, DeadLetters: p.Dead, LastRecord: p.LastRecord, Figures: p.Figures}
-	t.Degraded = p.Degraded.AsOf(now)
+	t.Degraded, t.Warnings = p.Degraded.AsOf(now), p.Warnings
+	t.Degraded.Warnings = int64(len(p.Warnings))
 	t.Opening = !s.began.IsZero() && !p.Opened
 	if p.LastDead != "" {
 		t.LastError = "dead letter: " + p.LastDead

@@ -24,6 +24,9 @@ const (
 // bodyVersion goes up when a build may not run what it finds without understanding all of it.
 const bodyVersion = 1
 
+// currentRules goes up when new connectors are refused for something that stored ones must go on with.
+const currentRules = 1
+
 // The ways of a plugin.
 const (
 	waySource  = "source"
@@ -44,6 +47,10 @@ type stored struct {
 	Secret     []string       `json:"secret,omitempty"` // the keys of Config that are not shown
 	Wish       report.State   `json:"wish"`
 	Deleting   bool           `json:"deleting,omitempty"`
+
+	// Release 0.2.0 neither writes nor reads what follows.
+	Rules     int                         `json:"rules,omitempty"` // the currentRules that the settings were accepted under
+	Snapshots map[string]connect.Snapshot `json:"snapshots,omitempty"`
 }
 
 // defined is a connector as the metadata has it. It never changes.
@@ -52,6 +59,7 @@ type defined struct {
 	name    string
 	owner   definition.Owner
 	version uint64
+	notes   []string // of a draft
 }
 
 // catalog is the connectors of one table. It never changes.

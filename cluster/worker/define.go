@@ -70,6 +70,7 @@ func (w *Worker) define(
 		return info, false, err
 	}
 	operation, detail := "", ""
+	var warnings, notes []string
 	err = w.refusal(w.store(ctx, func(c *catalog) (*defined, error) {
 		was := c.byName[name]
 		if err := a.needToConnect(); err != nil {
@@ -83,6 +84,7 @@ func (w *Worker) define(
 		if err != nil {
 			return nil, err
 		}
+		warnings, notes = w.warnings(d), d.notes
 		info, created, operation, detail = d.info(), was == nil, "alter connector", d.Plugin
 		switch {
 		case created:
@@ -100,7 +102,14 @@ func (w *Worker) define(
 	if err != nil {
 		return report.Info{}, false, err
 	}
+	info.Warnings, info.Notes = warnings, notes
 	return info, created, nil
+}
+
+// warnings are those of a connector's settings. A node without the plugin knows none.
+func (w *Worker) warnings(d *defined) []string {
+	p, _ := w.plugin(d.Plugin)
+	return warningsOf(&p, d.Config)
 }
 
 // admit refuses a new connector for what lies outside its settings.
@@ -126,7 +135,7 @@ func (a asker) draft(name string, given connect.Config, was *defined) (*defined,
 		if err := was.changeable(); err != nil {
 			return nil, err
 		}
-		d.version, d.ID, d.Wish = was.version, was.ID, was.Wish
+		d.version, d.ID, d.Wish, d.Snapshots = was.version, was.ID, was.Wish, was.Snapshots
 	}
 	if why := nameProblem(name); why != "" {
 		return nil, invalid(connect.Problemf(keyName, "%s", why))
@@ -154,7 +163,8 @@ func (a asker) draft(name string, given connect.Config, was *defined) (*defined,
 		return nil, err
 	}
 	d.Form, d.Generation, d.Plugin, d.Way, d.Guarantee = bodyVersion, rand.Uint64()|1, p.Name, wayOf(&p), s.guarantee.String()
-	d.Tasks, d.Config, d.Secret = s.tasks, config, secretKeys(s.keys, config)
+	d.Tasks, d.Config, d.Secret = s.tasks, config, s.secretKeys(config)
+	d.Rules, d.notes = currentRules, s.notes(config)
 	return d, a.need(s.rights()...)
 }
 

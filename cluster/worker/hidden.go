@@ -49,16 +49,16 @@ func show(v string, secret bool) string {
 }
 
 // secretKeys lists the settings that are not shown. Of one that nobody describes, the name has to tell.
-func secretKeys(keys []connect.Key, given connect.Config) []string {
+func (s *setup) secretKeys(given connect.Config) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(given)), func(key string) bool {
-		if k := findKey(keys, key); k != nil {
+		if k := findKey(s.keys, key); k != nil {
 			return k.Type != connect.Secret
 		}
-		return passedOver(key) && !soundsSecret.MatchString(key)
+		return unused(&s.plugin, key) && !soundsSecret.MatchString(key)
 	})
 }
 
-var soundsSecret = regexp.MustCompile(`password|secret|token|user\.info|\.key$`)
+var soundsSecret = regexp.MustCompile(`password|secret|token|jaas|credential|user\.info|\.key$`)
 
 // unhide puts back what given has as report.Hidden. was is nil where there is nothing that the asker may take over.
 func unhide(given connect.Config, was *defined) (connect.Config, []connect.Problem) {

@@ -79,7 +79,9 @@ func (w *Worker) run(ctx context.Context, l connector.Life, p *permit, slot *slo
 	watcher.Go(func() { p.watch(watching) })
 	watcher.Go(func() { w.endWhenIdle(watching, attempt, slot) })
 
-	life := s.life(w.ports.Port, w.task(s, l.Task, l.Spec.(*defined).Tasks))
+	d := l.Spec.(*defined)
+	life := s.life(w.ports.Port, w.task(s, l.Task, d.Tasks))
+	life.Task.Legacy, life.Task.Snapshots = d.Rules < currentRules, d.Snapshots
 	life.Epoch, life.Producer, life.Peers, life.Retired = l.Epoch, host.Producer(l.Producer), producers(l.Peers), producers(l.Retired)
 	life.Allow, life.Progress, life.Committed = p.allow, &slot.progress, attempt.End
 	life.Task.Logger.Debug("task begins", "epoch", l.Epoch)

@@ -120,7 +120,8 @@ func validation(s *setup, given connect.Config, problems []connect.Problem) repo
 		}
 	}
 	v := report.Validation{Name: s.plugin.Name, ErrorCount: len(problems), Groups: []string{commonGroup, ownGroup}}
-	secret := secretKeys(s.keys, given)
+	v.Warnings, v.Notes = warningsOf(&s.plugin, given), s.notes(given)
+	secret := s.secretKeys(given)
 	for _, k := range describeAll(keys, own) {
 		value := report.Value{
 			Name: k.Name, Value: k.DefaultValue, Visible: true,

@@ -24,8 +24,16 @@ const dialTime = 30 * time.Second
 func (w *Worker) task(s *setup, number, count int) connect.Task {
 	return connect.Task{
 		Connector: s.name, Number: number, Count: count, Config: s.config, Logger: w.logger(s).With("task", number), Now: w.ports.Now,
-		Dial: dial, Files: w.files, Program: w.program, ClusterID: w.ports.Port.Table().ClusterID,
+		Dial: dial, Files: w.files, Program: w.program, ClusterID: w.ports.Port.Table().ClusterID, Topic: w.topicInfo, Written: s.has,
 	}
+}
+
+func (w *Worker) topicInfo(name string) (connect.TopicInfo, bool) {
+	t, ok := w.ports.Port.Table().Topic(name)
+	if !ok {
+		return connect.TopicInfo{}, false
+	}
+	return connect.TopicInfo{ID: t.ID.String(), Partitions: len(t.Partitions), Compacted: t.Config.Compact}, true
 }
 
 // dial looks at each address when it is about to be connected to, so no answer of a name server gets round it.

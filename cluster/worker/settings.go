@@ -24,11 +24,12 @@ const maxSettings = 4096
 
 // setup is what settings come to. Its transforms and converters are for one goroutine at a time.
 type setup struct {
-	name   string
-	plugin connect.Plugin
-	keys   []connect.Key  // all that these settings may have
-	config connect.Config // with defaults and with secrets
-	scrub  scrubber
+	name    string
+	plugin  connect.Plugin
+	keys    []connect.Key  // all that these settings may have
+	config  connect.Config // with defaults and with secrets
+	written connect.Config // without defaults, under the plugin's own names
+	scrub   scrubber
 
 	problems  []connect.Problem // what follows is not whole if there are any
 	referring bool              // they have references
@@ -97,7 +98,7 @@ func findFormat(formats []connect.Format, name string) (connect.Format, bool) {
 
 // keysOf describes all that settings may have, given their converters and transforms.
 func (w *Worker) keysOf(p *connect.Plugin, given connect.Config) []connect.Key {
-	keys := slices.Concat(commonKeys(p), p.Keys)
+	keys := slices.Concat(commonKeys(p), p.Keys, aliasKeys(p, given))
 	for _, converter := range []string{keyKeyConverter, keyValueConverter} {
 		f, _ := findFormat(w.formats, cmp.Or(given[converter], findKey(keys, converter).Default))
 		for _, k := range f.Keys {
@@ -134,6 +135,10 @@ func (s *setup) problemf(key, format string, args ...any) {
 
 func (w *Worker) build(s *setup, resolved connect.Config, formats []connect.Format) {
 	p := &s.plugin
+	s.translate(resolved)
+	if s.written = maps.Clone(resolved); p.Adapt != nil {
+		p.Adapt(resolved)
+	}
 	c, common := connect.Settle(commonKeys(p), resolved)
 	c, own := connect.Settle(p.Keys, c)
 	if len(own) == 0 && p.Validate != nil {
@@ -269,7 +274,7 @@ func (s *setup) refuseUnknown(given connect.Config) {
 	}
 	told := 0
 	for _, key := range slices.Sorted(maps.Keys(given)) {
-		if findKey(s.keys, key) != nil || passedOver(key) || s.belowProblem(key) || told == maxTold {
+		if findKey(s.keys, key) != nil || unused(&s.plugin, key) || s.belowProblem(key) || told == maxTold {
 			continue
 		}
 		told++
@@ -307,10 +312,12 @@ func invalid(problems []connect.Problem) error {
 func (s *setup) life(port runner.Port, t connect.Task) runner.Life {
 	return runner.Life{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,
-		Errors: runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters]}, Creation: s.creation(),
-		Scrub: s.scrub.text,
+		Errors:   runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters], Written: s.has(keyTolerance)},
+		Creation: s.creation(), Scrub: s.scrub.text,
 	}
 }
+
+func (s *setup) has(key string) bool { return strings.TrimSpace(s.written[key]) != "" }
 
 func (s *setup) step() connect.Step {
 	if len(s.config.List("transforms")) == 0 {

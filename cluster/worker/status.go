@@ -95,7 +95,7 @@ func (w *Worker) gather(of []*defined, withTopics bool) map[record.MemberID]told
 func (w *Worker) status(d *defined, heard map[record.MemberID]told) report.Status {
 	s := report.Status{
 		Name: d.name, Type: d.kind(), Plugin: d.Plugin, Guarantee: d.Guarantee, Tasks: []report.TaskState{},
-		Connector: report.ConnectorState{State: d.Wish, WorkerID: workerID(w.ports.Self)},
+		Connector: report.ConnectorState{State: d.Wish, WorkerID: workerID(w.ports.Self)}, Warnings: w.warnings(d),
 	}
 	t := w.ports.Port.Table()
 	// Who sees PAUSED or STOPPED relies on it that nothing is read or written any more.
@@ -142,6 +142,7 @@ func (w *Worker) taskState(t *placement.Table, d *defined, n int, heard map[reco
 	for _, t := range heard { // also from where it lived before
 		s.Degraded = s.Degraded.Plus(t[d.name][n].Degraded)
 	}
+	s.Degraded.Warnings = int64(len(s.Warnings))
 	switch {
 	case placed && is.Placed:
 	case placed && heard[on] == nil:

@@ -100,11 +100,14 @@ func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, co
 	if err := t.needKnown(); err != nil {
 		problems = connect.Problemf(keyClass, "%v", err)
 	}
+	var advice []connect.Problem
 	if s.plugin.Check != nil {
 		task := w.task(s, 0, s.tasks)
 		task.Preview = true
 		tried, refused := w.try(ctx, trialTime, func(ctx context.Context) error {
-			problems = append(problems, s.plugin.Check(ctx, task)...)
+			if problems = append(problems, s.plugin.Check(ctx, task)...); len(problems) == 0 && s.plugin.Advise != nil {
+				advice = s.plugin.Advise(ctx, task)
+			}
 			return nil
 		})
 		if refused != nil {
@@ -114,7 +117,11 @@ func (w *Worker) Validate(ctx context.Context, who caller.Who, plugin string, co
 			problems = append(problems, connect.Problemf(keyClass, "%v", tried)...)
 		}
 	}
-	return validation(s, t.given, problems), nil
+	v := validation(s, t.given, problems)
+	for _, text := range texts(advice) {
+		v.Warnings = append(v.Warnings, s.scrub.text(text))
+	}
+	return v, nil
 }
 
 // Preview implements API.

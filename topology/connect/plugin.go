@@ -14,6 +14,24 @@ type Plugin struct {
 	Guarantee Guarantee
 	Keys      []Key // its own settings; those that all connectors have are not listed
 
+	// Foreign are settings of other products' connectors that Keys does not have.
+	Foreign []Foreign
+	// Adapt gets the settings before defaults are filled in, and may change them: defaults that depend on the class name, for
+	// example. It does no I/O. It may be nil.
+	Adapt func(Config)
+	// Warn tells what is valid about the settings, as they were given, and may surprise. It does no I/O. It may be nil.
+	Warn func(given Config) []Problem
+	// Advise is Warn for what only the other side can tell. It is called after a Check without problems. It may be nil.
+	Advise func(context.Context, Task) []Problem
+
+	// Changes says that the records of a source are changes of rows. One that fails stops the task, unless errors.tolerance=all is written.
+	Changes bool
+	// Snapshots says that a source follows Task.Snapshots.
+	Snapshots bool
+	// Tables says that a sink keeps tables. It gets captured changes in the order of their source, and the results of SQL with the
+	// types of the catalog.
+	Tables bool
+
 	// GuaranteeOf is the guarantee with these settled settings, where some weaken it. It may be nil.
 	GuaranteeOf func(Config) Guarantee
 
@@ -119,6 +137,13 @@ type Bookkeeper interface {
 type Measurer interface {
 	// Figures does no I/O. Names are in snake case and end in their unit; "lag_records" and "lag_bytes" are shown as the lag.
 	Figures() map[string]int64
+}
+
+// Warner is a Source or a Sink that can tell of what it goes on without: a table whose topic lacks changes, an object that it cannot
+// read. The connector is degraded for as long as there is a warning.
+type Warner interface {
+	// Warnings does no I/O. Each names its subject, what is wrong and what to do, and shows no record's data.
+	Warnings() []string
 }
 
 // Request is what was posted to a webhook.

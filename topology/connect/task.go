@@ -30,6 +30,32 @@ type Task struct {
 	ClusterID string
 	// Cluster is nil in Check and in a preview.
 	Cluster Cluster
+	// Topic describes a topic of the connector's own cluster; false: there is none. It does not block. It may be nil in tests.
+	Topic func(name string) (TopicInfo, bool)
+
+	// Written reports whether the user has set a setting, which Config does not tell from its default. It may be nil in tests.
+	Written func(key string) bool
+	// Legacy says that the settings were stored by release 0.2.0, so what is refused since must only be warned of.
+	Legacy bool
+	// Snapshots has the last request for each table that was ever named, by SCHEMA.TABLE.
+	Snapshots map[string]Snapshot
+}
+
+// Has reports whether the user has set a setting.
+func (t Task) Has(key string) bool { return t.Written != nil && t.Written(key) }
+
+// TopicInfo is what a plugin may know of a topic.
+type TopicInfo struct {
+	ID         string // another one when the topic is made again
+	Partitions int
+	Compacted  bool
+}
+
+// Snapshot asks a source to read a table again.
+type Snapshot struct {
+	ID       uint64 `json:"id"`                 // another one for each request; not 0
+	Truncate bool   `json:"truncate,omitempty"` // a truncation comes first, also where no row is known to be gone
+	Dismiss  bool   `json:"dismiss,omitempty"`  // nothing is read: only the table's warning is cleared
 }
 
 // Program is how to start another program. Env is all of its environment.

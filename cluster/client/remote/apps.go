@@ -108,7 +108,7 @@ func clockOf(c *apiv1.AppClock) *app.Clock {
 }
 
 func degraded(d *apiv1.Degraded) app.Degraded {
-	return app.Degraded{Records: d.GetRecords(), Reason: d.GetReason(), Detail: d.GetDetail(), AtMs: d.GetAtMs()}
+	return app.Degraded{Records: d.GetRecords(), Reason: d.GetReason(), Detail: d.GetDetail(), AtMs: d.GetAtMs(), Warnings: d.GetWarnings()}
 }
 
 func timedRecord(r *apiv1.AppTimedRecord) *app.TimedRecord {

@@ -110,10 +110,10 @@ func appClock(c *app.Clock) *apiv1.AppClock {
 }
 
 func degraded(d app.Degraded) *apiv1.Degraded {
-	if d.Records == 0 {
+	if !d.Any() {
 		return nil
 	}
-	return &apiv1.Degraded{Records: d.Records, Reason: d.Reason, Detail: d.Detail, AtMs: d.AtMs}
+	return &apiv1.Degraded{Records: d.Records, Reason: d.Reason, Detail: d.Detail, AtMs: d.AtMs, Warnings: d.Warnings}
 }
 
 func timedRecord(r *app.TimedRecord) *apiv1.AppTimedRecord {

@@ -46,6 +46,10 @@ type Info struct {
 	Type   string            `json:"type"`
 
 	Owner string `json:"owner,omitempty"`
+
+	// Only the response to new settings has these; see Validation.
+	Warnings []string `json:"warnings,omitempty"`
+	Notes    []string `json:"notes,omitempty"`
 }
 
 // TaskID names a task.
@@ -77,7 +81,8 @@ type Status struct {
 	Plugin    string `json:"plugin,omitempty"`
 	Guarantee string `json:"guarantee,omitempty"`
 
-	Degraded app.Degraded `json:"degraded,omitzero"` // of all tasks
+	Degraded app.Degraded `json:"degraded,omitzero"`  // of all tasks
+	Warnings []string     `json:"warnings,omitempty"` // about the settings; they do not make it degraded
 }
 
 // ConnectorState is the state of a connector as a whole.
@@ -111,6 +116,14 @@ type TaskState struct {
 	LastErrorAt  time.Time        `json:"last_error_at,omitzero"`
 	Figures      map[string]int64 `json:"figures,omitempty"` // the plugin's own
 	Degraded     app.Degraded     `json:"degraded,omitzero"`
+	Warnings     []string         `json:"warnings,omitempty"` // what the task goes on without, and what to do
+}
+
+// Snapshot asks a source to read a table again.
+type Snapshot struct {
+	Table    string `json:"table"`              // SCHEMA.TABLE
+	Truncate bool   `json:"truncate,omitempty"` // a truncation comes first, also where no row is known to be gone
+	Dismiss  bool   `json:"dismiss,omitempty"`  // nothing is read: only the table's warning is cleared
 }
 
 // Restart says what is to begin anew. Without IncludeTasks all tasks do that too, since a connector is nothing but its tasks here.

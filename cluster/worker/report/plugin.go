@@ -39,6 +39,9 @@ type Validation struct {
 	ErrorCount int       `json:"error_count"`
 	Groups     []string  `json:"groups"`
 	Configs    []Setting `json:"configs"`
+
+	Warnings []string `json:"warnings,omitempty"` // what is valid and may surprise
+	Notes    []string `json:"notes,omitempty"`    // settings of other products that are accepted and change nothing
 }
 
 // Setting is a key with what it was given.

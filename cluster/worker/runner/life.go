@@ -65,6 +65,8 @@ type Port interface {
 type Errors struct {
 	Fatal bool   // errors.tolerance=none: it ends the life with connect.ErrFatal
 	Topic string // of the dead letters
+	// Written says that the user has set errors.tolerance. Only then may the change of a row become a dead letter.
+	Written bool
 }
 
 // Creation is how missing topics are made. Zero leaves a number to the cluster.

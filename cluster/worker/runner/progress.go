@@ -40,6 +40,7 @@ type Status struct {
 	// LagRecords and LagBytes are -1 where nobody knows. The plugin's own figures count first.
 	LagRecords, LagBytes int64
 	Figures              map[string]int64 // the plugin's; read-only
+	Warnings             []string         // of a connect.Warner; read-only. They stay between lives
 	Topics               []string         // that were read or written, ascending
 }
 

@@ -128,13 +128,17 @@ func (s *site) closePlugin(closer func() error) {
 }
 
 // measure takes the figures of a plugin that has some. lag is what counts where it names none.
-func (s *site) measure(plugin any, lag int64) {
+func (s *site) measure(plugin any, lag int64, warnings ...string) {
 	var figures map[string]int64
 	if m, ok := plugin.(connect.Measurer); ok {
 		figures = maps.Clone(m.Figures())
 	}
+	if w, ok := plugin.(connect.Warner); ok {
+		warnings = append(warnings, w.Warnings()...)
+	}
+	warnings = s.shown(warnings)
 	s.Progress.change(func(st *Status) {
-		st.Opened, st.Figures, st.LagRecords, st.LagBytes = true, figures, lag, -1
+		st.Opened, st.Figures, st.LagRecords, st.LagBytes, st.Warnings = true, figures, lag, -1, warnings
 		if n, ok := figures["lag_records"]; ok {
 			st.LagRecords = n
 		}
@@ -142,6 +146,23 @@ func (s *site) measure(plugin any, lag int64) {
 			st.LagBytes = n
 		}
 	})
+}
+
+// maxWarnings bounds those of one task.
+const maxWarnings = 1000
+
+// shown bounds warnings, and takes secrets out of them.
+func (s *site) shown(warnings []string) []string {
+	if more := len(warnings) - maxWarnings; more > 0 {
+		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%d more warnings are not shown", more))
+	}
+	for i, w := range warnings {
+		if s.Scrub != nil {
+			w = s.Scrub(w)
+		}
+		warnings[i] = clip(w, maxReasonBytes)
+	}
+	return warnings
 }
 
 // tally is what some records add to a Status.

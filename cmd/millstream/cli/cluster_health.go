@@ -47,7 +47,11 @@ func healthOf(s client.ClusterState) []check {
 		e.checks = append(e.checks, check{Check: printable(k.Name), State: level.String(), Says: printable(k.Says), Mend: printable(k.Remedy)})
 	}
 	for _, d := range s.Degraded { // the cluster itself is well, so the exit code stays
-		e.ok("degraded", "%s %s has lately dropped %s", d.Kind, printable(d.Name), d.Degraded)
+		has := "has lately dropped"
+		if d.Degraded.Warnings > 0 {
+			has = "has"
+		}
+		e.ok("degraded", "%s %s %s %s", d.Kind, printable(d.Name), has, d.Degraded)
 	}
 	return e.checks
 }

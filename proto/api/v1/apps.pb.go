@@ -222,8 +222,10 @@ type Degraded struct {
 	// Of the last one: late, dead letter, … It never quotes a record.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Where that happened, and the error.
-	Detail        string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
-	AtMs          int64  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	Detail string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	AtMs   int64  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
+	// What a connector goes on without now, such as tables whose topics lack changes. Its status has their texts.
+	Warnings      int64 `protobuf:"varint,5,opt,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -282,6 +284,13 @@ func (x *Degraded) GetDetail() string {
 func (x *Degraded) GetAtMs() int64 {
 	if x != nil {
 		return x.AtMs
+	}
+	return 0
+}
+
+func (x *Degraded) GetWarnings() int64 {
+	if x != nil {
+		return x.Warnings
 	}
 	return 0
 }
@@ -2508,12 +2517,13 @@ const file_proto_api_v1_apps_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\a \x01(\x03R\vmemoryBytes\x12\x1d\n" +
 	"\n" +
 	"disk_bytes\x18\b \x01(\x03R\tdiskBytes\x127\n" +
-	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"i\n" +
+	"\bdegraded\x18\t \x01(\v2\x1b.millstream.api.v1.DegradedR\bdegraded\"\x85\x01\n" +
 	"\bDegraded\x12\x18\n" +
 	"\arecords\x18\x01 \x01(\x03R\arecords\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06detail\x18\x03 \x01(\tR\x06detail\x12\x13\n" +
-	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\"G\n" +
+	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12\x1a\n" +
+	"\bwarnings\x18\x05 \x01(\x03R\bwarnings\"G\n" +
 	"\x12DescribeAppRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +

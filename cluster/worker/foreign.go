@@ -1,0 +1,69 @@
+package worker
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// aliasKeys describe the other names of a plugin's settings that are given, so that those take references and are hidden alike.
+func aliasKeys(p *connect.Plugin, given connect.Config) (keys []connect.Key) {
+	for _, f := range p.Foreign {
+		if _, set := given[f.Name]; set && f.As != "" {
+			keys = append(keys, connect.Key{Name: f.Name, Type: findKey(p.Keys, f.As).Type, Doc: "another name of " + f.As})
+		}
+	}
+	return keys
+}
+
+// translate gives the settings of other products their names here, and refuses those that are not implemented.
+func (s *setup) translate(c connect.Config) {
+	for _, key := range slices.Sorted(maps.Keys(c)) {
+		switch f := connect.FindForeign(s.plugin.Foreign, key); {
+		case f == nil, f.As == "" && findKey(s.keys, key) != nil:
+		case f.As != "":
+			v := cmp.Or(f.Values[strings.ToLower(strings.TrimSpace(c[key]))], c[key])
+			if v != "" && c[f.As] != "" && c[f.As] != v {
+				s.problemf(key, "is another name of %s, which has another value: keep one of them", f.As)
+			}
+			c[f.As] = cmp.Or(c[f.As], v)
+		case f.Refuses(c[key]):
+			s.problemf(key, "is not implemented, and would change the records: %s", f.Instead)
+		}
+	}
+}
+
+// unused reports whether a setting that no key describes is one of another product that is accepted.
+func unused(p *connect.Plugin, key string) bool {
+	return passedOver(key) || connect.FindForeign(p.Foreign, key) != nil
+}
+
+// notes names the settings that are accepted and change nothing.
+func (s *setup) notes(given connect.Config) (notes []string) {
+	for _, key := range slices.Sorted(maps.Keys(given)) {
+		if findKey(s.keys, key) == nil && unused(&s.plugin, key) && !slices.ContainsFunc(s.problems, func(p connect.Problem) bool {
+			return p.Key == key
+		}) {
+			notes = append(notes, printable(clip(key))+": is not needed here, and changes nothing")
+		}
+	}
+	return notes
+}
+
+// warningsOf tells what may surprise about settings. It reads no secret.
+func warningsOf(p *connect.Plugin, given connect.Config) (warnings []string) {
+	if p.Warn != nil {
+		_ = guarded(func() error { warnings = texts(p.Warn(maps.Clone(given))); return nil }) // a panic shows when the task begins
+	}
+	return warnings
+}
+
+func texts(problems []connect.Problem) (all []string) {
+	for _, p := range problems {
+		all = append(all, p.Error())
+	}
+	return all
+}
