@@ -65,6 +65,9 @@ var ofConnection = regexp.MustCompile(`(^|\.)(tls|ssl|(url|uri|host|hostname|por
 
 // takesReferences is false for settings that may end up in records or in names, where no scrubber looks.
 func takesReferences(p *connect.Plugin, k *connect.Key) bool {
+	if f := connect.FindForeign(p.Foreign, k.Name); f != nil && f.As != "" {
+		k = findKey(p.Keys, f.As)
+	}
 	own := slices.ContainsFunc(p.Keys, func(o connect.Key) bool { return o.Name == k.Name })
 	return k.Type == connect.Secret || own && ofConnection.MatchString(k.Name)
 }

@@ -26,9 +26,13 @@ func Task(t testing.TB, p connect.Plugin, c connect.Config) connect.Task {
 		known := func(k connect.Key) bool {
 			return k.Name == key || k.Prefix && len(connect.Config{key: ""}.Below(k.Name)) > 0
 		}
-		if !slices.ContainsFunc(p.Keys, known) {
+		if !slices.ContainsFunc(p.Keys, known) && key != "connector.class" {
 			t.Fatalf("%s has no setting %s", p.Name, key)
 		}
+	}
+	given := c
+	if c = c.Below(""); p.Adapt != nil {
+		p.Adapt(c)
 	}
 	c, problems := connect.Settle(p.Keys, c)
 	if len(problems) == 0 && p.Validate != nil {
@@ -40,6 +44,7 @@ func Task(t testing.TB, p connect.Plugin, c connect.Config) connect.Task {
 	dir := t.TempDir()
 	return connect.Task{
 		Connector: "test", Count: 1, Config: c, Logger: slog.New(slog.DiscardHandler), Now: time.Now, Dial: dial,
+		Written: func(key string) bool { return given[key] != "" },
 		Files: func() (*os.Root, error) { return os.OpenRoot(dir) },
 		Program: func(name string) (connect.Program, error) {
 			return connect.Program{}, fmt.Errorf("no program %q is allowed", name)
