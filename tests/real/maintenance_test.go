@@ -199,6 +199,8 @@ func TestOperatorRecovers(t *testing.T) {
 			o.start(o.nodes[3:]...)
 		},
 	}, "/var/lib/millstream", survivor.dir)
+	o.stopLoad() // its clients know of the survivor only, until an error makes them ask
+	o.resume()
 	if !strings.Contains(printed, "load/2") || !strings.Contains(printed, "recovered as cluster") {
 		t.Errorf("recover has printed:\n%s", printed)
 	}

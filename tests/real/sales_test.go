@@ -43,7 +43,7 @@ func (s *seller) sell() (stop func()) {
 	brokers := s.brokers()
 	newProducer := func() *kgo.Client {
 		return connect(s.t, brokers, append(s.opts, kgo.TransactionalID("sales"), kgo.DefaultProduceTopic("sales"), kgo.ProducerLinger(0),
-			kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))...)
+			kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.WithContext(s.t.Context()))...)
 	}
 	running.Go(func() {
 		c := newProducer()
