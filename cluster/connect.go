@@ -28,7 +28,7 @@ func (m *Member) openConnect() (err error) {
 		Registry: m.registryOf, Offer: hosting.Offer, NextTable: m.news.next, Define: m.define,
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		OwnerOf: m.ownerOf, Allows: m.allows, LetIn: m.loginHolds, Note: m.note, Logger: m.config.Logger, Now: m.config.Now,
-		CrashLoop: m.crashLoop,
+		CrashLoop: m.crashLoop, Result: m.sqlResult,
 	})
 	return err
 }

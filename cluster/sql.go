@@ -50,6 +50,14 @@ func (m *Member) sqlWriters(topic string) []*plan.Graph {
 	return m.sql.Writers(topic)
 }
 
+// sqlResult describes a topic that SQL writes; nil for any other.
+func (m *Member) sqlResult(topic string) *statements.Output {
+	if m.sql == nil {
+		return nil
+	}
+	return m.sql.Output(topic)
+}
+
 // stopSQL ends push queries, which would keep the doors from draining. What it returns waits, once the applications are closed.
 func (m *Member) stopSQL() (wait func()) {
 	if m.sql == nil {

@@ -122,6 +122,7 @@ func (a Connector) diff(b Connector) (o object) {
 	o.within("topics", diffEach(a.Topics, b.Topics, Edge.diff))
 	optional(&o, "degraded", a.Degraded, b.Degraded)
 	optional(&o, "degraded_reason", a.DegradedReason, b.DegradedReason)
+	optional(&o, "warnings", a.Warnings, b.Warnings)
 	return o
 }
 

@@ -136,7 +136,7 @@ func addConnectors(is *State, telling []*rates) {
 			}
 			c.Failed, c.Error = c.Failed+part.Failed, cmp.Or(c.Error, part.Error)
 			d := degraded[part.Name].Plus(part.Degraded)
-			degraded[part.Name], c.Degraded, c.DegradedReason = d, d.Records, d.Reason
+			degraded[part.Name], c.Degraded, c.DegradedReason, c.Warnings = d, d.Records, d.Reason, d.Warnings
 			sum := 0.0
 			for topic := range part.Records {
 				rate := r.of(connectorRecords, part.Name, topic)

@@ -110,6 +110,7 @@ type Connector struct {
 	// The records that it has lately dropped, and the reason for the last one.
 	Degraded       int64  `json:"degraded,omitempty"`
 	DegradedReason string `json:"degraded_reason,omitempty"`
+	Warnings       int64  `json:"warnings,omitempty"` // how many things it goes on without
 }
 
 // Client is all clients of one id, by topic.

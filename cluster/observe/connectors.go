@@ -29,9 +29,12 @@ var (
 	connectLag      = perConnectorTask("millstream_connect_lag_records", "Records that wait for the task; left out where nobody knows.")
 	connectBehind   = perConnectorTask("millstream_connect_lag_bytes", "Bytes that wait for the task; left out where nobody knows.")
 	connectDegraded = perConnectorTask("millstream_connect_degraded_records", degradedHelp, "reason")
+	connectWarnings = perConnectorTask("millstream_connect_warnings", "Things that the task goes on without, such as tables that differ.")
+	connectRetained = perConnectorTask("millstream_connect_retained_wal_bytes", "The log that PostgreSQL keeps for the task's slot.")
 
 	connectMetrics = []*prometheus.Desc{
 		connectState, connectRecords, connectDead, connectRetries, connectFailing, connectLast, connectLag, connectBehind, connectDegraded,
+		connectWarnings, connectRetained,
 	}
 )
 
@@ -43,6 +46,10 @@ func (s sink) connectorTask(t ConnectorTask, nowMs int64) {
 	s.counter(connectRetries, uint64(t.Retries), name, task)
 	if t.Degraded.Records > 0 {
 		s.gauge(connectDegraded, float64(t.Degraded.Records), name, task, t.Degraded.Reason)
+	}
+	s.gauge(connectWarnings, float64(len(t.Warnings)), name, task)
+	if kept, ok := t.Figures["kept_bytes"]; ok {
+		s.gauge(connectRetained, float64(kept), name, task)
 	}
 	var failingMs int64
 	if !t.FailingSince.IsZero() {

@@ -28,6 +28,7 @@ type Engine struct {
 	config   Config
 	ports    Ports
 	formats  format.Formats
+	outputs  atomic.Pointer[outputs]
 	sessions *transient.Sessions
 
 	read    atomic.Pointer[catalog]                  // the newest one that was read

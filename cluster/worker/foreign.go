@@ -19,7 +19,7 @@ func aliasKeys(p *connect.Plugin, given connect.Config) (keys []connect.Key) {
 	return keys
 }
 
-// translate gives the settings of other products their names here, and refuses those that are not implemented.
+// translate gives the settings of other products their names here, and refuses those that are not supported.
 func (s *setup) translate(c connect.Config) {
 	for _, key := range slices.Sorted(maps.Keys(c)) {
 		switch f := connect.FindForeign(s.plugin.Foreign, key); {
@@ -31,7 +31,7 @@ func (s *setup) translate(c connect.Config) {
 			}
 			c[f.As] = cmp.Or(c[f.As], v)
 		case f.Refuses(c[key]):
-			s.problemf(key, "is not implemented, and would change the records: %s", f.Instead)
+			s.problemf(key, "is not supported, and would change the records: %s", f.Instead)
 		}
 	}
 }

@@ -23,6 +23,7 @@ const (
 	keyCreation       = "topic.creation.default."
 	keyPartitions     = keyCreation + "partitions"
 	keyReplicas       = keyCreation + "replication.factor"
+	keyCreationGroups = "topic.creation.groups"
 	keyCreate         = "topic.creation.enable"
 )
 
@@ -51,6 +52,7 @@ func commonKeys(p *connect.Plugin) []connect.Key {
 		{Name: keyPartitions, Type: connect.Int, Min: -1, Max: placement.MaxPartitions, Doc: "of the topics that it makes; -1: the default"},
 		{Name: keyReplicas, Type: connect.Int, Min: -1, Max: 1<<15 - 1, Doc: "of the topics that it makes; -1: the default"},
 		{Name: keyCreation, Prefix: true, Doc: "further settings of the topics that it makes, such as cleanup.policy"},
+		{Name: keyCreationGroups, Type: connect.List, Doc: "groups of topics with settings of their own, below topic.creation.GROUP."},
 	}
 	if p.IsSink() {
 		keys = slices.Insert(keys, 3,
@@ -79,7 +81,7 @@ func passedOver(key string) bool {
 	for _, converter := range []string{keyKeyConverter, keyValueConverter} {
 		if rest, ok := strings.CutPrefix(key, converter+"."); ok {
 			return rest == "schemas.enable" || rest == "enhanced.avro.schema.support" || rest == "connect.meta.data" ||
-				hasAnyPrefix(rest, "schema.registry.", "basic.auth.", "bearer.auth.", "schemas.cache.")
+				hasAnyPrefix(rest, "schema.registry.", "basic.auth.", "apicurio.registry.", "bearer.auth.", "schemas.cache.")
 		}
 	}
 	return hasAnyPrefix(key, "errors.log.", "errors.retry.", "header.converter.") || slices.Contains([]string{

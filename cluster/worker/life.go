@@ -82,6 +82,7 @@ func (w *Worker) run(ctx context.Context, l connector.Life, p *permit, slot *slo
 	d := l.Spec.(*defined)
 	life := s.life(w.ports.Port, w.task(s, l.Task, d.Tasks))
 	life.Task.Legacy, life.Task.Snapshots = d.Rules < currentRules, d.Snapshots
+	life.Rows = w.rowsFor(s)
 	life.Epoch, life.Producer, life.Peers, life.Retired = l.Epoch, host.Producer(l.Producer), producers(l.Peers), producers(l.Retired)
 	life.Allow, life.Progress, life.Committed = p.allow, &slot.progress, attempt.End
 	life.Task.Logger.Debug("task begins", "epoch", l.Epoch)

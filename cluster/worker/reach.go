@@ -33,7 +33,8 @@ func (w *Worker) topicInfo(name string) (connect.TopicInfo, bool) {
 	if !ok {
 		return connect.TopicInfo{}, false
 	}
-	return connect.TopicInfo{ID: t.ID.String(), Partitions: len(t.Partitions), Compacted: t.Config.Compact}, true
+	r := w.result(name)
+	return connect.TopicInfo{ID: t.ID.String(), Partitions: len(t.Partitions), Compacted: t.Config.Compact, Stream: r != nil && !r.Table}, true
 }
 
 // dial looks at each address when it is about to be connected to, so no answer of a name server gets round it.

@@ -39,6 +39,7 @@ type setup struct {
 	topics     []string // that a sink reads
 	pattern    *regexp.Regexp
 	writes     []string // as far as they are known
+	creation   runner.Creation
 	tasks      int
 	guarantee  connect.Guarantee
 }
@@ -106,7 +107,7 @@ func (w *Worker) keysOf(p *connect.Plugin, given connect.Config) []connect.Key {
 			keys = append(keys, k)
 		}
 	}
-	return append(keys, transform.Keys(given, w.transforms)...)
+	return slices.Concat(keys, creationKeys(given), transform.Keys(given, w.transforms))
 }
 
 // prepare reads settings. It blocks on the files of secrets, and on nothing else. The problems show no secret.
@@ -148,7 +149,7 @@ func (w *Worker) build(s *setup, resolved connect.Config, formats []connect.Form
 	s.key, s.value = s.converter(keyKeyConverter, formats), s.converter(keyValueConverter, formats)
 	w.buildChain(s)
 	s.readTopics()
-	s.checkCreation()
+	s.readCreation()
 	if len(s.problems) > 0 {
 		return
 	}
@@ -244,28 +245,6 @@ func (s *setup) deadLetters() string {
 	return cmp.Or(s.config[keyDeadLetters], runner.DeadLetterTopic(s.name))
 }
 
-func (s *setup) creation() runner.Creation {
-	settings := s.config.Below(keyCreation)
-	maps.DeleteFunc(settings, func(key, v string) bool { return v == "" || key == "partitions" || key == "replication.factor" })
-	return runner.Creation{
-		Partitions: max(0, s.config.Int(keyPartitions)), Replicas: max(0, s.config.Int(keyReplicas)),
-		Settings: settings, Never: !s.config.Bool(keyCreate),
-	}
-}
-
-// checkCreation finds now what the cluster would refuse at the first record.
-func (s *setup) checkCreation() {
-	settings := map[string]*string{}
-	for key, v := range s.creation().Settings {
-		settings[key] = &v
-	}
-	if _, err := config.Parse(settings); err != nil {
-		keys := slices.Sorted(maps.Keys(settings))
-		named := slices.IndexFunc(keys, func(key string) bool { return strings.Contains(err.Error(), key) })
-		s.problemf(keyCreation+keys[max(0, named)], "%v", err)
-	}
-}
-
 func (s *setup) refuseUnknown(given connect.Config) {
 	const maxTold = 20
 	var names []string
@@ -313,7 +292,7 @@ func (s *setup) life(port runner.Port, t connect.Task) runner.Life {
 	return runner.Life{
 		Port: port, Plugin: s.plugin, Task: t, Transform: s.step(), Key: s.key, Value: s.value, Topics: s.topics, Pattern: s.pattern,
 		Errors:   runner.Errors{Fatal: s.config[keyTolerance] == "none", Topic: s.config[keyDeadLetters], Written: s.has(keyTolerance)},
-		Creation: s.creation(), Scrub: s.scrub.text,
+		Creation: s.creation, Scrub: s.scrub.text,
 	}
 }
 

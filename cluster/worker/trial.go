@@ -146,7 +146,7 @@ func (w *Worker) Preview(
 		return shown, err
 	}
 	life := s.life(w.ports.Port, w.task(s, 0, 1))
-	life.Task.Preview, life.Allow = true, t.allow
+	life.Task.Preview, life.Allow, life.Rows = true, t.allow, w.rowsFor(s)
 	var all []runner.Previewed
 	tried, refused := w.try(ctx, previewTime, func(ctx context.Context) (err error) {
 		all, err = runner.Preview(ctx, life, cmp.Or(records, defaultPreview))

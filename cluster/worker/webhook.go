@@ -81,6 +81,8 @@ func (w *Worker) deliver(ctx context.Context, p *permit, slot *slot, r connect.R
 		err = runner.Deliver(ctx, life, records)
 	}
 	switch {
+	case errors.Is(err, runner.ErrTooLarge):
+		return 0, fault.New(fault.RecordTooLarge, "%s", s.scrub.told(err))
 	case errors.Is(err, connect.ErrFatal) && life.Errors.Fatal && !errors.Is(err, serde.ErrUnusable): // else no record is at fault
 		return 0, fault.New(fault.InvalidRecord, "%s", s.scrub.told(err))
 	case err != nil:

@@ -17,6 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/security/audit"
+	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/worker/runner"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/access"
@@ -69,6 +70,8 @@ type Ports struct {
 	Note  func(audit.Event)
 
 	CrashLoop *crashloop.Guard
+	// Result describes a topic that SQL writes. It is nil on a node without SQL.
+	Result func(topic string) *statements.Output
 
 	Logger *slog.Logger
 	Now    func() time.Time

@@ -35,6 +35,43 @@ innodb-use-native-aio=0
 max-allowed-packet=64M
 `)
 	d.Run(t, install, options, "--skip-test-db", "--skip-name-resolve")
+	return d.likeMySQL(t, mariadbd, options)
+}
+
+// MySQL is MariaDB on the server that .ci/install takes from conda-forge.
+func MySQL(t testing.TB) *Database {
+	t.Helper()
+	return Shared("mysql", func() *Database { return newMySQL(t) }).fresh(t, " CHARACTER SET utf8mb4")
+}
+
+func newMySQL(t testing.TB) *Database {
+	t.Helper()
+	mysqld := resolved(t, Find(t, "mysql-server"))
+	d := &Database{Server: New(t), User: "admin", scheme: "mysql"}
+	options := "--defaults-file=" + d.Write(t, "my.cnf", `[mysqld]
+datadir=`+filepath.Join(d.Dir, "data")+`
+tmpdir=`+d.Dir+`
+socket=socket
+bind-address=127.0.0.1
+port=`+d.Port+`
+loose-mysqlx=0
+skip-name-resolve
+performance-schema=0
+sync-binlog=0
+innodb-redo-log-capacity=32M
+innodb-buffer-pool-size=64M
+innodb-flush-method=nosync
+innodb-flush-log-at-trx-commit=2
+innodb-doublewrite=0
+innodb-use-native-aio=0
+`)
+	d.Run(t, mysqld, options, "--initialize-insecure")
+	return d.likeMySQL(t, mysqld, options)
+}
+
+// likeMySQL sets how a server whose data directory is made is started and reached.
+func (d *Database) likeMySQL(t testing.TB, server, options string) *Database {
+	t.Helper()
 	users := d.Write(t, "users.sql", "SET sql_log_bin=0;\nCREATE USER IF NOT EXISTS admin IDENTIFIED BY '"+DatabasePassword+"';\n"+
 		"GRANT ALL ON *.* TO admin WITH GRANT OPTION;\n")
 	d.connect = func(database string) (*Session, error) {
@@ -46,7 +83,7 @@ max-allowed-packet=64M
 	d.secured = []string{"--ssl-cert=" + filepath.Join(d.Dir, "server.pem"), "--ssl-key=" + filepath.Join(d.Dir, "server.key")}
 	d.start = func(t testing.TB, more ...string) {
 		t.Helper()
-		d.Start(t, d.answers, mariadbd, append([]string{options, "--init-file=" + users, "--server-id=1", "--log-bin=binlog",
+		d.Start(t, d.answers, server, append([]string{options, "--init-file=" + users, "--server-id=1", "--log-bin=binlog",
 			"--binlog-format=ROW", "--binlog-row-metadata=FULL"}, more...)...)
 	}
 	return d

@@ -2,6 +2,7 @@ package servers
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -19,7 +20,48 @@ func PostgresProgram(t testing.TB, name string) string {
 // Postgres is a new database on a server with wal_level=logical and without fsync.
 func Postgres(t testing.TB) *Database {
 	t.Helper()
-	return Shared("postgres", func() *Database { return newPostgres(t) }).fresh(t, "")
+	return Shared("postgres", func() *Database { return newPostgres(t, PostgresProgram(t, "initdb"), PostgresProgram(t, "postgres")) }).
+		fresh(t, "")
+}
+
+// NewestPostgres is Postgres on the server that .ci/install takes from conda-forge.
+func NewestPostgres(t testing.TB) *Database {
+	t.Helper()
+	postgres := resolved(t, Find(t, "postgres-newest"))
+	return Shared("postgres-newest", func() *Database { return newPostgres(t, filepath.Join(filepath.Dir(postgres), "initdb"), postgres) }).
+		fresh(t, "")
+}
+
+// resolved follows the link by which a program is on PATH, since it finds its files by its own place.
+func resolved(t testing.TB, link string) string {
+	t.Helper()
+	path, err := filepath.EvalSymlinks(link)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// Pooled is the database behind a PgBouncer in transaction mode, whose clients all share one connection to the server.
+func (d *Database) Pooled(t testing.TB) *Database {
+	t.Helper()
+	pgbouncer := Find(t, "pgbouncer")
+	pooled := &Database{Server: New(t), Name: d.Name, User: d.User, scheme: d.scheme}
+	pooled.connect = func(string) (*Session, error) { return postgresSession(pooled.URL() + "?sslmode=disable") }
+	users := pooled.Write(t, "users", fmt.Sprintf("%q %q\n", d.User, DatabasePassword))
+	pooled.Start(t, pooled.answers, pgbouncer, pooled.Write(t, "pgbouncer.ini", fmt.Sprintf(`[databases]
+* = host=127.0.0.1 port=%s
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = %s
+unix_socket_dir =
+auth_type = scram-sha-256
+auth_file = %s
+pool_mode = transaction
+default_pool_size = 1
+`, d.Port, pooled.Port, users)))
+	t.Cleanup(pooled.Stop)
+	return pooled
 }
 
 // OfferPassword puts DatabasePassword wherever PostgreSQL's clients look for one by themselves, until the end of the test.
@@ -36,9 +78,8 @@ func OfferPassword(t testing.TB) {
 	t.Setenv("PGPASSWORD", DatabasePassword)
 }
 
-func newPostgres(t testing.TB) *Database {
+func newPostgres(t testing.TB, initdb, postgres string) *Database {
 	t.Helper()
-	initdb, postgres := PostgresProgram(t, "initdb"), PostgresProgram(t, "postgres")
 	d := &Database{Server: New(t), Name: "postgres", User: "postgres", scheme: "postgres"}
 	d.StopWith = syscall.SIGQUIT // at once, as in a crash, and with its children
 	folder := filepath.Join(d.Dir, "data")

@@ -27,6 +27,16 @@ func Fatal(err error) error { return marked{err, ErrFatal} }
 // halves, with the same Sink, until that record is alone. So nothing of it must have been written, or writing it again does no harm.
 func Unfit(err error) error { return marked{err, ErrUnfit} }
 
+// Early is the error of a Write that has written nothing, since a constraint refuses these records until others are written: a row
+// whose parent is in another partition, for example. It is not empty. It counts as made by Unfit where they cannot wait.
+type Early []Refusal
+
+// Error tells of the first.
+func (e Early) Error() string { return e[0].Err.Error() }
+
+// Is makes it one of Unfit.
+func (e Early) Is(target error) bool { return target == ErrUnfit }
+
 // Refused is the error of a Write that has written all records but these. It is not empty.
 type Refused []Refusal
 

@@ -13,7 +13,7 @@ type Foreign struct {
 	As     string
 	Values map[string]string
 
-	// Instead says what to write in the place of a setting that would shape records and is not implemented. Such a setting is
+	// Instead says what to write in the place of a setting that would shape records and is not supported. Such a setting is
 	// refused, but for the values in Only, with which it changes nothing.
 	Instead string
 	Only    []string

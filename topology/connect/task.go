@@ -49,6 +49,7 @@ type TopicInfo struct {
 	ID         string // another one when the topic is made again
 	Partitions int
 	Compacted  bool
+	Stream     bool // SQL writes a stream to it, so a key does not name a row
 }
 
 // Snapshot asks a source to read a table again.

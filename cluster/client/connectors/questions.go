@@ -90,6 +90,12 @@ func (c *Client) Restart(ctx context.Context, name string, onlyFailed bool) (rep
 	return ask[report.Status](ctx, c, http.MethodPost, path, nil)
 }
 
+// Snapshot has a source read a table again. It returns when the request is stored.
+func (c *Client) Snapshot(ctx context.Context, name string, r report.Snapshot) error {
+	_, err := ask[struct{}](ctx, c, http.MethodPost, connector(name)+"/snapshot", r)
+	return err
+}
+
 // RestartTask has one task begin anew.
 func (c *Client) RestartTask(ctx context.Context, name string, task int) error {
 	return c.tell(ctx, http.MethodPost, fmt.Sprintf("%s/tasks/%d/restart", connector(name), task))

@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Database is one life of the connections to a database. Durable and Figures may be called at any time, and do not block.
+// Database is one life of the connections to a database. Durable, Figures and Warnings may be called at any time, and do not block.
 type Database interface {
 	// Connect makes sure that the log goes on at from, which is nil for a new connector. It changes nothing. ctx lasts until Close.
 	Connect(ctx context.Context, from *Point) error
@@ -16,6 +16,12 @@ type Database interface {
 	// Tables has the log tell of the tables that the settings name, unless this is a preview, and returns them. With each comes what
 	// changes when the log has left out some of its life. It is also called from within Follow.
 	Tables(ctx context.Context) (map[Name]string, error)
+	// Inspect reads the facts of those of these tables that exist.
+	Inspect(ctx context.Context, tables []Name) (*Catalog, error)
+	// Compare tells what a change of facts has done to a table's rows without the log.
+	Compare(ctx context.Context, n Name, was, is Facts) (Gap, error)
+	// Parents has, for each table, those that its foreign keys refer to.
+	Parents(ctx context.Context) (map[Name][]Name, error)
 	// View freezes these tables.
 	View(ctx context.Context, tables []Name) (View, error)
 	// Follow tells the log of all transactions at or behind a point, until there is an error, which it returns.
@@ -23,6 +29,8 @@ type Database interface {
 	// Durable says that nothing before this place will be asked for again.
 	Durable(at uint64)
 	Figures() map[string]int64
+	// Warnings are what the last call of Tables has found: tables that are left out, for example.
+	Warnings() []string
 	// Close is called when the context of Connect has ended, and waits for what was started.
 	Close()
 }
@@ -66,8 +74,28 @@ func IsUnsent(value []byte) bool { return len(value) == 1 && &value[0] == &Unsen
 type Column struct {
 	Name   string
 	Schema *data.Schema // optional
-	// Parse makes a tree, which does not share text. Its error does not show the value.
+	// Parse makes a tree, a Special or an Array, which does not share text. Its error does not show the value.
 	Parse func(text []byte) (any, error)
+
+	// What settings need to know to give it another form.
+	Numeric bool    // its text is a decimal, whatever its schema
+	Digits  int     // of a second's fraction
+	Length  int     // of text, in characters; 0: any
+	Element *Column // of an array
+
+	split  Splitter
+	masked bool
+	null   any // what stands for null under a mask
+}
+
+// Splitter reads the text of an array, with parse for its elements.
+type Splitter func(text []byte, parse func([]byte) (any, error)) (any, error)
+
+// ArrayOf is a column without a name.
+func ArrayOf(element Column, split Splitter) Column {
+	c := Typed(data.TypeArray, "", func(text []byte) (any, error) { return split(text, element.Parse) })
+	c.Schema.Element, c.Element, c.split = element.Schema, &element, split
+	return c
 }
 
 // Event is a change of a row, or a truncation.

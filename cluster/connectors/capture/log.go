@@ -28,6 +28,11 @@ type Log struct {
 // follow reads the log up to a view; without one, until a table is pending.
 func (s *source) follow(ctx context.Context, view View) error {
 	l := &Log{s: s, view: view, looked: s.task.Now(), unknown: map[Name]bool{}}
+	if view == nil {
+		if err := s.inspect(ctx); err != nil {
+			return err
+		}
+	}
 	if err := s.db.Follow(ctx, Point{s.at.At[0], s.at.Note}, l); !errors.Is(err, errEnough) {
 		return err
 	}
@@ -52,7 +57,7 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 	if l.at.At[1]++; l.at.At[0] < s.at.At[0] || slices.Contains(s.settings.skipped, e.Op) {
 		return nil
 	}
-	if p := s.tables[t.Name]; (p == nil || !p.done) && !s.changesOnly() {
+	if p := s.tables[t.Name]; (p == nil || !p.done && !p.Again) && s.settings.Snapshots() {
 		if !l.unknown[t.Name] {
 			l.unknown[t.Name], l.curious = true, true
 		}
@@ -64,6 +69,11 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 		}
 	}
 	s.records = t.appendRecords(s.records[:0], s.settings, e, s.task.Now())
+	if g := t.lost(s.settings, e.Op); g.Why != "" {
+		if err := l.Gap(ctx, t.Name, g); err != nil {
+			return err
+		}
+	}
 	fresh := s.records[:0]
 	for i, r := range s.records {
 		if l.at.At[2] = uint64(i+1) << recordShift; l.at.At.Compare(s.at.At) > 0 {
@@ -72,6 +82,18 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 		}
 	}
 	return s.queue.put(ctx, e.weight(), fresh...)
+}
+
+// lost tells what a row without its envelope cannot say.
+func (t *Table) lost(s *Settings, op string) Gap {
+	switch {
+	case op == change.OpCreate, !s.Bool("unwrap"):
+	case op == change.OpTruncate:
+		return Gap{Why: "it was truncated, which no record says with unwrap=true", Removed: true}
+	case t.keyless:
+		return Gap{Why: "it has no key, so no record says with unwrap=true which row was updated or deleted", Removed: true}
+	}
+	return Gap{}
 }
 
 // narrow leaves of an event what concerns covered keys: the view has the rest.
@@ -134,13 +156,25 @@ func (l *Log) Passed(ctx context.Context, p Point) (err error) {
 			return err
 		}
 	}
-	if l.view != nil || !l.curious && s.task.Now().Sub(l.looked) < s.settings.Duration("table.poll.interval.ms") {
+	if l.view != nil {
 		return nil
 	}
-	if s.ids, err = s.db.Tables(ctx); err != nil {
-		return err
+	due := l.curious || s.task.Now().Sub(l.looked) >= s.settings.Duration("table.poll.interval.ms")
+	if due {
+		if s.ids, err = s.db.Tables(ctx); err != nil {
+			return err
+		}
+		if err := s.inspect(ctx); err != nil {
+			return err
+		}
+		l.looked, l.curious = s.task.Now(), false
 	}
-	if l.looked, l.curious = s.task.Now(), false; len(s.pending()) > 0 {
+	if s.catalog != nil && p.At >= s.catalog.At {
+		if err := s.judge(ctx); err != nil {
+			return err
+		}
+	}
+	if due && len(s.pending()) > 0 {
 		return errEnough
 	}
 	return nil

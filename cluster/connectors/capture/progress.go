@@ -9,11 +9,12 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 const (
-	whereLog    = "log"
-	tablePrefix = "table/"
+	whereLog    = origin.WhereLog
+	tablePrefix = origin.TablePrefix
 )
 
 // inherits is the first number of a pass that goes on from those before it. One that begins at 0 says that they count no more.
@@ -33,6 +34,8 @@ func hashOf(key Row) hash {
 
 // progress is how much of one table is in its topic.
 type progress struct {
+	standing
+
 	done bool
 	id   string // of a table that is done, as Database.Tables had it
 
@@ -111,7 +114,10 @@ func readProgress(from connect.Resume) (progresses, error) {
 		}
 		n, pass, known := parseWhere(where)
 		layout, cursor, legible := parseCursor(at.Note)
-		if !known || !legible {
+		if known && n.Space == "" && ps.readStanding(n.Table, at) {
+			continue
+		}
+		if !known || !legible || n.Space == "" {
 			return nil, connect.Fatal(fmt.Errorf("the offset %q is none of this connector: stop it and delete that offset", where))
 		}
 		p := ps.of(n)

@@ -7,49 +7,80 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 // pending has the tables that are still to be read.
 func (s *source) pending() (names []Name) {
 	for _, n := range Sorted(s.ids) {
-		if p := s.tables[n]; p == nil || !p.done || p.id != s.ids[n] {
+		if p := s.tables[n]; p == nil || !p.done || p.id != s.ids[n] || s.wanted(n, p) {
 			names = append(names, n)
 		}
 	}
 	return names
 }
 
-func (s *source) changesOnly() bool { return s.settings.Config["snapshot.mode"] != "initial" }
+// toRead leaves of the pending tables those whose rows are read, parents first, and finishes the others.
+func (s *source) toRead(ctx context.Context) (names []Name, err error) {
+	for _, n := range s.pending() {
+		if p := s.tables.of(n); s.settings.Snapshots() || p.Again || s.wanted(n, p) {
+			names = append(names, n)
+		} else if err := s.finish(ctx, n); err != nil {
+			return nil, err
+		}
+	}
+	if len(names) < 2 {
+		return names, nil
+	}
+	parents, err := s.db.Parents(ctx)
+	var ordered []Name
+	unvisited := map[Name]bool{}
+	var visit func(n Name)
+	visit = func(n Name) {
+		if unvisited[n] {
+			delete(unvisited, n)
+			for _, parent := range parents[n] {
+				visit(parent)
+			}
+			ordered = append(ordered, n)
+		}
+	}
+	for _, n := range names {
+		unvisited[n] = true
+	}
+	for _, n := range names {
+		visit(n)
+	}
+	return ordered, err
+}
 
 // snapshot reads what is pending.
 func (s *source) snapshot(ctx context.Context) error {
 	if err := s.tidy(ctx); err != nil {
 		return err
 	}
-	names := s.pending()
-	if s.changesOnly() {
-		for _, n := range names {
-			if err := s.finish(ctx, n); err != nil {
-				return err
-			}
-		}
-		return nil
+	names, err := s.toRead(ctx)
+	if err != nil || len(names) == 0 {
+		return err
 	}
-	if len(names) == 0 {
-		return nil
+	s.catalog = nil // it is older than the facts that these tables begin with
+	catalog, err := s.db.Inspect(ctx, names)
+	if err != nil {
+		return err
 	}
 	view, err := s.db.View(ctx, names)
 	if err != nil {
 		return err
 	}
 	defer view.Close()
-	if err := s.catchUp(ctx, view, names); err != nil {
+	if err := s.catchUp(ctx, view, names, catalog); err != nil {
 		return err
 	}
-	for _, n := range names {
-		if err := s.scan(ctx, view, s.tables[n]); err != nil {
+	for i, n := range names {
+		if err := s.scan(ctx, view, s.tables[n], i+1); err != nil {
 			return fmt.Errorf("snapshot of %q: %w", n, err)
 		}
 		if err := s.finish(ctx, n); err != nil {
@@ -67,6 +98,9 @@ func (s *source) tidy(ctx context.Context) error {
 		if !s.settings.Takes(n) {
 			if delete(s.tables, n); p.done {
 				p.passes[n.where()] = true
+			}
+			if s.warnings.Set(n.String(), ""); p.version > 0 {
+				p.passes[n.standingWhere()] = true
 			}
 		} else if !p.done {
 			continue
@@ -100,27 +134,34 @@ func (s *source) finish(ctx context.Context, n Name) error {
 	if err := s.queue.move(ctx, connect.Position{Where: n.where(), At: connect.Mark{s.at.At[0]}, Note: p.id}); err != nil {
 		return err
 	}
+	if p.Again {
+		p.Again = false
+		if err := s.save(ctx, n); err != nil {
+			return err
+		}
+	}
 	return s.forget(ctx, p, "")
 }
 
 // catchUp brings all that is covered to the moment of the view, begins a pass for each table, and waits until that is durable.
-func (s *source) catchUp(ctx context.Context, view View, names []Name) (err error) {
+func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *Catalog) (err error) {
 	point := view.Point()
 	if point.At < s.at.At[0] || point.At == s.at.At[0] && s.at.At[1] > 0 {
 		return errors.New("the database shows its tables as they were before the last change in its log")
 	}
-	var anew []Name
+	anew := map[Name]bool{} // what the topic has of these cannot be gone on from
 	for _, n := range names {
 		p := s.tables.of(n)
 		if p.table, err = view.Table(ctx, n); err != nil {
 			return fmt.Errorf("snapshot of %q: %w", n, err)
 		}
 		layout := layoutOf(p.table, s.ids[n])
-		if p.begun && (p.done || p.layout != layout || len(p.table.Order) == 0 || p.cursor != nil && len(p.cursor) != len(p.table.Order)) {
-			anew, p.cursor, p.written = append(anew, n), nil, map[hash]bool{}
-			if p.done {
-				p.done, p.passes[n.where()] = false, true
-			}
+		if p.done && p.id == s.ids[n] { // it is asked for, and stays covered up to the view
+			anew[n] = len(p.table.Order) == 0
+		} else if p.begun &&
+			(p.done || p.layout != layout || len(p.table.Order) == 0 || p.cursor != nil && len(p.cursor) != len(p.table.Order)) {
+			anew[n] = true
+			p.restart(n)
 		}
 		p.layout = layout
 	}
@@ -137,26 +178,56 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name) (err erro
 		return err
 	}
 	for _, n := range names {
-		if err := s.beginPass(ctx, view, n, slices.Contains(anew, n)); err != nil {
+		truncate, changed := s.begin(n, anew[n], catalog.Tables[n])
+		if err := s.beginPass(ctx, view, n, truncate, changed); err != nil {
 			return err
 		}
 	}
 	return s.settle(ctx)
 }
 
-func (p *progress) covers() bool { return p.done || p.cursor != nil || len(p.written) > 0 }
+func (p *progress) covers() bool { return p.done || p.Again || p.cursor != nil || len(p.written) > 0 }
 
-// beginPass hands the cursor on to a new pass. Where what is in the topic cannot be gone on from, a truncation says so.
-func (s *source) beginPass(ctx context.Context, view View, n Name, anew bool) error {
+// restart has a table read from its first row.
+func (p *progress) restart(n Name) {
+	if p.cursor, p.written, p.begun = nil, map[hash]bool{}, false; p.done {
+		p.done, p.passes[n.where()] = false, true
+	}
+}
+
+// begin sets the standing of a table that is about to be read, and reports whether the topic may have rows that are gone.
+func (s *source) begin(n Name, anew bool, facts Facts) (truncate, changed bool) {
+	p, r := s.tables[n], s.task.Snapshots[n.String()]
+	asked := r.ID != p.Request && r.ID != 0 && !r.Dismiss
+	if p.done || asked && p.begun || !s.settings.Snapshots() {
+		if !p.Again || asked {
+			anew = anew || p.Removed || p.Stale || asked && r.Truncate
+			p.restart(n)
+		}
+		p.Again = true
+	}
+	if p.begun {
+		return false, false
+	}
+	// Who asks has been told to empty the copies.
+	p.Stale = !asked && (p.Stale || anew) && !s.truncates()
+	p.Gap, p.Facts, p.Request = Gap{}, facts, r.ID
+	return anew, true
+}
+
+// beginPass hands the cursor on to a new pass. The standing is stored behind the truncation that settles it.
+func (s *source) beginPass(ctx context.Context, view View, n Name, truncate, changed bool) error {
 	p := s.tables[n]
 	p.pass++
 	at := connect.Position{Where: n.wherePass(p.pass), Note: cursorNote(p.layout, p.cursor)}
-	if anew {
+	if truncate {
 		s.task.Logger.Warn("table is read again from its beginning", "topic", s.settings.Topic(n))
 		// The truncation has no position: it comes again, and does no harm, unless what follows it here is durable.
-		if !slices.Contains(s.settings.skipped, change.OpTruncate) {
+		if s.truncates() {
 			e := Event{Op: change.OpTruncate, Time: s.task.Now(), Origin: view.Origin(p.table)}
-			if err := s.queue.put(ctx, 0, p.table.appendRecords(nil, s.settings, e, e.Time)...); err != nil {
+			records := p.table.appendRecords(nil, s.settings, e, e.Time)
+			records[0].Headers = []record.Header{origin.SnapshotHeader(view.Point().At, 0)}
+			if err := s.queue.put(ctx, 0, records...); err != nil {
 				return err
 			}
 		}
@@ -167,12 +238,15 @@ func (s *source) beginPass(ctx context.Context, view View, n Name, anew bool) er
 	if err := s.queue.move(ctx, at); err != nil || len(p.written) > 0 {
 		return err
 	}
-	return s.forget(ctx, p, at.Where)
+	if err := s.forget(ctx, p, at.Where); err != nil || !changed {
+		return err
+	}
+	return s.save(ctx, n)
 }
 
-// scan reads the rows that are not covered.
-func (s *source) scan(ctx context.Context, view View, p *progress) error {
-	t := p.table
+// scan reads the rows that are not covered. rank is the place of the table in the snapshot.
+func (s *source) scan(ctx context.Context, view View, p *progress, rank int) error {
+	t, headers := p.table, []record.Header{origin.SnapshotHeader(view.Point().At, rank)}
 	at := connect.Position{Where: t.Name.wherePass(p.pass), At: connect.Mark{inherits}}
 	e := Event{Op: change.OpRead, Time: s.task.Now(), Origin: view.Origin(t)}
 	return view.Scan(ctx, t, p.cursor, func(row Row) error {
@@ -188,7 +262,12 @@ func (s *source) scan(ctx context.Context, view View, p *progress) error {
 		}
 		e.After = row
 		s.records = t.appendRecords(s.records[:0], s.settings, e, s.task.Now())
-		s.records[0].Position = at
+		r := &s.records[0]
+		if r.Position = at; r.Headers == nil {
+			r.Headers = headers
+		} else {
+			r.Headers = append(r.Headers, headers...)
+		}
 		return s.queue.put(ctx, e.weight(), s.records...)
 	})
 }

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // previewRows is how many rows of each table a preview is offered.
@@ -25,10 +27,13 @@ type source struct {
 	queue    *queue
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
+	warnings warnings
+	beat     time.Time // of the last heartbeat
 
 	// The rest is that goroutine's.
 	tables  progresses
 	ids     map[Name]string
+	catalog *Catalog         // that the log has not come to yet
 	at      connect.Position // of the log, behind all that was put into the queue
 	records []connect.Record // used again for each event
 }
@@ -73,7 +78,31 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 }
 
 // Read takes what has gathered.
-func (s *source) Read(ctx context.Context) ([]connect.Record, error) { return s.queue.take(ctx) }
+func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
+	records, err := s.queue.take(ctx)
+	every, now := s.settings.Duration("heartbeat.interval.ms"), s.task.Now()
+	if err != nil || every <= 0 || s.task.Preview || now.Sub(s.beat) < every {
+		return records, err
+	}
+	s.beat = now
+	prefix := s.settings.Config["topic.prefix"]
+	return append(records, connect.Record{
+		Topic: s.settings.Config["topic.heartbeat.prefix"] + "." + prefix,
+		Key:   data.Value{Schema: heartbeatKey, Tree: data.Object{{Name: "serverName", Value: prefix}}},
+		Value: data.Value{Schema: heartbeatValue, Tree: data.Object{{Name: "ts_ms", Value: now.UnixMilli()}}},
+	}), nil
+}
+
+// The schemas of Debezium's heartbeats.
+var (
+	heartbeatKey = &data.Schema{Type: data.TypeStruct, Name: "io.debezium.connector.common.ServerNameKey", Version: 1,
+		Fields: []data.Field{{Name: "serverName", Schema: &data.Schema{Type: data.TypeString}}}}
+	heartbeatValue = &data.Schema{Type: data.TypeStruct, Name: "io.debezium.connector.common.Heartbeat", Version: 1,
+		Fields: []data.Field{{Name: "ts_ms", Schema: &data.Schema{Type: data.TypeInt64}}}}
+)
+
+// Warnings implements connect.Warner.
+func (s *source) Warnings() []string { return append(s.warnings.All(), s.db.Warnings()...) }
 
 // Acked lets the database forget.
 func (s *source) Acked(_ context.Context, up []connect.Position) error {
@@ -114,6 +143,9 @@ func (s *source) run(ctx context.Context) (err error) {
 		if err := s.settle(ctx); err != nil {
 			return err
 		}
+	}
+	if err := s.dismiss(ctx); err != nil {
+		return err
 	}
 	for {
 		if err := s.snapshot(ctx); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -25,9 +26,16 @@ type Table struct {
 	Connector string
 	Origin    []data.Field
 
+	// KeyOnly says that the row before a change has the key and nothing else.
+	KeyOnly bool
+
 	records *change.Table
-	shown   []int // places of the columns that records have
-	source  data.Object
+	shown   []int    // places of the columns that records have
+	shaped  []Column // those, as the settings want them
+	keyless bool
+	// Why no change can be written, and why no update or deletion.
+	unusable, unchangeable error
+	source                 data.Object
 }
 
 // Key is the values of Order.
@@ -54,19 +62,28 @@ func (t *Table) prepare(s *Settings) {
 		t.source = append(t.source, data.Member{Name: f.Name})
 	}
 	t.source[2].Value, t.source[3].Value, t.source[4].Value = t.Connector, s.Config["topic.prefix"], t.Name.Table
+	var key []int
+	key, t.unusable = s.keyOf(t)
 	for i, c := range t.Columns {
+		inKey := slices.Contains(key, i)
+		if !inKey && !slices.Contains(t.Order, i) && !s.TakesColumn(t.Name, c.Name) {
+			continue
+		}
+		if c = s.shaped(t.Name, c); inKey {
+			shape.Key = append(shape.Key, len(shape.Columns))
+		}
 		// Only the key is sure to be there: the log does not say what may be null, and a deletion has little else.
 		schema := c.Schema
 		if slices.Contains(t.Order, i) {
 			needed := *schema
 			needed.Optional, schema = false, &needed
-			shape.Key = append(shape.Key, len(shape.Columns))
-		} else if !s.columns.takes(t.Name.String() + "." + c.Name) {
-			continue
+		} else if inKey && t.KeyOnly {
+			t.unchangeable = fmt.Errorf("the log lacks the former value of %q, which message.key.columns names: run ALTER TABLE %s "+
+				"REPLICA IDENTITY FULL, and set errors.tolerance=all for the changes before that", c.Name, t.Name)
 		}
-		t.shown, shape.Columns = append(t.shown, i), append(shape.Columns, data.Field{Name: c.Name, Schema: schema})
+		t.shown, t.shaped, shape.Columns = append(t.shown, i), append(t.shaped, c), append(shape.Columns, data.Field{Name: c.Name, Schema: schema})
 	}
-	t.records = change.NewTable(shape)
+	t.records, t.keyless = change.NewTable(shape), len(key) == 0
 }
 
 // appendRecords adds the records of an event. A value that cannot be read makes it one bad record.
@@ -81,62 +98,73 @@ func (t *Table) appendRecords(dst []connect.Record, s *Settings, e Event, now ti
 		c.Source[len(c.Source)-len(e.Origin)+i].Value = v
 	}
 	var errBefore, errAfter error
-	c.Before, errBefore = t.object(e.Before)
-	c.After, errAfter = t.object(e.After)
-	if err := cmp.Or(e.Bad, errAfter, errBefore); err != nil {
+	var exact change.Exact
+	c.Before, exact.Before, errBefore = t.object(e.Before, s.plain)
+	c.After, exact.After, errAfter = t.object(e.After, s.plain)
+	err := cmp.Or(e.Bad, t.unusable, errAfter, errBefore)
+	if err == nil && (e.Op == change.OpUpdate || e.Op == change.OpDelete) {
+		err = t.unchangeable
+	}
+	if err != nil {
 		return append(dst, t.bad(s, e, err))
 	}
 	first := len(dst)
 	dst = t.records.Append(dst, c)
+	header, noted := exact.Header()
 	for i := first; i < len(dst); i++ {
 		dst[i].Pinned = dst[i].Key.Tree == nil // only one partition keeps the order of what has no key
+		if noted {
+			dst[i].Headers = []record.Header{header}
+		}
 	}
 	return dst
 }
 
-func (t *Table) object(row Row) (o data.Object, err error) {
+func (t *Table) object(row Row, plain bool) (o data.Object, notes map[string]change.Note, err error) {
 	if row == nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	o = make(data.Object, len(t.shown))
 	for i, place := range t.shown {
-		c := &t.Columns[place]
-		o[i].Name = c.Name
+		c := &t.shaped[i]
+		o[i] = data.Member{Name: c.Name, Value: c.null}
+		var note change.Note
 		if text := row[place]; IsUnsent(text) {
-			o[i].Value = unavailable(c.Schema)
+			o[i].Value, note = unavailable(c.Schema, plain)
 		} else if text != nil {
 			if o[i].Value, err = c.Parse(text); err != nil {
-				return nil, fmt.Errorf("column %q of %q: %w", c.Name, t.Name, err)
+				return nil, nil, fmt.Errorf("column %q of %q: %w", c.Name, t.Name, err)
 			}
+			o[i].Value, note = resolve(o[i].Value, c.Schema, plain)
+		}
+		if note.Text != "" || note.Bounds != nil || note.Elements != nil {
+			if notes == nil {
+				notes = map[string]change.Note{}
+			}
+			notes[c.Name] = note
 		}
 	}
-	return o, nil
+	return o, notes, nil
 }
 
-// unavailable is Debezium's mark, in the types that can hold it.
-func unavailable(s *data.Schema) any {
-	switch {
-	case s.Type == data.TypeString:
-		return change.Unavailable
-	case s.Type == data.TypeBytes && s.Name == "":
-		return []byte(change.Unavailable)
-	case s.Type == data.TypeArray && unavailable(s.Element) != nil:
-		return []any{unavailable(s.Element)}
-	}
-	return nil
-}
-
+// bad leaves out the values that are masked.
 func (t *Table) bad(s *Settings, e Event, why error) connect.Record {
 	row := e.After
 	if row == nil {
 		row = e.Before
 	}
-	var shown Row
-	for _, place := range t.shown {
-		shown = append(shown, row[place])
+	var key, shown Row
+	for i, place := range t.shown {
+		var value []byte
+		if row != nil && !t.shaped[i].masked {
+			value = row[place]
+		}
+		if shown = append(shown, value); slices.Contains(t.Order, place) {
+			key = append(key, value)
+		}
 	}
 	joined := func(r Row) data.Value { return data.Bytes(bytes.Join(r, []byte("\t"))) }
-	return connect.Record{Topic: s.Topic(t.Name), Key: joined(t.Key(row)), Value: joined(shown), Time: e.Time, Bad: why}
+	return connect.Record{Topic: s.Topic(t.Name), Key: joined(key), Value: joined(shown), Time: e.Time, Bad: why}
 }
 
 // weight is about the memory of an event's records.

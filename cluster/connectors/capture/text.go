@@ -49,13 +49,13 @@ func Float[T float32 | float64](t data.Type, bits int) Column {
 	})
 }
 
-// Decimal is a column of decimals. NaN, which a decimal cannot be, is null.
+// Decimal is a column of decimals.
 func Decimal(precision, scale int) Column {
 	s := data.DecimalSchema(scale, true)
 	s.Parameters[data.ParameterPrecision] = strconv.Itoa(precision)
-	return Column{Schema: s, Parse: func(text []byte) (any, error) {
+	return Column{Schema: s, Numeric: true, Parse: func(text []byte) (any, error) {
 		if string(text) == "NaN" {
-			return nil, nil
+			return Special{Text: "NaN"}, nil
 		}
 		if d, ok := data.ParseDecimal(string(text)); ok {
 			if d, ok = d.Rescaled(scale); ok {

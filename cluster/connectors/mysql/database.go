@@ -32,7 +32,10 @@ type database struct {
 	charsets  map[uint64]string // by the number of a collation
 	told      map[connect.Problem]bool
 
+	keys []foreignKey // as of the last call of Tables
+
 	leftOut, unread, lag atomic.Int64
+	warnings             atomic.Pointer[[]string]
 }
 
 func newDatabase(t connect.Task) *database {
@@ -89,7 +92,7 @@ func (d *database) Connect(ctx context.Context, from *capture.Point) (err error)
 
 func (d *database) learnServer() error {
 	a, err := d.control.ask("SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'binlog%' OR Variable_name IN " +
-		"('version', 'log_bin', 'gtid_mode', 'server_uuid', 'lower_case_table_names')")
+		"('version', 'log_bin', 'gtid_mode', 'server_uuid', 'lower_case_table_names', 'innodb_native_foreign_keys')")
 	if err != nil {
 		return err
 	}
@@ -154,7 +157,7 @@ func (d *database) survey() (all map[capture.Name]bool, problems []connect.Probl
 		switch {
 		case !d.takes(n):
 			continue
-		case d.task.Config["snapshot.mode"] != "initial":
+		case !d.settings.Snapshots():
 		case a.text(i, 2) != "BASE TABLE":
 			why = "is system-versioned, so the log has other rows than the table"
 		case a.text(i, 3) != "InnoDB":
@@ -170,6 +173,10 @@ func (d *database) survey() (all map[capture.Name]bool, problems []connect.Probl
 // Tables has nothing to publish: the log tells of all.
 func (d *database) Tables(context.Context) (map[capture.Name]string, error) {
 	all, problems, err := d.survey()
+	if err == nil {
+		d.keys, err = d.foreignKeys()
+	}
+	d.warnings.Store(capture.Messages(problems))
 	tables := map[capture.Name]string{}
 	for n, captured := range all {
 		if captured {
@@ -192,6 +199,14 @@ func (d *database) Durable(uint64) {}
 // Figures has the lag by the clocks of the server and of the member.
 func (d *database) Figures() map[string]int64 {
 	return map[string]int64{"lag_seconds": d.lag.Load(), "left_out_tables": d.leftOut.Load(), "unread_statements": d.unread.Load()}
+}
+
+// Warnings tell of tables that are left out.
+func (d *database) Warnings() []string {
+	if all := d.warnings.Load(); all != nil {
+		return *all
+	}
+	return nil
 }
 
 // Close ends the connection that asks the catalog.

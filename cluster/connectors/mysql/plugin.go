@@ -30,13 +30,27 @@ func Source() connect.Plugin {
 			_, problems := capture.ReadSettings(c, "database")
 			return problems
 		},
-		Check: check,
+		Foreign: append(capture.Foreign("database"), foreign...), Adapt: capture.Adapt, Warn: capture.Warn, Changes: true, Snapshots: true,
+		Check: check, Advise: advise,
 		Source: func(t connect.Task) connect.Source {
 			d := newDatabase(t)
 			return capture.NewSource(t, d.settings, d)
 		},
 	}
 }
+
+// foreign are Debezium's settings for MySQL and MariaDB alone.
+var foreign = append([]connect.Foreign{
+	{Name: "bigint.unsigned.handling.mode", Only: []string{"precise"}, Instead: "leave it out, or use the transform Cast: it is a decimal"},
+	{Name: "include.query", Only: []string{"false"}, Instead: "set it to false: statements are not written"},
+	{Name: "enable.time.adjuster", Only: []string{"false"}, Instead: "set it to false: years are written as they are stored"},
+	{Name: "gtid.source.includes", Instead: "leave it out: all transactions of the server are read"},
+	{Name: "gtid.source.excludes", Instead: "leave it out: all transactions of the server are read"},
+	{Name: "database.ssl.truststore", Instead: "put the certificate, in PEM, into tls.ca"},
+	{Name: "database.ssl.keystore", Instead: "put certificate and key, in PEM, into tls.cert and tls.key"},
+}, connect.Unneeded("gtid.new.channel.position", "database.allowPublicKeyRetrieval", "database.connectionTimeZone",
+	"database.serverTimezone", "database.protocol", "database.jdbc.driver", "connector.adapter", "connect.keep.alive",
+	"connect.keep.alive.interval.ms", "binlog.buffer.size", "inconsistent.schema.handling.mode", "min.row.count.to.stream.results")...)
 
 func check(ctx context.Context, t connect.Task) []connect.Problem {
 	d := newDatabase(t)
@@ -67,6 +81,9 @@ func (d *database) check(ctx context.Context) ([]connect.Problem, error) {
 		return nil, err
 	}
 	problems = append(problems, d.settings.CheckTables(capture.Sorted(all))...)
+	if d.settings.Snapshots() {
+		problems = append(problems, d.checkGrants(all)...)
+	}
 	end, err := d.end(d.control)
 	if err != nil {
 		return problems, err
@@ -81,6 +98,20 @@ func (d *database) check(ctx context.Context) ([]connect.Problem, error) {
 		err = connect.Problem{Key: "database.user", Message: "may not read the log: grant REPLICATION SLAVE ON *.*"}
 	}
 	return problems, err
+}
+
+// checkGrants finds the tables that a snapshot could not read. The log has all columns, and the catalog shows only those that are granted.
+func (d *database) checkGrants(tables map[capture.Name]bool) (problems []connect.Problem) {
+	for _, n := range capture.Sorted(tables) {
+		_, err := d.control.ask("SELECT * FROM " + qualified(n) + " LIMIT 0")
+		denied := code(err) == protocol.ER_TABLEACCESS_DENIED_ERROR || code(err) == protocol.ER_COLUMNACCESS_DENIED_ERROR
+		columns, _, _ := d.catalog(d.control, n) // without an answer the task says why
+		if denied && (len(columns) == 0 || d.task.Config["column.include.list"]+d.task.Config["column.exclude.list"] == "") {
+			problems = append(problems, connect.Problemf("database.user", "may not read all columns of %q: grant SELECT on it, or name "+
+				"those that it may read in column.include.list", n)...)
+		}
+	}
+	return problems
 }
 
 func code(err error) uint16 {

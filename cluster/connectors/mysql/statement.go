@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
@@ -15,6 +16,18 @@ func firstWords(sql string) (words [5]string) {
 	}
 	return words
 }
+
+// tokens has all of a statement. What stands in a comment with a version, /*!50100 like this */, counts.
+func tokens(sql string) (all []string) {
+	sql = versioned.ReplaceAllString(sql, " $1 ")
+	for sql = skipSpace(sql); sql != ""; sql = skipSpace(sql) {
+		n := tokenLength(sql)
+		all, sql = append(all, sql[:n]), sql[n:]
+	}
+	return all
+}
+
+var versioned = regexp.MustCompile(`(?s)/\*M?!\d*(.*?)\*/`)
 
 func skipSpace(sql string) string {
 	for {
@@ -33,9 +46,11 @@ func tokenLength(sql string) int {
 	if sql == "" {
 		return 0
 	}
-	if mark := sql[0]; mark == '`' || mark == '"' {
+	if mark := sql[0]; mark == '`' || mark == '"' || mark == '\'' {
 		for i := 1; i < len(sql); i++ {
-			if sql[i] == mark {
+			if sql[i] == '\\' && mark == '\'' {
+				i++
+			} else if sql[i] == mark {
 				if i++; i == len(sql) || sql[i] != mark {
 					return i
 				}
@@ -43,7 +58,7 @@ func tokenLength(sql string) int {
 		}
 		return len(sql)
 	}
-	if end := strings.IndexAny(sql, " \t\r\n\f\v.;`\"/#-"); end >= 0 {
+	if end := strings.IndexAny(sql, " \t\r\n\f\v.;`\"/#-',()="); end >= 0 {
 		return max(end, 1)
 	}
 	return len(sql)

@@ -37,7 +37,9 @@ type stream struct {
 	gtid   any  // of the transaction, for origin
 	within bool // a transaction
 	open   bool // which ends with a commit, not with its only statement
-	taken  bool // it has changed a table that the settings name
+
+	taken    map[capture.Name]bool            // the tables that it has changed, of those that the settings name
+	prepared map[string]map[capture.Name]bool // the same of XA transactions that have not ended
 }
 
 // Follow reads the log as a replica does, event by event.
@@ -52,6 +54,7 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 	}
 	defer c.close()
 	s, parser := &stream{d: d, log: to, tables: map[capture.Name]*table{}, next: at, point: from}, d.parser()
+	s.taken, s.prepared = map[capture.Name]bool{}, map[string]map[capture.Name]bool{}
 	for {
 		raw, err := c.event()
 		if code(err) == protocol.ER_MASTER_FATAL_ERROR_READING_BINLOG && !strings.Contains(err.Error(), "same server") {
@@ -130,7 +133,9 @@ func (s *stream) handle(ctx context.Context, event *replication.BinlogEvent, che
 	case *replication.QueryEvent:
 		return s.statement(ctx, event.Header, e)
 	case *replication.ExecuteLoadQueryEvent:
-		s.unread()
+		if err := s.unread(ctx, ""); err != nil {
+			return err
+		}
 	}
 	switch kind := event.Header.EventType; {
 	case kind == replication.INCIDENT_EVENT:
@@ -162,7 +167,8 @@ func (s *stream) begin(ctx context.Context, h *replication.EventHeader, gtid any
 			return err
 		}
 	}
-	s.gtid, s.within, s.open, s.taken = gtid, true, open, false
+	s.gtid, s.within, s.open = gtid, true, open
+	clear(s.taken)
 	s.d.lag.Store(max(0, s.d.task.Now().Unix()-int64(h.Timestamp)))
 	if err := count(); err != nil {
 		return err
@@ -207,12 +213,15 @@ func (s *stream) rows(ctx context.Context, h *replication.EventHeader, e *replic
 	if op == change.OpUpdate {
 		step = 2
 	}
+	if err := s.cascades(ctx, e, op); err != nil {
+		return err
+	}
 	t := s.tables[nameOf(e.Table)]
 	if t == nil {
 		s.log.Skip(len(e.Rows) / step)
 		return nil
 	}
-	s.taken = true
+	s.taken[t.Name] = true
 	event := s.event(h, t, op)
 	for i := 0; i+step <= len(e.Rows); i += step {
 		var rows [2]capture.Row
@@ -242,42 +251,33 @@ func (t *table) row(values []any) (row capture.Row, whole bool) {
 	return row, whole
 }
 
-func (s *stream) statement(ctx context.Context, h *replication.EventHeader, e *replication.QueryEvent) error {
+func (s *stream) statement(ctx context.Context, h *replication.EventHeader, e *replication.QueryEvent) (err error) {
 	words := firstWords(string(e.Query))
-	switch verb := strings.ToUpper(words[0]); verb {
+	switch verb, second := strings.ToUpper(words[0]), strings.ToUpper(words[1]); verb {
 	case "BEGIN":
 		s.open = true
 	case "XA":
-		s.open = s.open && !strings.EqualFold(words[1], "COMMIT") || strings.EqualFold(words[1], "START")
+		s.open = s.open && second != "COMMIT" || second == "START"
+		err = s.xa(ctx, second, string(e.Query))
 	case "COMMIT", "ROLLBACK":
-		s.open = s.open && strings.EqualFold(words[1], "TO")
-		if verb == "ROLLBACK" && s.taken { // the server keeps undone rows in its log where it cannot undo all of a transaction
-			s.d.task.Logger.Warn("topics may have changes that were rolled back: their transaction used a temporary table, or one "+
-				"without transactions", "gtid", s.gtid, "file", s.file)
+		s.open = s.open && second == "TO"
+		if verb == "ROLLBACK" { // the server keeps undone rows in its log where it cannot undo all of a transaction
+			err = s.rolledBack(ctx, s.taken)
 		}
-	case "INSERT", "UPDATE", "DELETE", "REPLACE":
-		s.unread()
+	case "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH":
+		err = s.unread(ctx, string(e.Query))
+	case "ALTER", "CREATE", "DROP", "RENAME":
+		err = s.definition(ctx, e)
 	case "TRUNCATE":
-		if err := s.truncate(ctx, h, truncated(string(e.Query), string(e.Schema))); err != nil {
-			return err
-		}
+		err = s.truncate(ctx, h, s.named(truncated(string(e.Query), string(e.Schema))))
 	}
-	if s.open {
-		return nil
+	if s.open || err != nil {
+		return err
 	}
 	return s.pass(ctx)
 }
 
-func (s *stream) unread() {
-	if s.d.unread.Add(1) == 1 {
-		s.d.task.Logger.Warn("log has a statement instead of its rows, which no topic gets: a session has another binlog_format than ROW")
-	}
-}
-
 func (s *stream) truncate(ctx context.Context, h *replication.EventHeader, n capture.Name) error {
-	if s.d.variables["lower_case_table_names"] == "1" {
-		n = capture.Name{Space: strings.ToLower(n.Space), Table: strings.ToLower(n.Table)}
-	}
 	t := s.tables[n]
 	if t == nil && s.d.takes(n) {
 		columns, order, err := s.d.catalog(s.d.control, n)

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -65,7 +66,8 @@ func (d *database) catalog(c *connection, n capture.Name) (columns []column, ord
 	}
 	a, err := c.ask(`SELECT column_name, data_type, column_type, numeric_precision, numeric_scale, character_set_name, collation_name,
 		column_key, (SELECT min(seq_in_index) FROM information_schema.statistics s WHERE ` + of("table_schema") + `
-			AND index_name = 'PRIMARY' AND s.column_name = c.column_name), ` + checked + `, table_schema, table_name
+			AND index_name = 'PRIMARY' AND s.column_name = c.column_name), ` + checked + `, table_schema, table_name,
+		datetime_precision, character_maximum_length
 		FROM information_schema.columns c WHERE ` + of("table_schema") + " ORDER BY ordinal_position")
 	// The catalog may take names without regard to case.
 	a = slices.DeleteFunc(a, func(row []string) bool { return len(row) < 12 || row[10] != n.Space || row[11] != n.Table })
@@ -73,6 +75,7 @@ func (d *database) catalog(c *connection, n capture.Name) (columns []column, ord
 		col := column{
 			name: a.text(i, 0), kind: a.text(i, 1), unsigned: strings.Contains(a.text(i, 2), " unsigned"), precision: a.number(i, 3),
 			scale: a.number(i, 4), charset: a.text(i, 5), collation: a.text(i, 6), json: a.text(i, 9) == "1",
+			digits: a.number(i, 12), length: a.number(i, 13),
 		}
 		if strings.HasSuffix(col.kind, "char") || strings.HasSuffix(col.kind, "text") {
 			col.kind = "text"
@@ -85,20 +88,17 @@ func (d *database) catalog(c *connection, n capture.Name) (columns []column, ord
 	return columns, order, err
 }
 
-// describe makes a table of what the log says. The catalog adds what MariaDB's log does not tell apart from text and bytes.
+// describe makes a table of what the log says. The catalog adds lengths, and what MariaDB's log does not tell apart from text and bytes.
 func (d *database) describe(n capture.Name, e *replication.TableMapEvent) (*table, error) {
 	if len(e.ColumnName) != len(e.ColumnType) {
 		return nil, capture.Lost("the log has a change of %q from a time without binlog_row_metadata=FULL", n)
 	}
-	var now []column
-	if d.mariadb {
-		var err error
-		if now, _, err = d.catalog(d.control, n); err != nil {
-			return nil, err
-		}
+	now, _, err := d.catalog(d.control, n)
+	if err != nil {
+		return nil, err
 	}
 	var columns []column
-	unsigned, collations, labelCollations := e.UnsignedMap(), e.CollationMap(), e.EnumSetCollationMap()
+	unsigned, collations, labelCollations := e.UnsignedMap(), collationsOf(e), e.EnumSetCollationMap()
 	enums, sets := e.EnumStrValueMap(), e.SetStrValueMap()
 	for i, name := range e.ColumnNameString() {
 		meta := int(e.ColumnMeta[i])
@@ -106,6 +106,8 @@ func (d *database) describe(n capture.Name, e *replication.TableMapEvent) (*tabl
 		switch {
 		case c.kind == "decimal":
 			c.precision, c.scale = meta>>8, meta&0xff
+		case c.kind == "time", c.kind == "datetime", c.kind == "timestamp":
+			c.digits = meta
 		case c.kind == "bit":
 			c.precision = meta>>8*8 + meta&0xff
 		case e.IsEnumColumn(i):
@@ -118,7 +120,7 @@ func (d *database) describe(n capture.Name, e *replication.TableMapEvent) (*tabl
 			c.width = meta & 0xff
 		}
 		if j := slices.IndexFunc(now, func(o column) bool { return o.name == name }); j >= 0 {
-			if c.json = now[j].json; c.width > 0 && c.width == fixed[now[j].kind] {
+			if c.json, c.length = now[j].json, now[j].length; c.width > 0 && c.width == fixed[now[j].kind] {
 				c.kind = now[j].kind
 			}
 		} else if d.mariadb && strings.HasPrefix(name, "DB_ROW_HASH_") { // of long unique keys; these come last
@@ -133,6 +135,13 @@ func (d *database) describe(n capture.Name, e *replication.TableMapEvent) (*tabl
 		}
 	}
 	return newTable(n, columns, order), nil
+}
+
+// collationsOf counts a VECTOR among the columns that have a collation, as the server does and the library does not.
+func collationsOf(e *replication.TableMapEvent) map[int]uint64 {
+	asBlobs := *e
+	asBlobs.ColumnType = bytes.ReplaceAll(e.ColumnType, []byte{protocol.MYSQL_TYPE_VECTOR}, []byte{protocol.MYSQL_TYPE_BLOB})
+	return asBlobs.CollationMap()
 }
 
 func decodeAll(raw []string, charset string) (labels []string) {

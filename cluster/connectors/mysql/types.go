@@ -30,6 +30,7 @@ type column struct {
 	kind               string
 	unsigned           bool
 	precision, scale   int // precision is the bits of a bit field too
+	digits, length     int // of a second's fraction; of text
 	charset, collation string
 	json               bool     // MariaDB's: text that is checked to be JSON
 	width              int      // in the log, which leaves out zeros at the end of fixed bytes
@@ -81,7 +82,8 @@ func (c column) captured() capture.Column {
 	if !ok {
 		captured = c.other()
 	}
-	captured.Name = c.name
+	captured.Name, captured.Digits, captured.Length = c.name, c.digits, c.length
+	captured.Numeric = c.kind == "decimal"
 	return captured
 }
 
@@ -157,13 +159,13 @@ func bits(n int) capture.Column {
 	})
 }
 
-// moment is null for a day that no calendar has, such as 0000-00-00.
+// moment is special for a day that no calendar has, such as 0000-00-00.
 func moment(kind string) capture.Column {
 	parse := func(text []byte) (any, error) {
 		t, ok := capture.Moment(text, false)
 		switch {
 		case !ok:
-			return nil, nil
+			return capture.Special{Text: string(text), Null: true}, nil
 		case kind == "date":
 			return capture.Days(t), nil
 		case kind == "datetime":

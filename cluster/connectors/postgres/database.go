@@ -35,6 +35,7 @@ type database struct {
 	durable            atomic.Uint64
 	report             chan struct{} // asks for a standby status
 	lag, kept, leftOut atomic.Int64
+	warnings           atomic.Pointer[[]string]
 	measuring          sync.WaitGroup
 }
 
@@ -200,6 +201,14 @@ func (d *database) measure(ctx context.Context) {
 // Figures are a few seconds old.
 func (d *database) Figures() map[string]int64 {
 	return map[string]int64{"lag_bytes": d.lag.Load(), "kept_bytes": d.kept.Load(), "left_out_tables": d.leftOut.Load()}
+}
+
+// Warnings tell of tables that are left out, and of a publication that lacks changes.
+func (d *database) Warnings() []string {
+	if all := d.warnings.Load(); all != nil {
+		return *all
+	}
+	return nil
 }
 
 // Close ends the shared connection.

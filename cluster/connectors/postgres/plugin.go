@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"hash/crc32"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
 // maxName is the longest name that PostgreSQL keeps whole, in bytes.
@@ -39,12 +41,36 @@ func Source() connect.Plugin {
 			{Name: "reselect.unavailable.values", Type: connect.Bool, Default: "true",
 				Doc: "a long value that an update has not changed, and that the log lacks, is read from the table"},
 		}...),
+		Foreign: slices.Concat(capture.Foreign("schema"), foreign), Adapt: capture.Adapt, Warn: warn, Changes: true, Snapshots: true,
 		Validate: validate, Check: check, Forget: forget,
 		Source: func(t connect.Task) connect.Source {
 			d := newDatabase(t)
 			return capture.NewSource(t, d.settings, d)
 		},
 	}
+}
+
+// foreign are Debezium's settings for PostgreSQL alone.
+var foreign = append([]connect.Foreign{
+	{Name: "interval.handling.mode", Only: []string{"string"}, Instead: "leave it out: an interval is text of ISO 8601"},
+	{Name: "hstore.handling.mode", Instead: "leave it out: an hstore is its text"},
+	{Name: "include.unknown.datatypes", Only: []string{"true", "false"}, Instead: "leave it out: such columns are text"},
+	{Name: "unavailable.value.placeholder", Only: []string{change.Unavailable}, Instead: "leave it out"},
+	{Name: "replica.identity.autoset.values", Instead: "run ALTER TABLE … REPLICA IDENTITY yourself"},
+	{Name: "slot.drop.on.stop", Only: []string{"false"}, Instead: "leave it out: deleting the connector drops its slot"},
+	{Name: "database.sslrootcert", Instead: "put the certificate, in PEM, into tls.ca"},
+	{Name: "database.sslcert", Instead: "put the certificate, in PEM, into tls.cert"},
+	{Name: "database.sslkey", Instead: "put the key, in PEM, into tls.key"},
+}, connect.Unneeded("database.server.id", "slot.failover", "slot.max.retries", "slot.retry.delay.ms", "status.update.interval.ms",
+	"database.tcpKeepAlive", "schema.refresh.mode", "xmin.fetch.interval.ms", "publish.via.partition.root")...)
+
+func warn(given connect.Config) []connect.Problem {
+	problems := capture.Warn(given)
+	if strings.EqualFold(given["slot.failover"], "true") {
+		problems = append(problems, connect.Problemf("slot.failover", "the connector makes no failover slot: make the slot of slot.name "+
+			"with pg_create_logical_replication_slot(…, failover => true) before its first start")...)
+	}
+	return problems
 }
 
 func validate(c connect.Config) []connect.Problem {
@@ -100,7 +126,7 @@ func (d *database) check(ctx context.Context) (problems []connect.Problem, err e
 	if err != nil {
 		return nil, err
 	}
-	problems = append(found.problems, d.settings.CheckTables(found.names)...)
+	problems = slices.Concat(found.problems, found.lacking, d.settings.CheckTables(found.names))
 	if _, err := d.identify(ctx); err != nil {
 		return problems, err
 	}

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
 // keyIndex is the condition for i to be the index by whose columns the log names the rows of the table l.
@@ -17,13 +19,17 @@ const keyIndex = `i.indrelid = l.oid AND i.indimmediate AND i.indisvalid
 	AND NOT EXISTS (SELECT FROM pg_attribute g WHERE g.attrelid = l.oid AND g.attnum = ANY (i.indkey) AND g.attgenerated <> '')`
 
 // allTables tells of each table: schema, name, what changes when it is made or published anew, and whether it is in the publication,
-// may be read, is the user's own, and can be published together with all its partitions.
-const allTables = `WITH published AS MATERIALIZED (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1)
+// may be read, is the user's own, and can be published together with all its partitions; and the columns that may not be read.
+const allTables = `WITH published AS MATERIALIZED (SELECT schemaname, tablename, nullif(to_jsonb(p)->'attnames', 'null') AS columns
+	FROM pg_publication_tables p WHERE pubname = $1)
 SELECT n.nspname, c.relname, concat_ws('.', c.oid, r.oid), p.tablename IS NOT NULL,
 	has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT'), pg_has_role(c.relowner, 'USAGE'),
 	p.tablename IS NOT NULL OR NOT EXISTS (SELECT FROM pg_class l
 		WHERE l.oid = ANY (c.oid || CASE WHEN c.relkind = 'p' THEN ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)) END)
-		AND l.relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index i WHERE ` + keyIndex + `))
+		AND l.relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index i WHERE ` + keyIndex + `)),
+	(SELECT jsonb_agg(a.attname ORDER BY a.attnum) FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+		AND a.attgenerated = '' AND coalesce(p.columns ? a.attname::text, true) AND NOT has_column_privilege(c.oid, a.attnum, 'SELECT')),
+	row_security_active(c.oid)
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 LEFT JOIN published p ON p.schemaname = n.nspname AND p.tablename = c.relname
 LEFT JOIN pg_publication_rel r ON r.prrelid = c.oid AND r.prpubid = (SELECT oid FROM pg_publication WHERE pubname = $1)
@@ -37,6 +43,7 @@ type findings struct {
 	ids       map[capture.Name]string // those of them that are captured, or will be when they are added
 	add, drop []string
 	problems  []connect.Problem // why the others are left out
+	lacking   []connect.Problem // operations that the publication leaves out
 }
 
 // signature is the comment by which the connector knows its own publication.
@@ -73,8 +80,8 @@ func (d *database) survey(ctx context.Context) (f findings, err error) {
 			continue
 		case !published && !ours:
 			why = "is not in the publication " + quote(d.publication) + ": add it there"
-		case !a.yes(i, 4) && d.task.Config["snapshot.mode"] == "initial" && (!published || !d.begun):
-			why = "may not be read by the user: grant SELECT on it and USAGE on its schema"
+		case d.unreadable(n, a, i) != "" && d.settings.Snapshots() && (!published || !d.begun):
+			why = d.unreadable(n, a, i)
 		case published:
 		case !a.yes(i, 6):
 			why = "has no key that the log can name its rows by, and publishing it would make its UPDATEs and DELETEs fail: give it a " +
@@ -90,7 +97,43 @@ func (d *database) survey(ctx context.Context) (f findings, err error) {
 			f.problems = append(f.problems, connect.Problemf("table.include.list", "%q %s, or leave it out", n, why)...)
 		}
 	}
+	if err == nil {
+		f.lacking, err = d.lacking(ctx)
+	}
 	return f, err
+}
+
+// unreadable says why a snapshot of the table in a row of allTables would fail; "": it would not.
+func (d *database) unreadable(n capture.Name, a answer, row int) string {
+	var denied []string
+	_ = json.Unmarshal([]byte(a.text(row, 7)), &denied) // null: none
+	denied = slices.DeleteFunc(denied, func(column string) bool { return !d.settings.TakesColumn(n, column) })
+	switch {
+	case !a.yes(row, 4):
+		return "may not be read by the user: grant SELECT on it and USAGE on its schema"
+	case len(denied) > 0:
+		return fmt.Sprintf("has columns that the user may not read, %.300q: grant SELECT on them, or name them in column.exclude.list", denied)
+	case a.yes(row, 8):
+		return "has row-level security, which would hide rows from the snapshot: give the user BYPASSRLS"
+	}
+	return ""
+}
+
+// lacking finds the operations that the publication leaves out, and the settings do not.
+func (d *database) lacking(ctx context.Context) (problems []connect.Problem, err error) {
+	a, err := d.query(ctx, "SELECT pubinsert, pubupdate, pubdelete, pubtruncate FROM pg_publication WHERE pubname = $1", d.publication)
+	var words, ops []string
+	for i, op := range []string{change.OpCreate, change.OpUpdate, change.OpDelete, change.OpTruncate} {
+		if len(a) > 0 && !a.yes(0, i) && !d.settings.Skips(op) {
+			words, ops = append(words, []string{"insert", "update", "delete", "truncate"}[i]), append(ops, op)
+		}
+	}
+	if words == nil {
+		return nil, err
+	}
+	return connect.Problemf("publication.name", "the publication %s does not publish %s, so topics differ from their tables: run ALTER "+
+		"PUBLICATION %[1]s SET (publish = 'insert, update, delete, truncate'), or add %[3]s to skipped.operations", quote(d.publication),
+		strings.Join(words, ", "), strings.Join(ops, ",")), err
 }
 
 func (d *database) mayPublish(ctx context.Context) error {
@@ -119,6 +162,7 @@ func (d *database) Tables(ctx context.Context) (map[capture.Name]string, error) 
 		return nil, append(f.problems, d.settings.CheckTables(nil)...)[0]
 	}
 	d.leftOut.Store(int64(len(f.problems)))
+	d.warnings.Store(capture.Messages(slices.Concat(f.problems, f.lacking)))
 	for _, p := range f.problems {
 		if !d.told[p] {
 			d.told[p] = true

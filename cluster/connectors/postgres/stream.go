@@ -52,6 +52,9 @@ type stream struct {
 	log    *capture.Log
 	tables map[uint32]*table // nil: the settings do not name it
 
+	renamed map[uint32]capture.Name // captured tables that the log has under another name
+	leaf    uint32                  // the relation that was described last; a partition is, behind its table and before its first change
+
 	within bool // a transaction
 	xid    uint32
 	time   time.Time
@@ -72,7 +75,7 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 			hangUp(conn)
 			return err
 		}
-		s := &stream{d: d, log: to, tables: map[uint32]*table{}}
+		s := &stream{d: d, log: to, tables: map[uint32]*table{}, renamed: map[uint32]capture.Name{}}
 		return s.read(ctx, impatient{taken.Conn}, from.At)
 	})
 }
@@ -114,7 +117,7 @@ func (s *stream) read(ctx context.Context, conn impatient, from uint64) error {
 
 // sendStatuses goes on while the reader waits for room, or the server would end the connection.
 func (d *database) sendStatuses(ctx context.Context, conn impatient) {
-	tick := time.NewTicker(statusEvery)
+	tick := time.NewTicker(min(statusEvery, d.task.Config.Duration("table.poll.interval.ms")))
 	defer tick.Stop()
 	for wantsReply := true; ; {
 		if conn.send(&pgproto3.CopyData{Data: standbyStatus(d.durable.Load(), d.task.Now(), wantsReply)}) != nil {
@@ -186,13 +189,23 @@ func (s *stream) handle(ctx context.Context, w *wire) error {
 }
 
 func (s *stream) learn(ctx context.Context, r relation) (err error) {
+	s.leaf = r.oid
+	delete(s.renamed, r.oid)
+	for n, facts := range s.log.Tables {
+		if n != r.name && facts[factTable] == formatOID(r.oid) {
+			s.renamed[r.oid] = n
+		}
+	}
 	if s.tables[r.oid] = nil; !s.d.settings.Takes(r.name) {
 		return nil
 	}
 	t, err := s.d.describe(ctx, r)
+	if err == nil {
+		t.KeyOnly = !r.full
+	}
 	if err == nil && r.full {
 		var key answer
-		key, err = s.d.query(ctx, keyColumns, strconv.FormatUint(uint64(r.oid), 10))
+		key, err = s.d.query(ctx, keyColumns, formatOID(r.oid))
 		t.takeKey(key)
 	}
 	s.tables[r.oid] = t
@@ -200,9 +213,13 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 }
 
 func (s *stream) change(ctx context.Context, w *wire, op string) error {
-	t, known := s.tables[w.uint32()]
+	oid := w.uint32()
+	t, known := s.tables[oid]
 	if !known || w.broken || !s.within {
 		return errBroken
+	}
+	if err := s.noteFacts(ctx, oid, t, op); err != nil {
+		return err
 	} else if t == nil {
 		s.log.Skip(1)
 		return nil
@@ -221,3 +238,21 @@ func (s *stream) change(ctx context.Context, w *wire, op string) error {
 	}
 	return s.log.Change(ctx, &t.Table, e)
 }
+
+// noteFacts keeps what the catalog may not show any more when it is asked.
+func (s *stream) noteFacts(ctx context.Context, oid uint32, t *table, op string) error {
+	leaf := s.leaf
+	s.leaf = 0
+	switch n, renamed := s.renamed[oid]; {
+	case renamed:
+		return s.log.Gap(ctx, n, capture.Gap{Why: "it was written under another name", Removed: op != change.OpCreate})
+	case t == nil:
+	case op == change.OpTruncate:
+		return s.log.Note(ctx, t.Name, factTruncated)
+	case leaf != 0 && leaf != oid:
+		return s.log.Note(ctx, t.Name, factLeaf+formatOID(leaf))
+	}
+	return nil
+}
+
+func formatOID(oid uint32) string { return strconv.FormatUint(uint64(oid), 10) }

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -67,14 +68,21 @@ func (t *table) takeKey(names answer) {
 // so too. They stay unsent where the row, the column or the right to read is gone.
 func (d *database) reselect(ctx context.Context, t *table, row capture.Row, xid uint32) error {
 	var wanted []int
-	var names, conditions, args []string
 	for i, v := range row {
-		if capture.IsUnsent(v) {
-			wanted, names = append(wanted, i), append(names, quote(t.Columns[i].Name))
+		if capture.IsUnsent(v) && d.settings.TakesColumn(t.Name, t.Columns[i].Name) {
+			wanted = append(wanted, i)
 		}
 	}
 	if len(wanted) == 0 || len(t.Order) == 0 || slices.ContainsFunc(t.Key(row), capture.IsUnsent) {
 		return nil
+	}
+	return d.reselectColumns(ctx, t, row, xid, wanted)
+}
+
+func (d *database) reselectColumns(ctx context.Context, t *table, row capture.Row, xid uint32, wanted []int) error {
+	var names, conditions, args []string
+	for _, i := range wanted {
+		names = append(names, quote(t.Columns[i].Name))
 	}
 	for n, i := range t.Order {
 		kind := t.types[i]
@@ -86,6 +94,9 @@ func (d *database) reselect(ctx context.Context, t *table, row capture.Row, xid 
 	for wait := time.Millisecond; ; wait = min(2*wait, time.Second) {
 		a, err := d.query(ctx, sql, args...)
 		if class := code(err); strings.HasPrefix(class, "42") || strings.HasPrefix(class, "22") || class == "3F000" {
+			if half := len(wanted) / 2; half > 0 { // one column must not cost the others
+				return cmp.Or(d.reselectColumns(ctx, t, row, xid, wanted[:half]), d.reselectColumns(ctx, t, row, xid, wanted[half:]))
+			}
 			return nil
 		} else if err != nil {
 			return err
@@ -93,7 +104,10 @@ func (d *database) reselect(ctx context.Context, t *table, row capture.Row, xid 
 		// A commit is in the log before others see it, for long where it waits for a synchronous standby.
 		if visible(a.text(0, 0), xid) {
 			for n := 0; a.yes(0, 1) && n < len(wanted); n++ {
-				row[wanted[n]] = a[0][2+n]
+				// The type may have been altered since.
+				if v := a[0][2+n]; v == nil || readable(t.Columns[wanted[n]], v) {
+					row[wanted[n]] = v
+				}
 			}
 			return nil
 		}
@@ -101,6 +115,11 @@ func (d *database) reselect(ctx context.Context, t *table, row capture.Row, xid 
 			return err
 		}
 	}
+}
+
+func readable(c capture.Column, text []byte) bool {
+	_, err := c.Parse(text)
+	return err == nil
 }
 
 // visible reports whether a snapshot, written xmin:xmax:running,running, has a transaction. The log has the low half of its number.
@@ -116,7 +135,8 @@ func visible(snapshot string, xid uint32) bool {
 
 // lock keeps a table as it is. A view finds nothing in a table that was written anew after it was taken, so that is an error.
 func lock(ctx context.Context, conn *pgconn.PgConn, from string) error {
-	if _, err := ask(ctx, conn, "LOCK "+from+" IN ACCESS SHARE MODE"); err != nil {
+	// Unlike LOCK, this needs no more than a right to one column.
+	if _, err := ask(ctx, conn, "SELECT FROM "+from+" LIMIT 0"); err != nil {
 		return err
 	}
 	a, err := ask(ctx, conn, `SELECT FROM pg_locks l JOIN pg_class c ON c.oid = l.relation

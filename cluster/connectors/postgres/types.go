@@ -17,7 +17,7 @@ const (
 	typeBool, typeBytea, typeInt8, typeInt2, typeInt4, typeOID = 16, 17, 20, 21, 23, 26
 	typeJSON, typeFloat4, typeFloat8, typeDate, typeTime       = 114, 700, 701, 1082, 1083
 	typeTimestamp, typeTimestampTZ, typeNumeric                = 1114, 1184, 1700
-	typeUUID, typeJSONB                                        = 2950, 3802
+	typeUUID, typeJSONB, typeChar, typeVarchar                 = 2950, 3802, 1042, 1043
 )
 
 // Debezium's numbers for the timestamps infinity and -infinity.
@@ -72,11 +72,20 @@ func (d *database) typeOf(ctx context.Context, oid int64, depth int) (*pgType, e
 // column has no name yet.
 func (t *pgType) column(modifier int64) capture.Column {
 	if modifier = max(modifier, t.modifier); t.element != nil {
-		element := t.element.column(modifier)
-		c := capture.Typed(data.TypeArray, "", func(text []byte) (any, error) { return parseArray(text, element.Parse) })
-		c.Schema.Element = element.Schema
-		return c
+		return capture.ArrayOf(t.element.column(modifier), parseArray)
 	}
+	c := t.scalar(modifier)
+	switch c.Digits, c.Numeric = 6, t.oid == typeNumeric; {
+	case modifier < 0:
+	case t.oid == typeTime, t.oid == typeTimestamp:
+		c.Digits = int(modifier)
+	case t.oid == typeChar, t.oid == typeVarchar:
+		c.Length = int(modifier) - 4
+	}
+	return c
+}
+
+func (t *pgType) scalar(modifier int64) capture.Column {
 	switch t.oid {
 	case typeBool:
 		return capture.Typed(data.TypeBoolean, "", func(text []byte) (any, error) { return string(text) == "t", nil })
@@ -129,9 +138,9 @@ func parseBytea(text []byte) (any, error) {
 func parseDate(text []byte) (any, error) {
 	switch string(text) {
 	case "infinity":
-		return int32(math.MaxInt32), nil
+		return capture.Special{Text: "infinity", Tree: int32(math.MaxInt32)}, nil
 	case "-infinity":
-		return int32(math.MinInt32), nil
+		return capture.Special{Text: "-infinity", Tree: int32(math.MinInt32)}, nil
 	}
 	t, ok := capture.Moment(bytes.CutSuffix(text, []byte(" BC")))
 	return legible(capture.Days(t), ok)
@@ -142,10 +151,12 @@ func parseTime(text []byte) (any, error) { return legible(capture.Clock(text)) }
 func parseTimestamp(text []byte) (any, error) {
 	t, ok := capture.Moment(bytes.CutSuffix(text, []byte(" BC")))
 	switch {
-	case string(text) == "infinity", ok && t.Unix() >= latestMicros/1e6: // PostgreSQL counts 30 years further than int64
-		return latestMicros, nil
+	case string(text) == "infinity":
+		return capture.Special{Text: "infinity", Tree: latestMicros}, nil
 	case string(text) == "-infinity":
-		return earliestMicros, nil
+		return capture.Special{Text: "-infinity", Tree: earliestMicros}, nil
+	case ok && t.Unix() >= latestMicros/1e6: // PostgreSQL counts 30 years further than int64
+		return capture.Special{Text: string(text)}, nil
 	}
 	return legible(t.UnixMicro(), ok)
 }
@@ -159,16 +170,26 @@ func parseZoned(text []byte) (any, error) {
 	return legible(capture.Zoned(t), ok)
 }
 
-// parseArray reads {1,"a \"b\"",NULL}. The elements of several dimensions come one after the other, since no column says how many it has.
+// parseArray reads {1,"a \"b\"",NULL}. One with several dimensions is a capture.Array, since no column says how many it has.
 func parseArray(text []byte, parse func([]byte) (any, error)) (any, error) {
+	var written []byte
 	if bytes.HasPrefix(text, []byte("[")) { // bounds other than from 1
-		_, text, _ = bytes.Cut(text, []byte("="))
+		written, text, _ = bytes.Cut(text, []byte("="))
 	}
 	if !bytes.HasPrefix(text, []byte("{")) || !bytes.HasSuffix(text, []byte("}")) {
 		return nil, capture.ErrIllegible
 	}
-	elements := []any{}
-	for text = bytes.TrimLeft(text, "{},"); len(text) > 0; text = bytes.TrimLeft(text, "{},") {
+	elements, special := []any{}, false
+	// For each inner dimension, from the innermost, the number of elements at its first closing brace.
+	dimensions := len(text) - len(bytes.TrimLeft(text, "{"))
+	var sizes []int
+	for text = text[dimensions:]; ; {
+		for closed := len(text) - len(bytes.TrimLeft(text, "}")); len(sizes) < min(closed, dimensions); {
+			sizes = append(sizes, len(elements))
+		}
+		if text = bytes.TrimLeft(text, "{},"); len(text) == 0 {
+			break
+		}
 		var raw []byte
 		quoted := text[0] == '"'
 		if quoted {
@@ -186,9 +207,37 @@ func parseArray(text []byte, parse func([]byte) (any, error)) (any, error) {
 				return nil, err
 			}
 		}
-		elements = append(elements, v)
+		_, is := v.(capture.Special)
+		elements, special = append(elements, v), special || is
 	}
-	return elements, nil
+	if written == nil && dimensions == 1 || len(elements) == 0 {
+		if special {
+			return capture.Array{Elements: elements}, nil
+		}
+		return elements, nil
+	}
+	bounds, ok := boundsOf(written, sizes)
+	return legible(capture.Array{Bounds: bounds, Elements: elements}, ok)
+}
+
+// boundsOf takes the lower bounds of [0:1][1:2], and 1 where none are written.
+func boundsOf(written []byte, sizes []int) (bounds [][2]int, ok bool) {
+	lower := bytes.Split(written, []byte("["))[1:]
+	for d := range sizes {
+		size, from := sizes[len(sizes)-1-d], 1
+		if d+1 < len(sizes) {
+			size /= max(1, sizes[len(sizes)-2-d])
+		}
+		if d < len(lower) {
+			digits, _, _ := bytes.Cut(lower[d], []byte(":"))
+			n, err := strconv.ParseInt(string(digits), 10, 32)
+			if from = int(n); err != nil {
+				return nil, false
+			}
+		}
+		bounds = append(bounds, [2]int{from, from + size - 1})
+	}
+	return bounds, true
 }
 
 // unquote reads up to the closing mark; nil where there is none.

@@ -142,8 +142,10 @@ func (v *view) Scan(ctx context.Context, t *capture.Table, after capture.Row, ea
 		return err
 	}
 	var names []string
-	for _, c := range t.Columns {
-		names = append(names, quote(c.Name))
+	for i, c := range t.Columns {
+		if names = append(names, quote(c.Name)); !v.d.settings.Needs(t, i) {
+			names[i] = "NULL" // the user may not have the right to read it
+		}
 	}
 	sql, order := "SELECT "+strings.Join(names, ", ")+" FROM "+s.from+" WHERE true", strings.Join(s.order, ", ")
 	if s.filter != "" {

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 // Each field repeats the names of the objects around it, so both are bounded.
@@ -168,9 +169,6 @@ func (r *Reader) tag(name string, v data.Value) {
 
 var errNoTime = errors.New("its time.field is neither a time, text such as 2024-02-29T13:04:05Z, nor a number of time.unit since 1970")
 
-// timeLayouts take fractions of a second too. Without a zone it is UTC.
-var timeLayouts = []string{time.RFC3339, "2006-01-02 15:04:05Z07:00", "2006-01-02T15:04:05", time.DateTime, time.DateOnly}
-
 func (r *Reader) timeOf(v data.Value) (time.Time, error) {
 	if t, ok := v.Time(); ok {
 		return t, nil
@@ -184,10 +182,8 @@ func (r *Reader) timeOf(v data.Value) (time.Time, error) {
 		}
 		return time.Time{}, errors.New("its time.field lies beyond the year 2262: look at time.unit")
 	}
-	for _, layout := range timeLayouts {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
+	if t, err := row.ParseTime(row.Timestamp, text); err == nil {
+		return t, nil
 	}
 	return time.Time{}, errNoTime
 }

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 const (
@@ -120,20 +121,10 @@ func momentTree(cell any, kind Kind) (tree any, ok bool) {
 	return t.Format(time.RFC3339Nano), ok
 }
 
-var momentLayouts = []string{
-	"2006-01-02 15:04:05", "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05Z07", "2006-01-02", "2006-01-02 15:04:05Z0700",
-	"2006-01-02 15:04", "2006-01-02 15:04Z07:00",
-}
-
-// parseMoment reads a date, or a timestamp of ISO 8601 or of SQL. One without a zone is in UTC.
+// parseMoment reads a date or a timestamp. One without a zone is in UTC.
 func parseMoment(text string) (time.Time, bool) {
-	text = strings.Replace(text, "T", " ", 1)
-	for _, layout := range momentLayouts {
-		if t, err := time.ParseInLocation(layout, text, time.UTC); err == nil {
-			return t, true
-		}
-	}
-	return time.Time{}, false
+	t, err := row.ParseTime(row.Timestamp, text)
+	return t, err == nil
 }
 
 var clock = regexp.MustCompile(`^(-?\d{1,3}):([0-5]\d)(?::([0-5]\d(?:\.\d{1,9})?))?$`)

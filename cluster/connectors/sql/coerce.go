@@ -7,18 +7,22 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 var (
 	namedKinds = map[string]Kind{
 		data.NameDecimal: Decimal, data.NameDate: Date, data.NameDays: Date, data.NameTime: Time, data.NameMicroTime: Time,
 		data.NameTimestamp: Timestamp, data.NameMilliTimestamp: Timestamp, data.NameMicroTimestamp: Timestamp,
-		data.NameZonedTimestamp: Zoned, data.NameJSON: JSON, data.NameUUID: UUID,
+		data.NameZonedTimestamp: Zoned, data.NameJSON: JSON, data.NameUUID: UUID, data.NameMilliTime: Time, data.NameNanoTime: Time,
+		data.NameNanoTimestamp: Timestamp, nameVariableDecimal: Decimal, "io.debezium.time.IsoDate": Date, "io.debezium.time.IsoTime": Time,
+		"io.debezium.time.IsoTimestamp": Timestamp,
 	}
 	typeKinds = map[data.Type]Kind{
 		data.TypeInt8: Int16, data.TypeInt16: Int16, data.TypeInt32: Int32, data.TypeInt64: Int64, data.TypeFloat32: Float32,
@@ -84,6 +88,12 @@ func (d *Dialect) coerce(v data.Value, c Column) (any, error) {
 	if v.Tree == nil {
 		return nil, nil
 	}
+	if v.Schema != nil && v.Schema.Name != "" {
+		var err error
+		if v, err = plainOf(v, c); err != nil {
+			return nil, err
+		}
+	}
 	if _, ok := v.Tree.([]any); ok && c.Array {
 		text, err := d.appendArray(nil, v, Column{Kind: c.Kind})
 		return string(text), err
@@ -108,7 +118,7 @@ func (d *Dialect) coerce(v data.Value, c Column) (any, error) {
 	case kind.number():
 		return d.number(v, kind)
 	case kind.temporal():
-		return moment(v, kind)
+		return d.moment(v, kind)
 	case kind == Bytes:
 		return binary(v)
 	case kind == JSON:
@@ -148,6 +158,11 @@ func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
 		return whole(tree)
 	case int32:
 		return whole(int64(tree))
+	case time.Time: // as SQL's JSON has it, for which such a column may have been made
+		if v.Schema != nil && v.Schema.Name == data.NameDate {
+			return whole(tree.Unix() / secondsPerDay)
+		}
+		return whole(tree.UnixMilli())
 	}
 	text := strings.TrimSpace(textOf(v))
 	switch text { // MySQL's BOOLEAN is a number
@@ -159,6 +174,8 @@ func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
 	f, err := strconv.ParseFloat(text, 64)
 	if special := err == nil && (math.IsNaN(f) || math.IsInf(f, 0)); special && (!d.NaN || kind.whole()) {
 		return nil, errors.New("is NaN or infinite")
+	} else if single := float64(float32(f)); err == nil && kind == Float32 && !d.NaN && !math.IsInf(single, 0) {
+		return single, nil // MySQL compares a FLOAT, and checks its range, as a DOUBLE
 	} else if special || err == nil && (kind == Float32 || kind == Float64) {
 		return f, nil
 	}
@@ -183,21 +200,74 @@ var infinities = map[int64]string{
 	9223372036825: "infinity", -9223372036833: "-infinity",
 }
 
-// moment leaves text that it does not know to the database: "infinity", say.
-func moment(v data.Value, kind Kind) (any, error) {
+var (
+	// farTime is ISO text as this project writes it, with a year that the parser of dates does not take.
+	farTime  = regexp.MustCompile(`^(\+?\d{5,7}|-\d{4,7}|0000)-(\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:\.\d+)?)?)Z?$`)
+	zeroDate = regexp.MustCompile(`^(0000-00-\d\d|\d{4}-00-\d\d|\d{4}-\d\d-00)( [\d:.]+)?$`)
+)
+
+func isZeroDate(text string) bool { return zeroDate.MatchString(text) }
+
+var rowKinds = map[Kind]row.Kind{Date: row.Date, Time: row.Time, Timestamp: row.Timestamp, Zoned: row.Timestamp}
+
+func timeOf(v data.Value, kind Kind) (time.Time, bool) {
+	if t, ok := v.Time(); ok {
+		return t, true
+	}
+	text, _ := v.Tree.(string)
+	t, err := parseTime(text, kind)
+	return t, err == nil
+}
+
+func parseTime(text string, kind Kind) (time.Time, error) {
+	text = strings.TrimSpace(text)
+	t, err := row.ParseTime(rowKinds[kind], text)
+	if err == nil {
+		return t, nil
+	}
+	if far := farTime.FindStringSubmatch(text); far != nil {
+		year, _ := strconv.Atoi(far[1]) // the pattern has made sure
+		if t, err := row.ParseTime(row.Timestamp, "2000-"+far[2]); err == nil {
+			return t.AddDate(year-2000, 0, 0), nil
+		}
+	} else if kind == Time {
+		if t, err := row.ParseTime(row.Timestamp, text); err == nil {
+			return t, nil
+		}
+	}
+	return t, err
+}
+
+// moment leaves no text to the database, which would guess between day and month.
+func (d *Dialect) moment(v data.Value, kind Kind) (any, error) {
 	t, ok := v.Time()
 	text, isText := v.Tree.(string)
 	switch own, _ := columnFor(field{value: v}); {
-	case ok && infinities[t.Unix()] != "":
-		return infinities[t.Unix()], nil
 	case ok && kind == Time && own.Kind == Time:
 		return textOf(v), nil // it may be longer than a day
-	case !ok && !isText:
+	case ok:
+	case !isText:
 		return nil, errors.New("is no date or time (TimestampConverter makes one of a number)")
-	case !ok:
-		if t, ok = parseMoment(text); !ok {
-			return text, nil
+	case kind == Time && clock.MatchString(text):
+		return text, nil
+	default:
+		var err error
+		if t, err = parseTime(text, kind); err == nil {
+			break
 		}
+		if word := strings.ToLower(text); word == "infinity" || word == "-infinity" || d.ZeroDates && isZeroDate(text) {
+			return word, nil
+		}
+		if before, bc := strings.CutSuffix(text, " BC"); bc {
+			if t, err = parseTime(before, kind); err == nil {
+				t = t.AddDate(1-2*t.Year(), 0, 0)
+				break
+			}
+		}
+		return nil, fmt.Errorf("cannot be read, since %w", err)
+	}
+	if word := infinities[t.Unix()]; word != "" && t.Nanosecond()%1e8 == 0 {
+		return word, nil
 	}
 	layout, era := timestampLayout, ""
 	switch t = t.UTC(); kind {
@@ -242,16 +312,23 @@ func (d *Dialect) appendArray(dst []byte, v data.Value, element Column) ([]byte,
 		var err error
 		if _, nested := tree.([]any); nested && element.Kind != JSON {
 			dst, err = d.appendArray(dst, v.Element(tree), element)
-		} else if cell, err = d.coerce(v.Element(tree), element); cell == nil {
-			dst = append(dst, "NULL"...)
-		} else if b, ok := cell.([]byte); ok {
-			dst = append(hex.AppendEncode(append(dst, `"\\x`...), b), '"')
 		} else {
-			dst = append(append(append(dst, '"'), arrayEscapes.Replace(cellText(cell))...), '"')
+			cell, err = d.coerce(v.Element(tree), element)
+			dst = appendElement(dst, cell)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	return append(dst, '}'), nil
+}
+
+func appendElement(dst []byte, cell any) []byte {
+	switch cell := cell.(type) {
+	case nil:
+		return append(dst, "NULL"...)
+	case []byte:
+		return append(hex.AppendEncode(append(dst, `"\\x`...), cell), '"')
+	}
+	return append(append(append(dst, '"'), arrayEscapes.Replace(cellText(cell))...), '"')
 }

@@ -12,6 +12,20 @@ import (
 // ErrNoTable is in the chain of a Conn's error about a table that does not exist.
 var ErrNoTable = errors.New("there is no such table")
 
+// ErrConstraint is in the chain of a Conn's error about a row that a foreign key or a unique index refuses, and may take after other
+// rows are written. Constraint makes one.
+var ErrConstraint = errors.New("a constraint between rows is broken")
+
+type constraint struct{ error }
+
+func (c constraint) Unwrap() []error { return []error{c.error, ErrConstraint} }
+
+// Constraint is connect.Unfit for an ErrConstraint.
+func Constraint(err error) error { return connect.Unfit(constraint{err}) }
+
+// OwnTable is the comment of the tables that the sink makes. Only in those does it widen columns.
+const OwnTable = "made by Millstream"
+
 // Dialect is one kind of database: its driver, and where its SQL differs.
 type Dialect struct {
 	Schemes []string // of its URLs; the first is its name
@@ -36,6 +50,21 @@ type Dialect struct {
 	Conflict     string // begins the end of an upsert whose key is {}
 	Keep         string // if it is set, ends an upsert of nothing but the key {}, where that may not be assigned to
 	TableOptions string // ends a CREATE TABLE
+
+	// What follows may be empty.
+
+	// Declared selects, likewise for each column: its name, its type as SQL, its length, the digits of its seconds, and "json" or
+	// "array" where the driver does not tell that.
+	Declared string
+	// Traits selects, likewise, words about a table: "own" for OwnTable; "linked" where it has or is named by a foreign key; "cascades"
+	// where a deletion changes another table; "no upsert" where the statement for that would fail, or find a row by another index.
+	Traits    string
+	Mark      string // gives the table {} the comment OwnTable, unless TableOptions has
+	Widen     string // in ALTER TABLE, stands before the new type of the column {}
+	RowID     string // the columns that tell equal rows apart; "": DELETE takes LIMIT
+	ZeroDates bool   // 0000-00-00 is a date
+	// Same has what stands around a parameter so that it is compared with a quoted column exactly, and null equals null.
+	Same func(column, typeName string, kind Column) (before, after string)
 }
 
 // Conn is one connection. Arguments are nil, bool, int64, float64, string and []byte. Errors that are about the data of a row are made

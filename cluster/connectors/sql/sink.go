@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect"
@@ -13,7 +15,9 @@ import (
 // Sink is sql-sink, for the databases of these dialects.
 func Sink(dialects ...Dialect) connect.Plugin {
 	return connect.Plugin{
-		Name: "sql-sink", Aliases: []string{"io.confluent.connect.jdbc.JdbcSinkConnector", "io.aiven.connect.jdbc.JdbcSinkConnector"},
+		Name: "sql-sink", Tables: true,
+		Aliases: []string{"io.confluent.connect.jdbc.JdbcSinkConnector", "io.aiven.connect.jdbc.JdbcSinkConnector", debeziumSink},
+		Foreign: foreignSink, Adapt: adaptSink, Warn: warnOfDefaults,
 		Doc:       "Writes rows, changes and deletions into tables of PostgreSQL, MySQL, MariaDB or SQLite.",
 		Guarantee: connect.ExactlyOnce,
 		Keys:      append(connectionKeys(), sinkKeys()...),
@@ -48,10 +52,12 @@ func sinkKeys() []connect.Key {
 		{Name: "pk.fields", Type: connect.List, Doc: "the columns of the key"},
 		{Name: "fields.whitelist", Type: connect.List, Doc: "the only fields of a row that are written, besides its key"},
 		{Name: "auto.create", Type: connect.Bool, Default: "true", Doc: "makes a table that is missing"},
-		{Name: "auto.evolve", Type: connect.Bool, Default: "true", Doc: "adds a column that is missing"},
+		{Name: "auto.evolve", Type: connect.Bool, Default: "true", Doc: "adds missing columns, and widens those of tables that it has made"},
 		{Name: "delete.enabled", Type: connect.Bool, Default: "true", Doc: "false leaves out deletions, tombstones and truncations"},
 		{Name: "truncate.enabled", Type: connect.Bool, Default: "false",
-			Doc: "a truncation empties the table instead of being refused; only right for a topic of one partition"},
+			Doc: "a truncation empties the table; false leaves it out; without this setting the task waits at one"},
+		{Name: "quote.identifiers", Type: connect.Bool, Default: "true", Doc: "false writes names in small letters, as PostgreSQL folds them"},
+		{Name: "defaults", Default: "millstream", Choices: []string{"millstream", "confluent"}, Doc: "whose defaults unset settings take"},
 		{Name: "offsets.table", Default: offsetsTable, Doc: "the table that the offsets are kept in"},
 	}
 }
@@ -59,8 +65,8 @@ func sinkKeys() []connect.Key {
 func validateSink(c connect.Config) []connect.Problem {
 	fields, mode := len(c.List("pk.fields")), c["pk.mode"]
 	switch {
-	case strings.Contains(strings.ReplaceAll(c["table.name.format"], "${topic}", ""), "${"):
-		return connect.Problemf("table.name.format", "knows only ${topic}: the transform RegexRouter makes other names of it")
+	case strings.Contains(sourceField.ReplaceAllString(strings.ReplaceAll(c["table.name.format"], "${topic}", ""), ""), "${"):
+		return connect.Problemf("table.name.format", "knows only ${topic} and ${source.FIELD}: the transform RegexRouter makes other names of it")
 	case mode == "none" && fields > 0:
 		return connect.Problemf("pk.fields", "is of no use where pk.mode is none")
 	case mode == "none" && (c["insert.mode"] == "upsert" || c["insert.mode"] == "update"):
@@ -81,23 +87,49 @@ type sink struct {
 
 	keyFields []string        // pk.fields
 	only      map[string]bool // fields.whitelist
+	lastTopic string          // of this batch
+	lastInfo  connect.TopicInfo
+	lower     bool              // names are folded
+	warnings  map[string]string // by subject
 }
+
+// warn keeps a warning for the rest of the life.
+func (s *sink) warn(subject, format string, args ...any) {
+	if _, known := s.warnings[subject]; !known && len(s.warnings) < maxTables {
+		s.warnings[subject] = fmt.Sprintf(format, args...)
+	}
+}
+
+// Warnings implements connect.Warner.
+func (s *sink) Warnings() []string { return slices.Sorted(maps.Values(s.warnings)) }
 
 func (s *sink) Readings(names map[connect.Partition]string) { s.book.readings = names }
 
 func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	s.tables, s.only, s.keyFields = map[tableName]*table{}, map[string]bool{}, s.task.Config.List("pk.fields")
-	for _, name := range s.task.Config.List("fields.whitelist") {
-		s.only[name] = true
-	}
 	if err := s.db.open(ctx, s.dialects, s.task, true); err != nil {
 		return err
+	}
+	s.warnings, s.lower = map[string]string{}, !s.db.Fold && s.task.Config["quote.identifiers"] == "false"
+	for _, name := range s.task.Config.List("fields.whitelist") {
+		s.only[s.name(name)] = true
+	}
+	for i, name := range s.keyFields {
+		s.keyFields[i] = s.name(name)
 	}
 	s.book.db, s.book.name = &s.db, parseTableName(s.task.Config["offsets.table"])
 	return s.db.bounded(ctx, func() error { return s.book.open(s.task.Connector, parts) })
 }
 
-// Write refuses with Unfit only. With Refused, the offset would move past a record that is to be tried again when its table is mended.
+// name is that of a table or a column in the database.
+func (s *sink) name(name string) string {
+	if s.lower {
+		return strings.ToLower(name)
+	}
+	return name
+}
+
+// Write refuses with Unfit and Early only. With Refused, the offset would move past a record that is to be tried again when its table is mended.
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return s.db.bounded(ctx, func() error {
 		err := s.write(records, false)
@@ -110,6 +142,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 }
 
 func (s *sink) write(records []connect.Record, again bool) error {
+	s.lastTopic = ""
 	targets, err := s.sort(records)
 	if err != nil {
 		return err
@@ -119,18 +152,23 @@ func (s *sink) write(records []connect.Record, again bool) error {
 			return fmt.Errorf("table %q: %w", t.name, err)
 		}
 		// An upsert is refused for a missing column that may not be null, also where the row is there and has a value in it.
-		if e := &t.edits[0]; again && e.verb == upsert && e.keys < len(e.columns) && len(e.columns) < len(s.tables[t.name].columns) {
+		if e := &t.edits[len(t.edits)-1]; again && e.verb == upsert && e.keys < len(e.columns) && len(e.columns) < len(s.tables[t.name].columns) {
 			e.verb = patch
 		}
 	}
-	return s.book.write(records, func() error {
-		for _, t := range targets {
-			if err := s.apply(t); err != nil {
-				return fmt.Errorf("write to the table %q: %w", t.name, err)
-			}
-		}
-		return nil
-	})
+	edits := s.unwritten(targets)
+	err = s.book.write(records, func() error { return s.apply(edits) })
+	if !errors.Is(err, ErrConstraint) || !slices.ContainsFunc(edits, func(e *edit) bool { return e.isChange }) {
+		return err
+	}
+	if len(edits) > 1 {
+		err = s.book.write(records, func() error { return s.applyPatiently(edits) })
+	}
+	// A constraint that is checked at the commit names no row.
+	if errors.Is(err, ErrConstraint) && len(records) == 1 && edits[0].verb != truncate {
+		return connect.Early{{Err: fmt.Errorf("table %q: %w", edits[0].target.name, err)}}
+	}
+	return err
 }
 
 func (s *sink) Close() error { return s.db.close() }

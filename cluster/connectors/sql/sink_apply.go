@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 )
@@ -37,33 +38,69 @@ func (r *run) takes(e *edit) bool {
 
 func (r *run) add(e *edit) {
 	if e.verb != insert {
-		var id []byte
-		for _, cell := range e.cells[:e.keys] {
-			id = strconv.AppendQuote(id, cellText(cell))
-		}
-		if i, ok := r.at[string(id)]; ok {
+		id := e.rowID()
+		if i, ok := r.at[id]; ok {
 			r.writes[i] = nil
 		}
 		if e.verb == remove {
-			delete(r.at, string(id))
+			delete(r.at, id)
 			r.deletions = append(r.deletions, e)
 			return
 		}
-		r.at[string(id)] = len(r.writes)
+		r.at[id] = len(r.writes)
 	}
 	r.writes, r.last = append(r.writes, e), e
 }
 
-// apply runs the statements of a table's edits, but for those that are written already.
-func (s *sink) apply(to *target) error {
-	table, r := s.db.table(to.name), run{at: map[string]int{}}
-	for i := range to.edits {
-		e := &to.edits[i]
-		if e.verb == leave || s.book.has(e.record.Place) {
-			continue
+// rowID is the same for edits of one row.
+func (e *edit) rowID() string {
+	var id []byte
+	for _, cell := range e.cells[:e.keys] {
+		id = strconv.AppendQuote(id, cellText(cell))
+	}
+	return string(id)
+}
+
+// unwritten lists the edits that are still to be applied. Those of tables that foreign keys join stay in the order of the batch, and
+// the others come table by table.
+func (s *sink) unwritten(targets []*target) (edits []*edit) {
+	var linked []*edit
+	for _, to := range targets {
+		list := &edits
+		if to.table != nil && to.table.linked {
+			list = &linked
 		}
-		alone := e.verb == truncate || e.verb == update || e.verb == patch
-		if alone || !r.takes(e) {
+		for i := range to.edits {
+			if e := &to.edits[i]; e.verb != leave && !s.book.has(e.record.Place) {
+				*list = append(*list, e)
+			}
+		}
+	}
+	slices.SortStableFunc(linked, func(a, b *edit) int { return a.index - b.index })
+	return append(edits, linked...)
+}
+
+// apply runs the statements of edits.
+func (s *sink) apply(edits []*edit) error {
+	for len(edits) > 0 {
+		to, n := edits[0].target, 1
+		for n < len(edits) && edits[n].target == to {
+			n++
+		}
+		if err := s.applyTo(s.db.table(to.name), edits[:n]); err != nil {
+			return fmt.Errorf("write to the table %q: %w", to.name, err)
+		}
+		edits = edits[n:]
+	}
+	return nil
+}
+
+func (s *sink) applyTo(table string, edits []*edit) error {
+	r := run{at: map[string]int{}}
+	for _, e := range edits {
+		// A deletion that cascades must not overtake the writes before it.
+		alone := e.verb == truncate || e.verb == update || e.verb == patch || e.verb == removeOne
+		if alone || !r.takes(e) || e.verb == remove && r.last != nil && e.target.table.cascades {
 			if err := s.flush(table, &r); err != nil {
 				return err
 			}
@@ -114,6 +151,9 @@ func (s *sink) single(table string, e *edit) error {
 		_, err := s.db.exec(s.db.statement("DELETE FROM ", table)) // TRUNCATE would end MySQL's transaction
 		return err
 	}
+	if e.verb == removeOne {
+		return s.removeOne(table, e)
+	}
 	st := s.db.statement("UPDATE ", table, " SET ")
 	from := e.firstSet()
 	for i, name := range e.columns[from:] {
@@ -122,6 +162,32 @@ func (s *sink) single(table string, e *edit) error {
 	n, err := s.db.exec(s.db.matching(st.add(" WHERE "), e))
 	if err == nil && n == 0 && e.verb == patch {
 		_, err = s.db.exec(s.db.insertion(table, []*edit{e}))
+	}
+	return err
+}
+
+// removeOne deletes one row that has all values of an edit, and else the row of its key.
+func (s *sink) removeOne(table string, e *edit) error {
+	st, end := s.db.statement("DELETE FROM ", table, " WHERE "), " LIMIT 1"
+	if s.db.RowID != "" {
+		st, end = st.add("(", s.db.RowID, ") = (SELECT ", s.db.RowID, " FROM ", table, " WHERE "), " LIMIT 1)"
+	}
+	if e.keys > 0 {
+		s.db.matching(st, e).add(between(len(e.columns)-e.keys, " AND "))
+	}
+	for i, name := range e.columns[e.keys:] {
+		c := e.target.table.columns[s.db.folded(name)]
+		before, after := s.db.Same(s.db.quote(name), c.typeName, c.Column)
+		st.add(between(i, " AND "), before).arg(e.cells[e.keys+i]).add(after)
+	}
+	n, err := s.db.exec(st.add(end))
+	switch {
+	case err != nil || n > 0:
+	case e.keys > 0:
+		_, err = s.db.exec(s.db.deletion(table, []*edit{e}))
+	default:
+		s.warn(e.target.name.String(), "table %q has no key, and no row with the values that a change names, so it differs from its source: "+
+			"give both a primary key, or read it again with millstream connect snapshot", e.target.name)
 	}
 	return err
 }

@@ -1,12 +1,16 @@
 package sql
 
 import (
+	"fmt"
+	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 // verb is what is done with a row.
@@ -19,6 +23,7 @@ const (
 	update
 	patch // an update, and an insert where that finds no row: it needs neither all columns nor a constraint on the key
 	remove
+	removeOne // of the rows that have all its values
 	truncate
 )
 
@@ -26,15 +31,26 @@ const (
 type field struct {
 	name  string
 	value data.Value
+	note  change.Note
 }
 
 // edit is what one record does to its table.
 type edit struct {
 	record  *connect.Record
+	index   int // of the record in its batch
+	target  *target
 	op      string // of an envelope
 	row     []field
 	deleted bool
 	partial bool // row lacks a value that has not changed
+
+	sequence origin.Sequence
+	captured bool
+	isChange bool // a copy differs from its source unless it arrives as it is
+	// half says that it is the row before or after an update without a key. Those are a deletion and an insertion where the table has
+	// no key either, or where its key changes: another row may have that key until later in the transaction.
+	half  bool
+	other []field
 
 	// What follows depends on the table.
 	verb    verb
@@ -48,18 +64,26 @@ type edit struct {
 type target struct {
 	name  tableName
 	edits []edit
+	table *table // nil where there is none, and nothing to write
 }
+
+// sourceField stands in table.name.format for a field of an envelope's source.
+var sourceField = regexp.MustCompile(`\$\{source\.(\w+)\}`)
 
 // sort also takes the records that are written already: one of them may be a refused one whose dead letter was lost in a crash.
 func (s *sink) sort(records []connect.Record) (targets []*target, err error) {
-	format := parseTableName(s.task.Config["table.name.format"])
-	byTopic := map[string]*target{}
+	byTopic, bySource := map[string]*target{}, sourceField.MatchString(s.task.Config["table.name.format"])
 	for i := range records {
 		r := &records[i]
+		if bySource && r.Value.Tree == nil { // the deletion before it has named the table
+			continue
+		}
 		t := byTopic[r.Topic]
-		if t == nil {
-			topic := strings.ReplaceAll(r.Topic, ".", "_")
-			name := tableName{strings.ReplaceAll(format.schema, "${topic}", topic), strings.ReplaceAll(format.name, "${topic}", topic)}
+		if t == nil || bySource {
+			name, err := s.tableOf(r)
+			if err != nil {
+				return nil, err
+			}
 			if j := slices.IndexFunc(targets, func(t *target) bool { return t.name == name }); j >= 0 {
 				t = targets[j]
 			} else {
@@ -68,25 +92,78 @@ func (s *sink) sort(records []connect.Record) (targets []*target, err error) {
 			}
 			byTopic[r.Topic] = t
 		}
-		e, err := readEdit(r)
-		if err != nil {
+		if err := s.addEdits(t, r, i); err != nil {
 			return nil, err
 		}
-		t.edits = append(t.edits, e)
 	}
 	return targets, nil
 }
 
-func readEdit(r *connect.Record) (edit, error) {
+func (s *sink) tableOf(r *connect.Record) (_ tableName, err error) {
+	c, _ := change.Of(r.Value)
+	filled := func(format string) string {
+		format = sourceField.ReplaceAllStringFunc(format, func(placeholder string) string {
+			v, _ := c.Source.Field(sourceField.FindStringSubmatch(placeholder)[1])
+			if v.Tree == nil {
+				err = unfit("the record is no envelope with the %s that table.name.format asks for", placeholder)
+			}
+			return textOf(v)
+		})
+		return s.name(strings.ReplaceAll(format, "${topic}", strings.ReplaceAll(r.Topic, ".", "_")))
+	}
+	// The dot of a placeholder does not end a schema.
+	format := parseTableName(strings.ReplaceAll(s.task.Config["table.name.format"], "${source.", "${source\x00"))
+	restored := strings.NewReplacer("\x00", ".").Replace
+	name := tableName{filled(restored(format.schema)), filled(restored(format.name))}
+	return name, err
+}
+
+func (s *sink) addEdits(t *target, r *connect.Record, index int) error {
 	c, _ := change.Of(r.Value)
 	row, deleted := change.Row(r.Value)
-	e := edit{record: r, op: c.Op, deleted: deleted}
-	row, e.partial = change.Available(row)
-	var ok bool
-	if e.row, ok = fieldsOf(row); !ok && row.Tree != nil {
-		return e, unfit("the value has no fields to make columns of: look at value.converter, or give it a name with the transform HoistField")
+	exact, err := change.ExactOf(r.Headers)
+	if err != nil {
+		return unfit("its header %s cannot be read", change.HeaderExact)
 	}
-	return e, nil
+	e, notes := edit{record: r, index: index, target: t, op: c.Op, deleted: deleted}, exact.After
+	e.sequence, e.captured = origin.Captured(r.Headers)
+	if e.isChange = e.captured || e.op != ""; deleted {
+		notes = exact.Before
+	}
+	var ok bool
+	if e.row, e.partial, ok = s.rowOf(row, notes); !ok && row.Tree != nil {
+		return unfit("the value has no fields to make columns of: look at value.converter, or give it a name with the transform HoistField")
+	}
+	if c.Op == change.OpUpdate && r.Key.Tree == nil && c.Before.Tree != nil {
+		gone := e
+		gone.row, _, _ = s.rowOf(c.Before, exact.Before)
+		gone.deleted, gone.half, gone.other, e.half, e.other = true, true, e.row, true, gone.row
+		t.edits = append(t.edits, gone)
+	}
+	t.edits = append(t.edits, e)
+	return nil
+}
+
+// rowOf leaves out the values that were not sent.
+func (s *sink) rowOf(row data.Value, notes map[string]change.Note) (fields []field, partial, ok bool) {
+	row, partial = change.Available(row)
+	fields, ok = fieldsOf(row)
+	if notes != nil {
+		for i := range fields {
+			fields[i].note = notes[fields[i].name]
+		}
+		all := len(fields)
+		fields = slices.DeleteFunc(fields, func(f field) bool { return f.note.Text == change.Unavailable })
+		partial = partial || len(fields) < all
+	}
+	return s.named(fields), partial, ok
+}
+
+func (s *sink) named(fields []field) []field {
+	for i := 0; s.lower && i < len(fields); i++ {
+		fields[i].name = s.name(fields[i].name)
+	}
+	return fields
 }
 
 func fieldsOf(v data.Value) (fields []field, ok bool) {
@@ -94,12 +171,12 @@ func fieldsOf(v data.Value) (fields []field, ok bool) {
 	case data.Object:
 		fields = make([]field, len(tree))
 		for i, m := range tree {
-			fields[i] = field{m.Name, v.Member(i)}
+			fields[i] = field{name: m.Name, value: v.Member(i)}
 		}
 		return fields, true
 	case data.Map:
 		for _, entry := range tree {
-			fields = append(fields, field{string(data.AppendText(nil, data.Value{Tree: entry.Key})), v.Element(entry.Value)})
+			fields = append(fields, field{name: string(data.AppendText(nil, data.Value{Tree: entry.Key})), value: v.Element(entry.Value)})
 		}
 		return fields, true
 	}
@@ -113,18 +190,15 @@ func (s *sink) decide(e *edit, t *table) error {
 	switch gone := e.deleted || e.op == change.OpTruncate; {
 	case gone && (t == nil || !c.Bool("delete.enabled")):
 		return nil
-	case e.op == change.OpTruncate && !c.Bool("truncate.enabled"):
-		return unfit("the record says that its table was truncated: set truncate.enabled to empty this one too")
 	case e.op == change.OpTruncate:
-		e.verb = truncate
-		return nil
+		return s.decideTruncation(e, t)
 	}
 	key, err := s.keyOf(e, t)
 	if err != nil {
 		return err
 	}
 	e.fields, e.keys = append(make([]field, 0, len(key)+len(e.row)), key...), len(key)
-	if e.verb, err = s.verbOf(e, t); err != nil || e.deleted {
+	if e.verb, err = s.verbOf(e, t); err != nil || e.deleted && e.verb != removeOne {
 		return err
 	}
 	for _, f := range e.row {
@@ -136,25 +210,86 @@ func (s *sink) decide(e *edit, t *table) error {
 	return nil
 }
 
+func (s *sink) decideTruncation(e *edit, t *table) error {
+	switch enabled := s.task.Config.Bool("truncate.enabled"); {
+	case !enabled && (s.task.Has("truncate.enabled") || s.task.Config["connector.class"] == debeziumSink):
+		return nil
+	case !enabled:
+		return unfit("the record says that its table was truncated: set truncate.enabled to true to empty this one too, or to false to " +
+			"leave truncations out")
+	case e.sequence.Snapshot && t.cascades:
+		return unfit("it is read again from its source, and emptying it would cascade to other tables: drop the foreign keys that refer " +
+			"to it until it has caught up")
+	}
+	if topic := s.topic(e); topic.Partitions > 1 && (s.task.Count > 1 || e.sequence.At == connect.Mark{}) {
+		s.warn(e.target.name.String(), "table %q was emptied in no order with the other partitions of its topic, so it may differ from its "+
+			"source: set tasks.max=1, and read it again with millstream connect snapshot --truncate", e.target.name)
+	}
+	e.verb = truncate
+	return nil
+}
+
+// topic is asked once for each run of records.
+func (s *sink) topic(e *edit) connect.TopicInfo {
+	if name := e.record.Place.Topic; s.lastTopic != name && s.task.Topic != nil {
+		s.lastTopic = name
+		s.lastInfo, _ = s.task.Topic(name)
+	}
+	return s.lastInfo
+}
+
 func (s *sink) verbOf(e *edit, t *table) (verb, error) {
 	mode, keyMode := s.task.Config["insert.mode"], s.task.Config["pk.mode"]
-	switch keyed := e.keys > 0; {
+	keyed := e.keys > 0
+	// Without a key in the record, only all its values name a row.
+	byValues := e.op != "" && e.record.Key.Tree == nil && len(e.row) > 0 && s.db.Same != nil && keyMode != "kafka" && keyMode != "none" &&
+		mode != "insert" && mode != "update" && s.task.Config.Bool("delete.enabled")
+	switch splits := e.half && byValues && (!keyed || !s.sameKey(e)); {
+	case e.half && e.deleted && !splits:
+		return leave, nil
+	case e.deleted && byValues:
+		return removeOne, nil
+	case splits:
+		return insert, nil
 	case e.deleted && keyed && keyMode != "kafka":
 		return remove, nil
 	case e.deleted && e.op == "" && (len(t.key) == 0 || keyMode == "none" || keyMode == "kafka"):
-		return leave, nil // a tombstone means nothing to a table that only collects
+		return leave, s.checkAppending(e) // a tombstone means nothing to a table that only collects
 	case e.deleted:
 		return leave, unfit("the deletion names no row of the table: set pk.fields, or delete.enabled to false")
 	case mode == "insert", mode == "" && !keyed && e.op != change.OpUpdate:
-		return insert, nil
+		return insert, s.checkAppending(e)
 	case !keyed:
 		return leave, unfit("the record has no key to update a row by: set pk.fields, or insert.mode to insert")
 	case mode == "update":
 		return update, nil
-	case t == nil || !e.partial && s.isPrimary(e.fields[:e.keys], t):
+	case t == nil || !e.partial && !t.noUpsert && s.isPrimary(e.fields[:e.keys], t):
 		return upsert, nil
 	}
 	return patch, nil
+}
+
+// sameKey reports whether the other half of an update has the key of this one.
+func (s *sink) sameKey(e *edit) bool {
+	return !slices.ContainsFunc(e.fields[:e.keys], func(f field) bool {
+		other, _ := s.find(e.other, f.name)
+		return !reflect.DeepEqual(f.value.Tree, other.value.Tree)
+	})
+}
+
+// checkAppending is about records that stand for rows with keys, and would be added to a table instead of replacing those.
+func (s *sink) checkAppending(e *edit) error {
+	if s.task.Config["insert.mode"] != "" || s.task.Config["pk.mode"] != "" {
+		return nil
+	}
+	const remedy = "give the table a primary key, set pk.mode=record_key and pk.fields, or set insert.mode=insert"
+	switch topic, table := e.record.Place.Topic, e.target.name; {
+	case s.topic(e).Compacted && !s.task.Legacy:
+		return fmt.Errorf("topic %s is compacted, so a record replaces the row of its key, and no column is known for that: %s", topic, remedy)
+	case s.topic(e).Compacted, e.captured && e.record.Key.Tree != nil:
+		s.warn(table.String(), "table %q gets a new row for each change of a key in topic %s: %s", table, topic, remedy)
+	}
+	return nil
 }
 
 func (s *sink) isPrimary(key []field, t *table) bool {
@@ -164,19 +299,20 @@ func (s *sink) isPrimary(key []field, t *table) bool {
 	})
 }
 
-func (s *sink) find(fields []field, name string) (data.Value, bool) {
+func (s *sink) find(fields []field, name string) (field, bool) {
 	for _, f := range fields {
 		if f.name == name || s.db.Fold && strings.EqualFold(f.name, name) {
-			return f.value, true
+			return f, true
 		}
 	}
-	return data.Value{}, false
+	return field{}, false
 }
 
 // keyOf is nil where a row has no key, and needs none.
 func (s *sink) keyOf(e *edit, t *table) ([]field, error) {
 	mode, names := s.task.Config["pk.mode"], s.keyFields
 	own, structured := fieldsOf(e.record.Key)
+	own, topic := s.named(own), s.topic(e)
 	switch {
 	case mode == "none":
 		return nil, nil
@@ -188,8 +324,8 @@ func (s *sink) keyOf(e *edit, t *table) ([]field, error) {
 		names = t.key
 	}
 	asked := mode != "" || s.keyFields != nil
-	if asked && !structured && len(names) == 1 && (mode != "record_value" || e.deleted) {
-		own = []field{{names[0], e.record.Key}}
+	if (asked || topic.Compacted) && !structured && len(names) == 1 && (mode != "record_value" || e.deleted) {
+		own = []field{{name: names[0], value: e.record.Key}}
 	}
 	places := [][]field{e.row, own}
 	if mode == "record_key" {
@@ -203,7 +339,7 @@ func (s *sink) keyOf(e *edit, t *table) ([]field, error) {
 		return nil, unfit("neither the record nor the table names the columns of the key: set pk.fields")
 	case asked:
 		return nil, unfit("the record has no value for %q, which is part of the key: look at pk.mode, pk.fields and key.converter", missing)
-	case structured && (t == nil || e.op != ""):
+	case structured && !topic.Stream && (t == nil || e.op != "" || topic.Compacted && !s.task.Legacy):
 		return wholeKey(own)
 	}
 	return nil, nil
@@ -212,16 +348,16 @@ func (s *sink) keyOf(e *edit, t *table) ([]field, error) {
 // gather takes each name from the first place that has a value for it; nil, and a name, where none has.
 func (s *sink) gather(names []string, places [][]field) (key []field, missing string) {
 	for _, name := range names {
-		var v data.Value
+		var f field
 		for _, place := range places {
-			if v.Tree == nil {
-				v, _ = s.find(place, name)
+			if f.value.Tree == nil && f.note.Text == "" {
+				f, _ = s.find(place, name)
 			}
 		}
-		if v.Tree == nil {
+		if f.name = name; f.value.Tree == nil && f.note.Text == "" {
 			return nil, name
 		}
-		key = append(key, field{name, v})
+		key = append(key, f)
 	}
 	return key, ""
 }
@@ -243,8 +379,8 @@ func placeKey(names []string, at connect.Place) []field {
 		names = []string{"__connect_topic", "__connect_partition", "__connect_offset"}
 	}
 	return []field{
-		{names[0], data.Text(at.Topic)},
-		{names[1], data.Value{Schema: &data.Schema{Type: data.TypeInt32}, Tree: int32(at.Number)}},
-		{names[2], data.Value{Tree: int64(at.Offset)}},
+		{name: names[0], value: data.Text(at.Topic)},
+		{name: names[1], value: data.Value{Schema: &data.Schema{Type: data.TypeInt32}, Tree: int32(at.Number)}},
+		{name: names[2], value: data.Value{Tree: int64(at.Offset)}},
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -16,9 +17,11 @@ const (
 
 // table is what is known of a table that exists.
 type table struct {
-	columns   map[string]Column // by folded name
+	columns   map[string]declared // by folded name
 	key       []string
 	generated map[string]bool // by folded name; nothing can be written to these
+
+	own, linked, cascades, noUpsert bool // see Dialect.Traits
 }
 
 // look is nil where there is no such table.
@@ -33,18 +36,57 @@ func (s *sink) look(n tableName) (*table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look at the table %q: %w", n, err)
 	}
-	t := &table{columns: map[string]Column{}, key: key, generated: map[string]bool{}}
+	t := &table{columns: map[string]declared{}, key: key, generated: map[string]bool{}}
 	for _, row := range generated {
 		t.generated[s.db.folded(cellText(row[0]))] = true
 	}
 	for _, c := range columns {
-		t.columns[s.db.folded(c.Name)] = c
+		t.columns[s.db.folded(c.Name)] = declared{Column: c, digits: -1}
+	}
+	if err := s.lookCloser(n, t); err != nil {
+		return nil, fmt.Errorf("look at the table %q: %w", n, err)
 	}
 	if len(s.tables) >= maxTables {
 		clear(s.tables)
 	}
 	s.tables[n] = t
 	return t, nil
+}
+
+// lookCloser adds what Dialect.Declared and Dialect.Traits say.
+func (s *sink) lookCloser(n tableName, t *table) error {
+	if s.db.Declared != "" {
+		_, rows, err := s.db.all(s.db.Declared, n.schema, n.name)
+		if err != nil {
+			return err
+		}
+		for _, row := range rows {
+			texts := cellTexts(row)
+			if c, ok := t.columns[s.db.folded(texts[0])]; ok {
+				c.typeName, c.Array = texts[1], c.Array || texts[4] == "array"
+				c.length, _ = strconv.Atoi(texts[2]) // null: any
+				if digits, err := strconv.Atoi(texts[3]); err == nil {
+					c.digits = digits
+				}
+				if texts[4] == "json" {
+					c.Kind = JSON
+				}
+				t.columns[s.db.folded(c.Name)] = c
+			}
+		}
+	}
+	if s.db.Traits == "" {
+		return nil
+	}
+	_, rows, err := s.db.all(s.db.Traits, n.schema, n.name)
+	has := func(word string) bool {
+		return slices.ContainsFunc(rows, func(row []any) bool { return cellText(row[0]) == word })
+	}
+	t.own, t.linked, t.cascades, t.noUpsert = has("own"), has("linked"), has("cascades"), has("no upsert")
+	if t.linked && s.task.Count > 1 {
+		s.warn("order", "table %q has foreign keys, and only one task keeps the order of changes across tables: set tasks.max=1", n)
+	}
+	return err
 }
 
 // prepare makes a table fit its edits, and the edits fit the table. It is outside the transaction, which MySQL would end for it.
@@ -73,11 +115,24 @@ func (s *sink) prepare(to *target) (err error) {
 			return err
 		}
 	}
-	for i := range to.edits {
-		if err := s.fit(&to.edits[i], t); err != nil {
+	return s.fitAll(to, t)
+}
+
+// fitAll makes the cells of all edits, and begins again after it has widened a column.
+func (s *sink) fitAll(to *target, t *table) error {
+	for i := 0; i < len(to.edits); i++ {
+		err := s.fit(&to.edits[i], t)
+		if why, ok := errors.AsType[narrow](err); ok {
+			if t, err = s.widen(to.name, t, why); err == nil && t == nil {
+				err = ErrNoTable
+			}
+			i = -1
+		}
+		if err != nil {
 			return err
 		}
 	}
+	to.table = t
 	return nil
 }
 
@@ -91,7 +146,7 @@ func (s *sink) checkName(name string) error {
 
 // missing decides on all edits, and tells the columns that they need and t, which may be nil, does not have.
 func (s *sink) missing(to *target, t *table) (columns []Column, err error) {
-	var has map[string]Column
+	var has map[string]declared
 	if t != nil {
 		has = t.columns
 	}
@@ -139,7 +194,7 @@ func (s *sink) create(to *target) (*table, error) {
 	for _, f := range e.fields[:e.keys] {
 		key = append(key, f.name)
 	}
-	st := s.db.statement("CREATE TABLE IF NOT EXISTS ", s.db.table(to.name), " (")
+	st := s.db.statement("CREATE TABLE ", s.db.table(to.name), " (/* "+OwnTable+" */ ")
 	for i, c := range columns {
 		keys := 0
 		if _, ok := s.find(e.fields[:e.keys], c.Name); ok {
@@ -150,7 +205,19 @@ func (s *sink) create(to *target) (*table, error) {
 	if key != nil {
 		st.add(", PRIMARY KEY (", s.db.quoteAll(key), ")")
 	}
-	return s.alter(to.name, st.add(")", s.db.TableOptions), func(*table) bool { return true })
+	return s.alter(to.name, func() error {
+		if s.db.Mark == "" {
+			_, err := s.db.exec(st.add(")", s.db.TableOptions))
+			return err
+		}
+		return s.db.transaction(func() error {
+			_, err := s.db.exec(st.add(")", s.db.TableOptions))
+			if err == nil {
+				_, err = s.db.exec(s.db.statement(fill(s.db.Mark, s.db.table(to.name))))
+			}
+			return err
+		})
+	}, func(*table) bool { return true })
 }
 
 func (s *sink) evolve(n tableName, c Column) (*table, error) {
@@ -160,12 +227,15 @@ func (s *sink) evolve(n tableName, c Column) (*table, error) {
 	} else if !s.task.Config.Bool("auto.evolve") {
 		return nil, unfit("it has no column %q: add it, set auto.evolve, or leave it out with fields.whitelist", c.Name)
 	}
-	return s.alter(n, s.db.statement("ALTER TABLE ", s.db.table(n), " ADD COLUMN ", s.db.quote(c.Name), " ", s.db.conn.Type(c, 0)), has)
+	return s.alter(n, func() error {
+		_, err := s.db.exec(s.db.statement("ALTER TABLE ", s.db.table(n), " ADD COLUMN ", s.db.quote(c.Name), " ", s.db.conn.Type(c, 0)))
+		return err
+	}, has)
 }
 
 // alter goes by the outcome, not by the statement's error: another task may do the same at the same time.
-func (s *sink) alter(n tableName, st *statement, done func(*table) bool) (*table, error) {
-	_, failed := s.db.exec(st)
+func (s *sink) alter(n tableName, do func() error, done func(*table) bool) (*table, error) {
+	failed := do()
 	t, err := s.look(n)
 	switch {
 	case err == nil && t != nil && done(t):
@@ -186,18 +256,20 @@ func (s *sink) fit(e *edit, t *table) error {
 		return nil
 	}
 	e.columns, e.cells = make([]string, 0, len(e.fields)), make([]any, 0, len(e.fields))
-	for _, f := range e.fields {
+	for i, f := range e.fields {
 		c, ok := t.columns[s.db.folded(f.name)]
 		switch {
-		case !ok && f.value.Tree == nil: // its type is not known yet
+		case !ok && (f.value.Tree == nil || e.verb == removeOne && i >= e.keys): // its type is not known yet, or no row has it
 			continue
 		case !ok:
 			return unfit("it has no column %q to find the row by", f.name)
 		case s.db.Fold && slices.Contains(e.columns, c.Name):
 			return unfit("two fields mean the column %q, since this database does not tell capitals from small letters", c.Name)
 		}
-		cell, err := s.db.coerce(f.value, c)
-		if err != nil {
+		cell, err := s.cell(e, f, c, t)
+		if _, ok := errors.AsType[narrow](err); ok {
+			return err
+		} else if err != nil {
 			return unfit("the value for the column %q %w: alter the column, or change the value with a transform", c.Name, err)
 		}
 		e.columns, e.cells = append(e.columns, c.Name), append(e.cells, cell)

@@ -151,6 +151,18 @@ func (s *source) read() (records []connect.Record, err error) {
 	return records, nil
 }
 
+// Warnings implements connect.Warner.
+func (s *source) Warnings() (all []string) {
+	for _, f := range s.feeds {
+		if f.future {
+			all = append(all, fmt.Sprintf("%s has rows whose %s lies in the future by db.timezone=%s, and is not read until then: set "+
+				"db.timezone to the zone that the column is written in", f.where, f.order[0].name, s.zone))
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
 func (s *source) Acked(context.Context, []connect.Position) error { return nil }
 
 func (s *source) Close() error {

@@ -26,6 +26,9 @@ type feed struct {
 	due     time.Time
 	ceiling any // the highest number that was there a delay ago
 	shape   shape
+
+	probed time.Time // for rows of the future
+	future bool
 }
 
 // step is one value that rows are ordered by.
@@ -155,7 +158,10 @@ func (s *source) ask(f *feed) (*page, error) {
 		}
 		return nil, err
 	}
-	before, err := s.horizon(f)
+	before, err := s.horizon(f, -s.task.Config.Duration("timestamp.delay.interval.ms"))
+	if err == nil {
+		err = s.probeFuture(f)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -186,8 +192,26 @@ func (s *source) ask(f *feed) (*page, error) {
 	return s.begin(f, st.add(" ORDER BY ", order), end == nil)
 }
 
-// horizon is the timestamp before which no transaction is taken to write any more, by the clock of the database.
-func (s *source) horizon(f *feed) (string, error) {
+// futureTime is less than any zone is ahead of another, and more than clocks are.
+const futureTime = 10 * time.Minute
+
+// probeFuture looks now and then for rows whose timestamps lie ahead, as they do where db.timezone is west of the column's zone.
+func (s *source) probeFuture(f *feed) error {
+	if now := s.task.Now(); !s.timestamp || now.Sub(f.probed) < 10*s.pause {
+		return nil
+	}
+	ahead, err := s.horizon(f, futureTime)
+	if err != nil {
+		return err
+	}
+	st := s.db.statement("SELECT 1 FROM ", f.from, " WHERE ", f.order[0].expression, ">").arg(ahead).add(" LIMIT 1")
+	_, rows, err := s.db.all(string(st.text), st.args...)
+	f.probed, f.future = s.task.Now(), len(rows) > 0
+	return err
+}
+
+// horizon is the present by the clock of the database, moved by some time, as the feed's timestamps have it.
+func (s *source) horizon(f *feed, by time.Duration) (string, error) {
 	if !s.timestamp {
 		return "", nil
 	}
@@ -197,7 +221,7 @@ func (s *source) horizon(f *feed) (string, error) {
 	}
 	for _, row := range rows {
 		if now, ok := parseMoment(cellText(row[0])); ok {
-			if now = now.Add(-s.task.Config.Duration("timestamp.delay.interval.ms")); f.order[0].kind != Zoned {
+			if now = now.Add(by); f.order[0].kind != Zoned {
 				now = now.In(s.zone)
 			}
 			if f.order[0].kind == Date { // a day is read when it is over

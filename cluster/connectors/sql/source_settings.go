@@ -28,6 +28,7 @@ func Source(dialects ...Dialect) connect.Plugin {
 		Doc:       "Asks tables or a query of PostgreSQL, MySQL, MariaDB or SQLite for their new rows.",
 		Guarantee: connect.AtLeastOnce,
 		Keys:      append(connectionKeys(), sourceKeys()...),
+		Foreign:   foreignSource,
 		Validate: func(c connect.Config) []connect.Problem {
 			_, _, problems := locate(dialects, c)
 			_, more := readSourceSettings(c)

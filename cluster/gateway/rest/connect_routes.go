@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -14,7 +15,7 @@ import (
 // connectDialect is the version of Kafka Connect whose routes these are. Clients decide by it what they may ask.
 const connectDialect = "4.0.0"
 
-// connectRoutes are Kafka Connect's, but for the preview.
+// connectRoutes are Kafka Connect's, but for the preview and the snapshot.
 var connectRoutes = map[string]func(*connectCall) (any, error){
 	"GET /{$}": func(c *connectCall) (any, error) {
 		return map[string]string{"version": connectDialect, "commit": "millstream", "kafka_cluster_id": c.clusterID}, nil
@@ -31,10 +32,11 @@ var connectRoutes = map[string]func(*connectCall) (any, error){
 	"PATCH /connectors/{name}/config": (*connectCall).patch,
 	"GET /connectors/{name}/status":   func(c *connectCall) (any, error) { return c.api.Status(c.Context(), c.Who, c.name()) },
 
-	"PUT /connectors/{name}/pause":    func(c *connectCall) (any, error) { return accepted, c.api.Pause(c.Context(), c.Who, c.name()) },
-	"PUT /connectors/{name}/resume":   func(c *connectCall) (any, error) { return accepted, c.api.Resume(c.Context(), c.Who, c.name()) },
-	"PUT /connectors/{name}/stop":     func(c *connectCall) (any, error) { return done, c.api.Stop(c.Context(), c.Who, c.name()) },
-	"POST /connectors/{name}/restart": (*connectCall).restart,
+	"PUT /connectors/{name}/pause":     func(c *connectCall) (any, error) { return accepted, c.api.Pause(c.Context(), c.Who, c.name()) },
+	"PUT /connectors/{name}/resume":    func(c *connectCall) (any, error) { return accepted, c.api.Resume(c.Context(), c.Who, c.name()) },
+	"PUT /connectors/{name}/stop":      func(c *connectCall) (any, error) { return done, c.api.Stop(c.Context(), c.Who, c.name()) },
+	"POST /connectors/{name}/restart":  (*connectCall).restart,
+	"POST /connectors/{name}/snapshot": (*connectCall).snapshot,
 
 	"GET /connectors/{name}/tasks":                 (*connectCall).tasks,
 	"GET /connectors/{name}/tasks/{task}/status":   (*connectCall).taskStatus,
@@ -146,6 +148,18 @@ func (c *connectCall) restart() (any, error) {
 		return done, err
 	}
 	return reply{http.StatusAccepted, status}, err
+}
+
+func (c *connectCall) snapshot() (any, error) {
+	var asked report.Snapshot
+	if err := c.body(&asked, `{"table":"public.orders"}`); err != nil {
+		return nil, err
+	}
+	s, ok := c.api.(worker.Snapshotter)
+	if !ok {
+		return nil, fault.New(fault.InvalidRequest, "this node takes no requests for snapshots")
+	}
+	return accepted, s.Snapshot(c.Context(), c.Who, c.name(), asked)
 }
 
 func (c *connectCall) tasks() (any, error) { return some(c.api.Tasks(c.Context(), c.Who, c.name())) }

@@ -7,11 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
 // part is a partition that a sink reads. durable ≤ done ≤ next.
@@ -26,6 +28,7 @@ type part struct {
 	stored  broker.CommitOffset // what the group had when this life last looked or committed
 	reading uint64              // for a connect.Bookkeeper
 	failing time.Time           // since when it cannot be read
+	rows    RowReader           // as of the last fetch that brought records
 }
 
 func (p *part) name() connect.Partition {
@@ -69,8 +72,17 @@ func (s *site) assign(table *placement.Table) (parts []*part, err error) {
 // fetched is a record as it lies in its partition.
 type fetched struct {
 	record.Record
-	part *part
+	part     *part
+	envelope bool // its value, once that is decoded, is the envelope of a change
 }
+
+// isChange reports whether a copy would differ from its source without the record.
+func (f *fetched) isChange() bool {
+	_, captured := origin.Captured(f.Headers)
+	return f.envelope || captured && lastRefuser(f.Headers) == "" || f.part.rows != nil && f.part.topic.Config.Compact
+}
+
+func (f *fetched) size() int { return len(f.Key) + len(f.Value) + 64 }
 
 // decode makes r of it.
 func (s *site) decode(f *fetched, r *connect.Record) flaw {
@@ -80,6 +92,10 @@ func (s *site) decode(f *fetched, r *connect.Record) flaw {
 		r.Time = time.UnixMilli(f.TimestampMs).UTC()
 	}
 	var err error
+	if f.part.rows != nil {
+		r.Key, r.Value, err = f.part.rows(f.Key, f.Value)
+		return flaw{stageValue, err}
+	}
 	if f.Key != nil {
 		if r.Key, err = s.Key.Decode(topic, f.Key); err != nil {
 			return flaw{stageKey, err}
@@ -94,11 +110,21 @@ func (s *site) decode(f *fetched, r *connect.Record) flaw {
 // fetcher reads committed records of some partitions, one answer ahead of its caller.
 type fetcher struct {
 	*site
-	parts  []*part
-	asked  []*part // in the order of the question that is under way
-	turn   int
-	answer chan []broker.FetchedPartition
-	cancel func()
+	parts   []*part
+	asked   []*part // in the order of the question that is under way
+	turn    int
+	plan    func() fetchPlan // may be nil
+	horizon horizon          // of the plan of that question
+	answer  chan []broker.FetchedPartition
+	cancel  func()
+	waits   bool // the next question is put by take, since its plan depends on what becomes of the last answer
+}
+
+// fetchPlan shapes one fetch of a merger, which hears of every partition that was asked for, also without batches.
+type fetchPlan struct {
+	wait    time.Duration
+	skip    func(*part) bool
+	horizon horizon
 }
 
 // haul is the batches of one partition. Records before from are not wanted.
@@ -106,10 +132,13 @@ type haul struct {
 	part     *part
 	from, to record.Offset
 	batches  [][]byte
+
+	stable  record.Offset // the end of the partition, later than horizon was read
+	horizon horizon
 }
 
-func newFetcher(s *site, parts []*part) *fetcher {
-	f := &fetcher{site: s, parts: parts, answer: make(chan []broker.FetchedPartition, 1)}
+func newFetcher(s *site, parts []*part, plan func() fetchPlan) *fetcher {
+	f := &fetcher{site: s, parts: parts, plan: plan, answer: make(chan []broker.FetchedPartition, 1)}
 	f.ask()
 	return f
 }
@@ -118,7 +147,17 @@ func newFetcher(s *site, parts []*part) *fetcher {
 func (f *fetcher) ask() {
 	f.turn = (f.turn + 1) % len(f.parts)
 	f.asked = append(append(f.asked[:0], f.parts[f.turn:]...), f.parts[:f.turn]...)
-	q := broker.Fetch{Who: f.who, MinBytes: 1, MaxBytes: fetchBytes, Deadline: f.Task.Now().Add(beat), ReadCommitted: true, Borrow: true}
+	wait := beat
+	if f.plan != nil {
+		plan := f.plan()
+		wait, f.horizon, f.asked = plan.wait, plan.horizon, slices.DeleteFunc(f.asked, plan.skip)
+	}
+	if len(f.asked) == 0 {
+		timer := time.AfterFunc(wait/10, func() { f.answer <- nil })
+		f.cancel = func() { timer.Stop() }
+		return
+	}
+	q := broker.Fetch{Who: f.who, MinBytes: 1, MaxBytes: fetchBytes, Deadline: f.Task.Now().Add(wait), ReadCommitted: true, Borrow: true}
 	for _, p := range f.asked {
 		q.Partitions = append(q.Partitions, fetchOf(p.topic, p.number, p.next))
 	}
@@ -129,6 +168,10 @@ func (f *fetcher) close() { f.cancel() }
 
 // take waits for a beat at most.
 func (f *fetcher) take(ctx context.Context) (hauls []haul, err error) {
+	if f.waits {
+		f.waits = false
+		f.ask()
+	}
 	timer := time.NewTimer(beat)
 	defer timer.Stop()
 	var got []broker.FetchedPartition
@@ -139,7 +182,7 @@ func (f *fetcher) take(ctx context.Context) (hauls []haul, err error) {
 	case <-ctx.Done():
 		return nil, nil
 	}
-	refused := false
+	refused, some := false, false
 	for i, a := range got {
 		p := f.asked[i]
 		if a.Err != nil {
@@ -149,18 +192,24 @@ func (f *fetcher) take(ctx context.Context) (hauls []haul, err error) {
 			refused = true
 			continue
 		}
-		h := haul{part: p, from: p.next, batches: a.Batches}
+		h := haul{part: p, from: p.next, batches: a.Batches, stable: a.LastStable, horizon: f.horizon}
 		p.failing, p.end = time.Time{}, max(p.end, a.LastStable)
 		if len(a.Batches) > 0 {
 			p.next = max(p.next, record.Batch(a.Batches[len(a.Batches)-1]).LastOffset()+1)
-			h.to = p.next
+			if some = true; f.Rows != nil {
+				p.rows = f.Rows(p.topic.Name)
+			}
+		}
+		if h.to = p.next; len(a.Batches) > 0 || f.plan != nil {
 			hauls = append(hauls, h)
 		}
 	}
-	if refused && len(hauls) == 0 {
+	if refused && !some {
 		_ = pause(ctx, beat/4) // a refusal is answered at once; the caller sees the end of ctx by itself
 	}
-	f.ask()
+	if f.waits = f.plan != nil; !f.waits {
+		f.ask()
+	}
 	return hauls, nil
 }
 
@@ -169,7 +218,14 @@ func (f *fetcher) refused(p *part, a broker.FetchedPartition) error {
 	if fault.CodeOf(a.Err) == fault.OffsetOutOfRange && a.LogStart > p.next {
 		f.log.Warn("records were deleted before the sink read them",
 			"topic", p.topic.Name, "partition", p.number, "offset", p.next, "records", a.LogStart-p.next)
-		p.next, p.done = a.LogStart, a.LogStart
+		f.Progress.change(func(st *Status) {
+			now, where := f.Task.Now(), fmt.Sprintf("%s/%d", p.topic.Name, p.number)
+			st.Degraded = st.Degraded.AsOf(now).Plus(app.NewDegraded(now, int64(a.LogStart-p.next), "input deleted before it was read", where))
+		})
+		if p.done == p.next { // else records before these are still to be written
+			p.done = a.LogStart
+		}
+		p.next = a.LogStart
 		return nil
 	}
 	if p.failing.IsZero() {

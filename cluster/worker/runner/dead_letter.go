@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -16,7 +18,8 @@ import (
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
-// HeaderCut is on a dead letter that is only the beginning of its record. It has the size of the whole in bytes.
+// HeaderCut is on a sink's dead letter that is only the beginning of its record, which stays in its topic.
+// It has the size of the whole in bytes.
 const HeaderCut = "millstream-cut"
 
 // HeaderRefusedBy is on a dead letter of a dead letter, once for each connector that has refused the record before.
@@ -55,21 +58,45 @@ func (f flaw) notTheRecords() error {
 }
 
 // verdict is the error that a flaw ends the life with; nil where its record becomes a dead letter.
-func (s *site) verdict(f flaw, what func() string) error {
-	if err := f.notTheRecords(); err != nil || !s.Errors.Fatal {
+// A change of a row, and a record that is only too large for its topic, become one only if the user has written errors.tolerance.
+func (s *site) verdict(f flaw, isChange bool, what func() string) error {
+	needed := !s.Errors.Written && (isChange || errors.Is(f.err, ErrTooLarge))
+	if err := f.notTheRecords(); err != nil || !s.Errors.Fatal && !needed {
 		return err
 	}
+	if needed && f.stage == stagePut { // somebody may repair the other side
+		return fmt.Errorf("%s waits: %w (errors.tolerance=all would make it a dead letter)", what(), f.err)
+	}
 	return connect.Fatal(fmt.Errorf("%s fails at %s: %w (errors.tolerance=all would make it a dead letter)", what(), f.stage, f.err))
+}
+
+func (s *site) verdictOf(r *fetched, f flaw) error {
+	return s.verdict(f, r.isChange(), func() string {
+		return fmt.Sprintf("the record at offset %d of %s/%d", r.Offset, r.part.topic.Name, r.part.number)
+	})
+}
+
+// tooLarge says what to do about a record of so many bytes.
+func tooLarge(t *placement.Topic, size int) error {
+	remedy := fmt.Sprintf("millstream topic alter %s --config max.message.bytes=%d", t.Name, config.MaxMaxMessageBytes)
+	if size > config.MaxMaxMessageBytes {
+		remedy = "no topic takes more than " + strconv.Itoa(config.MaxMaxMessageBytes) + ", so leave out its large field with " +
+			"column.exclude.list or the transform ReplaceField"
+	}
+	return fmt.Errorf("%w: it has %d bytes, and topic %s has max.message.bytes=%d: %s",
+		ErrTooLarge, size, t.Name, t.Config.MaxMessageBytes, remedy)
 }
 
 // buryRead adds the dead letter of a record that was to go to a topic.
 func (e *encoder) buryRead(ctx context.Context, r *connect.Record, at *connect.Position, f flaw) error {
 	stamp := e.stamper.Stamp(at)
-	if err := e.verdict(f, func() string { return "the record from " + clip(string(stamp), maxReasonBytes) }); err != nil {
+	if err := e.verdict(f, e.Plugin.Changes, func() string {
+		return fmt.Sprintf("the record from %s for topic %s", clip(string(stamp), maxReasonBytes), clip(r.Topic, maxReasonBytes))
+	}); err != nil {
 		return err
 	}
 	letter := record.Record{Key: asText(r.Key), Value: asText(r.Value), Headers: r.Headers}
-	return e.bury(ctx, letter, f, at.Where, []record.Header{
+	return e.bury(ctx, letter, f, at.Where, true, []record.Header{
 		{Key: origin.Header, Value: stamp}, textHeader(errorHeaders+"topic", clip(r.Topic, maxReasonBytes)),
 	})
 }
@@ -77,7 +104,7 @@ func (e *encoder) buryRead(ctx context.Context, r *connect.Record, at *connect.P
 // buryFetched adds the dead letter of a record that a sink has read, with the bytes that it has in its topic.
 func (e *encoder) buryFetched(ctx context.Context, r *fetched, f flaw) error {
 	name, p := r.part.topic.Name, r.part.number
-	if err := e.verdict(f, func() string { return fmt.Sprintf("the record at offset %d of %s/%d", r.Offset, name, p) }); err != nil {
+	if err := e.verdictOf(r, f); err != nil {
 		return err
 	}
 	letter := r.Record
@@ -88,7 +115,7 @@ func (e *encoder) buryFetched(ctx context.Context, r *fetched, f flaw) error {
 		}
 		letter.Headers = append(slices.Clip(letter.Headers), textHeader(HeaderRefusedBy, last))
 	}
-	return e.bury(ctx, letter, f, name+"/"+strconv.Itoa(p), []record.Header{
+	return e.bury(ctx, letter, f, name+"/"+strconv.Itoa(p), false, []record.Header{
 		textHeader(errorHeaders+"topic", name), textHeader(errorHeaders+"partition", strconv.Itoa(p)),
 		textHeader(errorHeaders+"offset", strconv.FormatInt(int64(r.Offset), 10)),
 	})
@@ -104,8 +131,9 @@ func lastRefuser(headers []record.Header) string {
 	return ""
 }
 
-// bury adds a dead letter. ours are the headers that say where it is from; they replace those of the record.
-func (e *encoder) bury(ctx context.Context, r record.Record, f flaw, where string, ours []record.Header) error {
+// bury adds a dead letter. ours are the headers that say where it is from; they replace those of the record. One that is the
+// only copy is never cut.
+func (e *encoder) bury(ctx context.Context, r record.Record, f flaw, where string, onlyCopy bool, ours []record.Header) error {
 	to, err := e.target(ctx, e.Errors.Topic, Creation{Partitions: 1, Replicas: e.Creation.Replicas})
 	if err != nil {
 		return fmt.Errorf("write a dead letter: %w", err)
@@ -126,7 +154,9 @@ func (e *encoder) bury(ctx context.Context, r record.Record, f flaw, where strin
 		r.Key = []byte{}
 	}
 	room := t.Config.MaxMessageBytes - record.HeaderSize
-	if whole := record.RecordSize(&r); whole > room && !cutDown(&r, append(ours, textHeader(HeaderCut, strconv.Itoa(whole))), room) {
+	if whole := record.RecordSize(&r); whole > room && onlyCopy {
+		return connect.Fatal(fmt.Errorf("a dead letter cannot be written (%s): %w", reason, tooLarge(t, record.HeaderSize+whole)))
+	} else if whole > room && !cutDown(&r, append(ours, textHeader(HeaderCut, strconv.Itoa(whole))), room) {
 		return fmt.Errorf("topic %s is too small for a dead letter: raise its max.message.bytes", t.Name)
 	}
 	if _, err := e.load.add(t, e.partition(r.Key, where, len(t.Partitions)), &r, record.RecordSize(&r)); err != nil {

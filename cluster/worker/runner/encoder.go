@@ -217,7 +217,9 @@ func (e *encoder) refusal(t *placement.Topic, p record.Partition, r *record.Reco
 	case p < 0 || int(p) >= len(t.Partitions):
 		return fmt.Errorf("topic %s has no partition %d, it has %d", t.Name, p, len(t.Partitions))
 	case record.HeaderSize+size > c.MaxMessageBytes:
-		return fmt.Errorf("a record of %d bytes is over max.message.bytes=%d of topic %s", record.HeaderSize+size, c.MaxMessageBytes, t.Name)
+		return tooLarge(t, record.HeaderSize+size)
+	case c.Compact && r.Key == nil && e.Plugin.Changes:
+		return fmt.Errorf("the change has no key, and topic %s is compacted: set skipped.operations=t, or give its table a key", t.Name)
 	case c.Compact && r.Key == nil:
 		return fmt.Errorf("the record has no key, and topic %s is compacted: give it one, with the transform ValueToKey for example", t.Name)
 	case c.LogAppendTime || r.TimestampMs == record.NoTimestamp:

@@ -9,6 +9,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 // Life is all that one life of a task needs. The calls for a whole connector take one too, and say which fields they read.
@@ -23,6 +24,9 @@ type Life struct {
 
 	Transform  connect.Step      // nil: none
 	Key, Value connect.Converter // this life's own
+
+	// Rows finds what reads a topic in the place of the converters; nil where they read it. It may be nil.
+	Rows func(topic string) RowReader
 
 	Topics  []string       // that a sink reads; those that are not there yet are waited for
 	Pattern *regexp.Regexp // instead of Topics; the caller anchors it
@@ -52,6 +56,12 @@ type Life struct {
 	Committed func()
 }
 
+// RowReader reads the results of SQL with the types of the catalog. Errors are as those of a connect.Converter.
+type RowReader func(key, value []byte) (k, v data.Value, err error)
+
+// ErrTooLarge is in the chain of the error about a record that its topic does not take.
+var ErrTooLarge = errors.New("the record is too large")
+
 // Port is the cluster: a broker.Inner that leads to the partitions and groups of all members.
 type Port interface {
 	broker.Port
@@ -74,6 +84,13 @@ type Creation struct {
 	Partitions, Replicas int
 	Settings             map[string]string // Kafka's keys; not for dead letters
 	Never                bool              // a missing topic is an error that may pass; dead letters and positions are made all the same
+	Groups               []CreationGroup   // the first that takes a topic counts instead
+}
+
+// CreationGroup is how some topics are made.
+type CreationGroup struct {
+	Creation
+	Takes func(topic string) bool
 }
 
 // Use is what a connector is about to do with a topic or a group.

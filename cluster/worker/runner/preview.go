@@ -91,7 +91,7 @@ func (p *preview) sink(ctx context.Context) error {
 		return err
 	}
 	p.opened = true
-	f := newFetcher(p.site, parts)
+	f := newFetcher(p.site, parts, nil)
 	defer f.close()
 	for ctx.Err() == nil && len(p.records) < p.most && slices.ContainsFunc(parts, func(t *part) bool { return t.next < t.end }) {
 		hauls, err := f.take(ctx)

@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
 const (
@@ -32,6 +33,7 @@ type sink struct {
 	parts   []*part
 	letters *encoder
 	tally   tally
+	merger  *merger // of a plugin that keeps tables
 
 	// The next Write.
 	records []connect.Record
@@ -103,7 +105,12 @@ func (k *sink) run() error {
 }
 
 func (k *sink) pump() error {
-	f := newFetcher(k.site, k.parts)
+	pass, plan := k.pass, (func() fetchPlan)(nil)
+	if k.Plugin.Tables {
+		k.merger = newMerger(k)
+		pass, plan = k.merger.pass, k.merger.plan
+	}
+	f := newFetcher(k.site, k.parts, plan)
 	defer f.close()
 	var settled, committed time.Time
 	for k.life.Err() == nil {
@@ -123,7 +130,7 @@ func (k *sink) pump() error {
 		if err != nil {
 			return err
 		}
-		if err := k.pass(hauls); err != nil {
+		if err := pass(hauls); err != nil {
 			return err
 		}
 	}
@@ -162,7 +169,11 @@ func (k *sink) settle() error {
 		k.advance(p, to)
 		lag += int64(max(0, p.end-p.done))
 	}
-	k.measure(k.plugin, lag)
+	var warnings []string
+	if k.merger != nil {
+		warnings = k.merger.warnings()
+	}
+	k.measure(k.plugin, lag, warnings...)
 	return nil
 }
 
@@ -202,12 +213,7 @@ func (k *sink) take(f *fetched) error {
 	k.tally.in++
 	k.records = slices.Grow(k.records, 1)
 	r := &k.records[:len(k.records)+1][len(k.records)]
-	bad, keep := k.decode(f, r), true
-	if bad.err == nil && k.Transform != nil {
-		bad.stage = stageTransform
-		keep, bad.err = k.Transform(r)
-	}
-	switch {
+	switch bad, keep := k.prepare(f, r); {
 	case bad.err != nil:
 		if err := k.letters.buryFetched(k.calls, f, bad); err != nil {
 			// Those before it go out, so that it is the first that the next life meets.
@@ -221,6 +227,19 @@ func (k *sink) take(f *fetched) error {
 	return nil
 }
 
+// prepare takes a record through converters and transforms.
+func (k *sink) prepare(f *fetched, r *connect.Record) (bad flaw, keep bool) {
+	if bad = k.decode(f, r); bad.err != nil {
+		return bad, true
+	}
+	if _, f.envelope = change.Of(r.Value); k.Transform == nil {
+		return bad, true
+	}
+	bad.stage = stageTransform
+	keep, bad.err = k.Transform(r)
+	return bad, keep
+}
+
 func (k *sink) flushBefore(f *fetched) error {
 	k.passed[f.part] = f.Offset
 	return k.flush()
@@ -228,10 +247,8 @@ func (k *sink) flushBefore(f *fetched) error {
 
 // flush writes the records that are gathered, and the dead letters.
 func (k *sink) flush() error {
-	if len(k.records) > 0 {
-		if err := k.write(k.records, k.raw); err != nil {
-			return err
-		}
+	if _, err := k.write(k.records, k.raw, nil); err != nil {
+		return err
 	}
 	if err := k.letters.flush(k.calls); err != nil {
 		return err
@@ -247,37 +264,58 @@ func (k *sink) flush() error {
 	return nil
 }
 
-// write halves a batch that is unfit until the records that make it so are alone.
-func (k *sink) write(records []connect.Record, raw []fetched) error {
+// write halves a batch that is unfit until the records that make it so are alone. It returns how many of the first are done with.
+// postpone, which may be nil, is offered the changes of a connect.Early.
+func (k *sink) write(records []connect.Record, raw []fetched, postpone func(*fetched, error) bool) (int, error) {
+	if len(records) == 0 {
+		return 0, nil
+	}
 	err := k.plugin.Write(k.calls, slices.Clip(records))
-	var refused connect.Refused
+	refused, isRefused := errors.AsType[connect.Refused](err)
+	early, _ := errors.AsType[connect.Early](err)
+	for _, r := range slices.Concat(refused, []connect.Refusal(early)) {
+		if r.Index < 0 || r.Index >= len(raw) || r.Err == nil {
+			return 0, fmt.Errorf("plugin %s refuses record %d of %d for the reason %v, which cannot be", k.Plugin.Name, r.Index, len(raw), r.Err)
+		}
+	}
+	postponed := false
+	for _, r := range early {
+		postponed = postpone != nil && raw[r.Index].isChange() && postpone(&raw[r.Index], r.Err) || postponed
+	}
 	switch {
-	case err == nil:
+	case postponed:
+		return 0, errPostponed
 	case errors.Is(err, connect.ErrFatal):
-		return err
-	case errors.As(err, &refused):
+		return 0, err
+	case err == nil, isRefused:
 	case !errors.Is(err, connect.ErrUnfit):
-		return err
+		return 0, err
 	case len(records) == 1:
 		refused = connect.Refused{{Err: err}}
 	default:
 		half := len(records) / 2
-		if err := k.write(records[:half], raw[:half]); err != nil {
-			return err
+		if n, err := k.write(records[:half], raw[:half], postpone); err != nil {
+			return n, err
 		}
-		return k.write(records[half:], raw[half:])
+		n, err := k.write(records[half:], raw[half:], postpone)
+		return half + n, err
 	}
+	if err := k.buryRefused(refused, raw); err != nil {
+		return 0, err
+	}
+	return len(records), nil
+}
+
+// buryRefused counts a batch that is written but for some records.
+func (k *sink) buryRefused(refused connect.Refused, raw []fetched) error {
 	refused = slices.SortedStableFunc(slices.Values(refused), func(a, b connect.Refusal) int { return cmp.Compare(a.Index, b.Index) })
 	refused = slices.CompactFunc(refused, func(a, b connect.Refusal) bool { return a.Index == b.Index })
 	for _, r := range refused {
-		if r.Index < 0 || r.Index >= len(raw) || r.Err == nil {
-			return fmt.Errorf("plugin %s refuses record %d of %d for the reason %v, which cannot be", k.Plugin.Name, r.Index, len(raw), r.Err)
-		}
 		if err := k.letters.buryFetched(k.calls, &raw[r.Index], flaw{stagePut, r.Err}); err != nil {
 			return err
 		}
 	}
-	k.tally.out += int64(len(records) - len(refused))
+	k.tally.out += int64(len(raw) - len(refused))
 	if _, books := k.plugin.(connect.Bookkeeper); books && len(refused) > 0 {
 		return k.letters.flush(k.calls) // once it has written what follows, it would not refuse these again
 	}

@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -26,6 +30,13 @@ func (s *site) writable(ctx context.Context, name string, c Creation) (*placemen
 	if err := s.Allow(CreateTopic, name); err != nil {
 		return nil, err
 	}
+	if i := slices.IndexFunc(c.Groups, func(g CreationGroup) bool { return g.Takes(name) }); i >= 0 {
+		c = c.Groups[i].Creation
+	}
+	// A source cannot choose the size of what it reads.
+	settings := map[string]string{config.KeyMaxMessageBytes: strconv.Itoa(config.MaxMaxMessageBytes)}
+	maps.Copy(settings, c.Settings)
+	c.Settings = settings
 	return s.create(ctx, name, c)
 }
 

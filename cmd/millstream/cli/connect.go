@@ -48,6 +48,9 @@ func (s *shell) connectCommand() *urfave.Command {
 				s.connectWish("stopped", (*connectors.Client).Stop)),
 			command("restart", "NAME", "have the tasks of a connector begin anew, where their positions are", "", s.connectRestart,
 				on("only-failed", "only those that have failed"), &urfave.IntFlag{Name: "task", Usage: "only task `N`", DefaultText: "all"}),
+			command("snapshot", "NAME TABLE", "have change capture read a table again", "TABLE is SCHEMA.TABLE. Its rows come once more.",
+				s.connectSnapshot, on("truncate", "a truncation comes first, also where no row is known to be gone"),
+				on("dismiss", "read nothing: only clear the warning about the table")),
 			command("delete", "NAME...", "remove connectors and their positions; their topics stay", "", s.connectDelete,
 				on("keep-positions", "a new connector of the same name goes on where this one is"), on("yes", unasked),
 				on("dry-run", "only say what would go")),
@@ -171,6 +174,24 @@ func (s *shell) connectRestart(c *urfave.Context) error {
 			return err
 		}
 		fmt.Fprintf(s.Stdout, "restarted %s of connector %s\n", count(int64(n), "task"), printable(name))
+		return nil
+	})
+}
+
+func (s *shell) connectSnapshot(c *urfave.Context) error {
+	if err := schemaWords(c, 2, 2); err != nil {
+		return err
+	}
+	name, asked := c.Args().First(), report.Snapshot{Table: c.Args().Get(1), Truncate: c.Bool("truncate"), Dismiss: c.Bool("dismiss")}
+	return s.askConnect(c, fmt.Sprintf("connector %q has not taken the request", name), func(ctx context.Context, cl *connectors.Client) error {
+		if err := cl.Snapshot(ctx, name, asked); err != nil {
+			return err
+		}
+		does := "reads %s again"
+		if asked.Dismiss {
+			does = "clears its warning about %s"
+		}
+		fmt.Fprintf(s.Stdout, "connector %s "+does+"\n", printable(name), printable(asked.Table))
 		return nil
 	})
 }

@@ -47,10 +47,14 @@ func (s *shell) connectCreate(c *urfave.Context) error {
 				return err
 			}
 		}
+		var info report.Info
 		if done == "replaced" {
-			_, err = cl.Put(ctx, asked.Name, asked.Config)
+			info, err = cl.Put(ctx, asked.Name, asked.Config)
 		} else {
-			_, err = cl.Create(ctx, asked)
+			info, err = cl.Create(ctx, asked)
+		}
+		if c.Bool("no-check") {
+			s.tellOfSettings(info.Warnings, info.Notes)
 		}
 		return err
 	})
@@ -65,7 +69,7 @@ func (s *shell) connectCreate(c *urfave.Context) error {
 
 func (s *shell) checkConnector(ctx context.Context, cl *connectors.Client, asked report.Create) error {
 	v, err := cl.Validate(ctx, asked.Config)
-	if err != nil || v.ErrorCount == 0 {
+	if s.tellOfSettings(v.Warnings, v.Notes); err != nil || v.ErrorCount == 0 {
 		return err
 	}
 	for _, row := range problemListing(v).rows {
@@ -74,6 +78,15 @@ func (s *shell) checkConnector(ctx context.Context, cl *connectors.Client, asked
 	return fail(exitFailure, fmt.Sprintf("the settings of connector %q were not taken", asked.Name)).
 		because("%s, see above", count(int64(v.ErrorCount), "problem")).
 		hint("`millstream connect plugins %s` has the settings; --no-check if the other side is only away for now", v.Name)
+}
+
+func (s *shell) tellOfSettings(warnings, notes []string) {
+	for _, note := range notes {
+		s.notef("note: %s", printable(note))
+	}
+	for _, warning := range warnings {
+		s.sayf("warning: %s", printable(warning))
+	}
 }
 
 // tellStart waits for the tasks of a connector that was just made or changed.
@@ -146,6 +159,7 @@ func (s *shell) connectValidate(c *urfave.Context) error {
 	}
 	return s.askConnect(c, "the settings could not be checked", func(ctx context.Context, cl *connectors.Client) error {
 		v, err := cl.Validate(ctx, asked.Config)
+		s.tellOfSettings(v.Warnings, v.Notes)
 		switch form := c.String("output"); {
 		case err != nil:
 		case form == "table" && v.ErrorCount == 0:

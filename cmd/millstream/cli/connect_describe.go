@@ -180,6 +180,13 @@ func (s *shell) printConnector(d describedConnector) error {
 			fmt.Fprintf(s.Stdout, "%-10s %s\n", line[0], printable(line[1]))
 		}
 	}
+	warnings := slices.Clone(st.Warnings)
+	for _, t := range st.Tasks {
+		warnings = append(warnings, t.Warnings...)
+	}
+	for _, w := range warnings {
+		fmt.Fprintf(s.Stdout, "%-10s %s\n", "warning", printable(oneLine(w)))
+	}
 	tasks := listing{columns: []string{"task", "state", "member", "records", "dead", "lag", "records/s", "last record", "note"}}
 	for _, t := range st.Tasks {
 		last := "-"

@@ -161,6 +161,20 @@ groups:
         annotations:
           summary: "The connector {{ $labels.connector }} has lately dropped {{ $value }} records: {{ $labels.reason }}."
           description: "millstream connect describe says why. The alert ends after an hour without any."
+      - alert: MillstreamConnectorWarns
+        expr: sum by (job, connector) (millstream_connect_warnings) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The connector {{ $labels.connector }} goes on without something: a copy may differ from its source."
+          description: "millstream connect describe names the table or the file, and what to do."
+      - alert: MillstreamConnectorRetainsLog
+        expr: millstream_connect_retained_wal_bytes > 10e9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "PostgreSQL keeps {{ $value | humanize }}B of log for the connector {{ $labels.connector }}."
+          description: "Look for a long transaction there, and at the connector's lag, before the server's disk is full."
       - alert: MillstreamApplicationDegraded
         expr: sum by (job, app, reason) (millstream_app_degraded_records) > 0
         labels: {severity: warning}

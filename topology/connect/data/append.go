@@ -12,7 +12,7 @@ import (
 )
 
 // AppendJSON writes v on one line, for people and other systems: a decimal as a number, every date and time as ISO text, bytes in
-// base64, NaN and the infinities as null, a value of NameJSON as the JSON itself, a Map as an object. A float that is whole ends in
+// base64, NaN and the infinities as strings, a value of NameJSON as the JSON itself, a Map as an object. A float that is whole ends in
 // ".0", so that it is read as a float again.
 func AppendJSON(dst []byte, v Value) []byte {
 	if layout := timeLayout(v); layout != "" {
@@ -76,6 +76,8 @@ func AppendText(dst []byte, v Value) []byte {
 		return append(dst, tree...)
 	case []byte:
 		return append(dst, tree...)
+	case float32, float64:
+		return append(dst, bytes.Trim(AppendJSON(nil, v), `"`)...)
 	}
 	return AppendJSON(dst, v)
 }
@@ -148,8 +150,12 @@ func comma(dst []byte, i int) []byte {
 
 func appendFloat(dst []byte, f float64, bits int) []byte {
 	switch size := math.Abs(f); {
-	case math.IsNaN(f) || math.IsInf(f, 0):
-		return append(dst, "null"...)
+	case math.IsNaN(f):
+		return append(dst, `"NaN"`...)
+	case math.IsInf(f, 1):
+		return append(dst, `"Infinity"`...)
+	case math.IsInf(f, -1):
+		return append(dst, `"-Infinity"`...)
 	case size != 0 && size < 1e-6 || size >= 1e21:
 		return strconv.AppendFloat(dst, f, 'e', -1, bits)
 	case f == math.Trunc(f):
@@ -158,7 +164,7 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 	return strconv.AppendFloat(dst, f, 'f', -1, bits)
 }
 
-const clockLayout = "15:04:05.999999"
+const clockLayout = "15:04:05.999999999"
 
 // timeLayout is empty for what is no date or time, or is text already.
 func timeLayout(v Value) string {
@@ -168,9 +174,9 @@ func timeLayout(v Value) string {
 		switch v.Schema.Name {
 		case NameDate, NameDays:
 			layout = time.DateOnly
-		case NameTime, NameMicroTime:
+		case NameTime, NameMicroTime, NameMilliTime, NameNanoTime:
 			layout = clockLayout
-		case NameMilliTimestamp, NameMicroTimestamp:
+		case NameMilliTimestamp, NameMicroTimestamp, NameNanoTimestamp:
 			layout = "2006-01-02T" + clockLayout
 		}
 	}

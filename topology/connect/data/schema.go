@@ -48,6 +48,9 @@ const (
 	NameMilliTimestamp = "io.debezium.time.Timestamp"      // TypeInt64: milliseconds since 1970, without a zone
 	NameMicroTimestamp = "io.debezium.time.MicroTimestamp" // TypeInt64: microseconds since 1970, without a zone
 	NameZonedTimestamp = "io.debezium.time.ZonedTimestamp" // TypeString: RFC 3339
+	NameMilliTime      = "io.debezium.time.Time"           // TypeInt32: milliseconds since midnight
+	NameNanoTime       = "io.debezium.time.NanoTime"       // TypeInt64: nanoseconds since midnight
+	NameNanoTimestamp  = "io.debezium.time.NanoTimestamp"  // TypeInt64: nanoseconds since 1970, without a zone
 	NameJSON           = "io.debezium.data.Json"           // TypeString
 	NameUUID           = "io.debezium.data.Uuid"           // TypeString
 )

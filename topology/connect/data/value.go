@@ -85,8 +85,11 @@ func (v Value) Time() (t time.Time, ok bool) {
 	case time.Time:
 		return tree.UTC(), true
 	case int32:
-		if name == NameDays {
+		switch name {
+		case NameDays:
 			return time.Unix(int64(tree)*24*60*60, 0).UTC(), true
+		case NameMilliTime:
+			return time.UnixMilli(int64(tree)).UTC(), true
 		}
 	case int64:
 		switch name {
@@ -94,6 +97,8 @@ func (v Value) Time() (t time.Time, ok bool) {
 			return time.UnixMilli(tree).UTC(), true
 		case NameMicroTime, NameMicroTimestamp:
 			return time.UnixMicro(tree).UTC(), true
+		case NameNanoTime, NameNanoTimestamp:
+			return time.Unix(0, tree).UTC(), true
 		}
 	case string:
 		if name == NameZonedTimestamp {

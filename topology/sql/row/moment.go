@@ -55,27 +55,41 @@ func ParseCount(k Kind, s string) (Value, error) {
 
 // parseMoment reads dates and times as people and programs write them, and refuses what could mean two things.
 func parseMoment(k Kind, s string) (Value, error) {
-	m := moment{rest: s}
 	if _, err := parseNumeral(s); err == nil && (k == Time || !isCompactDate(s)) {
 		return ParseCount(k, s)
 	}
+	t, err := ParseTime(k, s)
+	switch {
+	case err != nil:
+		return Value{}, err
+	case k == Date:
+		return FromInt(t.UnixMilli() / dayMs), nil
+	}
+	return FromInt(t.UnixMilli()), nil
+}
+
+// ParseTime is the one parser of dates and times, for SQL's formats and for sinks. It reads text as a DATE, TIME or TIMESTAMP, with
+// nanoseconds, and gives it in UTC. A DATE is the day as it is written, whatever the zone; a TIME lies on 1970-01-01. It never guesses
+// between day and month. Its error is as that of ParseText.
+func ParseTime(k Kind, s string) (time.Time, error) {
+	m := moment{rest: s}
 	if k == Time {
 		if !m.clock() || m.zone() != nil || m.rest != "" {
-			return Value{}, errNoTime
+			return time.Time{}, errNoTime
 		}
-		return FromInt((m.ms - m.offsetMs + dayMs) % dayMs), nil
+		return time.UnixMilli((m.ms - m.offsetMs + dayMs) % dayMs).UTC().Add(m.belowMs), nil
 	}
 	if err := m.whole(); err != nil {
-		return Value{}, err
+		return time.Time{}, err
 	}
 	midnight := time.Date(m.year, time.Month(m.month), m.day, 0, 0, 0, 0, time.UTC)
 	if m.year == 0 || int(midnight.Month()) != m.month || midnight.Day() != m.day {
-		return Value{}, errNoSuchDay
+		return time.Time{}, errNoSuchDay
 	}
 	if k == Date {
-		return FromInt(midnight.UnixMilli() / dayMs), nil // the day as it is written, whatever the zone
+		return midnight, nil
 	}
-	return FromInt(midnight.UnixMilli() + m.ms - m.offsetMs), nil
+	return midnight.Add(time.Duration(m.ms-m.offsetMs)*time.Millisecond + m.belowMs), nil
 }
 
 // isCompactDate knows 20240131 and 20240131101500, which nobody means as a count.
@@ -89,6 +103,7 @@ type moment struct {
 	rest             string
 	year, month, day int
 	ms, offsetMs     int64
+	belowMs          time.Duration
 }
 
 func (m *moment) whole() error {
@@ -180,7 +195,7 @@ func (m *moment) part() (n, width int) {
 	return 0, 0
 }
 
-// clock takes 10:15, 10:15:00.123, 101500 and 10:15 PM. Digits below a millisecond are dropped.
+// clock takes 10:15, 10:15:00.123, 101500 and 10:15 PM. Digits below a nanosecond are dropped.
 func (m *moment) clock() bool {
 	digits, _ := cutDigits(m.rest)
 	compact := len(digits) == 4 || len(digits) == 6
@@ -189,12 +204,12 @@ func (m *moment) clock() bool {
 		return false
 	}
 	minute, width := m.number(2)
-	second, ms := 0, 0
+	second, ns := 0, 0
 	if width == 2 && (len(digits) == 6 || m.take(':')) {
 		if second, width = m.number(2); m.take('.') || m.take(',') {
 			var places int
-			for ms, places = m.number(3); places < 3; places++ {
-				ms *= 10
+			for ns, places = m.number(9); places < 9; places++ {
+				ns *= 10
 			}
 			_, m.rest = cutDigits(m.rest)
 		}
@@ -208,7 +223,7 @@ func (m *moment) clock() bool {
 			hour += 12
 		}
 	}
-	m.ms = int64(((hour*60+minute)*60+second)*1000 + ms)
+	m.ms, m.belowMs = int64(((hour*60+minute)*60+second)*1000+ns/1e6), time.Duration(ns%1e6)
 	return width == 2 && hour < 24 && minute < 60 && second <= 60
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 
 	driver "github.com/go-sql-driver/mysql"
@@ -28,8 +29,46 @@ func Dialect() sql.Dialect {
 		Generated: `SELECT column_name FROM information_schema.columns
 			WHERE table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND table_name = ? AND generation_expression <> ''`,
 		Now: "UTC_TIMESTAMP(6)", Instant: "{}", Begin: "BEGIN", Values: " VALUES ",
-		Excluded: "VALUES({})", Conflict: " ON DUPLICATE KEY UPDATE ", TableOptions: " ENGINE = InnoDB DEFAULT CHARSET = utf8mb4",
+		Excluded: "VALUES({})", Conflict: " ON DUPLICATE KEY UPDATE ",
+		TableOptions: " ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COMMENT = '" + sql.OwnTable + "'",
+		// MariaDB's JSON is text with a check, which is named as its column.
+		Declared: named + `SELECT c.column_name, c.column_type, IF(c.data_type LIKE '%char', c.character_maximum_length, NULL),
+			c.datetime_precision, IF(c.data_type = 'longtext' AND EXISTS (SELECT 1 FROM information_schema.check_constraints k
+				WHERE k.constraint_schema = t.s /*M! AND k.table_name = t.n */
+				AND k.check_clause = CONCAT('json_valid(', CHAR(96), c.column_name, CHAR(96), ')')), 'json', '')
+			FROM t JOIN information_schema.columns c ON c.table_schema = t.s AND c.table_name = t.n`,
+		Traits: named + `SELECT 'own' FROM t JOIN information_schema.tables ON table_schema = t.s AND table_name = t.n
+				WHERE table_comment = '` + sql.OwnTable + `'
+			UNION SELECT 'linked' FROM t JOIN information_schema.referential_constraints
+				ON constraint_schema = t.s AND table_name = t.n OR unique_constraint_schema = t.s AND referenced_table_name = t.n
+			UNION SELECT 'cascades' FROM t JOIN information_schema.referential_constraints
+				ON unique_constraint_schema = t.s AND referenced_table_name = t.n WHERE delete_rule NOT IN ('RESTRICT', 'NO ACTION')
+			UNION SELECT 'no upsert' FROM t JOIN information_schema.statistics ON table_schema = t.s AND table_name = t.n
+				WHERE non_unique = 0 AND index_name <> 'PRIMARY'`,
+		Widen: "MODIFY {}", ZeroDates: true, Same: same,
 	}
+}
+
+// named makes t of the two parameters.
+const named = "WITH t AS (SELECT COALESCE(NULLIF(?, ''), DATABASE()) AS s, ? AS n) "
+
+// same compares text by its bytes, whatever its collation.
+func same(column, typeName string, c sql.Column) (before, after string) {
+	switch {
+	case typeName == "json":
+		return column + " <=> CAST(", " AS JSON)"
+	case c.Kind == sql.JSON:
+		return "JSON_NORMALIZE(" + column + ") <=> JSON_NORMALIZE(", ")"
+	case c.Kind == sql.Text:
+		return "CAST(CONVERT(" + column + " USING utf8mb4) AS BINARY) <=> CAST(", " AS BINARY)"
+	case strings.HasPrefix(typeName, "bit"):
+		return column + " + 0 <=> CONV(HEX(", "), 16, 10)"
+	case c.Kind == sql.Bytes:
+		return "HEX(" + column + ") <=> HEX(", ")"
+	case c.Kind == sql.Decimal:
+		return column + " <=> CAST(", fmt.Sprintf(" AS DECIMAL(%d, %d))", c.Precision, c.Scale)
+	}
+	return column + " <=> ", ""
 }
 
 type conn struct {
@@ -133,12 +172,13 @@ func column(t *standard.ColumnType) sql.Column {
 }
 
 const (
-	noTable  = 1146
-	misfit   = "a value does not fit its column"
-	badName  = "the database does not take the name of a table or a column"
-	tooLarge = "the row, its key or its table is too large"
-	broken   = "the row breaks a constraint"
-	foreign  = "text cannot be compared with its column, whose character set or collation is another"
+	noTable     = 1146
+	noPartition = 1526
+	misfit      = "a value does not fit its column"
+	badName     = "the database does not take the name of a table or a column"
+	tooLarge    = "the row, its key or its table is too large"
+	broken      = "the row breaks a constraint"
+	foreign     = "text cannot be compared with its column, whose character set or collation is another"
 )
 
 // refusals say in own words what the server says with the value in it, by its number and else by the class of its SQLSTATE.
@@ -147,6 +187,7 @@ var (
 		1048: "a column may not be null", 1062: "another row has the same unique value", 1264: "a number is out of range",
 		1364: "a column without a default has no value", 1406: "a value is too long for its column", 1644: "a trigger has refused the row",
 		1265: misfit, 1366: misfit, 1411: misfit, 3819: broken, 1059: badName, 1103: badName, 1166: badName, 1300: badName, 1060: badName,
+		1451: "another row refers to it by a foreign key", 1452: "the row breaks a foreign key",
 		1071: tooLarge, 1117: tooLarge, 1118: tooLarge, 1267: foreign, 1270: foreign, 1271: foreign, 3988: foreign,
 	}
 	refusedClasses = map[string]string{"22": misfit, "23": broken}
@@ -160,8 +201,14 @@ func explain(err error) error {
 		return err
 	}
 	if why := cmp.Or(refusals[e.Number], refusedClasses[string(e.SQLState[:2])]); why != "" {
-		return connect.Unfit(fmt.Errorf("%s (%s)", why, strings.TrimSpace(
-			fmt.Sprintf("error %d %s", e.Number, strings.TrimSpace(culprit.FindString(e.Message))))))
+		refusal := fmt.Errorf("%s (%s)", why, strings.TrimSpace(
+			fmt.Sprintf("error %d %s", e.Number, strings.TrimSpace(culprit.FindString(e.Message)))))
+		if slices.Contains([]uint16{1062, 1216, 1217, 1451, 1452}, e.Number) { // unique indexes and foreign keys
+			return sql.Constraint(refusal)
+		}
+		return connect.Unfit(refusal)
+	} else if e.Number == noPartition {
+		return errors.New("the table has no partition for a row: create it")
 	} else if e.Number == noTable {
 		return fmt.Errorf("%w: %s", sql.ErrNoTable, e.Message)
 	}

@@ -2,6 +2,7 @@ package postgresql
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -26,12 +27,19 @@ const neutral = "host=host port=5432 user=user password=password dbname=database
 	"sslcert='' sslkey='' sslnegotiation=postgres connect_timeout=0 target_session_attrs=any min_protocol_version=3.0 " +
 	"max_protocol_version=3.0 channel_binding=prefer require_auth=''"
 
-// settings make the text of values the same on every server, and end the transaction of a member that is frozen or cut off.
-const settings = "SET intervalstyle = iso_8601; SET extra_float_digits = 3; SET bytea_output = hex; " +
-	"SET idle_in_transaction_session_timeout = '1min'"
+// settings make the text of values the same on every server. They last for one transaction: behind a pooler the session is shared with
+// others.
+const settings = "SET LOCAL intervalstyle = iso_8601; SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = hex"
+
+// writingSettings end the transaction of a node that is frozen or cut off, and check what can wait when all rows of a batch are there.
+const writingSettings = "SET LOCAL idle_in_transaction_session_timeout = '1min'; SET CONSTRAINTS ALL DEFERRED"
+
+// begin is the statement for which Exec runs conn.begin.
+const begin = "BEGIN"
 
 type conn struct {
 	pg       *pgconn.PgConn
+	begin    string            // begins a transaction with its settings
 	elements map[uint32]uint32 // the type of the elements of each type of arrays
 }
 
@@ -52,27 +60,23 @@ func open(ctx context.Context, t connect.Task, a sql.Address, writing bool) (sql
 	config.RuntimeParams = map[string]string{
 		"application_name": "millstream", "client_encoding": "UTF8", "timezone": "UTC", "datestyle": "ISO",
 	}
-	if a.Schema != "" {
-		config.RuntimeParams["search_path"] = a.Schema
+	c := &conn{begin: "BEGIN READ ONLY; " + settings, elements: map[uint32]uint32{}}
+	if writing {
+		c.begin = "BEGIN; " + settings + "; " + writingSettings
 	}
-	c := &conn{elements: map[uint32]uint32{}}
+	if a.Schema != "" {
+		c.begin += fmt.Sprintf("; SELECT set_config('search_path', convert_from(decode('%x', 'hex'), 'UTF8'), true)", a.Schema)
+	}
 	if c.pg, err = pgconn.ConnectConfig(ctx, config); err != nil {
 		return nil, err
 	}
-	if err := c.prepare(ctx, writing); err != nil {
+	if err := c.prepare(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }
 
-func (c *conn) prepare(ctx context.Context, writing bool) error {
-	set := settings
-	if !writing {
-		set += "; SET default_transaction_read_only = on"
-	}
-	if err := c.pg.Exec(ctx, set).Close(); err != nil {
-		return err
-	}
+func (c *conn) prepare(ctx context.Context) error {
 	arrays := c.run(ctx, "SELECT typarray, oid FROM pg_type WHERE typarray <> 0 AND typtype <> 'c'", nil)
 	for arrays.NextRow() && len(arrays.Values()) == 2 && len(c.elements) < 1<<20 {
 		array, _ := strconv.ParseUint(string(arrays.Values()[0]), 10, 32)
@@ -102,18 +106,35 @@ func (c *conn) run(ctx context.Context, statement string, args []any) *pgconn.Re
 	return c.pg.ExecParams(ctx, statement, texts, nil, nil, nil)
 }
 
+// enter begins a transaction unless there is one. leave ends what enter has begun, and rolls back after an error.
+func (c *conn) enter(ctx context.Context) (leave func() error, err error) {
+	if c.pg.TxStatus() != 'I' {
+		return func() error { return nil }, nil
+	}
+	return func() error { return explain(c.pg.Exec(ctx, "COMMIT").Close()) }, c.pg.Exec(ctx, c.begin).Close()
+}
+
 func (c *conn) Exec(ctx context.Context, statement string, args ...any) (int64, error) {
+	leave, err := c.enter(ctx)
+	if err != nil || statement == begin {
+		return 0, err
+	}
 	tag, err := c.run(ctx, statement, args).Close()
-	return tag.RowsAffected(), explain(err)
+	return tag.RowsAffected(), cmp.Or(explain(err), leave())
 }
 
 func (c *conn) Query(ctx context.Context, statement string, args ...any) (sql.Rows, error) {
-	r := &rows{result: c.run(ctx, statement, args)}
+	leave, err := c.enter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &rows{result: c.run(ctx, statement, args), leave: leave}
 	for _, f := range r.result.FieldDescriptions() {
 		r.columns = append(r.columns, c.column(f))
 	}
 	if r.columns == nil {
 		if _, err := r.result.Close(); err != nil {
+			r.Close()
 			return nil, explain(err)
 		}
 	}
@@ -135,6 +156,7 @@ func (c *conn) Close() error {
 type rows struct {
 	result  *pgconn.ResultReader
 	columns []sql.Column
+	leave   func() error
 }
 
 func (r *rows) Columns() []sql.Column { return r.columns }
@@ -161,4 +183,7 @@ func (r *rows) Next() (row []any, err error) {
 	return row, nil
 }
 
-func (r *rows) Close() { _, _ = r.result.Close() }
+func (r *rows) Close() {
+	_, _ = r.result.Close() // Next has told of its error
+	_ = r.leave()           // nothing was written, and the next statement learns of a broken connection
+}

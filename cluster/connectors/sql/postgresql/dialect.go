@@ -19,13 +19,33 @@ func Dialect() sql.Dialect {
 		Tables: `SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 			WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^(pg_|information_schema$)' ORDER BY 1, 2`,
 		Key: `SELECT a.attname FROM pg_constraint c, unnest(c.conkey) WITH ORDINALITY k(number, place), pg_attribute a
-			WHERE c.conrelid = to_regclass(concat_ws('.', quote_ident(nullif($1::text, '')), quote_ident($2::text))) AND c.contype = 'p'
+			WHERE c.conrelid = ` + named + ` AND c.contype = 'p'
 			AND a.attrelid = c.conrelid AND a.attnum = k.number ORDER BY k.place`,
-		Generated: `SELECT attname FROM pg_attribute WHERE attgenerated <> ''
-			AND attrelid = to_regclass(concat_ws('.', quote_ident(nullif($1::text, '')), quote_ident($2::text)))`,
-		Now: "now()", Instant: "{}", Begin: "BEGIN", Values: " OVERRIDING SYSTEM VALUE VALUES ",
+		Generated: `SELECT attname FROM pg_attribute WHERE attgenerated <> '' AND attrelid = ` + named,
+		Now:       "now()", Instant: "{}", Begin: begin, Values: " OVERRIDING SYSTEM VALUE VALUES ",
 		Excluded: "excluded.{}", Conflict: " ON CONFLICT ({}) DO UPDATE SET ", Keep: " ON CONFLICT ({}) DO NOTHING",
+		Declared: `SELECT attname, format_type(atttypid, atttypmod), information_schema._pg_char_max_length(atttypid, atttypmod),
+			information_schema._pg_datetime_precision(atttypid, atttypmod), CASE typcategory WHEN 'A' THEN 'array' END
+			FROM pg_attribute JOIN pg_type t ON t.oid = atttypid WHERE attrelid = ` + named + ` AND attnum > 0`,
+		Traits: `WITH t AS (SELECT ` + named + ` AS oid)
+			SELECT 'own' FROM t WHERE obj_description(oid, 'pg_class') = '` + sql.OwnTable + `'
+			UNION SELECT 'linked' FROM t JOIN pg_constraint c ON c.contype = 'f' AND t.oid IN (c.conrelid, c.confrelid)
+			UNION SELECT 'cascades' FROM t JOIN pg_constraint c ON c.contype = 'f' AND t.oid = c.confrelid AND c.confdeltype NOT IN ('a', 'r')
+			UNION SELECT 'no upsert' FROM t JOIN pg_constraint c ON c.contype = 'p' AND t.oid = c.conrelid AND c.condeferrable`,
+		Mark: "COMMENT ON TABLE {} IS '" + sql.OwnTable + "'", Widen: "ALTER COLUMN {} TYPE", RowID: "tableoid, ctid", Same: same,
 	}
+}
+
+// named is the table of the parameters $1 and $2.
+const named = "to_regclass(concat_ws('.', quote_ident(nullif($1::text, '')), quote_ident($2::text)))"
+
+// same compares text, since some types have no equality.
+func same(column, typeName string, c sql.Column) (before, after string) {
+	as := "::text"
+	if c.Kind == sql.JSON && !c.Array {
+		as = "::jsonb"
+	}
+	return column + as + " IS NOT DISTINCT FROM CAST(", " AS " + typeName + ")" + as
 }
 
 // kinds has the types that are built in, by their number.
@@ -82,9 +102,14 @@ func explain(err error) error {
 	if !refused {
 		why, refused = refusals[e.Code[:2]]
 	}
+	refusal := fmt.Errorf("%s (%s)", why, strings.TrimSpace("SQLSTATE "+e.Code+" "+e.ColumnName+e.ConstraintName))
 	switch {
+	case e.Routine == "ExecFindPartition":
+		return errors.New("the table has no partition for a row: create it")
+	case e.Code == "23503", e.Code == "23505", e.Code == "23001", e.Code == "23P01":
+		return sql.Constraint(refusal)
 	case refused:
-		return connect.Unfit(fmt.Errorf("%s (%s)", why, strings.TrimSpace("SQLSTATE "+e.Code+" "+e.ColumnName+e.ConstraintName)))
+		return connect.Unfit(refusal)
 	case e.Code == "42P01":
 		return fmt.Errorf("%w: %s", sql.ErrNoTable, e.Message)
 	}

@@ -33,6 +33,8 @@ func Dialect() sql.Dialect {
 		// A time may be text of several forms, a Julian day, or seconds or milliseconds since 1970.
 		Instant: `strftime('%Y-%m-%d %H:%M:%f', iif(typeof({}) = 'integer' AND {} > 253402300799, {} / 1000.0, {}), 'auto')`,
 		Begin:   "BEGIN IMMEDIATE", Values: " VALUES ", Excluded: "excluded.{}", Conflict: " ON CONFLICT ({}) DO UPDATE SET ",
+		Traits: `SELECT 'own' FROM sqlite_schema WHERE ?1 IS NOT NULL AND name = ?2 COLLATE NOCASE AND instr(sql, '/* ` + sql.OwnTable + ` */')`,
+		RowID:  "rowid", Same: func(column, _ string, _ sql.Column) (before, after string) { return column + " IS ", " COLLATE BINARY" },
 	}
 }
 
@@ -157,6 +159,8 @@ func explain(err error) error {
 		return err
 	}
 	switch code := e.Code() & 0xff; {
+	case e.Code() == lib.SQLITE_CONSTRAINT_UNIQUE, e.Code() == lib.SQLITE_CONSTRAINT_PRIMARYKEY:
+		return sql.Constraint(err)
 	case code == lib.SQLITE_CONSTRAINT, code == lib.SQLITE_MISMATCH, code == lib.SQLITE_TOOBIG:
 		return connect.Unfit(err)
 	case code == lib.SQLITE_ERROR && strings.Contains(e.Error(), "no such table: "):

@@ -3,17 +3,24 @@ import {path, send, watch} from './api.js';
 import {line} from './chart.js';
 import {ask} from './dialog.js';
 import {h} from './dom.js';
-import {count, rate} from './format.js';
+import {count, many, rate} from './format.js';
 import {all, live, sum, trace} from './live.js';
 import {logsView} from './logs.js';
 import {asking, badge, button, card, dotted, dropped, figures, heading, link, links, loaded, named, number, search, table} from './parts.js';
+
+/**
+ * Says why a connector of the live state is degraded.
+ * @param {{warnings?: number, degraded?: number, degraded_reason?: string}} [one]
+ * @returns {string | false}
+ */
+const degraded = one => one?.warnings > 0 ? many(one.warnings, 'warning') : dropped(one);
 
 export function connectorsPage() {
   let text = '';
   const list = table('Connectors', c => c.name, [
     ['Name', 'name', c => link('connector', c.name)],
     ['State', 'state', c => [
-      badge(c.failed ? 'failed' : c.state), dropped(c) && [badge('degraded'), h('div.faint', dropped(c))], c.error && h('div.error', c.error),
+      badge(c.failed ? 'failed' : c.state), degraded(c) && [badge('degraded'), h('div.faint', degraded(c))], c.error && h('div.error', c.error),
     ], 'wrap'],
     ['Kind', c => `${c.class} (${c.type})`, null, 'minor'],
     ['Topics', c => Object.keys(c.topics ?? {})[0], c => links('topic', Object.keys(c.topics ?? {}).slice(0, 5)), 'minor wrap'],
@@ -42,7 +49,7 @@ export function connectorPage(signal, name) {
     const now = live.state?.connectors[name], state = status.data?.connector.state;
     return [
       heading(name, {
-        within: ['Connectors', '#/connectors'], beside: state && [badge(state), dropped(now) && badge('degraded')],
+        within: ['Connectors', '#/connectors'], beside: state && [badge(state), degraded(now) && badge('degraded')],
         actions: state && [
           steer('Restart', 'POST', '/restart?includeTasks=true', 'The connector and its tasks begin again at their last positions.'),
           /paused|stopped/i.test(state) ? steer('Resume', 'PUT', '/resume', 'Its tasks go on where they stand.') :
@@ -53,6 +60,7 @@ export function connectorPage(signal, name) {
         s.connector.trace && h('p.problem', s.connector.trace),
         s.connector.reason && h('p.problem', s.connector.reason),
         dropped(now) && h('p.problem', dropped(now), h('span.hint', s.degraded?.detail)),
+        [s, ...s.tasks].flatMap(one => one.warnings ?? []).map(warning => h('p.problem', warning)),
         figures(['Direction', s.type], ['Records', rate(now?.rate)], ['Tasks', count(s.tasks.length)],
           s.type === 'sink' ? ['Lag', count(sum(all(now?.topics), 'lag'))] : ['Topics', count(all(now?.topics).length)]),
         h('div.columns', card('Tasks', null, tasks(s.tasks)), card('Records a second', null, line('Records a second', rates))),

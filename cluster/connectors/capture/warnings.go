@@ -1,0 +1,43 @@
+package capture
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// warnings has one text for each subject. The zero value is empty, and it is safe for concurrent use.
+type warnings struct {
+	mu        sync.Mutex
+	bySubject map[string]string
+}
+
+// Set removes the subject's warning where text is empty.
+func (w *warnings) Set(subject, text string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.bySubject == nil {
+		w.bySubject = map[string]string{}
+	}
+	if w.bySubject[subject] = text; text == "" {
+		delete(w.bySubject, subject)
+	}
+}
+
+// Messages makes what Database.Warnings returns.
+func Messages(problems []connect.Problem) *[]string {
+	var all []string
+	for _, p := range problems {
+		all = append(all, p.Message)
+	}
+	return &all
+}
+
+// All returns the texts in their order.
+func (w *warnings) All() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Sorted(maps.Values(w.bySubject))
+}

@@ -1,0 +1,134 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/go-mysql-org/go-mysql/replication"
+
+	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/topology/connect/change"
+)
+
+// maxPrepared bounds the XA transactions that are remembered.
+const maxPrepared = 10_000
+
+// named is a table as the log's rows name it.
+func (s *stream) named(n capture.Name) capture.Name {
+	if s.d.variables["lower_case_table_names"] == "1" {
+		return capture.Name{Space: strings.ToLower(n.Space), Table: strings.ToLower(n.Table)}
+	}
+	return n
+}
+
+// definition finds what a statement of DDL does to rows.
+func (s *stream) definition(ctx context.Context, e *replication.QueryEvent) error {
+	s.log.Look()
+	for _, effect := range effectsOf(string(e.Query), string(e.Schema)) {
+		n := s.named(effect.table)
+		if effect.column != "" && !s.d.settings.TakesColumn(n, effect.column) {
+			continue
+		}
+		if err := s.gapWhere(ctx, effect.Gap, func(o capture.Name) bool { return o == n || n.Table == "" && o.Space == n.Space }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *stream) gapWhere(ctx context.Context, g capture.Gap, concerns func(capture.Name) bool) error {
+	for n := range s.log.Tables {
+		if concerns(n) {
+			if err := s.log.Gap(ctx, n, g); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// unread takes a statement that stands in the log instead of its rows. Any table that it names may have changed.
+func (s *stream) unread(ctx context.Context, sql string) error {
+	s.d.unread.Add(1)
+	names := map[string]bool{}
+	for _, token := range tokens(sql) {
+		names[strings.ToLower(unquote(token))] = true
+	}
+	g := capture.Gap{Why: "a session that has another binlog_format than ROW has changed it", Removed: true}
+	return s.gapWhere(ctx, g, func(n capture.Name) bool { return sql == "" || names[strings.ToLower(n.Table)] })
+}
+
+// rolledBack tells of tables whose changes are in the log, and were undone. nil stands for all.
+func (s *stream) rolledBack(ctx context.Context, tables map[capture.Name]bool) error {
+	g := capture.Gap{Why: "the log has changes of it that were rolled back", Removed: true}
+	return s.gapWhere(ctx, g, func(n capture.Name) bool { return tables == nil || tables[n] })
+}
+
+// xa follows the transactions whose changes come when they are prepared.
+func (s *stream) xa(ctx context.Context, verb, sql string) error {
+	all := tokens(sql)
+	id := strings.Join(all[min(2, len(all)):], "")
+	tables := s.prepared[id]
+	switch verb {
+	case "END":
+		if len(s.prepared) < maxPrepared {
+			s.prepared[id] = maps.Clone(s.taken)
+		}
+	case "COMMIT":
+		delete(s.prepared, id)
+	case "ROLLBACK":
+		delete(s.prepared, id)
+		return s.rolledBack(ctx, tables)
+	}
+	return nil
+}
+
+// noForeignKeyChecks is the flag of rows whose session has turned the checks, and so the cascades, off.
+const noForeignKeyChecks = 0x02
+
+// cascades tells of the tables that foreign keys change when these rows of a parent change.
+func (s *stream) cascades(ctx context.Context, e *replication.RowsEvent, op string) error {
+	if op == change.OpCreate || e.Flags&noForeignKeyChecks != 0 {
+		return nil
+	}
+	parent := nameOf(e.Table)
+	reached := map[capture.Name]bool{}
+	for _, k := range s.d.keys {
+		if k.parent == parent && (op == change.OpDelete && k.onDelete != "" || op == change.OpUpdate && k.onUpdate != "" && alters(e, k.column)) {
+			reached[k.child] = true
+		}
+	}
+	if len(reached) == 0 {
+		return nil
+	}
+	for more := true; more; {
+		more = false
+		for _, k := range s.d.keys {
+			if reached[k.parent] && !reached[k.child] && k.onDelete+k.onUpdate != "" {
+				reached[k.child], more = true, true
+			}
+		}
+	}
+	g := capture.Gap{Why: fmt.Sprintf("a foreign key may have cascaded to it from %q, which the log leaves out", parent), Removed: true}
+	for _, n := range capture.Sorted(reached) {
+		if err := s.log.Gap(ctx, n, g); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// alters reports whether an update changes a column in one of its rows.
+func alters(e *replication.RowsEvent, column string) bool {
+	at := slices.IndexFunc(e.Table.ColumnNameString(), func(name string) bool { return strings.EqualFold(name, column) })
+	for i := 0; i+1 < len(e.Rows); i += 2 {
+		if at < 0 || at >= min(len(e.Rows[i]), len(e.Rows[i+1])) || !reflect.DeepEqual(e.Rows[i][at], e.Rows[i+1][at]) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,184 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/connectors/capture"
+)
+
+// The keys of capture.Facts, and what their values are.
+const (
+	factTable     = "oid"       // of the table
+	factLeaf      = "leaf "     // and the oid of a partition, or of a table without any: its file
+	factColumn    = "column "   // and its number: the transaction that last altered it, and its name
+	factLabel     = "label "    // and the oid of a label of an enum: the label
+	factTruncated = "truncated" // the log has told of a truncation since
+)
+
+// allFacts has schema, name, key and value.
+const allFacts = `WITH t AS MATERIALIZED (SELECT c.oid, c.relkind, n.nspname, c.relname FROM pg_class c
+	JOIN pg_namespace n ON n.oid = c.relnamespace
+	JOIN pg_publication_tables p ON p.pubname = $1 AND p.schemaname = n.nspname AND p.tablename = c.relname)
+SELECT nspname, relname, '` + factTable + `', oid::text FROM t
+UNION ALL SELECT t.nspname, t.relname, '` + factLeaf + `' || l.oid, l.relfilenode::text FROM t JOIN pg_class l ON l.relkind = 'r'
+	AND l.oid = ANY (t.oid || CASE WHEN t.relkind = 'p' THEN ARRAY(SELECT relid::oid FROM pg_partition_tree(t.oid)) END)
+UNION ALL SELECT t.nspname, t.relname, '` + factColumn + `' || a.attnum, a.xmin::text || ' ' || a.attname FROM t
+	JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
+UNION ALL SELECT t.nspname, t.relname, '` + factLabel + `' || e.oid, e.enumlabel::text FROM t
+	JOIN pg_attribute a ON a.attrelid = t.oid AND NOT a.attisdropped JOIN pg_type y ON y.oid = a.atttypid
+	JOIN pg_enum e ON e.enumtypid IN (y.oid, y.typelem, y.typbasetype)
+UNION ALL SELECT '', '', '', pg_current_wal_lsn()::text`
+
+// Inspect is one statement.
+func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture.Catalog, error) {
+	a, err := d.query(ctx, allFacts, d.publication)
+	if err != nil {
+		return nil, fmt.Errorf("read the catalog: %w", err)
+	}
+	c := &capture.Catalog{Tables: map[capture.Name]capture.Facts{}}
+	for _, n := range tables {
+		c.Tables[n] = capture.Facts{}
+	}
+	for i := range a {
+		if facts := c.Tables[capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}]; facts != nil {
+			facts[a.text(i, 2)] = a.text(i, 3)
+		} else if a.text(i, 2) == "" {
+			c.At, err = parseLSN(a.text(i, 3))
+		}
+	}
+	maps.DeleteFunc(c.Tables, func(_ capture.Name, f capture.Facts) bool { return len(f) == 0 })
+	return c, err
+}
+
+// Compare looks at rows where the catalog alone cannot tell a harmless change from another.
+func (d *database) Compare(ctx context.Context, n capture.Name, was, is capture.Facts) (g capture.Gap, err error) {
+	if was[factTable] != is[factTable] {
+		return g, nil // another table has the name, and gets a snapshot
+	}
+	var leaves []string
+	rewritten := false
+	for _, key := range slices.Sorted(maps.Keys(is)) {
+		if oid, ok := strings.CutPrefix(key, factLeaf); ok {
+			leaves, rewritten = append(leaves, oid), rewritten || was[key] != "" && was[key] != is[key]
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(was)) {
+		switch {
+		case strings.HasPrefix(key, factLeaf) && is[key] == "":
+			g = g.Plus(capture.Gap{Why: "a partition was detached or dropped", Removed: true})
+		case strings.HasPrefix(key, factLabel) && is[key] != "" && is[key] != was[key]:
+			g = g.Plus(capture.Gap{Why: "a label of an enum was renamed"})
+		}
+	}
+	ofColumns, err := d.compareColumns(ctx, n, was, is, leaves, rewritten)
+	if err != nil {
+		return g, err
+	}
+	ofLeaves, err := d.compareLeaves(ctx, was, is, leaves)
+	return g.Plus(ofColumns).Plus(ofLeaves), err
+}
+
+func (d *database) compareColumns(ctx context.Context, n capture.Name, was, is capture.Facts, leaves []string, rewritten bool) (
+	capture.Gap, error) {
+	names := map[string]bool{}
+	for key, fact := range was {
+		_, name, _ := strings.Cut(fact, " ")
+		names[name] = names[name] || strings.HasPrefix(key, factColumn)
+	}
+	for _, key := range slices.Sorted(maps.Keys(is)) {
+		_, name, _ := strings.Cut(is[key], " ")
+		_, former, _ := strings.Cut(was[key], " ")
+		why := ""
+		switch {
+		case !strings.HasPrefix(key, factColumn), is[key] == was[key], !d.settings.TakesColumn(n, name):
+		case was[key] == "" && names[name]:
+			why = "column %q was replaced by another of its name"
+		case was[key] != "" && former != name:
+			why = "column %q had another name"
+		case was[key] != "" && rewritten:
+			why = "column %q was rewritten by ALTER TABLE, which may have changed its values"
+		case was[key] == "":
+			a, err := d.query(ctx, "SELECT FROM pg_attribute WHERE attrelid = ANY ($1::oid[]) AND attname = $2 AND atthasmissing",
+				"{"+strings.Join(leaves, ",")+"}", name)
+			if err != nil {
+				return capture.Gap{}, err
+			} else if len(a) > 0 || rewritten {
+				why = "column %q was added with a default"
+			}
+		}
+		if why != "" {
+			return capture.Gap{Why: fmt.Sprintf(why, name)}, nil
+		}
+	}
+	return capture.Gap{}, nil
+}
+
+// leafFacts has the name of a partition, the transaction that last changed its file or another property, the transaction and the
+// command that attached it, and whether the user may read it.
+const leafFacts = `SELECT c.oid::regclass, c.xmin, i.xmin, i.cmin, has_table_privilege(c.oid, 'SELECT')
+	AND has_schema_privilege(c.relnamespace, 'USAGE') FROM pg_class c JOIN pg_inherits i ON i.inhrelid = c.oid WHERE c.oid = $1`
+
+// compareLeaves finds partitions that came with rows, and those that were truncated by themselves.
+func (d *database) compareLeaves(ctx context.Context, was, is capture.Facts, leaves []string) (g capture.Gap, err error) {
+	together, err := d.truncatedTogether(ctx, was, leaves)
+	if err != nil {
+		return g, err
+	}
+	for _, oid := range leaves {
+		before, now := was[factLeaf+oid], is[factLeaf+oid]
+		if before == now || oid == is[factTable] || together {
+			continue
+		}
+		a, err := d.query(ctx, leafFacts, oid)
+		if err != nil || len(a) == 0 { // it is gone again, which the next comparison tells
+			return g, err
+		}
+		name := a.text(0, 0)
+		if before == "" {
+			older := fmt.Sprintf("age(xmin) > age('%d'::xid) OR xmin = '%[1]d'::xid AND cmin::text::int8 < %d", a.number(0, 2), a.number(0, 3))
+			if !a.yes(0, 4) || d.hasRow(ctx, name, older, true) {
+				g = g.Plus(capture.Gap{Why: fmt.Sprintf("partition %s was attached, perhaps with rows", name)})
+				continue
+			}
+		}
+		// A new table's file has the table's number. VACUUM FULL makes another file too, but keeps the older rows.
+		older := "age(xmin) > age('" + strconv.FormatInt(a.number(0, 1), 10) + "'::xid)"
+		if (before != "" || now != oid) && (!a.yes(0, 4) || !d.hasRow(ctx, name, older, false)) {
+			g = g.Plus(capture.Gap{Why: fmt.Sprintf("partition %s was truncated or rewritten", name), Removed: true})
+		}
+	}
+	return g, nil
+}
+
+// truncatedTogether reports whether the files of all partitions are from a truncation of the whole table, which the log has told of.
+func (d *database) truncatedTogether(ctx context.Context, was capture.Facts, leaves []string) (bool, error) {
+	if _, told := was[factTruncated]; !told {
+		return false, nil
+	}
+	a, err := d.query(ctx, "SELECT count(DISTINCT xmin::text) = 1 FROM pg_class WHERE oid = ANY ($1::oid[])", "{"+strings.Join(leaves, ",")+"}")
+	return a.yes(0, 0), err
+}
+
+// hasRow looks at the first rows of a table, where its oldest lie. A table that cannot be read gives inDoubt.
+func (d *database) hasRow(ctx context.Context, table, condition string, inDoubt bool) bool {
+	a, err := d.query(ctx, "SELECT FROM (SELECT xmin, cmin FROM ONLY "+table+" LIMIT 1000000) r WHERE "+condition+" LIMIT 1")
+	return err != nil && inDoubt || len(a) > 0
+}
+
+// Parents reads the foreign keys.
+func (d *database) Parents(ctx context.Context) (map[capture.Name][]capture.Name, error) {
+	a, err := d.query(ctx, `SELECT cn.nspname, c.relname, pn.nspname, p.relname FROM pg_constraint k
+		JOIN pg_class c ON c.oid = k.conrelid JOIN pg_namespace cn ON cn.oid = c.relnamespace
+		JOIN pg_class p ON p.oid = k.confrelid JOIN pg_namespace pn ON pn.oid = p.relnamespace WHERE k.contype = 'f' ORDER BY 3, 4`)
+	parents := map[capture.Name][]capture.Name{}
+	for i := range a {
+		child := capture.Name{Space: a.text(i, 0), Table: a.text(i, 1)}
+		parents[child] = append(parents[child], capture.Name{Space: a.text(i, 2), Table: a.text(i, 3)})
+	}
+	return parents, err
+}

@@ -1,0 +1,45 @@
+package statements
+
+import (
+	"github.com/millstream-io/millstream/topology/sql"
+)
+
+// Output is a topic that queries write.
+type Output struct {
+	Table  bool
+	Reader *sql.RecordReader
+	Err    error // why this node has no Reader
+}
+
+// outputs is made once for each catalog.
+type outputs struct {
+	of      *catalog
+	byTopic map[string]*Output
+}
+
+// Output describes a topic that a query writes or has made; nil for any other. A declaration over a topic that others write does not
+// count, since it may name only some fields. It does not block.
+func (e *Engine) Output(topic string) *Output {
+	c, _ := e.catalog()
+	all := e.outputs.Load()
+	if all == nil || all.of != c {
+		all = &outputs{of: c, byTopic: map[string]*Output{}}
+		add := func(s sql.Source) {
+			r := &Output{Table: s.Table}
+			r.Reader, r.Err = sql.NewRecordReader(s, e.formats)
+			all.byTopic[s.Topic] = r
+		}
+		for _, s := range c.sources {
+			if s.Derived {
+				add(s.Source)
+			}
+		}
+		for _, q := range c.live(anyQuery) {
+			if all.byTopic[q.Sink.Topic] == nil {
+				add(q.Sink)
+			}
+		}
+		e.outputs.Store(all)
+	}
+	return all.byTopic[topic]
+}

@@ -1,0 +1,154 @@
+package worker
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/statements"
+	"github.com/millstream-io/millstream/cluster/worker/runner"
+	"github.com/millstream-io/millstream/state/serde"
+	"github.com/millstream-io/millstream/topology/connect/data"
+	"github.com/millstream-io/millstream/topology/sql/row"
+)
+
+// result is nil on a node without SQL too.
+func (w *Worker) result(topic string) *statements.Output {
+	if w.ports.Result == nil {
+		return nil
+	}
+	return w.ports.Result(topic)
+}
+
+// rowsFor is runner.Life.Rows. Converters that the user has chosen stay in charge.
+func (w *Worker) rowsFor(s *setup) func(topic string) runner.RowReader {
+	if !s.plugin.Tables || s.config[keyKeyConverter] != "auto" || s.config[keyValueConverter] != "auto" {
+		return nil
+	}
+	type known struct {
+		of   *statements.Output
+		read runner.RowReader
+	}
+	byTopic := map[string]known{}
+	return func(topic string) runner.RowReader {
+		r := w.result(topic)
+		if r == nil {
+			return nil
+		}
+		if byTopic[topic].of != r {
+			byTopic[topic] = known{r, rowReader(r)}
+		}
+		return byTopic[topic].read
+	}
+}
+
+// rowReader gives the key the key columns, and the value all columns.
+func rowReader(r *statements.Output) runner.RowReader {
+	if r.Err != nil {
+		return func(_, _ []byte) (k, v data.Value, err error) {
+			return k, v, fmt.Errorf("%w: this node cannot read the results of SQL in the topic: %w", serde.ErrUnusable, r.Err)
+		}
+	}
+	columns, keySchema, valueSchema := r.Reader.Columns, &data.Schema{Type: data.TypeStruct}, &data.Schema{Type: data.TypeStruct}
+	for _, c := range columns {
+		f := data.Field{Name: c.Name, Schema: schemaOf(c.Type)}
+		if valueSchema.Fields = append(valueSchema.Fields, f); c.Key {
+			keySchema.Fields = append(keySchema.Fields, f)
+		}
+	}
+	return func(key, value []byte) (k, v data.Value, err error) {
+		values, err := r.Reader.Read(key, value)
+		if err != nil {
+			return k, v, err
+		}
+		var keys, all data.Object
+		for i, c := range columns {
+			m := data.Member{Name: c.Name, Value: treeOf(c.Type, values[i])}
+			if all = append(all, m); c.Key {
+				keys = append(keys, m)
+			}
+		}
+		if key != nil && keys != nil {
+			k = data.Value{Schema: keySchema, Tree: keys}
+		}
+		if value != nil {
+			v = data.Value{Schema: valueSchema, Tree: all}
+		}
+		return k, v, nil
+	}
+}
+
+var scalarSchemas = map[row.Kind]data.Schema{
+	row.Boolean: {Type: data.TypeBoolean}, row.Int: {Type: data.TypeInt32}, row.BigInt: {Type: data.TypeInt64},
+	row.Double: {Type: data.TypeFloat64}, row.Varchar: {Type: data.TypeString}, row.Unknown: {Type: data.TypeString},
+	row.Bytes: {Type: data.TypeBytes}, row.Date: {Type: data.TypeInt32, Name: data.NameDate, Version: 1},
+	row.Time:      {Type: data.TypeInt32, Name: data.NameTime, Version: 1},
+	row.Timestamp: {Type: data.TypeInt64, Name: data.NameTimestamp, Version: 1},
+	row.Array:     {Type: data.TypeArray}, row.Struct: {Type: data.TypeStruct},
+	row.Map: {Type: data.TypeMap, Key: &data.Schema{Type: data.TypeString}},
+}
+
+func schemaOf(t row.Type) *data.Schema {
+	if t.Kind == row.Decimal {
+		s := data.DecimalSchema(t.Scale, true)
+		s.Parameters[data.ParameterPrecision] = strconv.Itoa(t.Precision)
+		return s
+	}
+	s := scalarSchemas[t.Kind]
+	if s.Optional = true; t.Element != nil {
+		s.Element = schemaOf(*t.Element)
+	}
+	for _, f := range t.Fields {
+		s.Fields = append(s.Fields, data.Field{Name: f.Name, Schema: schemaOf(f.Type)})
+	}
+	return &s
+}
+
+func treeOf(t row.Type, v row.Value) any {
+	if !v.Set {
+		return nil
+	}
+	switch t.Kind {
+	case row.Boolean:
+		return v.True()
+	case row.Int:
+		return int32(max(math.MinInt32, min(v.Int(), math.MaxInt32)))
+	case row.BigInt:
+		return v.Int()
+	case row.Double:
+		return v.Float()
+	case row.Decimal:
+		return data.Decimal{Unscaled: v.Unscaled(), Scale: t.Scale}
+	case row.Bytes:
+		return []byte(v.Text)
+	case row.Date:
+		return time.Unix(v.Int()*24*60*60, 0).UTC()
+	case row.Time, row.Timestamp:
+		return time.UnixMilli(v.Int()).UTC()
+	case row.Array, row.Map, row.Struct:
+		return nestedTree(t, v.Parts())
+	}
+	return v.Text
+}
+
+func nestedTree(t row.Type, parts row.Row) any {
+	elements, entries, members := []any{}, data.Map{}, data.Object{}
+	for i, part := range parts {
+		switch {
+		case t.Kind == row.Array:
+			elements = append(elements, treeOf(*t.Element, part))
+		case t.Kind == row.Struct:
+			members = append(members, data.Member{Name: t.Fields[i].Name, Value: treeOf(t.Fields[i].Type, part)})
+		case i%2 == 1:
+			entries = append(entries, data.Entry{Key: parts[i-1].Text, Value: treeOf(*t.Element, part)})
+		}
+	}
+	switch t.Kind {
+	case row.Array:
+		return elements
+	case row.Struct:
+		return members
+	}
+	return entries
+}

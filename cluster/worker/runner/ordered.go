@@ -1,0 +1,351 @@
+package runner
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/change"
+	"github.com/millstream-io/millstream/topology/connect/origin"
+)
+
+const (
+	// queueBytes is the size of a queue at which its partition is not fetched.
+	queueBytes = 512 << 10
+	// overdueTime is how long a change waits for its source's position. One from before the offsets were reset may never be reached.
+	overdueTime = 30 * time.Second
+
+	// Changes that a constraint has refused are tried again after firstRetry, then less and less often.
+	firstRetry = 100 * time.Millisecond
+	lastRetry  = 10 * time.Second
+	// warnTime passes before the status tells of such a change, and toleranceTime before a written errors.tolerance decides on it.
+	warnTime      = 3 * time.Second
+	toleranceTime = 30 * time.Second
+)
+
+// queued is a record that waits for its turn.
+type queued struct {
+	fetched
+	source string       // of a captured change whose place is known; else ""
+	at     connect.Mark // never less than that of the record before it
+
+	flaw flaw
+	keep bool
+}
+
+// queue is what was fetched of a partition, and is not written yet.
+type queue struct {
+	records []queued
+	bytes   int
+	end     record.Offset // behind all that was put into it
+	source  string        // of the last change
+	at      connect.Mark
+
+	// All changes up to covered are fetched. When goal is fetched, that holds for pending.
+	covered, pending horizon
+	goal             record.Offset
+	heldSince        time.Time     // its first record waits for other partitions
+	overdueEnd       record.Offset // until this is written, no position is waited for
+
+	refused    *refusal
+	suppressed bool // until the next retry
+}
+
+// refusal is the first record of a queue that a constraint has refused.
+type refusal struct {
+	offset record.Offset
+	err    error
+	since  time.Time
+}
+
+// merger writes the changes of all partitions in the order of their source.
+//
+// A change has its turn when every other partition has either shown a later one, or was read to an end that it had after the source's
+// position passed the change. docs/design/connect.md has the reasons.
+type merger struct {
+	*sink
+	queues    map[*part]*queue
+	positions positionReader
+	retryAt   time.Time
+	backoff   time.Duration
+	batch     []*queued
+}
+
+func newMerger(k *sink) *merger {
+	m := &merger{sink: k, queues: map[*part]*queue{}, positions: positionReader{site: k.site, sources: map[string]*takeover{}}}
+	for _, p := range k.parts {
+		m.queues[p] = &queue{end: p.next}
+	}
+	return m
+}
+
+// plan is called before each fetch.
+func (m *merger) plan() fetchPlan {
+	plan := fetchPlan{wait: beat, horizon: m.positions.known, skip: func(p *part) bool { return m.queues[p].bytes >= queueBytes }}
+	for p, q := range m.queues {
+		if len(q.records) > 0 && !q.suppressed {
+			plan.wait = beat / 10
+		}
+		if p.done < q.overdueEnd {
+			plan.horizon = horizon{everything: true}
+		}
+	}
+	return plan
+}
+
+// pass takes the response to a fetch, and writes what has its turn.
+func (m *merger) pass(hauls []haul) error {
+	held := false
+	for _, h := range hauls {
+		if err := m.enqueue(h); err != nil {
+			return err
+		}
+	}
+	for m.life.Err() == nil {
+		m.release(time.Now())
+		if held = m.choose(time.Now()); len(m.batch) == 0 {
+			break
+		}
+		if err := m.writeBatch(); err != nil {
+			return err
+		}
+	}
+	if !held {
+		return nil
+	}
+	// The positions come first: a topic that has a change before them is known by then.
+	return cmp.Or(m.positions.read(m.calls), m.reassigned())
+}
+
+func (m *merger) enqueue(h haul) error {
+	q := m.queues[h.part]
+	m.Progress.used(h.part.topic.Name, moved{read: int64(h.to - h.from)})
+	err := h.walk(func(f *fetched) error {
+		one := queued{fetched: *f}
+		if s, ok := origin.Captured(f.Headers); ok && s.At != (connect.Mark{}) {
+			if string(s.Source) != q.source {
+				q.source = string(s.Source)
+				m.positions.watch(q.source)
+			}
+			one.source, q.at = q.source, s.At
+		}
+		one.at = q.at
+		q.records, q.bytes = append(q.records, one), q.bytes+f.size()
+		return nil
+	})
+	if q.end = h.to; q.pending.none() {
+		q.pending, q.goal = h.horizon, h.stable
+	}
+	if h.to >= h.stable {
+		q.covered, q.pending = h.horizon, horizon{}
+	} else if h.to >= q.goal {
+		q.covered, q.pending = q.pending, horizon{}
+	}
+	if len(q.records) == 0 {
+		h.part.done = max(h.part.done, q.end)
+	}
+	return err
+}
+
+// release lets refused changes try again, all at once, since one may need another.
+func (m *merger) release(now time.Time) {
+	if m.retryAt.IsZero() || now.Before(m.retryAt) {
+		return
+	}
+	m.retryAt = time.Time{}
+	for _, q := range m.queues {
+		q.suppressed = false
+	}
+}
+
+// frontier is the last place of a source up to which all changes are in the queues.
+func (m *merger) frontier(source string) connect.Mark {
+	least := lastMark
+	for _, q := range m.queues {
+		at := q.covered.of(source)
+		if q.source == source && q.at.Compare(at) > 0 {
+			at = q.at
+		}
+		if !q.suppressed && at.Compare(least) < 0 {
+			least = at
+		}
+	}
+	return least
+}
+
+// choose fills the batch, and reports whether a change waits for a frontier.
+func (m *merger) choose(now time.Time) (held bool) {
+	frontiers := map[string]connect.Mark{"": lastMark}
+	var ready [][]queued
+	for _, p := range m.parts {
+		q := m.queues[p]
+		n := 0
+		for ; n < len(q.records) && n < writeRecords && (!q.suppressed || q.records[n].Offset < q.refused.offset); n++ {
+			r := &q.records[n]
+			frontier, known := frontiers[r.source]
+			if !known {
+				frontier = m.frontier(r.source)
+				frontiers[r.source] = frontier
+			}
+			if r.at.Compare(frontier) > 0 {
+				held = true
+				m.noteHeld(q, n == 0, now)
+				break
+			}
+		}
+		if n > 0 {
+			q.heldSince, ready = time.Time{}, append(ready, q.records[:n])
+		}
+	}
+	m.batch = merge(m.batch[:0], ready)
+	return held
+}
+
+func (m *merger) noteHeld(q *queue, first bool, now time.Time) {
+	switch {
+	case !first:
+	case q.heldSince.IsZero():
+		q.heldSince = now
+	case now.Sub(q.heldSince) >= overdueTime:
+		for p, q := range m.queues {
+			q.heldSince, q.overdueEnd = time.Time{}, p.end
+		}
+	}
+}
+
+// merge takes the least first record of the lists, again and again, until it has a batch.
+func merge(batch []*queued, lists [][]queued) []*queued {
+	order := func(a, b []queued) int { return a[0].at.Compare(b[0].at) }
+	slices.SortStableFunc(lists, order)
+	for size := 0; len(lists) > 0 && len(batch) < writeRecords && size < writeBytes; {
+		first := lists[0]
+		batch, size = append(batch, &first[0]), size+first[0].size()
+		if first = first[1:]; len(first) == 0 {
+			lists = lists[1:]
+			continue
+		}
+		place, _ := slices.BinarySearchFunc(lists[1:], first, order)
+		copy(lists, lists[1:place+1])
+		lists[place] = first
+	}
+	return batch
+}
+
+// writeBatch writes as much of the batch as the sink takes, and takes that out of the queues.
+func (m *merger) writeBatch() error {
+	m.letters.restart()
+	var places []int // of the records in the batch
+	var stop error
+	batch := m.batch
+	m.records, m.raw = slices.Grow(m.records[:0], len(batch)), m.raw[:0]
+	for i, q := range batch {
+		r := &m.records[:len(m.records)+1][len(m.records)]
+		if q.flaw, q.keep = m.prepare(&q.fetched, r); q.flaw.err != nil {
+			if stop = m.verdictOf(&q.fetched, q.flaw); stop != nil {
+				batch = batch[:i]
+				break
+			}
+		} else if stop = m.overtakes(r); stop != nil {
+			batch = batch[:i]
+			break
+		} else if q.keep {
+			m.records, m.raw, places = m.records[:len(m.records)+1], append(m.raw, q.fetched), append(places, i)
+		}
+	}
+	n, err := m.write(m.records, m.raw, m.postpone)
+	if n < len(places) {
+		batch, stop = batch[:places[n]], nil
+	}
+	clear(m.records)
+	clear(m.raw)
+	if errors.Is(err, errPostponed) {
+		err = nil
+	}
+	return cmp.Or(m.dequeue(batch), err, stop)
+}
+
+// overtakes refuses a truncation while an earlier change of its topic waits. The next life has both in one batch, or waits again.
+func (m *merger) overtakes(r *connect.Record) error {
+	if m.retryAt.IsZero() {
+		return nil
+	}
+	if c, _ := change.Of(r.Value); c.Op != change.OpTruncate {
+		return nil
+	}
+	for p, q := range m.queues {
+		if q.suppressed && p.topic.Name == r.Place.Topic {
+			return fmt.Errorf("a truncation waits behind the change at offset %d of %s/%d: %w", q.refused.offset, p.topic.Name, p.number,
+				q.refused.err)
+		}
+	}
+	return nil
+}
+
+// dequeue finishes records that are written, filtered or flawed.
+func (m *merger) dequeue(batch []*queued) error {
+	counts := map[*part]int{}
+	for _, q := range batch {
+		if q.flaw.err != nil {
+			if err := m.letters.buryFetched(m.calls, &q.fetched, q.flaw); err != nil {
+				return err
+			}
+		} else if !q.keep {
+			m.tally.filtered++
+		}
+		counts[q.part]++
+		m.queues[q.part].bytes -= q.size()
+	}
+	if err := m.letters.flush(m.calls); err != nil {
+		return err
+	}
+	for p, n := range counts {
+		q := m.queues[p]
+		clear(q.records[:n])
+		if q.records, p.done = q.records[n:], q.end; len(q.records) > 0 {
+			p.done = q.records[0].Offset
+		}
+		if q.refused != nil && q.refused.offset < p.done {
+			q.refused, q.suppressed, m.backoff = nil, false, 0
+		}
+	}
+	m.tally.in += int64(len(batch))
+	m.tell(&m.tally)
+	return nil
+}
+
+// errPostponed ends a batch in which a change waits for others.
+var errPostponed = errors.New("a change waits for other partitions")
+
+// postpone holds a partition back from a change that a constraint has refused, while the others go on. It is false where the change has
+// waited for long, and the user has said what becomes of bad records.
+func (m *merger) postpone(f *fetched, why error) bool {
+	q, now := m.queues[f.part], time.Now()
+	if q.refused == nil {
+		q.refused = &refusal{since: now}
+	} else if m.Errors.Written && now.Sub(q.refused.since) >= toleranceTime {
+		return false
+	}
+	if !q.suppressed || f.Offset < q.refused.offset {
+		q.suppressed, q.refused.offset, q.refused.err = true, f.Offset, why
+	}
+	if m.retryAt.IsZero() {
+		m.backoff = min(max(2*m.backoff, firstRetry), lastRetry)
+		m.retryAt = now.Add(m.backoff)
+	}
+	return true
+}
+
+// warnings tell of the changes that have waited for a while.
+func (m *merger) warnings() (all []string) {
+	for _, p := range m.parts {
+		if r := m.queues[p].refused; r != nil && time.Since(r.since) >= warnTime {
+			all = append(all, fmt.Sprintf("the change at offset %d of %s/%d waits, and is tried again after those of other partitions: %v; "+
+				"add the row that it needs, or drop the constraint until the copy has caught up", r.offset, p.topic.Name, p.number, r.err))
+		}
+	}
+	return all
+}

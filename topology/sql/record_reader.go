@@ -1,0 +1,76 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/millstream-io/millstream/topology/sql/format"
+	"github.com/millstream-io/millstream/topology/sql/row"
+	"github.com/millstream-io/millstream/topology/sql/syntax"
+)
+
+// RecordReader reads the records of a source outside a query. It is safe for concurrent use.
+type RecordReader struct {
+	// Columns are those of the source. A windowed one has the key column WINDOWSTART too.
+	Columns []Column
+
+	key, value format.Reader
+	start      int // where the start of a window goes; -1: there is none
+}
+
+// NewRecordReader has the errors of Source.Check.
+func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err error) {
+	if err := s.Check(formats); err != nil {
+		return nil, err
+	}
+	r = &RecordReader{Columns: slices.Clone(s.Columns), start: -1}
+	var keySlots, valueSlots []int
+	for i, c := range s.Columns {
+		if c.Key {
+			keySlots = append(keySlots, i)
+		}
+		if !c.OnlyInKey {
+			valueSlots = append(valueSlots, i)
+		}
+	}
+	if s.WindowMs > 0 {
+		start := Column{Column: row.Column{Name: windowStart, Type: row.Of(row.BigInt)}}
+		if r.start = find(s.columnNames(), syntax.Name{Text: windowStart}); r.start < 0 || s.Columns[r.start].Type.Kind != row.BigInt {
+			if r.start >= 0 {
+				start.Name += "_MS"
+			}
+			r.start, r.Columns = len(r.Columns), append(r.Columns, start)
+		}
+		r.Columns[r.start].Key = true
+	}
+	if len(keySlots) > 0 {
+		if r.key, err = formats[s.KeyFormat].Reader(s.KeySpec(), keySlots); err != nil {
+			return nil, err
+		}
+	}
+	r.value, err = formats[s.ValueFormat].Reader(s.ValueSpec(), valueSlots)
+	return r, err
+}
+
+// Read returns a value for each of Columns. Those of a null key or a null value stay NULL.
+func (r *RecordReader) Read(k, value []byte) (row.Row, error) {
+	values := make(row.Row, len(r.Columns))
+	if value != nil {
+		if err := r.value(value, values); err != nil {
+			return nil, err
+		}
+	}
+	if k != nil && r.start >= 0 {
+		inner, startMs, err := key{string(k), true}.cutWindow()
+		if err != nil {
+			return nil, err
+		}
+		k, values[r.start] = k[:len(inner.text)], row.FromInt(startMs)
+	}
+	if k != nil && r.key != nil {
+		if err := r.key(k, values); err != nil {
+			return nil, fmt.Errorf("the key: %w", err)
+		}
+	}
+	return values, nil
+}
