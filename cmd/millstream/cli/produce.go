@@ -14,8 +14,8 @@ import (
 func (s *shell) produceCommand() *urfave.Command {
 	return &urfave.Command{
 		Name: "produce", Usage: "send lines as records", ArgsUsage: "TOPIC",
-		Description: "Text is read as it is marked: UTF-8, or UTF-16 with a byte-order mark, lines ending in LF\n" +
-			"or CRLF. What is not marked and no UTF-8 goes byte for byte, unless --encoding names what it is.\n" +
+		Description: "Text is read as it is marked: UTF-8, or UTF-16 with a byte-order mark, lines ending in LF,\n" +
+			"CRLF or CR. What is not marked and no UTF-8 goes byte for byte, unless --encoding names what it is.\n" +
 			"A copy of a topic, byte for byte:\n" +
 			"  millstream consume a --exit-at-end --output json | millstream produce b --input json",
 		Flags: []urfave.Flag{

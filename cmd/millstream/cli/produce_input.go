@@ -19,6 +19,10 @@ import (
 // maxLine bounds the memory that one line of input may take.
 const maxLine = 64 << 20
 
+// returnWindow is how many bytes without a line feed, after the first carriage return, show that carriage returns end
+// the lines.
+const returnWindow = 64 << 10
+
 // cutGrace is how long the end of a pipe is waited on for an interrupt. Ctrl-C ends the program that writes
 // into the pipe too, and its end may be seen here before the signal is.
 const cutGrace = 250 * time.Millisecond
@@ -63,6 +67,9 @@ type input struct {
 	scan *bufio.Scanner
 	n    int64 // pieces given out
 	err  error // that ended reading
+
+	returns     bool // a carriage return ends a line too
+	afterReturn bool // one has ended the last line, so a line feed may belong to it
 }
 
 // openInput finds what is to be read. The caller closes it.
@@ -147,20 +154,41 @@ func (i *input) ended(err error) error {
 
 // split is a bufio.SplitFunc.
 func (i *input) split(data []byte, atEnd bool) (advance int, piece []byte, err error) {
-	end := bytes.IndexByte(data, '\n')
+	if i.n == 0 && !i.whole && !i.text.asIs {
+		i.returns = endsInReturns(data, atEnd)
+	}
+	if i.afterReturn && len(data) > 0 && data[0] == '\n' {
+		advance, data = 1, data[1:]
+	}
+	ends := "\n"
+	if i.returns {
+		ends = "\r\n"
+	}
+	end := bytes.IndexAny(data, ends)
 	switch {
 	case !i.whole && end >= 0:
-		return end + 1, i.trim(data[:end]), nil
+		piece, i.afterReturn = i.trim(data[:end]), data[end] == '\r'
+		if i.n == 0 && i.doubt != nil && !i.text.asIs && bytes.IndexByte(bytes.TrimRight(piece, "\r"), '\r') >= 0 {
+			i.doubt("line 1 ends in a line feed, so the carriage returns in it stay; if they end lines too: tr '\\r' '\\n'")
+		}
+		return advance + end + 1, piece, nil
 	case !atEnd || !i.whole && len(data) == 0 || i.cutOff():
 		return 0, nil, nil
 	case i.whole:
 		return len(data), data, bufio.ErrFinalToken
 	}
-	piece = i.trim(data)
-	if i.n == 0 && i.doubt != nil && bytes.IndexByte(piece, '\r') >= 0 {
-		i.doubt("all of the input is one line; if carriage returns end its lines: tr '\\r' '\\n'")
+	return advance + len(data), i.trim(data), nil
+}
+
+// endsInReturns reports whether the beginning of the input shows that its lines end as on the old Macintosh. Where
+// lines end in line feeds, a carriage return within a line is data.
+func endsInReturns(data []byte, atEnd bool) bool {
+	first := bytes.IndexByte(data, '\r')
+	if first < 0 {
+		return false
 	}
-	return len(data), piece, nil
+	window := first + returnWindow
+	return (atEnd || len(data) >= window) && bytes.IndexByte(data[:min(len(data), window)], '\n') < 0
 }
 
 // trim takes off what a line end has before the line feed.
