@@ -4,6 +4,7 @@ package connect
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -40,6 +41,31 @@ var _ = scenario("file", func(t *testing.T, w *world) {
 		return last
 	})
 })
+
+// Goal: a row that no topic takes holds up its own file only, the status names it, and the file goes on when the row is gone.
+// Method: a real node and two files; the one with the row is replaced by a copy without it.
+func TestFileWithALongRow(t *testing.T) {
+	w := newWorld(t)
+	w.topic(t, "rows")
+	write := func(name, text string) {
+		hidden := filepath.Join(w.files, ".new")
+		if err := errors.Join(os.WriteFile(hidden, []byte(text), 0o644), os.Rename(hidden, filepath.Join(w.files, name))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	warns := func() bool {
+		_, status := w.call("GET", "/connectors/rows/status", nil)
+		return strings.Contains(string(status), "a.txt is not read from byte 2 on")
+	}
+	write("a.txt", "0\n"+strings.Repeat("x", 11<<20)+"\n2\n")
+	w.create(t, settings{"name": "rows", "connector.class": "file-source", "file": "*.txt", "topic": "rows"})
+	await(t, warns, "the warning")
+	write("b.txt", "1\n")
+	exactlyOnce(t, 2, func() []int { return w.numbers(t, "rows", 2) })
+	write("a.txt", "0\n2\n")
+	exactlyOnce(t, 3, func() []int { return w.numbers(t, "rows", 3) })
+	await(t, func() bool { return !warns() }, "the end of the warning")
+}
 
 func numbersIn(pattern string) (all []int) {
 	names, _ := filepath.Glob(pattern)

@@ -4,255 +4,215 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
+// noDelimiter is a byte that UTF-8 does not have.
+const noDelimiter = "\xff"
+
 // table is the shape of a CSV file. encoding/csv can neither go on behind a broken quote nor tell a row that is half written.
 type table struct {
-	delimiter byte
-	spaced    bool // the header has a space behind each delimiter, so cells have one too
-	schema    *data.Schema
-	doubt     error // which row the header is
+	delimiter string // one byte
+	quote     string // one byte, or none
+	escape    string // one byte, or none
+	comment   string
+	newline   byte
+	lenient   bool // a cell that is not well quoted is text with quotes in it, as in most tab-separated files
+
+	width  int  // the cells of a full row; 0: not known yet
+	even   bool // no row at the top is shorter
+	spaced bool // the header has a space behind each delimiter, so cells have one too
+	schema *data.Schema
 }
 
-// topRows are looked at for the header, which may stand below a title.
-const topRows = 20
-
-// tableOf finds delimiter and header, and tells how much of text they take. It is false while the header is not whole.
-func tableOf(c connect.Config, text, newline string, last bool) (t table, skip int, ok bool) {
-	delimiters := strings.Replace(c["csv.delimiter"], "tab", "\t", 1)
-	if line, taken := nextLine(text, newline[0], last); len(line) == len("sep=;") && strings.HasPrefix(line, "sep=") {
-		delimiters, skip = line[4:], taken
+// dialectOf is a table with what the settings say about quotes and comments.
+func dialectOf(c connect.Config, newline byte) table {
+	t := table{quote: c["csv.quote"], escape: c["csv.escape"], comment: c["csv.comment"], newline: newline}
+	switch t.quote {
+	case "":
+		t.quote = `"`
+	case "none":
+		t.quote = ""
 	}
-	if delimiters == "" {
-		delimiters = ",;\t|"
+	if t.escape == "none" || t.escape == t.quote {
+		t.escape = ""
 	}
-	var top []topRow
-	var best []int
-	for _, d := range []byte(delimiters) {
-		rows := table{delimiter: d}.top(text[skip:], newline[0], last)
-		if fit := fitOf(rows); slices.Compare(fit, best) > 0 {
-			best, t.delimiter, top = fit, d, rows
-		}
-	}
-	if len(top) == 0 {
-		return t, skip, false
-	}
-	names := c.List("csv.columns")
-	if names == nil {
-		at := c.Int("csv.header.row") - 1
-		if at >= len(top) {
-			return t, skip, false
-		} else if at < 0 {
-			at = headerOf(top)
-			t.doubt = doubtOf(top, at)
-		}
-		header := top[at]
-		names, skip = header.cells, skip+header.end
-		t.spaced = len(names) > 1 && !slices.ContainsFunc(names[1:], func(name string) bool { return !strings.HasPrefix(name, " ") })
-	}
-	t.schema = schemaOf(names)
-	return t, skip, true
+	return t
 }
 
-type topRow struct {
-	cells []string
-	end   int
-}
-
-func (t table) top(text string, newline byte, last bool) (rows []topRow) {
-	for end, broken := 0, 0; end < len(text) && len(rows)+broken < topRows; {
-		row, taken := t.next(text[end:], newline, last)
-		if taken == 0 {
-			break
-		}
-		end += taken
-		if cells, err := t.cells(row); err != nil {
-			broken++ // or a wrong delimiter would make up for it with a later row
-		} else if filled(cells) > 0 {
-			rows = append(rows, topRow{cells, end})
-		}
-	}
-	return rows
-}
-
-func usualWidth(rows []topRow) (width, count int) {
-	counts := map[int]int{}
-	for _, r := range rows {
-		n := len(r.cells)
-		if counts[n]++; counts[n] > count || counts[n] == count && n > width {
-			width, count = n, counts[n]
-		}
-	}
-	return max(width, 1), count
-}
-
-// fitOf tells how well a delimiter has cut rows; the first number counts most. That is how many rows in a run have it: a sign within
-// cells, such as a decimal comma, may be more frequent than the delimiter, but the header lacks it.
-func fitOf(rows []topRow) []int {
-	width, count := usualWidth(rows)
-	longest, run := 0, 0
-	for _, r := range rows {
-		if run++; len(r.cells) == 1 || width == 1 {
-			run = 0
-		}
-		longest = max(longest, run)
-	}
-	return []int{longest, (width - 1) * count * count}
-}
-
-// headerOf passes titles: rows of one cell above a table that has more, and rows that are too short to name its columns.
-func headerOf(rows []topRow) int {
-	width, _ := usualWidth(rows)
-	used := 0 // less than width where rows end in a delimiter
-	for _, r := range rows {
-		used = max(used, min(width, extent(r.cells)))
-	}
-	if width > 1 {
-		for i, r := range rows {
-			// The first column may lack a name, as an index does.
-			if n := filled(r.cells); extent(r.cells) == used && n >= used-1 || n > 1 && len(r.cells) >= width {
-				return i
-			}
-		}
-	}
-	return 0
-}
-
-// doubtOf is about a header with numbers below a shorter row, which may be the first row of data, and about one with gaps above a row
-// of nothing but words, which may only name groups of columns.
-func doubtOf(rows []topRow, at int) error {
-	names := rows[at].cells[:extent(rows[at].cells)]
-	if at > 0 && filled(rows[at-1].cells) > 1 && slices.ContainsFunc(names, isNumber) {
-		return fmt.Errorf("its row %d has numbers, so the shorter row %d may be the header: say which in csv.header.row, or name the "+
-			"columns in csv.columns, and reset the offsets", at+1, at)
-	}
-	if at+1 == len(rows) || filled(names[1:]) == len(names[1:]) || slices.ContainsFunc(rows[at+1].cells, func(cell string) bool {
-		return isNumber(cell) || strings.TrimSpace(cell) == ""
-	}) {
-		return nil
-	}
-	return fmt.Errorf("its row %d has gaps, so row %d may be the header: say which in csv.header.row, and reset the offsets", at+1, at+2)
-}
-
-func isNumber(cell string) bool {
-	_, ok := data.ParseDecimal(strings.TrimSpace(cell))
-	return ok
-}
-
-// extent is how many cells there are up to the last that is filled.
-func extent(cells []string) int {
-	n := len(cells)
-	for n > 0 && strings.TrimSpace(cells[n-1]) == "" {
-		n--
-	}
-	return n
-}
-
-func filled(cells []string) (n int) {
-	for _, cell := range cells {
-		if strings.TrimSpace(cell) != "" {
-			n++
-		}
-	}
-	return n
-}
-
-// schemaOf drops empty columns at the end, and gives a name to others that have none or that of another.
-func schemaOf(names []string) *data.Schema {
-	names = names[:max(1, extent(names))]
-	s, taken := &data.Schema{Type: data.TypeStruct, Name: "row"}, map[string]bool{"": true}
-	for i, name := range names {
-		if name = strings.Clone(strings.TrimSpace(name)); name == "" {
-			name = "column_" + strconv.Itoa(i+1)
-		}
-		for taken[name] {
-			name += "_" + strconv.Itoa(i+1)
-		}
-		taken[name] = true
-		s.Fields = append(s.Fields, data.Field{Name: name, Schema: data.Text("").Schema})
-	}
-	return s
-}
+func begins(text, sign string) bool { return sign != "" && strings.HasPrefix(text, sign) }
 
 // next cuts off a row, whose quoted cells may span lines. A quote counts at the beginning of a cell only.
-func (t table) next(text string, newline byte, last bool) (row string, taken int) {
-	for at := 0; ; {
-		if rest := strings.TrimLeft(text[at:], " "); strings.HasPrefix(rest, `"`) {
-			end := closingQuote(rest)
-			if end < 0 {
+func (t *table) next(text string, last bool) (row string, taken int) {
+	if begins(text, t.comment) {
+		return nextLine(text, t.newline, last)
+	}
+	for at := 0; ; at++ {
+		if rest := strings.TrimLeft(text[at:], " "); begins(rest, t.quote) {
+			end := t.closingQuote(rest)
+			switch {
+			case t.lenient && t.twoFullLines(text, last):
+				return nextLine(text, t.newline, last)
+			case end < 0:
 				return "", 0
-			}
-			if after := strings.TrimLeft(rest[end+1:], " \r"); after != "" && after[0] != t.delimiter && after[0] != '\n' && newline == '\n' {
-				return nextLine(text, newline, last) // that quote is another row's
+			case !t.endsCell(rest[end+1:]) && (t.newline == '\n' || t.lenient):
+				return nextLine(text, t.newline, last) // that quote is another row's
 			}
 			at = len(text) - len(rest) + end + 1
 		}
-		for at < len(text) && text[at] != t.delimiter && text[at] != newline {
-			at++
-		}
-		switch {
+		switch at += t.unquotedEnd(text[at:], t.newline); {
 		case at == len(text) && last:
 			return strings.TrimSuffix(text, "\r"), at
 		case at == len(text):
 			return "", 0
-		case text[at] == newline:
+		case text[at] == t.newline:
 			return strings.TrimSuffix(text[:at], "\r"), at + 1
 		}
-		at++
 	}
 }
 
-// closingQuote is the place of the quote that ends the cell that text begins with; -1 where there is none.
-func closingQuote(text string) int {
-	for at := 1; ; at += 2 {
-		i := strings.IndexByte(text[at:], '"')
-		if i < 0 {
-			return -1
+func (t *table) endsCell(after string) bool {
+	after = strings.TrimLeft(after, " ")
+	if t.newline == '\n' {
+		after = strings.TrimLeft(after, " \r")
+	}
+	return after == "" || after[0] == t.delimiter[0] || after[0] == t.newline
+}
+
+// twoFullLines reports whether the next two lines each have all cells, so that a quote in the first does not join them.
+func (t *table) twoFullLines(text string, last bool) bool {
+	for range 2 {
+		line, taken := nextLine(text, t.newline, last)
+		if t.width < 2 || taken == 0 || strings.Count(line, t.delimiter) != t.width-1 {
+			return false
 		}
-		if at += i; !strings.HasPrefix(text[at:], `""`) {
+		text = text[taken:]
+	}
+	return true
+}
+
+// unquotedEnd is the index of the first delimiter or stop that is not escaped, or else the length of text.
+func (t *table) unquotedEnd(text string, stop byte) int {
+	if delimiter := t.delimiter[0]; t.escape == "" {
+		at := 0
+		for at < len(text) && text[at] != delimiter && text[at] != stop {
+			at++
+		}
+		return at
+	}
+	for at := 0; at < len(text); at++ {
+		switch text[at] {
+		case t.delimiter[0], stop:
+			return at
+		case t.escape[0]:
+			if at++; t.newline == '\n' && strings.HasPrefix(text[at:], "\r\n") {
+				at++
+			}
+		}
+	}
+	return len(text)
+}
+
+// closingQuote is the index of the quote that ends the cell that text begins with; -1 where there is none.
+func (t *table) closingQuote(text string) int {
+	signs := t.quote + t.escape
+	for at := 1; at < len(text); at += 2 {
+		i := strings.IndexAny(text[at:], signs)
+		if i < 0 {
+			break
+		}
+		if at += i; text[at] == t.quote[0] && !begins(text[at+1:], t.quote) {
 			return at
 		}
 	}
+	return -1
+}
+
+// unescaped drops the escape before a character that has a meaning. Before any other it stays, as in a path of Windows.
+func (t *table) unescaped(cell string, quoted bool) string {
+	if t.escape == "" || !strings.Contains(cell, t.escape) {
+		if quoted && strings.Contains(cell, t.quote) {
+			return strings.ReplaceAll(cell, t.quote+t.quote, t.quote)
+		}
+		return cell
+	}
+	special := t.escape + t.quote + t.delimiter + t.comment[:min(1, len(t.comment))] + "\r\n"
+	text := make([]byte, 0, len(cell))
+	for at := 0; at < len(cell); at++ {
+		if at+1 < len(cell) && (cell[at] == t.escape[0] && strings.IndexByte(special, cell[at+1]) >= 0 || quoted && cell[at] == t.quote[0]) {
+			at++
+		}
+		text = append(text, cell[at])
+	}
+	return string(text)
 }
 
 // withoutQuoted empties the quoted cells of text. Their line breaks need not be those between the rows.
-func withoutQuoted(text string) string {
-	parts := strings.Split(text, `"`)
+func withoutQuoted(text, quote string) string {
+	if quote == "" {
+		return text
+	}
+	parts := strings.Split(text, quote)
 	for i := 1; i < len(parts); i += 2 {
 		parts[i] = ""
 	}
-	return strings.Join(parts, `"`)
+	return strings.Join(parts, quote)
 }
 
-var errQuote = errors.New(`a quote is not closed where its cell ends: write "" for a quote inside of a quoted cell`)
+var errQuote = errors.New("a quote is not closed where its cell ends: write it twice in a quoted cell, or set csv.escape or csv.quote")
 
-func (t table) cells(row string) (cells []string, err error) {
-	for more := true; more; {
-		var cell, behind string
-		if rest := strings.TrimLeft(row, " "); !strings.HasPrefix(rest, `"`) {
-			if cell, row, more = strings.Cut(row, string(t.delimiter)); t.spaced {
-				cell = strings.TrimLeft(cell, " ")
+func (t *table) cells(row string) (cells []string, err error) {
+	cells = make([]string, 0, t.width)
+	for rest := row; ; rest = rest[1:] {
+		trimmed, end := strings.TrimLeft(rest, " "), -1
+		if begins(trimmed, t.quote) {
+			if end = t.closingQuote(trimmed); end >= 0 {
+				if after, _, _ := strings.Cut(trimmed[end+1:], t.delimiter); strings.TrimSpace(after) != "" {
+					end = -1
+				}
 			}
-		} else if end := closingQuote(rest); end < 0 {
-			return nil, errQuote
-		} else {
-			cell = strings.ReplaceAll(rest[1:end], `""`, `"`)
-			if behind, row, more = strings.Cut(rest[end+1:], string(t.delimiter)); strings.TrimSpace(behind) != "" {
+			if end < 0 && !t.lenient {
 				return nil, errQuote
 			}
 		}
-		cells = append(cells, cell)
+		if end >= 0 {
+			cells, rest = append(cells, t.unescaped(trimmed[1:end], true)), trimmed[end+1:]
+		} else if t.spaced {
+			rest = trimmed
+		}
+		n := strings.IndexByte(rest, t.delimiter[0])
+		if n < 0 {
+			n = len(rest)
+		} else if t.escape != "" {
+			n = t.unquotedEnd(rest, t.delimiter[0])
+		}
+		if end < 0 {
+			cells = append(cells, t.unescaped(rest[:n], false))
+		}
+		if rest = rest[n:]; rest == "" {
+			break
+		}
+	}
+	if t.lenient && t.escape == "" && len(cells) < t.width && strings.Count(row, t.delimiter) == t.width-1 {
+		return strings.Split(row, t.delimiter), nil // the quotes belong to two cells
 	}
 	return cells, nil
 }
 
+// short reports whether a row lacks cells that the rows at the top all have.
+func (t *table) short(row string) bool {
+	cells, err := t.cells(row)
+	return t.even && err == nil && !begins(row, t.comment) && strings.TrimSpace(row) != "" && len(cells) < len(t.schema.Fields)
+}
+
 // value has null for an empty cell, and for those that a short row lacks.
-func (t table) value(row string) (data.Value, error) {
+func (t *table) value(row string) (data.Value, error) {
+	if begins(row, t.comment) {
+		return data.Value{}, errEmpty
+	}
 	cells, err := t.cells(row)
 	fields := t.schema.Fields
 	switch {
@@ -262,7 +222,9 @@ func (t table) value(row string) (data.Value, error) {
 		return data.Value{}, errEmpty // or the header again, where files were joined
 	case len(cells) > len(fields) && filled(cells[len(fields):]) > 0:
 		return data.Value{}, fmt.Errorf("it has %d cells and the header %d: quote cells with %q in them, or set csv.delimiter",
-			len(cells), len(fields), t.delimiter)
+			len(cells), len(fields), t.delimiter[0])
+	case len(cells) == 1 && len(fields) > 1 && t.comment == "" && row[0] == '#':
+		return data.Value{}, errors.New("it has one cell, which begins with #: if such rows are comments, set csv.comment=#")
 	}
 	o := make(data.Object, len(fields))
 	for i, f := range fields {

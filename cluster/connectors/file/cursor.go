@@ -3,52 +3,48 @@ package file
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-const probeBytes = 1024
-
 // cursor is how far the file of one name has been read. Its Mark is the generation, then the next byte.
 type cursor struct {
 	name       string
 	generation uint64 // grows when another file takes the name; 0: none was seen yet
 	at         int64
-	probes     probes
 	inode      uint64
 	announced  bool // the generation is not durable yet
+	identity
 
+	open       int64 // the bytes of the last row, if it had no line end
+	head       int64 // the bytes that the layout was told from; 0: any
+	headClosed bool  // and their last row needed no line end
+	refused    bool  // the file is a dead letter
+
+	written []int64 // where the records end that are in the topic although the stored position is before them
 	layout  *layout
+	passed  int64       // the bytes before the first row
 	seen    fs.FileInfo // at the last turn
 	idle    bool        // and there was nothing more to do
 	missing time.Time   // since when
+	shorter time.Time   // since when the file lacks bytes that were read
 	rotated string      // the name that the file of this generation was last found under
+
+	held      string    // why the file is not read on
+	doubted   string    // a warning about the rows that are read
+	retry     time.Time // until then a row that is too long is not read again,
+	retrySize int64     // unless the file has less than this
 }
 
-// probes are checksums of the first bytes of a file and of those before end.
-type probes struct {
-	end        int64
-	head, tail uint32
-}
-
-func probe(f *os.File, end int64) (p probes, err error) {
-	b := make([]byte, min(end, probeBytes))
-	if _, err = f.ReadAt(b, 0); err == nil {
-		p.head = crc32.ChecksumIEEE(b)
-		_, err = f.ReadAt(b, end-int64(len(b)))
-	}
-	p.end, p.tail = end, crc32.ChecksumIEEE(b)
-	return p, err
-}
-
+// noteFormat is all that release 0.2.0 writes and reads. It ignores the words after it, and so does resume with those it does not know.
 const noteFormat = "%d %08x %08x %d"
 
 // resume takes a position without a note, as people write it, to mean the file that has the name.
@@ -58,7 +54,23 @@ func resume(p connect.Position) (*cursor, error) {
 	if p.Note != "" {
 		_, err = fmt.Sscanf(p.Note, noteFormat, &c.probes.end, &c.probes.head, &c.probes.tail, &c.inode)
 	}
-	if err != nil || c.at < 0 || c.probes.end < 0 {
+	for word := range strings.FieldsSeq(p.Note) {
+		var bad error
+		switch key, value, _ := strings.Cut(word, "="); key {
+		case "sum":
+			_, bad = fmt.Sscanf(value, "%x", &c.sum)
+			c.summed = true
+		case "open":
+			c.open, bad = strconv.ParseInt(value, 10, 64)
+		case "head", "whole":
+			c.head, bad = strconv.ParseInt(value, 10, 64)
+			c.headClosed = key == "whole"
+		case "refused":
+			c.refused = true
+		}
+		err = errors.Join(err, bad)
+	}
+	if err != nil || c.at < 0 || c.probes.end < 0 || c.open < 0 {
 		return nil, fmt.Errorf("the position of %s is none of this connector: stop it and delete its offsets", p.Where)
 	}
 	return c, nil
@@ -67,6 +79,20 @@ func resume(p connect.Position) (*cursor, error) {
 func (c *cursor) position() connect.Position {
 	p := c.before(c.at)
 	p.Note = fmt.Sprintf(noteFormat, c.probes.end, c.probes.head, c.probes.tail, c.inode)
+	if c.summed {
+		p.Note += fmt.Sprintf(" sum=%08x", c.sum)
+	}
+	if c.open > 0 {
+		p.Note += fmt.Sprintf(" open=%d", c.open)
+	}
+	if c.head > 0 && c.headClosed {
+		p.Note += fmt.Sprintf(" whole=%d", c.head)
+	} else if c.head > 0 {
+		p.Note += fmt.Sprintf(" head=%d", c.head)
+	}
+	if c.refused {
+		p.Note += " refused"
+	}
 	return p
 }
 
@@ -80,7 +106,10 @@ func (s *source) turn(c *cursor, records []connect.Record) ([]connect.Record, er
 	} else if err != nil {
 		return nil, err
 	}
-	same := c.seen != nil && info.Size() == c.seen.Size() && info.ModTime().Equal(c.seen.ModTime()) && os.SameFile(info, c.seen)
+	same := unchanged(c.seen, info)
+	if !c.missing.IsZero() {
+		c.others = nil
+	}
 	if c.seen, c.missing = info, (time.Time{}); c.announced || same && c.idle {
 		return records, nil
 	}
@@ -88,20 +117,21 @@ func (s *source) turn(c *cursor, records []connect.Record) ([]connect.Record, er
 	if c.generation > 0 {
 		if !s.renamed(c, info) {
 			if more, found, err := s.readIfSame(c, c.name, false, records); found || err != nil {
-				c.idle = c.at >= info.Size()
+				c.shorter, c.rotated = time.Time{}, ""
 				return more, err
 			}
 		}
 		// A writer goes on with the old file until it has opened the new one.
-		before := c.at
-		if records, err = s.readRotated(c, info.Size() > 0, records); err != nil || c.at > before {
+		before := len(records)
+		records, err = s.readRotated(c, info.Size() > 0, records)
+		if err != nil || len(records) > before || c.rotated != "" && (c.check != nil || c.held != "") {
 			return records, err
 		}
 	}
-	if info.Size() == 0 {
+	if info.Size() == 0 || s.beingCopied(c, info) {
 		return records, nil
 	}
-	return s.announce(c, info.Size(), records)
+	return s.announce(c, records)
 }
 
 // absent finishes a file that has lost its name. Only what this life has seen go is forgotten: the folder may be the wrong one.
@@ -112,14 +142,16 @@ func (s *source) absent(c *cursor, records []connect.Record) ([]connect.Record, 
 	}
 	first := c.missing.IsZero()
 	if first {
-		c.missing, c.idle = s.task.Now(), false
+		c.missing, c.idle, c.others = s.task.Now(), false, nil
 	}
-	before := c.at
+	before := len(records)
 	var err error
 	if !c.announced && (first || c.rotated != "") {
 		records, err = s.readRotated(c, false, records)
 	}
-	if c.at == before && c.seen != nil && s.task.Now().Sub(c.missing) > forgetAfter {
+	busy := len(records) > before || c.rotated != "" && (c.check != nil || c.held != "")
+	if !busy && c.seen != nil && s.task.Now().Sub(c.missing) > forgetAfter {
+		s.logUnread(c)
 		delete(s.cursors, c.name)
 		gone := c.position()
 		gone.Gone = true
@@ -128,22 +160,51 @@ func (s *source) absent(c *cursor, records []connect.Record) ([]connect.Record, 
 	return records, err
 }
 
-// announce begins a generation. Its number is the time, so that it lies above those of a name that was forgotten.
-func (s *source) announce(c *cursor, size int64, records []connect.Record) ([]connect.Record, error) {
+func (s *source) logUnread(c *cursor) {
+	if c.held != "" {
+		s.task.Logger.Warn("a file is gone that was not read to its end", "file", c.name, "offset", c.at, "err", c.held)
+	}
+}
+
+// announce turns to the file that has the name now.
+func (s *source) announce(c *cursor, records []connect.Record) ([]connect.Record, error) {
 	f, err := s.root.Open(c.name)
 	if err != nil {
 		return records, unlessGone(err)
 	}
 	defer func() { _ = f.Close() }()
-	first, err := probe(f, min(size, probeBytes))
+	info, err := f.Stat()
 	if err != nil {
-		return records, unlessGone(err)
+		return records, err
 	}
-	if c.generation > 0 {
-		s.task.Logger.Info("another file has the name, and is read from its start", "file", c.name, "former_found", c.rotated != "")
+	if c.generation > 0 && !unchanged(c.seen, info) && !c.others[c.name] {
+		// A copy over the file may have begun or ended during this turn.
+		if now, err := probe(f, c.probes.end); err == nil && now == c.probes || err != nil && c.seen.Size() >= c.probes.end {
+			return records, nil
+		}
+	}
+	former := *c
+	if records, err = s.begin(c, f, info, records); err == nil && former.generation > 0 {
+		s.logUnread(&former)
+		s.task.Logger.Info("another file has the name, and is read from its start", "file", c.name, "former_found", former.rotated != "")
+	}
+	return records, unlessGone(err)
+}
+
+// begin begins a generation. Its number is the time, so that it lies above those of a name that was forgotten.
+func (s *source) begin(c *cursor, f *os.File, info fs.FileInfo, records []connect.Record) (_ []connect.Record, err error) {
+	id := identity{summed: true}
+	if id.probes, err = probe(f, min(info.Size(), probeBytes)); err != nil {
+		return records, err
+	}
+	if id.sum, err = s.sumOf(f, 0, 0, id.probes.end); err != nil {
+		return records, err
 	}
 	generation := max(c.generation+1, uint64(max(0, s.task.Now().Unix())))
-	*c = cursor{name: c.name, generation: generation, probes: first, inode: inodeOf(c.seen), announced: !s.task.Preview, seen: c.seen}
+	*c = cursor{
+		name: c.name, generation: generation, identity: id, inode: inodeOf(info), announced: !s.task.Preview, seen: c.seen, missing: c.missing,
+	}
+	s.trust(c, info)
 	return append(records, connect.Record{Position: c.position()}), nil
 }
 
@@ -187,7 +248,9 @@ func (s *source) renamed(c *cursor, named fs.FileInfo) bool {
 // readRotated reads on in the file under its new name.
 func (s *source) readRotated(c *cursor, closed bool, records []connect.Record) ([]connect.Record, error) {
 	if c.rotated != "" {
-		if more, found, err := s.readIfSame(c, c.rotated, closed, records); found || err != nil {
+		name := c.rotated
+		if more, found, err := s.readIfSame(c, name, closed, records); found || err != nil {
+			c.rotated = name
 			return more, err
 		}
 	}
@@ -204,8 +267,9 @@ func (s *source) readRotated(c *cursor, closed bool, records []connect.Record) (
 	return records, nil
 }
 
-// readIfSame reads on where name is the file of the cursor. closed says that nothing will be added to it.
-func (s *source) readIfSame(c *cursor, name string, closed bool, records []connect.Record) (_ []connect.Record, found bool, err error) {
+// readIfSame reads on where name is the file of the cursor. It counts as found while it is checked. final says that nothing will be
+// added to it.
+func (s *source) readIfSame(c *cursor, name string, final bool, records []connect.Record) (_ []connect.Record, found bool, err error) {
 	f, err := s.root.Open(name)
 	if err != nil {
 		return records, false, unlessGone(err)
@@ -215,12 +279,17 @@ func (s *source) readIfSame(c *cursor, name string, closed bool, records []conne
 	if err != nil {
 		return nil, false, err
 	}
-	if now, err := probe(f, c.probes.end); err != nil || now != c.probes || info.Size() < c.at {
-		return records, false, unlessGone(err)
+	before, summed := len(records), c.summed
+	if v, err := s.compare(c, name, f, info); v != agrees || err != nil {
+		return records, v == undecided, err
 	}
-	c.inode = inodeOf(info)
-	// The clock of a file may be ahead.
-	closed = closed || s.task.Preview || s.task.Now().Sub(info.ModTime()).Abs() >= s.task.Config.Duration("last.line.after.ms")
-	records, err = s.readOn(c, f, info.Size(), closed, records)
+	if c.inode = inodeOf(info); !summed {
+		records = append(records, connect.Record{Position: c.position()})
+	}
+	end := ending{closed: final || s.task.Preview || s.age(info) >= s.task.Config.Duration("last.line.after.ms")}
+	end.quiet, end.final = end.closed || s.quiet(info), end.closed && (s.task.Preview || name != c.name)
+	records, err = s.readOn(c, f, info, end, records)
+	waits := c.at < info.Size() && !end.closed || s.task.Now().Before(c.retry)
+	c.idle = name == c.name && err == nil && len(records) == before && !waits && c.certain(info)
 	return records, true, unlessGone(err)
 }

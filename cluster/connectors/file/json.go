@@ -1,6 +1,11 @@
 package file
 
-import "strings"
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"strings"
+)
 
 const spaces = " \t\r\n"
 
@@ -18,7 +23,30 @@ func jsonLayout(text, newline string) (spread bool, skip int) {
 	case strings.Trim(line, spaces) == "{":
 		return true, 0
 	}
-	return false, 0
+	return spansLines(trimmed, newline), 0
+}
+
+// spansLines reports whether an object goes on in a second line, before anything in text is broken.
+func spansLines(text, newline string) bool {
+	for d := json.NewDecoder(strings.NewReader(text)); ; {
+		rest := strings.TrimLeft(text[d.InputOffset():], spaces)
+		var value json.RawMessage
+		switch err := d.Decode(&value); {
+		case !strings.HasPrefix(rest, "{"):
+			return false
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			// A line that was cut off may be followed by a value of its own, so that tells nothing.
+			_, more, ended := strings.Cut(rest, newline)
+			if strings.Trim(more, spaces) == "" {
+				return ended && len(rest) == len(text)
+			}
+			return more[0] != '{' && more[0] != '['
+		case err != nil:
+			return false
+		case strings.Contains(string(value), newline):
+			return true
+		}
+	}
 }
 
 // nextJSON cuts off one value, or what stands between two. It only counts brackets: the parser judges.

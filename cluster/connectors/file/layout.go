@@ -25,6 +25,7 @@ type layout struct {
 	newline  string
 	start    int64 // of the first row
 	refusal  error // why nothing of it is read
+	doubt    *doubt
 
 	spread bool // JSON whose values do not have a line each
 	table  table
@@ -35,8 +36,15 @@ var packed = map[string]string{
 	"PAR1\x15": "Parquet", "Obj\x01": "Avro",
 }
 
-// layoutOf is nil while the head does not tell yet. last: it is all of the file. full: no more will be looked at.
-func layoutOf(c connect.Config, head []byte, last, full bool) *layout {
+// ending is what is known about the end of some bytes of a file. The zero value says that more may follow at once.
+type ending struct {
+	quiet  bool // the file has not changed for some seconds
+	closed bool // nor for last.line.after.ms, so a row needs no line end
+	final  bool // nothing will be added, or it will not be read
+}
+
+// layoutOf is nil while the head does not tell yet. full: no more will be looked at.
+func layoutOf(c connect.Config, head []byte, end ending, full bool) *layout {
 	l := &layout{format: c["format"], newline: "\n"}
 	for magic, what := range packed {
 		if bytes.HasPrefix(head, []byte(magic)) {
@@ -51,49 +59,63 @@ func layoutOf(c connect.Config, head []byte, last, full bool) *layout {
 	var mark int
 	l.encoding, mark = encodingOf(c["encoding"], head)
 	text := l.encoding.decode(head[mark:])
-	if l.format == "csv" && endsInReturns(withoutQuoted(text)) || endsInReturns(text) {
+	if l.format == "csv" && endsInReturns(withoutQuoted(text, dialectOf(c, 0).quote)) || endsInReturns(text) {
 		l.newline = "\r"
-	} else if !strings.Contains(text, "\n") && !last && !full {
+	} else if !strings.Contains(text, "\n") && !end.closed && !full {
 		return nil
 	}
-	skip, told := 0, true
+	skip := 0
 	switch l.format {
 	case "json":
 		l.spread, skip = jsonLayout(text, l.newline)
 	case "csv":
-		l.table, skip, told = tableOf(c, text, l.newline, last)
-		l.refusal = l.table.doubt
-	}
-	if !told && !full {
-		return nil
-	}
-	if !told {
-		l.refusal = fmt.Errorf("its first %d bytes have no header: name the columns in csv.columns", headBytes)
+		h, told := headingOf(c, text, l.newline[0], end.closed)
+		switch {
+		case !told && !full && !end.final, h.doubt != nil && !h.ample && !full && !end.quiet: // more rows may tell
+			return nil
+		case !told, full && h.table.width == 0:
+			l.refusal = fmt.Errorf("its first %d bytes have no header: %s", len(head), noHeaderRemedy)
+		case h.doubt != nil:
+			l.refusal = errors.New(h.doubt.why)
+		}
+		l.table, l.doubt, skip = h.table, h.doubt, h.skip
 	}
 	l.start = int64(mark) + l.encoding.width(text[:skip])
 	return l
 }
+
+const noHeaderRemedy = "name the columns in csv.columns, or check csv.header.row, csv.quote and the quotes of its first row"
 
 // endsInReturns reports whether lines end as on the old Macintosh. One return at the end may be half of a CRLF.
 func endsInReturns(text string) bool {
 	return !strings.Contains(text, "\n") && strings.Contains(strings.TrimSuffix(text, "\r"), "\r")
 }
 
-// next cuts the first row off text, and tells how much that takes; 0 where it is not whole. A row of several lines that cannot end,
-// since text is the last or the reader is stuck, costs its first line only.
-func (l *layout) next(text string, last, stuck bool) (row string, taken int) {
+// next cuts the first row off text, and tells how much that takes; 0 where it is not whole. last: a row needs no line end.
+func (l *layout) next(text string, last bool) (row string, taken int) {
 	switch {
 	case l.spread:
-		row, taken = nextJSON(text)
+		return nextJSON(text)
 	case l.format == "csv":
-		row, taken = l.table.next(text, l.newline[0], last)
-	default:
-		return nextLine(text, l.newline[0], last)
+		return l.table.next(text, last)
 	}
-	if taken == 0 && (last || stuck) {
-		return nextLine(text, l.newline[0], last)
+	return nextLine(text, l.newline[0], last)
+}
+
+// unfinished tells what shows that the last row of a file, as next has cut it, is not whole; nil where nothing does.
+func (l *layout) unfinished(row string, taken int) error {
+	switch {
+	case l.format == "csv" && taken == 0:
+		return errors.New("a quote is not closed: if the file is complete, close it, or set csv.quote or csv.escape")
+	case l.format == "csv" && l.table.short(row):
+		return errors.New("it has neither all cells nor a line end: if the file is complete, add the line end")
+	case l.format != "json":
+		return nil
 	}
-	return row, taken
+	if _, whole := nextJSON(strings.TrimLeft(row, spaces) + " "); taken == 0 || whole == 0 {
+		return errors.New("its JSON value does not end: if the file is complete, correct the value")
+	}
+	return nil
 }
 
 func nextLine(text string, newline byte, last bool) (row string, taken int) {

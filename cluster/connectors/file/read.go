@@ -3,65 +3,62 @@ package file
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
 const (
 	maxRowBytes = 16 << 20
-	shownBytes  = 1024 // of a row that is too long, in its dead letter
+	retryAfter  = 5 * time.Second // a row that is too long, in a file that only grows
 )
 
 // readOn adds the rows of the next bytes. At an error nothing has moved.
-func (s *source) readOn(c *cursor, f *os.File, size int64, closed bool, records []connect.Record) (_ []connect.Record, err error) {
-	if c.at >= size {
+func (s *source) readOn(c *cursor, f *os.File, info fs.FileInfo, end ending, records []connect.Record) (_ []connect.Record, err error) {
+	size := info.Size()
+	if s.task.Now().Before(c.retry) && size >= c.retrySize {
 		return records, nil
 	}
-	if c.layout == nil {
-		head, err := s.bytesAt(f, 0, min(size, headBytes))
-		if err != nil {
-			return records, err
-		}
-		if c.layout = layoutOf(s.task.Config, head, closed && size <= headBytes, size >= headBytes); c.layout == nil {
-			return records, nil
-		}
-	}
-	l, first := c.layout, len(records)
-	at := max(c.at, l.start)
-	if l.refusal != nil {
-		at, records = size, append(records, s.bad(c, size, c.name, l.refusal))
-	} else if at, err = s.behindLateEnd(l, f, at, size); err != nil {
-		return records, err
-	}
-	for want := int64(enough); len(records) == first && at < size; want *= 4 {
-		raw, err := s.bytesAt(f, at, min(want, size-at))
-		if err != nil {
-			return records[:first], err
-		}
-		from, atEnd := at, at+int64(len(raw)) == size
-		if records, at = s.rows(c, raw, at, closed && atEnd, len(raw) >= maxRowBytes, records); at > from || atEnd {
-			break
-		}
-		if len(raw) >= maxRowBytes {
-			if records, at, err = s.passLongRow(c, f, at, size, closed, records); err != nil {
-				return records[:first], err
-			}
-			break
-		}
-	}
-	if at == c.at {
+	if c.held, c.retry = "", (time.Time{}); c.at >= size && !c.refused {
 		return records, nil
 	}
 	moved := *c
-	if moved.probes, err = probe(f, at); err != nil {
+	if moved.layout == nil {
+		if err := s.findLayout(&moved, f, size, end); err != nil || moved.layout == nil {
+			c.held = moved.held
+			return records, err
+		}
+	}
+	switch l := moved.layout; {
+	case c.refused && l.refusal == nil: // the settings have changed, and no row of the file has been read
+		return s.begin(c, f, info, records)
+	case c.refused:
+		return records, nil
+	case l.doubt != nil && c.at > 0 && l.doubt.first:
+		moved.doubted = fmt.Sprintf("%s is read as it was begun, but %s", c.name, l.doubt.why)
+	case l.doubt != nil && c.at > 0:
+		c.hold(c.at, l.refusal)
+		return records, nil
+	case l.refusal != nil:
+		return s.refuse(c, f, size, l.refusal, records)
+	}
+	first := len(records)
+	if records, err = s.nextRows(&moved, f, size, end, records); err != nil {
 		return records[:first], err
 	}
-	moved.at = at
+	if moved.at == c.at {
+		// Until a row has been read, more of the file may tell another layout.
+		c.held, c.retry, c.retrySize, c.passed = moved.held, moved.retry, size, moved.layout.start
+		return records, nil
+	}
 	*c = moved
+	c.retrySize = size
 	p := c.position()
 	for i := first; i < len(records); i++ {
 		records[i].Position.Note = p.Note
@@ -72,22 +69,85 @@ func (s *source) readOn(c *cursor, f *os.File, size int64, closed bool, records 
 	return records, nil
 }
 
-// behindLateEnd passes the end of a line that was counted before it had one.
-func (s *source) behindLateEnd(l *layout, f *os.File, at, size int64) (int64, error) {
-	one := l.encoding.width(l.newline)
-	if l.format != "lines" || at-one < l.start || at >= size {
-		return at, nil
+// findLayout looks at the bytes that an earlier life has looked at, if they tell: the rest of a file is read as its first rows were.
+func (s *source) findLayout(c *cursor, f *os.File, size int64, end ending) error {
+	head, err := s.bytesAt(f, 0, min(size, headBytes))
+	if err != nil {
+		return err
 	}
-	raw, err := s.bytesAt(f, at-one, min(3*one, size-at+one))
-	if err != nil || l.encoding.decode(raw[:one]) == l.newline {
-		return at, err
-	}
-	for _, end := range []string{"\r\n", l.newline} {
-		if strings.HasPrefix(l.encoding.decode(raw[one:]), end) {
-			return at + l.encoding.width(end), nil
+	if c.head > 0 && c.head <= int64(len(head)) {
+		then := ending{quiet: true, closed: c.headClosed}
+		if c.layout = layoutOf(s.task.Config, head[:c.head], then, c.head == headBytes); c.layout != nil {
+			return nil
 		}
 	}
-	return at, nil
+	if size > headBytes {
+		end = ending{}
+	}
+	c.layout = layoutOf(s.task.Config, head, end, size >= headBytes)
+	if c.layout == nil && end.closed {
+		c.hold(c.at, errors.New("it has no header yet: if the file is complete, "+noHeaderRemedy))
+	} else if c.layout != nil && c.layout.format != "lines" {
+		c.head, c.headClosed = int64(len(head)), end.closed
+	}
+	return nil
+}
+
+// refuse makes the one dead letter of a file that is not read.
+func (s *source) refuse(c *cursor, f *os.File, size int64, why error, records []connect.Record) ([]connect.Record, error) {
+	all, err := probe(f, size)
+	if err != nil {
+		return records, err
+	}
+	c.at, c.probes, c.summed, c.check, c.refused, c.head = size, all, false, nil, true, 0
+	letter := s.bad(c, size, c.name, fmt.Errorf("%w. Nothing of the file was read: it is read from its start when the settings fit it, "+
+		"or when a corrected file takes its name", why))
+	letter.Position = c.position()
+	return append(records, letter), nil
+}
+
+// nextRows reads as many bytes as the next row needs, and moves the cursor past the rows in them.
+func (s *source) nextRows(c *cursor, f *os.File, size int64, end ending, records []connect.Record) ([]connect.Record, error) {
+	at := max(c.at, c.layout.start)
+	open, err := s.endsInRow(c, f)
+	from, cut := at, s.rows
+	if open {
+		from, cut = max(at-c.open, c.layout.start), s.restOfRow
+	}
+	for want := int64(enough) + at - from; err == nil && at < size; want = min(4*want, maxRowBytes) {
+		var raw []byte
+		if raw, err = s.bytesAt(f, from, min(want, size-from)); err != nil {
+			break
+		}
+		var to int64
+		atEnd, known := from+int64(len(raw)) == size, ending{}
+		if atEnd {
+			known = end
+		}
+		switch records, to = cut(c, raw, from, known, records); {
+		case to > at:
+			return records, s.advance(c, f, from, raw[:to-from])
+		case c.held != "":
+			return records, nil
+		case len(raw) >= maxRowBytes:
+			s.holdLong(c, from)
+			return records, nil
+		case atEnd:
+			return records, nil
+		}
+	}
+	return records, err
+}
+
+// endsInRow reports whether the last row was read without a line end. The file tells, so it holds for every stored offset.
+func (s *source) endsInRow(c *cursor, f *os.File) (bool, error) {
+	l := c.layout
+	one := l.encoding.width(l.newline)
+	if l.spread || c.at-one < l.start {
+		return false, nil
+	}
+	raw, err := s.bytesAt(f, c.at-one, one)
+	return err == nil && (l.encoding.decode(raw) != l.newline || c.open > 0 && c.at == c.probes.end), err
 }
 
 func (s *source) bytesAt(f *os.File, at, n int64) ([]byte, error) {
@@ -101,20 +161,48 @@ func (s *source) bytesAt(f *os.File, at, n int64) ([]byte, error) {
 	return b[:n], err
 }
 
-// rows adds the whole rows of raw, which lies at a byte of the file, and tells the byte behind them. last: the file ends with raw.
-// stuck: no more will be read for the first row.
-func (s *source) rows(c *cursor, raw []byte, at int64, last, stuck bool, records []connect.Record) ([]connect.Record, int64) {
+// rows adds the whole rows of raw, which lies at a byte of the file, and tells the byte behind them.
+func (s *source) rows(c *cursor, raw []byte, at int64, end ending, records []connect.Record) ([]connect.Record, int64) {
 	const most = 4096 // of one Read, since a record is larger than a short line
 	l, topic := c.layout, s.task.Config["topic"]
 	text := l.encoding.decode(raw)
 	records = slices.Grow(records, min(most, strings.Count(text, l.newline)+1))
 	for n := 0; text != "" && n < most; n++ {
-		row, taken := l.next(text, last, stuck && n == 0)
-		if taken == 0 {
+		var (
+			v   data.Value
+			err error
+		)
+		row, taken := l.next(text, false)
+		open := taken == 0
+		if open && !end.closed {
+			break
+		} else if open {
+			row, taken = l.next(text, true)
+			if err = l.unfinished(row, taken); err != nil && !end.final {
+				c.hold(at, fmt.Errorf("the row there is not finished, since %w", err))
+				break
+			} else if taken == 0 && l.spread {
+				row, taken = text, len(text)
+			} else if taken == 0 { // a quote that is never closed costs one line
+				row, taken = nextLine(text, l.newline[0], true)
+			}
+		}
+		width := l.encoding.width(text[:taken])
+		if to := c.writtenWithin(at, at+width); to > 0 {
+			c.open = to - at
+			return records, to
+		}
+		if err == nil {
+			v, err = l.value(row)
+		}
+		if len(row) > config.MaxMaxMessageBytes && !s.mayFit(v, err) {
+			s.holdLong(c, at)
 			break
 		}
-		at, text = at+l.encoding.width(text[:taken]), text[taken:]
-		switch v, err := l.value(row); {
+		if at, text, c.open = at+width, text[taken:], 0; open && text == "" {
+			c.open = width
+		}
+		switch {
 		case errors.Is(err, errEmpty):
 		case err != nil:
 			records = append(records, s.bad(c, at, row, fmt.Errorf("the row before byte %d: %w", at, err)))
@@ -125,6 +213,78 @@ func (s *source) rows(c *cursor, raw []byte, at int64, last, stuck bool, records
 	return records, at
 }
 
+// writtenWithin is the byte between from and to at which a record of a former life ends; 0 where none does. That life has read the
+// row without its line end, and has crashed before the position was stored.
+func (c *cursor) writtenWithin(from, to int64) int64 {
+	for len(c.written) > 0 && c.written[0] < to {
+		at := c.written[0]
+		if c.written = c.written[1:]; at > max(from, c.at) && !c.layout.spread {
+			return at
+		}
+	}
+	return 0
+}
+
+// mayFit is about a row that is larger than any topic takes. Its record may be smaller: JSON loses its spaces, and transforms drop fields.
+func (s *source) mayFit(v data.Value, err error) bool {
+	if err != nil {
+		return errors.Is(err, errEmpty)
+	}
+	return s.task.Config["transforms"] != "" || len(data.AppendText(nil, v)) <= config.MaxMaxMessageBytes
+}
+
+// restOfRow is rows for bytes that begin with a row that was read up to the cursor. If more than its line end has come since, all of
+// the row is a dead letter.
+func (s *source) restOfRow(c *cursor, raw []byte, from int64, end ending, records []connect.Record) ([]connect.Record, int64) {
+	l := c.layout
+	text, read := l.encoding.decode(raw), l.encoding.decode(raw[:c.at-from])
+	if _, err := l.value(strings.TrimSuffix(read, "\r")); read != "" && errors.Is(err, errEmpty) {
+		return s.rows(c, raw, from, end, records) // it has made no record
+	}
+	row, taken := l.next(text, end.closed)
+	if taken == 0 && !end.final {
+		if end.closed {
+			c.hold(c.at, fmt.Errorf("the row there is not finished, since %w", l.unfinished(row, 0)))
+		}
+		return records, from
+	}
+	if taken <= len(read) {
+		rest, more := nextLine(text[min(len(read), len(text)):], l.newline[0], end.closed)
+		if more == 0 {
+			return records, from
+		}
+		row, taken = read+rest, len(read)+more
+	}
+	if len(row) > config.MaxMaxMessageBytes {
+		s.holdLong(c, from)
+		return records, from
+	}
+	at, harmless := from+l.encoding.width(text[:taken]), "\r\n"
+	if c.open = 0; text[taken-1] != l.newline[0] {
+		c.open = at - from
+	}
+	if l.format == "json" {
+		harmless = spaces
+	}
+	if strings.Trim(text[len(read):taken], harmless) == "" {
+		return records, at
+	}
+	why := fmt.Errorf("the row before byte %d has grown after it was read up to byte %d, so the record of it is incomplete: "+
+		"raise last.line.after.ms, or write the file under another name and then rename it", at, c.at)
+	return append(records, s.bad(c, at, row, why)), at
+}
+
+// hold stops a file before a byte, with a warning.
+func (c *cursor) hold(at int64, why error) {
+	c.held = fmt.Sprintf("is not read from byte %d on: %v", at, why)
+}
+
+func (s *source) holdLong(c *cursor, at int64) {
+	c.hold(at, fmt.Errorf("the row there has more than %d MiB, which no topic takes: shorten or remove it, and reading goes on from there; "+
+		"if it is many rows, check its quotes and the setting format", config.MaxMaxMessageBytes>>20))
+	c.retry = s.task.Now().Add(retryAfter)
+}
+
 func (c *cursor) before(at int64) connect.Position {
 	return connect.Position{Where: c.name, At: connect.Mark{c.generation, uint64(at)}}
 }
@@ -133,31 +293,4 @@ func (s *source) bad(c *cursor, at int64, row string, why error) connect.Record 
 	return connect.Record{
 		Topic: s.task.Config["topic"], Value: data.Bytes([]byte(row)), Position: c.before(at), Bad: fmt.Errorf("%s: %w", c.name, why),
 	}
-}
-
-// passLongRow makes one dead letter of a line that is longer than any record, once its end is there.
-func (s *source) passLongRow(
-	c *cursor, f *os.File, from, size int64, closed bool, records []connect.Record,
-) ([]connect.Record, int64, error) {
-	l, shown, at, ended := c.layout, "", from, false
-	for at < size && !ended {
-		raw, err := s.bytesAt(f, at, min(enough, size-at))
-		if err != nil {
-			return records, from, err
-		}
-		text := l.encoding.decode(raw)
-		if at == from {
-			shown = text[:min(len(text), shownBytes)]
-		}
-		if i := strings.Index(text, l.newline); i >= 0 {
-			at, ended = at+l.encoding.width(text[:i+1]), true
-		} else {
-			at += int64(len(raw))
-		}
-	}
-	if !ended && !closed {
-		return records, from, nil
-	}
-	why := fmt.Errorf("the row at byte %d has %d bytes, and %d are the most: look at the setting format", from, at-from, maxRowBytes)
-	return append(records, s.bad(c, at, shown, why)), at, nil
 }

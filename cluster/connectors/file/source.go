@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,9 @@ const (
 	lookEvery   = 100 * time.Millisecond
 	forgetAfter = time.Minute // a file that is gone; in the meantime it may come back as it was
 	enough      = 256 << 10   // bytes for one Read
+
+	// csvLastLineMs outlasts a stalled upload: a row that is cut within its last cell looks whole.
+	csvLastLineMs = "30000"
 )
 
 // Source reads the lines, JSON values or rows of files, and follows them as they grow and are rotated.
@@ -33,13 +37,19 @@ func Source() connect.Plugin {
 			{Name: "topic", Required: true, Doc: "the topic to write"},
 			{Name: "format", Default: "lines", Choices: []string{"lines", "json", "csv"}, Doc: "what one record is"},
 			{Name: "encoding", Default: "auto", Choices: encodingNames(), Doc: "auto reads UTF-8 and UTF-16"},
-			{Name: "csv.delimiter", Doc: "one character, or tab; found out where it is not set"},
+			{Name: "csv.delimiter", Doc: "one character, tab, or none for one column; found out where it is not set"},
+			{Name: "csv.quote", Doc: `one character, or none; where it is not set ", which a tab-separated file may do without`},
+			{Name: "csv.escape", Doc: `one character, such as \, that makes text of a quote, a delimiter or a line end after it`},
+			{Name: "csv.comment", Doc: "what the lines that are left out begin with, such as #"},
 			{Name: "csv.header.row", Type: connect.Int, Min: 1, Max: topRows, Doc: "which row is the header; empty rows do not count"},
-			{Name: "csv.columns", Type: connect.List, Doc: "the names of the columns of a file that has no header"},
-			{Name: "last.line.after.ms", Type: connect.Duration, Default: "5000", Doc: "a line without an end counts in a file this old"},
+			{Name: "csv.columns", Type: connect.List, Doc: "the names of the columns; the file has no header, unless csv.header.row is set"},
+			{
+				Name: "last.line.after.ms", Type: connect.Duration, Default: "5000",
+				Doc: "a line without an end counts in a file this old; with format=csv the default is " + csvLastLineMs,
+			},
 			{Name: "batch.size", Type: connect.Int, Doc: "taken for Kafka Connect's sake, and not used"},
 		},
-		Validate: validateSource, Check: checkSource,
+		Adapt: adaptSource, Validate: validateSource, Check: checkSource,
 		Tasks: func(c connect.Config, limit int) int {
 			if strings.ContainsAny(c["file"], "*?[") {
 				return limit
@@ -51,12 +61,27 @@ func Source() connect.Plugin {
 	}
 }
 
+func adaptSource(c connect.Config) {
+	if strings.EqualFold(strings.TrimSpace(c["format"]), "csv") && strings.TrimSpace(c["last.line.after.ms"]) == "" {
+		c["last.line.after.ms"] = csvLastLineMs
+	}
+}
+
 func validateSource(c connect.Config) []connect.Problem {
 	if _, err := path.Match(c["file"], ""); err != nil {
 		return connect.Problemf("file", "is no pattern: put a backslash before a [ that is part of the name")
 	}
-	if d := c["csv.delimiter"]; d != "" && d != "tab" && (len(d) != 1 || strings.Contains("\"\r\n", d)) {
-		return connect.Problemf("csv.delimiter", "takes one character such as ; or the word tab")
+	t, d := dialectOf(c, '\n'), c["csv.delimiter"]
+	sign := func(s string) bool { return s == "" || len(s) == 1 && s > " " && s < "\x7f" && s != d }
+	switch {
+	case d != "" && d != "tab" && d != "none" && (len(d) != 1 || strings.Contains("\r\n", d) || d == t.quote):
+		return connect.Problemf("csv.delimiter", "takes one character such as ; that is not the quote, or the word tab or none")
+	case !sign(t.quote):
+		return connect.Problemf("csv.quote", "takes one ASCII character such as ' or the word none")
+	case !sign(t.escape):
+		return connect.Problemf("csv.escape", `takes one ASCII character such as \ that is not the delimiter, or the word none`)
+	case strings.ContainsAny(t.comment, "\r\n") || begins(t.comment, t.quote) || begins(t.comment, d):
+		return connect.Problemf("csv.comment", "takes what comments begin with, such as # or //, which is no quote, delimiter or line end")
 	}
 	return nil
 }
@@ -101,7 +126,9 @@ type source struct {
 	cursors map[string]*cursor
 	round   []*cursor // whose turn is still to come
 	busy    bool      // something was read in this round
+	checked int64     // the bytes that this turn has read only to tell which file it is
 	buffer  []byte
+	scratch []byte           // for checksums
 	list    []connect.Record // of the last Read, for its room
 }
 
@@ -114,6 +141,11 @@ func (s *source) Open(_ context.Context, from connect.Resume) (err error) {
 			if s.cursors[name], err = resume(p); err != nil {
 				return connect.Fatal(err)
 			}
+		}
+	}
+	for _, p := range from.Written {
+		if c := s.cursors[p.Where]; c != nil && p.At[0] == c.generation {
+			c.written = append(c.written, int64(p.At[1]))
 		}
 	}
 	return nil
@@ -137,7 +169,8 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 		if records, err = s.turn(c, records); err != nil {
 			return nil, fmt.Errorf("reading %s: %w", c.name, err)
 		}
-		read += max(0, c.at-before)
+		read += max(0, c.at-before) + s.checked
+		s.busy, s.checked = s.busy || s.checked > 0, 0
 	}
 	s.list = records
 	if s.busy = s.busy || len(records) > 0; !s.busy {
@@ -184,10 +217,26 @@ func (s *source) Figures() map[string]int64 {
 	var files, lag int64
 	for _, c := range s.cursors {
 		if c.seen != nil && c.missing.IsZero() {
-			files, lag = files+1, lag+max(0, c.seen.Size()-c.at)
+			if files++; !c.refused {
+				lag += max(0, c.seen.Size()-max(c.at, c.passed))
+			}
 		}
 	}
 	return map[string]int64{"found_files": files, "lag_bytes": lag}
+}
+
+// Warnings names the files that are not read on, and those whose header is in doubt.
+func (s *source) Warnings() (all []string) {
+	for _, c := range s.cursors {
+		if c.held != "" {
+			all = append(all, cmp.Or(c.rotated, c.name)+" "+c.held)
+		}
+		if c.doubted != "" {
+			all = append(all, c.doubted)
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 func (s *source) Close() error {

@@ -56,17 +56,30 @@ func (f *folder) add(name, text string) {
 // drain is one life that reads until nothing comes, and moves positions. It shows a bad record as "bad: why".
 func (f *folder) drain(positions map[string]connect.Position) (shown []string, all []connect.Record) {
 	f.t.Helper()
+	s := f.open(positions)
+	defer func() { f.must(s.Close()) }()
+	return f.readAll(s, positions)
+}
+
+func (f *folder) open(positions map[string]connect.Position) *source {
 	s := Source().Source(f.task).(*source)
 	f.must(s.Open(f.t.Context(), connect.Resume{Positions: maps.Clone(positions)}))
-	defer func() { f.must(s.Close()) }()
+	return s
+}
+
+// readAll is drain in a life that goes on. After the records it shows each warning as "warning: why".
+func (f *folder) readAll(s *source, positions map[string]connect.Position) (shown []string, all []connect.Record) {
+	f.t.Helper()
 	for moved := true; moved; {
 		moved = false
 		f.must(s.beginRound())
 		for _, c := range s.round {
 			records, err := s.turn(c, nil)
 			f.must(err)
+			moved = moved || c.check != nil
 			for _, r := range records {
-				if last := positions[r.Position.Where]; r.Position.At.Compare(last.At) <= 0 {
+				last := positions[r.Position.Where]
+				if order := r.Position.At.Compare(last.At); order < 0 || order == 0 && (r.Topic != "" || r.Position == last) {
 					f.t.Fatalf("%v follows %v", r.Position, last)
 				}
 				positions[r.Position.Where], moved = r.Position, true
@@ -80,7 +93,34 @@ func (f *folder) drain(positions map[string]connect.Position) (shown []string, a
 		}
 		s.round = nil
 	}
+	for _, w := range s.Warnings() {
+		shown = append(shown, "warning: "+w)
+	}
 	return shown, all
+}
+
+// expect compares what drain shows. Of a dead letter or a warning, a part of the text is enough.
+func (f *folder) expect(got []string, want ...string) {
+	f.t.Helper()
+	if !slices.EqualFunc(got, want, func(got, want string) bool {
+		kind, why, _ := strings.Cut(want, ": ")
+		return got == want || (kind == "bad" || kind == "warning") && strings.HasPrefix(got, kind+": ") && strings.Contains(got, why)
+	}) {
+		f.t.Fatalf("got %d: %.300q, want %d: %.300q", len(got), got[:min(len(got), 9)], len(want), want[:min(len(want), 9)])
+	}
+}
+
+// readsAs reads a file whole, and again from each position.
+func (f *folder) readsAs(text string, want ...string) {
+	f.t.Helper()
+	f.add("in", text)
+	got, all := f.drain(map[string]connect.Position{})
+	f.expect(got, want...)
+	for i, r := range all {
+		if rest, _ := f.drain(map[string]connect.Position{"in": r.Position}); !slices.Equal(rest, got[i+1:]) {
+			f.t.Errorf("behind record %d: %q", i, rest)
+		}
+	}
 }
 
 func utf16Of(text string, order unicode.Endianness, mark unicode.BOMPolicy) string {
@@ -104,7 +144,7 @@ func TestFormats(t *testing.T) {
 		"not UTF-8":        {"lines", "", "caf\xe9\nb\n", []string{"bad: such as windows-1252", "b"}},
 		"UTF-32":           {"lines", "", "\xff\xfe\x00\x00a\x00\x00\x00", []string{"bad: UTF-32"}},
 		"gzip":             {"lines", "", "\x1f\x8babc\ndef\n", []string{"bad: gzip"}},
-		"too long":         {"lines", "", "a\n" + strings.Repeat("x", maxRowBytes+9) + "\nb\n", []string{"a", "bad: the most", "b"}},
+		"too long":         {"lines", "", "a\n" + strings.Repeat("x", maxRowBytes+9) + "\nb\n", []string{"a", "warning: from byte 2 on"}},
 		"csv":              {"csv", "", table, rows},
 		"mark":             {"csv", "", "\ufeff" + table, rows},
 		"UTF-16":           {"csv", "", utf16Of(table, unicode.LittleEndian, unicode.UseBOM), rows},
@@ -141,19 +181,7 @@ func TestFormats(t *testing.T) {
 			f := newFolder(t, Source(), connect.Config{
 				"file": "in", "topic": "t", "format": c.format, "encoding": c.encoding, "last.line.after.ms": "0",
 			})
-			f.add("in", c.text)
-			got, all := f.drain(map[string]connect.Position{})
-			if !slices.EqualFunc(got, c.want, func(got, want string) bool {
-				why, bad := strings.CutPrefix(want, "bad: ")
-				return got == want || bad && strings.HasPrefix(got, "bad: ") && strings.Contains(got, why)
-			}) {
-				t.Fatalf("got %q, want %q", got, c.want)
-			}
-			for i, r := range all {
-				if rest, _ := f.drain(map[string]connect.Position{"in": r.Position}); !slices.Equal(rest, got[i+1:]) {
-					t.Errorf("behind record %d: %q", i, rest)
-				}
-			}
+			f.readsAs(c.text, c.want...)
 		})
 	}
 }
@@ -321,20 +349,47 @@ func TestStaysInItsFolder(t *testing.T) {
 }
 
 // Goal: any bytes are cut into rows without a panic, and measured within the file.
-// Method: seeded texts of the characters that matter, in every format.
+// Method: seeded texts of the characters that matter, in every format and dialect.
 func TestAnyBytes(t *testing.T) {
-	random, parts := rand.New(rand.NewPCG(1, 2)), strings.Split("\"|,|;|\n|\r|[|]|{|}|\\| |a|é|\x00|\xff\xfe|\xd8|sep=", "|")
-	for range 20_000 {
+	random, parts := rand.New(rand.NewPCG(1, 2)), strings.Split("\"|,|;|\t|\n|\r|[|]|{|}|\\| |#|1|a|é|\x00|\xff\xfe|\xd8|sep=", "|")
+	for range 30_000 {
 		var raw []byte
 		for range 1 + random.IntN(24) {
 			raw = append(raw, parts[random.IntN(len(parts))]...)
 		}
-		c := connect.Config{"format": []string{"lines", "json", "csv"}[random.IntN(3)], "encoding": "auto", "topic": "t"}
-		if l := layoutOf(c, raw, true, false); l != nil && l.refusal == nil {
-			s := source{task: connect.Task{Config: c}}
-			if _, at := s.rows(&cursor{layout: l}, raw[l.start:], l.start, true, false, nil); at > int64(len(raw)) || at < int64(len(raw))-1 {
-				t.Fatalf("%q as %s ends at %d", raw, c["format"], at)
-			}
+		cutAll(t, raw, uint8(random.Uint32()))
+	}
+}
+
+// Goal: as TestAnyBytes. Method: fuzz.
+func FuzzRows(f *testing.F) {
+	for i, seed := range []string{"a,b\n1,\"x\"\"\n\"\n", "a\tb\n\"x\" y\t\\\t\n", "{ \"a\":\n1 }[2]", "#\ra;b\r1"} {
+		f.Add([]byte(seed), uint8(i))
+	}
+	f.Fuzz(cutAll)
+}
+
+// cutAll reads raw as a file that has ended, with settings chosen by the bits of choice.
+func cutAll(t *testing.T, raw []byte, choice uint8) {
+	c := connect.Config{"format": []string{"csv", "csv", "json", "lines"}[choice%4], "encoding": "auto", "topic": "t"}
+	for i, setting := range []string{"csv.escape=\\", "csv.comment=#", "csv.quote=none", "csv.delimiter=tab", "csv.header.row=1"} {
+		if key, value, _ := strings.Cut(setting, "="); choice>>(2+i)&1 == 1 {
+			c[key] = value
+		}
+	}
+	end := ending{quiet: true, closed: true, final: true}
+	l := layoutOf(c, raw, end, false)
+	if l.refusal != nil || len(raw) > 4096 {
+		return
+	}
+	s, size := source{task: connect.Task{Config: c}}, int64(len(raw))
+	if _, at := s.rows(&cursor{layout: l}, raw[l.start:], l.start, end, nil); at > size || at < size-1 {
+		t.Fatalf("%q with %v ends at %d", raw, c, at)
+	}
+	one := l.encoding.width("\n")
+	for read := l.start; read+one <= size; read += one {
+		if _, at := s.restOfRow(&cursor{layout: l, at: read}, raw[l.start:], l.start, end, nil); at > size {
+			t.Fatalf("%q with %v, read up to %d, ends at %d", raw, c, read, at)
 		}
 	}
 }

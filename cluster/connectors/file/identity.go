@@ -1,0 +1,213 @@
+package file
+
+import (
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"time"
+)
+
+const (
+	probeBytes = 1024
+	// smallBytes are checked at every change of a file. More are checked once in a second for each smallBytes, or a log that grows
+	// would be read again for each line.
+	smallBytes = 1 << 20
+	checkBytes = 8 << 20 // of one turn, while the file waits for the result
+
+	tickTime  = 2 * time.Second  // of the coarsest file systems: two changes within it may have one time
+	quietTime = 5 * time.Second  // without a change, after which a file is taken to be all there
+	copyTime  = 10 * time.Minute // that a file may take to be written again
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// identity tells the file of a cursor from others by the bytes up to probes.end. Times and inodes only say when to look.
+type identity struct {
+	probes probes
+	sum    uint32 // of all those bytes
+	summed bool   // false: sum is still to be taken from the file that fits the probes
+
+	known  fs.FileInfo // the file when it was last taken to have those bytes
+	stale  bool        // without a check
+	fresh  bool        // so soon after a change that another one may not show
+	due    time.Time   // when a large file may be checked again
+	check  *check
+	others map[string]bool // names whose files have failed the check
+}
+
+// check is a comparison of a file with a sum, which may take many turns.
+type check struct {
+	name       string
+	file       fs.FileInfo // when it began
+	at, end    int64
+	sum, want  uint32
+	background bool // rows are read in the meantime
+}
+
+type verdict uint8
+
+const (
+	differs verdict = iota
+	undecided
+	agrees
+)
+
+// probes are checksums of the first bytes of a file and of those before end.
+type probes struct {
+	end        int64
+	head, tail uint32
+}
+
+func probe(f *os.File, end int64) (p probes, err error) {
+	b := make([]byte, min(end, probeBytes))
+	if _, err = f.ReadAt(b, 0); err == nil {
+		p.head = crc32.ChecksumIEEE(b)
+		_, err = f.ReadAt(b, end-int64(len(b)))
+	}
+	p.end, p.tail = end, crc32.ChecksumIEEE(b)
+	return p, err
+}
+
+func unchanged(a, b fs.FileInfo) bool {
+	return a != nil && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime()) && os.SameFile(a, b)
+}
+
+// age is the time since a file has changed. The clock of a file may be ahead.
+func (s *source) age(info fs.FileInfo) time.Duration { return s.task.Now().Sub(info.ModTime()).Abs() }
+
+func (s *source) quiet(info fs.FileInfo) bool {
+	return s.age(info) >= min(quietTime, s.task.Config.Duration("last.line.after.ms"))
+}
+
+// trust notes that a file has the bytes of a cursor.
+func (s *source) trust(c *cursor, info fs.FileInfo) {
+	c.known, c.stale, c.fresh = info, false, info.Size() <= smallBytes && s.age(info) < tickTime
+}
+
+// certain reports whether a file needs no check until it changes.
+func (id *identity) certain(info fs.FileInfo) bool {
+	return id.summed && id.check == nil && !id.stale && !id.fresh && unchanged(id.known, info)
+}
+
+// compare tells whether a file begins with the bytes that the cursor has read.
+func (s *source) compare(c *cursor, name string, f *os.File, info fs.FileInfo) (verdict, error) {
+	if c.others[name] {
+		return differs, nil
+	}
+	now, err := probe(f, c.probes.end)
+	if err != nil || now != c.probes || info.Size() < c.at {
+		if c.check != nil && c.check.name == name {
+			c.check = nil
+		}
+		return differs, unlessGone(err)
+	}
+	if c.probes.end < c.at { // a position that somebody has written
+		if now, err = probe(f, c.at); err != nil {
+			return undecided, unlessGone(err)
+		}
+		c.probes, c.summed = now, false
+	}
+	same := c.known != nil && os.SameFile(c.known, info)
+	if c.check == nil || c.check.name != name || c.check.background && !same {
+		large := same && c.summed && c.probes.end > smallBytes
+		if c.check = nil; c.certain(info) {
+			return agrees, nil
+		} else if large && s.task.Now().Before(c.due) {
+			c.known, c.stale = info, true
+			return agrees, nil
+		}
+		c.check = &check{name: name, file: info, end: c.probes.end, want: c.sum, background: large && c.stale}
+	}
+	return s.checkOn(c, f, info, same)
+}
+
+// checkOn takes one step of the cursor's check. same: the file has the inode that was trusted before.
+func (s *source) checkOn(c *cursor, f *os.File, info fs.FileInfo, same bool) (_ verdict, err error) {
+	k := c.check
+	to := min(k.end, k.at+checkBytes)
+	if k.background {
+		to = min(k.end, k.at+smallBytes)
+	} else if !same || k.end > smallBytes {
+		s.checked += to - k.at
+	}
+	if k.sum, err = s.sumOf(f, k.sum, k.at, to); err != nil {
+		c.check = nil
+		return undecided, unlessGone(err)
+	}
+	if k.at = to; k.at < k.end && k.background {
+		return agrees, nil
+	} else if k.at < k.end {
+		return undecided, nil
+	}
+	if c.check = nil; !c.summed {
+		c.sum, c.summed = k.sum, true
+	} else if k.sum != k.want {
+		if c.others == nil {
+			c.others = map[string]bool{}
+		}
+		c.others[k.name] = true
+		return differs, nil
+	}
+	if s.trust(c, k.file); same || !unchanged(k.file, info) {
+		c.due = s.task.Now().Add(time.Duration(k.end/smallBytes) * time.Second)
+	}
+	return agrees, nil
+}
+
+// sumOf adds the bytes [from, to) of a file to a sum.
+func (s *source) sumOf(f *os.File, sum uint32, from, to int64) (uint32, error) {
+	if s.scratch == nil {
+		s.scratch = make([]byte, 64<<10)
+	}
+	for from < to {
+		b := s.scratch[:min(int64(len(s.scratch)), to-from)]
+		if _, err := f.ReadAt(b, from); err != nil {
+			return 0, err
+		}
+		sum, from = crc32.Update(sum, castagnoli, b), from+int64(len(b))
+	}
+	return sum, nil
+}
+
+// advance moves a cursor past bytes that were read at from. The sum has those very bytes, whatever the file has by now.
+func (s *source) advance(c *cursor, f *os.File, from int64, read []byte) (err error) {
+	c.at = from + int64(len(read))
+	end := c.probes.end
+	if c.at < end && end > probeBytes { // the position was that of a record in the middle of a Read
+		return nil
+	} else if c.at < end {
+		end, c.sum = 0, 0
+	}
+	if c.sum, err = s.sumOf(f, c.sum, end, from); err != nil {
+		return err
+	}
+	c.sum = crc32.Update(c.sum, castagnoli, read[max(0, end-from):])
+	c.probes, err = probe(f, c.at)
+	return err
+}
+
+// beingCopied reports whether a file that is shorter than what was read, and has just changed, may become the same file again.
+func (s *source) beingCopied(c *cursor, info fs.FileInfo) bool {
+	if info.Size() >= c.probes.end || s.quiet(info) {
+		return false
+	}
+	if c.shorter.IsZero() {
+		c.shorter = s.task.Now()
+	}
+	now, ok := s.probeOf(c.name, info.Size())
+	if s.task.Now().Sub(c.shorter) > copyTime || ok && now.end >= probeBytes && now.head != c.probes.head {
+		return false
+	}
+	former, ok := s.probeOf(c.rotated, info.Size())
+	return !ok || former == now
+}
+
+func (s *source) probeOf(name string, end int64) (probes, bool) {
+	f, err := s.root.Open(name)
+	if err != nil {
+		return probes{}, false
+	}
+	defer func() { _ = f.Close() }()
+	p, err := probe(f, end)
+	return p, err == nil
+}
