@@ -41,6 +41,11 @@ func (b *Inbox[T]) Put(item T) {
 
 // Read is that of a source. It has convert make a record of each item and tell its bytes.
 func (b *Inbox[T]) Read(ctx context.Context, convert func(T) (connect.Record, int)) ([]connect.Record, error) {
+	return b.ReadWithin(ctx, ReadWait, convert)
+}
+
+// ReadWithin is Read with another limit of the wait for the first item.
+func (b *Inbox[T]) ReadWithin(ctx context.Context, wait time.Duration, convert func(T) (connect.Record, int)) ([]connect.Record, error) {
 	var item T
 	select {
 	case item = <-b.items:
@@ -51,7 +56,7 @@ func (b *Inbox[T]) Read(ctx context.Context, convert func(T) (connect.Record, in
 		item = <-b.items
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-time.After(ReadWait):
+	case <-time.After(wait):
 		return nil, nil
 	}
 	var records []connect.Record

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -93,5 +94,33 @@ func TestStartInLogs(t *testing.T) {
 		if got := NewLogs(c.from).Start("w", func(m connect.Mark) bool { return m[2] != c.now }); got != c.want {
 			t.Errorf("%v in log %c: %v, want %v", c.from, c.now, got, c.want)
 		}
+	}
+}
+
+// Goal: a subject has one warning, which ends an hour after its last event. Method: two subjects, and a clock that the test moves.
+func TestLossesEnd(t *testing.T) {
+	var l Losses
+	now := time.Unix(1e9, 0)
+	l.Add(now, "a", "a once")
+	l.Add(now, "b", "b once")
+	l.Add(now.Add(time.Minute), "a", "a twice")
+	for later, want := range []string{"a twice|b once", "a twice", ""} {
+		if got := strings.Join(l.Warnings(now.Add(LossTime+time.Duration(later-1)*time.Minute)), "|"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+// Goal: dates and times become Kafka Connect's numbers at any depth. Method: one value with each kind.
+func TestTimesAsNumbers(t *testing.T) {
+	v := data.Value{Schema: &data.Schema{Type: data.TypeStruct, Fields: []data.Field{
+		{Name: "date", Schema: &data.Schema{Type: data.TypeInt32, Name: data.NameDate}},
+		{Name: "days", Schema: &data.Schema{Type: data.TypeInt32, Name: data.NameDays}},
+		{Name: "list", Schema: &data.Schema{Type: data.TypeArray}},
+	}}, Tree: data.Object{
+		{Name: "date", Value: time.Unix(-86400, 0)}, {Name: "days", Value: int32(2)}, {Name: "list", Value: []any{time.UnixMilli(1500)}},
+	}}
+	if got := string(data.AppendJSON(nil, TimesAsNumbers(v))); got != `{"date":-1,"days":2,"list":[1500]}` {
+		t.Error(got)
 	}
 }

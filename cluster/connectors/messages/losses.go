@@ -1,0 +1,42 @@
+package messages
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// LossTime is how long a past event is warned of.
+	LossTime = time.Hour
+	// maxLosses is more than a status shows.
+	maxLosses = 2000
+)
+
+// Losses are the warnings about past events, for a connect.Warner. The zero value is empty. It is for one goroutine at a time.
+type Losses struct{ bySubject map[string]loss }
+
+type loss struct {
+	warning string
+	at      time.Time
+}
+
+// Add replaces the warning that a subject has had.
+func (l *Losses) Add(now time.Time, subject, warning string) {
+	if l.bySubject == nil {
+		l.bySubject = map[string]loss{}
+	}
+	if _, known := l.bySubject[subject]; known || len(l.bySubject) < maxLosses {
+		l.bySubject[subject] = loss{warning, now}
+	}
+}
+
+// Warnings are those of the last LossTime, sorted. The slice is the caller's.
+func (l *Losses) Warnings(now time.Time) (warnings []string) {
+	maps.DeleteFunc(l.bySubject, func(_ string, one loss) bool { return now.Sub(one.at) >= LossTime })
+	for _, one := range l.bySubject {
+		warnings = append(warnings, one.warning)
+	}
+	slices.Sort(warnings)
+	return warnings
+}
