@@ -76,6 +76,31 @@ func TestSessionLasts(t *testing.T) {
 	if figures := third.Source.(connect.Measurer).Figures(); figures["lost_sessions"] != 1 {
 		t.Fatal(figures)
 	}
+	if got := third.Source.(connect.Warner).Warnings(); len(got) != 1 || !strings.Contains(got[0], t.Name()+"-0") {
+		t.Fatal(got)
+	}
+}
+
+// Goal: a narrow window opens when appends are durable, without a saved position, and nothing else is acknowledged.
+// Method: a window of 32, and Stored without Acked, newest first as partitions may tell it. The next life gets what was not stored.
+func TestNarrowWindow(t *testing.T) {
+	out, task := ends(t, "x")
+	task.Config["receive.maximum"] = "32"
+	first := connecttest.Read(t, Source(), task, nil)
+	out.Put(connecttest.Batch("t", 0, numbered(0, 500)...))
+	for from := 0; from < 480; from += 20 {
+		got := first.Next(20)
+		connecttest.Pairs(t, withoutKeys(got), numbered(from, from+20)...)
+		for _, r := range slices.Backward(got) {
+			first.Source.(connect.Follower).Stored(r.Position, connect.Place{})
+		}
+	}
+	first.Next(20)
+	if _, err := first.Read(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	_ = first.Close()
+	connecttest.Pairs(t, withoutKeys(connecttest.Read(t, Source(), task, first.Positions).Next(20)), numbered(480, 500)...)
 }
 
 // Goal: tasks share the messages, and none is lost or doubled when there are more of them and then fewer.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
@@ -37,7 +38,7 @@ func Source() connect.Plugin {
 			},
 			connect.Key{
 				Name: "receive.maximum", Type: connect.Int, Default: "10000", Min: 1, Max: 65535,
-				Doc: "messages that may wait for their acknowledgement; a task reads five times as many a second at most",
+				Doc: "messages that may wait for their acknowledgement",
 			},
 			messages.PayloadKey(),
 		),
@@ -94,7 +95,9 @@ type source struct {
 	sessions map[string]*session
 	first    []connect.Record // tell which sessions there are, before any message has come
 	early    early
+	arrived  time.Time // when Read last had messages
 	lost     int64
+	losses   messages.Losses
 }
 
 // session is a lasting one. Its position is {life, messages read in it}, with its filters as the note.
@@ -102,6 +105,7 @@ type session struct {
 	*connection
 	position connect.Position
 	unacked  []uint16 // packets of the last so many messages; 0 for QoS 0
+	durable  uint64   // so many messages of this life are
 }
 
 type arrival struct {
@@ -190,6 +194,8 @@ func (s *source) join(ctx context.Context, hello paho.Connect, at connect.Positi
 	if before != "" && !one.welcome.SessionPresent {
 		s.lost++
 		s.task.Logger.Warn("the broker has not kept the session: messages since its end are lost", "session", hello.ClientID)
+		s.losses.Add(s.task.Now(), at.Where, fmt.Sprintf("the broker has not kept the session %q, so messages since its end are lost: "+
+			"turn on the broker's persistence, or raise session.expiry.ms", hello.ClientID))
 	}
 	for _, filter := range filters {
 		// Retained messages come with a new subscription only.
@@ -214,6 +220,9 @@ func (s *source) join(ctx context.Context, hello paho.Connect, at connect.Positi
 }
 
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
+	if err := s.acknowledge(ctx); err != nil {
+		return nil, err
+	}
 	records := s.first
 	for _, a := range s.early.take() {
 		r, _ := s.record(a)
@@ -222,7 +231,20 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 	if s.first = nil; records != nil {
 		return records, nil
 	}
-	return s.inbox.Read(ctx, s.record)
+	records, err := s.inbox.ReadWithin(ctx, s.wait(), s.record)
+	if len(records) > 0 {
+		s.arrived = s.task.Now()
+	}
+	return records, err
+}
+
+// wait is short while acknowledgements are due: a broker whose window is full sends nothing, and Stored comes only between two Reads.
+// It grows while the topic takes nothing.
+func (s *source) wait() time.Duration {
+	if s.task.Preview || s.unacknowledged() == 0 {
+		return messages.ReadWait
+	}
+	return max(time.Millisecond, min(s.task.Now().Sub(s.arrived)/8, messages.ReadWait))
 }
 
 func (s *source) record(a arrival) (connect.Record, int) {
@@ -253,10 +275,23 @@ func (s *source) record(a arrival) (connect.Record, int) {
 
 func (s *source) Acked(ctx context.Context, up []connect.Position) error {
 	for _, p := range up {
-		if one := s.sessions[p.Where]; one != nil && p.At[0] == one.position.At[0] {
-			if err := one.acknowledge(ctx, len(one.unacked)-int(one.position.At[1]-p.At[1])); err != nil {
-				return fmt.Errorf("acknowledge: %w", err)
-			}
+		s.Stored(p, connect.Place{})
+	}
+	return s.acknowledge(ctx)
+}
+
+// Stored covers the messages before p too, since appends become durable in the order of reading. The position need not be durable: the
+// broker's session says where to go on.
+func (s *source) Stored(p connect.Position, _ connect.Place) {
+	if one := s.sessions[p.Where]; one != nil && p.At[0] == one.position.At[0] {
+		one.durable = max(one.durable, p.At[1])
+	}
+}
+
+func (s *source) acknowledge(ctx context.Context) error {
+	for _, one := range s.sessions {
+		if err := one.acknowledge(ctx, len(one.unacked)-int(one.position.At[1]-one.durable)); err != nil {
+			return fmt.Errorf("acknowledge: %w", err)
 		}
 	}
 	return nil
@@ -281,13 +316,18 @@ func (s *session) acknowledge(ctx context.Context, n int) error {
 	return err
 }
 
-func (s *source) Figures() map[string]int64 {
-	unacked := 0
+func (s *source) unacknowledged() (count int) {
 	for _, one := range s.sessions {
-		unacked += len(one.unacked)
+		count += len(one.unacked)
 	}
-	return map[string]int64{"unacknowledged_records": int64(unacked), "lost_sessions": s.lost}
+	return count
 }
+
+func (s *source) Figures() map[string]int64 {
+	return map[string]int64{"unacknowledged_records": int64(s.unacknowledged()), "lost_sessions": s.lost}
+}
+
+func (s *source) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
 func (s *source) Close() error {
 	s.inbox.Fail(net.ErrClosed)
