@@ -100,6 +100,9 @@ func TestNATSStream(t *testing.T) {
 	if figures := second.Source.(plugin.Measurer).Figures(); figures["missed_records"] != 3 || figures["lag_records"] != 0 {
 		t.Error(figures)
 	}
+	if got := second.Source.(plugin.Warner).Warnings(); len(got) != 1 || !strings.Contains(got[0], "3 messages left stream s") {
+		t.Error(got)
+	}
 	succeed(t, n.DeleteStream(t.Context(), "s"))
 	if out.Write(t.Context(), batch[:1]) == nil {
 		t.Error("a record is written without a stream")

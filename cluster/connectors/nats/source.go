@@ -99,6 +99,7 @@ type coreSource struct {
 	inbox         *messages.Inbox[*natsgo.Msg]
 	subscriptions []*natsgo.Subscription
 	dropped       int64
+	losses        messages.Losses
 }
 
 func (s *coreSource) Open(ctx context.Context, _ connect.Resume) error {
@@ -133,6 +134,8 @@ func (s *coreSource) Read(ctx context.Context) ([]connect.Record, error) {
 	if dropped > s.dropped {
 		s.task.Logger.Warn("messages come faster than they are written, and are dropped", "records", dropped-s.dropped)
 		s.dropped = dropped
+		s.losses.Add(s.task.Now(), "dropped", fmt.Sprintf("%d messages of %s came faster than they were written, and are lost: "+
+			"raise tasks.max, or read a stream of JetStream", dropped, s.task.Config["subjects"]))
 	}
 	return s.inbox.Read(ctx, func(m *natsgo.Msg) (connect.Record, int) {
 		return newRecord(s.task.Config, m.Subject, m.Header, m.Data)
@@ -142,6 +145,8 @@ func (s *coreSource) Read(ctx context.Context) ([]connect.Record, error) {
 func (s *coreSource) Acked(context.Context, []connect.Position) error { return nil }
 
 func (s *coreSource) Figures() map[string]int64 { return map[string]int64{"missed_records": s.dropped} }
+
+func (s *coreSource) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
 func (s *coreSource) Close() error {
 	s.inbox.Fail(net.ErrClosed)

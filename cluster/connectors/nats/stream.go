@@ -30,6 +30,9 @@ type streamSource struct {
 	heard       time.Time
 	read, sent  uint64 // messages: so far, and by the server when it was last asked
 	lag, missed int64
+	expected    uint64 // the next sequence; 0 before the first message
+	dense       bool   // a gap in the sequences is a loss
+	losses      messages.Losses
 }
 
 type stored struct {
@@ -79,13 +82,15 @@ func (s *streamSource) Open(ctx context.Context, from connect.Resume) (err error
 	switch first := info.State.FirstSeq; {
 	case s.start.Anew:
 		s.task.Logger.Warn("the stream has been made again, and is read from its beginning", "stream", name)
+		s.losses.Add(s.task.Now(), "anew", fmt.Sprintf("stream %s has been made again, and is read from its beginning: "+
+			"what the old one had after the last message that was read is lost", name))
 	case s.start.Next > info.State.LastSeq+1:
 		return fmt.Errorf("stream %s ends at %d, but has been read up to %d: if it has lost messages for good, delete the connector's offsets",
 			name, info.State.LastSeq, s.start.Next-1)
 	case s.start.Next > 0 && first > s.start.Next:
-		s.missed = int64(first - s.start.Next)
-		s.task.Logger.Warn("messages left the stream before they were read", "stream", name, "records", s.missed)
+		s.miss(first - s.start.Next)
 	}
+	s.dense = len(s.task.Config.List("subjects")) == 0 && info.Config.MaxMsgsPerSubject <= 0 && !info.Config.AllowRollup
 	s.start.Next = max(s.start.Next, 1)
 	if s.task.Preview {
 		return nil
@@ -94,6 +99,15 @@ func (s *streamSource) Open(ctx context.Context, from connect.Resume) (err error
 		return fmt.Errorf("read stream %s: %w", name, err)
 	}
 	return nil
+}
+
+// miss counts the messages of all subjects: the server does not tell which they had.
+func (s *streamSource) miss(count uint64) {
+	name := s.task.Config["stream"]
+	s.missed += int64(count)
+	s.task.Logger.Warn("messages left the stream before they were read", "stream", name, "records", count)
+	s.losses.Add(s.task.Now(), "missed", fmt.Sprintf("up to %d messages left stream %s before they were read: raise its limits",
+		s.missed, name))
 }
 
 // consume does not take the client's ordered consumer, which would go on unasked in a stream that has been made again.
@@ -166,7 +180,10 @@ func (s *streamSource) peek(ctx context.Context) ([]connect.Record, error) {
 
 func (s *streamSource) record(m stored) (connect.Record, int) {
 	r, size := newRecord(s.task.Config, m.Subject, m.Header, m.Data)
-	s.read++
+	if s.dense && s.expected > 0 && m.Sequence > s.expected {
+		s.miss(m.Sequence - s.expected)
+	}
+	s.read, s.expected = s.read+1, m.Sequence+1
 	r.Time, s.lag = m.Time, int64(m.pending)
 	r.Position = connect.Position{Where: s.task.Config["stream"], At: connect.Mark{s.start.Generation, m.Sequence, uint64(m.Time.UnixNano())}}
 	return r, size
@@ -177,6 +194,8 @@ func (s *streamSource) Acked(context.Context, []connect.Position) error { return
 func (s *streamSource) Figures() map[string]int64 {
 	return map[string]int64{"lag_records": s.lag, "missed_records": s.missed}
 }
+
+func (s *streamSource) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
 // Close asks for the consumer to be deleted, since a stream may allow few, but does not wait long: it ends by itself too.
 func (s *streamSource) Close() error {

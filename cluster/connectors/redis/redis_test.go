@@ -232,3 +232,24 @@ func TestGuard(t *testing.T) {
 		}
 	}
 }
+
+// Goal: entries that are trimmed before they are read are a warning, and those that were read are none.
+// Method: a life after each of two trims.
+func TestTrimmedEntries(t *testing.T) {
+	w := newWorld(t)
+	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "value.field": "v"})
+	w.do("XADD", "s", "*", "v", "read")
+	first := connecttest.Read(t, Source(), task, nil)
+	first.Next(1)
+	first.Ack()
+	for _, v := range []string{"a", "b", "c"} {
+		w.do("XADD", "s", "*", "v", v)
+	}
+	for missed, kept := range []int{3, 2} {
+		w.do("XTRIM", "s", "MAXLEN", kept)
+		s := connecttest.Read(t, Source(), task, first.Positions).Source.(*source)
+		if got := s.Warnings(); len(got) != missed || s.Figures()["missed_records"] != int64(missed) {
+			t.Errorf("with %d entries: %v, %v", kept, got, s.Figures())
+		}
+	}
+}

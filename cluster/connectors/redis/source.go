@@ -102,6 +102,7 @@ type source struct {
 	at      connect.Mark // {life, entries read in it}
 	unacked []entryID    // the last so many of these
 	missed  int64
+	losses  messages.Losses
 }
 
 // scan is a walk through old entries: those pending for a consumer, the idle ones of all (no consumer), or all in a preview.
@@ -143,6 +144,9 @@ func (s *source) join(ctx context.Context, stream, start string) error {
 	if _, err := s.do(ctx, cmd("XGROUP", "CREATE", stream, s.group, start, "MKSTREAM")); err != nil && code(err) != "BUSYGROUP" {
 		return err
 	}
+	if s.task.Number == 0 {
+		s.miss(stream, s.trimmedUnread(ctx, stream))
+	}
 	consumers, err := redigo.Values(s.do(ctx, cmd("XINFO", "CONSUMERS", stream, s.group)))
 	for _, consumer := range consumers {
 		name, _ := redigo.String(element(consumer, 1), nil)
@@ -152,6 +156,32 @@ func (s *source) join(ctx context.Context, stream, start string) error {
 		}
 	}
 	return err
+}
+
+// trimmedUnread is how many entries left the stream before the group was given them. It is 0 where the server does not tell: before
+// Redis 7, without the right to ask, or for a group that has read nothing.
+func (s *source) trimmedUnread(ctx context.Context, stream string) int {
+	about, _ := s.do(ctx, cmd("XINFO", "STREAM", stream))
+	groups, _ := s.do(ctx, cmd("XINFO", "GROUPS", stream))
+	added, _ := field(about, "entries-added").(int64)
+	length, _ := field(about, "length").(int64)
+	for _, g := range list(groups) {
+		name, _ := redigo.String(field(g, "name"), nil)
+		if read, told := field(g, "entries-read").(int64); told && name == s.group {
+			return int(max(0, added-length-read))
+		}
+	}
+	return 0
+}
+
+// field reads a reply of names and values in turn; nil where it has no such name.
+func field(reply any, name string) any {
+	for i := 0; i < len(list(reply)); i += 2 {
+		if text, _ := redigo.String(element(reply, i), nil); text == name {
+			return element(reply, i+1)
+		}
+	}
+	return nil
 }
 
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
@@ -250,6 +280,8 @@ func (s *source) miss(stream string, entries int) {
 	if entries > 0 {
 		s.missed += int64(entries)
 		s.task.Logger.Warn("entries were deleted before they were acknowledged", "stream", stream, "records", entries)
+		s.losses.Add(s.task.Now(), stream, fmt.Sprintf("entries of stream %q were deleted before they were stored here "+
+			"(missed_records counts them): let the stream keep more", stream))
 	}
 }
 
@@ -278,3 +310,5 @@ func (s *source) Acked(ctx context.Context, up []connect.Position) error {
 func (s *source) Figures() map[string]int64 {
 	return map[string]int64{"unacknowledged_records": int64(len(s.unacked)), "missed_records": s.missed}
 }
+
+func (s *source) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
