@@ -47,6 +47,8 @@ func Sink() connect.Plugin {
 				Doc: "a tombstone is left out, sent as DELETE, or refused"},
 			{Name: "max.retries", Type: connect.Int, Default: "5", Max: 20,
 				Doc: "how often a request is repeated after 408, 429 or 5xx, before the task begins anew"},
+			{Name: "conflict.wait.ms", Type: connect.Duration, Default: "300000", Max: 24 * 3_600_000,
+				Doc: "how long the server may still work on an earlier try of a request, and so answer its repeat with 409"},
 		}, web.Keys()...),
 		Validate: validateSink, Check: checkSink,
 		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
@@ -84,6 +86,9 @@ type sink struct {
 	task   connect.Task
 	client *web.Client
 	to     template
+	opened time.Time
+	// topicIDs are those of this life. The cluster may have the next topic of a name while records of the last are still sent.
+	topicIDs map[string]string
 }
 
 // item is a record as it is sent.
@@ -92,6 +97,7 @@ type item struct {
 	method, url string
 	body        []byte
 	place       connect.Place
+	topicID     string
 }
 
 // lane is records that are sent one request after the other, and those of them that were refused.
@@ -101,7 +107,11 @@ type lane struct {
 }
 
 // Open implements connect.Sink.
-func (s *sink) Open(context.Context, []connect.Partition) error {
+func (s *sink) Open(_ context.Context, parts []connect.Partition) error {
+	s.opened, s.topicIDs = s.task.Now(), map[string]string{}
+	for _, p := range parts {
+		s.topicID(p.Topic)
+	}
 	var problems []connect.Problem
 	if s.to, problems = parseTemplate(s.task.Config["url"]); problems == nil {
 		s.client, problems = web.New(s.task)
@@ -110,6 +120,14 @@ func (s *sink) Open(context.Context, []connect.Partition) error {
 		return connect.Fatal(problems[0])
 	}
 	return nil
+}
+
+func (s *sink) topicID(topic string) string {
+	if _, known := s.topicIDs[topic]; !known && s.task.Topic != nil {
+		info, _ := s.task.Topic(topic)
+		s.topicIDs[topic] = info.ID
+	}
+	return s.topicIDs[topic]
 }
 
 // Write implements connect.Sink.
@@ -163,7 +181,7 @@ func (s *sink) spread(records []connect.Record) (lanes []lane, refused connect.R
 
 func (s *sink) item(r *connect.Record) (it item, err error) {
 	c := s.task.Config
-	it.method, it.place = strings.ToUpper(c["method"]), r.Place
+	it.method, it.place, it.topicID = strings.ToUpper(c["method"]), r.Place, s.topicID(r.Place.Topic)
 	switch {
 	case r.Value.Tree == nil && c["behavior.on.null.values"] == "fail":
 		return it, errors.New("it is a tombstone, and behavior.on.null.values is fail")
@@ -226,8 +244,19 @@ func (s *sink) send(ctx context.Context, items []item) (web.Answer, error) {
 		body = joined(items, c["format"], c.Int("batch.size") > 1)
 		header.Set("Content-Type", contentTypes[c["format"]])
 	}
-	for tries := 0; ; tries++ {
+	earlier := s.opened // the latest time at which the server may have got this request before
+	for tries, conflicts := 0, 0; ; {
 		a, err := s.client.Do(ctx, items[0].method, items[0].url, header, body)
+		if a.Status == nethttp.StatusConflict && s.task.Now().Sub(earlier) < c.Duration("conflict.wait.ms") {
+			if conflicts == 0 {
+				s.task.Logger.Warn("the server answers 409 to what may be a repeat: it is tried again", "topic", items[0].place.Topic)
+			}
+			if err := wait(ctx, max(retryAfter(a, s.task.Now()), firstBackoff<<min(conflicts, 6))); err != nil {
+				return a, err
+			}
+			conflicts++
+			continue
+		}
 		busy := a.Status == nethttp.StatusRequestTimeout || a.Status == nethttp.StatusTooManyRequests || a.Status/100 == 5
 		if !busy {
 			return a, err
@@ -239,6 +268,7 @@ func (s *sink) send(ctx context.Context, items []item) (web.Answer, error) {
 		if err := wait(ctx, pause); err != nil || last {
 			return a, err
 		}
+		tries, earlier = tries+1, s.task.Now()
 	}
 }
 
@@ -256,9 +286,11 @@ func joined(items []item, format string, batch bool) []byte {
 	return parts[0]
 }
 
-// idempotencyKey is topic/partition/offset, and for several records that of the first with a digest of all.
+// idempotencyKey is topic/partition/offset@ID with the topic's ID, and for several records that of the first with a digest of all.
 func idempotencyKey(items []item) string {
-	place := func(it item) string { return fmt.Sprintf("%s/%d/%d", it.place.Topic, it.place.Number, it.place.Offset) }
+	place := func(it item) string {
+		return strings.TrimSuffix(fmt.Sprintf("%s/%d/%d@%s", it.place.Topic, it.place.Number, it.place.Offset, it.topicID), "@")
+	}
 	if len(items) == 1 {
 		return place(items[0])
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -134,7 +135,8 @@ func TestStatuses(t *testing.T) {
 	for status, ofData := range map[int]bool{
 		400: true, 409: true, 413: true, 422: true, 304: false, 401: false, 403: false, 404: false, 408: false, 429: false, 500: false,
 	} {
-		took, err := write(t, connect.Config{"batch.size": "8", "max.retries": "0"}, func(_ *nethttp.Request, body string) int {
+		c := connect.Config{"batch.size": "8", "max.retries": "0", "conflict.wait.ms": "0"}
+		took, err := write(t, c, func(_ *nethttp.Request, body string) int {
 			return map[bool]int{true: status, false: 200}[strings.Contains(body, "5")]
 		}, records)
 		refused, _ := errors.AsType[connect.Refused](err)
@@ -189,5 +191,48 @@ func TestURLAsPeopleWriteIt(t *testing.T) {
 	took, err := write(t, connect.Config{"url": "/größe x/${key}?q=a b"}, nil, batch(t, "a/../b=1"))
 	if want := "[POST /gr%C3%B6%C3%9Fe%20x/a%2F..%2Fb?q=a%20b 1]"; err != nil || fmt.Sprint(took) != want {
 		t.Errorf("%v, %v; want %s", took, err, want)
+	}
+}
+
+// Goal: a record has the same key in each life, and another after its topic was made again, but not before the next life.
+// Method: three lives send one place; the topic's ID changes within the second.
+func TestKeyNamesTheTopic(t *testing.T) {
+	keys := make(chan string, 9)
+	address := serve(t, func(_ nethttp.ResponseWriter, r *nethttp.Request) { keys <- r.Header.Get("Idempotency-Key") })
+	task, id := connecttest.Task(t, Sink(), connect.Config{"url": address}), "old"
+	task.Topic = func(string) (connect.TopicInfo, bool) { return connect.TopicInfo{ID: id}, true }
+	for _, next := range []string{"old", "new", "new"} {
+		s := Sink().Sink(task)
+		err := s.Open(t.Context(), []connect.Partition{{Topic: "in", Number: 2}})
+		id = next
+		if err = errors.Join(err, s.Write(t.Context(), batch(t, "k=0")), s.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := fmt.Sprint([]string{<-keys, <-keys, <-keys}); got != "[in/2/0@old in/2/0@old in/2/0@new]" {
+		t.Error(got)
+	}
+}
+
+// Goal: a 409 is waited out where the request may be a repeat, and refuses the record where it cannot be.
+// Method: a server with a list of statuses, for a life that has just begun and for an old one.
+func TestConflicts(t *testing.T) {
+	for _, c := range []struct {
+		age      time.Duration
+		statuses []int
+		refused  []int
+	}{{0, []int{409, 409, 200}, nil}, {time.Hour, []int{504, 409, 200}, nil}, {time.Hour, []int{409}, []int{0}}} {
+		asked := make(chan bool, 9)
+		address := serve(t, func(w nethttp.ResponseWriter, _ *nethttp.Request) {
+			asked <- true
+			w.WriteHeader(c.statuses[len(asked)-1])
+		})
+		task, now := connecttest.Task(t, Sink(), connect.Config{"url": address, "max.retries": "1"}), time.Unix(1e9, 0)
+		task.Now = func() time.Time { return now }
+		s := connecttest.Write(t, Sink(), task)
+		now = now.Add(c.age)
+		if s.Put(batch(t, "k=0"), c.refused...); len(asked) != len(c.statuses) {
+			t.Errorf("%v: %d requests", c.statuses, len(asked))
+		}
 	}
 }
