@@ -170,6 +170,9 @@ func TestTheOtherLogChanges(t *testing.T) {
 	if connecttest.Pairs(t, second.Next(2), "=3", "=4"); figure(second, "missed_records") != 2 {
 		t.Error(figure(second, "missed_records"))
 	}
+	if got := warnings(second.Source); !strings.Contains(got, "records of t/0 before offset 3") {
+		t.Error(got)
+	}
 	_, err = w.admin.DeleteTopic(t.Context(), "t")
 	must(t, err)
 	w.create("t", 1, nil)

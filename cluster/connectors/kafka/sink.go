@@ -41,14 +41,17 @@ func Sink() connect.Plugin {
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
 			return check(ctx, t, func(*connection) []connect.Problem { return nil })
 		},
-		Sink: func(t connect.Task) connect.Sink { return &sink{task: t, known: map[string]bool{}} },
+		Sink: func(t connect.Task) connect.Sink {
+			return &sink{task: t, known: map[string]bool{}, denied: map[string]*denial{}}
+		},
 	}
 }
 
 type sink struct {
 	connection
 	task     connect.Task
-	known    map[string]bool // topics of which the client has the partitions
+	known    map[string]bool    // topics of which the client has the partitions
+	denied   map[string]*denial // by their names there
 	returned int64
 	queueing answerGate
 }
@@ -90,6 +93,8 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 			s.returned++
 		case !topicName.MatchString(s.task.Config["topic.prefix"] + r.Topic):
 			refused = append(refused, connect.Refusal{Index: i, Err: kerr.InvalidTopicException})
+		case s.denied[s.task.Config["topic.prefix"]+r.Topic] != nil:
+			s.hold(r)
 		case !s.known[r.Topic]: // it goes ahead: the client would queue the records of a new topic one by one while it sends
 			s.known[r.Topic], firsts = true, append(firsts, i)
 		default:
@@ -106,6 +111,13 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 
 // send halves by itself what a cluster has refused as a batch: to have the whole Write halved would repeat the other partitions.
 func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int, refused *connect.Refused) error {
+	indexes = slices.DeleteFunc(indexes, func(i int) bool { // denied since the Write began
+		denied := len(s.denied) > 0 && s.denied[s.task.Config["topic.prefix"]+records[i].Topic] != nil
+		if denied {
+			s.hold(&records[i])
+		}
+		return denied
+	})
 	if len(indexes) == 0 {
 		return nil
 	}
@@ -121,6 +133,8 @@ func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int
 	for i, r := range batch {
 		switch err := failures[i]; {
 		case err == nil:
+		case errors.Is(err, kerr.TopicAuthorizationFailed):
+			s.hold(&records[indexes[i]])
 		case !slices.ContainsFunc(ofRecords, func(kind error) bool { return errors.Is(err, kind) }):
 			return fmt.Errorf("write %s of the other cluster: %w", r.Topic, err)
 		case len(batch) == 1:

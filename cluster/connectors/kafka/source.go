@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
@@ -47,7 +48,7 @@ func Source() connect.Plugin {
 			return topics
 		},
 		Source: func(t connect.Task) connect.Source {
-			return &source{task: t, topics: map[string]*topic{}, partitions: map[string]*partition{}, warned: map[string]bool{}}
+			return &source{task: t, topics: map[string]*topic{}, partitions: map[string]*partition{}, denied: map[string]time.Time{}}
 		},
 	}
 }
@@ -58,7 +59,7 @@ func checkSource(ctx context.Context, t connect.Task) []connect.Problem {
 			return problems
 		}
 		listed := t.Config.List("source.topics")
-		found, err := kadm.NewClient(c.client).ListTopics(ctx, listed...)
+		found, err := listTopics(ctx, kadm.NewClient(c.client), listed)
 		if err != nil {
 			return connect.Problemf("source.topics", "the other cluster does not tell of them: %v", err)
 		}
@@ -90,7 +91,10 @@ type source struct {
 	topics     map[string]*topic     // by their names there: those of which this task has a partition
 	partitions map[string]*partition // by Where
 	surveyed   time.Time
-	warned     map[string]bool
+
+	standing, stood map[string]string    // warnings of the last survey and of the one before, by their subjects
+	denied          map[string]time.Time // topics whose fetch was denied, and since when they are tried again; zero: they are paused
+	losses          messages.Losses
 
 	fetched          []*kgo.Record
 	missed, returned int64
@@ -158,12 +162,17 @@ func (s *source) fetch(ctx context.Context) error {
 	defer cancel()
 	fetches := s.client.PollFetches(wait)
 	for _, e := range fetches.Errors() {
-		if e.Topic != "" || !errors.Is(e.Err, context.DeadlineExceeded) {
+		if errors.Is(e.Err, kerr.TopicAuthorizationFailed) && s.topics[e.Topic] != nil {
+			s.deny(e.Topic)
+		} else if e.Topic != "" || !errors.Is(e.Err, context.DeadlineExceeded) {
 			return fmt.Errorf("read %s/%d of the other cluster: %w", e.Topic, e.Partition, e.Err)
 		}
 	}
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
 		if len(f.Records) > 0 {
+			if !s.denied[f.Topic].IsZero() {
+				delete(s.denied, f.Topic)
+			}
 			p := s.topics[f.Topic].partitions[f.Partition]
 			p.end = max(p.end, f.LastStableOffset, f.Records[len(f.Records)-1].Offset+1)
 			s.miss(p, min(f.LogStartOffset, f.Records[0].Offset))
@@ -179,6 +188,8 @@ func (s *source) miss(p *partition, start int64) {
 		s.task.Logger.Warn("the other cluster has deleted records before they were mirrored",
 			"topic", p.here.Topic, "partition", p.here.Number, "offset", p.next, "records", start-p.next)
 		s.missed, p.next = s.missed+start-p.next, start
+		s.losses.Add(s.task.Now(), "missed "+p.position.Where, fmt.Sprintf("the other cluster has deleted records of %s before offset %d "+
+			"that were not mirrored yet: let it keep them longer", p.position.Where, start))
 	}
 }
 

@@ -30,7 +30,9 @@ func (s *source) survey(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*messages.Patience)
 	defer cancel()
 	defer func() { s.surveyed = s.task.Now() }()
-	found, err := s.admin.ListTopics(ctx, s.chosen.listed...)
+	s.standing, s.stood = map[string]string{}, s.standing
+	s.retryDenied()
+	found, err := listTopics(ctx, s.admin, s.chosen.listed)
 	if err != nil {
 		return fmt.Errorf("list the topics of the other cluster: %w", err)
 	}
@@ -41,8 +43,11 @@ func (s *source) survey(ctx context.Context) error {
 			return fmt.Errorf("topic %s has been made again in the other cluster, and will be read from its beginning", name)
 		}
 	}
+	if s.surveyed.IsZero() {
+		s.warnOfUnlisted(found)
+	}
 	maps.DeleteFunc(found, func(name string, d kadm.TopicDetail) bool {
-		if d.Err != nil && s.chosen.hasTopic(name) {
+		if d.Err != nil && s.chosen.hasTopic(name) && s.owns(name, 0) {
 			s.warn("a topic of the other cluster cannot be read yet", name, d.Err)
 		}
 		mine := func(n int32) bool { return s.owns(name, n) }
@@ -51,7 +56,7 @@ func (s *source) survey(ctx context.Context) error {
 	if len(found) == 0 {
 		return nil
 	}
-	if err := s.shape(ctx, found); err != nil {
+	if err := s.shape(ctx, found); err != nil || len(found) == 0 {
 		return err
 	}
 	if err := s.follow(ctx, found); err != nil {
@@ -68,21 +73,18 @@ func (s *source) owns(topic string, n int32) bool {
 	return (messages.Hash(topic)+uint64(n))%uint64(s.task.Count) == uint64(s.task.Number)
 }
 
-// warn says each thing once in a life.
-func (s *source) warn(what, name string, err error) {
-	if !s.warned[what+name] {
-		s.warned[what+name] = true
-		s.task.Logger.Warn(what, "identity", name, "err", err)
-	}
-}
-
-// shape gives the topics here the partitions and settings of those there, before records come for them.
+// shape gives the topics here the partitions and settings of those there, before records come for them. It takes out of
+// found the topics whose settings are denied.
 func (s *source) shape(ctx context.Context, found kadm.TopicDetails) error {
 	all, err := s.settings(ctx, found.Names())
 	if err != nil {
 		return err
 	}
 	for name, d := range found {
+		if _, told := all[name]; all != nil && !told {
+			delete(found, name)
+			continue
+		}
 		t := s.topics[name]
 		if t == nil {
 			t = &topic{here: s.chosen.prefix + name, id: d.ID, partitions: map[int32]*partition{}}
@@ -109,7 +111,7 @@ func (s *source) settings(ctx context.Context, topics []string) (map[string]map[
 	if s.task.Cluster == nil || !s.task.Config.Bool("sync.topic.configs.enabled") {
 		return nil, nil
 	}
-	described, err := s.admin.DescribeTopicConfigs(ctx, topics...)
+	described, err := s.describe(ctx, topics)
 	all := map[string]map[string]string{}
 	for _, d := range described {
 		err, all[d.Name] = cmp.Or(err, d.Err), map[string]string{}
@@ -174,6 +176,8 @@ func (s *source) begin(name string, n int32, start, end int64) int64 {
 	if from.Anew {
 		s.task.Logger.Warn("a partition of the other cluster has been made again or has lost records, and is read from its beginning",
 			"topic", name, "partition", n)
+		s.losses.Add(s.task.Now(), "anew "+where, fmt.Sprintf("%s of the other cluster has been made again or has lost records, "+
+			"and is appended to %s from its beginning: look there for records that are missing or double", where, t.here))
 	}
 	if from.Next > 0 {
 		p.next, p.moved = int64(from.Next), parseNote(s.from.Positions[where].Note)
