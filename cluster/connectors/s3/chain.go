@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -23,6 +24,7 @@ import (
 const (
 	metaLast   = "X-Amz-Meta-Last-Offset"
 	metaNewest = "X-Amz-Meta-Newest-Time" // in milliseconds, of this object and all before it
+	metaTopic  = "X-Amz-Meta-Topic"       // that the offsets are of, where the name does not say it
 )
 
 // The ends of the sink's names.
@@ -47,6 +49,7 @@ func parseLink(name string) (folder string, first record.Offset, ok bool) {
 // chain is the objects of one folder, and the next one as far as it has been gathered.
 type chain struct {
 	folder    string
+	stem      string // what stands before the offset in a name of format.class; else ""
 	partition connect.Partition
 	last      record.Offset // of the last record that it has, also in lines; -1: none
 	newest    int64         // the highest time of all its records
@@ -57,26 +60,49 @@ type chain struct {
 	begun, since time.Time // the first record's time, and the clock's then
 }
 
+// name is that of the object which begins at an offset, without its suffix.
+func (c *chain) name(first record.Offset) string {
+	if c.stem != "" {
+		return fmt.Sprintf("%s%s%010d", c.folder, c.stem, first)
+	}
+	return fmt.Sprintf("%s%020d", c.folder, first)
+}
+
+// firstOf is the first offset of an object; false for one that is not of this chain.
+func (c *chain) firstOf(name string) (record.Offset, bool) {
+	if c.stem == "" {
+		folder, first, ok := parseLink(name)
+		return first, ok && folder == c.folder
+	}
+	rest, ok := strings.CutPrefix(name, c.folder+c.stem)
+	m := classEnd.FindStringSubmatch(rest)
+	if !ok || m == nil {
+		return 0, false
+	}
+	n, err := strconv.ParseInt(m[1], 10, 64)
+	return record.Offset(n), err == nil
+}
+
 // findEnd looks for the last object. It is near from, unless the group has been set back, so the listing begins there.
 func (b *bucket) findEnd(ctx context.Context, c *chain, from record.Offset) error {
 	c.last = -1
-	var name string
+	name, last := "", record.Offset(-1)
 	for back := record.Offset(1 << 17); ; back <<= 4 {
 		start := max(0, from-back)
-		if back > 1<<50 {
+		if back > 1<<50 || c.stem != "" && from >= 1e9 { // names with more than ten digits sort before those with ten
 			start = 0
 		}
-		options := minio.ListObjectsOptions{Prefix: c.folder, StartAfter: fmt.Sprintf("%s%020d", c.folder, start), Recursive: true}
+		options := minio.ListObjectsOptions{Prefix: c.folder, StartAfter: c.name(start), Recursive: true}
 		for object, err := range b.list(ctx, options) {
 			if err != nil {
 				return err
 			}
-			if folder, _, ok := parseLink(object.Key); ok && folder == c.folder {
-				name = max(name, object.Key)
+			if first, ok := c.firstOf(object.Key); ok && first >= last {
+				name, last = object.Key, first
 			}
 		}
 		if name != "" {
-			return b.readEnd(ctx, c, name)
+			return b.readEnd(ctx, c, name, from)
 		}
 		if start == 0 {
 			return nil
@@ -84,10 +110,21 @@ func (b *bucket) findEnd(ctx context.Context, c *chain, from record.Offset) erro
 	}
 }
 
-func (b *bucket) readEnd(ctx context.Context, c *chain, name string) error {
+func (b *bucket) readEnd(ctx context.Context, c *chain, name string, from record.Offset) error {
 	info, err := b.client.StatObject(ctx, b.name, name, minio.StatObjectOptions{})
 	if err != nil {
 		return fmt.Errorf("look at %q: %w", name, err)
+	}
+	if topic := info.Metadata.Get(metaTopic); topic != "" && topic != c.partition.Topic {
+		return connect.Fatal(fmt.Errorf("%q has records of topic %s, and their offsets would meet those of %s: "+
+			"route the two to different names, or use format in place of format.class", name, topic, c.partition.Topic))
+	}
+	if first, _ := c.firstOf(name); c.stem != "" && info.Metadata.Get(metaLast) == "" {
+		if c.last = first; from > first { // Confluent's sink has written it, and this one goes on at the group's offset
+			return nil
+		}
+		return fmt.Errorf("%q is not of this sink, and does not begin before offset %d: "+
+			"set the connector's offsets to where the last sink stopped, or set another topics.dir", name, from)
 	}
 	last, err := strconv.ParseInt(info.Metadata.Get(metaLast), 10, 64)
 	if err == nil {
@@ -109,7 +146,12 @@ func (b *bucket) put(ctx context.Context, c *chain, config connect.Config) error
 		metaLast: strconv.FormatInt(int64(c.last), 10), metaNewest: strconv.FormatInt(c.newest, 10),
 	}}
 	body, suffix := c.lines, suffixRecords
-	if config["format"] == "values" {
+	switch class := formatClass(config); {
+	case class == jsonFormat:
+		suffix, options.UserMetadata[metaTopic] = ".json", c.partition.Topic
+	case class == bytesFormat:
+		suffix, options.ContentType, options.UserMetadata[metaTopic] = ".bin", "application/octet-stream", c.partition.Topic
+	case config["format"] == "values":
 		suffix, options.ContentType = suffixValues, "text/plain"
 	}
 	if config["s3.compression.type"] == "gzip" {
@@ -122,7 +164,7 @@ func (b *bucket) put(ctx context.Context, c *chain, config connect.Config) error
 	if config.Bool("s3.conditional.writes") {
 		options.SetMatchETagExcept("*")
 	}
-	name := fmt.Sprintf("%s%020d%s", c.folder, c.first, suffix)
+	name := c.name(c.first) + suffix
 	weak, strong := md5.Sum(body), sha256.Sum256(body) // a bucket with locks asks for the first, the signature covers the second
 	_, err := b.client.PutObject(ctx, b.name, name, bytes.NewReader(body), int64(len(body)),
 		base64.StdEncoding.EncodeToString(weak[:]), hex.EncodeToString(strong[:]), options)

@@ -21,6 +21,24 @@ type unreadable string
 
 func (u unreadable) Error() string { return string(u) }
 
+// errLongLine is the error of a line above maxLineBytes. The next call goes on after it.
+var errLongLine = errors.New("the line is too long")
+
+// packings are the bytes by which formats without lines are known.
+var packings = []struct {
+	at          int
+	magic, what string
+}{
+	{0, "PK\x03\x04", "a zip archive or a spreadsheet"}, {0, "PK\x05\x06", "a zip archive"}, {0, "\xd0\xcf\x11\xe0", "a spreadsheet"},
+	{0, "\x1f\x8b", "gzip within gzip"}, {0, "\x28\xb5\x2f\xfd", "zstd"}, {0, "\xfd7zXZ\x00", "xz"}, {0, "7z\xbc\xaf", "a 7z archive"},
+	{0, "\x04\x22\x4d\x18", "lz4"}, {0, "\xff\x06\x00\x00sNaPpY", "snappy"}, {0, "\x82SNAPPY\x00", "snappy"}, {4, "1AY&SY", "bzip2"},
+	{0, "Rar!\x1a\x07", "a rar archive"}, {0, "PAR1\x15", "Parquet"}, {0, "Obj\x01", "Avro"},
+	{257, "ustar\x00", "a tar archive"}, {257, "ustar  \x00", "a tar archive"},
+}
+
+// headBytes covers all packings.
+const headBytes = 265
+
 // object is the lines of one, as they arrive.
 type object struct {
 	open   func() (io.ReadCloser, error)
@@ -70,9 +88,14 @@ func (o *object) begin() (err error) {
 		}
 		o.text = bufio.NewReaderSize(unpacked, 64<<10)
 	}
-	first, err := o.text.Peek(4)
-	if err != nil && err != io.EOF {
+	first, err := o.text.Peek(headBytes)
+	if err != nil && err != io.EOF && len(first) < 4 { // else it comes again, after the lines before it
 		return err
+	}
+	for _, p := range packings {
+		if bytes.HasPrefix(first[min(p.at, len(first)):], []byte(p.magic)) {
+			return unreadable("the object is " + p.what + ", and is left out: unpack it, or save it as text in UTF-8")
+		}
 	}
 	mark, marked := bom.Of(first)
 	if marked && mark.Name != bom.UTF8 {
@@ -82,7 +105,8 @@ func (o *object) begin() (err error) {
 	return nil
 }
 
-// next returns a line without its end, which is the caller's. It may be empty. Errors: io.EOF, unreadable, and the connection's.
+// next returns a line without its end, which is the caller's. It may be empty. Errors: io.EOF, errLongLine, unreadable, and the
+// connection's.
 func (o *object) next() (line []byte, err error) {
 	if o.ended {
 		return nil, io.EOF
@@ -106,7 +130,7 @@ func (o *object) next() (line []byte, err error) {
 		}
 		if len(line) > maxLineBytes && (more || err == nil) {
 			o.skipping = more
-			return line[:1024:1024], unreadable("the line is longer than 32 MiB")
+			return nil, errLongLine
 		}
 	}
 	o.ended = err != nil

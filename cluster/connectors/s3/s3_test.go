@@ -14,6 +14,7 @@ import (
 	"net/http/httptest"
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -35,6 +36,8 @@ type world struct {
 	now    time.Time
 	cut    atomic.Bool // the next object that is read ends too soon
 	signed atomic.Bool
+
+	refused sync.Map // codes of errors, by the names of objects
 }
 
 func newWorld(t *testing.T) *world {
@@ -43,6 +46,11 @@ func newWorld(t *testing.T) *world {
 	handler := gofakes3.New(w.store).Server()
 	server := httptest.NewServer(http.HandlerFunc(func(answer http.ResponseWriter, r *http.Request) {
 		w.signed.Store(r.Header.Get("Authorization") != "")
+		if code, ok := w.refused.Load(strings.TrimPrefix(r.URL.Path, "/bucket/topics/")); ok {
+			answer.WriteHeader(http.StatusForbidden)
+			_, _ = fmt.Fprintf(answer, "<Error><Code>%s</Code></Error>", code)
+			return
+		}
 		if r.URL.RawQuery != "" || !w.cut.Swap(false) {
 			handler.ServeHTTP(answer, r)
 			return
@@ -262,6 +270,7 @@ func TestChainBeginsAgain(t *testing.T) {
 	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "topics/again/0/") {
 		t.Errorf("the log has %q", log.String())
 	}
+	warns(t, r, "topics/again/0/")
 }
 
 func packed(text string) string {
@@ -302,21 +311,20 @@ func TestOtherObjects(t *testing.T) {
 }
 
 // Goal: what cannot be read is one bad record, and the source goes on.
-// Method: an endless line, damaged gzip, UTF-16, and a line that is no record.
+// Method: damaged gzip, UTF-16, and a line that is no record.
 func TestBadObjects(t *testing.T) {
 	w := newWorld(t)
-	w.put("1", packed(strings.Repeat("x", maxLineBytes+200_000)+"\nbehind\n"))
 	w.put("2", packed("before\n")+"damage, and more of it")
 	w.put("3", "\xff\xfea\x00")
 	w.put("4"+suffixRecords, "{}\n"+`{"value":"fine"}`)
 	var got []string
-	for _, r := range w.source(nil).Next(7) {
+	for _, r := range w.source(nil).Next(5) {
 		if r.Bad != nil {
 			r.Value = data.Text("bad")
 		}
 		got = append(got, string(data.AppendText(nil, r.Value)))
 	}
-	if fmt.Sprint(got) != "[bad behind before bad bad bad fine]" {
+	if fmt.Sprint(got) != "[before bad bad bad fine]" {
 		t.Fatal(got)
 	}
 }

@@ -19,8 +19,11 @@ func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "s3-sink", Doc: "Writes records as objects of lines to a store that speaks S3's protocol.", Guarantee: connect.ExactlyOnce,
 		KeyConverter: "bytes", ValueConverter: "bytes",
+		Aliases: []string{confluentClass}, Foreign: foreign(), Adapt: adapt, Warn: warn,
 		Keys: keys(
 			connect.Key{Name: "format", Default: "records", Choices: []string{"records", "values"}, Doc: "a line has all as JSON, or the value"},
+			connect.Key{Name: keyFormatClass, Doc: "instead of format: JsonFormat or ByteArrayFormat of Confluent's sink, with its names"},
+			connect.Key{Name: "behavior.on.null.values", Choices: []string{"ignore", "fail"}, Doc: "a tombstone is left out, or refused"},
 			connect.Key{Name: "s3.compression.type", Default: "none", Choices: []string{"none", "gzip"}, Doc: "how objects are packed"},
 			connect.Key{Name: "flush.size", Type: connect.Int, Default: "100000", Min: 1, Doc: "an object ends with so many records"},
 			connect.Key{
@@ -36,7 +39,7 @@ func Sink() connect.Plugin {
 			},
 			connect.Key{Name: "s3.conditional.writes", Type: connect.Bool, Default: "true", Doc: "writes only where the name is free"},
 		),
-		Validate: validateBucket,
+		Validate: validateSink,
 		Check:    check,
 		Sink:     func(t connect.Task) connect.Sink { return &sink{task: t, chains: map[route]*chain{}} },
 	}
@@ -59,29 +62,37 @@ type route struct {
 
 // folder has the partition's topic in it too where that is another, since offsets of two topics would meet in one name.
 func (r route) folder() string {
-	part := func(s string) string {
-		if strings.Trim(s, ".") == "" {
-			return messages.Escape(s, ".") // a path would take dots for steps
-		}
-		return messages.Escape(s, `/\%`)
-	}
 	if r.to == r.from.Topic {
-		return fmt.Sprintf("%s/%d/", part(r.to), r.from.Number)
+		return fmt.Sprintf("%s/%d/", namePart(r.to), r.from.Number)
 	}
-	return fmt.Sprintf("%s/%s-%d/", part(r.to), part(r.from.Topic), r.from.Number)
+	return fmt.Sprintf("%s/%s-%d/", namePart(r.to), namePart(r.from.Topic), r.from.Number)
+}
+
+func namePart(s string) string {
+	if strings.Trim(s, ".") == "" {
+		return messages.Escape(s, ".") // a path would take dots for steps
+	}
+	return messages.Escape(s, `/\%`)
 }
 
 func (s *sink) Open(context.Context, []connect.Partition) error { return s.open(s.task) }
 
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	var refused connect.Refused
-	values := s.task.Config["format"] == "values"
+	values, onNull, class := s.task.Config["format"] == "values", s.task.Config["behavior.on.null.values"], formatClass(s.task.Config)
 	for i := range records {
 		r := &records[i]
 		var err error
-		if values {
+		switch {
+		case r.Value.Tree == nil && onNull == "fail":
+			err = errors.New("it is a tombstone, and behavior.on.null.values is fail")
+		case r.Value.Tree == nil && (onNull == "ignore" || class != ""):
+			continue
+		case class != "":
+			s.line = appendClassLine(s.line[:0], class, r.Value)
+		case values:
 			s.line, err = appendValue(s.line[:0], r)
-		} else {
+		default:
 			s.line = appendRecord(s.line[:0], r)
 		}
 		if err != nil {
@@ -152,7 +163,10 @@ func (s *sink) chain(ctx context.Context, r *connect.Record) (*chain, error) {
 		clear(s.chains)
 	}
 	c := &chain{folder: folder(s.task.Config) + way.folder(), partition: way.from}
-	if len(c.folder)+20+len(suffixRecords+suffixGzip) > maxNameBytes {
+	if formatClass(s.task.Config) != "" {
+		c.classNames(folder(s.task.Config), way)
+	}
+	if len(c.folder+c.stem)+20+len(suffixRecords+suffixGzip) > maxNameBytes {
 		return nil, errNameTooLong
 	}
 	if err := s.findEnd(ctx, c, r.Place.Offset); err != nil {

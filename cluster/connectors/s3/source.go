@@ -59,7 +59,7 @@ func Source() connect.Plugin {
 			}
 			return []string{c["topic"]}
 		},
-		Source: func(t connect.Task) connect.Source { return &source{task: t} },
+		Source: func(t connect.Task) connect.Source { return &source{task: t, standing: map[string]standing{}} },
 	}
 }
 
@@ -78,6 +78,11 @@ type source struct {
 	listed  time.Time
 	planned []planned
 	object  *object // of planned[0]
+
+	standing map[string]standing // by Where
+	round    uint64              // counts listings; one that maxPlanned has cut goes on in the same round
+	cut      bool
+	losses   messages.Losses
 }
 
 // planned is an object that has lines behind position.
@@ -105,6 +110,9 @@ func (s *source) owns(where string) bool {
 }
 
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
+	for len(s.planned) > 0 && s.stands(s.planned[0].position.Where) {
+		s.planned = s.planned[1:]
+	}
 	if len(s.planned) > 0 {
 		return s.readObject(ctx)
 	}
@@ -126,6 +134,10 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 	if s.task.Preview {
 		limit = 100
 	}
+	if !s.cut {
+		s.round++
+	}
+	stillThere := map[string]bool{} // of s.standing
 	for o, err := range s.list(ctx, minio.ListObjectsOptions{Prefix: folder(s.task.Config), Recursive: true}) {
 		if err != nil {
 			return nil, err
@@ -137,6 +149,9 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		if delete(unseen, where); !s.owns(where) || o.Size == 0 || strings.HasSuffix(o.Key, "/") || !s.pattern.MatchString(o.Key) {
 			continue
 		}
+		if s.standing[where].name == o.Key {
+			stillThere[where] = true
+		}
 		at := connect.Mark{uint64(first)}
 		if last, ok := s.known[where]; !chained {
 			at = s.resume(where, messages.Hash(o.ETag))
@@ -145,14 +160,15 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		} else if ok && last[0] == at[0] {
 			at[1] = last[1]
 		}
-		if at[1] < whole {
+		if at[1] < whole && !s.passOver(where, o.Key, o.ETag) {
 			s.planned = append(s.planned, planned{o.Key, o.ETag, o.Size, connect.Position{Where: where, At: at}})
 		}
-		if len(s.planned) >= limit {
+		if s.cut = len(s.planned) >= limit; s.cut {
 			return nil, nil // the next listing follows these at once
 		}
 	}
-	s.listed = s.task.Now()
+	s.listed, s.cut = s.task.Now(), false
+	s.forgetStanding(stillThere)
 	s.warnOfShort(short)
 	var gone []connect.Record
 	for where, at := range unseen {
@@ -194,7 +210,11 @@ func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
 		s.object = s.newObject(s.life, p.name, p.etag)
 	}
 	defer context.AfterFunc(ctx, s.object.cancel)()
-	defer func(at *connect.Position) { s.known[at.Where], s.touched[at.Where] = at.At, true }(&p.position)
+	defer func(from connect.Mark) {
+		if at := p.position; at.At != from {
+			s.known[at.Where], s.touched[at.Where] = at.At, true
+		}
+	}(p.position.At)
 	// Each record has the object's name in a header, which may be far longer than its line.
 	for begun := s.object.bytes; s.object.bytes-begun+int64(len(records)*(len(p.name)+100)) < messages.ReadBytes; {
 		line, err := s.object.next()
@@ -204,7 +224,15 @@ func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
 			p.position.At[1] = whole
 			s.object.close()
 			s.object, s.planned = nil, s.planned[1:]
+			delete(s.standing, p.position.Where)
 			return append(records, connect.Record{Position: p.position}), nil
+		case errors.Is(err, errLongLine) && s.object.line > p.position.At[1]:
+			s.stand(fmt.Sprintf("has more than 32 MiB in line %d, and is read up to that: replace it", s.object.line), true)
+			return records, nil
+		case errors.Is(err, errLongLine): // release 0.2.0 has made a dead letter of it
+		case err != nil && refusal(s.object.broken) != "":
+			s.stand(refusal(s.object.broken), false)
+			return records, nil
 		case err != nil && !bad:
 			return nil, fmt.Errorf("read %q: %w", p.name, err)
 		case s.object.line > p.position.At[1] && (bad || len(line) > 0):
@@ -212,6 +240,7 @@ func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
 			records = append(records, s.record(p, line, err))
 		}
 	}
+	delete(s.standing, p.position.Where)
 	return records, nil
 }
 
@@ -241,7 +270,7 @@ func (s *source) Figures() map[string]int64 {
 	for _, p := range s.planned {
 		size += p.size
 	}
-	return map[string]int64{"lag_bytes": size, "waiting_objects": int64(len(s.planned))}
+	return map[string]int64{"lag_bytes": size, "waiting_objects": int64(len(s.planned)), "unreadable_objects": int64(len(s.standing))}
 }
 
 func (s *source) Close() error {

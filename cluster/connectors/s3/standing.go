@@ -1,0 +1,83 @@
+package s3
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// standing is an object that cannot be read. It holds up its Where, and no other.
+type standing struct {
+	name, etag string
+	warning    string
+	lasting    bool   // this version is not tried again
+	round      uint64 // of the listing in which it last stood
+}
+
+// refusal says why the store does not give out one object; "" for an error that is not of the object.
+func refusal(err error) string {
+	switch c := code(err); {
+	case c == "InvalidObjectState":
+		return "is archived: restore it"
+	case c == "AccessDenied", c == "InvalidRequest", strings.HasPrefix(c, "KMS."):
+		return fmt.Sprintf("is denied (%.40s): let the login read and decrypt it", c)
+	}
+	return ""
+}
+
+// stand gives up the first planned object until the next listing.
+func (s *source) stand(why string, lasting bool) {
+	p, waiting := s.planned[0], ""
+	if p.position.Where != p.name {
+		waiting = "; the later objects of its folder wait for it"
+	}
+	warning := fmt.Sprintf("object %q %s, or leave it out with objects.regex%s", p.name, why, waiting)
+	if s.standing[p.position.Where].warning != warning {
+		s.task.Logger.Warn("an object cannot be read", "identity", p.name, "err", why)
+	}
+	s.standing[p.position.Where] = standing{p.name, p.etag, warning, lasting, s.round}
+	s.object.close()
+	s.object, s.planned = nil, s.planned[1:]
+}
+
+// stands reports whether a Where is held up for the rest of this listing.
+func (s *source) stands(where string) bool {
+	st, ok := s.standing[where]
+	return ok && st.round == s.round
+}
+
+// passOver is stands for an object that a listing has come to.
+func (s *source) passOver(where, name, etag string) bool {
+	if st, ok := s.standing[where]; ok && st.lasting && st.name == name && st.etag == etag {
+		st.round = s.round
+		s.standing[where] = st
+	}
+	return s.stands(where)
+}
+
+// forgetStanding drops the objects that a whole listing has not had.
+func (s *source) forgetStanding(listed map[string]bool) {
+	maps.DeleteFunc(s.standing, func(where string, st standing) bool {
+		if !listed[where] {
+			s.losses.Add(s.task.Now(), st.name, fmt.Sprintf("object %q was deleted before it was read to its end: "+
+				"the topic lacks its lines", st.name))
+		}
+		return !listed[where]
+	})
+}
+
+func (s *source) Warnings() []string {
+	warnings := s.losses.Warnings(s.task.Now())
+	for _, st := range s.standing {
+		warnings = append(warnings, st.warning)
+	}
+	for where, is := range s.short {
+		if is {
+			warnings = append(warnings, fmt.Sprintf("folder %q ends before what has been read of it, so its objects are passed over: "+
+				"if it has been written again, delete the connector's offset of it", where))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
+}
