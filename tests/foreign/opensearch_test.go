@@ -70,7 +70,7 @@ func documents(topic string, from int, pairs ...string) (all []connect.Record) {
 }
 
 // Goal: the index holds the last state of each key however often records are written, a bad document costs only itself, and the
-// troubles of an index cost nothing. Method: the sink against the real server.
+// troubles of an index or a topic that is made again cost nothing. Method: the sink against the real server.
 func TestOpenSearch(t *testing.T) {
 	base, ask := startOpenSearch(t)
 	ask("GET", "/", "")
@@ -116,6 +116,43 @@ func TestOpenSearch(t *testing.T) {
 		ask(trouble[3], trouble[4], trouble[5])
 		if err := sink.Write(t.Context(), next); err != nil {
 			t.Errorf("after %v: %v", trouble[3:], err)
+		}
+	}
+	newestValueWins(t, base, ask)
+}
+
+// newestValueWins writes a topic, the same again, and a topic of the same name whose offsets begin anew, each in a life of its own.
+func newestValueWins(t *testing.T, base string, ask func(method, path, body string) string) {
+	old := []string{`1`, `{"n":1}`, `2`, `{"n":2}`, `3`, `{"n":3}`, `1`, `{"n":4}`, `2`, `{"n":5}`, `3`, `{"n":6}`}
+	anew := []string{`1`, `{"n":11}`, `2`, ``, `1`, `{"n":12}`, `4`, `{"n":13}`, `4`, `{"n":14}`, `3`, `{"n":15}`}
+	for index, c := range map[string]struct {
+		settings connect.Config
+		want     string
+	}{
+		"keyed":   {connect.Config{}, "12 14 15"},
+		"merged":  {connect.Config{"write.method": "upsert"}, "12 14 15"},
+		"keyless": {connect.Config{"key.ignore": "true"}, "1 2 3 4 5 6 11 12 13 14 15"},
+		"created": {connect.Config{"key.ignore": "true", "write.method": "create"}, "1 2 3 4 5 6 11 12 13 14 15"},
+	} {
+		c.settings["connection.url"] = base
+		task := connecttest.Task(t, opensearch.Sink(), c.settings)
+		for life, pairs := range [][]string{old, old, anew, anew} {
+			task.Topic = func(string) (connect.TopicInfo, bool) { return connect.TopicInfo{ID: fmt.Sprint(life / 2)}, true }
+			s := connecttest.Write(t, opensearch.Sink(), task)
+			s.Put(documents(index, 0, pairs...))
+			for calls := 0; ; calls++ {
+				held, err := s.Sink.(connect.Holder).Held(t.Context())
+				if waits := index == "keyed" && life >= 2; err != nil || calls == 0 && waits != (len(held) > 0) || calls > 100 {
+					t.Fatalf("%s, life %d: %v, %v", index, life, held, err)
+				} else if len(held) == 0 {
+					break
+				}
+			}
+			ask("POST", "/"+index+"/_refresh", "")
+		}
+		hits := ask("GET", "/"+index+"/_search?size=99&sort=n&filter_path=hits.hits._source", "")
+		if got := strings.Join(strings.FieldsFunc(hits, func(r rune) bool { return r < '0' || r > '9' }), " "); got != c.want {
+			t.Errorf("%s has %s, want %s", index, got, c.want)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -24,53 +25,105 @@ var (
 	errDeletion = errors.New("it is a deletion, and behavior.on.null.values is fail")
 )
 
-// actions turns records into the lines of a request.
+// errTruncation is no refusal: the record is passed over.
+var errTruncation = errors.New("it is a truncation")
+
+const noVersion = -1
+
+// action is what a record asks of the server.
+type action struct {
+	target
+	verb     string
+	version  int64
+	document []byte // nil for a deletion
+	byPlace  bool   // its id is its place
+	keyed    bool   // other records may have its id
+	place    connect.Place
+	number   int // in the batch
+}
+
+// actions turns records into actions.
 type actions struct {
-	format, method, onNull string
-	ignoreKeys             bool
+	format, method, onNull          string
+	ignoreKeys, unwrap, timeNumbers bool
+	keyless                         []string // topics
 
 	topic, index string // the last that was asked for
+	documents    []byte // of one batch
 }
 
-// add appends nothing for a record that asks for nothing, and for one with an error.
-func (a *actions) add(dst []byte, r *connect.Record) (_ []byte, deletes bool, err error) {
-	document, deletes, id := r.Value, r.Value.Tree == nil, ""
-	if !a.ignoreKeys {
-		document, deletes = change.Row(r.Value)
-		id = idOf(r.Key)
+func newActions(c connect.Config) actions {
+	a := actions{
+		format: c["index.name.format"], method: c["write.method"], onNull: c["behavior.on.null.values"], ignoreKeys: c.Bool("key.ignore"),
+		unwrap: c.Bool("unwrap"), timeNumbers: c.Bool("schema.ignore"), keyless: c.List("topic.key.ignore"),
 	}
-	switch {
-	case deletes && a.onNull == "fail":
-		return dst, false, errDeletion
-	case deletes && (id == "" || a.onNull == "ignore"), !deletes && document.Tree == nil:
-		return dst, false, nil
-	case deletes:
-		return a.head(dst, "delete", id, r), true, nil
-	case id == "":
-		id = r.Place.Topic + "+" + strconv.Itoa(int(r.Place.Number)) + "+" + strconv.FormatInt(int64(r.Place.Offset), 10)
+	if a.method == "insert" {
+		a.method = "versioned"
 	}
-	verb := "index"
-	if a.method == "create" {
-		verb = "create"
-	}
-	b := a.head(dst, verb, id, r)
-	body := len(b)
-	if b = data.AppendJSON(b, withoutID(document, id)); b[body] != '{' {
-		return dst, false, errNoObject
-	}
-	return append(b, '\n'), false, nil
+	return a
 }
 
-func (a *actions) head(dst []byte, verb, id string, r *connect.Record) []byte {
+// of has no verb for a record that asks for nothing.
+func (a *actions) of(r *connect.Record) (action, error) {
 	if a.index == "" || a.topic != r.Topic {
 		a.topic, a.index = r.Topic, indexName(strings.ReplaceAll(a.format, "${topic}", r.Topic))
 	}
-	dst = append(append(append(dst, `{"`...), verb...), `":{"_index":`...)
-	dst = data.AppendQuoted(append(data.AppendQuoted(dst, a.index), `,"_id":`...), shortened(id, maxIDBytes))
-	if a.method == "versioned" {
-		dst = strconv.AppendInt(append(dst, `,"version_type":"external","version":`...), int64(r.Place.Offset), 10)
+	document, deletes, id := r.Value, r.Value.Tree == nil, ""
+	if !a.ignoreKeys && !slices.Contains(a.keyless, r.Topic) {
+		if id = idOf(r.Key); a.unwrap {
+			document, deletes = change.Row(r.Value)
+		}
 	}
-	return append(dst, "}}\n"...)
+	out := action{verb: verbs[a.method], version: noVersion, keyed: id != "", byPlace: id == "", place: r.Place}
+	switch {
+	case deletes && a.onNull == "fail":
+		return action{}, errDeletion
+	case deletes && (id == "" || a.onNull == "ignore"):
+		return action{}, nil
+	case deletes:
+		out.verb = "delete"
+	case document.Tree == nil:
+		return action{}, errTruncation
+	case id == "":
+		id = r.Place.Topic + "+" + strconv.Itoa(int(r.Place.Number)) + "+" + strconv.FormatInt(int64(r.Place.Offset), 10)
+	}
+	if out.target = (target{a.index, shortened(id, maxIDBytes)}); a.method == "versioned" {
+		out.version = int64(r.Place.Offset)
+	}
+	if deletes {
+		return out, nil
+	}
+	if document = withoutID(document, id); a.timeNumbers {
+		document = messages.TimesAsNumbers(document)
+	}
+	start := len(a.documents)
+	a.documents = data.AppendJSON(a.documents, document)
+	if out.document = a.documents[start:]; out.document[0] != '{' {
+		return action{}, errNoObject
+	}
+	return out, nil
+}
+
+var verbs = map[string]string{"versioned": "index", "index": "index", "create": "create", "upsert": "update"}
+
+// appendTo adds the lines of a request.
+func (a *action) appendTo(dst []byte) []byte {
+	dst = append(append(append(dst, `{"`...), a.verb...), `":{"_index":`...)
+	dst = data.AppendQuoted(append(data.AppendQuoted(dst, a.index), `,"_id":`...), a.id)
+	switch {
+	case a.version == noVersion:
+	case a.keyed:
+		dst = strconv.AppendInt(append(dst, `,"version_type":"external_gte","version":`...), a.version, 10)
+	default:
+		dst = strconv.AppendInt(append(dst, `,"version_type":"external","version":`...), a.version, 10)
+	}
+	switch dst = append(dst, "}}\n"...); a.verb {
+	case "delete":
+		return dst
+	case "update":
+		return append(append(append(dst, `{"doc_as_upsert":true,"doc":`...), a.document...), "}\n"...)
+	}
+	return append(append(dst, a.document...), '\n')
 }
 
 // idOf is "" without a key. A key with one field, as most tables have, is that field.

@@ -29,15 +29,8 @@ type item struct {
 	Error  cause
 }
 
-// sent is an action of a request.
-type sent struct {
-	index   int // in the batch
-	deletes bool
-	creates bool // write.method is create, as it has to be for a data stream
-}
-
-// refusals reads the answer to a request with these actions.
-func refusals(a web.Answer, actions []sent) (refused connect.Refused, err error) {
+// items reads the answer to a request with so many actions.
+func items(a web.Answer, count int) ([]item, error) {
 	if a.Status == http.StatusRequestEntityTooLarge {
 		return nil, connect.Unfit(errors.New("the server takes no request of this size: look at its http.max_content_length"))
 	}
@@ -45,25 +38,17 @@ func refusals(a web.Answer, actions []sent) (refused connect.Refused, err error)
 		return nil, failure(a)
 	}
 	var answer struct{ Items []map[string]item }
-	if json.Unmarshal(a.Body, &answer) != nil || len(answer.Items) != len(actions) ||
+	if json.Unmarshal(a.Body, &answer) != nil || len(answer.Items) != count ||
 		slices.ContainsFunc(answer.Items, func(byVerb map[string]item) bool { return len(byVerb) != 1 }) {
 		return nil, errForeign
 	}
+	all := make([]item, count)
 	for i, byVerb := range answer.Items {
-		for _, it := range byVerb {
-			switch {
-			case it.Status/100 == 2, it.Error.Type == "version_conflict_engine_exception":
-			case it.Status == http.StatusNotFound && actions[i].deletes:
-			case it.Status == http.StatusBadRequest && it.Error.isDocuments():
-				refused = append(refused, connect.Refusal{Index: actions[i].index, Err: it.Error.refusal()})
-			case actions[i].deletes && actions[i].creates && strings.HasPrefix(it.Error.Reason, onlyCreate):
-				refused = append(refused, connect.Refusal{Index: actions[i].index, Err: errDataStream})
-			default:
-				return nil, fmt.Errorf("the server cannot take a document now: status %d, %s", it.Status, it.Error.shown())
-			}
+		for _, all[i] = range byVerb {
+			break
 		}
 	}
-	return refused, nil
+	return all, nil
 }
 
 func failure(a web.Answer) connect.Problem {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/connectors/web"
@@ -18,10 +20,11 @@ const requestBytes = 5 << 20
 // Sink is opensearch-sink.
 func Sink() connect.Plugin {
 	return connect.Plugin{
-		Name: "opensearch-sink", Aliases: []string{"elasticsearch-sink"},
+		Name: "opensearch-sink", Aliases: []string{"elasticsearch-sink", confluentClass},
+		Foreign: foreign(), Adapt: adapt, Warn: warn,
 		Doc: "Keeps records as documents in OpenSearch or Elasticsearch.", Guarantee: connect.ExactlyOnce,
 		GuaranteeOf: func(c connect.Config) connect.Guarantee {
-			if c["write.method"] == "index" {
+			if c["write.method"] == "index" || c["write.method"] == "upsert" {
 				return connect.AtLeastOnce
 			}
 			return connect.ExactlyOnce
@@ -30,13 +33,21 @@ func Sink() connect.Plugin {
 			{Name: "connection.url", Type: connect.List, Required: true, Doc: "servers of one cluster, such as http://localhost:9200"},
 			{Name: "index.name.format", Default: "${topic}", Doc: "an index, an alias or a data stream; ${topic} stands for the topic"},
 			{Name: "key.ignore", Type: connect.Bool, Default: "false", Doc: "each record is a document of its own, whatever its key"},
+			{Name: "topic.key.ignore", Type: connect.List, Doc: "topics for which key.ignore is true"},
+			{Name: "unwrap", Type: connect.Bool, Default: "true", Doc: "of a change of a table the new row is the document, not the envelope"},
+			{Name: "schema.ignore", Type: connect.Bool, Default: "false", Doc: "dates and times are numbers, not ISO text"},
+			{
+				Name: "behavior.on.malformed.documents", Choices: []string{"fail", "warn", "ignore"},
+				Doc: "fail makes none the default of errors.tolerance; with the others a record that is refused is a dead letter",
+			},
+			{Name: "drop.invalid.message", Type: connect.Bool, Doc: "true makes warn the default of behavior.on.malformed.documents"},
 			{
 				Name: "behavior.on.null.values", Default: "delete", Choices: []string{"delete", "ignore", "fail"},
 				Doc: "what a tombstone or a deleted row does",
 			},
 			{
-				Name: "write.method", Default: "versioned", Choices: []string{"versioned", "index", "create"},
-				Doc: "of the records of an id, which counts: that with the highest offset, the last that is written, or the first",
+				Name: "write.method", Default: "versioned", Choices: []string{"versioned", "index", "create", "insert", "upsert"},
+				Doc: "of the records of an id, which counts: the newest (also insert), the last that is written, the first, or all, merged",
 			},
 		}, web.Keys()...),
 		Validate: func(c connect.Config) []connect.Problem {
@@ -81,18 +92,27 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 type sink struct {
 	task    connect.Task
 	client  *web.Client
-	address string
+	server  string // its URL, without a slash at the end
 	actions actions
 
-	body []byte
-	sent []sent
+	batch []action
+	body  []byte
+
+	topicIDs     map[string]string
+	recent       recent
+	waiting      map[target]waiting
+	waitingBytes int
+	calls        int // of Held
+	overwritten  int64
+	losses       messages.Losses
 }
 
 // Open takes the first server that answers. Tasks begin with different ones.
-func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
+func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) {
 	c := s.task.Config
-	s.actions = actions{
-		format: c["index.name.format"], method: c["write.method"], onNull: c["behavior.on.null.values"], ignoreKeys: c.Bool("key.ignore"),
+	s.actions, s.waiting, s.topicIDs = newActions(c), map[target]waiting{}, map[string]string{}
+	for _, p := range parts {
+		s.topicID(p.Topic)
 	}
 	all, problems := servers(c)
 	if problems == nil {
@@ -104,7 +124,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
 	for i := range all {
 		u := all[(s.task.Number+i)%len(all)]
 		if err = s.greet(ctx, u); err == nil {
-			s.address = u.JoinPath("_bulk").String() + "?" + wanted
+			s.server = strings.TrimSuffix(u.JoinPath("_bulk").String(), "/_bulk")
 			break
 		}
 	}
@@ -128,33 +148,88 @@ func (s *sink) greet(ctx context.Context, u *url.URL) error {
 
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	var refused connect.Refused
-	s.body, s.sent = s.body[:0], s.sent[:0]
+	s.batch, s.actions.documents = s.batch[:0], s.actions.documents[:0]
 	for i := range records {
-		body, deletes, err := s.actions.add(s.body, &records[i])
-		if err != nil {
+		r := &records[i]
+		switch a, err := s.actions.of(r); {
+		case errors.Is(err, errTruncation):
+			s.losses.Add(s.task.Now(), "truncated "+r.Topic, fmt.Sprintf("the table of topic %s has been truncated, and index %s keeps "+
+				"its documents: delete those that are gone", r.Topic, s.actions.index))
+		case err != nil:
 			refused = append(refused, connect.Refusal{Index: i, Err: err})
-		} else if len(body) > len(s.body) {
-			s.body, s.sent = body, append(s.sent, sent{i, deletes, s.actions.method == "create"})
-		}
-		if len(s.body) >= requestBytes || len(s.body) > 0 && i == len(records)-1 {
-			more, err := s.send(ctx)
-			if err != nil {
-				return err
-			}
-			refused = append(refused, more...)
+		case a.verb == "", a.keyed && a.version != noVersion && s.recent.outdated(a.target, r):
+		default:
+			a.number = i
+			s.batch = append(s.batch, a)
 		}
 	}
-	return messages.Refusals(refused)
+	more, err := s.sendAll(ctx, s.batch)
+	if err == nil && s.waitingBytes > maxWaitingBytes {
+		err = s.overwrite(ctx, 0)
+	}
+	if err != nil {
+		return err
+	}
+	return messages.Refusals(append(refused, more...))
 }
 
-func (s *sink) send(ctx context.Context) (connect.Refused, error) {
-	defer func() { s.body, s.sent = s.body[:0], s.sent[:0] }()
-	a, err := s.client.Do(ctx, http.MethodPost, s.address, http.Header{"Content-Type": {"application/x-ndjson"}}, s.body)
+func (s *sink) sendAll(ctx context.Context, actions []action) (refused connect.Refused, err error) {
+	for len(actions) > 0 {
+		count := 0
+		for s.body = s.body[:0]; count < len(actions) && len(s.body) < requestBytes; count++ {
+			s.body = actions[count].appendTo(s.body)
+		}
+		more, err := s.send(ctx, actions[:count])
+		if err != nil {
+			return nil, err
+		}
+		refused, actions = append(refused, more...), actions[count:]
+	}
+	return refused, nil
+}
+
+// send posts s.body, which has these actions.
+func (s *sink) send(ctx context.Context, actions []action) (refused connect.Refused, err error) {
+	answer, err := s.client.Do(ctx, http.MethodPost, s.server+"/_bulk?"+wanted, http.Header{"Content-Type": {"application/x-ndjson"}}, s.body)
 	if err != nil {
 		return nil, err
 	}
-	return refusals(a, s.sent)
+	results, err := items(answer, len(actions))
+	if err != nil {
+		return nil, err
+	}
+	var taken []action
+	for i, it := range results {
+		a, conflict := &actions[i], it.Error.Type == "version_conflict_engine_exception" && s.actions.method != "upsert"
+		switch deletes := a.verb == "delete"; {
+		case it.Status/100 == 2, it.Status == http.StatusNotFound && deletes:
+			s.supersede(a.target)
+		case conflict && a.byPlace:
+			taken = append(taken, *a)
+		case conflict && a.keyed && s.actions.method == "versioned":
+			s.postpone(*a, it.Error.Reason)
+		case conflict:
+		case it.Status == http.StatusBadRequest && it.Error.isDocuments():
+			refused = append(refused, connect.Refusal{Index: a.number, Err: it.Error.refusal()})
+		case deletes && s.actions.method == "create" && strings.HasPrefix(it.Error.Reason, onlyCreate):
+			refused = append(refused, connect.Refusal{Index: a.number, Err: errDataStream})
+		default:
+			return nil, fmt.Errorf("the server cannot take a document now: status %d, %s", it.Status, it.Error.shown())
+		}
+	}
+	others, err := s.notRepeats(ctx, taken)
+	if err != nil {
+		return nil, err
+	}
+	more, err := s.sendAll(ctx, others)
+	return append(refused, more...), err
 }
+
+func (s *sink) Figures() map[string]int64 {
+	return map[string]int64{"waiting_records": int64(len(s.waiting)), "overwritten_documents": s.overwritten}
+}
+
+func (s *sink) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
 func (s *sink) Close() error {
 	s.client.Close()

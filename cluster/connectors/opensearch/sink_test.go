@@ -55,13 +55,14 @@ const fine = `{"items":[{"index":{"status":201}}]}`
 
 // Goal: each kind of record becomes its action, with a valid index and id. Method: a table, one record at a time.
 func TestActions(t *testing.T) {
-	const version, deletion = `,"version_type":"external","version":7}}` + "\n", `{"op":"d","before":{"id":1},"after":null}`
+	const version, deletion = `,"version_type":"external_gte","version":7}}` + "\n", `{"op":"d","before":{"id":1},"after":null}`
 	for _, c := range []struct {
 		settings connect.Config
 		record   connect.Record
 		want     string // the request, or a part of the error
 	}{
-		{connect.Config{}, rec("T", ``, `{"a":"\n"}`), `{"index":{"_index":"t","_id":"T+2+7"` + version + `{"a":"\n"}` + "\n"},
+		{connect.Config{}, rec("T", ``, `{"a":"\n"}`),
+			`{"index":{"_index":"t","_id":"T+2+7","version_type":"external","version":7}}` + "\n" + `{"a":"\n"}` + "\n"},
 		{connect.Config{}, rec("t", `{"id":1}`, `{"op":"u","after":{"_id":1,"a":2}}`),
 			`{"index":{"_index":"t","_id":"1"` + version + `{"a":2}` + "\n"},
 		{connect.Config{}, rec("t", `{"a":1,"b":"\""}`, ``), `{"delete":{"_index":"t","_id":"{\"a\":1,\"b\":\"\\\"\"}"` + version},

@@ -1,0 +1,124 @@
+package opensearch
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"hash/maphash"
+	"regexp"
+	"strconv"
+
+	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+// A record meets a higher version where it is written again, and then the record of that version follows it. Or the version is an
+// offset of another partition or of an earlier topic, and nothing follows. So the last such record of an id waits, and is then written
+// with the version that is there. If that was too early, the record of that version still replaces it: equal versions are taken.
+const (
+	// waitCalls is how many calls of Held a record waits. Commits lie between them, which end a life that has been replaced.
+	waitCalls = 20
+	// maxWaitingBytes is where records wait no longer.
+	maxWaitingBytes = 32 << 20
+	// maxRecent is how many ids are remembered at least, and half as many as at most.
+	maxRecent = 200_000
+)
+
+type target struct{ index, id string }
+
+// waiting is the last record of an id, which the server has refused for its version.
+type waiting struct {
+	action
+	since int // calls of Held
+}
+
+func (a *action) size() int { return len(a.document) + len(a.id) + 200 }
+
+var currentVersion = regexp.MustCompile(`version conflict, current version \[(\d{1,19})\]`)
+
+// postpone has an action wait with the version that the server names; without one where it names none.
+func (s *sink) postpone(a action, reason string) {
+	a.version, a.document = noVersion, bytes.Clone(a.document)
+	if all := currentVersion.FindAllStringSubmatch(reason, -1); all != nil { // the id, which may be any text, comes first
+		if n, err := strconv.ParseInt(all[len(all)-1][1], 10, 64); err == nil {
+			a.version = n
+		}
+	}
+	since := s.calls
+	if before, ok := s.waiting[a.target]; ok {
+		since, s.waitingBytes = before.since, s.waitingBytes-before.size()
+	}
+	s.waiting[a.target], s.waitingBytes = waiting{a, since}, s.waitingBytes+a.size()
+}
+
+// supersede drops what waits for an id that has been written.
+func (s *sink) supersede(t target) {
+	if before, ok := s.waiting[t]; ok {
+		s.waitingBytes -= before.size()
+		delete(s.waiting, t)
+	}
+}
+
+// overwrite writes the records that have waited for so many calls of Held.
+func (s *sink) overwrite(ctx context.Context, calls int) error {
+	var due []action
+	for _, w := range s.waiting {
+		if s.calls-w.since >= calls {
+			due = append(due, w.action)
+		}
+	}
+	refused, err := s.sendAll(ctx, due)
+	if err == nil && refused != nil {
+		err = refused[0].Err // the next life meets the record in a Write
+	}
+	if err != nil {
+		return fmt.Errorf("write over a document with a higher version: %s", err.Error()) // without the marks that are for a Write
+	}
+	s.overwritten += int64(len(due))
+	return nil
+}
+
+// Held implements connect.Holder.
+func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, error) {
+	s.calls++
+	if err := s.overwrite(ctx, waitCalls); err != nil {
+		return nil, err
+	}
+	held := map[connect.Partition]record.Offset{}
+	for _, w := range s.waiting {
+		if first, ok := held[w.place.Partition]; !ok || w.place.Offset < first {
+			held[w.place.Partition] = w.place.Offset
+		}
+	}
+	return held, nil
+}
+
+// recent orders the records of an id that come from several partitions, as after partitions were added, by their times.
+type recent struct {
+	seed       maphash.Seed
+	young, old map[uint64]sighting
+}
+
+type sighting struct {
+	partition uint64
+	timeMs    int64
+}
+
+// outdated reports whether another partition has had a later record for the same document. If not, it remembers this one.
+func (r *recent) outdated(t target, in *connect.Record) bool {
+	if r.young == nil {
+		r.seed, r.young = maphash.MakeSeed(), map[uint64]sighting{}
+	}
+	key, now := maphash.Comparable(r.seed, t), sighting{maphash.Comparable(r.seed, in.Place.Partition), in.Time.UnixMilli()}
+	last, ok := r.young[key]
+	if !ok {
+		last, ok = r.old[key]
+	}
+	if ok && last.partition != now.partition && last.timeMs > now.timeMs {
+		return true
+	}
+	if r.young[key] = now; len(r.young) >= maxRecent {
+		r.young, r.old = map[uint64]sighting{}, r.young
+	}
+	return false
+}
