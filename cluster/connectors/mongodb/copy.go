@@ -13,22 +13,63 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// list finds the collections that are not copied yet. Views and time series have no changes, and are left out.
-func (s *source) list(ctx context.Context) error {
+// collections are sorted. Views and time series have no changes, and are left out.
+func (s *source) collections(ctx context.Context) ([]string, error) {
 	names, err := s.db.ListCollectionNames(ctx, bson.M{"type": "collection"}, options.ListCollections().SetAuthorizedCollections(true))
 	if err != nil {
-		return fmt.Errorf("list the collections: %w", err)
+		return nil, fmt.Errorf("list the collections: %w", err)
 	}
-	wanted := s.task.Config.List("collection")
-	s.waiting = slices.DeleteFunc(names, func(name string) bool {
-		return name < s.at.Collection || wanted != nil && !slices.Contains(wanted, name) || isSystem(name)
-	})
-	slices.Sort(s.waiting)
-	return nil
+	slices.Sort(names)
+	return names, nil
+}
+
+// list finds the collections that the first copy has not had yet.
+func (s *source) list(ctx context.Context) error {
+	names, err := s.collections(ctx)
+	s.waiting = slices.DeleteFunc(names, func(name string) bool { return name < s.at.Collection || !takes(s.books.Named, name) })
+	return err
+}
+
+// beginAgain begins or resumes the first of books.Again.
+func (s *source) beginAgain(ctx context.Context) ([]connect.Record, error) {
+	next := &s.books.Again[0]
+	if !next.Truncate {
+		names, err := s.collections(ctx)
+		if slices.Contains(names, next.Collection) {
+			s.waiting = []string{next.Collection}
+		} else if err == nil {
+			s.endAgain()
+		}
+		return nil, err
+	}
+	next.Truncate = false
+	s.changed()
+	var topic connect.TopicInfo
+	if s.task.Topic != nil {
+		topic, _ = s.task.Topic(topicOf(s.task.Config, next.Collection))
+	}
+	if topic.Compacted || s.task.Config.Bool("publish.full.document.only") { // a truncation is an envelope without a key
+		s.markStale(next.Collection, hasLeftOver)
+		return nil, nil
+	}
+	if s.books.Stale[next.Collection] == hasLeftOver {
+		delete(s.books.Stale, next.Collection)
+	}
+	return s.add(nil, happening{op: change.OpTruncate, collection: next.Collection, time: s.task.Now()}, s.at), nil
+}
+
+func (s *source) endAgain() {
+	name := s.books.Again[0].Collection
+	if s.cancelCopy(name); s.books.Stale[name] != hasLeftOver {
+		delete(s.books.Stale, name)
+	}
 }
 
 // copy reads on in the order of _id.
 func (s *source) copy(ctx context.Context) (records []connect.Record, err error) {
+	if len(s.waiting) == 0 && !s.at.Copying {
+		return s.beginAgain(ctx)
+	}
 	if len(s.waiting) == 0 {
 		s.at, s.untold = progress{Token: s.at.Token}, true
 		return nil, nil
@@ -51,7 +92,9 @@ func (s *source) copy(ctx context.Context) (records []connect.Record, err error)
 				return nil, err
 			}
 			_ = s.cursor.Close(ctx) // it is at its end
-			s.cursor, s.waiting = nil, s.waiting[1:]
+			if s.cursor, s.waiting = nil, s.waiting[1:]; !s.at.Copying {
+				s.endAgain()
+			}
 			break
 		}
 		to := s.at

@@ -10,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
+	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -24,7 +25,7 @@ const (
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "mongodb-source", Doc: "Copies collections of MongoDB into topics, and then follows their changes.",
-		Guarantee: connect.AtLeastOnce,
+		Guarantee: connect.AtLeastOnce, Changes: true, Snapshots: true,
 		Keys: append(connectionKeys(),
 			connect.Key{Name: "collection", Type: connect.List, Doc: "the collections; without it, all of the database"},
 			connect.Key{Name: "topic.prefix", Doc: "stands with a dot before DATABASE.COLLECTION in the name of a topic"},
@@ -69,19 +70,28 @@ func topicOf(c connect.Config, collection string) string {
 	return change.Topic(c["database"], collection)
 }
 
-// progress is the Note of a position.
+// note is the Note of a position.
+type note struct {
+	progress
+	Books books `json:"books"`
+}
+
+// progress is how far the copy and the stream have got.
 type progress struct {
 	Token      []byte `json:"token"`                // of the stream, in BSON
 	Copying    bool   `json:"copying,omitempty"`    // the stream waits at Token
-	Collection string `json:"collection,omitempty"` // those before it in the alphabet are copied
+	Collection string `json:"collection,omitempty"` // is being copied; with Copying, those before it in the alphabet have been
 	Last       []byte `json:"last,omitempty"`       // {_id: …} of its last copied document
 }
 
 type source struct {
-	task  connect.Task
-	db    connection
-	at    progress
-	count uint64
+	task   connect.Task
+	db     connection
+	at     progress
+	count  uint64
+	books  books
+	noted  []byte // books as JSON; nil after a change
+	losses messages.Losses
 
 	untold  bool      // at has moved without a record
 	told    time.Time // when a position was last given
@@ -97,15 +107,22 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.db.timeout)
 	defer cancel()
-	if p, ok := from.Positions[s.db.Name()]; !ok {
+	var n note
+	p, resumes := from.Positions[s.db.Name()]
+	if !resumes {
 		if err := s.begin(ctx); err != nil {
 			return err
 		}
-	} else if s.count = p.At[0]; json.Unmarshal([]byte(p.Note), &s.at) != nil || bson.Raw(s.at.Token).Validate() != nil ||
-		s.at.Last != nil && bson.Raw(s.at.Last).Validate() != nil {
+	} else if json.Unmarshal([]byte(p.Note), &n) != nil || bson.Raw(n.Token).Validate() != nil ||
+		n.Last != nil && bson.Raw(n.Last).Validate() != nil {
 		return connect.Fatal(errors.New("the position is none of mongodb-source: delete the connector's offsets to begin anew"))
+	} else {
+		s.count, s.at, s.books = p.At[0], n.progress, n.Books
 	}
-	if s.at.Copying {
+	if err := s.compareNames(ctx); err != nil {
+		return err
+	}
+	if s.takeRequests(!resumes && s.at.Copying); s.at.Copying {
 		return s.list(ctx)
 	}
 	return nil
@@ -123,7 +140,7 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 		case <-time.After(idleWait / 10):
 		}
 		return nil, ctx.Err()
-	case s.at.Copying:
+	case s.at.Copying || len(s.books.Again) > 0:
 		if records, err = s.copy(ctx); err != nil {
 			return nil, fmt.Errorf("copy the collection %q: %w", s.at.Collection, err)
 		}
@@ -138,12 +155,15 @@ func (s *source) Acked(_ context.Context, up []connect.Position) error {
 }
 
 func (s *source) position() connect.Position {
-	note, _ := json.Marshal(s.at) // it has no type that could fail
+	if s.noted == nil {
+		s.noted, _ = json.Marshal(s.books) // neither has a type that could fail
+	}
+	at, _ := json.Marshal(s.at)
 	s.count, s.untold, s.told = s.count+1, false, s.task.Now()
-	return connect.Position{Where: s.db.Name(), At: connect.Mark{s.count}, Note: string(note)}
+	return connect.Position{Where: s.db.Name(), At: connect.Mark{s.count}, Note: string(at[:len(at)-1]) + `,"books":` + string(s.noted) + "}"}
 }
 
-// happening is what has become of one document.
+// happening is what has become of one document, or in a truncation of all.
 type happening struct {
 	op, collection string
 	key, document  bson.Raw
@@ -155,7 +175,9 @@ func (s *source) add(records []connect.Record, h happening, to progress) []conne
 	form := s.task.Config["output.json"]
 	r := connect.Record{Topic: topicOf(s.task.Config, h.collection), Time: h.time}
 	var before, after any
-	if r.Key.Tree, r.Bad = treeOf(h.key, form); h.op == change.OpDelete {
+	if h.op == change.OpTruncate {
+		r.Pinned = true // to partition 0, as that of a table
+	} else if r.Key.Tree, r.Bad = treeOf(h.key, form); h.op == change.OpDelete {
 		before = r.Key.Tree
 	} else if r.Bad == nil {
 		after, r.Bad = treeOf(h.document, form)

@@ -36,7 +36,9 @@ func isSystem(collection string) bool { return strings.HasPrefix(collection, "sy
 
 func (s *source) watch(ctx context.Context) (err error) {
 	o := options.ChangeStream().SetFullDocument(options.UpdateLookup).SetMaxAwaitTime(idleWait)
-	if s.at.Token != nil {
+	if at, ok := timeOf(s.at.Token); ok && bytes.Equal(s.at.Token, s.books.ByTime) {
+		o.SetStartAtOperationTime(&at)
+	} else if s.at.Token != nil {
 		o.SetStartAfter(bson.Raw(s.at.Token)) // unlike resumeAfter, also behind the end of a stream
 	}
 	pipeline := bson.A{bson.M{"$unset": "updateDescription"}} // with it, an event may be larger than a document can be
@@ -44,11 +46,19 @@ func (s *source) watch(ctx context.Context) (err error) {
 	if len(wanted) == 1 { // takes no right to the whole database
 		watch = s.db.Collection(wanted[0]).Watch
 	} else if wanted != nil {
-		either := bson.A{bson.M{"ns.coll": bson.M{"$in": wanted}}, bson.M{"operationType": "invalidate"}}
+		named := bson.M{"$in": wanted}
+		either := bson.A{bson.M{"ns.coll": named}, bson.M{"to.coll": named}, bson.M{"operationType": "invalidate"}}
 		pipeline = append(bson.A{bson.M{"$match": bson.M{"$or": either}}}, pipeline...)
 	}
 	s.stream, err = watch(ctx, pipeline, o)
 	return explain(err)
+}
+
+// timeOf reads the cluster time with which a token begins, after the byte for its type.
+func timeOf(token bson.Raw) (at bson.Timestamp, ok bool) {
+	text, _ := token.Lookup("_data").StringValueOK()
+	_, err := fmt.Sscanf(text, "82%8x%8x", &at.T, &at.I)
+	return at, err == nil
 }
 
 func explain(err error) error {
@@ -101,7 +111,11 @@ func (s *source) follow(ctx context.Context) (records []connect.Record, err erro
 	}
 	if token := s.stream.ResumeToken(); token != nil && !bytes.Equal(token, s.at.Token) {
 		s.at.Token = bytes.Clone(token)
-		s.untold = s.task.Now().Sub(s.told) >= heartbeat
+		s.untold = s.untold || s.task.Now().Sub(s.told) >= heartbeat
+	}
+	if s.books.ByTime != nil && !bytes.Equal(s.books.ByTime, s.at.Token) {
+		s.books.ByTime = nil
+		s.changed()
 	}
 	if s.stream.ID() == 0 && s.stream.RemainingBatchLength() == 0 { // its collection or database was dropped, and may come again
 		s.endStream(ctx)
@@ -116,7 +130,9 @@ func (s *source) event(records []connect.Record, e bson.Raw) []connect.Record {
 	h.document, _ = e.Lookup("fullDocument").DocumentOK()
 	switch {
 	case kind == "drop" || kind == "rename":
-		s.task.Logger.Warn("collection is gone, and its topic keeps its documents", "topic", topicOf(s.task.Config, h.collection), "kind", kind)
+		s.notice(kind, e)
+		return records
+	case strings.HasPrefix(h.collection, "tmp") && temporary.MatchString(h.collection): // its rename is warned of
 		return records
 	case h.op == "" || h.op != change.OpDelete && h.document == nil: // it is deleted by now, which an event behind this one tells
 		return records
