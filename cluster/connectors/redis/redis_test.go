@@ -234,7 +234,7 @@ func TestGuard(t *testing.T) {
 }
 
 // Goal: entries that are trimmed before they are read are a warning, and those that were read are none.
-// Method: a life after each of two trims.
+// Method: a life after each of three trims.
 func TestTrimmedEntries(t *testing.T) {
 	w := newWorld(t)
 	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "value.field": "v"})
@@ -251,5 +251,11 @@ func TestTrimmedEntries(t *testing.T) {
 		if got := s.Warnings(); len(got) != missed || s.Figures()["missed_records"] != int64(missed) {
 			t.Errorf("with %d entries: %v, %v", kept, got, s.Figures())
 		}
+	}
+	connecttest.Read(t, Source(), task, first.Positions).Next(2)
+	w.do("XTRIM", "s", "MAXLEN", 1)
+	w.do("XADD", "s", "MAXLEN", 2, "*", "v", "d")
+	if got := connecttest.Read(t, Source(), task, first.Positions).Source.(*source).Warnings(); got != nil {
+		t.Errorf("an old loss is told again: %v", got)
 	}
 }

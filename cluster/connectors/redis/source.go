@@ -168,7 +168,10 @@ func (s *source) trimmedUnread(ctx context.Context, stream string) int {
 	for _, g := range list(groups) {
 		name, _ := redigo.String(field(g, "name"), nil)
 		if read, told := field(g, "entries-read").(int64); told && name == s.group {
-			return int(max(0, added-length-read))
+			// Redis 7.0 keeps its count too low after a loss. Nothing new is lost while an entry that was read is there.
+			if kept, _ := s.do(ctx, cmd("XRANGE", stream, "-", field(g, "last-delivered-id"), "COUNT", 1)); len(list(kept)) == 0 {
+				return int(max(0, added-length-read))
+			}
 		}
 	}
 	return 0
