@@ -23,7 +23,8 @@ func BuiltIn() []connect.Transform {
 	for i, t := range all {
 		all[i].Aliases = append(slices.Clone(t.Aliases), kafkaPackage+t.Name)
 	}
-	all = append(append(all, maskPattern.both()...), unwrap)
+	all = append(append(all, maskPattern.both()...), unwrap, unwrapDocument)
+	all = append(all, eventRouter, byLogicalTableRouter, toLogicalTopicRouter, openLineage)
 	for i := range all {
 		all[i] = trimming(all[i])
 	}

@@ -134,13 +134,20 @@ func unknownKind(kinds []connect.Transform, name string) []connect.Problem {
 	if strings.TrimSpace(name) == "Expr" {
 		return connect.Problemf("type", "Expr is not linked into this program: add expression.Expr() to worker.Config.Transforms")
 	}
+	if advice := instead[strings.TrimSpace(name)]; advice != "" {
+		return connect.Problemf("type", "is not supported: %s", advice)
+	}
 	var names []string
 	for _, k := range kinds {
 		short, _, _ := strings.Cut(k.Name, "$")
 		names = append(names, short)
 	}
 	slices.Sort(names)
-	return connect.Problemf("type", "names no transform of this program, which has %s", strings.Join(slices.Compact(names), ", "))
+	known := strings.Join(slices.Compact(names), ", ")
+	if strings.Contains(name, ".") {
+		known += ". Java classes are not loaded: write it with Expr, in SQL, or in Go as a connect.Transform"
+	}
+	return connect.Problemf("type", "names no transform of this program, which has %s", known)
 }
 
 // aliases reads the setting transforms or predicates.

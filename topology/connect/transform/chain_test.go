@@ -35,7 +35,7 @@ func applied(chain *transform.Chain, v data.Value) string {
 // Goal: wrong settings are told by their full keys, with what to try. Method: a table.
 func TestProblems(t *testing.T) {
 	for line, want := range map[string]string{
-		"Mask":                              "transforms.t0.type: names no transform of this program, which has Cast, DropHeaders",
+		"Mask":                              "transforms.t0.type: names no transform of this program, which has ByLogicalTableRouter, Cast",
 		"Expr":                              "add expression.Expr()",
 		"MaskField":                         "transforms.t0.fields: is needed",
 		"MaskField ; fields=,":              "transforms.t0.fields: needs the name of a field",
@@ -50,7 +50,9 @@ func TestProblems(t *testing.T) {
 		"ReplaceField ; renames=a":          "OLD:NEW",
 		"SetSchemaMetadata":                 "transforms.t0.schema.name",
 		"MaskPattern ; patterns=phone":      "takes ip, email and card",
-		"Unwrap ; drop.tombstones=false":    "say it with delete.tombstone.handling.mode",
+		"Unwrap ; drop.tombstones=never":    "transforms.t0.drop.tombstones: takes true or false",
+		"io.debezium.transforms.Filter":     "transforms.t0.type: is not supported: use Expr",
+		"com.example.Own":                   "Java classes are not loaded",
 		"MaskPattern ; regex=(?!a)b":        "Java's look-ahead",
 		"MaskPattern ; regex=(?<=a)b":       "Java's look-behind",
 		`MaskPattern ; regex=(a)\1`:         "Java's back reference",
@@ -58,6 +60,14 @@ func TestProblems(t *testing.T) {
 		"MaskPattern ; regex=[a-z&&[^b]]":   "intersection of classes",
 		"MaskPattern ; regex=(":             "is no regular expression",
 		"MaskPattern ; regex=(a{999}){999}": "is no regular expression",
+
+		"EventRouter ; table.fields.additional.placement=a":                  "takes COLUMN:PLACE",
+		"EventRouter ; table.fields.additional.placement=a:key":              "takes the places",
+		"EventRouter ; table.fields.additional.placement=a:envelope:payload": "two fields called",
+		"EventRouter ; route.topic.regex=(.*)":                               "transforms.t0.route.topic.replacement: names a group",
+
+		"ToLogicalTopicRouter ; topic.regex=a ; topic.replacement=b ; key.field.regex=a":       "key.field.replacement: is needed",
+		"ToLogicalTopicRouter ; topic.regex=a ; topic.replacement=b ; key.field.replacement=a": "key.field.regex: is needed",
 
 		"RegexRouter ; regex=(a) ; replacement=$2":                       "transforms.t0.replacement: names a group",
 		"TimestampRouter ; timestamp.format=YYYYMM":                      "write yyyy",

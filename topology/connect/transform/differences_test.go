@@ -49,6 +49,11 @@ func (o outcome) field() any {
 	return field.Tree
 }
 
+func (o outcome) op() any {
+	op, _ := o.in.Value.Field("op")
+	return op.Tree
+}
+
 func isBefore1970(tree any) bool {
 	if o, ok := tree.(data.Object); ok {
 		return slices.ContainsFunc(o, func(m data.Member) bool { return isBefore1970(m.Value) })
@@ -86,6 +91,31 @@ var differences = []difference{
 		return o.has("TimestampConverter$", "=string") && (year < 1 || year > 9999) && o.ours == "!"
 	}},
 	{"the text of InsertHeader stays as it is", func(o outcome) bool { return o.has("literal=007") && strings.HasSuffix(o.ours, `n="007"`) }},
+	{"a truncation is an error of Unwrap", func(o outcome) bool {
+		return o.has("ExtractNewRecordState") && !o.has("drop.truncations") && o.op() == "t" && o.ours == "!" && o.kafka == "-"
+	}},
+	{"an update of an outbox is an error unless a setting drops it", func(o outcome) bool {
+		return o.has("EventRouter") && !o.has("invalid.behavior") && o.op() == "u" && o.ours == "!" && o.kafka == "-"
+	}},
+	{"the truncation of an outbox is dropped", func(o outcome) bool {
+		return o.has("EventRouter") && o.op() == "t" && o.ours == "-" && o.kafka == "!"
+	}},
+	{"the outbox router works in a sink too", func(o outcome) bool {
+		return o.has("EventRouter") && o.in.Place.Topic != "" && o.kafka == "!" && strings.HasSuffix(o.ours, `"`)
+	}},
+	{"an event's schema is named after its own route, not after the first", func(o outcome) bool {
+		return o.has("EventRouter", ":envelope") && strings.Contains(o.ours, " db.public.items.toys.Value ")
+	}},
+	{"a null column of an outbox does not get its default", func(o outcome) bool {
+		after, _ := o.in.Value.Field("after")
+		note, there := after.Field("note")
+		return o.has("EventRouter", "=note") && there && note.Tree == nil
+	}},
+	{"a key without a schema is routed, and one that is no struct where it gets no field", func(o outcome) bool {
+		_, isObject := o.in.Key.Tree.(data.Object)
+		passes := isObject && o.in.Key.Schema == nil || !isObject && o.has("uniqueness=false")
+		return o.has("Logical") && passes && o.kafka == "!"
+	}},
 	{"a schema that is no struct can be named", func(o outcome) bool {
 		s := o.operand().Schema
 		return o.has("SetSchemaMetadata$") && s != nil && s.Type != data.TypeStruct && o.kafka == "!"

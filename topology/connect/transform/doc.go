@@ -1,5 +1,5 @@
 // Package transform changes single records on their way through a connector: Kafka Connect's transforms and predicates under the
-// names and settings that they have there, and a few of our own.
+// names and settings that they have there, Debezium's for changes, and a few of our own.
 //
 //	settings → NewChain → Chain.Apply(record) → predicate? → step → predicate? → step …
 //

@@ -28,23 +28,38 @@ var regexRouter = connect.Transform{
 	},
 }
 
-func newRegexRouter(c connect.Config) (connect.Step, []connect.Problem) {
-	re, err := compileRegex(c["regex"])
-	matches, again := compileWhole(c["regex"])
+// renamer gives the new name for one that a regular expression matches as a whole, and else the name as it is.
+type renamer func(name string) (_ string, matched bool)
+
+func newRenamer(c connect.Config, regexKey, replacementKey string) (renamer, []connect.Problem) {
+	re, err := compileRegex(c[regexKey])
+	matches, again := compileWhole(c[regexKey])
 	if err != nil || again != nil {
-		return nil, connect.Problemf("regex", "%v", err)
+		return nil, connect.Problemf(regexKey, "%v", err)
 	}
-	by, err := compileReplacement(re, c["replacement"])
+	by, err := compileReplacement(re, c[replacementKey])
 	if err != nil {
-		return nil, connect.Problemf("replacement", "%v", err)
+		return nil, connect.Problemf(replacementKey, "%v", err)
+	}
+	return func(name string) (string, bool) {
+		if !matches(name) {
+			return name, false
+		}
+		at := re.FindStringSubmatchIndex(name) // Kafka replaces the first match, which may be less than the whole
+		return string(by([]byte(name[:at[0]]), name, at, maxTopic)) + name[at[1]:], true
+	}, nil
+}
+
+func newRegexRouter(c connect.Config) (connect.Step, []connect.Problem) {
+	rename, problems := newRenamer(c, "regex", "replacement")
+	if problems != nil {
+		return nil, problems
 	}
 	var from, to string // records of one topic come in runs
 	return func(r *connect.Record) (bool, error) {
 		if r.Topic != from || from == "" {
-			if from, to = r.Topic, r.Topic; matches(from) {
-				at := re.FindStringSubmatchIndex(from) // Kafka replaces the first match, which may be less than the whole
-				to = string(by([]byte(from[:at[0]]), from, at, maxTopic)) + from[at[1]:]
-			}
+			from = r.Topic
+			to, _ = rename(from)
 		}
 		if to == from {
 			return true, nil

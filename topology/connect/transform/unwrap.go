@@ -13,23 +13,40 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-const deletesKey = "delete.tombstone.handling.mode"
+const (
+	deletesKey = "delete.tombstone.handling.mode"
+
+	// Of older versions of Debezium.
+	oldDeletesKey    = "delete.handling.mode"
+	oldTombstonesKey = "drop.tombstones"
+	oldUnwrap        = "UnwrapFromEnvelope"
+	operationHeader  = "__debezium-operation"
+)
+
+var errTruncation = errors.New("the table was truncated, which no single row can express, so a copy would keep its rows: " +
+	"to leave truncations out, set skipped.operations=t at the source, or drop.truncations=true on this transform")
 
 var unwrap = connect.Transform{
-	Name: "Unwrap", Aliases: []string{"ExtractNewRecordState", "io.debezium.transforms.ExtractNewRecordState"},
-	Doc: "Replaces the envelope of a change by its row.", New: newUnwrap,
+	Name:    "Unwrap",
+	Aliases: []string{"ExtractNewRecordState", debeziumPackage + "ExtractNewRecordState", oldUnwrap, debeziumPackage + oldUnwrap},
+	Doc:     "Replaces the envelope of a change by its row.", New: newUnwrap,
 	Keys: []connect.Key{
 		{
-			Name: deletesKey, Default: "tombstone",
+			Name:    deletesKey, // no Default, which would hide the older settings
 			Choices: []string{"tombstone", "delete-to-tombstone", "drop", "rewrite", "rewrite-with-tombstone"},
-			Doc:     "a deletion becomes a null value, is dropped, or is the row before with the field __deleted",
+			Doc:     "a deletion becomes a null value (the default), is dropped, or is the row before with the field __deleted",
 		},
 		{Name: "add.fields", Type: connect.List, Doc: "parts of the envelope to add to the row: op, table, source.ts_ms, lsn:NAME"},
 		{Name: "add.fields.prefix", Default: "__", Doc: "what their names begin with"},
 		{Name: "add.headers", Type: connect.List, Doc: "parts of the envelope to add as headers"},
 		{Name: "add.headers.prefix", Default: "__", Doc: "what their names begin with"},
 		{Name: "route.by.field", Doc: "a field of the row that names the topic"},
+		{Name: "drop.truncations", Type: connect.Bool, Default: "false", Doc: "a truncation is dropped, and is no error"},
 		defaultsKey,
+		{Name: oldDeletesKey, Choices: []string{"none", "drop", "rewrite"}, Doc: "older: a deletion is a null value, dropped, or rewritten"},
+		{Name: oldTombstonesKey, Type: connect.Bool, Doc: "older: tombstones are dropped"},
+		{Name: "add.source.fields", Type: connect.List, Doc: "older: fields of the envelope's source to add to the row, as __NAME"},
+		{Name: "operation.header", Type: connect.Bool, Default: "false", Doc: "older: op becomes the header " + operationHeader},
 	},
 }
 
@@ -40,7 +57,10 @@ type part struct {
 }
 
 type unwrapping struct {
-	mode            string
+	deletions       string // none, drop or rewrite
+	tombstones      bool   // they pass
+	dropTruncations bool
+	operation       bool // it becomes a header
 	fields, headers []part
 	route           *Field
 	deleted         *Field
@@ -49,22 +69,44 @@ type unwrapping struct {
 }
 
 func newUnwrap(c connect.Config) (connect.Step, []connect.Problem) {
-	for _, key := range []string{"delete.handling.mode", "drop.tombstones"} {
-		if c[key] != "" {
-			return nil, connect.Problemf(key, "is a setting of Debezium before 3.2: say it with %s", deletesKey)
-		}
-	}
 	if key := "drop.fields.header.name"; c[key] != "" {
 		return nil, connect.Problemf(key, "is not built: drop fields with ReplaceField")
 	}
 	u := &unwrapping{
-		mode: c[deletesKey], fields: partsOf(c, "add.fields"), headers: partsOf(c, "add.headers"), deleted: plainField("__deleted"),
+		fields: partsOf(c, "add.fields"), headers: partsOf(c, "add.headers"), deleted: plainField("__deleted"),
 		defaults: defaultsOf(c), top: derived(required), optional: derived(optional),
+		dropTruncations: c.Bool("drop.truncations"), operation: c.Bool("operation.header"),
+	}
+	u.deletions, u.tombstones = deleteHandling(c)
+	for _, name := range c.List("add.source.fields") {
+		u.fields = append(u.fields, part{[]string{"source", name}, plainField("__" + name)})
 	}
 	if name := c["route.by.field"]; name != "" {
 		u.route = NewField(name)
 	}
 	return u.step, nil
+}
+
+// deleteHandling reads the newer setting, or else the two older ones.
+func deleteHandling(c connect.Config) (deletions string, tombstones bool) {
+	switch c[deletesKey] {
+	case "tombstone":
+		return "none", true
+	case "delete-to-tombstone":
+		return "none", false
+	case "drop", "rewrite":
+		return c[deletesKey], false
+	case "rewrite-with-tombstone":
+		return "rewrite", true
+	}
+	switch {
+	case c[oldDeletesKey] != "":
+		return c[oldDeletesKey], c[oldTombstonesKey] == "false"
+	case c.Bool(oldTombstonesKey):
+		return "drop", false
+	}
+	// Older versions dropped the deletion with drop.tombstones=false too, and so lost it where the source writes no tombstones.
+	return "none", true
 }
 
 func plainField(name string) *Field {
@@ -91,14 +133,18 @@ func partsOf(c connect.Config, key string) (parts []part) {
 
 func (u *unwrapping) step(r *connect.Record) (keep bool, err error) {
 	if r.Value.Tree == nil {
-		return u.mode == "tombstone" || u.mode == "rewrite-with-tombstone", nil
+		u.markOperation(r, change.OpDelete)
+		return u.tombstones, nil
 	}
 	c, ok := change.Of(r.Value)
 	if !ok {
 		return true, nil
 	}
 	row, deleted := change.Row(r.Value)
-	if c.Op == change.OpTruncate || deleted && u.mode == "drop" {
+	if c.Op == change.OpTruncate && !u.dropTruncations {
+		return false, errTruncation
+	}
+	if c.Op == change.OpTruncate || deleted && u.deletions == "drop" {
 		return false, nil
 	}
 	if u.route != nil {
@@ -113,7 +159,8 @@ func (u *unwrapping) step(r *connect.Record) (keep bool, err error) {
 		v, _ := u.defaults.at(r.Value, p.path)
 		r.Headers = append(r.Headers, headerOf(p.to.name, v))
 	}
-	rewrite := strings.HasPrefix(u.mode, "rewrite")
+	u.markOperation(r, c.Op)
+	rewrite := u.deletions == "rewrite"
 	switch {
 	case deleted && !rewrite:
 		r.Value = data.Value{}
@@ -123,6 +170,12 @@ func (u *unwrapping) step(r *connect.Record) (keep bool, err error) {
 		r.Value, err = u.extend(row, r.Value, rewrite, deleted)
 	}
 	return err == nil, err
+}
+
+func (u *unwrapping) markOperation(r *connect.Record, op string) {
+	if u.operation {
+		r.Headers = append(slices.Clip(r.Headers), headerOf(operationHeader, data.Text(op)))
+	}
 }
 
 // extend adds to a row what the settings ask for.
