@@ -49,6 +49,16 @@ func (c *comparison) conditions(r *js.Schema, w written) *difference {
 var annotations = map[string]bool{"Location": true, "ID": true, "Anchor": true, "Title": true, "Description": true, "Default": true,
 	"Comment": true, "ReadOnly": true, "WriteOnly": true, "Examples": true, "Deprecated": true}
 
+// isSame is identical for two schemas. It remembers, since each choice of a writer asks again.
+func (c *comparison) isSame(a, b *js.Schema) bool {
+	same, ok := c.same[[2]*js.Schema{a, b}]
+	if !ok {
+		same = c.identical(a, b)
+		c.same[[2]*js.Schema{a, b}] = same
+	}
+	return same
+}
+
 // identical compares schemas, or parts of them, keyword by keyword and through their references.
 func (c *comparison) identical(a, b any) bool {
 	seen := map[[2]*js.Schema]bool{}

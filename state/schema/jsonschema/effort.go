@@ -14,8 +14,8 @@ const (
 	endless     = (maxSteps + 1) * unitsOfStep
 )
 
-// allows validates a value, unless the comparison is spent by that.
-func (c *comparison) allows(s *js.Schema, v any) bool {
+// validates asks the library, unless the comparison is spent by that.
+func (c *comparison) validates(s *js.Schema, v any) bool {
 	parts, depth := measure(v)
 	if c.steps <= maxSteps {
 		c.steps += parts * (c.effort(s, depth) / unitsOfStep)

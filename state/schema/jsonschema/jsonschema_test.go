@@ -148,7 +148,8 @@ func (g grower) schema(depth int) map[string]any {
 	}
 	for range g.IntN(4) {
 		switch k := g.pick("type", "type", "enum", "bound", "pattern", "required", "properties", "properties", "patternProperties",
-			"additionalProperties", "items", "tuple", "additionalItems", "anyOf", "allOf", "not", "uniqueItems", "multipleOf").(string); k {
+			"additionalProperties", "items", "tuple", "additionalItems", "anyOf", "allOf", "oneOf", "not", "uniqueItems",
+			"multipleOf").(string); k {
 		case "type":
 			s[k] = g.pick("object", "array", "string", "integer", "number", []any{"null", "object"})
 		case "enum":
@@ -165,6 +166,8 @@ func (g grower) schema(depth int) map[string]any {
 			s["items"] = []any{sub()}
 		case "anyOf", "allOf":
 			s[k] = []any{g.schema(0), g.schema(0)}
+		case "oneOf":
+			s[k] = []any{g.schema(max(0, depth-1)), g.schema(max(0, depth-1))}
 		case "not":
 			s[k] = g.schema(0)
 		case "uniqueItems":

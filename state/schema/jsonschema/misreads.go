@@ -19,7 +19,7 @@ const (
 
 // Misreads is that of schema.Parsed. It tells the first difference, with its path in the reader.
 func (s *Schema) Misreads(writer schema.Parsed) []string {
-	c := comparison{known: map[question]*difference{}, efforts: map[validation]int{}}
+	c := newComparison()
 	d := c.reads(s.Compiled, written{writer.(*Schema).Compiled})
 	switch {
 	case c.steps > maxSteps:
@@ -49,8 +49,18 @@ type question struct {
 type comparison struct {
 	known        map[question]*difference
 	efforts      map[validation]int
+	same         map[[2]*js.Schema]bool
+	twins        map[[2]*js.Schema]*js.Schema
+	indexes      map[*js.Schema]*index
 	assumed      []question
 	steps, depth int
+}
+
+func newComparison() *comparison {
+	return &comparison{
+		known: map[question]*difference{}, efforts: map[validation]int{}, same: map[[2]*js.Schema]bool{},
+		twins: map[[2]*js.Schema]*js.Schema{}, indexes: map[*js.Schema]*index{},
+	}
 }
 
 var spent = &difference{}
@@ -135,7 +145,7 @@ func (c *comparison) takes(r *js.Schema, w written, k kind) *difference {
 	if !c.spend() {
 		return spent
 	}
-	if slices.ContainsFunc(w, func(s *js.Schema) bool { return c.identical(r, s) }) {
+	if slices.ContainsFunc(w, func(s *js.Schema) bool { return c.isSame(r, s) }) {
 		return nil
 	}
 	if values, ok := w.values(k); ok {
@@ -154,10 +164,11 @@ func (c *comparison) takes(r *js.Schema, w written, k kind) *difference {
 			return d
 		}
 	}
-	for _, branches := range choices(r) {
-		if d := c.someTakes(branches, w, k); d != nil {
-			return d
-		}
+	if d := c.someTakes(r.AnyOf, w, k); d != nil {
+		return d
+	}
+	if d := c.oneTakes(r, w, k); d != nil {
+		return d
 	}
 	if d := c.conditions(r, w); d != nil {
 		return d
