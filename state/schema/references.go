@@ -66,9 +66,13 @@ func Parse(language Language, s Schema, find func(Reference) (Schema, error)) (P
 }
 
 // Texts is Parse for who reads the texts itself: those that s needs, each behind those that it needs, and at the end its own.
+// Those of Avro lack what its readers have to ignore, such as an invalid logical type.
 func Texts(language Language, s Schema, find func(Reference) (Schema, error)) ([]Source, error) {
 	k := keeping{Language: language}
-	_, err := Parse(&k, s, find)
+	parsed, err := Parse(&k, s, find)
+	if cleaned, ok := parsed.(interface{ Sources() []Source }); ok {
+		return cleaned.Sources(), nil
+	}
 	return k.texts, err
 }
 

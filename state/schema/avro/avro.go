@@ -3,6 +3,7 @@ package avro
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -19,38 +20,66 @@ type Language struct{}
 type Schema struct {
 	Compiled *avro.Schema
 	text     string
-	bare     bool // the schema is "bytes", which serializers write without their length
-	defaults int  // the most that they weigh in one record
+	sources  []schema.Source // as they were compiled
+	bare     bool            // the schema is "bytes", which serializers write without their length
+	defaults int             // the most that they weigh in one record
 	outline  func() (outline, error)
 }
 
 // Parse is that of schema.Language.
 func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
-	compact, _, err := jsontext.Read(text)
+	compact, _, err := jsontext.Read(withoutComments(text))
 	if err != nil {
 		return nil, err
 	}
-	texts := []string{compact}
-	for _, s := range referenced {
-		texts = append(texts, s.Text)
+	sources := append(slices.Clone(referenced), schema.Source{Text: compact})
+	texts := make([]string, len(sources))
+	for i := range sources {
+		sources[i].Text = withoutComments(sources[i].Text)
+		texts[i] = sources[i].Text
 	}
 	defaults, err := bounded(texts)
 	if err != nil {
 		return nil, err
 	}
-	var named avro.SchemaCache
-	for _, s := range referenced {
-		if _, err := named.Parse(s.Text); err != nil {
-			return nil, fmt.Errorf("in the reference %q: %w", s.Name, err)
+	compiled, err := compile(sources)
+	if err != nil {
+		var g *graph
+		if g, err = graphOf(sources); err == nil {
+			sources = g.sources()
+			compiled, err = compile(sources, laxNames)
 		}
 	}
-	compiled, err := named.Parse(compact)
 	if err != nil {
 		return nil, err
 	}
 	outlined := sync.OnceValues(func() (outline, error) { return outlineOf(compiled.Canonical()) })
-	return &Schema{compiled, compact, string(compiled.Canonical()) == `"bytes"`, defaults, outlined}, nil
+	return &Schema{compiled, compact, sources, string(compiled.Canonical()) == `"bytes"`, defaults, outlined}, nil
 }
+
+// laxNames is for the sources of a graph, which has checked their names.
+var laxNames = avro.WithLaxNames(func(string) error { return nil })
+
+// compile returns the last of some sources.
+func compile(sources []schema.Source, options ...avro.SchemaOpt) (compiled *avro.Schema, err error) {
+	var named avro.SchemaCache
+	for i, s := range sources {
+		if compiled, err = named.Parse(s.Text, options...); err != nil {
+			return nil, inSource(sources, i, err)
+		}
+	}
+	return compiled, nil
+}
+
+func inSource(sources []schema.Source, i int, err error) error {
+	if i == len(sources)-1 {
+		return err
+	}
+	return fmt.Errorf("in the reference %q: %w", sources[i].Name, err)
+}
+
+// Sources returns the references and then the schema, without what readers have to ignore in them. The result is read-only.
+func (s *Schema) Sources() []schema.Source { return s.sources }
 
 // Text is that of schema.Parsed.
 func (s *Schema) Text() string { return s.text }
@@ -58,6 +87,9 @@ func (s *Schema) Text() string { return s.text }
 // Misreads is that of schema.Parsed. It tells the first difference.
 func (s *Schema) Misreads(writer schema.Parsed) []string {
 	err := avro.CheckCompatibility(writer.(*Schema).Compiled, s.Compiled)
+	if isOfDecimals(err) {
+		err = s.checkWidened(writer.(*Schema))
+	}
 	if err == nil {
 		return nil
 	}
@@ -72,7 +104,7 @@ func (s *Schema) Misreads(writer schema.Parsed) []string {
 
 // Identity is that of schema.Language. Unlike Avro's canonical form it keeps defaults, documentation and logical types.
 func (Language) Identity(text string) string {
-	_, tree, err := jsontext.Read(text)
+	_, tree, err := jsontext.Read(withoutComments(text))
 	if err != nil {
 		return text
 	}

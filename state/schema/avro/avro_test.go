@@ -70,6 +70,9 @@ func TestSyntax(t *testing.T) {
 // FuzzParse. Goal: any text is refused, or stored as the same schema. Method: its identity.
 func FuzzParse(f *testing.F) {
 	f.Add(record(`{'name':'a','type':{'type':'map','values':{'type':'array','items':['null','User']}},'default':{}}`))
+	for _, c := range cases(f, "accepted") {
+		f.Add(c[1])
+	}
 	f.Fuzz(func(t *testing.T, text string) {
 		identity := Language{}.Identity(text)
 		if s, err := (Language{}).Parse(text, nil); err == nil && (Language{}).Identity(s.Text()) != identity {

@@ -17,6 +17,7 @@ var errExpands = errors.New("its records or their defaults hold each other milli
 // expansion walks what a parser and a reader would: each record with the records in it, and each default with those that it leaves out.
 type expansion struct {
 	records      map[string][]map[string]any // the fields, by full name
+	open         map[string]bool             // the records that are being walked without a default
 	steps, depth int
 	weight       int // of the defaults that were walked
 }
@@ -24,7 +25,7 @@ type expansion struct {
 // bounded refuses texts that expand beyond all use. What else is wrong with them is left to the parser. defaults is the most
 // that they weigh in one record.
 func bounded(texts []string) (defaults int, _ error) {
-	e := expansion{records: map[string][]map[string]any{}}
+	e := expansion{records: map[string][]map[string]any{}, open: map[string]bool{}}
 	for _, text := range texts {
 		if _, tree, err := jsontext.Read(text); err == nil {
 			e.collect(normal(tree, ""))
@@ -81,6 +82,13 @@ func (e *expansion) walk(t, value any, isDefault bool) {
 	defer func() { e.depth-- }()
 	switch t := t.(type) {
 	case string:
+		if !isDefault {
+			if e.open[t] { // no value has this type, but a union may have other branches
+				return
+			}
+			e.open[t] = true
+			defer delete(e.open, t)
+		}
 		for _, f := range e.records[t] {
 			name, _ := f["name"].(string)
 			inner, given := object[name]

@@ -34,8 +34,8 @@ func WithSchema[T any](r registered.Registry, text string) serde.Serde[T] {
 	if err != nil {
 		return &codec[T]{unusable: registered.Unusable(fmt.Errorf("the schema of %s is no Avro: %w", reflect.TypeFor[T](), err))}
 	}
-	own := parsed.(*language.Schema).Compiled
-	c := &codec[T]{own: layout{own, isBytes(own)}}
+	own := parsed.(*language.Schema)
+	c := &codec[T]{parsed: own, own: layout{Schema: own.Compiled, bare: isBytes(own.Compiled)}}
 	c.writer.Register = func(ctx context.Context, subject string) (schema.Version, error) {
 		return r.Register(ctx, subject, schema.Schema{Type: schema.Avro, Text: parsed.Text()})
 	}
@@ -45,6 +45,7 @@ func WithSchema[T any](r registered.Registry, text string) serde.Serde[T] {
 
 type codec[T any] struct {
 	unusable error
+	parsed   *language.Schema
 	own      layout
 	writer   registered.Writer
 	reader   registered.Reader[layout]
@@ -54,6 +55,8 @@ type codec[T any] struct {
 type layout struct {
 	*avro.Schema
 	bare bool // the schema is "bytes", which other serializers write without their length
+
+	otherDecimals bool // their precision or scale is not that of the own schema
 }
 
 func isBytes(s *avro.Schema) bool { return string(s.Canonical()) == `"bytes"` }
@@ -63,9 +66,23 @@ func (c *codec[T]) resolve(s schema.Schema, find func(schema.Reference) (schema.
 	if err != nil {
 		return layout{}, err
 	}
-	writer := parsed.(*language.Schema).Compiled
-	resolved, err := avro.Resolve(writer, c.own.Schema)
-	return layout{resolved, isBytes(writer)}, err
+	writer := parsed.(*language.Schema)
+	resolved, otherDecimals, err := c.parsed.Resolve(writer)
+	return layout{resolved, isBytes(writer.Compiled), otherDecimals}, err
+}
+
+// rescaled writes a payload again with the own schema, so that also a decimal that T keeps as bytes has the right scale.
+func (c *codec[T]) rescaled(written layout, b []byte) ([]byte, error) {
+	var v any
+	if rest, err := written.Decode(b, &v, avro.TaggedUnions()); err != nil || len(rest) > 0 {
+		return nil, misfit[T]("decode", err)
+	}
+	b, err := c.own.AppendEncode(nil, &v)
+	if err != nil {
+		return nil, fault.New(fault.InvalidRecord, "decode %s as Avro: a decimal has more digits than the schema of the reader holds",
+			reflect.TypeFor[T]()).WithHint("give it the precision and the scale of the newest version")
+	}
+	return b, nil
 }
 
 func (*codec[T]) Format() string { return "avro" }
@@ -101,6 +118,12 @@ func (c *codec[T]) Decode(b []byte, _ serde.Info) (v T, err error) {
 	}
 	if written.bare {
 		b = append(binary.AppendVarint(nil, int64(len(b))), b...)
+	}
+	if written.otherDecimals {
+		if b, err = c.rescaled(written, b); err != nil {
+			return v, err
+		}
+		written = c.own
 	}
 	if b, err = written.Decode(b, &v); err != nil || len(b) > 0 {
 		var none T
