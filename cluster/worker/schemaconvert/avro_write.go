@@ -2,6 +2,7 @@ package schemaconvert
 
 import (
 	"encoding/binary"
+	"errors"
 	"math"
 	"reflect"
 	"slices"
@@ -25,6 +26,16 @@ var avroLogicalTypes = map[string]string{
 
 // usualPrecision is what Confluent's converter says of a decimal that has none.
 const usualPrecision = 64
+
+func usualPrecisionAt(scale int) int { return usualPrecision + scale/usualPrecision*scale }
+
+// precisionOf is the usual one, and false, where s has none.
+func precisionOf(s *data.Schema, scale int) (int, bool) {
+	if precision, err := strconv.Atoi(s.Parameters[data.ParameterPrecision]); err == nil && precision >= max(1, scale) {
+		return precision, true
+	}
+	return usualPrecisionAt(scale), false
+}
 
 // avroText is a schema while it is derived.
 type avroText struct {
@@ -85,10 +96,7 @@ func avroScalar(s *data.Schema) data.Object {
 		o = with(o, "logicalType", logical)
 	}
 	if scale, err := typed.Scale(s); typed.IsDecimal(s) && err == nil && scale >= 0 {
-		precision, _ := strconv.Atoi(s.Parameters[data.ParameterPrecision]) // it may be missing
-		if precision < max(1, scale) {
-			precision = usualPrecision + scale/usualPrecision*scale
-		}
+		precision, _ := precisionOf(s, scale)
 		o = with(o, "logicalType", "decimal", "precision", int64(precision), "scale", int64(scale))
 	}
 	if fallback := avroDefault(s); fallback != nil {
@@ -252,13 +260,15 @@ func appendBoolean(dst []byte, s *data.Schema, tree any) ([]byte, error) {
 	return append(dst, 0), nil
 }
 
+var errNotUTF8 = errors.New("its text is not UTF-8, which this format needs; fix the encoding at the source, or make the field bytes")
+
 func validText(s *data.Schema, tree any) (string, error) {
 	if tree == nil {
 		return "", typed.Misfit(s, tree)
 	}
 	text, err := typed.Text(s, tree)
 	if !utf8.ValidString(text) {
-		text = strings.ToValidUTF8(text, "\ufffd")
+		return "", errNotUTF8
 	}
 	return text, err
 }

@@ -3,10 +3,14 @@ package schemaconvert
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"math"
 	"math/big"
 	"slices"
+	"strconv"
 	"time"
 
+	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/topology/connect/convert/typed"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -23,24 +27,26 @@ func withOptional(s *data.Schema, optional bool) *data.Schema {
 
 // merged holds the values of s, and reads what was written with earlier where that can be. Fields keep their places, and those that
 // only one of the two has are optional. Where types do not agree that of s stands, and the registry decides.
-func merged(earlier, s *data.Schema) *data.Schema {
+func (l language) merged(earlier, s *data.Schema) *data.Schema {
 	if earlier == nil {
 		return s
 	}
 	m := *s
 	switch {
+	case typed.IsDecimal(earlier) && typed.IsDecimal(s):
+		m = *l.widerDecimal(earlier, s)
 	case isWider(earlier, s):
 		m = *earlier
 	case earlier.Type != s.Type:
 	case s.Type == data.TypeArray:
-		m.Element = merged(earlier.Element, s.Element)
+		m.Element = l.merged(earlier.Element, s.Element)
 	case s.Type == data.TypeMap:
-		m.Key, m.Element = merged(earlier.Key, s.Key), merged(earlier.Element, s.Element)
+		m.Key, m.Element = l.merged(earlier.Key, s.Key), l.merged(earlier.Element, s.Element)
 	case s.Type == data.TypeStruct:
 		m.Name, m.Fields, m.Default = cmp.Or(s.Name, earlier.Name), nil, nil
 		for _, f := range earlier.Fields {
 			if i := s.Index(f.Name); i >= 0 {
-				m.Fields = append(m.Fields, data.Field{Name: f.Name, Schema: merged(f.Schema, s.Fields[i].Schema)})
+				m.Fields = append(m.Fields, data.Field{Name: f.Name, Schema: l.merged(f.Schema, s.Fields[i].Schema)})
 			} else {
 				m.Fields = append(m.Fields, data.Field{Name: f.Name, Schema: withOptional(f.Schema, true)})
 			}
@@ -57,13 +63,28 @@ func merged(earlier, s *data.Schema) *data.Schema {
 
 // isWider reports whether earlier is a type of numbers that holds all of s, and more.
 func isWider(earlier, s *data.Schema) bool {
-	if typed.IsDecimal(earlier) && typed.IsDecimal(s) {
-		was, _ := typed.Scale(earlier) // a value tells what is wrong with it
-		is, _ := typed.Scale(s)
-		return was > is
-	}
 	return earlier.Name == "" && s.Name == "" && earlier.Type > s.Type &&
 		(typed.IsWhole(earlier.Type) || earlier.Type == data.TypeFloat64 && s.Type == data.TypeFloat32)
+}
+
+// widerDecimal has as many digits before the point, and after it, as either of the two.
+func (l language) widerDecimal(earlier, s *data.Schema) *data.Schema {
+	was, wasErr := typed.Scale(earlier)
+	is, err := typed.Scale(s)
+	if wasErr != nil || err != nil { // a value tells what is wrong with it
+		return s
+	}
+	wider, scale := *s, max(was, is)
+	wider.Parameters = maps.Clone(s.Parameters)
+	wider.Parameters[data.ParameterScale] = strconv.Itoa(scale)
+	had, hadOne := precisionOf(earlier, was)
+	has, hasOne := precisionOf(s, is)
+	precision := max(had-was, has-is) + scale
+	wider.Parameters[data.ParameterPrecision] = strconv.Itoa(precision)
+	if !(hadOne && hasOne) && (l.kind != schema.Avro || precision == usualPrecisionAt(scale)) { // only Avro needs one
+		delete(wider.Parameters, data.ParameterPrecision)
+	}
+	return &wider
 }
 
 const (
@@ -210,7 +231,10 @@ func widenedByAll(s *data.Schema, trees []any, budget *typed.Budget) (_ *data.Sc
 // holds reports whether a scalar is written with s and loses nothing.
 func holds(s *data.Schema, tree any) bool {
 	var err error
+	f, _ := tree.(float64)
 	switch n, isWhole := tree.(int64); {
+	case f == 0 && math.Signbit(f):
+		return s.Type == data.TypeFloat64 || s.Type == data.TypeFloat32
 	case typed.IsWhole(s.Type):
 		_, err = typed.Whole(s, tree)
 	case typed.IsDecimal(s):

@@ -47,7 +47,7 @@ var languages = []language{
 	},
 	{
 		name: "json-schema", class: "json.JsonSchemaConverter", doc: "JSON", kind: schema.JSON,
-		derive: deriveJSON, write: jsonPayload.Append, parse: parseJSON,
+		derive: deriveJSON, write: writeJSON, parse: parseJSON,
 	},
 }
 

@@ -1,10 +1,12 @@
 package schemaconvert
 
 import (
+	"bytes"
 	"cmp"
 	"net/url"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/schema/jsonschema"
@@ -15,6 +17,38 @@ import (
 var jsonPayload = typed.Payload{Numeric: true, Strict: true}
 
 func deriveJSON(s *data.Schema) (string, error) { return textOf(jsonType(s)), nil }
+
+func writeJSON(dst []byte, s *data.Schema, tree any) ([]byte, error) {
+	b, err := jsonPayload.Append(dst, s, tree)
+	if err == nil && bytes.Contains(b[len(dst):], []byte("\ufffd")) { // it may stand for other bytes
+		err = checkUTF8(tree)
+	}
+	return b, err
+}
+
+func checkUTF8(tree any) (err error) {
+	switch tree := tree.(type) {
+	case string:
+		if !utf8.ValidString(tree) {
+			return errNotUTF8
+		}
+	case []any:
+		for _, element := range tree {
+			err = cmp.Or(err, checkUTF8(element))
+		}
+	case data.Map:
+		for _, e := range tree {
+			err = cmp.Or(err, checkUTF8(e.Key), checkUTF8(e.Value))
+		}
+	case data.Object:
+		for _, m := range tree {
+			if err := checkUTF8(m.Value); err != nil {
+				return typed.In(m.Name, err)
+			}
+		}
+	}
+	return err
+}
 
 // jsonType has closed objects: only then is a new property compatible.
 func jsonType(s *data.Schema) data.Object {

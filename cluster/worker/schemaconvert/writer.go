@@ -81,7 +81,7 @@ func (w *writer) declared(topic string, s *data.Schema) (target, error) {
 	t, ok := w.targets[byText]
 	if !ok {
 		own := withOptional(s, false) // null is null in the topic
-		if t, err = w.settle(topic, own, func(earlier *data.Schema) (*data.Schema, error) { return merged(earlier, own), nil }); err != nil {
+		if t, err = w.settle(topic, own, func(earlier *data.Schema) (*data.Schema, error) { return w.merged(earlier, own), nil }); err != nil {
 			return t, err
 		}
 		w.remember(byText, t)
