@@ -39,4 +39,11 @@ type OAuth struct {
 	Audience string // what tokens must be meant for
 	Keys     string // the URL or file of its keys (JWKS); empty asks the issuer where they are
 	Claim    string // that names the user; empty is "sub"
+
+	// AllowNoAudience also takes tokens without the claim aud. Those that have it must still name Audience, which may then be empty.
+	AllowNoAudience bool
+
+	CA      string // the PEM file of those who sign the certificate of the issuer; empty: whom the system trusts
+	Proxy   string // through which keys are fetched over https, as in HTTPS_PROXY; empty: none
+	NoProxy string // the hosts that are reached without it, as in NO_PROXY
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rsa"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,7 +16,9 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"golang.org/x/net/http/httpproxy"
 
+	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/cluster/security/keyfile"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -34,6 +37,13 @@ type OAuth struct {
 	Audience string // what tokens must be meant for
 	Keys     string // the URL or file of its keys (JWKS); empty asks the issuer where they are
 	Claim    string // that names the user; empty is "sub"
+
+	// AllowNoAudience also takes tokens without the claim aud. Those that have it must still name Audience, which may then be empty.
+	AllowNoAudience bool
+
+	CA      string // the PEM file of those who sign the certificate of the issuer; empty: whom the system trusts
+	Proxy   string // through which keys are fetched over https, as in HTTPS_PROXY; empty: none
+	NoProxy string // the hosts that are reached without it, as in NO_PROXY
 }
 
 // Validate returns fault.InvalidConfig for settings that cannot work or are not safe. It reads no file and asks nobody.
@@ -43,9 +53,9 @@ func (o OAuth) Validate() error {
 		return nil
 	case o.Issuer == "":
 		return fault.New(fault.InvalidConfig, "tokens have settings, but no issuer").WithHint("give its URL, as the claim iss has it")
-	case o.Audience == "":
+	case o.Audience == "" && !o.AllowNoAudience:
 		return fault.New(fault.InvalidConfig, "tokens have no audience, so those for any other service of the issuer would log in").
-			WithHint("give what the claim aud has in tokens for this cluster")
+			WithHint("give what the claim aud has in tokens for this cluster; if they have none, set oauth.allow_no_audience")
 	case o.inFile():
 		return nil
 	case o.Keys != "":
@@ -79,12 +89,16 @@ func (o OAuth) fetch(ctx context.Context) ([]byte, error) {
 	if o.inFile() {
 		return readKeyFile(o.Keys)
 	}
+	client, err := o.client()
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	if o.Keys != "" {
-		return get(ctx, o.Keys)
+		return get(ctx, client, o.Keys)
 	}
-	answer, err := get(ctx, strings.TrimSuffix(o.Issuer, "/")+"/.well-known/openid-configuration")
+	answer, err := get(ctx, client, strings.TrimSuffix(o.Issuer, "/")+"/.well-known/openid-configuration")
 	if err != nil {
 		return nil, err
 	}
@@ -101,25 +115,41 @@ func (o OAuth) fetch(ctx context.Context) ([]byte, error) {
 	if err := safeURL("the keys that the issuer names", found.Keys, strings.HasPrefix(o.Issuer, "http:")); err != nil {
 		return nil, err
 	}
-	return get(ctx, found.Keys)
+	return get(ctx, client, found.Keys)
 }
 
-func get(ctx context.Context, address string) ([]byte, error) {
-	client := http.Client{
-		Transport: &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}, // nothing stays open between fetches
+// client reads the file of authorities, so each fetch follows its changes.
+func (o OAuth) client() (*http.Client, error) {
+	trust, err := certs.Client(certs.ClientFiles{CA: o.CA})
+	if err != nil {
+		return nil, err
+	}
+	proxy := (&httpproxy.Config{HTTPSProxy: o.Proxy, NoProxy: o.NoProxy}).ProxyFunc()
+	return &http.Client{
+		Transport: &http.Transport{
+			Proxy:           func(r *http.Request) (*url.URL, error) { return proxy(r.URL) },
+			TLSClientConfig: trust, MaxResponseHeaderBytes: 64 << 10,
+			DisableKeepAlives: true, // nothing stays open between fetches
+		},
 		CheckRedirect: func(to *http.Request, via []*http.Request) error {
 			if len(via) > maxRedirects {
 				return errors.New("too many redirects")
 			}
 			return safeURL("a redirect", to.URL.String(), via[len(via)-1].URL.Scheme == "http")
 		},
-	}
+	}, nil
+}
+
+func get(ctx context.Context, client *http.Client, address string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Cache-Control", "no-cache")
 	answer, err := client.Do(request)
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		return nil, fmt.Errorf("%w; name the file of that authority in oauth.ca", err)
+	}
 	if err != nil {
 		return nil, err
 	}

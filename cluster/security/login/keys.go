@@ -48,6 +48,9 @@ func newKeys(o OAuth, log *slog.Logger) (*keys, error) {
 	if err := o.Validate(); err != nil || o.Issuer == "" {
 		return nil, err
 	}
+	if _, err := o.client(); err != nil {
+		return nil, fmt.Errorf("the authorities of the issuer of tokens: %w", err)
+	}
 	k := &keys{fetch: o.fetch, every: refreshEvery, log: log, wanted: make(chan struct{}, 1)}
 	first := &keySet{replaced: make(chan struct{})}
 	if o.inFile() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -90,14 +91,17 @@ func (s *Service) verify(ctx context.Context, token string) (caller.Principal, e
 		return caller.Principal{}, errNoToken
 	}
 	o, seen := s.options.OAuth, &signature{service: s, refusal: errNoToken}
-	config := &oidc.Config{ClientID: o.Audience, SupportedSigningAlgs: algorithms, Now: s.options.Now}
+	config := &oidc.Config{SkipClientIDCheck: true, SupportedSigningAlgs: algorithms, Now: s.options.Now}
 	verified, err := oidc.NewVerifier(o.Issuer, seen, config).Verify(ctx, token)
-	if err != nil {
+	if err != nil || !o.accepts(verified.Audience) {
 		return caller.Principal{}, s.explain(seen)
 	}
 	var claims map[string]any
 	if verified.Claims(&claims) != nil {
 		return caller.Principal{}, errNoToken
+	}
+	if err := checkPurpose(seen.kind, claims); err != nil {
+		return caller.Principal{}, err
 	}
 	claim := cmp.Or(o.Claim, "sub")
 	name, _ := claims[claim].(string)
@@ -111,6 +115,31 @@ func (s *Service) verify(ctx context.Context, token string) (caller.Principal, e
 	return caller.Principal{Name: name, Expires: verified.Expiry}, nil
 }
 
+// accepts reports whether a token with some audiences is meant for this cluster.
+func (o OAuth) accepts(audiences []string) bool {
+	if len(audiences) == 0 {
+		return o.AllowNoAudience
+	}
+	return o.Audience != "" && slices.Contains(audiences, o.Audience)
+}
+
+// logoutEvent marks a logout token (OpenID Connect Back-Channel Logout, 2.4), also one whose header does not.
+const logoutEvent = "http://schemas.openid.net/event/backchannel-logout"
+
+// checkPurpose refuses what the issuer has signed for something else than a login by whoever holds it. kind is the header typ.
+func checkPurpose(kind string, claims map[string]any) error {
+	kind = strings.TrimPrefix(strings.ToLower(kind), "application/")
+	events, _ := claims["events"].(map[string]any)
+	if _, logout := events[logoutEvent]; logout || kind == "logout+jwt" || kind == "secevent+jwt" {
+		return badToken("reports a logout or another event, and grants no access").WithHint("send an access token")
+	}
+	if claims["cnf"] != nil { // RFC 7800
+		return badToken("is bound to a key by its claim cnf, and possession of that key is not checked here").
+			WithHint("ask the issuer for a bearer token, without DPoP or a bound certificate")
+	}
+	return nil
+}
+
 // explain says why a token was refused. What this member expects is told only to those whom the issuer has given one.
 func (s *Service) explain(seen *signature) error {
 	if seen.refusal != nil {
@@ -121,7 +150,12 @@ func (s *Service) explain(seen *signature) error {
 	case json.Unmarshal(seen.payload, &claims) != nil:
 	case claims.Issuer != o.Issuer:
 		return badToken("does not name %q as its issuer", o.Issuer).WithHint("the two must be the same to the last slash")
-	case !claims.Audience.Contains(o.Audience):
+	case len(claims.Audience) == 0 && !o.AllowNoAudience:
+		return badToken("is not meant for the audience %q: it has no claim aud", o.Audience).
+			WithHint("ask the issuer for one that is, or set oauth.allow_no_audience")
+	case !o.accepts(claims.Audience) && o.Audience == "":
+		return badToken("names an audience, and this cluster has none").WithHint("set oauth.audience if the token is meant for it")
+	case !o.accepts(claims.Audience):
 		return badToken("is not meant for the audience %q", o.Audience).WithHint("ask the issuer for one that is")
 	case claims.Expiry == nil:
 		return badToken("never expires").WithHint("ask the issuer for one with the claim exp")
@@ -137,6 +171,7 @@ func (s *Service) explain(seen *signature) error {
 type signature struct {
 	service *Service
 	payload []byte
+	kind    string // the header typ
 	refusal error
 }
 
@@ -147,6 +182,7 @@ func (v *signature) VerifySignature(ctx context.Context, token string) ([]byte, 
 		allowed[i] = jose.SignatureAlgorithm(name)
 	}
 	if signed, err := jose.ParseSignedCompact(token, allowed); err == nil {
+		v.kind, _ = signed.Signatures[0].Protected.ExtraHeaders[jose.HeaderType].(string)
 		v.payload, v.refusal = v.service.keys.verify(ctx, v.service.closed, signed)
 	}
 	return v.payload, v.refusal

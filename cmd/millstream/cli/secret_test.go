@@ -148,7 +148,7 @@ func TestSecuritySettings(t *testing.T) {
 	t.Parallel()
 	password := fileWith(t, "\ufeff"+marker+"\r\n")
 	text := "data: d\ntls: {cert: c, key: k, client_ca: ca}\nkafka: {tls: {cert: kc, key: kk}}\nhttp: {tls: {'off': true}}\n" +
-		"oauth: {issuer: 'https://issuer.example', audience: a, keys: ks, claim: cl}\n" +
+		"oauth: {issuer: 'https://issuer.example', audience: a, keys: ks, claim: cl, ca: ic, allow_no_audience: true}\n" +
 		"security: {admin: 'file:" + password + "', super_users: 'User:a, b;CN=c,O=d', certificate_names: 'RULE:^CN=(.*),O=x$/$1/,DEFAULT'}\n"
 	printed := commandLine(t, "", nil, "server", "print-config", "--config", fileWith(t, text)).must(t, 0).stdout
 	for _, text := range []string{text, printed} {
@@ -160,7 +160,7 @@ func TestSecuritySettings(t *testing.T) {
 		if got.TLS != (cluster.TLS{Cert: "c", Key: "k", ClientCA: "ca"}) || got.KafkaTLS != (cluster.TLS{Cert: "kc", Key: "kk"}) ||
 			!got.HTTPTLS.Off || got.GRPCTLS.Off || got.AdminPassword != marker || len(got.CertificateNames) != 2 ||
 			!slices.Equal(got.SuperUsers, []string{"a", "b", "CN=c,O=d"}) ||
-			got.OAuth != (cluster.OAuth{Issuer: "https://issuer.example", Audience: "a", Keys: "ks", Claim: "cl"}) {
+			got.OAuth != (cluster.OAuth{Issuer: "https://issuer.example", Audience: "a", Keys: "ks", Claim: "cl", CA: "ic", AllowNoAudience: true}) {
 			t.Errorf("%+v of\n%s", got, text)
 		}
 	}
@@ -195,4 +195,22 @@ func TestListen(t *testing.T) {
 		{"server check-config --data d --listen a --kafka-listen b:1 --grpc-listen= --nats-listen= --http-listen=", exitUsage,
 			[]string{"changes nothing"}},
 	})
+}
+
+// Goal: the proxy of the environment reaches the fetch of keys, and makes no settings of tokens where there are none. Method: the
+// configuration with an issuer and without; nothing listens.
+func TestProxyOfKeys(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{"": "", "oauth: {issuer: 'https://issuer.invalid', audience: a}": "proxy.invalid:3128.inside"} {
+		s := &shell{Process: Process{
+			Environ: []string{"MILLSTREAM_CONFIG=" + fileWith(t, "data: d\n"+text), "HTTPS_PROXY=proxy.invalid:3128", "no_proxy=.inside"},
+		}}
+		all, err := s.loadSettings(urfave.NewContext(nil, flag.NewFlagSet("", flag.ContinueOnError), nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c, err := s.configured(all); err != nil || c.member.Security.OAuth.Proxy+c.member.Security.OAuth.NoProxy != want {
+			t.Errorf("%q: %+v, %v", text, c, err)
+		}
+	}
 }

@@ -64,6 +64,7 @@ func (s *shell) configured(all []origin) (*serverConfig, error) {
 		return nil, err
 	}
 	config.member.Connect = s.connectors(config.connect)
+	s.proxyKeys(&config.member.Security.OAuth)
 	if err := config.member.Validate(); err != nil {
 		return nil, usage("the configuration does not hold").because("%v", err)
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -53,6 +54,17 @@ var securitySettings = []setting{
 		func(c *serverConfig) *string { return &c.member.Security.OAuth.Keys }),
 	textSetting("oauth.claim", "claim of a token that names the user; empty is sub",
 		func(c *serverConfig) *string { return &c.member.Security.OAuth.Claim }),
+	{"oauth.allow_no_audience", "false", "also take tokens without the claim aud",
+		func(c *serverConfig, v string) error { return takeBool(&c.member.Security.OAuth.AllowNoAudience, v) }},
+	textSetting("oauth.ca", "PEM file with those who sign the issuer's certificate; empty is whom the system trusts",
+		func(c *serverConfig) *string { return &c.member.Security.OAuth.CA }),
+}
+
+// proxyKeys has the keys of tokens fetched through the proxy that the environment names.
+func (s *shell) proxyKeys(o *cluster.OAuth) {
+	if o.Issuer != "" {
+		o.Proxy, o.NoProxy = cmp.Or(s.env("HTTPS_PROXY"), s.env("https_proxy")), cmp.Or(s.env("NO_PROXY"), s.env("no_proxy"))
+	}
 }
 
 // textSetting is a setting that is taken as it is, and empty by default.

@@ -38,6 +38,8 @@ oauth:
   audience: ""
   keys: ""
   claim: ""
+  allow_no_audience: false
+  ca: ""
 topics:
   auto_create: false
   default_partitions: 1
