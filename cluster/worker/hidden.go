@@ -1,14 +1,10 @@
 package worker
 
 import (
-	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"net/url"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 
@@ -94,69 +90,6 @@ func restore(v, was string, secret bool) (string, bool) {
 		parts[i] += was[at[0]:at[1]]
 	}
 	return strings.Join(parts, ""), true
-}
-
-// leastSecretBytes keeps a "1" from being taken out of every message.
-const leastSecretBytes = 4
-
-// scrubber takes secrets out of text. The zero value knows none. Once it is sealed it is safe for concurrent use.
-type scrubber struct {
-	secrets  []string
-	replacer *strings.Replacer
-}
-
-func (s *scrubber) addSetting(v string, secret bool) {
-	if secret {
-		s.add(v)
-		if _, token, ok := strings.Cut(v, " "); ok && hasAnyPrefix(v, "Bearer ", "Basic ", "Token ", "ApiKey ") {
-			s.add(token)
-		}
-	}
-	for _, at := range passwords(v) {
-		password := strings.Trim(v[at[0]:at[1]], "'")
-		s.add(password)
-		if plain, err := url.PathUnescape(password); err == nil {
-			s.add(plain)
-		}
-	}
-}
-
-// add takes a secret in the forms in which libraries quote it.
-func (s *scrubber) add(v string) {
-	if v = strings.TrimSpace(v); len(v) < leastSecretBytes {
-		return
-	}
-	inGo := strconv.Quote(v)
-	inJSON, _ := json.Marshal(v) // a string always has a form
-	s.secrets = append(s.secrets, v, inGo[1:len(inGo)-1], string(inJSON[1:len(inJSON)-1]), url.QueryEscape(v), url.PathEscape(v),
-		url.UserPassword("", v).String()[1:])
-}
-
-func (s *scrubber) seal() {
-	// The longest comes first, so that nothing is left of one that begins with another.
-	slices.SortFunc(s.secrets, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
-	var pairs []string
-	for _, v := range slices.Compact(s.secrets) {
-		pairs = append(pairs, v, report.Hidden)
-	}
-	if len(pairs) > 0 {
-		s.replacer = strings.NewReplacer(pairs...)
-	}
-}
-
-func (s *scrubber) text(v string) string {
-	if s.replacer == nil {
-		return v
-	}
-	return s.replacer.Replace(v)
-}
-
-// maxErrorRunes bounds what is kept of an error: the other side may have answered with a page.
-const maxErrorRunes = 4000
-
-// told is an error as it may be shown and kept.
-func (s *scrubber) told(err error) string {
-	return fmt.Sprintf("%.*s", maxErrorRunes, s.text(err.Error()))
 }
 
 // clip returns a short copy: the text may be part of a large request, which must not stay in memory for it.

@@ -172,17 +172,17 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 
 func (h *handler) clean(a slog.Attr) slog.Attr {
 	switch v := a.Value.Resolve(); {
-	case h.scrub.replacer == nil:
+	case h.scrub.empty():
 	case v.Kind() == slog.KindGroup:
 		a.Value = slog.GroupValue(h.cleanAll(v.Group())...)
 	case v.Kind() == slog.KindString:
-		a.Value = slog.StringValue(h.scrub.text(v.String()))
+		a.Value = slog.StringValue(h.scrub.labelled(a.Key, v.String()))
 	case v.Kind() == slog.KindAny: // as text, since the next handler might follow its pointers
 		format := "%+v"
 		if _, ok := v.Any().([]byte); ok {
 			format = "%s"
 		}
-		a.Value = slog.StringValue(h.scrub.text(fmt.Sprintf(format, v.Any())))
+		a.Value = slog.StringValue(h.scrub.labelled(a.Key, fmt.Sprintf(format, v.Any())))
 	}
 	return a
 }

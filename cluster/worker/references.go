@@ -56,6 +56,7 @@ func (w *Worker) resolveAll(s *setup, given connect.Config) (resolved connect.Co
 		}
 		s.scrub.addSetting(resolved[key], k.Type == connect.Secret)
 	}
+	s.scrub.addVisible(&s.plugin, s.keys, given, s.secretKeys(given))
 	s.scrub.seal()
 	return resolved, whole
 }

@@ -159,6 +159,22 @@ func TestSecretsStayHidden(t *testing.T) {
 	})
 }
 
+// Goal: a password that equals a visible setting is not given away by the places where it is hidden. Method: the name of the plugin as
+// the password, in a problem, the log and a preview.
+func TestSecretEqualsVisibleWord(t *testing.T) {
+	withMember(t, cluster.Config{}, func(w world) {
+		const in = "class=numbers topic=numbers-copy password=numbers"
+		w.far.last.Store(1)
+		w.has(w.json(w.api().Validate(w.ctx, w.who, "numbers", settings(in+" pasword=x"))), "no setting of numbers")
+		w.has(w.json(w.api().Preview(w.ctx, w.who, "numbers", settings(in), 1)), `"topic":"numbers-copy"`)
+		w.create("numbers", in)
+		w.becomes(func() any { return strings.Contains(w.far.seen.String(), "numbers") }, "true")
+		if log := w.log.String(); strings.Contains(log, "connector=[hidden]") || strings.Contains(log, "[hidden]-copy") {
+			t.Error(log)
+		}
+	})
+}
+
 // Goal: a member does not start with a folder through which connectors would read its log or its secrets. Method: a link to above them.
 func TestFoldersStayApart(t *testing.T) {
 	above, link := t.TempDir(), filepath.Join(t.TempDir(), "link")

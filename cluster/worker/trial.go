@@ -172,12 +172,12 @@ func (s *scrubber) previewed(p runner.Previewed) report.Record {
 	if p.Err != nil {
 		shown.Error = s.told(p.Err)
 	}
-	shown.Topic, shown.Key, shown.Value, shown.Time = s.text(r.Topic), s.json(r.Key), s.json(r.Value), r.Time
+	shown.Topic, shown.Key, shown.Value, shown.Time = s.labelled("topic", r.Topic), s.json(r.Key), s.json(r.Value), r.Time
 	for _, h := range r.Headers {
 		if shown.Headers == nil {
 			shown.Headers = map[string]string{}
 		}
-		shown.Headers[s.text(string(h.Key))] = s.text(string(h.Value))
+		shown.Headers[s.text(string(h.Key))] = s.labelled(string(h.Key), string(h.Value))
 	}
 	return shown
 }
