@@ -128,6 +128,7 @@ func TestOperatorGrowsAndShrinks(t *testing.T) {
 		o.start(o.nodes[size-2])
 		o.checkReserveIfGreen()
 		o.start(o.nodes[size-1])
+		o.renewClients()
 		o.checkReserve()
 		o.awaitEven(size)
 		o.checkReserve()
@@ -199,8 +200,7 @@ func TestOperatorRecovers(t *testing.T) {
 			o.start(o.nodes[3:]...)
 		},
 	}, "/var/lib/millstream", survivor.dir)
-	o.stopLoad() // its clients know of the survivor only, until an error makes them ask
-	o.resume()
+	o.renewClients()
 	if !strings.Contains(printed, "load/2") || !strings.Contains(printed, "recovered as cluster") {
 		t.Errorf("recover has printed:\n%s", printed)
 	}

@@ -293,6 +293,13 @@ func (o *operated) resume() {
 	o.awaitWritable()
 }
 
+// renewClients is for clients that were given one node. They learn of others only every few minutes, or when a leader moves.
+func (o *operated) renewClients() {
+	o.t.Helper()
+	o.stopLoad()
+	o.resume()
+}
+
 func (o *operated) sql(text string) (string, int) {
 	running := o.running()
 	return o.try("sql", "--output", "json", "--quiet", "--http", running[len(running)-1].http, "-e", text)
