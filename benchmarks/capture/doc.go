@@ -8,4 +8,7 @@
 //   - Processor time is that of the reader's whole process, without the server's.
 //
 // The snapshot of the same table is measured too, and stands beside nothing.
+//
+// Then the same inserts go into an equal table of another database on that server: by sql-sink from the full topic, by both connectors
+// at once from a slot, and by a subscription of PostgreSQL's own from a slot. Each copy has to equal the table.
 package main

@@ -15,6 +15,9 @@ const (
 	ours     = "postgres-cdc"
 	snapshot = "postgres-cdc/snapshot"
 	alone    = "pg_recvlogical"
+	sink     = "sql-sink"
+	both     = "table to table"
+	native   = "logical replication"
 )
 
 type settings struct {
@@ -28,6 +31,7 @@ func main() {
 	var c settings
 	c.Register(flag.CommandLine)
 	flag.IntVar(&c.rows, "rows", 1_000_000, "rows that are inserted, a multiple of 100")
+	flag.StringVar(&c.binary, "binary", "", "the program to measure, in place of this checkout's")
 	measure.Main(func(out io.Writer) error { return run(c, out) })
 }
 
@@ -60,5 +64,6 @@ func run(c settings, w io.Writer) error {
 	}
 	out.Table()
 	out.Ratio("rows_per_s", ours, alone, "")
+	out.Ratio("rows_per_s", both, native, "")
 	return nil
 }

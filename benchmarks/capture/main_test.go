@@ -9,6 +9,8 @@ import (
 
 	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/cluster/connectors/postgres"
+	"github.com/millstream-io/millstream/cluster/connectors/sql"
+	"github.com/millstream-io/millstream/cluster/connectors/sql/postgresql"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cmd/millstream/cli"
 	"github.com/millstream-io/millstream/tests/servers"
@@ -18,7 +20,7 @@ import (
 // TestMain lets the test's own binary be the member: nothing needs to be built.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "server" {
-		connectors := &worker.Config{Plugins: []connect.Plugin{postgres.Source()}}
+		connectors := &worker.Config{Plugins: []connect.Plugin{postgres.Source(), sql.Sink(postgresql.Dialect())}}
 		os.Exit(cli.Main(cli.Process{Args: os.Args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Connect: connectors}))
 	}
 	os.Exit(m.Run())

@@ -25,6 +25,8 @@ const (
 	limit          = 10 * time.Minute // of one reader
 )
 
+const table = "CREATE TABLE orders (id bigint PRIMARY KEY, customer int, total numeric(10,2), placed timestamptz, note text)"
+
 // fill makes rows of about 100 bytes.
 const fill = `DO $$ BEGIN FOR i IN 0..%d LOOP
 	INSERT INTO orders SELECT n, n %% 9973, n %% 1000 / 10.0, now(), md5(n::text) || ' was ordered'
@@ -34,9 +36,9 @@ END LOOP; END $$`
 
 func (c settings) repetition(t *outside, out *measure.Results, n int, dir string) error {
 	program, db := servers.PostgresProgram(t, "pg_recvlogical"), servers.Postgres(t)
-	db.Exec(t, "CREATE TABLE orders (id bigint PRIMARY KEY, customer int, total numeric(10,2), placed timestamptz, note text);"+
-		"CREATE PUBLICATION orders FOR TABLE orders")
-	db.Exec(t, "SELECT pg_create_logical_replication_slot(db || n, 'pgoutput') FROM current_database() db, unnest('{_alone,_log}'::text[]) n")
+	db.Exec(t, table+"; CREATE PUBLICATION orders FOR TABLE orders")
+	db.Exec(t, "SELECT pg_create_logical_replication_slot(db || n, 'pgoutput') FROM current_database() db, "+
+		"unnest('{_alone,_log,_copy,_native}'::text[]) n")
 	db.Exec(t, fmt.Sprintf(fill, c.rows/perTransaction-1, perTransaction))
 	end := db.Rows(t, "SELECT pg_current_wal_flush_lsn()")[0][0]
 
@@ -68,6 +70,9 @@ func (c settings) repetition(t *outside, out *measure.Results, n int, dir string
 		}
 		out.Add(way[0], n, figures)
 	}
+	if err := c.copies(t, out, n, member, db); err != nil {
+		return err
+	}
 	db.Exec(t, "DROP TABLE orders; SELECT pg_drop_replication_slot(current_database() || '_alone')")
 	return nil
 }
@@ -85,11 +90,7 @@ func (c settings) capture(member *server.Process, db *servers.Database, name, mo
 	_, err = admin.CreateTopic(ctx, 1, 1, nil, topic)
 	before, again := measure.CPU(member.Pid())
 	begin := time.Now()
-	if err = errors.Join(err, again, connectworker.Create(member.HTTP, name, map[string]string{
-		"connector.class": ours, "database.hostname": "127.0.0.1", "database.port": db.Port, "database.dbname": db.Name,
-		"database.user": db.User, "database.password": servers.DatabasePassword, "topic.prefix": name, "snapshot.mode": mode,
-		"slot.name": db.Name + "_" + name, "publication.name": "orders",
-	})); err != nil {
+	if err = errors.Join(err, again, connectworker.Create(member.HTTP, name, source(db, name, mode))); err != nil {
 		return nil, err
 	}
 	var arrived int64
@@ -113,4 +114,12 @@ func (c settings) capture(member *server.Process, db *servers.Database, name, mo
 func (c settings) figures(took, cpu time.Duration) map[string]float64 {
 	cpu = max(cpu, 10*time.Millisecond) // the kernel counts no finer
 	return map[string]float64{"rows_per_s": float64(c.rows) / took.Seconds(), "rows_per_cpu_s": float64(c.rows) / cpu.Seconds()}
+}
+
+func source(db *servers.Database, name, mode string) map[string]string {
+	return map[string]string{
+		"connector.class": ours, "database.hostname": "127.0.0.1", "database.port": db.Port, "database.dbname": db.Name,
+		"database.user": db.User, "database.password": servers.DatabasePassword, "topic.prefix": name, "snapshot.mode": mode,
+		"slot.name": db.Name + "_" + name, "publication.name": "orders",
+	}
 }

@@ -38,7 +38,8 @@ func creationKeys(given connect.Config) (keys []connect.Key) {
 // readCreation finds now what the cluster would refuse at the first record.
 func (s *setup) readCreation() {
 	_, problems := connect.Settle(creationKeys(s.config), s.config)
-	s.problems, s.creation = append(s.problems, problems...), s.creationOf(keyCreation)
+	s.problems = append(s.problems, problems...)
+	s.creation = s.creationOf(keyCreation)
 	for _, prefix := range creationGroups(s.config) {
 		include, exclude := s.patterns(prefix+"include"), s.patterns(prefix+"exclude")
 		s.creation.Groups = append(s.creation.Groups, runner.CreationGroup{

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/topology/connect"
+	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
 // aliasKeys describe the other names of a plugin's settings that are given, so that those take references and are hidden alike.
@@ -50,7 +51,7 @@ func (s *setup) notes(given connect.Config) (notes []string) {
 			notes = append(notes, printable(clip(key))+": is not needed here, and changes nothing")
 		}
 	}
-	return notes
+	return append(notes, texts(transform.Notes(given))...)
 }
 
 // warningsOf tells what may surprise about settings. It reads no secret.

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"io"
 	"net/http"
 	"os"
@@ -44,6 +45,7 @@ type world struct {
 	files       string // the folder of connect.files
 
 	t      *testing.T
+	binary string
 	words  []string
 	admin  *kadm.Client
 	member *harness.Server
@@ -53,8 +55,18 @@ type world struct {
 // newWorld starts the member.
 func newWorld(t *testing.T, options ...string) *world {
 	t.Helper()
+	if *otherBinary != "" {
+		return newWorldOf(t, *otherBinary, options...)
+	}
+	return newWorldOf(t, harness.Binary(t), options...)
+}
+
+var otherBinary = flag.String("binary", "", "the program under test, in place of this checkout's")
+
+func newWorldOf(t *testing.T, binary string, options ...string) *world {
+	t.Helper()
 	dir := t.TempDir()
-	w := &world{t: t, kafka: harness.FreeAddress(t), http: harness.FreeAddress(t), files: filepath.Join(dir, "files")}
+	w := &world{t: t, binary: binary, kafka: harness.FreeAddress(t), http: harness.FreeAddress(t), files: filepath.Join(dir, "files")}
 	if err := os.Mkdir(w.files, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +82,7 @@ func newWorld(t *testing.T, options ...string) *world {
 func (w *world) start() {
 	w.t.Helper()
 	var err error
-	if w.member, err = harness.TryProgram(w.t, exec.Command(harness.Binary(w.t), w.words...)); err != nil {
+	if w.member, err = harness.TryProgram(w.t, exec.Command(w.binary, w.words...)); err != nil {
 		w.t.Fatal(err)
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"runtime"
 	"slices"
@@ -207,6 +208,10 @@ func protocolSuites(z *sizes) []step {
 
 // connectorSuites give each connector its own server only: its tests, and its scenario under kills of the node.
 func connectorSuites(z *sizes) (suites []step) {
+	const (
+		pipelines = "tests/connect tests/servers tests/capturing cmd/millstream/plugins "
+		copying   = "cluster/connectors/capture cluster/connectors/postgres cluster/connectors/mysql cluster/connectors/sql/..."
+	)
 	kills := []string{"-kills=" + z.count("CONNECT_KILLS", 8, 50)}
 	for _, c := range []struct {
 		name, scenarios, shared string
@@ -240,8 +245,13 @@ func connectorSuites(z *sizes) (suites []step) {
 	return append(suites,
 		suite("connectors/opensearch", 30, "cluster/connectors/opensearch cluster/connectors/web",
 			[]string{"javac", "mvn", "clients/opensearch/2.19.1"}, goTest{packages: "./tests/foreign", run: names("OpenSearch")}),
-		suite("connectors/pipelines", 30, connectAPI+"tests/connect tests/servers tests/capturing cmd/millstream/plugins", servers,
-			goTest{packages: "./tests/connect", args: kills}))
+		suite("connectors/pipelines", 30, connectAPI+pipelines, servers,
+			goTest{packages: "./tests/connect", skip: names("Copies", "RandomCopy", "StoredBy"), args: kills}),
+		suite("connectors/copies", 150, connectAPI+pipelines+copying, append([]string{"pgbouncer", "postgres-newest", "mysql-server"}, databases...),
+			goTest{packages: "./tests/connect", run: names("Copies", "RandomCopy"),
+				args: []string{fmt.Sprint("-seed=", z.seed), "-steps=" + z.count("COPY_STEPS", 300, 5000)}}),
+		suite("connectors/upgrade", 120, copying, append([]string{"commit/" + release2}, databases...),
+			goTest{packages: "./tests/connect", run: names("StoredBy")}))
 }
 
 // programSuites run jobs, the console, what is deployed, and the smoke tests of examples and benchmarks.
@@ -269,7 +279,7 @@ func programSuites(z *sizes) []step {
 			goTest{packages: "./cmd/millstream/deploy"}),
 		suite("release/packages", 70, "cmd/release/... cmd/millstream/deploy/... tests/release", []string{"root", "modules/cmd/release"},
 			goTest{packages: "./tests/release", args: []string{"-release"}}),
-		suite("examples", 120, "cmd/examples/...", []string{"python3", "postgres"}, goTest{packages: "./cmd/examples/..."}),
+		suite("examples", 120, "cmd/examples/...", []string{"python3", "postgres", "pgbouncer"}, goTest{packages: "./cmd/examples/..."}),
 		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load", slices.Concat(connectJVM, []string{"root", "postgres"}),
 			goTest{packages: "./benchmarks/..."}),
 		suite("benchmarks/peers", 180, "benchmarks/peers/... cmd/millstream/load",

@@ -20,6 +20,12 @@ func EarlierBinary(t testing.TB, commit string) string {
 	return buildEarlier(t, commit, "./cmd/millstream", "build")
 }
 
+// EarlierProgram is EarlierTests for any program, such as ./cmd/millstream-full.
+func EarlierProgram(t testing.TB, commit, pkg string) string {
+	t.Helper()
+	return buildEarlier(t, commit, pkg, "build")
+}
+
 func buildEarlier(t testing.TB, commit, pkg string, verb ...string) string {
 	t.Helper()
 	for _, program := range []string{"git", "tar"} {

@@ -187,7 +187,12 @@ func (l *Log) Note(ctx context.Context, n Name, key string) error {
 	if p == nil || p.Facts == nil || l.at.At[0] < l.s.at.At[0] {
 		return nil
 	}
-	if _, known := p.Facts[key]; known {
+	if c := l.s.catalog; c != nil && l.view == nil && l.at.At[0] >= c.At { // it is from before this transaction
+		if err := l.s.judge(ctx); err != nil {
+			return err
+		}
+	}
+	if _, known := p.Facts[key]; known || p.Facts == nil {
 		return nil
 	}
 	p.Facts = maps.Clone(p.Facts)

@@ -173,8 +173,10 @@ func (c column) whole() bool {
 func (v *view) Scan(_ context.Context, t *capture.Table, after capture.Row, each func(capture.Row) error) error {
 	columns := v.tables[t.Name].columns
 	var selected, sorted, behind []string
-	for _, c := range columns {
-		selected = append(selected, c.selected())
+	for i, c := range columns {
+		if selected = append(selected, c.selected()); !v.d.settings.Needs(t, i) {
+			selected[i] = "NULL"
+		}
 	}
 	equal := "" // spelled out, since a comparison of rows would not use the index
 	for n, i := range t.Order {

@@ -61,10 +61,14 @@ func (d *database) Compare(ctx context.Context, n capture.Name, was, is capture.
 		return g, nil // another table has the name, and gets a snapshot
 	}
 	var leaves []string
-	rewritten := false
+	changed, kept := 0, 0 // ALTER TABLE rewrites all partitions
 	for _, key := range slices.Sorted(maps.Keys(is)) {
 		if oid, ok := strings.CutPrefix(key, factLeaf); ok {
-			leaves, rewritten = append(leaves, oid), rewritten || was[key] != "" && was[key] != is[key]
+			if leaves = append(leaves, oid); was[key] == is[key] {
+				kept++
+			} else if was[key] != "" {
+				changed++
+			}
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(was)) {
@@ -75,7 +79,7 @@ func (d *database) Compare(ctx context.Context, n capture.Name, was, is capture.
 			g = g.Plus(capture.Gap{Why: "a label of an enum was renamed"})
 		}
 	}
-	ofColumns, err := d.compareColumns(ctx, n, was, is, leaves, rewritten)
+	ofColumns, err := d.compareColumns(ctx, n, was, is, leaves, changed > 0 && kept == 0)
 	if err != nil {
 		return g, err
 	}

@@ -27,7 +27,7 @@ func TestTypes(t *testing.T) {
 		{"date", "'1969-12-31'", "Date -1"}, {"date", "'0001-12-31 BC'", "Date -719163"}, {"date", "'infinity'", "Date 2147483647"},
 		{"time", "'24:00'", "MicroTime 86400000000"}, {"timestamp(3)", "'1970-01-01 00:00:01.5'", "MicroTimestamp 1500000"},
 		{"timestamp", "'-infinity'", "MicroTimestamp -9223372036832400000"},
-		{"timestamp", "'294276-01-01'", "MicroTimestamp 9223372036825200000"},
+		{"timestamp", "'294276-01-01'", "MicroTimestamp <nil>"},
 		{"timestamptz", "'2024-02-29 01:00:00.25+02'", "ZonedTimestamp 2024-02-28T23:00:00.25Z"},
 		{"timestamptz", "'infinity'", "ZonedTimestamp infinity"}, {"interval", "'1 day 2 hours'", "string P1DT2H"},
 		{"text[]", `ARRAY['a,"b\', 'NULL', NULL, '']`, `array [a,"b\ NULL <nil> ]`}, {"int[]", "'[0:1][1:1]={{1},{2}}'", "array [1 2]"},
@@ -41,6 +41,7 @@ func TestTypes(t *testing.T) {
 	db, k := captured(t, `CREATE DOMAIN price AS numeric(9,3); CREATE TYPE mood AS ENUM ('ok'); CREATE DOMAIN feeling AS mood;
 		CREATE TABLE every (id int, m feeling, PRIMARY KEY (m, id)`+columns+`, twice int GENERATED ALWAYS AS (id * 2) STORED);
 		INSERT INTO every VALUES (1, 'ok'`+values+")", connect.Config{"unwrap": "true"})
+	k.Task.Config["value.converter"] = "avro" // under a schema; TestCopies has plain JSON
 	for _, setting := range []string{"DateStyle = German", "TimeZone = 'Asia/Tokyo'", "bytea_output = escape", "client_encoding = LATIN1"} {
 		db.Exec(t, "ALTER DATABASE "+db.Name+" SET "+setting)
 	}

@@ -174,7 +174,7 @@ func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
 	f, err := strconv.ParseFloat(text, 64)
 	if special := err == nil && (math.IsNaN(f) || math.IsInf(f, 0)); special && (!d.NaN || kind.whole()) {
 		return nil, errors.New("is NaN or infinite")
-	} else if single := float64(float32(f)); err == nil && kind == Float32 && !d.NaN && !math.IsInf(single, 0) {
+	} else if single, unfit := strconv.ParseFloat(text, 32); kind == Float32 && !d.NaN && unfit == nil {
 		return single, nil // MySQL compares a FLOAT, and checks its range, as a DOUBLE
 	} else if special || err == nil && (kind == Float32 || kind == Float64) {
 		return f, nil

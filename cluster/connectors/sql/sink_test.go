@@ -271,19 +271,13 @@ func TestSinkLeavesGeneratedColumns(t *testing.T) {
 	})
 }
 
-// Goal: a key that PostgreSQL cannot upsert by is named, and costs no record. Method: a deferrable one, which is then altered.
-func TestSinkWaitsForADeferrableKey(t *testing.T) {
+// Goal: a key that PostgreSQL cannot upsert by is written all the same. Method: a deferrable one.
+func TestSinkWritesByADeferrableKey(t *testing.T) {
 	t.Parallel()
 	d := newDatabase(t, "postgres")
-	d.query("CREATE TABLE t (id INT CONSTRAINT k PRIMARY KEY DEFERRABLE, n INT)")
-	w := d.writer("", nil)
-	err := w.try(w.parse("t", `{"id":1} {"n":1}`)...)
-	if says(t, err, "deferrable"); errors.Is(err, connect.ErrUnfit) {
-		t.Errorf("the record is given up: %v", err)
-	}
-	d.query("ALTER TABLE t DROP CONSTRAINT k, ADD PRIMARY KEY (id)")
-	d.writer("", nil).write("t", `{"id":1} {"n":1}`)
-	d.has("SELECT * FROM t", "1,1")
+	d.query("CREATE TABLE t (id INT PRIMARY KEY DEFERRABLE, n INT)")
+	d.writer("", nil).write("t", `{"id":1} {"n":1}`, `{"id":1} {"n":2}`)
+	d.has("SELECT * FROM t", "1,2")
 }
 
 // Goal: a deletion takes its own row and no other, also where a float cannot tell their keys apart.

@@ -107,7 +107,7 @@ func (m *merger) pass(hauls []haul) error {
 	}
 	for m.life.Err() == nil {
 		m.release(time.Now())
-		if held = m.choose(time.Now()); len(m.batch) == 0 {
+		if held = m.choose(time.Now()) || held; len(m.batch) == 0 {
 			break
 		}
 		if err := m.writeBatch(); err != nil {

@@ -289,6 +289,7 @@ func TestBadRecordsOfASource(t *testing.T) {
 		}
 	}
 	l := w.life(s.plugin())
+	l.Errors.Written = true // or the large record would stop it
 	l.Value, l.Transform = text{"converter", errBad}, func(r *connect.Record) (bool, error) {
 		if r.Value.Tree == "transform" {
 			return false, errBad
@@ -300,13 +301,23 @@ func TestBadRecordsOfASource(t *testing.T) {
 	dead := w.deadLetters()
 	for i, r := range dead {
 		stages = append(stages, r.header("__connect.errors.stage"))
-		if r.header(origin.Header) != w.name+":0@"+strconv.Itoa(10_000*(i+1)) || (r.header(runner.HeaderCut) != "") != (i == 3) {
+		if r.header(origin.Header) != w.name+":0@"+strconv.Itoa(10_000*(i+1)) || r.header(runner.HeaderCut) != "" {
 			t.Errorf("dead letter %d has %q", i, r.Headers)
 		}
 	}
 	want := append([]string{"TASK_POLL", "TRANSFORMATION", "VALUE_CONVERTER"}, slices.Repeat([]string{"KAFKA_PRODUCE"}, 7)...)
-	if st := l.Progress.Status(); !slices.Equal(stages, want) || st.Out != 100_000 || st.Dead != 10 || len(dead[3].Value) < 1<<19 {
+	if st := l.Progress.Status(); !slices.Equal(stages, want) || st.Out != 100_000 || st.Dead != 10 || len(dead[3].Value) != 3<<20 {
 		t.Errorf("stages %v, status %+v", stages, st)
+	}
+}
+
+// inflate makes one value so many bytes long.
+func inflate(value string, size int) connect.Step {
+	return func(r *connect.Record) (bool, error) {
+		if r.Value.Tree == value {
+			r.Value = data.Text(strings.Repeat("x", size))
+		}
+		return true, nil
 	}
 }
 
@@ -322,6 +333,9 @@ func TestWhatEndsASource(t *testing.T) {
 	}{
 		{func(l *runner.Life) { l.Allow = func(runner.Use, string) error { asked.Add(1); return errCrash } }, "crash", false},
 		{func(l *runner.Life) { l.Value, l.Errors.Fatal = text{"0-5", errBad}, true }, w.name + ":0@5", true},
+		{func(l *runner.Life) { l.Value, l.Plugin.Changes = text{"0-5", errBad}, true }, "errors.tolerance=all", true},
+		{func(l *runner.Life) { l.Transform = inflate("0-5", 2<<20) }, "max.message.bytes=10485760", true},
+		{func(l *runner.Life) { l.Transform, l.Errors.Written = inflate("0-5", 11<<20), true }, "no topic takes more", true},
 		{func(l *runner.Life) { l.Value = text{"0-5", serde.ErrUnavailable} }, "registry", false},
 		{func(l *runner.Life) { l.Value = text{"0-5", serde.ErrUnusable} }, "cannot be used", true},
 		{func(l *runner.Life) { l.Transform = func(*connect.Record) (bool, error) { panic("oh") } }, "panic", false},

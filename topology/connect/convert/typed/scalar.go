@@ -152,6 +152,9 @@ func Float(s *data.Schema, tree any) (float64, error) {
 	if !ok || s.Type == data.TypeFloat32 && math.IsInf(float64(float32(f)), 0) && !math.IsInf(f, 0) {
 		return 0, Misfit(s, tree)
 	}
+	if s.Type == data.TypeFloat32 && float64(float32(f)) != f { // from its digits, since rounding twice may miss by one
+		f, _ = strconv.ParseFloat(strconv.FormatFloat(f, 'g', -1, 64), 32)
+	}
 	return f, nil
 }
 

@@ -1,0 +1,70 @@
+//go:build integration
+
+package connect
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/millstream-io/millstream/cluster/worker/report"
+	"github.com/millstream-io/millstream/tests/harness"
+	"github.com/millstream-io/millstream/tests/servers"
+)
+
+// Goal: connectors that release 0.2.0 has stored go on from their offsets, and that release can go on from those of this one.
+// Method: the release copies tables and a compacted topic, and is killed; this build takes its directory, and hands it back.
+func TestStoredByRelease(t *testing.T) {
+	release := harness.EarlierProgram(t, "4b05a995", "./cmd/millstream-full")
+	w := newWorldOf(t, release)
+	var pipelines []*pipeline
+	for _, s := range onBoth {
+		p := w.newPipeline(t, s, s.database(t))
+		p.from.Exec(t, plainTable+";"+twoRows)
+		p.to.Exec(t, plainTable)
+		p.begin()
+		pipelines = append(pipelines, p)
+	}
+	db, producer := servers.Postgres(t), w.client(t)
+	if _, err := w.admin.CreateTopic(t.Context(), 1, -1, map[string]*string{"cleanup.policy": new("compact")}, "latest"); err != nil {
+		t.Fatal(err)
+	}
+	appending := settings{"name": "latest", "connector.class": "sql-sink", "connection.url": db.URL(), "topics": "latest"}
+	w.create(t, appending)
+	session := db.Session(t)
+	for i, binary := range []string{release, harness.Binary(t), release, harness.Binary(t)} {
+		if i > 0 {
+			w.member.Kill()
+			w.binary = binary
+			w.start()
+		}
+		if err := producer.ProduceSync(t.Context(), keyed("latest", "k", `{"n":1}`)).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		await(t, func() bool { rows, _ := session.Try("SELECT n FROM latest"); return len(rows) == i+1 }, "%d rows", i+1)
+		for _, p := range pipelines {
+			p.awaitEqual("t")
+			p.from.Exec(t, fmt.Sprintf("INSERT INTO t VALUES (%d, 'x')", 10+i))
+			p.awaitEqual("t")
+			if n := w.count(p.to.Name + "." + p.space + ".t"); n != 3+i {
+				t.Errorf("%s has %d records behind build %d", p.name, n, i)
+			}
+			if binary != release { // it has stored what the release does not know
+				await(t, func() bool {
+					_, offsets := w.call("GET", "/connectors/"+p.source["name"]+"/offsets", nil)
+					return strings.Contains(string(offsets), `"table//`)
+				}, "the standing of the table")
+			}
+		}
+	}
+	await(t, func() bool { return strings.Contains(fmt.Sprint(w.trouble(appending)), "a new row for each change") }, "the warning")
+	for _, p := range pipelines {
+		p.from.Exec(t, "ALTER TABLE t ADD n int DEFAULT 1")
+		p.awaitTrouble("added with a default")
+		w.member.Kill()
+		w.start()
+		p.awaitTrouble("added with a default")
+		p.snapshot(report.Snapshot{Table: "t", Dismiss: true})
+		p.awaitNoTrouble()
+	}
+}
