@@ -45,6 +45,7 @@ func (m *Member) handOverAll() {
 	if m.peers == nil || !m.ready.Load() || m.expelled.Load() != nil || m.config.network.crashes {
 		return
 	}
+	m.directory.streams.flush() // only a leader can save the acknowledgements that its queues have gathered
 	handed := false
 	for _, metadata := range []bool{false, true} {
 		for end := time.Now().Add(handOverWithin); time.Now().Before(end); <-time.After(handOverLook) {
