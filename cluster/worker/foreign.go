@@ -59,6 +59,11 @@ func warningsOf(p *connect.Plugin, given connect.Config) (warnings []string) {
 	if p.Warn != nil {
 		_ = guarded(func() error { warnings = texts(p.Warn(maps.Clone(given))); return nil }) // a panic shows when the task begins
 	}
+	for _, converter := range []string{keyKeyConverter, keyValueConverter} {
+		if key := converter + "." + keyRegistry; given[key] != "" && !p.IsSink() {
+			warnings = append(warnings, key+": is not used: schemas go to this cluster's registry, so give consumers a node's HTTP address")
+		}
+	}
 	return warnings
 }
 

@@ -18,6 +18,7 @@ const (
 	keyPattern        = "topics.regex"
 	keyKeyConverter   = "key.converter"
 	keyValueConverter = "value.converter"
+	keyRegistry       = "schema.registry.url" // below those two
 	keyTolerance      = "errors.tolerance"
 	keyDeadLetters    = "errors.deadletterqueue.topic.name"
 	keyCreation       = "topic.creation.default."

@@ -199,6 +199,9 @@ func (s *setup) converter(key string, formats []connect.Format) connect.Converte
 	}
 	var converter connect.Converter
 	c, problems := connect.Settle(f.Keys, s.config.Below(key+"."))
+	if !s.plugin.IsSink() { // it is warned of. A sink would read the ids of another registry as ours.
+		delete(c, keyRegistry)
+	}
 	if len(problems) == 0 {
 		converter, problems = f.New(c, key == keyKeyConverter)
 	}

@@ -116,7 +116,10 @@ func (p *pipeline) awaitTrouble(words ...string) {
 func (p *pipeline) awaitNoTrouble() {
 	p.t.Helper()
 	var said lazy
-	await(p.t, func() bool { said.text = strings.Join(p.trouble(p.source, p.sink), "\n"); return said.text == "" }, "a clean status: %v", &said)
+	await(p.t, func() bool {
+		said.text = strings.Join(p.trouble(p.source, p.sink), "\n")
+		return said.text == ""
+	}, "a clean status: %v", &said)
 }
 
 // snapshot asks for a table to be read again.

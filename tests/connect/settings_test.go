@@ -65,6 +65,10 @@ func TestDebeziumSettings(t *testing.T) {
 			if contains(t, notes, "schema.history.internal.kafka.topic: is not needed"); problems != "" {
 				t.Fatal(problems)
 			}
+			problems, warnings, _ := w.validate(t, c.with("value.converter=avro value.converter.schema.registry.url=http://registry.example"))
+			if contains(t, warnings, "this cluster's registry"); problems != "" {
+				t.Error(problems)
+			}
 			problems, _, _ = w.validate(t, c.with("provide.transaction.metadata=true column.mask.hash.MD5.with.salt.s=x"))
 			contains(t, problems, "provide.transaction.metadata: is not supported", "column.mask.hash.v2.")
 			w.create(t, c)
@@ -162,7 +166,8 @@ func TestResultsOfSQL(t *testing.T) {
 		CREATE STREAM sales (shop BIGINT, item VARCHAR, price DECIMAL(8,2), at TIMESTAMP) WITH (TIMESTAMP = 'at');
 		CREATE STREAM sold AS SELECT * FROM sales PARTITION BY shop;
 		CREATE TABLE totals AS SELECT shop, SUM(price) AS total, MAX(at) AS latest FROM sales GROUP BY shop;
-		CREATE TABLE hours AS SELECT shop, item, COUNT(*) AS n FROM sales WINDOW TUMBLING (SIZE 2 HOURS, GRACE PERIOD 1 DAY) GROUP BY shop, item;`,
+		CREATE TABLE hours AS SELECT shop, item, COUNT(*) AS n FROM sales WINDOW TUMBLING (SIZE 2 HOURS, GRACE PERIOD 1 DAY)
+			GROUP BY shop, item;`,
 	}); status != http.StatusOK {
 		t.Fatalf("%d %s", status, answer)
 	}
@@ -235,7 +240,10 @@ func TestBehindAPooler(t *testing.T) {
 	await(t, func() bool { return strings.Contains(fmt.Sprint(w.trouble(source)), "in the future by db.timezone") }, "the warning")
 	w.call("PUT", "/connectors/in/config", source.with("db.timezone=Africa/Nairobi"))
 	session := pooled.Session(t)
-	await(t, func() bool { rows, _ := session.Try("SELECT 1 FROM copy JOIN t ON t.id = copy.id AND t.at = copy.at::timestamp"); return len(rows) == 1 }, "the copy")
+	await(t, func() bool {
+		rows, _ := session.Try("SELECT 1 FROM copy JOIN t ON t.id = copy.id AND t.at = copy.at::timestamp")
+		return len(rows) == 1
+	}, "the copy")
 	if rows := session.Rows(t, "INSERT INTO t DEFAULT VALUES;"+looks); len(rows) > 0 {
 		t.Errorf("the session has %v", rows)
 	}

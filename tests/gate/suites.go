@@ -18,7 +18,7 @@ var (
 	python     = []string{"python3", "clients/python", "clients/python-old"}
 	clients    = slices.Concat(java, python, []string{"kcat", "npm", "clients/node"})
 	databases  = []string{"postgres", "mariadbd"}
-	servers    = slices.Concat(databases, []string{"redis-server", "mosquitto", "mongod", "influxd", "carbon-cache", "python3"})
+	servers    = slices.Concat(databases, []string{"pgbouncer", "redis-server", "mosquitto", "mongod", "influxd", "carbon-cache", "python3"})
 )
 
 // Folders that several suites depend on.
@@ -247,7 +247,8 @@ func connectorSuites(z *sizes) (suites []step) {
 			[]string{"javac", "mvn", "clients/opensearch/2.19.1"}, goTest{packages: "./tests/foreign", run: names("OpenSearch")}),
 		suite("connectors/pipelines", 30, connectAPI+pipelines, servers,
 			goTest{packages: "./tests/connect", skip: names("Copies", "RandomCopy", "StoredBy"), args: kills}),
-		suite("connectors/copies", 150, connectAPI+pipelines+copying, append([]string{"pgbouncer", "postgres-newest", "mysql-server"}, databases...),
+		suite("connectors/copies", 150, connectAPI+pipelines+copying,
+			append([]string{"postgres-newest", "mysql-server"}, databases...),
 			goTest{packages: "./tests/connect", run: names("Copies", "RandomCopy"),
 				args: []string{fmt.Sprint("-seed=", z.seed), "-steps=" + z.count("COPY_STEPS", 300, 5000)}}),
 		suite("connectors/upgrade", 120, copying, append([]string{"commit/" + release2}, databases...),

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
@@ -202,12 +203,14 @@ func (l *Log) Note(ctx context.Context, n Name, key string) error {
 
 // Tables yields the tables whose rows are in topics, with their facts, which are read-only.
 func (l *Log) Tables(yield func(Name, Facts) bool) {
-	for _, n := range Sorted(l.s.tables) {
-		if p := l.s.tables[n]; p.covers() && !yield(n, p.Facts) {
+	for n, p := range l.s.tables {
+		if p.covers() && !yield(n, p.Facts) {
 			return
 		}
 	}
 }
 
-// Look has the catalog asked behind the current transaction.
-func (l *Log) Look() { l.curious = true }
+// Look has the catalog asked behind the current transaction, unless it was asked well after the time of that.
+func (l *Log) Look(committed time.Time) {
+	l.curious = l.curious || l.looked.Sub(committed) < time.Minute
+}

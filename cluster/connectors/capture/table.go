@@ -81,7 +81,8 @@ func (t *Table) prepare(s *Settings) {
 			t.unchangeable = fmt.Errorf("the log lacks the former value of %q, which message.key.columns names: run ALTER TABLE %s "+
 				"REPLICA IDENTITY FULL, and set errors.tolerance=all for the changes before that", c.Name, t.Name)
 		}
-		t.shown, t.shaped, shape.Columns = append(t.shown, i), append(t.shaped, c), append(shape.Columns, data.Field{Name: c.Name, Schema: schema})
+		t.shown, t.shaped = append(t.shown, i), append(t.shaped, c)
+		shape.Columns = append(shape.Columns, data.Field{Name: c.Name, Schema: schema})
 	}
 	t.records, t.keyless = change.NewTable(shape), len(key) == 0
 }

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-mysql-org/go-mysql/replication"
 
@@ -26,8 +27,8 @@ func (s *stream) named(n capture.Name) capture.Name {
 }
 
 // definition finds what a statement of DDL does to rows.
-func (s *stream) definition(ctx context.Context, e *replication.QueryEvent) error {
-	s.log.Look()
+func (s *stream) definition(ctx context.Context, h *replication.EventHeader, e *replication.QueryEvent) error {
+	s.log.Look(time.Unix(int64(h.Timestamp), 0))
 	for _, effect := range effectsOf(string(e.Query), string(e.Schema)) {
 		n := s.named(effect.table)
 		if effect.column != "" && !s.d.settings.TakesColumn(n, effect.column) {

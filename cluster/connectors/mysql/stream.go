@@ -267,7 +267,7 @@ func (s *stream) statement(ctx context.Context, h *replication.EventHeader, e *r
 	case "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH":
 		err = s.unread(ctx, string(e.Query))
 	case "ALTER", "CREATE", "DROP", "RENAME":
-		err = s.definition(ctx, e)
+		err = s.definition(ctx, h, e)
 	case "TRUNCATE":
 		err = s.truncate(ctx, h, s.named(truncated(string(e.Query), string(e.Schema))))
 	}

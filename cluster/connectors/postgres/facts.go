@@ -108,7 +108,7 @@ func (d *database) compareColumns(ctx context.Context, n capture.Name, was, is c
 			why = "column %q was rewritten by ALTER TABLE, which may have changed its values"
 		case was[key] == "":
 			a, err := d.query(ctx, "SELECT FROM pg_attribute WHERE attrelid = ANY ($1::oid[]) AND attname = $2 AND atthasmissing",
-				"{"+strings.Join(leaves, ",")+"}", name)
+				array(leaves), name)
 			if err != nil {
 				return capture.Gap{}, err
 			} else if len(a) > 0 || rewritten {
@@ -164,9 +164,11 @@ func (d *database) truncatedTogether(ctx context.Context, was capture.Facts, lea
 	if _, told := was[factTruncated]; !told {
 		return false, nil
 	}
-	a, err := d.query(ctx, "SELECT count(DISTINCT xmin::text) = 1 FROM pg_class WHERE oid = ANY ($1::oid[])", "{"+strings.Join(leaves, ",")+"}")
+	a, err := d.query(ctx, "SELECT count(DISTINCT xmin::text) = 1 FROM pg_class WHERE oid = ANY ($1::oid[])", array(leaves))
 	return a.yes(0, 0), err
 }
+
+func array(oids []string) string { return "{" + strings.Join(oids, ",") + "}" }
 
 // hasRow looks at the first rows of a table, where its oldest lie. A table that cannot be read gives inDoubt.
 func (d *database) hasRow(ctx context.Context, table, condition string, inDoubt bool) bool {

@@ -129,7 +129,7 @@ func (s *sink) name(name string) string {
 	return name
 }
 
-// Write refuses with Unfit and Early only. With Refused, the offset would move past a record that is to be tried again when its table is mended.
+// Write refuses with Unfit and Early only. With Refused, the offset would move past a record that is to be tried again.
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return s.db.bounded(ctx, func() error {
 		err := s.write(records, false)

@@ -286,7 +286,7 @@ func (s *sink) checkAppending(e *edit) error {
 	switch topic, table := e.record.Place.Topic, e.target.name; {
 	case s.topic(e).Compacted && !s.task.Legacy:
 		return fmt.Errorf("topic %s is compacted, so a record replaces the row of its key, and no column is known for that: %s", topic, remedy)
-	case s.topic(e).Compacted, e.captured && e.record.Key.Tree != nil:
+	case s.topic(e).Compacted, e.captured && e.record.Key.Tree != nil && !s.topic(e).Stream:
 		s.warn(table.String(), "table %q gets a new row for each change of a key in topic %s: %s", table, topic, remedy)
 	}
 	return nil

@@ -41,7 +41,8 @@ func TestSinkTakesDebeziumsTypes(t *testing.T) {
 		{"span", &data.Schema{Type: data.TypeInt64, Name: "io.debezium.time.MicroDuration"}, int64(61_500_000)},
 		{"bits", &data.Schema{Type: data.TypeBytes, Name: "io.debezium.data.Bits", Parameters: map[string]string{"length": "10"}}, []byte{5, 1}},
 	} {
-		schema.Fields, tree = append(schema.Fields, data.Field{Name: f.name, Schema: f.schema}), append(tree, data.Member{Name: f.name, Value: f.tree})
+		schema.Fields = append(schema.Fields, data.Field{Name: f.name, Schema: f.schema})
+		tree = append(tree, data.Member{Name: f.name, Value: f.tree})
 	}
 	if err := d.writer("", nil).try(connect.Record{Topic: "t", Value: data.Value{Schema: schema, Tree: tree}}); err != nil {
 		t.Fatal(err)

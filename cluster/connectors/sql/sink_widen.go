@@ -97,7 +97,8 @@ func (d *Dialect) loss(cell any, v data.Value, c declared) (wider Column, why er
 			wider.Kind, why, rounds = Timestamp, errors.New("has a time of day"), true
 		}
 	case Time, Timestamp, Zoned:
-		if _, fraction, _ := strings.Cut(strings.TrimSuffix(text, " BC"), "."); c.digits >= 0 && len(strings.TrimRight(fraction, "0")) > c.digits {
+		_, fraction, _ := strings.Cut(strings.TrimSuffix(text, " BC"), ".")
+		if c.digits >= 0 && len(strings.TrimRight(fraction, "0")) > c.digits {
 			why, rounds = errors.New("has more digits of a second than it"), true
 		}
 	}

@@ -31,7 +31,7 @@ const (
 type queued struct {
 	fetched
 	source string       // of a captured change whose place is known; else ""
-	at     connect.Mark // never less than that of the record before it
+	at     connect.Mark // of any other record, that of the change before it
 
 	flaw flaw
 	keep bool

@@ -183,7 +183,7 @@ func (s *shell) connectSnapshot(c *urfave.Context) error {
 		return err
 	}
 	name, asked := c.Args().First(), report.Snapshot{Table: c.Args().Get(1), Truncate: c.Bool("truncate"), Dismiss: c.Bool("dismiss")}
-	return s.askConnect(c, fmt.Sprintf("connector %q has not taken the request", name), func(ctx context.Context, cl *connectors.Client) error {
+	return s.askConnect(c, fmt.Sprintf("connector %q has refused", name), func(ctx context.Context, cl *connectors.Client) error {
 		if err := cl.Snapshot(ctx, name, asked); err != nil {
 			return err
 		}
