@@ -12,6 +12,7 @@
 // With the word access there are users, rules and quotas. With the word schemas the registry has some of each language.
 // With the word sql there are declarations and persistent queries that have state. With the word connect a source and a sink
 // have copied a file. With the word operations the node was recovered from a cluster of three, and its balancer has settings.
+// With the word capture a source warns of one table, and is asked for a snapshot of another.
 //
 // A release gets all of that at once: with the word node on one node, and with the word cluster on three.
 package main

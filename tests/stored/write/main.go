@@ -26,7 +26,7 @@ const everything = "markers erasure access schemas sql connect streams transacti
 var features = map[string]string{
 	"linked": "linked", "transactions": "transactions", "streams": "streams", "markers": "markers streams", "erasure": "erasure streams",
 	"access": "access", "schemas": "schemas", "sql": "sql", "connect": "connect", "node": everything, "cluster": everything + " three",
-	"operations": "linked operations",
+	"operations": "linked operations", "capture": "capture",
 }
 
 // contents is the set of features of one archive.
@@ -104,6 +104,8 @@ func (c contents) config(dir, files string) cluster.Config {
 			config.SQL = &statements.Config{}
 		case "connect":
 			config.Connect = &worker.Config{Files: files, Plugins: []connect.Plugin{file.Source(), file.Sink()}}
+		case "capture":
+			config.Connect = &worker.Config{Plugins: []connect.Plugin{shop.Plugin()}}
 		}
 	}
 	return config
@@ -130,6 +132,8 @@ func (c contents) fill(ctx context.Context, m *cluster.Member, files string) (st
 			err = copyLines(ctx, m, files, &w)
 		case "operations":
 			err = steer(ctx, m)
+		case "capture":
+			err = captureShop(ctx, m)
 		}
 	}
 	return w, err
