@@ -55,7 +55,7 @@ func (m *Member) sqlResult(topic string) *statements.Output {
 	if m.sql == nil {
 		return nil
 	}
-	return m.sql.Output(topic)
+	return statements.OutputOf(m.sql, topic)
 }
 
 // stopSQL ends push queries, which would keep the doors from draining. What it returns waits, once the applications are closed.

@@ -17,9 +17,9 @@ type outputs struct {
 	byTopic map[string]*Output
 }
 
-// Output describes a topic that a query writes or has made; nil for any other. A declaration over a topic that others write does not
-// count, since it may name only some fields. It does not block.
-func (e *Engine) Output(topic string) *Output {
+// OutputOf describes a topic that a query writes or has made; nil for any other. A declaration over a topic that others write does not
+// count, since it may name only some fields. It does not block. It is no method, since those of Engine are public API.
+func OutputOf(e *Engine, topic string) *Output {
 	c, _ := e.catalog()
 	all := e.outputs.Load()
 	if all == nil || all.of != c {

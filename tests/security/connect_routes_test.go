@@ -47,6 +47,7 @@ var connectRouteTable = []connectRouteRow{
 	{"GET /connectors/{name}/tasks/{task}/status", "", "", toOwn},
 	{"POST /connectors/{name}/tasks/{task}/restart", "", "", toOwn},
 	{"POST /connectors/{name}/restart", "", "", toOwn},
+	{"POST /connectors/{name}/snapshot", "", `{"table":"shop.items"}`, toOwn},
 	{"GET /connectors/{name}/topics", "", "", toOwn},
 	{"PUT /connectors/{name}/topics/reset", "", "", toOwn},
 	{"PUT /connectors/{name}/pause", "", "", toOwn},
@@ -67,7 +68,9 @@ var connectRouteTable = []connectRouteRow{
 func TestConnectEveryRoute(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, func(c *cluster.Config) {
-		c.Connect = &worker.Config{Plugins: []connect.Plugin{generator.Source(), httpconnectors.Webhook()}}
+		source := generator.Source()
+		source.Snapshots = true
+		c.Connect = &worker.Config{Plugins: []connect.Plugin{source, httpconnectors.Webhook()}}
 	})
 	w.addTopic(t, "cthere")
 	check(t, w.Client().CreateRules(within(t), rpcRow{needs: toConnect}.rules(t, "owner", -1)...))

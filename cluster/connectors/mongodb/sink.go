@@ -142,7 +142,8 @@ func (s *sink) modelOf(r *connect.Record) (mongo.WriteModel, error) {
 	case gone && (!s.task.Config.Bool("delete.enabled") || s.task.Config["document.id"] == "offset"):
 		return nil, nil
 	case c.Op == change.OpTruncate:
-		return nil, errors.New("the record says that its table was truncated, which partitions give no order for: empty the collection by hand")
+		return nil, errors.New("the record says that its table was truncated, which partitions give no order for: " +
+			"delete the documents from before it by hand, and set errors.tolerance=all until the sink has passed it")
 	case r.Value.Tree == nil && r.Key.Tree == nil:
 		return nil, nil
 	}
