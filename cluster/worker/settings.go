@@ -194,7 +194,11 @@ func (s *setup) converter(key string, formats []connect.Format) connect.Converte
 		for _, f := range formats {
 			names[f.Name] = true
 		}
-		s.problemf(key, "names no converter of this member, which has %s", strings.Join(slices.Sorted(maps.Keys(names)), ", "))
+		known := strings.Join(slices.Sorted(maps.Keys(names)), ", ")
+		if strings.Contains(s.config[key], ".") {
+			known += ". Java classes are not loaded: write one of those; avro, protobuf and json-schema use the built-in registry"
+		}
+		s.problemf(key, "names no converter of this member, which has %s", known)
 		return nil
 	}
 	var converter connect.Converter
