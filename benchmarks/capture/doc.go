@@ -1,6 +1,8 @@
 // Capture measures how fast postgres-cdc brings the changes of a table into a topic, beside pg_recvlogical, which writes the same log
 // to a file without looking at it. That is as fast as the server decodes.
 //
+// It needs the build tag integration.
+//
 // How it counts:
 //   - Both have a slot from before the rows are inserted, in transactions of 100, and read one after the other when all is written.
 //   - Both read pgoutput and the same publication. Millstream makes an envelope of JSON of each row, and syncs it to its log.

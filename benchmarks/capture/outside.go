@@ -46,6 +46,11 @@ func (t *outside) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
+// Skip is called by package servers where the build tag is missing.
+func (t *outside) Skip(...any) {
+	t.Fatal("it starts PostgreSQL as the suites do: go run -tags integration ./benchmarks/capture")
+}
+
 // Skipf ends the function with errMissing.
 func (t *outside) Skipf(format string, args ...any) {
 	t.err = fmt.Errorf("%w: %s", errMissing, fmt.Sprintf(format, args...))
