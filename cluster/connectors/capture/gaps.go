@@ -74,11 +74,11 @@ func (s *source) save(ctx context.Context, n Name) error {
 
 func (s *source) addGap(ctx context.Context, n Name, g Gap) error {
 	p := s.tables[n]
-	if p == nil || !p.covers() || p.Gap.Plus(g) == p.Gap {
+	if p == nil || !p.covers() || p.Plus(g) == p.Gap {
 		return nil
 	}
 	s.task.Logger.Warn("table has changed without records", "topic", s.settings.Topic(n), "err", g.Why)
-	p.Gap = p.Gap.Plus(g)
+	p.Gap = p.Plus(g)
 	return s.save(ctx, n)
 }
 
@@ -107,7 +107,7 @@ func (s *source) judge(ctx context.Context) error {
 				return fmt.Errorf("look at what has changed in %q: %w", n, err)
 			}
 		}
-		p.Facts, p.Gap = facts, p.Gap.Plus(g)
+		p.Facts, p.Gap = facts, p.Plus(g)
 		if err := s.save(ctx, n); err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func (d *Dialect) notedScalar(v data.Value, note string, c Column) (any, error) 
 	switch {
 	case note == change.JSONString && isText && c.Kind == JSON:
 		return string(data.AppendQuoted(nil, text)), nil
-	case note == "" || v.Tree != nil, isZeroDate(note) && !(d.ZeroDates && c.Kind.temporal()):
+	case note == "" || v.Tree != nil, isZeroDate(note) && (!d.ZeroDates || !c.Kind.temporal()):
 	case note == change.JSONNull && c.Kind == JSON:
 		return "null", nil
 	case note != change.JSONNull && note != change.JSONString:

@@ -77,7 +77,7 @@ func ParseTime(k Kind, s string) (time.Time, error) {
 		if !m.clock() || m.zone() != nil || m.rest != "" {
 			return time.Time{}, errNoTime
 		}
-		return time.UnixMilli((m.ms - m.offsetMs + dayMs) % dayMs).UTC().Add(m.belowMs), nil
+		return time.UnixMilli((m.ms - m.offsetMs + dayMs) % dayMs).UTC().Add(m.remainder), nil
 	}
 	if err := m.whole(); err != nil {
 		return time.Time{}, err
@@ -89,7 +89,7 @@ func ParseTime(k Kind, s string) (time.Time, error) {
 	if k == Date {
 		return midnight, nil
 	}
-	return midnight.Add(time.Duration(m.ms-m.offsetMs)*time.Millisecond + m.belowMs), nil
+	return midnight.Add(time.Duration(m.ms-m.offsetMs)*time.Millisecond + m.remainder), nil
 }
 
 // isCompactDate knows 20240131 and 20240131101500, which nobody means as a count.
@@ -103,7 +103,7 @@ type moment struct {
 	rest             string
 	year, month, day int
 	ms, offsetMs     int64
-	belowMs          time.Duration
+	remainder        time.Duration
 }
 
 func (m *moment) whole() error {
@@ -223,7 +223,7 @@ func (m *moment) clock() bool {
 			hour += 12
 		}
 	}
-	m.ms, m.belowMs = int64(((hour*60+minute)*60+second)*1000+ns/1e6), time.Duration(ns%1e6)
+	m.ms, m.remainder = int64(((hour*60+minute)*60+second)*1000+ns/1e6), time.Duration(ns%1e6)
 	return width == 2 && hour < 24 && minute < 60 && second <= 60
 }
 
