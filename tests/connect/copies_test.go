@@ -195,3 +195,32 @@ func (c copyCase) run(p *pipeline) {
 	}
 	p.awaitNoTrouble()
 }
+
+// Goal: a truncation that the log tells gives no warning, also where the catalog is read or a snapshot begins while it is under way.
+// Method: it takes several polls to commit. A later warning about another table shows that the catalog was compared since.
+func TestCopiesOfSlowTruncation(t *testing.T) {
+	w := newWorld(t)
+	for _, when := range []string{"poll", "snapshot"} {
+		t.Run(when, func(t *testing.T) {
+			t.Parallel()
+			p := w.newPipeline(t, postgres, postgres.database(t))
+			p.from.Exec(t, `CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE u (id int PRIMARY KEY);
+				CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (10); CREATE TABLE high PARTITION OF t DEFAULT;
+				INSERT INTO t VALUES (1), (11); INSERT INTO u VALUES (1)`)
+			p.sink = p.sink.with(truncates)
+			p.begin()
+			p.awaitEqual("t", "u")
+			session := p.from.Session(t)
+			if session.Rows(t, "BEGIN; TRUNCATE t"); when == "snapshot" {
+				p.snapshot(report.Snapshot{Table: "t"})
+			}
+			session.Rows(t, "SELECT pg_sleep(3); INSERT INTO t VALUES (2); COMMIT")
+			p.awaitEqual("t")
+			p.from.Exec(t, "ALTER TABLE u ADD n int DEFAULT 1")
+			p.awaitTrouble("public.u")
+			if said := p.trouble(p.source); len(said) != 1 {
+				t.Errorf("the status says %q", said)
+			}
+		})
+	}
+}

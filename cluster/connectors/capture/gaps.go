@@ -82,12 +82,51 @@ func (s *source) addGap(ctx context.Context, n Name, g Gap) error {
 	return s.save(ctx, n)
 }
 
-// inspect asks the catalog. judge compares that once the log has come as far.
-func (s *source) inspect(ctx context.Context) (err error) {
-	if s.catalog == nil {
-		s.catalog, err = s.db.Inspect(ctx, Sorted(s.ids))
+// inspections is how often the catalog is read while it keeps changing. Facts that are older than their place in the log may give a
+// needless warning, and hide none.
+const inspections = 4
+
+func (c *Catalog) equal(other *Catalog) bool {
+	return maps.EqualFunc(c.Tables, other.Tables, maps.Equal)
+}
+
+// inspect asks the catalog. judge compares that once the log has come as far. A reading may lack a transaction that commits during
+// it, before its At, so it counts when the next one agrees.
+func (s *source) inspect(ctx context.Context) error {
+	if s.catalog != nil {
+		return nil
 	}
-	return err
+	for range inspections {
+		was := s.catalog
+		is, err := s.db.Inspect(ctx, Sorted(s.ids))
+		if err != nil || was != nil && was.equal(is) {
+			return err
+		}
+		s.catalog = is
+	}
+	return nil
+}
+
+// freeze takes a view, and the facts that its tables have in it: those that are the same before and after.
+func (s *source) freeze(ctx context.Context, names []Name) (View, *Catalog, error) {
+	before, err := s.db.Inspect(ctx, names)
+	if err != nil {
+		return nil, nil, err
+	}
+	for n := 1; ; n++ {
+		view, err := s.db.View(ctx, names)
+		if err != nil {
+			return nil, nil, err
+		}
+		after, err := s.db.Inspect(ctx, names)
+		if err == nil && (n == inspections || before.equal(after)) {
+			return view, before, nil
+		}
+		if view.Close(); err != nil {
+			return nil, nil, err
+		}
+		before = after
+	}
 }
 
 func (s *source) judge(ctx context.Context) error {

@@ -67,11 +67,7 @@ func (s *source) snapshot(ctx context.Context) error {
 		return err
 	}
 	s.catalog = nil // it is older than the facts that these tables begin with
-	catalog, err := s.db.Inspect(ctx, names)
-	if err != nil {
-		return err
-	}
-	view, err := s.db.View(ctx, names)
+	view, catalog, err := s.freeze(ctx, names)
 	if err != nil {
 		return err
 	}

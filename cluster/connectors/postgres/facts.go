@@ -20,13 +20,17 @@ const (
 	factTruncated = "truncated" // the log has told of a truncation since
 )
 
+// withPartitions is the oids of the table c and of all its partitions. pg_partition_tree would lock them, and wait for a truncation.
+const withPartitions = `ARRAY(WITH RECURSIVE tree(oid) AS (SELECT c.oid
+	UNION ALL SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid WHERE c.relkind = 'p') SELECT oid FROM tree)`
+
 // allFacts has schema, name, key and value.
 const allFacts = `WITH t AS MATERIALIZED (SELECT c.oid, c.relkind, n.nspname, c.relname FROM pg_class c
 	JOIN pg_namespace n ON n.oid = c.relnamespace
 	JOIN pg_publication_tables p ON p.pubname = $1 AND p.schemaname = n.nspname AND p.tablename = c.relname)
 SELECT nspname, relname, '` + factTable + `', oid::text FROM t
-UNION ALL SELECT t.nspname, t.relname, '` + factLeaf + `' || l.oid, l.relfilenode::text FROM t JOIN pg_class l ON l.relkind = 'r'
-	AND l.oid = ANY (t.oid || CASE WHEN t.relkind = 'p' THEN ARRAY(SELECT relid::oid FROM pg_partition_tree(t.oid)) END)
+UNION ALL SELECT c.nspname, c.relname, '` + factLeaf + `' || l.oid, l.relfilenode::text FROM t c JOIN pg_class l ON l.relkind = 'r'
+	AND l.oid = ANY (` + withPartitions + `)
 UNION ALL SELECT t.nspname, t.relname, '` + factColumn + `' || a.attnum, a.xmin::text || ' ' || a.attname FROM t
 	JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
 UNION ALL SELECT t.nspname, t.relname, '` + factLabel + `' || e.oid, e.enumlabel::text FROM t

@@ -25,7 +25,7 @@ const allTables = `WITH published AS MATERIALIZED (SELECT schemaname, tablename,
 SELECT n.nspname, c.relname, concat_ws('.', c.oid, r.oid), p.tablename IS NOT NULL,
 	has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT'), pg_has_role(c.relowner, 'USAGE'),
 	p.tablename IS NOT NULL OR NOT EXISTS (SELECT FROM pg_class l
-		WHERE l.oid = ANY (c.oid || CASE WHEN c.relkind = 'p' THEN ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)) END)
+		WHERE l.oid = ANY (` + withPartitions + `)
 		AND l.relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index i WHERE ` + keyIndex + `)),
 	(SELECT jsonb_agg(a.attname ORDER BY a.attnum) FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
 		AND a.attgenerated = '' AND coalesce(p.columns ? a.attname::text, true) AND NOT has_column_privilege(c.oid, a.attnum, 'SELECT')),
