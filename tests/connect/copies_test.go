@@ -224,3 +224,14 @@ func TestCopiesOfSlowTruncation(t *testing.T) {
 		})
 	}
 }
+
+// Goal: the log that a slot retains is a metric, under the name and the label that the alert reads. Method: scrape a node that captures.
+func TestCopiesExportRetainedLog(t *testing.T) {
+	p := newWorld(t).newPipeline(t, postgres, postgres.database(t))
+	p.from.Exec(t, "CREATE TABLE t (id int PRIMARY KEY)")
+	p.begin()
+	await(t, func() bool {
+		_, metrics := p.call("GET", "/metrics", nil)
+		return strings.Contains(string(metrics), `millstream_connect_retained_wal_bytes{connector="`+p.source["name"]+`"`)
+	}, "the metric")
+}

@@ -108,7 +108,10 @@ func TestMetricsAreThere(t *testing.T) {
 	millstream(t, "no JSON\n", "produce", "orders", "--addr", member.GRPC())
 	millstream(t, "", "connect", "create", "--http", member.HTTP(), save(t, t.TempDir(), "copy.json",
 		`{"name": "copy", "config": {"connector.class": "file-sink", "topics": "orders", "file": "orders.txt", "value.converter": "json"}}`))
-	all := slices.Concat(alerts(t), charts(t))
+	// Only a node that captures PostgreSQL has this metric, so tests/connect looks for it.
+	all := slices.DeleteFunc(slices.Concat(alerts(t), charts(t)), func(q query) bool {
+		return strings.HasPrefix(q.expr, "millstream_connect_retained_wal_bytes ")
+	})
 	var metrics string
 	var missing []string
 	defer func() {
