@@ -45,7 +45,7 @@ func Task(t testing.TB, p connect.Plugin, c connect.Config) connect.Task {
 	return connect.Task{
 		Connector: "test", Count: 1, Config: c, Logger: slog.New(slog.DiscardHandler), Now: time.Now, Dial: dial,
 		Written: func(key string) bool { return given[key] != "" },
-		Files: func() (*os.Root, error) { return os.OpenRoot(dir) },
+		Files:   func() (*os.Root, error) { return os.OpenRoot(dir) },
 		Program: func(name string) (connect.Program, error) {
 			return connect.Program{}, fmt.Errorf("no program %q is allowed", name)
 		},
