@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -34,6 +35,7 @@ type activation struct {
 	pidName string
 	gate    *gate // nil when nobody held the name before
 	since   time.Time
+	shared  bool // see Kind.Shared
 
 	// life is the one that takes messages: nil between two lives, and once the activation is leaving.
 	life atomic.Pointer[life]
@@ -76,6 +78,21 @@ func (a *activation) begin() {
 func (a *activation) dispatcher() actor.Dispatcher {
 	if a.gate != nil {
 		return a.gate
+	}
+	return a.ungated()
+}
+
+func (a *activation) ungated() actor.Dispatcher {
+	if a.shared {
+		return a.sys.runners
+	}
+	return a.sys.pool
+}
+
+// workers is where its jobs run.
+func (a *activation) workers() *pool.Pool {
+	if a.shared {
+		return a.sys.sharedPool
 	}
 	return a.sys.pool
 }

@@ -22,6 +22,9 @@ type Kind struct {
 	// Limit is how many activations of the kind there may be at a time; a further name is refused, while one that is
 	// active may be activated at a higher epoch. 0 means any number.
 	Limit int
+	// Shared reports whether an activation is one of thousands that do little for each message. Those share a few goroutines, and
+	// workers of their own for Context.Go, so that no other activation waits behind them. nil: none is.
+	Shared func(Identity) bool
 }
 
 // Actor owns changing state and a life. Receive handles one message at a time and never blocks: no lock,

@@ -59,7 +59,7 @@ func (l *life) After(d time.Duration, m any) (cancel func()) {
 
 // Go implements Context.
 func (l *life) Go(work func() any) {
-	err := l.act.sys.pool.Submit(func() {
+	err := l.act.workers().Submit(func() {
 		m := l.attempt(work)
 		if m != nil && !l.post(m) {
 			l.act.sys.o.Observer.dropped(l.id.Kind, DropStale, 1)

@@ -4,13 +4,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/millstream-io/millstream/actors/pool"
+	"github.com/asynkron/protoactor-go/actor"
 )
 
 // gate is the dispatcher of an activation that follows another of the same name: its mailbox fills, but
 // nothing is read until the predecessor has ended.
 type gate struct {
-	pool *pool.Pool
+	pool actor.Dispatcher
 	open atomic.Bool
 	mu   sync.Mutex
 	held func() // a mailbox asks for at most one run at a time

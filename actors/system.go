@@ -31,6 +31,8 @@ type System struct {
 	lib          *actor.ActorSystem
 	strategy     *strategy
 	pool         *pool.Pool
+	sharedPool   *pool.Pool
+	runners      *pool.Runners
 	directory    identity.Directory[*activation]
 	incarnations atomic.Uint64
 	lives        sync.Map // PID name → *life
@@ -65,12 +67,9 @@ func New(o Options) *System {
 		s.shards[i].sys = s
 	}
 	s.strategy = &strategy{s}
-	s.pool = pool.New(pool.Options{
-		Size: o.PoolSize, Limit: o.PoolLimit, OnQueue: o.Observer.PoolWaiting,
-		OnPanic: func(reason any, stack []byte) {
-			o.Logger.Error("pool job panicked", "err", reasonOf(reason), "stack", string(stack))
-		},
-	})
+	var waiting, sharedWaiting atomic.Int64
+	s.pool, s.sharedPool = newPool(o, &waiting, &sharedWaiting), newPool(o, &sharedWaiting, &waiting)
+	s.runners = pool.NewRunners(s.sharedPool)
 	log := slog.New(libraryLog{o.Logger.With("lib", "protoactor").Handler()})
 	s.lib = actor.NewActorSystem(
 		actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return log }),
@@ -82,6 +81,21 @@ func New(o Options) *System {
 	s.lib.ProcessRegistry.RegisterAddressResolver(s.resolve)
 	s.codecs.Store(&codecs{map[uint32]*Codec{}, map[reflect.Type]*Codec{}})
 	return s
+}
+
+// newPool makes one of two pools, whose waiting jobs are observed as one sum.
+func newPool(o Options, own, other *atomic.Int64) *pool.Pool {
+	return pool.New(pool.Options{
+		Size: o.PoolSize, Limit: o.PoolLimit,
+		OnQueue: func(jobs int) {
+			if own.Store(int64(jobs)); o.Observer.PoolWaiting != nil {
+				o.Observer.PoolWaiting(jobs + int(other.Load()))
+			}
+		},
+		OnPanic: func(reason any, stack []byte) {
+			o.Logger.Error("pool job panicked", "err", reasonOf(reason), "stack", string(stack))
+		},
+	})
 }
 
 // Register makes a kind known. It panics on a kind without a valid name or New, and on a name that is taken:
@@ -138,9 +152,10 @@ func (s *System) claim(id Identity) (a, old *activation, err error) {
 	}
 	a, fresh, err := s.directory.Claim(id, func(holder *activation) *activation {
 		n := &activation{sys: s, kind: k, id: id, pidName: id.String(), since: s.o.Now(), done: make(chan struct{})}
+		n.shared = k.Shared != nil && k.Shared(id)
 		if holder != nil {
 			old = holder
-			n.gate = &gate{pool: s.pool}
+			n.gate = &gate{pool: n.ungated()}
 		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -234,6 +249,7 @@ func (s *System) Close() {
 		return true
 	})
 	s.pool.Close()
+	s.sharedPool.Close()
 	for i := range s.shards {
 		s.shards[i].close()
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/inquiry"
 	"github.com/millstream-io/millstream/cluster/relay"
 	"github.com/millstream-io/millstream/partition"
+	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 )
 
 func (m *Member) registerCodecs() {
@@ -74,5 +75,7 @@ func codecs(now func() time.Time) []actors.Codec {
 		plain.Message[controller.DescribeBalancer](70, now),
 		plain.Message[controller.BalancerDescribed](71, now),
 		plain.Message[controller.RecoverPartition](72, now),
+
+		actors.Protobuf[peerv1.Heartbeat](73),
 	})
 }

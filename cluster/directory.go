@@ -67,6 +67,7 @@ type placed struct {
 	topic    *placement.Topic // nil for the metadata log
 	view     atomic.Pointer[segment.View]
 	bell     broker.Bell
+	busy     atomic.Uint64 // see replica.Ports
 	ref      atomic.Pointer[actors.Ref]
 	settings atomic.Pointer[partition.Settings]
 	failed   atomic.Pointer[error] // why it ended by itself
@@ -110,6 +111,12 @@ func (d *directory) named(name string) *placed {
 	id, err := strconv.ParseUint(name, 10, 64)
 	must(err == nil, "replica actor named %q", name)
 	return d.here.Load().byID[record.ReplicaID(id)]
+}
+
+// isPlain reports whether a replica has only records: nothing that the cluster itself needs waits for it.
+func (d *directory) isPlain(id actors.Identity) bool {
+	p := d.named(id.Name)
+	return p != nil && machineOf(p.topic) == nil
 }
 
 // resident finds the actor of a replica that lives here.
@@ -255,6 +262,7 @@ func (d *directory) stopped(id actors.Identity, err error) {
 	if p.topic != nil {
 		topic = p.topic.Name
 	}
+	d.peers.turned(p, p.view.Load(), nil)
 	p.hide()
 	p.failed.Store(&err)
 	if errors.Is(err, partition.ErrRemoved) { // it has moved, and the table will say so

@@ -136,7 +136,9 @@ func (m *Member) openActors(ctx context.Context) error {
 		return err
 	}
 	port.Broker, port.Cluster = m.broker, m.cluster
-	m.system.Register(replica.Kind(m.replicaPorts, supervise.Replica()))
+	replicas := replica.Kind(m.replicaPorts, supervise.Replica())
+	replicas.Shared = m.directory.isPlain
+	m.system.Register(replicas)
 	m.system.Register(actors.Kind{Name: readOnlyKind, Restart: supervise.Replica(), New: m.readOnly})
 	m.system.Register(controller.Kind(m.controllerPorts, supervise.Replica()))
 	m.memberships = subscription.NewHost(m.system, m.config.Now)
@@ -350,7 +352,7 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 			Logger:      slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),
 		},
 	}
-	m.peers.ports(&ports, p.tp)
+	m.peers.ports(&ports, p)
 	leads := func(beside string) func(record.Epoch) {
 		return func(term record.Epoch) { m.directory.leads(id.Name, beside, term) }
 	}

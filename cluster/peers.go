@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/liveness"
 	"github.com/millstream-io/millstream/partition/machine/meta"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/segment"
@@ -39,6 +41,9 @@ type peers struct {
 	heard atomic.Pointer[map[record.ReplicaID]record.MemberID] // who sent what of the metadata log; immutable
 	dead  sync.Map                                             // members at whose address nobody has listened since they were last connected
 
+	heartbeat actors.Ref
+	contacts  atomic.Pointer[liveness.Contacts]
+
 	connected sync.Map    // by member: whether it is; no entry for one that never was in this run
 	dials     sync.Map    // by member: how often its address was guessed
 	moved     atomic.Bool // the table had this member at another address
@@ -54,7 +59,7 @@ func (m *Member) openPeers() error {
 	p.listed.Store(&lastAnswer{})
 	p.heard.Store(&map[record.ReplicaID]record.MemberID{})
 	m.registerCodecs()
-	if err := p.startLeaders(); err != nil {
+	if err := errors.Join(p.startLeaders(), p.startHeartbeat()); err != nil {
 		return err
 	}
 	open := link.Open
@@ -296,11 +301,13 @@ func (p *peers) metadataVoters() (voters, inSync []record.ReplicaID) {
 }
 
 // ports gives a replica its way to the others of its partition.
-func (p *peers) ports(to *replica.Ports, tp record.TopicPartition) {
+func (p *peers) ports(to *replica.Ports, r *placed) {
 	if p == nil {
 		return
 	}
-	self := to.Config.ID
+	self, tp := r.id, r.tp
+	p.livenessPorts(to, r)
+	to.Config.DiskStalled = p.m.store.Stalled
 	to.Config.Unfit = func(id record.ReplicaID) bool { return p.unfit(tp, self, id) }
 	to.Config.Stall, to.Config.LastResort = placement.Stall, lastResort
 	to.Config.Witness = tp != record.TopicPartition{} // without the metadata the member knows nothing
@@ -368,6 +375,7 @@ func (p *peers) came(is link.Peer) {
 	p.dead.Delete(is.Member)
 	p.connected.Store(is.Member, true)
 	p.m.hearClocks(p.m.config.Now(), map[record.MemberID]time.Duration{is.Member: is.Skew})
+	p.heartbeat.Tell(liveness.Connected{Node: is.Member})
 	p.leads.Tell(leaders.Came{Member: is.Member})
 	if p.m.router != nil {
 		p.m.router.Came(is.Member)
@@ -382,19 +390,7 @@ func (p *peers) gone(id record.MemberID, why error) {
 	}
 	p.m.system.Gone(id, why)
 	p.leads.Tell(leaders.Gone{Member: id})
-	here := p.m.directory.here.Load()
-	if here == nil {
-		return
-	}
-	for _, r := range here.byID {
-		v, ref := r.view.Load(), r.ref.Load()
-		if v == nil || v.Leader || v.LeaderReplica == 0 || ref == nil {
-			continue
-		}
-		if on, ok := p.on(r.tp, v.LeaderReplica); ok && on == id {
-			ref.Tell(partition.LeaderGone{Leader: v.LeaderReplica})
-		}
-	}
+	p.heartbeat.Tell(liveness.Disconnected{Node: id})
 }
 
 // Elsewhere implements broker.Directory.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/partition/liveness"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -58,6 +59,12 @@ type Config struct {
 	LastResort time.Duration
 	// Stall is how long the disk may owe a write before a leader steps aside; 0 is for ever.
 	Stall time.Duration
+	// DiskStalled is how long the store has finished no write at all. Nil: a late write of this replica is proof enough.
+	DiskStalled func() time.Duration
+	// Contact is the state of the node that has another replica of the group; ContactsChanged follows each change. Nil: all are Unknown.
+	Contact func(record.ReplicaID) liveness.Contact
+	// Permits has the replica ask before it does what thousands may do at once; see PermitEffect.
+	Permits bool
 
 	TickInterval   time.Duration // default 100 ms
 	ElectionTicks  int           // default 10

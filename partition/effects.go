@@ -26,6 +26,7 @@ type Effects struct {
 	Send    []Message
 	Bulk    []Message          // to be sent, too, but not in the way of others: a learner gets the log
 	Dismiss []record.ReplicaID // give them Dismissed: they were removed and do not know
+	Permit  PermitEffect
 	Enlist  []Enlist
 	Replies []Reply
 	View    *segment.View // not nil: what readers see from now on; none comes before the replay at start is over

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition/compaction"
+	"github.com/millstream-io/millstream/partition/liveness"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -179,6 +180,15 @@ type Unreachable struct {
 // has heard nothing for long. Where others still hear the leader, nothing comes of it.
 type LeaderGone struct{ Leader record.ReplicaID }
 
+// ContactsChanged says that Config.Contact may give other answers than before.
+type ContactsChanged struct{}
+
+// PeerEnded says that another replica of the group has ended, or has stopped leading.
+type PeerEnded liveness.Ended
+
+// Permitted answers WantPermit.
+type Permitted struct{}
+
 // Received is a raft message of another replica of the same partition.
 type Received struct{ Message Message }
 
@@ -218,25 +228,28 @@ type Settings struct {
 	KeepPerKey        int
 }
 
-func (Append) input()         {}
-func (Propose) input()        {}
-func (Query) input()          {}
-func (Watch) input()          {}
-func (Cancel) input()         {}
-func (Trim) input()           {}
-func (Fence) input()          {}
-func (Erase) input()          {}
-func (Rewritten) input()      {}
-func (Persisted) input()      {}
-func (Loaded) input()         {}
-func (Measured) input()       {}
-func (Compacted) input()      {}
-func (Damaged) input()        {}
-func (Received) input()       {}
-func (Tick) input()           {}
-func (Configure) input()      {}
-func (TransferLeader) input() {}
-func (ChangeMembers) input()  {}
-func (Dismissed) input()      {}
-func (Unreachable) input()    {}
-func (LeaderGone) input()     {}
+func (ContactsChanged) input() {}
+func (PeerEnded) input()       {}
+func (Permitted) input()       {}
+func (Append) input()          {}
+func (Propose) input()         {}
+func (Query) input()           {}
+func (Watch) input()           {}
+func (Cancel) input()          {}
+func (Trim) input()            {}
+func (Fence) input()           {}
+func (Erase) input()           {}
+func (Rewritten) input()       {}
+func (Persisted) input()       {}
+func (Loaded) input()          {}
+func (Measured) input()        {}
+func (Compacted) input()       {}
+func (Damaged) input()         {}
+func (Received) input()        {}
+func (Tick) input()            {}
+func (Configure) input()       {}
+func (TransferLeader) input()  {}
+func (ChangeMembers) input()   {}
+func (Dismissed) input()       {}
+func (Unreachable) input()     {}
+func (LeaderGone) input()      {}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
@@ -13,38 +14,27 @@ import (
 type follow struct {
 	inSync []record.ReplicaID // as the last view told
 	marks  [2]uint64          // the commit index when the last two periods began
-	left   int                // ticks of this period
-	silent map[uint64]int     // ticks since raft called them active: it forgets all answers at each election timeout
+	until  time.Time          // when this period ends
 }
 
-// countInSync tells readers which replicas keep up. It runs at each tick of a leader.
+// countInSync tells readers which replicas keep up. It runs at each tick of a leader, and when a peer comes or goes.
 func (r *Replica) countInSync() {
 	f := &r.follow
-	if !r.ready {
-		*f = follow{}
+	if !r.ready || !r.ticks() {
 		return
 	}
-	if f.left--; f.left < 0 {
-		f.marks, f.left = [2]uint64{f.marks[1], r.commit}, r.cfg.ElectionTicks
+	if !r.now.Before(f.until) {
+		f.marks, f.until = [2]uint64{f.marks[1], r.commit}, r.now.Add(r.timeout())
 	}
-	if f.silent == nil {
-		f.silent = map[uint64]int{}
-	}
-	now := make([]record.ReplicaID, 0, len(r.conf.Voters))
+	var room [5]record.ReplicaID
+	now := room[:0]
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if !slices.Contains(r.conf.Voters, id) {
-			return
-		}
-		if f.silent[id]++; p.RecentActive {
-			f.silent[id] = 0
-		}
-		answers := p.RecentActive || f.silent[id] < r.cfg.ElectionTicks/2 && slices.Contains(f.inSync, record.ReplicaID(id))
-		if id == uint64(r.cfg.ID) || answers && p.Match > 0 && p.Match >= f.marks[0] {
+		if slices.Contains(r.conf.Voters, id) && (id == uint64(r.cfg.ID) || r.answers(id) && p.Match > 0 && p.Match >= f.marks[0]) {
 			now = append(now, record.ReplicaID(id))
 		}
 	})
 	if !slices.Equal(now, f.inSync) {
-		f.inSync, r.viewStale = now, true
+		f.inSync, r.viewStale = slices.Clone(now), true
 	}
 }
 

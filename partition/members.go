@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
@@ -100,7 +99,7 @@ func (r *Replica) stepMembers() {
 	if len(r.conf.VotersOutgoing) > 0 {
 		if slices.Contains(r.conf.Voters, uint64(r.cfg.ID)) {
 			r.proposeMembers(raftpb.ConfChangeV2{})
-		} else if r.node.BasicStatus().LeadTransferee == raft.None {
+		} else if !r.transfers() {
 			r.onTransferLeader(TransferLeader{To: cmp.Or(r.successor(r.fit), r.successor(anybody))})
 		}
 		return
@@ -114,7 +113,7 @@ func (r *Replica) stepMembers() {
 	progress := r.node.Status().Progress
 	change, reached := nextMembers(r.conf, m.wanted, func(id uint64) bool {
 		p := progress[id]
-		return p.RecentActive && p.State == tracker.StateReplicate && p.Match >= max(m.mark, 1)
+		return r.answers(id) && p.State == tracker.StateReplicate && p.Match >= max(m.mark, 1)
 	})
 	if len(change.Changes) > 0 {
 		r.proposeMembers(change)
@@ -242,6 +241,9 @@ func (r *Replica) applyMembers(e state.Entry) {
 	must(got.Equivalent(conf) == nil, "entry %d makes the membership %v, raft says %v", e.Index, conf, *got)
 	r.viewStale = true
 	r.askAnew()
+	if r.left() {
+		r.awaitLeader()
+	}
 	r.cfg.Logger.Info("replicas changed", "partition", r.cfg.Name, "index", e.Index, "voters", conf.Voters,
 		"outgoing", conf.VotersOutgoing, "learners", conf.Learners)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/millstream-io/millstream/partition/segment"
@@ -42,8 +41,8 @@ func (p *pace) grew(bytes int) {
 func (r *Replica) allowance(from uint64) int {
 	p := &r.members.pace
 	p.paid = p.rate > 0 && len(r.conf.Learners) > 0
-	r.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
-		p.paid = p.paid && (pr.IsLearner || pr.Next != from || !pr.RecentActive)
+	r.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		p.paid = p.paid && (pr.IsLearner || pr.Next != from || !r.answers(id))
 	})
 	switch {
 	case !p.paid:
@@ -69,14 +68,12 @@ func (r *Replica) fetched(entries []state.Entry) {
 	}
 	var waiting []uint64
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if p.RecentActive && p.State == tracker.StateReplicate && p.Next >= entries[0].Index && p.Next <= entries[len(entries)-1].Through() {
+		if r.answers(id) && p.State == tracker.StateReplicate && p.Next >= entries[0].Index && p.Next <= entries[len(entries)-1].Through() {
 			waiting = append(waiting, id)
 		}
 	})
 	for _, id := range waiting {
-		if err := r.node.Step(raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: id, To: uint64(r.cfg.ID), Term: r.term}); err != nil {
-			r.cfg.Observer.dropped("message that raft refused")
-		}
+		r.answerFor(id)
 	}
 }
 

@@ -9,110 +9,288 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
-	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/partition/liveness"
 )
 
-// quiet is how a group costs little where nothing is written. A leader whose followers have everything says so with a sign,
-// and raft's clock stands still on all replicas; from then on a sign once in an election timeout shows that it is there.
-// Whatever else is to do or to say wakes them. A follower that misses signs looks for another leader; a leader that misses
-// answers goes back to raft's clock, which deposes it if most of the others are gone.
+// quiet is the clock of a leader. It stands while there is nothing to do and each follower has everything or is on a node that is down.
+// While the leader only waits, ticks come ever more seldom.
+//
+// Followers on nodes of older builds know no heartbeats between nodes. They get a sign once in an election timeout instead, and answer it.
 type quiet struct {
-	still int       // ticks in which a leader had nothing to do
-	until time.Time // raft's clock stands until then; the zero time: it goes on
-	heard []uint64  // who has answered the last sign
+	asleep  bool
+	stirred bool // asleep, and a follower needs something: it waits for a permit
+
+	backOff      int    // doublings of the time between ticks
+	last, commit uint64 // of the log at the last tick
+
+	still    int       // ticks in which only signs were missing for sleep
+	signedAt time.Time // the last sign, while it sleeps; zero where nobody needs one
 }
+
+// mostTickBackOff makes 3.2 s of 100 ms.
+const mostTickBackOff = 5
 
 // sign marks the heartbeats of a quiet leader. The answer has it, too, where the follower cannot be quiet.
 var sign = []byte("quiet")
 
-func (r *Replica) isQuiet() bool { return !r.quiet.until.IsZero() }
+// rest is how far a leader may rest.
+type rest uint8
 
-// awaken lets raft's clock go on.
+const (
+	restNot rest = iota
+	restWithSigns
+	restFully
+)
+
+// awaken lets the clock go on.
 func (r *Replica) awaken() {
-	if r.isQuiet() {
+	if r.quiet.asleep {
 		r.tickAt, r.quiet = r.nextTick(), quiet{}
+		for _, p := range r.peers {
+			p.movedAt = r.now
+		}
 	}
 }
 
-// signEvery is the time between two signs.
-func (r *Replica) signEvery() time.Duration {
-	return time.Duration(r.cfg.ElectionTicks) * r.cfg.TickInterval
+// hurry ends the back-off.
+func (r *Replica) hurry() {
+	if r.quiet.backOff > 0 {
+		r.tickAt, r.quiet.backOff = r.nextTick(), 0
+	}
 }
 
-// becomeQuiet runs at each tick of raft's clock. Raft forgets who answered at each election timeout, so half of it must do.
-func (r *Replica) becomeQuiet() {
-	if !r.atRest() {
-		r.quiet.still = 0
+// planTicks runs at the end of each Step.
+func (r *Replica) planTicks() {
+	q := &r.quiet
+	if !r.leading || !r.ticks() {
+		*q = quiet{}
 		return
 	}
-	if r.quiet.still++; r.quiet.still >= r.cfg.ElectionTicks/2 {
-		r.giveSign()
+	if r.hasWork() {
+		r.awaken()
+		if q.backOff > 0 && (r.log.End().Index != q.last || r.commit != q.commit || r.isUrgent()) {
+			r.hurry()
+		}
+		return
+	}
+	switch rest, signs := r.mayRest(), !q.signedAt.IsZero(); {
+	case rest == restFully && !q.asleep:
+		r.countInSync()
+		r.forgetDeadline()
+		*q = quiet{asleep: true}
+	case rest == restFully:
+		q.stirred, q.signedAt = false, time.Time{}
+	case !q.asleep || signs && rest == restWithSigns:
+	case signs:
+		r.awaken()
+	default:
+		q.stirred = true
 	}
 }
 
-// atRest reports whether this replica leads, has nothing to do, and all others answer and have everything.
-func (r *Replica) atRest() bool {
-	last, m := r.log.End().Index, &r.members
-	if !r.ready || r.commit < last || r.applied < last || len(r.intake.queue)+len(r.queries)+len(r.snaps) > 0 || r.full != nil ||
-		r.aside() || r.left() || m.wanted.voters != nil || m.coming != 0 || len(r.conf.VotersOutgoing) > 0 ||
-		r.node.BasicStatus().LeadTransferee != raft.None {
-		return false
+// hasWork reports whether a leader has to tick whatever its followers have.
+func (r *Replica) hasWork() bool {
+	last := r.log.End().Index
+	return !r.ready || r.commit < last || r.applied < last || len(r.intake.queue) > 0 || r.hasDuties()
+}
+
+// hasDuties reports whether something needs each tick.
+func (r *Replica) hasDuties() bool {
+	return len(r.queries)+len(r.snaps) > 0 || r.full != nil || r.aside() || r.left() || r.changesMembers() || r.transfers() ||
+		!r.reachesMajority(notDown)
+}
+
+func (r *Replica) changesMembers() bool {
+	return r.members.wanted.voters != nil || r.members.cancel || r.members.coming != 0 || len(r.conf.VotersOutgoing) > 0
+}
+
+// isUrgent reports whether ticks must not back off.
+func (r *Replica) isUrgent() bool {
+	return r.hasDuties() || r.stalled() || !r.reachesMajority((*peer).present) ||
+		slices.ContainsFunc(r.peers, func(p *peer) bool { return p.contact.State == liveness.Unknown && r.member(p.id) })
+}
+
+// mayRest looks at the followers of a leader that has no work.
+func (r *Replica) mayRest() rest {
+	all := restFully
+	for _, ids := range [...][]uint64{r.conf.Voters, r.conf.Learners} {
+		for _, id := range ids {
+			if id == uint64(r.cfg.ID) {
+				continue
+			}
+			switch p := r.peer(id); {
+			case p.contact.State == liveness.Down:
+			case p.contact.State == liveness.Unknown && r.answers(id):
+				all = restWithSigns
+			case !p.present() || !p.relies || p.commit < r.commit:
+				return restNot
+			}
+		}
 	}
-	all := true
+	if r.releases() || !r.followersHaveAll() {
+		return restNot
+	}
+	return all
+}
+
+// followersHaveAll reports whether each follower that can be reached holds the whole log.
+func (r *Replica) followersHaveAll() bool {
+	all, last := true, r.log.End().Index
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		all = all && (id == uint64(r.cfg.ID) || p.RecentActive && p.State == tracker.StateReplicate && p.Match == last)
+		all = all && (id == uint64(r.cfg.ID) || !notDown(r.peer(id)) || r.answers(id) && p.State == tracker.StateReplicate && p.Match == last)
 	})
 	return all
 }
 
-// giveSign tells all others that the leader is there and nothing happens.
-func (r *Replica) giveSign() {
-	r.quiet.until, r.quiet.heard = r.next(r.signEvery()), nil
-	r.node.WithProgress(func(id uint64, _ raft.ProgressType, _ tracker.Progress) {
-		if id != uint64(r.cfg.ID) {
-			r.eff.Send = append(r.eff.Send, raftpb.Message{
-				Type: raftpb.MsgHeartbeat, From: uint64(r.cfg.ID), To: id, Term: r.term, Commit: r.commit, Context: sign,
-			})
-		}
-	})
+// releases reports whether a replica that was removed may still rely on this leader.
+func (r *Replica) releases() bool {
+	return slices.ContainsFunc(r.peers, func(p *peer) bool { return p.present() && !r.member(p.id) })
 }
 
-// hearSign takes the sign off a message before raft sees it, and wakes this replica if the message is anything else.
-func (r *Replica) hearSign(m *raftpb.Message) {
-	signed := bytes.Equal(m.Context, sign)
-	switch {
-	case m.Type == raftpb.MsgHeartbeat && signed:
-		if m.From == r.lead && m.Term == r.term && m.Commit == r.log.End().Index {
-			m.Context = nil
-			r.quiet = quiet{until: r.now.Add(2 * r.signEvery())}
-			return
-		}
-	case m.Type == raftpb.MsgHeartbeatResp && signed:
-		m.Context = nil
-	case m.Type == raftpb.MsgHeartbeatResp && r.isQuiet() && m.Term == r.term:
-		if !slices.Contains(r.quiet.heard, m.From) {
-			r.quiet.heard = append(r.quiet.heard, m.From)
-		}
+// tickDue is when a leader needs a Tick; zero for never.
+func (r *Replica) tickDue() time.Time {
+	switch q := &r.quiet; {
+	case !q.asleep:
+		return r.tickAt
+	case q.signedAt.IsZero():
+		return time.Time{}
+	default:
+		return after(q.signedAt, r.timeout())
+	}
+}
+
+func (r *Replica) onLeaderTimer() {
+	if at := r.tickDue(); at.IsZero() || r.now.Before(at) {
 		return
 	}
-	r.awaken()
-}
-
-// stir wakes a replica that has something to do.
-func (r *Replica) stir() {
-	if r.isQuiet() && (r.lead == raft.None || r.leading && !r.atRest()) {
-		r.awaken()
-	}
-}
-
-// endQuiet runs when the time for a sign has come.
-func (r *Replica) endQuiet() {
+	r.refreshContacts()
 	switch {
-	case !r.leading:
-		r.onLeaderGone(LeaderGone{Leader: record.ReplicaID(r.lead)})
-	case len(r.quiet.heard) == len(r.conf.Voters)+len(r.conf.Learners)-1:
-		r.giveSign()
+	case !r.quiet.asleep:
+		r.tick()
+	case slices.ContainsFunc(r.peers, func(p *peer) bool { return r.needsSign(p) && p.heardAt.Before(r.quiet.signedAt) }):
+		r.awaken() // raft deposes it if most of the others are gone
 	default:
+		r.giveSign()
+	}
+}
+
+// tick is one tick of a leader.
+func (r *Replica) tick() {
+	moved := r.noteProgress()
+	r.tickRaft()
+	r.giveUpSnapshots()
+	r.stepAside()
+	r.stepMembers()
+	r.takeLeave()
+	r.countInSync()
+	r.countCopied()
+	r.members.mark = r.commit
+	for _, p := range r.peers {
+		if p.present() && !r.member(p.id) {
+			r.say(raftpb.MsgHeartbeat, p.id, 0, release)
+		}
+	}
+	q := &r.quiet
+	if q.backOff = min(q.backOff+1, mostTickBackOff); moved || r.isUrgent() {
+		q.backOff = 0
+	}
+	r.tickAt = r.afterTicks(1 << q.backOff)
+	if at := r.stallAt(); at.After(r.now) && at.Before(r.tickAt) {
+		r.tickAt = at
+	}
+	if q.still++; r.hasWork() || r.mayRest() != restWithSigns {
+		q.still = 0
+	} else if q.still >= r.cfg.ElectionTicks/2 {
+		r.giveSign()
+	}
+}
+
+// noteProgress reports whether the log or a follower has moved since the last tick.
+func (r *Replica) noteProgress() bool {
+	q, last := &r.quiet, r.log.End().Index
+	moved := last != q.last || r.commit != q.commit
+	q.last, q.commit = last, r.commit
+	r.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if id == uint64(r.cfg.ID) {
+			return
+		}
+		p := r.peer(id)
+		p.moved, p.match = pr.Match != p.match, pr.Match
+		if moved = moved || p.moved; p.moved || pr.Match == last {
+			p.movedAt = r.now
+		}
+	})
+	return moved
+}
+
+// tickRaft lets raft send heartbeats and check its quorum. A follower that is present counts as active however late it answers, so
+// that a leader stays one under any load. One whose majority is down is deposed within four ticks instead of twenty.
+func (r *Replica) tickRaft() {
+	ticks := 1
+	if !r.reachesMajority(notDown) {
+		ticks = max(r.cfg.ElectionTicks/2, 1)
+	}
+	for ; ticks > 0 && r.node.BasicStatus().RaftState == raft.StateLeader; ticks-- {
+		r.node.Tick()
+	}
+	for _, p := range r.peers {
+		if p.present() && r.member(p.id) && !r.progress(p.id).RecentActive {
+			r.answerFor(p.id)
+		}
+	}
+}
+
+// answerFor gives raft a heartbeat response in the name of a follower, on which it sends what that one lacks.
+func (r *Replica) answerFor(id uint64) {
+	if err := r.node.Step(raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: id, To: uint64(r.cfg.ID), Term: r.term}); err != nil {
+		r.cfg.Observer.dropped("message that raft refused")
+	}
+}
+
+// needsHeartbeat reports whether one of raft's periodic heartbeats would tell a follower anything, or find out anything.
+func (r *Replica) needsHeartbeat(id uint64) bool {
+	p := r.peer(id)
+	if !p.present() || !p.relies {
+		return notDown(p)
+	}
+	switch pr := r.progress(id); {
+	case pr.State != tracker.StateReplicate:
+		return true
+	case pr.Match < r.log.End().Index: // appends are on their way
+		return pr.IsLearner || r.now.Sub(p.movedAt) >= r.timeout()
+	default:
+		return !p.moved && p.commit < r.commit
+	}
+}
+
+func (r *Replica) needsSign(p *peer) bool {
+	return p.contact.State == liveness.Unknown && r.member(p.id)
+}
+
+// giveSign tells the followers on older builds that the leader is there and nothing happens.
+func (r *Replica) giveSign() {
+	r.quiet = quiet{asleep: true, signedAt: r.now}
+	for _, p := range r.peers {
+		if r.needsSign(p) {
+			r.say(raftpb.MsgHeartbeat, p.id, r.commit, sign)
+		}
+	}
+}
+
+// hearSign takes the sign off a message before raft sees it, and reports whether the leader may be silent until the next one.
+func (r *Replica) hearSign(m *raftpb.Message) (signed bool) {
+	signed = bytes.Equal(m.Context, sign)
+	if m.Type == raftpb.MsgHeartbeat {
+		if signed = signed && m.From == r.lead && m.Term == r.term && m.Commit == r.log.End().Index; signed {
+			m.Context = nil
+		}
+		return signed
+	}
+	if signed {
+		m.Context = nil
+	}
+	if !r.quiet.signedAt.IsZero() && (signed || m.Type != raftpb.MsgHeartbeatResp || m.Term != r.term) {
 		r.awaken()
 	}
+	return false
 }

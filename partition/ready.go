@@ -35,7 +35,8 @@ func (r *Replica) drain() {
 				if m.Type == raftpb.MsgSnap {
 					r.noteSnapshot(m.To)
 				}
-				if solicits(m) && r.abstains() || r.withheld(m) {
+				if solicits(m) && r.abstains() || r.withheld(m) ||
+					m.Type == raftpb.MsgHeartbeat && len(m.Context) == 0 && !r.needsHeartbeat(m.To) {
 					continue
 				}
 				if m.Type == raftpb.MsgApp && slices.Contains(r.conf.Learners, m.To) {
@@ -83,7 +84,7 @@ func (r *Replica) takeRole(rd raft.Ready) {
 	}
 	r.term, r.lead, r.leading, r.lastLead = term, lead, leading, cmp.Or(lead, r.lastLead)
 	if lost {
-		r.ready = false
+		r.ready, r.follow = false, follow{}
 		r.producers.Drop()
 		r.dropRequests(fault.New(fault.NotLeader,
 			"replica %d of %s stopped leading epoch %d before the end of the request was known",
@@ -93,6 +94,16 @@ func (r *Replica) takeRole(rd raft.Ready) {
 	if term != old {
 		r.stable = 0
 		r.trim.spans = nil // a follower's log may be cut and written again
+		r.forgetFollowers()
+	}
+	r.transfer = transfer{}
+	switch {
+	case leading:
+		r.election, r.tickAt = election{}, r.nextTick()
+	case lead != raft.None || r.left():
+		r.awaitLeader()
+	case term != old || lost:
+		r.awaitVotes()
 	}
 	r.viewStale = true
 	r.cfg.Observer.leaderChanged(record.Epoch(term), record.ReplicaID(lead), leading)

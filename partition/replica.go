@@ -40,7 +40,11 @@ type Replica struct {
 	has       included // by snapshot, or the producers at the commit, and so not by applying entries
 	snapped   included // what the newest durable snapshots hold; 0 where there is none
 
-	heir     heir
+	peers    []*peer
+	rely     reliance
+	election election
+	permit   permit
+	transfer transfer
 	follow   follow
 	quiet    quiet
 	aheadMs  int64              // see SetClock
@@ -73,6 +77,8 @@ type Replica struct {
 	persisted bool   // this Step learned that entries became durable
 	full      error  // the disk refused a write for lack of room; nothing is issued until it is retried
 	retryAt   time.Time
+
+	acknowledged bool // this Step learned that a replica holds more of the log
 
 	sinceSnapshot struct {
 		entries, bytes int
@@ -131,6 +137,9 @@ func (r *Replica) Step(now time.Time, in Input) Effects {
 	if r.expire() {
 		r.settle()
 	}
+	for r.plan() {
+		r.settle()
+	}
 	return r.finish()
 }
 
@@ -174,16 +183,29 @@ func (r *Replica) dispatch(in Input) {
 		r.onChangeMembers(in)
 	case Dismissed:
 		r.stop(ErrRemoved)
-	case LeaderGone:
-		r.onLeaderGone(in)
-	case Unreachable:
-		r.onUnreachable(in)
 	case Received:
 		r.onReceived(in.Message)
 	case Tick:
 		r.onTick()
 	case Configure:
 		r.onConfigure(in)
+	default:
+		r.dispatchLiveness(in)
+	}
+}
+
+func (r *Replica) dispatchLiveness(in Input) {
+	switch in := in.(type) {
+	case LeaderGone:
+		r.onLeaderGone(in)
+	case Unreachable:
+		r.onUnreachable(in)
+	case ContactsChanged:
+		r.onContactsChanged()
+	case PeerEnded:
+		r.onPeerEnded(in)
+	case Permitted:
+		r.onPermitted()
 	default:
 		must(false, "unknown input %T", in)
 	}
@@ -218,10 +240,10 @@ func (r *Replica) finish() Effects {
 	r.askSpans()
 	r.publish()
 	if r.stopped == nil {
-		r.stir()
 		r.eff.Wake = r.wake()
 	}
-	r.persisted = false
+	r.annotate()
+	r.persisted, r.acknowledged = false, false
 	r.opened = r.opened[:0]
 	eff := r.eff
 	r.eff = Effects{}
@@ -230,15 +252,13 @@ func (r *Replica) finish() Effects {
 
 // wake is the next time at which a Tick is needed. A single voter with nothing to wait for needs none.
 func (r *Replica) wake() time.Time {
-	at := r.deadline
-	if r.node != nil && r.ticks() {
-		tick := r.tickAt
-		if r.isQuiet() {
-			tick = r.quiet.until
-		}
-		if at.IsZero() || tick.Before(at) {
-			at = tick
-		}
+	at := earlier(r.deadline, r.permit.until)
+	switch {
+	case r.node == nil || !r.ticks():
+	case r.leading:
+		at = earlier(at, r.tickDue())
+	default:
+		at = earlier(at, r.electionAt())
 	}
 	if look := r.trim.lookAt; r.node != nil && !r.trim.asked && !look.IsZero() && (at.IsZero() || look.Before(at)) {
 		at = look
@@ -248,7 +268,7 @@ func (r *Replica) wake() time.Time {
 
 // ticks reports whether raft needs its clock: who leads alone has nobody to hear from, and who joins waits to be found.
 func (r *Replica) ticks() bool {
-	return !r.joins() && (!r.alone() || !r.leading && !r.members.sole)
+	return !r.joins() && (!r.alone() || !r.leading && !r.members.sole || r.releases())
 }
 
 // alone reports whether this replica is the whole group.
@@ -260,33 +280,26 @@ func (r *Replica) alone() bool {
 func (r *Replica) onTick() {
 	switch {
 	case r.node == nil || !r.ticks():
-		return
-	case r.isQuiet():
-		if !r.now.Before(r.quiet.until) {
-			r.endQuiet()
-		}
-		return
-	case r.now.Before(r.tickAt):
-		return
+	case r.leading:
+		r.onLeaderTimer()
+	default:
+		r.onElectionTimer()
 	}
-	r.tickAt = r.nextTick()
-	r.node.Tick()
-	r.stand()
-	r.giveUpSnapshots()
-	r.stepAside()
-	r.stepMembers()
-	r.takeLeave()
-	r.countInSync()
-	r.countCopied()
-	r.members.mark = r.commit
-	r.becomeQuiet()
 }
 
-func (r *Replica) nextTick() time.Time { return r.next(r.cfg.TickInterval) }
+func (r *Replica) nextTick() time.Time { return after(r.now, r.cfg.TickInterval) }
 
-// next is the same time for all replicas of a member, so that what they have to say to another leaves together.
-func (r *Replica) next(every time.Duration) time.Time {
-	return r.now.Add(every - time.Duration(r.now.UnixNano()%int64(every)))
+// after is the same time for all replicas of a member, so that what they have to say to another leaves together.
+func after(t time.Time, every time.Duration) time.Time {
+	return t.Add(every - time.Duration(t.UnixNano()%int64(every)))
+}
+
+// earlier is the first of two times, of which a zero one never comes.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
 }
 
 // SetClock says how far the time of the next Steps is ahead of what most members say. Records get their append time and
@@ -386,7 +399,7 @@ func (r *Replica) publish() {
 			VotersSettled: r.votersSettled(), Tombstones: r.clean.marks.Tombstones, Aborts: r.producers.Aborts(),
 			HighWatermark: highWatermark, LastStable: r.lastStable(), LogEnd: end, Epochs: r.epochs, Open: r.producers.OpenTransactions(),
 			Erasures: len(r.erase.waiting), Damaged: r.damage != nil, Witness: r.witness, Copied: r.members.pace.copied,
-			LastLeader: record.ReplicaID(r.lastLead),
+			LastLeader: record.ReplicaID(r.lastLead), Incarnation: r.cfg.Incarnation,
 		}, r.commit, r.shown())
 		r.eff.View = r.view
 	}

@@ -55,9 +55,6 @@ func (r *Replica) openNew() error {
 	r.write.dirty, r.write.sync = true, true
 	r.write.row(RowTerms, raftlog.EncodeTerms(r.log.Terms()))
 	r.replay, r.has = r.tail.First, included{producers: 1, machine: 1}
-	if len(r.cfg.Voters) > 1 && r.cfg.Voters[0] == r.cfg.ID {
-		r.heir = heir{left: 1, turn: 1} // nobody leads yet, so nobody has to be missed first
-	}
 	return nil
 }
 
@@ -302,6 +299,10 @@ func (r *Replica) begin() {
 	if r.members.sole = r.alone(); r.members.sole {
 		err := r.node.Campaign()
 		must(err == nil, "campaign: %v", err)
+		return
+	}
+	if r.awaitTurn(); r.term > 1 {
+		r.greet()
 	}
 }
 
@@ -331,10 +332,16 @@ func (r *Replica) onReceived(m raftpb.Message) {
 		r.cfg.Observer.dropped("vote asked of a replica without a log")
 		return
 	case r.dismisses(m):
+		r.hearLost(m.From)
 		r.cfg.Observer.dropped("vote asked by a removed replica")
 		return
 	}
-	r.hearSign(&m)
+	if !r.hear(&m) {
+		return
+	}
+	signed := r.hearSign(&m)
+	r.noteElection(&m)
+	r.keepPermit()
 	for i := range m.Entries {
 		if m.Type != raftpb.MsgApp || len(m.Entries[i].Data) == 0 || m.Entries[i].Type != raftpb.EntryNormal {
 			continue
@@ -350,5 +357,22 @@ func (r *Replica) onReceived(m raftpb.Message) {
 	}
 	if err := r.node.Step(m); err != nil {
 		r.cfg.Observer.dropped("message that raft refused")
+	}
+	r.afterReceived(&m, signed)
+}
+
+// afterReceived follows up on a message that raft has seen.
+func (r *Replica) afterReceived(m *raftpb.Message, signed bool) {
+	switch {
+	case r.fromLeader(m) && signed:
+		r.election = election{at: r.afterTicks(2 * r.cfg.ElectionTicks)}
+	case r.fromLeader(m):
+		r.awaitLeader()
+	case m.Type == raftpb.MsgAppResp || m.Type == raftpb.MsgHeartbeatResp:
+		r.acknowledged = m.Type == raftpb.MsgAppResp && !m.Reject
+		if r.leading && r.member(m.From) && r.peer(m.From).reads {
+			r.drain()
+			r.tellCommit(m.From)
+		}
 	}
 }

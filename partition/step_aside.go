@@ -2,6 +2,7 @@ package partition
 
 import (
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -9,14 +10,24 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+// transfer is a transfer of the leadership that waits for a permit. Writes go on meanwhile.
+type transfer struct {
+	wanted bool
+	to     record.ReplicaID // 0: the best
+}
+
 // onTransferLeader hands the leadership on. Raft gives up after an election timeout.
 func (r *Replica) onTransferLeader(in TransferLeader) {
 	if r.node == nil || !r.leading {
 		r.cfg.Observer.dropped("leadership to hand on that is not here")
 		return
 	}
-	to := in.To
-	if to == 0 {
+	r.transfer = transfer{wanted: true, to: in.To}
+}
+
+func (r *Replica) handOn() {
+	to := r.transfer.to
+	if r.transfer = (transfer{}); to == 0 {
 		to = r.successor(r.fit)
 	}
 	if to != 0 && to != r.cfg.ID && slices.Contains(r.conf.Voters, uint64(to)) {
@@ -24,11 +35,14 @@ func (r *Replica) onTransferLeader(in TransferLeader) {
 	}
 }
 
+// transfers reports whether raft is handing the leadership on.
+func (r *Replica) transfers() bool { return r.node.BasicStatus().LeadTransferee != raft.None }
+
 // successor is the suitable voter that was heard of lately and has most of the log, or 0.
 func (r *Replica) successor(suits func(record.ReplicaID) bool) record.ReplicaID {
 	best, match, progress := uint64(0), uint64(0), r.node.Status().Progress
 	for _, id := range r.conf.Voters { // in order, so that equals are not a matter of luck
-		if p := progress[id]; id != uint64(r.cfg.ID) && p.RecentActive && p.Match > match && suits(record.ReplicaID(id)) {
+		if p := progress[id]; id != uint64(r.cfg.ID) && r.answers(id) && p.Match > match && suits(record.ReplicaID(id)) {
 			best, match = id, p.Match
 		}
 	}
@@ -65,10 +79,20 @@ func (r *Replica) aside() bool {
 	return r.damage != nil && slices.ContainsFunc(r.conf.Voters, func(id uint64) bool { return id != uint64(r.cfg.ID) })
 }
 
-// stalled reports whether the disk has owed a write for too long.
+// stallAt is when the oldest write that the disk owes is late; zero for never.
+func (r *Replica) stallAt() time.Time {
+	for i := range r.writes {
+		if w := &r.writes[i]; w.Write.Sync && !w.done && r.cfg.Stall > 0 {
+			return w.at.Add(r.cfg.Stall)
+		}
+	}
+	return time.Time{}
+}
+
+// stalled reports whether the disk has owed a write for too long. One that only has a long queue has not.
 func (r *Replica) stalled() bool {
-	at := slices.IndexFunc(r.writes, func(w issued) bool { return w.Write.Sync && !w.done })
-	return r.cfg.Stall > 0 && at >= 0 && r.now.Sub(r.writes[at].at) >= r.cfg.Stall
+	at := r.stallAt()
+	return !at.IsZero() && !r.now.Before(at) && (r.cfg.DiskStalled == nil || r.cfg.DiskStalled() >= r.cfg.Stall/2)
 }
 
 // reluctant reports whether this replica should not begin to lead.
@@ -85,7 +109,7 @@ func (r *Replica) abstains() bool {
 // stepAside hands on the leadership of a damaged replica, or of one whose disk is full or hangs; again at each tick, because it may
 // fail.
 func (r *Replica) stepAside() {
-	if !r.leading || len(r.conf.Voters) < 2 || r.node.BasicStatus().LeadTransferee != raft.None {
+	if !r.leading || len(r.conf.Voters) < 2 || r.transfers() {
 		return
 	}
 	switch {

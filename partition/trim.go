@@ -260,7 +260,7 @@ func (r *Replica) held(first uint64) bool {
 		return false
 	}
 	for id, p := range r.node.Status().Progress {
-		if id != uint64(r.cfg.ID) && p.RecentActive && p.Match+1 < first {
+		if id != uint64(r.cfg.ID) && r.answers(id) && p.Match+1 < first {
 			return true
 		}
 	}

@@ -178,6 +178,14 @@ func (r *Replica) expire() (back bool) {
 	return back
 }
 
+// forgetDeadline spares the Tick at the deadline of a request that has been answered.
+func (r *Replica) forgetDeadline() {
+	if !r.deadline.IsZero() {
+		r.deadline = r.now
+		r.expire()
+	}
+}
+
 func (r *Replica) answerWatch(w watch) {
 	r.reply(Reply{Req: w.Req, Base: segment.NoOffset, AppendTimeMs: -1, View: pendingView})
 }

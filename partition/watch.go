@@ -23,6 +23,9 @@ func (r *Replica) onWatch(in Watch) {
 			r.cfg.ID, r.cfg.Name).WithHint("try again in a moment"))
 		return
 	}
+	if in.Near {
+		r.expectReader()
+	}
 	w := watch{Watch: in}
 	tail := r.log.Tail(r.commit)
 	behind := in.From < r.commitEnd && (len(tail) == 0 || tail[0].Base > in.From)

@@ -157,7 +157,7 @@ func (r *Replica) onPersisted(in Persisted) {
 		r.writes[0] = issued{}
 		r.writes = behind(r.writes, 1)
 		if len(w.Write.Entries) > 0 {
-			r.persisted = true
+			r.persisted, r.acknowledged = true, true
 		}
 		if w.Class != state.ClassRelaxed || w.Write.Sync {
 			r.durable.note(w.Write)

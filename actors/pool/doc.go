@@ -1,5 +1,5 @@
 // Package pool owns the goroutines of the actor runtime: a bounded set of workers for jobs that may block
-// (disk, network, a task's step) and one goroutine for each mailbox that is busy.
+// (disk, network, a task's step) and one goroutine for each mailbox that is busy, or a few Runners for thousands of them.
 //
 //	actor → Submit(job) → queue (limited) → worker (at most Size at once) → the job tells the actor
 //

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
@@ -20,3 +21,8 @@ type Watch struct {
 // Unwatch takes a Watch back: the watch is answered at once with an empty partition.Reply. It is told, not
 // asked.
 type Unwatch struct{ ID uint64 }
+
+// Hung ends a life that was given up because it did not return from a message: other replicas do not rely on it any more.
+type Hung struct{}
+
+var errHung = errors.New("it has taken seconds for one message")

@@ -56,6 +56,14 @@ type Ports struct {
 	// replica has none. It runs in Receive and must not block.
 	Stands func(*segment.View)
 
+	// Turned is told each view with the one before it, over all lives; either is nil where the replica has none. Permit is told what
+	// it says to the semaphore of its node. They run in Receive and must not block. May be nil.
+	Turned func(before, now *segment.View)
+	Permit func(partition.PermitEffect)
+
+	// Busy numbers the message that is being received, and is 0 between two. May be nil.
+	Busy *atomic.Uint64
+
 	// Shown is told each view once View has it, and nil when it is taken away. It runs in Receive and must not block. May be nil.
 	Shown func(*segment.View)
 
@@ -86,19 +94,20 @@ func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Ki
 
 // shell is one life of a replica.
 type shell struct {
-	p       Ports
-	core    *partition.Replica
-	machine partition.Machine
-	by      state.Incarnation
-	post    func(any) // tells this life, from any goroutine
-	lastReq partition.ReqID
-	askers  map[partition.ReqID]actors.Asker
-	watches map[uint64]partition.ReqID // by the asker's id
-	watchOf map[partition.ReqID]uint64
-	early   []request // requests that came before the core was there
-	alarm   actors.Alarm
-	open    bool // the core answers requests: its leader is known
-	untold  bool // the machine has applied something that Applied was not told of
+	p        Ports
+	core     *partition.Replica
+	machine  partition.Machine
+	by       state.Incarnation
+	post     func(any) // tells this life, from any goroutine
+	lastReq  partition.ReqID
+	received uint64
+	askers   map[partition.ReqID]actors.Asker
+	watches  map[uint64]partition.ReqID // by the asker's id
+	watchOf  map[partition.ReqID]uint64
+	early    []request // requests that came before the core was there
+	alarm    actors.Alarm
+	open     bool // the core answers requests: its leader is known
+	untold   bool // the machine has applied something that Applied was not told of
 }
 
 type request struct {
@@ -118,6 +127,11 @@ type loaded struct {
 
 // Receive implements actors.Actor.
 func (s *shell) Receive(c actors.Context, m any) {
+	if busy := s.p.Busy; busy != nil {
+		s.received++
+		busy.Store(s.received)
+		defer busy.Store(0)
+	}
 	switch m := m.(type) {
 	case actors.Started:
 		s.start(c)
@@ -130,41 +144,21 @@ func (s *shell) Receive(c actors.Context, m any) {
 		s.request(c, request{m, c.Asker()})
 	case Unwatch:
 		s.unwatch(c, m)
-	case partition.Persisted:
-		s.step(c, m)
-	case partition.Enlisted:
-		s.step(c, m)
-	case partition.Loaded:
-		s.step(c, m)
-	case partition.Measured:
-		s.step(c, m)
-	case partition.Compacted:
-		s.step(c, m)
-	case partition.Rewritten:
-		s.step(c, m)
-	case partition.Damaged:
-		s.step(c, m)
-	case partition.TransferLeader:
-		s.step(c, m)
 	case partition.Received:
 		s.step(c, m)
 		c.Reply(nil) // its place in the link is free
-	case partition.LeaderGone:
-		s.step(c, m)
-	case partition.Unreachable:
-		s.step(c, m)
-	case partition.Dismissed:
-		s.step(c, m)
+	case Hung:
+		c.Fail(errHung)
 	case learned:
 		c.After(m.pause(c.Now()), rested{m.pass})
 	case rested:
 		s.learn(c, m.pass)
 	case planned:
 		s.rewrite(m)
-	case partition.Tick:
-		s.step(c, m)
 	case partition.Configure:
 		s.configure(c, m)
+	case partition.Input:
+		s.step(c, m)
 	case actors.Stopping:
 		s.stop()
 	default:
@@ -382,6 +376,9 @@ func (s *shell) letIn(c actors.Context) {
 func (s *shell) send(e partition.Effects) {
 	if s.p.Send == nil {
 		return
+	}
+	if e.Permit != 0 {
+		s.p.Permit(e.Permit)
 	}
 	for i := range e.Send {
 		s.p.Send(e.Send[i], false)

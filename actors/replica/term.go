@@ -32,6 +32,9 @@ func (s *shell) shown(v *segment.View) {
 
 // turn tells Leads and Stands what is different between two views that followed each other, over all lives.
 func (s *shell) turn(before, now *segment.View) {
+	if s.p.Turned != nil {
+		s.p.Turned(before, now)
+	}
 	if term := termOf(now); s.p.Leads != nil && term != termOf(before) {
 		s.p.Leads(term)
 	}

@@ -33,6 +33,7 @@ type Options struct {
 	Relaxed     bool          // records are acknowledged before they are durable; with one replica and no consumers
 	Move        bool          // replicas come and go, disks are lost and older copies of them brought back
 	Damage      bool          // bits flip in what one of at least three replicas has stored
+	Older       int           // so many of the first hosts run a build without heartbeats between nodes
 	Break       Break         // what is broken on purpose
 
 	OnView func(*segment.View) // called with every view that a replica publishes; may be nil
@@ -80,6 +81,8 @@ const (
 	ForgetOrders           // P13: a restart forgets which records wait to be erased
 	CutBeforeErasing       // P13: the log is cut off behind a record that waits for it
 	EraseNext              // P4: the record behind one that is erased goes too
+	HideEnd                // P9: a node does not tell of a replica that has ended
+	RestWithOlder          // P14: a group with a node of an older build is expected to be silent
 )
 
 // Cluster is one run: hosts, clients and consumers in one loop in virtual time. Not safe for concurrent use.
@@ -257,6 +260,7 @@ func (c *Cluster) Run() *History {
 		c.history.fail("P9", "the clients were not done two minutes after the last fault: %s", c.state())
 	}
 	c.commander.checkAnswered()
+	c.checkRest()
 	for _, h := range c.hosts {
 		h.crash() // what is read below comes from what is durable
 	}

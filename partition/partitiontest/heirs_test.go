@@ -11,7 +11,7 @@ import (
 // is gone, in either order, and are so far apart that each has voted for itself before it hears of the other.
 func TestHeirsInStep(t *testing.T) {
 	for first := range 2 {
-		c := quietCluster(t, 1)
+		c := quietCluster(t, Options{Seed: 1})
 		old, began := c.leader(), c.now
 		c.net.isolated[old.id], c.net.distance = true, 30*time.Millisecond
 		for n := range 2 {

@@ -21,6 +21,7 @@ type host struct {
 	id       record.ReplicaID
 	store    *engine.Memory
 	replica  *partition.Replica
+	node     *node
 	view     *segment.View
 	up       bool
 	life     int // events of an older life are dropped
@@ -92,11 +93,16 @@ func (h *host) live(d time.Duration, run func()) {
 	})
 }
 
-// begin starts a life: what an older one left queued is fenced, then the log is loaded.
+// begin starts a process.
 func (h *host) begin() {
-	if h.ended || h.out {
-		return
+	if !h.ended && !h.out {
+		h.startNode()
+		h.beginLife()
 	}
+}
+
+// beginLife starts a life: what an older one left queued is fenced, then the log is loaded.
+func (h *host) beginLife() {
 	h.starts++
 	h.c.mover.starts[h.id] = max(h.c.mover.starts[h.id], h.starts)
 	h.up, h.replica, h.view, h.wake, h.knows = true, nil, nil, time.Time{}, 0
@@ -135,6 +141,9 @@ func (h *host) load() {
 		SnapshotEntries: 20,
 	}
 	o.RetentionCheck, o.TrimHold = 700*time.Millisecond, h.c.hold
+	if h.node != nil {
+		o.Contact, o.Permits = h.node.contact, true
+	}
 	h.breakTrim(&o)
 	if h.c.o.Machine {
 		h.ledger = &ledger{history: &h.c.history}
@@ -183,7 +192,8 @@ func (h *host) crash() {
 func (h *host) restart() {
 	if h.up {
 		h.c.note('r', uint64(h.id))
-		h.begin()
+		h.stopReplica()
+		h.beginLife()
 	}
 }
 
@@ -194,6 +204,9 @@ func (h *host) step(in partition.Input) {
 	}
 	eff := h.replica.Step(h.c.now, in)
 	h.c.note('s', uint64(h.id), uint64(len(eff.Persist)), uint64(len(eff.Send)), uint64(len(eff.Replies)))
+	if _, tick := in.(partition.Tick); tick && len(eff.Replies) == 0 { // else it is the deadline of a request
+		h.c.reached["tick"]++
+	}
 	h.useStore(eff)
 	h.send(eff)
 	h.c.part.stepped(h, eff)
@@ -207,7 +220,7 @@ func (h *host) step(in partition.Input) {
 				eff.View.LogStart)
 		}
 		fresh := eff.View.Leader && (h.view == nil || !h.view.Leader)
-		h.view = eff.View
+		h.showView(eff.View)
 		h.c.history.sawView(h.view, h.c.now)
 		h.checkLead(h.view)
 		if h.c.o.OnView != nil {
@@ -234,7 +247,9 @@ func (h *host) step(in partition.Input) {
 		h.crash() // the store is fenced: it must be opened again
 		return
 	}
-	if !eff.Wake.IsZero() && !eff.Wake.Equal(h.wake) {
+	if eff.Wake.IsZero() {
+		h.wake = time.Time{}
+	} else if !eff.Wake.Equal(h.wake) {
 		h.wake = eff.Wake
 		at := eff.Wake
 		h.live(max(at.Sub(h.c.now), 0), func() {
@@ -267,6 +282,7 @@ func (h *host) useStore(eff partition.Effects) {
 
 // send gives the network what is for others.
 func (h *host) send(eff partition.Effects) {
+	h.node.permit(h.id, eff.Permit)
 	for _, to := range eff.Dismiss {
 		h.c.net.dismiss(h.id, to)
 	}

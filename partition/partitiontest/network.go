@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/liveness"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -15,8 +16,11 @@ type network struct {
 	c        *Cluster
 	lossy    bool
 	distance time.Duration      // that every message takes at least
+	backlog  time.Duration      // that those of raft wait in a mailbox
 	isolated [maxHosts + 1]bool // by replica id: nothing goes in or out
 	oneWay   [maxHosts + 1]bool // nothing goes out, but everything in
+	deaf     [maxHosts + 1]bool // nothing goes in, but everything out
+	cut      [2]uint64          // nothing goes from the first to the second
 }
 
 func (n *network) send(m raftpb.Message) {
@@ -24,6 +28,15 @@ func (n *network) send(m raftpb.Message) {
 	if m.Type == raftpb.MsgHeartbeat && string(m.Context) == "quiet" {
 		n.c.reached["sign"]++
 	}
+	b, err := m.Marshal()
+	must(err == nil, "marshal: %v", err)
+	for _, d := range n.delays() {
+		n.c.after(n.backlog+d, func() { n.deliver(b) })
+	}
+}
+
+// delays has the time on the way of each copy of a message.
+func (n *network) delays() []time.Duration {
 	copies := 1
 	if n.lossy {
 		switch {
@@ -33,15 +46,18 @@ func (n *network) send(m raftpb.Message) {
 			copies = 2
 		}
 	}
-	b, err := m.Marshal()
-	must(err == nil, "marshal: %v", err)
-	for range copies {
-		d := n.c.between(200*time.Microsecond, 3*time.Millisecond)
+	all := make([]time.Duration, copies)
+	for i := range all {
+		all[i] = n.distance + n.c.between(200*time.Microsecond, 3*time.Millisecond)
 		if n.lossy && n.c.chance(0.05) {
-			d = n.c.between(10*time.Millisecond, 800*time.Millisecond)
+			all[i] = n.distance + n.c.between(10*time.Millisecond, 800*time.Millisecond)
 		}
-		n.c.after(n.distance+d, func() { n.deliver(b) })
 	}
+	return all
+}
+
+func (n *network) passes(from, to uint64) bool {
+	return !n.isolated[from] && !n.isolated[to] && !n.oneWay[from] && !n.deaf[to] && n.cut != [2]uint64{from, to}
 }
 
 // deliver unpacks a copy of its own: two replicas never share bytes.
@@ -49,7 +65,7 @@ func (n *network) deliver(b []byte) {
 	var m raftpb.Message
 	err := m.Unmarshal(b)
 	must(err == nil, "unmarshal: %v", err)
-	if n.isolated[m.From] || n.isolated[m.To] || n.oneWay[m.From] {
+	if !n.passes(m.From, m.To) {
 		return
 	}
 	n.c.hosts[m.To-1].receive(m)
@@ -59,7 +75,12 @@ func (n *network) deliver(b []byte) {
 func (c *Cluster) tellGone(id record.ReplicaID) {
 	for _, h := range c.hosts {
 		if h.id != id && h.up && c.chance(0.7) {
-			h.live(c.between(200*time.Microsecond, 20*time.Millisecond), func() { h.step(partition.LeaderGone{Leader: id}) })
+			h.live(c.between(200*time.Microsecond, 20*time.Millisecond), func() {
+				if h.node == nil {
+					h.step(partition.LeaderGone{Leader: id})
+				}
+				h.node.step(liveness.Disconnected{Node: record.MemberID(id)})
+			})
 		}
 	}
 }
@@ -93,7 +114,7 @@ func (c *Cluster) someFault() {
 	}
 	c.note('f', uint64(h.id))
 	back := c.between(300*time.Millisecond, 4*time.Second)
-	switch c.rng.IntN(10) {
+	switch c.rng.IntN(14) {
 	case 0, 1:
 		h.crash()
 	case 2:
@@ -122,6 +143,30 @@ func (c *Cluster) someFault() {
 		if l := c.leader(); l != nil {
 			c.reached["transfer"]++
 			l.step(partition.TransferLeader{To: record.ReplicaID(c.rng.IntN(len(c.hosts) + 1))})
+		}
+	default:
+		c.livenessFault(h, back)
+	}
+}
+
+// livenessFault is one that the heartbeats between nodes could hide or cause.
+func (c *Cluster) livenessFault(h *host, back time.Duration) {
+	switch c.rng.IntN(4) {
+	case 0:
+		c.net.deaf[h.id] = true
+		c.after(back, func() { c.net.deaf[h.id] = false })
+	case 1:
+		c.net.cut = [2]uint64{uint64(h.id), uint64(1 + c.rng.IntN(len(c.hosts)))}
+		c.after(back, func() { c.net.cut = [2]uint64{} })
+	case 2:
+		if h.up {
+			c.reached["replica-stopped"]++
+			h.stopReplica()
+			h.live(back, h.beginLife)
+		}
+	case 3:
+		if h.up {
+			h.node.crowd(back)
 		}
 	}
 }

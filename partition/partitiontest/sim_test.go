@@ -49,7 +49,7 @@ func optionsFor(seed uint64) Options {
 	return Options{
 		Seed: seed, Replicas: []int{3, 1, 3, 5}[seed%4], Machine: seed/4%2 == 0, Trim: seed%3 != 0,
 		Compact: seed/8%2 == 1, Damage: seed%5 == 2, Fence: seed%7 < 4,
-		Move: seed%9 >= 4,
+		Move: seed%9 >= 4, Older: []int{1, 2, 3, 0, 0, 0, 0, 0, 0, 0, 0}[seed%11],
 	}
 }
 
@@ -179,6 +179,7 @@ func TestCheckersSee(t *testing.T) {
 		{"expire early", "P4", "is given up, kept are", Options{Break: ExpireEarly, Trim: true}},
 		{"forget orders to erase", "P13", "still holds", Options{Break: ForgetOrders, Erase: true, Seed: 13}},
 		{"cut off before erasing", "P13", "still holds", Options{Break: CutBeforeErasing, Erase: true, Trim: true}},
+		{"expect silence beside an older build", "P14", "idle", Options{Break: RestWithOlder, Older: 1}},
 		{"erase the next record too", "P4", "without compaction with", Options{Break: EraseNext, Erase: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -212,7 +213,7 @@ var paths = []string{
 	"acked-after-retry", "answer-not-leader", "answer-request-timed-out", "answer-disk-full", "stopped",
 	"acks-1-lost", "trim", "reset", "reclaim", "read-trimmed", "installed", "transfer", "pass", "records-dropped",
 	"compacted", "skipped", "scan", "run-for-follower", "run-received", "damage", "damage-met",
-	"ended", "elevated", "fence", "zombie", "sign",
+	"ended", "elevated", "fence", "zombie", "sign", "peer-ended", "replica-stopped", "rested",
 	"from-1-to-3", "from-3-to-1", "from-3-to-3", "from-3-to-5", "dismissed", "removed", "lost", "older-copy",
 }
 

@@ -17,6 +17,7 @@ const NoOffset record.Offset = -1
 // concurrent use.
 type View struct {
 	Replica       record.ReplicaID
+	Incarnation   state.Incarnation
 	Leader        bool         // this replica leads
 	Ready         bool         // it leads and has committed an entry of its own term: LATEST may be answered
 	Epoch         record.Epoch // the leader epoch (raft term) as this replica knows it

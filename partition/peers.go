@@ -1,0 +1,330 @@
+package partition
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/millstream-io/millstream/partition/liveness"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// Replicas rely on the heartbeats between their nodes (package liveness) after a handshake in the context of raft's messages:
+//
+//	follower ── response with a stamp: this life of mine, in this session ──▶ leader   the follower is present
+//	follower ◀── heartbeat with a pledge for that life and session ────────── leader   the follower relies on it, and stops its timer
+//	follower ── response with a stamp that says so ─────────────────────────▶ leader   the leader may stop its own
+//
+// Each side then hears of it when the other ends, stops leading, or the session is over. A pledge names the follower's life, so that
+// one which was delayed cannot reach a life that has missed the leader's end.
+
+// life is one incarnation of a replica as its peer knows it. Zero is none.
+type life struct{ session, incarnation uint64 }
+
+// peer is another replica of the group.
+type peer struct {
+	id      uint64
+	contact liveness.Contact // with its node, as of the last look
+	ended   life             // its lives through this one are over
+	follower
+}
+
+// follower is what a leader knows of a peer in its term.
+type follower struct {
+	life    life
+	relies  bool      // it has no election timer
+	reads   bool      // a reader waits there
+	heardAt time.Time // its last response
+	commit  uint64    // the commit index that it has confirmed
+	told    uint64    // and the last that it was sent
+	match   uint64    // how much of the log it had at the last tick
+	movedAt time.Time // the last tick at which it had more than before, or everything
+	moved   bool      // it had more at the last tick
+}
+
+// present reports whether the leader would have heard of it if the follower had ended.
+func (p *peer) present() bool {
+	return p.contact.State == liveness.Up && p.life.session == p.contact.Session &&
+		(p.ended.session != p.life.session || p.ended.incarnation < p.life.incarnation)
+}
+
+// reliance is what a follower has from its leader.
+type reliance struct {
+	term, session uint64    // of the last pledge
+	over          uint64    // the leader has ended this term, or has released this replica from it
+	readUntil     time.Time // a reader is expected to wait here until then
+}
+
+// The contexts. Older builds are sent none of them, and those of ReadIndex have 8 bytes.
+const (
+	stampKind  = 's'
+	pledgeKind = 'p'
+	pledgeSize = 17 // kind, session, incarnation
+	stampSize  = 18 // and flags
+
+	stampRelies = 1
+	stampReads  = 2
+)
+
+var (
+	greeting = []byte("hello")   // in a heartbeat response: the sender knows no leader
+	release  = []byte("release") // in a heartbeat: the receiver was removed, and gets nothing more
+)
+
+func (l life) encode(kind byte) []byte {
+	b := append(make([]byte, 0, stampSize), kind)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, l.session), l.incarnation)
+}
+
+func decodeLife(context []byte, kind byte, size int) (l life, ok bool) {
+	if len(context) != size || context[0] != kind {
+		return life{}, false
+	}
+	return life{binary.BigEndian.Uint64(context[1:]), binary.BigEndian.Uint64(context[9:])}, true
+}
+
+// peer finds what is known of another replica.
+func (r *Replica) peer(id uint64) *peer {
+	for _, p := range r.peers {
+		if p.id == id {
+			return p
+		}
+	}
+	p := &peer{id: id}
+	r.lookAt(p)
+	r.peers = append(r.peers, p)
+	return p
+}
+
+func (r *Replica) lookAt(p *peer) {
+	if r.cfg.Contact != nil {
+		p.contact = r.cfg.Contact(record.ReplicaID(p.id))
+	}
+}
+
+// refreshContacts looks at the nodes of all peers, and reports whether one has changed.
+func (r *Replica) refreshContacts() (changed bool) {
+	for _, p := range r.peers {
+		was := p.contact
+		if r.lookAt(p); p.contact == was {
+			continue
+		}
+		changed = true
+		if p.contact.State == liveness.Down && p.id == r.lead {
+			r.loseLeader()
+		}
+	}
+	if changed {
+		r.peersChanged()
+	}
+	return changed
+}
+
+// peersChanged reacts to a peer that has come or gone.
+func (r *Replica) peersChanged() {
+	switch {
+	case r.leading:
+		r.countInSync()
+		r.hurry()
+	case r.relies():
+	case r.node.BasicStatus().Lead == raft.None:
+		r.awaitTurn()
+	default:
+		r.awaitLeader()
+	}
+}
+
+func (r *Replica) onContactsChanged() {
+	if r.node == nil {
+		return
+	}
+	r.refreshContacts()
+	if r.permit.state == permitAsked { // a monitor that begins anew has no queue
+		r.eff.Permit = WantPermit
+	}
+}
+
+func (r *Replica) onPeerEnded(in PeerEnded) {
+	if r.node == nil || in.Replica == r.cfg.ID {
+		return
+	}
+	p := r.peer(uint64(in.Replica))
+	if in.Incarnation != 0 && (p.ended.session != in.Session || p.ended.incarnation < in.Incarnation) {
+		p.ended = life{in.Session, in.Incarnation}
+		if !p.present() {
+			p.heardAt = time.Time{}
+		}
+		if r.leading {
+			r.peersChanged()
+		}
+	}
+	if r.rely.over = max(r.rely.over, in.Term); in.Term == r.term && r.lead == p.id {
+		r.loseLeader()
+	}
+}
+
+// forgetFollowers begins a term.
+func (r *Replica) forgetFollowers() {
+	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return !r.member(p.id) })
+	for _, p := range r.peers {
+		p.follower = follower{}
+	}
+}
+
+// relies reports whether this follower would hear of it if its leader had ended.
+func (r *Replica) relies() bool {
+	if r.leading || r.lead == raft.None || r.rely.term != r.term || r.rely.over >= r.term {
+		return false
+	}
+	return r.peer(r.lead).contact == liveness.Contact{State: liveness.Up, Session: r.rely.session} && !r.left()
+}
+
+// answers reports whether a follower counts as alive.
+func (r *Replica) answers(id uint64) bool {
+	if id == uint64(r.cfg.ID) {
+		return true
+	}
+	p := r.peer(id)
+	return p.present() || p.contact.State != liveness.Down && !p.heardAt.IsZero() && r.now.Sub(p.heardAt) < r.timeout()*3/2
+}
+
+// hear takes our contexts off a message, and reports whether raft is to see it.
+func (r *Replica) hear(m *raftpb.Message) bool {
+	switch m.Type {
+	case raftpb.MsgHeartbeat:
+		if bytes.Equal(m.Context, release) {
+			r.onPeerEnded(PeerEnded{Replica: record.ReplicaID(m.From), Term: m.Term})
+			return false
+		}
+		if l, ok := decodeLife(m.Context, pledgeKind, pledgeSize); ok {
+			m.Context = nil
+			if m.Term >= r.term && l.incarnation == uint64(r.cfg.Incarnation) && r.inSession(r.peer(m.From), l.session) {
+				r.rely.term, r.rely.session = m.Term, l.session
+			}
+		}
+	case raftpb.MsgHeartbeatResp, raftpb.MsgAppResp, raftpb.MsgVoteResp:
+		if bytes.Equal(m.Context, greeting) {
+			r.hearLost(m.From)
+			return false
+		}
+		r.hearResponse(m)
+	case raftpb.MsgPreVote:
+		r.hearLost(m.From)
+	}
+	return true
+}
+
+// inSession reports whether a session is the current one with a peer. A message may be ahead of ContactsChanged.
+func (r *Replica) inSession(p *peer, session uint64) bool {
+	if p.contact.Session != session {
+		r.refreshContacts()
+	}
+	return p.contact.Session == session
+}
+
+// hearLost hears from a replica that knows no leader.
+func (r *Replica) hearLost(from uint64) {
+	if !r.leading {
+		return
+	}
+	r.peer(from).relies = false
+	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return p.id == from && !r.member(from) })
+	r.hurry()
+}
+
+func (r *Replica) hearResponse(m *raftpb.Message) {
+	l, stamped := decodeLife(m.Context, stampKind, stampSize)
+	var flags byte
+	if stamped {
+		flags, m.Context = m.Context[stampSize-1], nil
+	}
+	if m.Term != r.term || !r.member(m.From) {
+		return
+	}
+	p := r.peer(m.From)
+	p.heardAt = r.now
+	if len(m.Context) == 0 {
+		p.reads = flags&stampReads != 0
+	}
+	if stamped && r.inSession(p, l.session) && (p.life.session != l.session || p.life.incarnation <= l.incarnation) {
+		if p.life != l {
+			p.commit, p.told = 0, 0
+		}
+		p.life, p.relies = l, flags&stampRelies != 0
+	}
+	if p.relies {
+		p.commit = max(p.commit, m.Commit)
+	}
+}
+
+// annotate puts our contexts on the messages of this Step, and takes out those that the heartbeats of the nodes make needless.
+func (r *Replica) annotate() {
+	kept := 0
+	for i := range r.eff.Send {
+		m := &r.eff.Send[i]
+		switch m.Type {
+		case raftpb.MsgHeartbeatResp, raftpb.MsgAppResp, raftpb.MsgVoteResp:
+			r.stamp(m)
+		case raftpb.MsgHeartbeat, raftpb.MsgApp:
+			p := r.peer(m.To)
+			if m.Type == raftpb.MsgHeartbeat && len(m.Context) == 0 && p.present() {
+				m.Context = p.life.encode(pledgeKind)
+			}
+			if m.Type == raftpb.MsgApp && r.onlyCommits(m, p) {
+				continue
+			}
+			p.told = max(p.told, m.Commit)
+		}
+		if kept != i {
+			r.eff.Send[kept] = *m
+		}
+		kept++
+	}
+	r.eff.Send = r.eff.Send[:kept]
+}
+
+func (r *Replica) stamp(m *raftpb.Message) {
+	p := r.peer(m.To)
+	if p.contact.State != liveness.Up || len(m.Context) > 0 {
+		return
+	}
+	var flags byte
+	if m.Term == r.term && m.To == r.lead && r.relies() {
+		flags |= stampRelies
+	}
+	if r.isRead() {
+		flags |= stampReads
+	}
+	m.Commit = r.commit
+	if flags != stampRelies || m.Type != raftpb.MsgAppResp { // which most are: they cost no allocation
+		m.Context = append(life{p.contact.Session, uint64(r.cfg.Incarnation)}.encode(stampKind), flags)
+	}
+}
+
+// say sends a message that raft has not made.
+func (r *Replica) say(kind raftpb.MessageType, to, commit uint64, context []byte) {
+	r.eff.Send = append(r.eff.Send, raftpb.Message{
+		Type: kind, From: uint64(r.cfg.ID), To: to, Term: r.term, Commit: commit, Context: context,
+	})
+}
+
+// reachesMajority reports whether most voters are this replica, or are reached.
+func (r *Replica) reachesMajority(reached func(*peer) bool) bool {
+	return r.majorityOf(r.conf.Voters, reached) && (len(r.conf.VotersOutgoing) == 0 || r.majorityOf(r.conf.VotersOutgoing, reached))
+}
+
+func (r *Replica) majorityOf(voters []uint64, reached func(*peer) bool) bool {
+	n := 0
+	for _, id := range voters {
+		if id == uint64(r.cfg.ID) || reached(r.peer(id)) {
+			n++
+		}
+	}
+	return n > len(voters)/2
+}
+
+func notDown(p *peer) bool { return p.contact.State != liveness.Down }

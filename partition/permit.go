@@ -1,0 +1,100 @@
+package partition
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3"
+)
+
+// PermitEffect is what a replica says to the semaphore of its node, which package liveness has. What one event causes in thousands of
+// groups needs a permit: a campaign, a transfer of the leadership, and the wake-up of a leader for a node that has come back.
+type PermitEffect uint8
+
+// The effects. The zero value says nothing.
+const (
+	WantPermit    PermitEffect = iota + 1 // give Permitted when it is this replica's turn
+	ReleasePermit                         // the permit is free again, or not wanted any more
+)
+
+type permitState uint8
+
+const (
+	permitNone permitState = iota
+	permitAsked
+	permitHeld
+)
+
+type permit struct {
+	state permitState
+	until time.Time // it is released then, unless a peer answers
+	most  time.Time // and then in any case
+}
+
+// permitTicks is how long a permit is held without an answer.
+const permitTicks = 3
+
+func (r *Replica) needsPermit() bool {
+	if r.leading {
+		return r.quiet.stirred || r.transfer.wanted
+	}
+	return r.wantsCampaign()
+}
+
+// plan decides what the timers do from now on, and reports whether it gave raft more to do.
+func (r *Replica) plan() (acted bool) {
+	if r.node == nil || r.stopped != nil {
+		return false
+	}
+	r.planTicks()
+	p, needs := &r.permit, r.needsPermit()
+	switch {
+	case needs && (!r.cfg.Permits || p.state == permitHeld && r.leading):
+		r.usePermit()
+		return true
+	case p.state == permitAsked && !needs, p.state == permitHeld && !needs && (r.doneWithPermit() || !r.now.Before(p.until)):
+		r.permit, r.eff.Permit = permit{}, ReleasePermit
+	case needs && p.state != permitAsked:
+		r.permit, r.eff.Permit = permit{state: permitAsked}, WantPermit
+	}
+	return false
+}
+
+func (r *Replica) doneWithPermit() bool {
+	if r.leading {
+		return r.quiet.asleep || r.ready && !r.transfers() && r.followersHaveAll()
+	}
+	return r.lead != raft.None
+}
+
+func (r *Replica) onPermitted() {
+	if r.permit.state != permitAsked {
+		return // the release is on its way
+	}
+	r.permit = permit{state: permitHeld, until: r.afterTicks(permitTicks), most: r.afterTicks(r.cfg.ElectionTicks)}
+	if r.needsPermit() {
+		r.usePermit()
+	}
+}
+
+// keepPermit notes that a peer answers.
+func (r *Replica) keepPermit() {
+	if p := &r.permit; p.state == permitHeld {
+		if p.until = r.afterTicks(permitTicks); p.until.After(p.most) {
+			p.until = p.most
+		}
+	}
+}
+
+func (r *Replica) usePermit() {
+	if !r.leading {
+		r.campaign()
+		return
+	}
+	if r.transfer.wanted {
+		r.handOn()
+	}
+	if r.quiet.stirred {
+		r.awaken()
+		r.tick()
+	}
+}
