@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/actors/link/mem"
+	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -12,7 +13,7 @@ func (c *chaos) disturb(long time.Duration) {
 	for end := time.Now().Add(long); time.Now().Before(end); {
 		one := record.MemberID(c.rng.IntN(c.size) + 1)
 		lasts := time.Duration(300+c.rng.IntN(3000)) * time.Millisecond
-		switch c.rng.IntN(4) {
+		switch c.rng.IntN(7) {
 		case 0:
 			c.between(one, mem.Faults{Cut: true}, mem.Faults{Cut: true})
 		case 1:
@@ -24,6 +25,12 @@ func (c *chaos) disturb(long time.Duration) {
 			c.between(one, bad, bad)
 		case 3:
 			c.restart(int(one), lasts)
+		case 4: // the connections stay, so only heartbeats tell
+			c.between(one, mem.Faults{Drop: 1}, mem.Faults{})
+		case 5:
+			c.between(one, mem.Faults{}, mem.Faults{Drop: 1})
+		case 6:
+			c.stopReplicas(c.member(int(one)), lasts)
 		}
 		<-time.After(lasts)
 		c.between(one, mem.Faults{}, mem.Faults{})
@@ -36,6 +43,23 @@ func (c *chaos) between(one record.MemberID, out, in mem.Faults) {
 		if other != one {
 			c.net.Set(one, other, out)
 			c.net.Set(other, one, in)
+		}
+	}
+}
+
+// stopReplicas ends the replicas of the topic on a member that goes on, and starts them again.
+func (c *chaos) stopReplicas(m *Member, after time.Duration) {
+	var stopped []*placed
+	for _, p := range m.directory.here.Load().byID {
+		if p.topic != nil && p.topic.Name == "t" {
+			<-m.system.Stop(replica.KindName, replica.Name(p.id))
+			stopped = append(stopped, p)
+		}
+	}
+	<-time.After(after)
+	for _, p := range stopped {
+		if err := m.directory.activate(p); err != nil {
+			c.t.Error(err)
 		}
 	}
 }

@@ -29,7 +29,7 @@ const (
 // Goal: whatever happens between the members of a cluster, no acknowledged record is lost, none is there twice, and each
 // producer's stay in order; a group reads all of them, and each partition has one owner in it; an epoch has one leader;
 // the metadata is linearisable. Method: franz-go over the Kafka doors of three or five members, in fake time; members are
-// cut off, one way too, closed and started again, while links lose, double and reorder messages. One checker for each
+// cut off, one way too, closed and started again, replicas are stopped, and links lose, double and reorder messages. One checker for each
 // promise, each with a test of its own that it finds what must never be.
 func TestChaos(t *testing.T) {
 	integration.Only(t)

@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"math"
 	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/liveness"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -14,7 +16,8 @@ import (
 const (
 	// lastResort is how long a partition may be without a leader before a damaged or stalled replica asks for votes.
 	lastResort = 5 * time.Second
-	// handOverWithin bounds each of the two rounds before a shutdown. Raft gives a transfer up after a second, so there is a second try.
+	// handOverWithin ends each of the two rounds before a shutdown where it makes little progress. Raft gives a transfer up after a second,
+	// so there is a second try.
 	handOverWithin = 2500 * time.Millisecond
 	handOverLook   = 20 * time.Millisecond
 	// redirectFor is how long the listeners stay open then, so that clients hear who leads now (KIP-951).
@@ -48,11 +51,16 @@ func (m *Member) handOverAll() {
 	m.directory.streams.flush() // only a leader can save the acknowledgements that its queues have gathered
 	handed := false
 	for _, metadata := range []bool{false, true} {
-		for end := time.Now().Add(handOverWithin); time.Now().Before(end); <-time.After(handOverLook) {
-			if m.handOver(m.peers.nodes(m.probed(controller.Probe{})), func(p *placed) bool { return metadata || p.topic != nil }) == 0 {
+		for end, least := time.Now().Add(handOverWithin), math.MaxInt; time.Now().Before(end); {
+			left := m.handOver(m.peers.nodes(m.probed(controller.Probe{})), func(p *placed) bool { return metadata || p.topic != nil })
+			if left == 0 {
 				break
 			}
+			if left <= least-liveness.Permits { // thousands take turns
+				end, least = time.Now().Add(handOverWithin), left
+			}
 			handed = true
+			<-time.After(handOverLook * time.Duration(1+left/liveness.Permits))
 		}
 	}
 	if handed && m.kafka != nil {

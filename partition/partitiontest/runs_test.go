@@ -1,6 +1,7 @@
 package partitiontest
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
 )
@@ -29,7 +31,14 @@ func keyed(t *testing.T, seed uint64) *Cluster {
 // put appends one record and waits for it; n -1 deletes the key.
 func (c *Cluster) put(t *testing.T, key string, n int) {
 	t.Helper()
-	var b record.Builder
+	if err := c.putIn(t, &record.Builder{}, key, n); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// putIn is put with a batch that may have a producer. It returns the answer.
+func (c *Cluster) putIn(t *testing.T, b *record.Builder, key string, n int) error {
+	t.Helper()
 	value := fmt.Sprint("c0/", n, "/", strings.Repeat(".", 300))
 	r := record.Record{TimestampMs: c.now.UnixMilli(), Key: []byte(key), Value: []byte(value)}
 	if n < 0 {
@@ -47,9 +56,7 @@ func (c *Cluster) put(t *testing.T, key string, n int) {
 		return partition.Append{Req: req, Acks: -1, Epoch: record.NoEpoch, Frame: f, Deadline: c.now.Add(time.Minute)}
 	}, func(r partition.Reply) { got = r })
 	c.await(t, "an ack", func() bool { return got.Req != 0 })
-	if got.Err != nil {
-		t.Fatal(got.Err)
-	}
+	return got.Err
 }
 
 // rows is how many rows the host's log takes on the disk.
@@ -114,6 +121,42 @@ func TestFollowerOverRuns(t *testing.T) {
 		for _, f := range c.history.failures {
 			t.Error(f)
 		}
+	}
+}
+
+// Goal: a batch is not written twice because compaction has removed it before its retry. Method: a follower gets the log only when the
+// first of a producer's two batches is gone, then leads, and is sent that batch again. The control calls a batch a duplicate that nobody
+// has sent.
+func TestRetryOfCompactedBatch(t *testing.T) {
+	c := keyed(t, 31)
+	l := c.leader()
+	f := c.hosts[int(l.id)%3]
+	c.net.isolated[f.id] = true
+	send := func(sequence record.Sequence) error {
+		var b record.Builder
+		b.Stamp(7, 0, sequence)
+		return c.putIn(t, &b, "k0", 0)
+	}
+	if err := errors.Join(send(0), send(1)); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 400 {
+		c.put(t, fmt.Sprint("k", i%20), i)
+	}
+	c.await(t, "the pass", func() bool { return l.rows(t) < 120 })
+	l.restart() // so that it has nothing of the old entries in memory
+	c.net.isolated[f.id] = false
+	c.await(t, "all to be even", c.converged)
+	c.still(t, time.Second)
+	c.leader().step(partition.TransferLeader{To: f.id})
+	c.await(t, "the follower to lead", func() bool { return c.leader() == f })
+	end := f.view.LogEnd
+	if err := send(0); fault.CodeOf(err) != fault.DuplicateSequence || f.view.LogEnd != end {
+		t.Errorf("the retry got %v, and the log ends at %d after %d", err, f.view.LogEnd, end)
+	}
+	c.history.repeated = []acked{{client: 99}}
+	if c.history.checkRepeated(); len(c.history.failures) == 0 {
+		t.Error("the control passes")
 	}
 }
 

@@ -114,19 +114,6 @@ func TestHistorySeeds(t *testing.T) {
 	}
 }
 
-// Goal: a batch is not written twice because compaction has removed it before its retry. Method: the one seed of 10,000 that showed
-// it. The control calls a batch a duplicate that nobody has sent.
-func TestRetryOfCompactedBatch(t *testing.T) {
-	h, _ := play(t, optionsFor(8568))
-	if faults := h.Check(); len(faults) > 0 || len(h.repeated) == 0 {
-		t.Fatalf("%d duplicates, %v", len(h.repeated), faults)
-	}
-	h.repeated[0].client = 99
-	if h.checkRepeated(); len(h.failures) == 0 {
-		t.Error("the control passes")
-	}
-}
-
 // Goal: a run can be replayed. Method: the same seed twice gives the same trace, another one another.
 func TestSameSeedSameTrace(t *testing.T) {
 	trace := func(seed uint64) (hash uint64) {

@@ -17,10 +17,10 @@ const NoOffset record.Offset = -1
 // concurrent use.
 type View struct {
 	Replica       record.ReplicaID
-	Incarnation   state.Incarnation
-	Leader        bool         // this replica leads
-	Ready         bool         // it leads and has committed an entry of its own term: LATEST may be answered
-	Epoch         record.Epoch // the leader epoch (raft term) as this replica knows it
+	Incarnation   state.Incarnation `json:"-"`
+	Leader        bool              // this replica leads
+	Ready         bool              // it leads and has committed an entry of its own term: LATEST may be answered
+	Epoch         record.Epoch      // the leader epoch (raft term) as this replica knows it
 	LeaderReplica record.ReplicaID
 	LastLeader    record.ReplicaID   // the same, or the one before where none is known
 	Voters        []record.ReplicaID // who decides about the log, as this replica has applied it; immutable

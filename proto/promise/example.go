@@ -65,7 +65,7 @@ func (f *filler) fillComposite(v reflect.Value) {
 			return
 		}
 		f.open = append(f.open, t)
-		for i := range v.NumField() {
+		for _, i := range fieldsOf(t) {
 			f.fill(field(v, i))
 		}
 		f.open = f.open[:len(f.open)-1]
@@ -94,6 +94,17 @@ func field(v reflect.Value, i int) reflect.Value {
 	return reflect.NewAt(f.Type(), unsafe.Pointer(f.UnsafeAddr())).Elem()
 }
 
+// fieldsOf numbers the fields of a struct, without the internal state of a protobuf message.
+func fieldsOf(t reflect.Type) (numbers []int) {
+	_, protobuf := reflect.PointerTo(t).MethodByName("ProtoReflect")
+	for i := range t.NumField() {
+		if !protobuf || t.Field(i).IsExported() {
+			numbers = append(numbers, i)
+		}
+	}
+	return numbers
+}
+
 // describe lists the fields of a message that are not zero, as `.Path = value`.
 func describe(message any) (lines []string) {
 	var walk func(path string, v reflect.Value)
@@ -109,7 +120,7 @@ func describe(message any) (lines []string) {
 		}
 		switch v.Kind() {
 		case reflect.Struct:
-			for i := range v.NumField() {
+			for _, i := range fieldsOf(v.Type()) {
 				walk(strings.TrimSuffix(path, ".")+"."+v.Type().Field(i).Name, field(own, i))
 			}
 		case reflect.Slice, reflect.Array:
