@@ -64,12 +64,12 @@ tasks:
     cmds: ["go run ./benchmarks/record {{.CLI_ARGS}}"]
 
   bench:peers:
-    desc: "beside Kafka, JetStream, Redis and kfake: over an hour, on a quiet machine; task bench:peers -- -set kafka, or -quick"
+    desc: "beside Kafka, JetStream, Redis and kfake: over an hour, on a quiet machine; task bench:peers -- -set kafka, -set replicated, or -quick"
     dir: benchmarks/peers
     cmds:
       - |
         export FOREIGN_CLIENTS="${FOREIGN_CLIENTS:-${XDG_CACHE_HOME:-$HOME/.cache}/millstream/clients}"
-        ../../tests/foreign/fetch kafka/4.4.0 java/4.4.0 >/dev/null
+        ../../tests/foreign/fetch kafka/4.4.0 java/4.4.0 tools/4.4.0 >/dev/null
         go run . {{.CLI_ARGS}}
 
   demo:

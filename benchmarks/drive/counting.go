@@ -12,7 +12,7 @@ import (
 // counting takes what server and client have used when the measured part begins and when it ends.
 type counting struct {
 	load        Load
-	pid         int
+	server      Server
 	first, last counts
 	anonymous   int64 // bytes of the server's memory
 	resident    int64
@@ -22,15 +22,19 @@ type counting struct {
 // counts is what is compared between two moments of a run.
 type counts struct {
 	server, client time.Duration
-	disk           measure.IO // of the server
+	written        int64 // bytes, by the server
 }
 
 func (l Load) counting(s Server, w *load.Writing) *counting {
-	c := &counting{load: l, pid: s.Pid}
+	c := &counting{load: l, server: s}
+	var stop func() error
 	w.Started = func() (err error) {
 		if l.During != nil {
 			c.beside = make(chan error, 1)
 			go func() { c.beside <- l.During() }()
+		}
+		if stop, err = s.watch(); err != nil {
+			return err
 		}
 		c.first, err = c.now()
 		return err
@@ -38,8 +42,11 @@ func (l Load) counting(s Server, w *load.Writing) *counting {
 	w.Ended = func() (err error) {
 		var err1, err2 error
 		c.last, err = c.now()
-		c.anonymous, err1 = measure.AnonymousMemory(c.pid)
-		c.resident, err2 = measure.ResidentMemory(c.pid)
+		c.anonymous, err1 = sum(s, measure.AnonymousMemory)
+		c.resident, err2 = sum(s, measure.ResidentMemory)
+		if stop != nil {
+			err = errors.Join(err, stop())
+		}
 		return errors.Join(err, err1, err2)
 	}
 	return c
@@ -47,9 +54,12 @@ func (l Load) counting(s Server, w *load.Writing) *counting {
 
 func (c *counting) now() (n counts, err error) {
 	var err1, err2, err3 error
-	n.server, err1 = measure.CPU(c.pid)
+	n.server, err1 = c.server.CPU()
 	n.client, err2 = measure.CPU(os.Getpid())
-	n.disk, err3 = measure.ProcessIO(c.pid)
+	n.written, err3 = sum(c.server, func(pid int) (int64, error) {
+		disk, err := measure.ProcessIO(pid)
+		return disk.Written, err
+	})
 	return n, errors.Join(err1, err2, err3)
 }
 
@@ -63,7 +73,7 @@ func (c *counting) wait() error {
 
 func (c *counting) figures(out *load.Written) map[string]float64 {
 	records := max(out.Records, 1)
-	written := float64(c.last.disk.Since(c.first.disk).Written)
+	written := float64(c.last.written - c.first.written)
 	return map[string]float64{
 		"rate_per_s":              float64(out.Records) / out.Took.Seconds(),
 		"server_cpu_s_per_m":      perMillion(c.last.server-c.first.server, records),

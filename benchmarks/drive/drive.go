@@ -18,18 +18,43 @@ const inFlight = 1000
 type Server struct {
 	Door    load.Door
 	Pid     int
-	Ordered bool // it keeps the order of one producer
+	Others  []int // the other processes of a cluster: what they use is added
+	Ordered bool  // it keeps the order of one producer
+
+	// Watch, if it is set, is called when the measured part begins, and stop when it has ended.
+	Watch func() (stop func() error, err error)
+}
+
+// CPU is the processor time that all processes of the server have used.
+func (s Server) CPU() (time.Duration, error) { return sum(s, measure.CPU) }
+
+func sum[N ~int64](s Server, of func(pid int) (N, error)) (N, error) {
+	all, err := of(s.Pid)
+	for _, pid := range s.Others {
+		one, failed := of(pid)
+		all, err = all+one, errors.Join(err, failed)
+	}
+	return all, err
+}
+
+func (s Server) watch() (stop func() error, err error) {
+	if s.Watch == nil {
+		return func() error { return nil }, nil
+	}
+	return s.Watch()
 }
 
 // Load is how it is driven.
 type Load struct {
 	Producers  int // each to a topic of its own
+	Partitions int // of each topic; 0 is 1
 	ValueBytes int
 	OneByOne   bool    // each producer waits for every acknowledgement
 	Rate       float64 // records a second, all producers together; 0: as many as go
 	WarmUp     time.Duration
 	For        time.Duration // measured
 	Records    int64         // of each producer, for Consume
+	Reads      int           // how often Consume reads them; 0 is once
 
 	During func() error // runs beside the measured part, if there is one
 }
@@ -59,7 +84,7 @@ func (l Load) writing(ctx context.Context, s Server) (w *load.Writing, closeAll 
 			c.Close()
 		}
 	}
-	if err := s.Door.Create(ctx, 1, l.topics()...); err != nil {
+	if err := s.Door.Create(ctx, max(l.Partitions, 1), l.topics()...); err != nil {
 		return nil, nil, fmt.Errorf("create topics: %w", err)
 	}
 	for _, topic := range l.topics() {
@@ -112,8 +137,33 @@ func Consume(ctx context.Context, s Server, l Load) (map[string]float64, error) 
 	if err != nil {
 		return nil, err
 	}
-	figures := map[string]float64{}
-	return figures, l.readBack(ctx, s, w, out, figures)
+	stop, err := s.watch()
+	if err != nil {
+		return nil, err
+	}
+	figures, reads := map[string]float64{}, max(l.Reads, 1)
+	for n := 0; n < reads && err == nil; n++ {
+		one := map[string]float64{}
+		err = l.readBack(ctx, s, w, out, one)
+		for name, v := range one {
+			figures[name] += v / float64(reads)
+		}
+	}
+	return figures, errors.Join(err, stop())
+}
+
+// Outside measures the server while write runs a client that is not of this package. The caller verifies what was written.
+func Outside(s Server, l Load, write func() (*load.Written, error)) (map[string]float64, error) {
+	var w load.Writing
+	c := l.counting(s, &w)
+	if err := w.Started(); err != nil {
+		return nil, errors.Join(err, w.Ended(), c.wait())
+	}
+	out, err := write()
+	if err = errors.Join(err, w.Ended(), c.wait()); err != nil {
+		return nil, err
+	}
+	return c.figures(out), nil
 }
 
 // EndToEnd writes at a rate and reads beside.
@@ -157,7 +207,7 @@ func (l Load) readBack(ctx context.Context, s Server, w *load.Writing, out *load
 	for _, n := range out.Acked {
 		records += n
 	}
-	server, err1 := measure.CPU(s.Pid)
+	server, err1 := s.CPU()
 	client, err2 := measure.CPU(os.Getpid())
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -166,7 +216,7 @@ func (l Load) readBack(ctx context.Context, s Server, w *load.Writing, out *load
 	if verified := t.Verify(out.Acked, s.Ordered); err != nil || verified != nil {
 		return &Invalid{errors.Join(verified, err)}
 	}
-	serverEnd, err3 := measure.CPU(s.Pid)
+	serverEnd, err3 := s.CPU()
 	clientEnd, err4 := measure.CPU(os.Getpid())
 	figures["consume_per_s"] = float64(records) / took.Seconds()
 	figures["consume_cpu_s_per_m"] = perMillion(serverEnd-server, records)

@@ -5,16 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
-	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/cmd/millstream/load"
 	"github.com/millstream-io/millstream/tests/kafkaserver"
 )
 
-// Apache Kafka's two subjects are topics of one broker.
+// Apache Kafka's two subjects are topics of the same brokers.
 const (
 	kafkaDefault = "apache-kafka-default"
 	kafkaFlush   = "apache-kafka-flush"
@@ -40,88 +40,145 @@ func noApache() string {
 	return ""
 }
 
-// launchApache starts a broker on an empty directory. end ends it.
-func (c settings) launchApache() (k *kafkaserver.Server, end func(), err error) {
+// scriptJVM are the options that Kafka's own scripts give a JVM, but for the heap.
+var scriptJVM = []string{
+	"-XX:-UseSerialGC", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+	"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
+}
+
+// launchApache starts a broker on an empty directory, or three in the set replicated. end ends them.
+func (c settings) launchApache() (brokers []*kafkaserver.Server, end func(), err error) {
 	o := kafkaserver.Options{
-		Fast: !c.Quick, Dir: c.Dir,
-		// But for the heap, these are the options of Kafka's own scripts.
-		JVM: []string{
-			"-Xmx2g", "-XX:-UseSerialGC", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-			"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
-		},
+		Fast: !c.Quick, Dir: c.Dir, JVM: append([]string{"-Xmx2g"}, scriptJVM...),
 		Properties: []string{
 			"log.index.size.max.bytes=10485760",                                // its default: a smaller index would roll segments early
 			"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100", // a deleted topic is gone before the next turn
 		},
 	}
 	end, err = c.children.begin(func() (_ func(), err error) {
-		k, err = kafkaserver.Launch(o)
-		return k.Stop, err
+		if c.set == replicatedSet {
+			o.JVM, o.Properties = append([]string{"-Xms1g", "-Xmx1g"}, scriptJVM...), append(o.Properties, "min.insync.replicas=2")
+			brokers, err = kafkaserver.LaunchCluster(nodeCount, o)
+		} else {
+			brokers = make([]*kafkaserver.Server, 1)
+			brokers[0], err = kafkaserver.Launch(o)
+		}
+		return func() {
+			for _, k := range brokers {
+				k.Stop()
+			}
+		}, err
 	})
-	return k, end, err
+	if err != nil {
+		return nil, nil, err
+	}
+	return brokers, end, nil
 }
 
 // startApache starts a broker only for started to see how that went.
 func (c settings) startApache(started func(pid int, ready time.Duration) error) error {
-	k, end, err := c.launchApache()
+	brokers, end, err := c.launchApache()
 	if err != nil {
 		return err
 	}
 	defer end()
-	return started(k.Pid(), k.Ready)
+	return started(brokers[0].Pid(), brokers[0].Ready)
 }
 
-// apache is the one broker of a run. A JVM is fast only once it has compiled what it does, so it is not started anew for each
+// apache is the one Kafka of a run. A JVM is fast only once it has compiled what it does, so it is not started anew for each
 // turn as the others are: its topics are.
 type apache struct {
 	settings settings
-	server   *kafkaserver.Server
+	brokers  []*kafkaserver.Server
 	failed   error // to start or to warm up: that is not tried again
 }
 
-// warm returns the broker. The first call starts it and warms it up.
+type warmUpStep struct {
+	name string
+	how  func(context.Context, drive.Server, drive.Load) (map[string]float64, error)
+	load drive.Load
+}
+
+// The JVM compiles what was called often, so most requests are small.
+var singleWarmUp = []warmUpStep{
+	{kafkaFlush, drive.Produce, drive.Load{Producers: 8, ValueBytes: 100, OneByOne: true, For: 3 * time.Second}},
+	{kafkaDefault, drive.Produce, drive.Load{Producers: 2, ValueBytes: 100, OneByOne: true, For: 12 * time.Second}},
+	{kafkaDefault, drive.EndToEnd, drive.Load{Producers: 1, ValueBytes: 1000, Rate: 5000, For: 12 * time.Second}},
+	{kafkaDefault, drive.Produce, drive.Load{Producers: 8, ValueBytes: 100, For: 5 * time.Second}},
+	{kafkaDefault, drive.Produce, drive.Load{Producers: 8, ValueBytes: 1000, For: 8 * time.Second}},
+}
+
+// warm returns the first broker. The first call starts Kafka and warms it up.
 func (a *apache) warm() (*kafkaserver.Server, error) {
-	if a.server != nil || a.failed != nil {
-		return a.server, a.failed
+	if a.brokers == nil && a.failed == nil {
+		if a.brokers, _, a.failed = a.settings.launchApache(); a.failed == nil && !a.settings.Quick {
+			a.failed = a.warmUp()
+		}
 	}
-	if a.server, _, a.failed = a.settings.launchApache(); a.failed != nil || a.settings.Quick {
-		return a.server, a.failed
+	if a.failed != nil {
+		return nil, a.failed
 	}
-	// The JVM compiles what was called often, so most requests are small.
-	for _, step := range []struct {
-		name string
-		how  func(context.Context, drive.Server, drive.Load) (map[string]float64, error)
-		load drive.Load
-	}{
-		{kafkaFlush, drive.Produce, drive.Load{Producers: 8, ValueBytes: 100, OneByOne: true, For: 3 * time.Second}},
-		{kafkaDefault, drive.Produce, drive.Load{Producers: 2, ValueBytes: 100, OneByOne: true, For: 12 * time.Second}},
-		{kafkaDefault, drive.EndToEnd, drive.Load{Producers: 1, ValueBytes: 1000, Rate: 5000, For: 12 * time.Second}},
-		{kafkaDefault, drive.Produce, drive.Load{Producers: 8, ValueBytes: 100, For: 5 * time.Second}},
-		{kafkaDefault, drive.Produce, drive.Load{Producers: 8, ValueBytes: 1000, For: 8 * time.Second}},
-	} {
+	return a.brokers[0], nil
+}
+
+func (a *apache) warmUp() error {
+	steps := singleWarmUp
+	if a.settings.set == replicatedSet {
+		steps = replicatedWarmUp
+	}
+	for _, step := range steps {
 		if err := a.serve(peer{name: step.name}, func(s drive.Server) error {
 			_, err := step.how(context.Background(), s, step.load)
 			return err
 		}); err != nil {
-			a.failed = fmt.Errorf("warm Apache Kafka up: %w", err)
-			break
+			return fmt.Errorf("warm Apache Kafka up: %w", err)
 		}
 	}
-	return a.server, a.failed
+	return nil
 }
 
-// serve has the warm broker at hand for use, and leaves it without topics and at rest.
+// processes are those of the brokers, which have been started.
+func (a *apache) processes() drive.Server {
+	s := drive.Server{Pid: a.brokers[0].Pid()}
+	for _, k := range a.brokers[1:] {
+		s.Others = append(s.Others, k.Pid())
+	}
+	return s
+}
+
+// serve has the warm brokers at hand for use, and leaves them without topics and at rest.
 func (a *apache) serve(s peer, use func(drive.Server) error) error {
-	k, err := a.warm()
-	if err != nil {
+	if _, err := a.warm(); err != nil {
 		return err
 	}
-	door := &apacheDoor{Kafka: load.Kafka{Brokers: []string{k.Address}}}
+	door := &apacheDoor{}
+	for _, k := range a.brokers {
+		door.Brokers = append(door.Brokers, k.Address)
+	}
 	if s.name == kafkaFlush {
 		door.Configs = map[string]string{"flush.messages": "1"}
 	}
-	err = use(drive.Server{Door: door, Pid: k.Pid(), Ordered: true})
-	return errors.Join(err, door.clear(k.Data()), rest(k.Pid()))
+	driven := a.processes()
+	driven.Door, driven.Ordered = door, true
+	if a.settings.set == replicatedSet {
+		driven.Door, driven.Ordered = spreadDoor{door.Brokers, door.Create}, false
+	}
+	return errors.Join(use(driven), door.clear(a.brokers), rest(driven))
+}
+
+// idle runs another server's turn, and adds how many cores the idle brokers have used meanwhile.
+func (a *apache) idle(turn func() (map[string]float64, error)) (map[string]float64, error) {
+	if a.brokers == nil {
+		return turn()
+	}
+	begin := time.Now()
+	before, err1 := a.processes().CPU()
+	figures, err := turn()
+	after, err2 := a.processes().CPU()
+	if figures != nil && err1 == nil && err2 == nil { // brokers that have ended fail in their own turn
+		figures["idle_kafka_cores"] = (after - before).Seconds() / time.Since(begin).Seconds()
+	}
+	return figures, err
 }
 
 // apacheDoor is the same client as that of Millstream's Kafka door. It remembers its topics.
@@ -150,7 +207,7 @@ func (d *apacheDoor) Create(ctx context.Context, partitions int, topics ...strin
 }
 
 // clear deletes the topics and waits until their files are gone: else the kernel would write them in somebody else's turn.
-func (d *apacheDoor) clear(data string) error {
+func (d *apacheDoor) clear(brokers []*kafkaserver.Server) error {
 	if len(d.topics) == 0 {
 		return nil
 	}
@@ -160,26 +217,29 @@ func (d *apacheDoor) clear(data string) error {
 		return fmt.Errorf("delete topics: %w", err)
 	}
 	return eventually(time.Minute, 10*time.Millisecond, func() error {
-		entries, err := os.ReadDir(data)
-		for _, topic := range d.topics {
+		for _, k := range brokers {
+			entries, err := os.ReadDir(k.Data())
+			if err != nil {
+				return err
+			}
 			for _, e := range entries {
-				if is, _ := filepath.Match(topic+"-*", e.Name()); is {
+				if slices.ContainsFunc(d.topics, func(topic string) bool { return strings.HasPrefix(e.Name(), topic+"-") }) {
 					return fmt.Errorf("%s is still there", e.Name())
 				}
 			}
 		}
-		return err
+		return nil
 	})
 }
 
-// rest waits until a JVM has done compiling and collecting, for three seconds at most.
-func rest(pid int) error {
+// rest waits until the JVMs have done compiling and collecting, for three seconds at most.
+func rest(s drive.Server) error {
 	const look, tick = 100 * time.Millisecond, 10 * time.Millisecond
-	before, err := measure.CPU(pid)
+	before, err := s.CPU()
 	for n := 0; n < 30 && err == nil; n++ {
 		time.Sleep(look)
 		var now time.Duration
-		if now, err = measure.CPU(pid); now-before <= tick {
+		if now, err = s.CPU(); now-before <= tick*time.Duration(1+len(s.Others)) {
 			break
 		}
 		before = now

@@ -113,7 +113,7 @@ func (b bar) tell(out *measure.Results, subjects map[string]string) (judged, hol
 // conclude prints the ratios beside their bars. Error: a run was not valid, or failed.
 func (c settings) conclude(out *measure.Results) error {
 	bars, held, bad := 0, 0, 0
-	for _, t := range trials {
+	for _, t := range c.trials() {
 		subjects := map[string]string{}
 		for _, s := range t.subjects(c) {
 			subjects[s.name] = t.subject(s)

@@ -7,7 +7,7 @@
 // It is a module of its own, so that nobody who uses Millstream gets the libraries of its peers. The
 // servers in Go are this program itself in another role; redis-server comes from the path, and Kafka from
 // $FOREIGN_CLIENTS. What is missing is left out, with the reason. Kafka alone is not started anew for each turn:
-// it is kept warm, and its topics are new.
+// it is kept warm, and its topics are new. The set replicated has three processes of Millstream beside three of Kafka.
 //
 // Invariants: each subject is named with the durability that it has when it acknowledges; who begins
 // changes with every repetition; what was acknowledged is read back, and a run that lost some of it is

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/benchmarks/drive"
@@ -20,18 +22,23 @@ import (
 // settings say how long each trial lasts.
 type settings struct {
 	measure.Settings
-	warmUp  time.Duration
-	seconds time.Duration // measured
-	paced   time.Duration // measured end to end
-	records int64         // of the trials that have a number of records
-	rate    float64       // of the trials end to end, records a second
-	set     string
-	only    *regexp.Regexp
-	out     string
+	warmUp   time.Duration
+	seconds  time.Duration // measured
+	paced    time.Duration // measured end to end
+	records  int64         // of the trials that have a number of records
+	rate     float64       // of the trials end to end, records a second
+	set      string
+	only     *regexp.Regexp
+	out      string
+	binary   string // of Millstream's nodes
+	profiles string // the directory for CPU profiles
+
+	profileAs string // how the paths of this turn's profiles begin
 
 	self     string // this program, which is also the servers
 	children *children
 	apache   *apache
+	perfTool *perfTool
 	counting map[string]*rounds.Job // the subjects of the word count that are at work
 }
 
@@ -46,11 +53,13 @@ func main() {
 	var c settings
 	only := ""
 	c.Register(flag.CommandLine)
-	flag.StringVar(&c.set, "set", allSet, "all, or kafka: the table beside Apache Kafka, in shorter trials")
-	flag.DurationVar(&c.seconds, "for", 0, "how long each trial is measured (default 5s; 2s in the set kafka)")
-	flag.Int64Var(&c.records, "records", 0, "records of the trials that have a number of them (default 1000000; 500000 in the set kafka)")
+	flag.StringVar(&c.set, "set", allSet, "all; kafka: the table beside Apache Kafka, in shorter trials; replicated: three nodes of each")
+	flag.DurationVar(&c.seconds, "for", 0, "how long each trial is measured (default 5s; 2s in the sets kafka and replicated)")
+	flag.Int64Var(&c.records, "records", 0, "records of the trials that have a number of them (default 1000000; kafka 500000; replicated 200000)")
 	flag.StringVar(&only, "only", "", "only the trials and servers, TRIAL/DURABILITY/SERVER, that match `REGEXP`")
 	flag.StringVar(&c.out, "out", "", "write the output to `FILE` too")
+	flag.StringVar(&c.binary, "binary", "", "run Millstream's nodes from the binary at `PATH` (default: the code that this program has)")
+	flag.StringVar(&c.profiles, "cpuprofile", "", "in the set replicated, write a CPU profile of each node and turn into `DIR`")
 	measure.Main(func(out io.Writer) (err error) {
 		if c.only, err = regexp.Compile(only); err != nil {
 			return err
@@ -72,12 +81,14 @@ func main() {
 
 // The sets of trials and subjects.
 const (
-	allSet   = "all"
-	kafkaSet = "kafka"
+	allSet        = "all"
+	kafkaSet      = "kafka"
+	replicatedSet = "replicated"
 )
 
 // sized fills in how long the trials are, as far as the command line does not say.
 func (c settings) sized() (settings, error) {
+	c.rate, c.binary = 5000, cmp.Or(c.binary, c.self)
 	switch c.set {
 	case allSet:
 		c.warmUp, c.seconds, c.records = time.Second, cmp.Or(c.seconds, 5*time.Second), cmp.Or(c.records, 1_000_000)
@@ -85,10 +96,15 @@ func (c settings) sized() (settings, error) {
 	case kafkaSet:
 		c.warmUp, c.seconds, c.records = time.Second/2, cmp.Or(c.seconds, 2*time.Second), cmp.Or(c.records, 500_000)
 		c.paced = 2 * c.seconds // the slowest hundredth needs more records than a rate
+	case replicatedSet:
+		c.warmUp, c.seconds, c.records = time.Second/2, cmp.Or(c.seconds, 2*time.Second), cmp.Or(c.records, 200_000)
+		c.paced, c.rate = 2*c.seconds, 2000
 	default:
-		return c, fmt.Errorf("-set: %q is neither %s nor %s", c.set, allSet, kafkaSet)
+		return c, fmt.Errorf("-set: %q is none of %s, %s and %s", c.set, allSet, kafkaSet, replicatedSet)
 	}
-	c.rate = 5000
+	if c.profiles != "" && c.set != replicatedSet {
+		return c, fmt.Errorf("-cpuprofile works only with -set %s", replicatedSet)
+	}
 	if c.Quick {
 		c.warmUp, c.seconds, c.paced, c.records, c.rate = 50*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond, 2000, 500
 	}
@@ -99,6 +115,11 @@ func run(c settings, w io.Writer) error {
 	c, err := c.sized()
 	if err != nil {
 		return err
+	}
+	if c.profiles != "" {
+		if err := os.MkdirAll(c.profiles, 0o750); err != nil {
+			return fmt.Errorf("-cpuprofile: %w", err)
+		}
 	}
 	restore, err := c.Prepare()
 	if err != nil {
@@ -112,22 +133,39 @@ func run(c settings, w io.Writer) error {
 		return err
 	}
 	c.counting = map[string]*rounds.Job{}
-	c.apache = &apache{settings: c}
+	c.apache, c.perfTool = &apache{settings: c}, &perfTool{settings: c}
 	out := measure.NewResults(w, "Millstream beside its peers", c.Dir)
 	out.Note("set %s, n = %d: %s of warm-up and %s measured, end to end %s; %d stored records", c.set, c.Repetitions,
 		c.warmUp, c.seconds, c.paced, c.records)
 	for _, s := range slices.Concat(c.servers(), c.threes()) {
 		out.Note("%s: %s, %s", s.name, s.what, s.skipped())
 	}
-	if why := noStreams(); why != "" {
-		out.Note("%s: left out: %s", kafkaStreams, why)
-	}
-	out.Note("jetstream fast-batch: left out, nats.go %s has no client for it", natsVersion)
-	for _, t := range trials {
+	c.noteConditions(out)
+	for _, t := range c.trials() {
 		c.inTurns(out, t)
 	}
 	out.Table()
 	return c.conclude(out)
+}
+
+// noteConditions tells what is left out, and the options that change the figures.
+func (c settings) noteConditions(out *measure.Results) {
+	if c.binary != c.self {
+		out.Note("Millstream's nodes are %s", c.binary)
+	}
+	if c.profiles != "" {
+		out.Note("Millstream's nodes are profiled, which costs them CPU")
+	}
+	if c.set == replicatedSet {
+		if why := noPerfTool(); why != "" {
+			out.Note("kafka-producer-perf-test: left out: %s", why)
+		}
+		return
+	}
+	if why := noStreams(); why != "" {
+		out.Note("%s: left out: %s", kafkaStreams, why)
+	}
+	out.Note("jetstream fast-batch: left out, nats.go %s has no client for it", natsVersion)
 }
 
 // inTurns does all repetitions of a trial, in each of them every subject, and another one first.
@@ -158,7 +196,16 @@ func (c settings) repeat(out *measure.Results, t trial, s peer, n int) {
 			out.Note("before %s: %v", name, err)
 		}
 	}
-	figures, err := t.do(c, s)
+	if c.profiles != "" {
+		c.profileAs = filepath.Join(c.profiles, fmt.Sprintf("%s-turn%d", strings.ReplaceAll(t.name, "/", "-"), n))
+	}
+	var figures map[string]float64
+	var err error
+	if c.set == replicatedSet && !s.isApache() {
+		figures, err = c.apache.idle(func() (map[string]float64, error) { return t.do(c, s) })
+	} else {
+		figures, err = t.do(c, s)
+	}
 	var invalid *drive.Invalid
 	switch {
 	case errors.As(err, &invalid):

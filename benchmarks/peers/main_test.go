@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,13 +25,16 @@ func TestMain(m *testing.M) {
 }
 
 // quick runs the program with tiny sizes and returns what it printed.
-func quick(t *testing.T, set, only string) string {
+func quick(t *testing.T, set, only string, changes ...func(*settings)) string {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := settings{Settings: measure.Settings{Dir: t.TempDir(), Quick: true}, set: set, self: self, only: regexp.MustCompile(only)}
+	for _, change := range changes {
+		change(&c)
+	}
 	var out strings.Builder
 	if err := run(c, &out); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
@@ -178,7 +182,7 @@ func TestBars(t *testing.T) {
 			t.Errorf("%v: %v, want %v", v, got, want)
 		}
 	}
-	for _, tr := range trials {
+	for _, tr := range slices.Concat(trials, replicatedTrials) {
 		for _, b := range tr.barsOf(allSet) {
 			if b.least > 0 && b.most > 0 || b.figure == "" || b.of == b.to {
 				t.Errorf("%s: a bar that cannot be read: %+v", tr.name, b)

@@ -37,7 +37,7 @@ type peer struct {
 	durability string
 	ordered    bool
 	missing    string                                     // why it cannot be started
-	start      func(data string) (*server.Process, error) // nil for Apache Kafka, which is kept
+	start      func(data string) (*server.Process, error) // nil for Apache Kafka, which is kept, and in the set replicated
 	door       func(*server.Process) load.Door
 }
 
@@ -65,6 +65,9 @@ const (
 const natsVersion = "v1.56.0"
 
 func (c settings) servers() []peer {
+	if c.set == replicatedSet {
+		return replicatedPeers()
+	}
 	kafka := func(p *server.Process) load.Door { return load.Kafka{Brokers: []string{p.Kafka}} }
 	loose := func(p *server.Process) load.Door {
 		return load.Kafka{Brokers: []string{p.Kafka}, Configs: map[string]string{"flush.policy": "interval"}}
@@ -74,7 +77,7 @@ func (c settings) servers() []peer {
 	nats := func(p *server.Process) load.Door { return load.NATS{Address: p.NATS, Replicas: 1} }
 	redis := func(p *server.Process) load.Door { return redisStreams{p.Kafka} }
 	member := func(data string) (*server.Process, error) {
-		return server.Start(server.Member(c.self, data, "--log-level", "info"))
+		return server.Start(server.Member(c.binary, data, "--log-level", "info"))
 	}
 	noRedis := ""
 	if _, err := exec.LookPath("redis-server"); err != nil {
@@ -135,6 +138,9 @@ func (c settings) with(start func(string) (*server.Process, error), use func(*se
 func (c settings) serve(s peer, use func(drive.Server) error) error {
 	if s.isApache() {
 		return c.apache.serve(s, use)
+	}
+	if c.set == replicatedSet {
+		return c.serveNodes(use)
 	}
 	return c.with(s.start, func(p *server.Process) error {
 		return use(drive.Server{Door: s.door(p), Pid: p.Pid(), Ordered: s.ordered})

@@ -27,6 +27,9 @@ const (
 
 // threes are the subjects of the trials for clusters.
 func (c settings) threes() []peer {
+	if c.set == replicatedSet {
+		return nil
+	}
 	return []peer{
 		{millThree, "three members, topics with three replicas, driven by franz-go", fsync, true, "", c.role("three"),
 			func(p *server.Process) load.Door { return load.Kafka{Brokers: strings.Split(p.Kafka, ",")} }},

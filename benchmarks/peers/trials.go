@@ -20,6 +20,7 @@ type trial struct {
 	alone bool     // without the servers
 	three bool     // clusters of three are driven, not single servers
 	acks  bool     // readers acknowledge each record; only for those that speak NATS
+	tool  bool     // kafka-producer-perf-test writes, in the place of how
 	load  drive.Load
 	how   func(context.Context, drive.Server, drive.Load) (map[string]float64, error)
 	other func(settings, peer) (map[string]float64, error) // in the place of load and how
@@ -39,6 +40,9 @@ func (t trial) barsOf(set string) []bar {
 
 // subjects are those of the trial that are asked for and can be had.
 func (t trial) subjects(c settings) []peer {
+	if t.tool && noPerfTool() != "" {
+		return nil
+	}
 	all := slices.Clone(t.own)
 	switch {
 	case t.three:
@@ -68,6 +72,12 @@ func (t trial) do(c settings, s peer) (figures map[string]float64, err error) {
 		l.Rate, l.For = c.rate, c.paced
 	}
 	l.Records = c.records / int64(l.Producers)
+	if t.tool {
+		t.how = c.perfTool.produce
+		if s.name == kafkaFlush { // which is many times slower
+			l.Records = max(l.Records/4, 1)
+		}
+	}
 	err = c.serve(s, func(driven drive.Server) (err error) {
 		if door, ok := driven.Door.(load.NATS); ok {
 			door.Acks = t.acks
@@ -104,6 +114,14 @@ func (c settings) rawSync(write func(string, int, int, uint64) ([]time.Duration,
 	figures := map[string]float64{"mb_per_s": float64(size*blocks) / 1e6 / all.Seconds()}
 	measure.Latencies(figures, took)
 	return figures, nil
+}
+
+// trials are those of the set.
+func (c settings) trials() []trial {
+	if c.set == replicatedSet {
+		return replicatedTrials
+	}
+	return trials
 }
 
 var trials = []trial{

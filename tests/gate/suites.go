@@ -283,8 +283,9 @@ func programSuites(z *sizes) []step {
 		suite("examples", 120, "cmd/examples/...", []string{"python3", "postgres", "pgbouncer"}, goTest{packages: "./cmd/examples/..."}),
 		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load", slices.Concat(connectJVM, []string{"root", "postgres"}),
 			goTest{packages: "./benchmarks/..."}),
-		suite("benchmarks/peers", 180, "benchmarks/peers/... cmd/millstream/load",
-			slices.Concat(java, []string{"modules/benchmarks/peers", "redis-server"}), goTest{dir: "benchmarks/peers", packages: "./..."}),
+		suite("benchmarks/peers", 270, "benchmarks/peers/... cmd/millstream/load",
+			slices.Concat(java, []string{"clients/tools/4.4.0", "modules/benchmarks/peers", "redis-server"}),
+			goTest{dir: "benchmarks/peers", packages: "./..."}),
 		cross("darwin", "arm64"), cross("windows", "amd64"),
 	}
 }

@@ -13,7 +13,7 @@ public class Server {
         });
         watch.setDaemon(true);
         watch.start();
-        String id = org.apache.kafka.common.Uuid.randomUuid().toString();
+        String id = System.getProperty("cluster.id", org.apache.kafka.common.Uuid.randomUuid().toString());
         String[] format = {"format", "--cluster-id", id, "--config", args[0]};
         int status = new java.io.File("data").exists() ? 0 : kafka.tools.StorageTool.execute(format, System.out);
         if (status != 0) {

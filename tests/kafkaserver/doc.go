@@ -1,5 +1,5 @@
 // Package kafkaserver runs a real Apache Kafka for tests and benchmarks: one process that is broker and controller,
-// from the jars that tests/foreign/fetch gets.
+// from the jars that tests/foreign/fetch gets. LaunchCluster starts several that are one cluster.
 //
 //	export FOREIGN_CLIENTS=$(tests/foreign/fetch)
 //

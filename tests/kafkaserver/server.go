@@ -185,8 +185,12 @@ func (s *Server) launch(jars string, o Options) error {
 	if err != nil {
 		return err
 	}
-	s.Address = addresses[0]
-	settings := fmt.Appendf(nil, properties, addresses[0], addresses[1])
+	return s.launchAt(addresses[0], addresses[1], jars, o)
+}
+
+func (s *Server) launchAt(broker, controller, jars string, o Options) (err error) {
+	s.Address = broker
+	settings := fmt.Appendf(nil, properties, broker, controller)
 	settings = append(settings, strings.Join(o.Properties, "\n")...)
 	s.run = func() (*Java, error) { return StartJava(s.dir, "Server", launcher, settings, jars, o) }
 	s.java, err = s.run()

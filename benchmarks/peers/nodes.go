@@ -1,0 +1,159 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millstream-io/millstream/benchmarks/drive"
+	"github.com/millstream-io/millstream/benchmarks/server"
+	"github.com/millstream-io/millstream/cmd/millstream/load"
+)
+
+// nodeCount is the size of the clusters of the set replicated, and their replication factor.
+const nodeCount = 3
+
+// nodes are the processes of a Millstream cluster.
+type nodes []*server.Process
+
+// startNodes founds a cluster below dir. The nodes share a secret, so they speak TLS with each other.
+func startNodes(binary, dir string) (nodes, error) {
+	links, err := server.FreeAddresses(nodeCount)
+	if err != nil {
+		return nil, err
+	}
+	all, errs, secret := make(nodes, nodeCount), make([]error, nodeCount), rand.Text()
+	var starting sync.WaitGroup
+	for i := range all {
+		starting.Go(func() {
+			all[i], errs[i] = server.Start(server.Member(binary, filepath.Join(dir, fmt.Sprint(i)),
+				"--join", strings.Join(links, ","), "--link-listen", links[i], "--link-secret", secret))
+		})
+	}
+	starting.Wait()
+	if err := errors.Join(errs...); err != nil {
+		all.kill()
+		return nil, err
+	}
+	return all, nil
+}
+
+func (all nodes) kill() {
+	for _, p := range all {
+		if p != nil {
+			p.Kill()
+		}
+	}
+}
+
+// serveNodes has a new cluster at hand for use.
+func (c settings) serveNodes(use func(drive.Server) error) error {
+	dir, remove, err := c.children.directory(c.Dir)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	var all nodes
+	kill, err := c.children.begin(func() (_ func(), err error) {
+		all, err = startNodes(c.binary, dir)
+		return all.kill, err
+	})
+	if err != nil {
+		return err
+	}
+	defer kill()
+	var brokers []string
+	var pids []int
+	for _, p := range all {
+		brokers, pids = append(brokers, p.Kafka), append(pids, p.Pid())
+	}
+	if err := awaitBrokers(brokers); err != nil {
+		return err
+	}
+	s := drive.Server{Door: spreadDoor{brokers, load.Kafka{Brokers: brokers}.Create}, Pid: pids[0], Others: pids[1:]}
+	if c.profileAs != "" {
+		s.Watch = func() (func() error, error) { return all.profile(c.profileAs) }
+	}
+	return use(s)
+}
+
+// awaitBrokers waits until each node lists all of them: a topic that is created earlier may get one replica.
+func awaitBrokers(brokers []string) error {
+	for _, address := range brokers {
+		c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.MetadataMinAge(10*time.Millisecond))
+		if err != nil {
+			return err
+		}
+		err = eventually(time.Minute, 20*time.Millisecond, func() error {
+			listed, err := kadm.NewClient(c).ListBrokers(context.Background())
+			if err == nil && len(listed) != len(brokers) {
+				err = fmt.Errorf("the node at %s lists %d of %d nodes", address, len(listed), len(brokers))
+			}
+			return err
+		})
+		c.Close()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// profile starts a CPU profile on each node. stop writes them to PREFIX-nodeN.pprof.
+//
+// How long the measured part lasts is not known beforehand. A node ends a profile when the client closes its half of the connection,
+// and still sends it.
+func (all nodes) profile(prefix string) (stop func() error, err error) {
+	var conns []*net.TCPConn
+	stop = func() (err error) {
+		for _, conn := range conns {
+			err = errors.Join(err, conn.CloseWrite())
+		}
+		for i, conn := range conns {
+			err = errors.Join(err, saveProfile(conn, fmt.Sprintf("%s-node%d.pprof", prefix, i+1)), conn.Close())
+		}
+		return err
+	}
+	for _, p := range all {
+		conn, err := net.Dial("tcp", p.HTTP)
+		if err == nil {
+			conns = append(conns, conn.(*net.TCPConn))
+			_, err = fmt.Fprintf(conn, "GET /debug/pprof/profile?seconds=300 HTTP/1.1\r\nHost: %s\r\n\r\n", p.HTTP)
+		}
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("start a CPU profile: %w", err), stop())
+		}
+	}
+	return stop, nil
+}
+
+func saveProfile(conn net.Conn, path string) error {
+	if err := conn.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+		return err
+	}
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return fmt.Errorf("read a CPU profile: %w", err)
+	}
+	body, err := io.ReadAll(response.Body)
+	if err = errors.Join(err, response.Body.Close()); err != nil {
+		return fmt.Errorf("read a CPU profile: %w", err)
+	}
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("read a CPU profile: %s: %s", response.Status, body)
+	}
+	return os.WriteFile(path, body, 0o600)
+}

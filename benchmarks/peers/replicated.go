@@ -1,0 +1,72 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/millstream-io/millstream/benchmarks/drive"
+)
+
+// replicatedPeers are the subjects of the set replicated.
+func replicatedPeers() []peer {
+	return []peer{
+		{name: millKafka, what: "three nodes with TLS between them, three replicas", durability: fsync},
+		{name: kafkaDefault, what: "three Apache Kafka brokers in plaintext, three replicas, min.insync.replicas=2", durability: pageCache,
+			missing: noApache()},
+		{name: kafkaFlush, what: "the same brokers, topics with flush.messages=1", durability: fsync, missing: noApache()},
+	}
+}
+
+// besideKafka holds durable Millstream against Kafka that is not durable. The ratios to Kafka that syncs are only told.
+func besideKafka(bars ...bar) (all []bar) {
+	for _, b := range bars {
+		b.of, b.to = millKafka, kafkaDefault
+		all = append(all, b, bar{figure: b.figure, of: millKafka, to: kafkaFlush})
+	}
+	return all
+}
+
+// replicatedProduce is franz-go as fast as it goes. With values of 1,000 bytes a million records are a GB.
+func replicatedProduce(size string, valueBytes, partitions int, mostCPU float64) trial {
+	return trial{
+		name: fmt.Sprintf("replicated/produce/%s/%dp", size, partitions), how: drive.Produce,
+		load: drive.Load{Producers: 1, Partitions: partitions, ValueBytes: valueBytes},
+		bars: besideKafka(bar{figure: "rate_per_s"}, bar{figure: "server_cpu_s_per_m", most: mostCPU}),
+	}
+}
+
+func replicatedPerfTest(partitions int) trial {
+	return trial{
+		name: fmt.Sprintf("replicated/perf-test/1KB/%dp", partitions), tool: true,
+		load: drive.Load{Producers: 1, Partitions: partitions, ValueBytes: 1000},
+		bars: besideKafka(bar{figure: "rate_per_s", least: 1.5}, bar{figure: "server_cpu_s_per_m"}),
+	}
+}
+
+var replicatedTrials = []trial{
+	replicatedProduce("1KB", 1000, 1, 0.45), replicatedProduce("1KB", 1000, 8, 0.45), replicatedProduce("1KB", 1000, 100, 0.45),
+	replicatedProduce("100B", 100, 8, 0),
+	replicatedPerfTest(1), replicatedPerfTest(8), replicatedPerfTest(100),
+	{
+		name: "replicated/end-to-end/1KB/100p", load: drive.Load{Producers: 1, Partitions: 100, ValueBytes: 1000, Rate: 1}, how: drive.EndToEnd,
+		bars: besideKafka(bar{figure: "server_cpu_s_per_m", most: 0.5}, bar{figure: "p50_ms"}, bar{figure: "p99_ms"}),
+	},
+	{
+		name: "replicated/publish-one/100B/1p", load: drive.Load{Producers: 1, ValueBytes: 100, OneByOne: true}, how: drive.Produce,
+		bars: besideKafka(bar{figure: "p50_ms"}, bar{figure: "server_cpu_s_per_m"}),
+	},
+	{
+		name: "replicated/consume/1KB/8p", load: drive.Load{Producers: 1, Partitions: 8, ValueBytes: 1000, Reads: 5}, how: drive.Consume,
+		bars: besideKafka(bar{figure: "consume_per_s"}, bar{figure: "consume_cpu_s_per_m", most: 1}),
+		only: []string{millKafka, kafkaDefault},
+	},
+}
+
+// replicatedWarmUp has small and large requests, for leaders and followers on every broker.
+var replicatedWarmUp = []warmUpStep{
+	{kafkaFlush, drive.Produce, drive.Load{Producers: 3, Partitions: 3, ValueBytes: 100, OneByOne: true, For: 3 * time.Second}},
+	{kafkaDefault, drive.Produce, drive.Load{Producers: 6, Partitions: 3, ValueBytes: 100, OneByOne: true, For: 25 * time.Second}},
+	{kafkaDefault, drive.EndToEnd, drive.Load{Producers: 1, Partitions: 30, ValueBytes: 1000, Rate: 2000, For: 25 * time.Second}},
+	{kafkaDefault, drive.Produce, drive.Load{Producers: 2, Partitions: 30, ValueBytes: 100, For: 8 * time.Second}},
+	{kafkaDefault, drive.Produce, drive.Load{Producers: 2, Partitions: 6, ValueBytes: 1000, For: 6 * time.Second}},
+}
