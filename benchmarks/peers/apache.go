@@ -126,7 +126,7 @@ func (a *apache) warmUp() error {
 	if a.settings.set == replicatedSet {
 		steps = replicatedWarmUp
 	}
-	for _, step := range steps {
+	for _, step := range slices.Repeat(steps, max(a.settings.warmRounds, 1)) {
 		if err := a.serve(peer{name: step.name}, func(s drive.Server) error {
 			_, err := step.how(context.Background(), s, step.load)
 			return err

@@ -22,16 +22,17 @@ import (
 // settings say how long each trial lasts.
 type settings struct {
 	measure.Settings
-	warmUp   time.Duration
-	seconds  time.Duration // measured
-	paced    time.Duration // measured end to end
-	records  int64         // of the trials that have a number of records
-	rate     float64       // of the trials end to end, records a second
-	set      string
-	only     *regexp.Regexp
-	out      string
-	binary   string // of Millstream's nodes
-	profiles string // the directory for CPU profiles
+	warmUp     time.Duration
+	seconds    time.Duration // measured
+	paced      time.Duration // measured end to end
+	records    int64         // of the trials that have a number of records
+	rate       float64       // of the trials end to end, records a second
+	warmRounds int           // of Kafka's warm-up
+	set        string
+	only       *regexp.Regexp
+	out        string
+	binary     string // of Millstream's nodes
+	profiles   string // the directory for CPU profiles
 
 	profileAs string // how the paths of this turn's profiles begin
 
@@ -56,6 +57,7 @@ func main() {
 	flag.StringVar(&c.set, "set", allSet, "all; kafka: the table beside Apache Kafka, in shorter trials; replicated: three nodes of each")
 	flag.DurationVar(&c.seconds, "for", 0, "how long each trial is measured (default 5s; 2s in the sets kafka and replicated)")
 	flag.Int64Var(&c.records, "records", 0, "records of the trials that have a number of them (default 1000000; kafka 500000; replicated 200000)")
+	flag.IntVar(&c.warmRounds, "warm", 1, "run Kafka's warm-up `N` times")
 	flag.StringVar(&only, "only", "", "only the trials and servers, TRIAL/DURABILITY/SERVER, that match `REGEXP`")
 	flag.StringVar(&c.out, "out", "", "write the output to `FILE` too")
 	flag.StringVar(&c.binary, "binary", "", "run Millstream's nodes from the binary at `PATH` (default: the code that this program has)")
@@ -152,6 +154,9 @@ func run(c settings, w io.Writer) error {
 func (c settings) noteConditions(out *measure.Results) {
 	if c.binary != c.self {
 		out.Note("Millstream's nodes are %s", c.binary)
+	}
+	if c.warmRounds > 1 {
+		out.Note("Kafka's warm-up runs %d times", c.warmRounds)
 	}
 	if c.profiles != "" {
 		out.Note("Millstream's nodes are profiled, which costs them CPU")

@@ -53,7 +53,7 @@ func TestQuickReplicatedKafka(t *testing.T) {
 	for _, want := range []string{
 		"server_cpu_s_per_m replicated/produce/1KB/8p/fsync/millstream-kafka / replicated/produce/1KB/8p/fsync/apache-kafka-flush = ",
 		"rate_per_s replicated/perf-test/1KB/8p/fsync/millstream-kafka / replicated/perf-test/1KB/8p/page-cache/apache-kafka-default = ",
-		"# ratio p99_ms replicated/end-to-end/1KB/100p/fsync/millstream-kafka / ", "idle_kafka_cores",
+		"# ratio p99_ms replicated/end-to-end/1KB/100p/fsync/millstream-kafka / ", "idle_kafka_cores", "jit_share",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in\n%s", want, out)
@@ -95,5 +95,15 @@ func TestPartitionOrder(t *testing.T) {
 		if err := order.take(r.partition, load.Mark{Sequence: r.sequence}); (err == nil) != r.valid {
 			t.Errorf("%+v: %v", r, err)
 		}
+	}
+}
+
+// Goal: the compilers' share is taken out of the CPU figure of the measured part, and of no other. Method: made-up figures.
+func TestWithoutCompilers(t *testing.T) {
+	wrote, read := map[string]float64{"server_cpu_s_per_m": 8, "consume_cpu_s_per_m": 4}, map[string]float64{"consume_cpu_s_per_m": 4}
+	withoutCompilers(wrote, 0.25)
+	withoutCompilers(read, 0.25)
+	if wrote["server_cpu_s_per_m"] != 6 || wrote["consume_cpu_s_per_m"] != 4 || read["consume_cpu_s_per_m"] != 3 || len(read) != 2 {
+		t.Error(wrote, read)
 	}
 }

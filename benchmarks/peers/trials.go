@@ -75,13 +75,17 @@ func (t trial) do(c settings, s peer) (figures map[string]float64, err error) {
 	if t.tool {
 		t.how = c.perfTool.produce
 		if s.name == kafkaFlush { // which is many times slower
-			l.Records = max(l.Records/4, 1)
+			l.Records = max(l.Records/8, 1)
 		}
 	}
 	err = c.serve(s, func(driven drive.Server) (err error) {
 		if door, ok := driven.Door.(load.NATS); ok {
 			door.Acks = t.acks
 			driven.Door = door
+		}
+		if c.set == replicatedSet && s.isApache() {
+			add := watchCompilers(&driven)
+			defer func() { add(figures) }()
 		}
 		figures, err = t.how(context.Background(), driven, l)
 		return err

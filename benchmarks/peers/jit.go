@@ -1,0 +1,54 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/millstream-io/millstream/benchmarks/drive"
+	"github.com/millstream-io/millstream/benchmarks/measure"
+)
+
+// watchCompilers has the measured part of a turn tell which share of the JVMs' CPU went to their compilers. That shows how warm they
+// are. add puts it among the figures, and takes it out of the CPU figure: a broker that has run for hours compiles nothing.
+func watchCompilers(s *drive.Server) (add func(figures map[string]float64)) {
+	var compiling, all time.Duration
+	read := func(sign time.Duration) error {
+		total, err := s.CPU()
+		all += sign * total
+		for _, pid := range append([]int{s.Pid}, s.Others...) {
+			one, failed := compilersCPU(pid)
+			compiling, err = compiling+sign*one, errors.Join(err, failed)
+		}
+		return err
+	}
+	s.Watch = func() (func() error, error) { return func() error { return read(1) }, read(-1) }
+	return func(figures map[string]float64) {
+		if len(figures) > 0 && all > 0 {
+			withoutCompilers(figures, max(compiling, 0).Seconds()/all.Seconds())
+		}
+	}
+}
+
+func withoutCompilers(figures map[string]float64, share float64) {
+	measured := "server_cpu_s_per_m"
+	if _, wrote := figures[measured]; !wrote {
+		measured = "consume_cpu_s_per_m"
+	}
+	figures[measured] *= 1 - share
+	figures["jit_share"] = share
+}
+
+// compilersCPU is the processor time of the compiler threads that a JVM has now.
+func compilersCPU(pid int) (time.Duration, error) {
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	var all time.Duration
+	for _, path := range threads {
+		name, used, gone := measure.ThreadCPU(path)
+		if gone == nil && (name == "C1 CompilerThre" || name == "C2 CompilerThre") { // Linux keeps 15 bytes of a name
+			all += used
+		}
+	}
+	return all, err
+}
