@@ -453,6 +453,7 @@ func (m *Member) publish(now *placement.Table) {
 		return
 	}
 	m.table.Store(now)
+	warnOfIdleIntervals(m.config.Logger, old, now)
 	m.peers.follow(old, now)
 	m.directory.changed(old, now)
 	m.news.tell()

@@ -3,7 +3,10 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
+	"slices"
 
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/sorting"
 )
@@ -30,10 +33,26 @@ func relaxedOf(t *placement.Table) []RelaxedTopic {
 	}
 	var all []RelaxedTopic
 	for _, topic := range t.Topics {
-		if ms := topic.Config.FlushMs; ms > 0 {
+		if ms := topic.Config.FlushMs; ms > 0 && slices.ContainsFunc(topic.Partitions, unreplicated) {
 			all = append(all, RelaxedTopic{topic.Name, ms})
 		}
 	}
 	sorting.SortFunc(all, func(a, b RelaxedTopic) int { return cmp.Compare(a.Topic, b.Topic) }) // not all topics: the feed asks each second
 	return all
+}
+
+func unreplicated(p placement.Partition) bool { return len(p.Replicas) == 1 }
+
+// intervalIsIdle reports whether a topic, which may be nil, has flush.policy=interval and a partition on which that has no effect.
+func intervalIsIdle(t *placement.Topic) bool {
+	return t != nil && t.Config.FlushMs > 0 && slices.ContainsFunc(t.Partitions, func(p placement.Partition) bool { return !unreplicated(p) })
+}
+
+// warnOfIdleIntervals compares tables, not requests: a topic also gains replicas without one, when its cluster grows.
+func warnOfIdleIntervals(log *slog.Logger, old, now *placement.Table) {
+	for id, t := range now.ByID {
+		if intervalIsIdle(t) && !intervalIsIdle(old.ByID[id]) {
+			log.Warn("flush.policy=interval is set on a replicated topic", "topic", t.Name, "why", config.ReplicatedFlushNote)
+		}
+	}
 }

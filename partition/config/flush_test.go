@@ -95,3 +95,22 @@ func TestFlushPolicyRefuses(t *testing.T) {
 		}
 	}
 }
+
+// Goal: flush.policy=interval and its flush.ms have a note exactly where there is more than one replica. Method: both policies,
+// described for several counts of replicas.
+func TestIntervalHasNoteWithReplicas(t *testing.T) {
+	for _, policy := range []string{flushDurable, flushInterval} {
+		topic, err := Parse(settings(KeyFlushPolicy, policy, KeyFlushMs, "250"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for replicas := range 4 {
+			for _, e := range DescribeOn(topic, replicas) {
+				want := policy == flushInterval && replicas > 1 && (e.Key == KeyFlushPolicy || e.Key == KeyFlushMs)
+				if (e.Note == ReplicatedFlushNote) != want {
+					t.Errorf("%s with %d replicas: %s has the note %q", policy, replicas, e.Key, e.Note)
+				}
+			}
+		}
+	}
+}

@@ -214,7 +214,8 @@ var keys = []*key{
 	{
 		name: KeyFlushPolicy, kind: TypeString, preset: flushDurable, oneOf: []string{flushDurable, flushInterval},
 		doc: "When a batch is acknowledged: when it is on the disk (durable), or when it is written and on the disk within " +
-			KeyFlushMs + " (interval), so that a power cut may lose what was acknowledged last.",
+			KeyFlushMs + " (interval), so that a power cut may lose what was acknowledged last. " +
+			"With more than one replica, interval has no effect: a batch is acknowledged when a majority has it on disk.",
 		set: func(t *Topic, value string) { t.relaxed = value == flushInterval },
 	},
 	{
@@ -225,7 +226,7 @@ var keys = []*key{
 	{
 		name: KeyFlushMs, kind: TypeLong, preset: "0", max: Unbounded,
 		doc: "With " + KeyFlushPolicy + "=interval, how many milliseconds after its acknowledgement a batch is on the disk at " +
-			"the latest: 1 to 60000, 1000 by default. Without effect on a durable topic, where that is before it.",
+			"the latest: 1 to 60000, 1000 by default. Without effect on a durable or replicated topic, where that is before it.",
 		set: func(t *Topic, value string) {
 			if n, err := strconv.ParseInt(value, 10, 64); err == nil && n >= 1 && n <= MaxFlushMs {
 				t.flushMs = n

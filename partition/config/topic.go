@@ -182,11 +182,16 @@ func DescribeOn(t Topic, replicas int) []Entry {
 	return entries
 }
 
+// ReplicatedFlushNote is the note on flush.policy=interval, and on its flush.ms, where a topic has more than one replica.
+const ReplicatedFlushNote = noEffect + "a partition with more than one replica acknowledges a batch only when a majority has it on disk"
+
 // note says what of a value that was set has no effect.
 func (t *Topic) note(k *key, value string, replicas int) string {
 	switch {
 	case k.name == KeyMinInsync && replicas > 0 && t.MinInsync > replicas:
 		return fmt.Sprintf("no more than %d can be waited for, as many as there are", replicas)
+	case (k.name == KeyFlushPolicy || k.name == KeyFlushMs) && t.FlushMs > 0 && replicas > 1:
+		return ReplicatedFlushNote
 	case k.name == KeyFlushMs && t.FlushMs == 0:
 		return noEffect + KeyFlushPolicy + "=" + flushDurable + " is sooner"
 	}

@@ -3,10 +3,12 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/access"
 )
 
@@ -57,8 +59,24 @@ func (s *shell) topicAlter(c *urfave.Context) error {
 		}
 		fmt.Fprintf(s.Stdout, "%s topic %s\n", done, name)
 		s.noteThree(replicas)
+		policy, set := change.Set[config.KeyFlushPolicy]
+		if !set && replicas > 1 && !slices.Contains(change.Delete, config.KeyFlushPolicy) {
+			policy = flushPolicyOf(ctx, cl, name)
+		}
+		s.noteInterval(ctx, cl, name, policy, replicas)
 		return nil
 	})
+}
+
+// flushPolicyOf is empty where the topic's configuration cannot be read.
+func flushPolicyOf(ctx context.Context, cl *client.Client, topic string) string {
+	entries, _ := cl.DescribeConfigs(ctx, topic) // only a note depends on it
+	for _, e := range entries {
+		if e.Key == config.KeyFlushPolicy {
+			return e.Value
+		}
+	}
+	return ""
 }
 
 // configChange turns options into a change, which a member takes in whole or not at all. It may be empty where there is more

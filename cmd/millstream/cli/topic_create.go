@@ -8,6 +8,8 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/access"
 )
 
 func (s *shell) topicCreateCommand() *urfave.Command {
@@ -54,6 +56,7 @@ func (s *shell) topicCreate(c *urfave.Context) error {
 		}
 		fmt.Fprintf(s.Stdout, "created topic %s with %s\n", name, count(int64(partitions), "partition"))
 		s.noteThree(replicas)
+		s.noteInterval(ctx, cl, name, configs[config.KeyFlushPolicy], replicas)
 		return nil
 	})
 }
@@ -62,6 +65,23 @@ func (s *shell) topicCreate(c *urfave.Context) error {
 func (s *shell) noteThree(replicas int) {
 	if replicas == 2 {
 		s.notef("it gets 3 replicas instead of 2: it takes three to survive the failure of one")
+	}
+}
+
+// noteInterval says that flush.policy=interval has no effect if the topic has more than one replica. With replicas 0 that is looked
+// up. A failed look-up leaves the note out, since the command has done its work; the nodes log a warning all the same.
+func (s *shell) noteInterval(ctx context.Context, cl *client.Client, topic, policy string, replicas int) {
+	if strings.TrimSpace(policy) != "interval" {
+		return
+	}
+	if replicas == 0 {
+		t, _ := topicOf(ctx, cl, access.Describe, topic)
+		for _, p := range t.Partitions {
+			replicas = max(replicas, len(p.Replicas))
+		}
+	}
+	if replicas > 1 {
+		s.notef("note: %s=interval: %s", config.KeyFlushPolicy, config.ReplicatedFlushNote)
 	}
 }
 

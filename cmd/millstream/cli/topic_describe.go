@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -99,7 +100,8 @@ func (d topicDetail) risk() string {
 	for _, k := range d.Configs {
 		value[k.Key] = k.Value
 	}
-	if value["flush.policy"] != "interval" {
+	alone := slices.ContainsFunc(d.Partitions, func(p partitionDetail) bool { return len(p.Replicas) == 1 })
+	if value["flush.policy"] != "interval" || !alone {
 		return ""
 	}
 	return fmt.Sprintf("risk  records are acknowledged before they are durable: a power cut may lose the last %s ms of them "+
