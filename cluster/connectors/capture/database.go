@@ -74,7 +74,7 @@ func IsUnsent(value []byte) bool { return len(value) == 1 && &value[0] == &Unsen
 type Column struct {
 	Name   string
 	Schema *data.Schema // optional
-	// Parse makes a tree, a Special or an Array, which does not share text. Its error does not show the value.
+	// Parse makes a tree, a Special or an Array, which does not share text. Its error shows no value but a time that is out of range.
 	Parse func(text []byte) (any, error)
 
 	// What settings need to know to give it another form.

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	gohash "hash"
 	"maps"
 	"math"
@@ -160,9 +161,21 @@ func timed(c Column, mode string) Column {
 	case coarse && name == data.NameMicroTimestamp:
 		return mapped(c, schema(data.TypeInt64, data.NameMilliTimestamp), func(tree any) any { return millis(tree) })
 	case coarse && name == data.NameMicroTime && mode == "adaptive":
-		return mapped(c, schema(data.TypeInt32, data.NameMilliTime), func(tree any) any {
-			return int32(max(math.MinInt32, min(millis(tree), math.MaxInt32)))
-		})
+		return mapped(withinMilliTime(c), schema(data.TypeInt32, data.NameMilliTime), func(tree any) any { return int32(millis(tree)) })
+	}
+	return c
+}
+
+// withinMilliTime is a column of times that refuses those whose milliseconds are no int32. MySQL's TIME reaches 838 hours.
+func withinMilliTime(c Column) Column {
+	parse := c.Parse
+	c.Parse = func(text []byte) (any, error) {
+		tree, err := parse(text)
+		if micros, ok := tree.(int64); ok && (micros < math.MinInt32*1000 || micros > math.MaxInt32*1000) {
+			return nil, fmt.Errorf("the time %s is beyond the 596 hours that time.precision.mode=adaptive can hold: "+
+				"set time.precision.mode=adaptive_time_microseconds", text)
+		}
+		return tree, err
 	}
 	return c
 }
