@@ -14,17 +14,22 @@ import (
 
 const confluentClass = "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector"
 
-// Goal: of the records of an id in two partitions, one that is older than what was written is left out; within one the offset counts.
-// Method: three records with falling times. tests/foreign has the conflicts of versions, with a real server.
+// Goal: of the records of an id in two partitions, one that is older than what was written is left out, counted and warned of; within
+// one the offset counts. Method: three records with falling times.
+// tests/foreign has the conflicts of versions, with a real server.
 func TestTimeOrdersPartitions(t *testing.T) {
 	records := []connect.Record{rec("t", `1`, `{"n":1}`), rec("t", `1`, `{"n":2}`), rec("t", `1`, `{"n":3}`)}
 	for i := range records {
 		records[i].Time = time.Unix(int64(100-i), 0)
 	}
 	records[2].Place.Number = 0
-	requests, err := write(t, connect.Config{}, 200, `{"items":[{"index":{"status":201}},{"index":{"status":200}}]}`, records...)
+	s, requests, err := writeAndKeep(t, connect.Config{}, 200, `{"items":[{"index":{"status":201}},{"index":{"status":200}}]}`, records...)
 	if err != nil || !strings.Contains(requests[0], `{"n":2}`) || strings.Contains(requests[0], `{"n":3}`) {
 		t.Error(requests, err)
+	}
+	figures, warnings := s.(connect.Measurer).Figures(), s.(connect.Warner).Warnings()
+	if figures["outdated_records"] != 1 || len(warnings) != 1 || !strings.Contains(warnings[0], "offset 7 of T/0 was not written") {
+		t.Error(figures, warnings)
 	}
 }
 

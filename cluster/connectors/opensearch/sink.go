@@ -104,6 +104,7 @@ type sink struct {
 	waitingBytes int
 	calls        int // of Held
 	overwritten  int64
+	outdated     int64
 	losses       messages.Losses
 }
 
@@ -157,7 +158,12 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 				"its documents: delete those that are gone", r.Topic, s.actions.index))
 		case err != nil:
 			refused = append(refused, connect.Refusal{Index: i, Err: err})
-		case a.verb == "", a.keyed && a.version != noVersion && s.recent.outdated(a.target, r):
+		case a.verb == "":
+		case a.keyed && a.version != noVersion && s.recent.outdated(a.target, r):
+			s.outdated++
+			s.losses.Add(s.task.Now(), "outdated "+r.Topic, fmt.Sprintf("the record at offset %d of %s/%d was not written, since another "+
+				"partition had a later record with its id; outdated_records counts such records: keep each key in one partition",
+				r.Place.Offset, r.Place.Topic, r.Place.Number))
 		default:
 			a.number = i
 			s.batch = append(s.batch, a)
@@ -226,7 +232,7 @@ func (s *sink) send(ctx context.Context, actions []action) (refused connect.Refu
 }
 
 func (s *sink) Figures() map[string]int64 {
-	return map[string]int64{"waiting_records": int64(len(s.waiting)), "overwritten_documents": s.overwritten}
+	return map[string]int64{"waiting_records": int64(len(s.waiting)), "overwritten_documents": s.overwritten, "outdated_records": s.outdated}
 }
 
 func (s *sink) Warnings() []string { return s.losses.Warnings(s.task.Now()) }

@@ -28,6 +28,15 @@ func rec(topic, key, text string) connect.Record {
 // write sends records to a server that answers each _bulk alike, and returns the requests.
 func write(t *testing.T, c connect.Config, status int, answer string, records ...connect.Record) (requests []string, err error) {
 	t.Helper()
+	_, requests, err = writeAndKeep(t, c, status, answer, records...)
+	return requests, err
+}
+
+// writeAndKeep also returns the sink, which is closed.
+func writeAndKeep(t *testing.T, c connect.Config, status int, answer string, records ...connect.Record) (
+	s connect.Sink, requests []string, err error,
+) {
+	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/":
@@ -42,13 +51,13 @@ func write(t *testing.T, c connect.Config, status int, answer string, records ..
 		}
 	}))
 	c["connection.url"] = server.URL + "/away, " + server.URL
-	s := opensearch.Sink().Sink(connecttest.Task(t, opensearch.Sink(), c))
+	s = opensearch.Sink().Sink(connecttest.Task(t, opensearch.Sink(), c))
 	if err = s.Open(t.Context(), nil); err == nil {
 		err = s.Write(t.Context(), records)
 	}
 	_ = s.Close()
 	server.Close()
-	return requests, err
+	return s, requests, err
 }
 
 const fine = `{"items":[{"index":{"status":201}}]}`
