@@ -1,79 +1,92 @@
+//go:build unix
+
 package link_test
 
 import (
-	"context"
-	"net"
+	"fmt"
+	"syscall"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/millstream-io/millstream/actors/link"
-	"github.com/millstream-io/millstream/proto/record"
 )
 
-// inFlight is what raft has under way to a follower, at most.
-const inFlight = 256
+// The benchmarks have two members in one process, over TCP on the loopback interface: the CPU time and the memory are those of both.
 
-// BenchmarkSend sends messages of raft to a member in the same process over TCP on the loopback interface: the time and
-// the memory of both sides.
-func BenchmarkSend(b *testing.B) {
-	heartbeat := &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 1, To: 2, Term: 3, Commit: 1 << 20}
-	small := &raftpb.Message{Type: raftpb.MsgApp, From: 1, To: 2, Term: 3, LogTerm: 3, Index: 1 << 20, Commit: 1 << 20,
-		Entries: []raftpb.Entry{{Term: 3, Index: 1<<20 + 1, Data: make([]byte, 200)}}}
-	large := *small
-	large.Entries = []raftpb.Entry{{Term: 3, Index: 1<<20 + 1, Data: make([]byte, 16<<10)}}
-	for _, bench := range []struct {
-		name   string
-		m      *raftpb.Message
-		secret string
-	}{
-		{"heartbeat/tls=off", heartbeat, ""}, {"append=200B/tls=off", small, ""},
-		{"append=16KiB/tls=off", &large, ""}, {"append=16KiB/tls=on", &large, "0123456789abcdef"},
-	} {
-		b.Run(bench.name, func(b *testing.B) { send(b, bench.m, bench.secret) })
+// benchBoth runs a benchmark over both carriers.
+func benchBoth(b *testing.B, name string, secured bool, run func(*testing.B, opener)) {
+	for _, c := range carriers {
+		b.Run(fmt.Sprintf("%s/tls=%t/%s", name, secured, c.name), func(b *testing.B) {
+			b.ReportAllocs()
+			run(b, func(o link.Options) (link.Link, error) {
+				if o.Lost = func(l link.Lost) { b.Errorf("lost %+v", l) }; secured {
+					o.Secret = []byte(formerSecret)
+				}
+				return c.open(o)
+			})
+		})
 	}
 }
 
-func send(b *testing.B, m *raftpb.Message, secret string) {
+// exchange sends m again and again, with so many under way, and returns the CPU time of each in nanoseconds. With answers, one is under
+// way until its response has come back.
+func exchange(b *testing.B, open opener, m *raftpb.Message, inFlight int, answers bool) float64 {
 	room := make(chan struct{}, inFlight)
-	came := make(chan struct{}, 2)
-	addresses := map[record.MemberID]string{}
-	open := func(id record.MemberID, l net.Listener) link.Link {
-		opened, err := link.Open(link.Options{
-			Cluster: "bench", Member: id, Listener: l, Secret: []byte(secret),
-			Addresses: func(_ context.Context, id record.MemberID) ([]string, error) { return []string{addresses[id]}, nil },
-			Receive:   func(a link.Arrival) { a.Done(); <-room },
-			Came:      func(link.Peer) { came <- struct{}{} },
-			Lost:      func(l link.Lost) { b.Errorf("lost %+v", l) },
-		})
-		if err != nil {
-			b.Fatal(err)
+	response := &raftpb.Message{Type: raftpb.MsgAppResp, From: 2, To: 1, Term: 3, Index: 1 << 20}
+	var one, two *end
+	one, two = connect(b, open, func(o *link.Options) {
+		o.Receive = func(a link.Arrival) {
+			if a.Done(); answers && a.From == 1 {
+				two.Send(1, response, false)
+			} else {
+				<-room
+			}
 		}
-		b.Cleanup(opened.Close)
-		return opened
-	}
-	var listeners [3]net.Listener
-	for id := range 2 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			b.Fatal(err)
-		}
-		listeners[id+1], addresses[record.MemberID(id+1)] = l, l.Addr().String()
-	}
-	one, two := open(1, listeners[1]), open(2, listeners[2])
-	one.Connect(2)
-	two.Connect(1)
-	<-came
-	<-came
-	b.ReportAllocs()
-	if n := m.Size(); n > 100 {
-		b.SetBytes(int64(n))
-	}
+	})
+	// A node has a heap. Without one the collector would run for every few entries, and be all that is measured.
+	heap := make([]byte, 64<<20)
+	b.Cleanup(func() { heap[0] = 1 })
+	begun := cpuTime(b)
 	for b.Loop() {
 		room <- struct{}{}
 		one.Send(2, m, false)
 	}
 	for range inFlight { // until all have arrived
 		room <- struct{}{}
+	}
+	return float64(cpuTime(b)-begun) / float64(b.N)
+}
+
+func cpuTime(b *testing.B) time.Duration {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// BenchmarkLarge sends large appends, 8 at a time.
+func BenchmarkLarge(b *testing.B) {
+	for _, secured := range []bool{true, false} {
+		for _, kib := range []int{16, 256, 1024} {
+			benchBoth(b, fmt.Sprintf("append=%dKiB", kib), secured, func(b *testing.B, open opener) {
+				b.SetBytes(int64(kib << 10))
+				b.ReportMetric(exchange(b, open, appendOf(kib<<10), 8, false)/float64(kib<<10), "cpu-ns/B")
+			})
+		}
+	}
+}
+
+// BenchmarkSmall sends appends of 200 bytes, each of which gets a response. With few under way, each pays for its own system calls and
+// wake-ups.
+func BenchmarkSmall(b *testing.B) {
+	for _, secured := range []bool{true, false} {
+		for _, inFlight := range []int{1, 16, 256} {
+			benchBoth(b, fmt.Sprintf("inflight=%d", inFlight), secured, func(b *testing.B, open opener) {
+				b.ReportMetric(exchange(b, open, appendOf(200), inFlight, true)/2, "cpu-ns/msg")
+			})
+		}
 	}
 }

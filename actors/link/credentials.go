@@ -33,34 +33,44 @@ var (
 	errWeHave   = errors.New("this member has a cluster secret and the other side does not speak TLS")
 )
 
-// credentialsOf returns how connections begin: with TLS where there is a secret.
-func credentialsOf(o Options, refused func(from string, why error)) (_ credentials.TransportCredentials, err error) {
-	if !o.secured() {
-		return &doorway{insecure.NewCredentials(), true, refused}, nil
+// makeCredentials decides how connections begin: with TLS where there is a secret.
+func (t *transport) makeCredentials() (err error) {
+	d := &doorway{insecure.NewCredentials(), !t.o.secured(), func(from string, why error) { t.refusals(from, why) }, nil}
+	if t.framing > 0 {
+		d.lane = t.serveLane
 	}
-	if o.Secrets == nil {
-		if o.Secrets, err = NewSecrets(o.Secret); err != nil {
-			return nil, err
+	if t.creds = d; d.plain {
+		return nil
+	}
+	if t.secrets = t.o.Secrets; t.secrets == nil {
+		if t.secrets, err = NewSecrets(t.o.Secret); err != nil {
+			return err
 		}
 	}
-	return &doorway{&proving{credentials.NewTLS(o.Secrets.config()), o.Secrets}, false, refused}, nil
+	server := t.secrets.config()
+	if t.framing > 0 {
+		server.NextProtos = []string{laneProtocol} // gRPC adds its own
+	}
+	d.TransportCredentials = &proving{credentials.NewTLS(t.secrets.config()), credentials.NewTLS(server), t.secrets}
+	return nil
 }
 
 // proving is TLS whose connections end with the secret that they were proved by.
 type proving struct {
-	credentials.TransportCredentials
-	s *Secrets
+	credentials.TransportCredentials // of the side that dials
+	server                           credentials.TransportCredentials
+	s                                *Secrets
 }
 
 // Clone implements credentials.TransportCredentials.
 func (p *proving) Clone() credentials.TransportCredentials {
-	return &proving{p.TransportCredentials.Clone(), p.s}
+	return &proving{p.TransportCredentials.Clone(), p.server.Clone(), p.s}
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (p *proving) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	c := &proved{Conn: conn, s: p.s}
-	return c.begun(p.TransportCredentials.ServerHandshake(c))
+	return c.begun(p.server.ServerHandshake(c))
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
@@ -82,16 +92,18 @@ func (c *proved) begun(through net.Conn, info credentials.AuthInfo, err error) (
 	return through, info, nil
 }
 
-// doorway says in plain words why a connection does not begin, on both sides. gRPC keeps that for itself.
+// doorway says in plain words why a connection does not begin, on both sides. gRPC keeps that for itself. It also
+// takes framed lanes out of the connections that come in.
 type doorway struct {
 	credentials.TransportCredentials
 	plain   bool
 	refused func(from string, why error)
+	lane    func(*laneConn) // serves a framed lane to its end; nil: there are none
 }
 
 // Clone implements credentials.TransportCredentials.
 func (d *doorway) Clone() credentials.TransportCredentials {
-	return &doorway{d.TransportCredentials.Clone(), d.plain, d.refused}
+	return &doorway{d.TransportCredentials.Clone(), d.plain, d.refused, d.lane}
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
@@ -100,7 +112,7 @@ func (d *doorway) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 	if _, err := io.ReadFull(conn, first); err != nil {
 		return nil, nil, err // somebody looked whether the port is open
 	}
-	seen := &opened{Conn: conn, first: first}
+	seen := newSocket(&opened{Conn: conn, first: first})
 	var err error
 	switch speaksTLS := first[0] == tlsHello; {
 	case first[0] == kafkaSize:
@@ -110,6 +122,8 @@ func (d *doorway) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 		err = errTheyHave
 	case !d.plain && !speaksTLS:
 		err = errWeHave
+	case d.lane != nil && frameKind(first[0]) == frameGreeting:
+		return d.dispatch(seen, nil)
 	}
 	if err != nil {
 		turnAway(conn)
@@ -117,6 +131,9 @@ func (d *doorway) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 		var info credentials.AuthInfo
 		var through net.Conn
 		if through, info, err = d.TransportCredentials.ServerHandshake(seen); err == nil {
+			if shown, _ := info.(credentials.TLSInfo); shown.State.NegotiatedProtocol == laneProtocol {
+				return d.dispatch(seen, through)
+			}
 			return through, info, nil
 		}
 	}
@@ -124,6 +141,12 @@ func (d *doorway) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 		d.refused(conn.RemoteAddr().String(), explain(err))
 	}
 	return nil, nil, err
+}
+
+// dispatch serves a framed lane within gRPC's handshake: so that deadline holds for the greeting, and Stop waits for the lane.
+func (d *doorway) dispatch(s *socket, tls net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	d.lane(newLaneConn(s, tls))
+	return nil, nil, credentials.ErrConnDispatched
 }
 
 // turnAway says no in a way that both kinds of clients understand, and leaves them time to read it.

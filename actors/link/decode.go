@@ -1,7 +1,6 @@
 package link
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/millstream-io/millstream/proto/uncleared"
 )
 
 // batch is what a member sent at a time.
@@ -22,35 +23,65 @@ type batch struct {
 
 var errTruncated = errors.New("it ends too early")
 
-// keptHead is the largest buffer for heads that a lane keeps.
-const keptHead = 64 << 10
+// What a lane keeps for its next batch: a buffer for heads of so many bytes, and room for so many messages.
+const (
+	keptHead     = 64 << 10
+	keptMessages = 4096
+)
 
-// decoder reads the batches of one lane. What it returns shares no memory with what it reads, nor one entry with
-// another.
+// source is the bytes of one batch.
+type source interface {
+	io.Reader
+	io.ByteReader
+	Remaining() int
+}
+
+// decoder reads the batches of one lane. A batch is valid until the next one, or reset. Its messages and letters stay valid:
+// they share no memory with what was read, nor one entry with another.
 type decoder struct {
-	r      *mem.Reader
-	head   []byte
-	pieces [][]byte
+	r    source
+	b    batch
+	head []byte
 
 	frames int // that the last message still waits for
 	next   int // the entry to look at for the next one
 }
 
-// decode reads a batch. An error says that the other side is not to be trusted with this connection.
-func (d *decoder) decode(data mem.BufferSlice) (b batch, err error) {
-	d.r = data.Reader()
-	defer d.r.Close()
-	b.bytes = d.r.Remaining()
-	d.frames = 0
-	for d.r.Remaining() > 0 {
-		if err := d.field(&b); err != nil {
-			return batch{}, fmt.Errorf("read a batch: %w", err)
+// decode reads a batch that is in memory.
+func (d *decoder) decode(data mem.BufferSlice) (*batch, error) {
+	r := data.Reader()
+	defer r.Close()
+	return d.read(r)
+}
+
+// read reads a batch. An error says that the other side is not to be trusted with this connection.
+func (d *decoder) read(r source) (*batch, error) {
+	d.reset()
+	d.r, d.b.bytes = r, r.Remaining()
+	for r.Remaining() > 0 {
+		if err := d.field(&d.b); err != nil {
+			return nil, fmt.Errorf("read a batch: %w", err)
 		}
 	}
 	if d.frames > 0 {
-		return batch{}, fmt.Errorf("read a batch: %d entries have no data", d.frames)
+		return nil, fmt.Errorf("read a batch: %d entries have no data", d.frames)
 	}
-	return b, nil
+	return &d.b, nil
+}
+
+// reset lets go of the last batch, so that an idle lane keeps no entry in memory.
+func (d *decoder) reset() {
+	d.r, d.frames = nil, 0
+	d.b = batch{raft: emptied(d.b.raft), sizes: emptied(d.b.sizes), letters: emptied(d.b.letters)}
+}
+
+// emptied returns a slice for reuse, unless it has grown too large to be kept.
+func emptied[T any](s []T) []T {
+	if len(s) > keptMessages {
+		return nil
+	}
+	clear(s)
+	return s[:0]
 }
 
 // field reads one field of the batch.
@@ -95,12 +126,16 @@ func (d *decoder) message(b *batch, size int) error {
 	if _, err := io.ReadFull(d.r, head); err != nil {
 		return errTruncated
 	}
-	if err := flat(head); err != nil {
+	entries, err := flat(head)
+	if err != nil {
 		return err
 	}
 	b.raft = append(b.raft, raftpb.Message{})
 	b.sizes = append(b.sizes, size+itemBytes)
 	m := &b.raft[len(b.raft)-1]
+	if entries > 0 {
+		m.Entries = make([]raftpb.Entry, 0, min(entries, keptMessages))
+	}
 	if err := m.Unmarshal(head); err != nil {
 		return fmt.Errorf("a message of raft: %w", err)
 	}
@@ -136,23 +171,9 @@ func (d *decoder) frame(b *batch, size int) error {
 
 // own reads n bytes into a buffer of their own, never nil.
 func (d *decoder) own(n int) ([]byte, error) {
-	pieces, err := d.r.Peek(n, d.pieces[:0])
-	if err != nil {
+	b := uncleared.Bytes(n)
+	if _, err := io.ReadFull(d.r, b); err != nil {
 		return nil, errTruncated
-	}
-	var b []byte
-	if len(pieces) == 1 {
-		b = bytes.Clone(pieces[0])
-	} else {
-		b = bytes.Join(pieces, nil) // unlike make it does not clear what is then written
-	}
-	clear(pieces)
-	d.pieces = pieces
-	if _, err := d.r.Discard(n); err != nil {
-		return nil, errTruncated
-	}
-	if b == nil {
-		b = []byte{}
 	}
 	return b, nil
 }
@@ -176,23 +197,26 @@ func (d *decoder) varint() (uint64, error) {
 }
 
 // flat refuses messages inside of messages, which only local ones have: a deep nest of them would end the process, since
-// the generated code follows it on the stack.
-func flat(head []byte) error {
+// the generated code follows it on the stack. It counts the entries on the way.
+func flat(head []byte) (entries int, err error) {
 	for len(head) > 0 {
 		num, typ, n := protowire.ConsumeTag(head)
 		if n < 0 {
-			return fmt.Errorf("a message of raft: %w", protowire.ParseError(n))
+			return 0, fmt.Errorf("a message of raft: %w", protowire.ParseError(n))
 		}
 		if num == messageResponses || typ == protowire.StartGroupType || typ == protowire.EndGroupType {
-			return fmt.Errorf("a message of raft has field %d of wire type %d", num, typ)
+			return 0, fmt.Errorf("a message of raft has field %d of wire type %d", num, typ)
 		}
 		size := protowire.ConsumeFieldValue(num, typ, head[n:])
 		if size < 0 {
-			return fmt.Errorf("a message of raft: %w", protowire.ParseError(size))
+			return 0, fmt.Errorf("a message of raft: %w", protowire.ParseError(size))
+		}
+		if num == messageEntries {
+			entries++
 		}
 		head = head[n+size:]
 	}
-	return nil
+	return entries, nil
 }
 
 // travels reports whether members send messages of a type to each other. The others are what raft says to itself.

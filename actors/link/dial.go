@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	rpc "google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -25,7 +24,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// dialled is a connection to a member.
+// dialled is a connection to a member whose lanes are streams of gRPC.
 type dialled struct {
 	client  *rpc.ClientConn
 	cancel  context.CancelCauseFunc
@@ -34,7 +33,7 @@ type dialled struct {
 	readers sync.WaitGroup
 }
 
-// Dial implements Carrier.
+// Dial implements Carrier. It begins with gRPC, which every build speaks, and offers framing in the first greeting.
 func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting) (Conn, *Greeting, error) {
 	addresses, err := t.o.Addresses(ctx, to)
 	if err == nil && len(addresses) == 0 {
@@ -43,10 +42,14 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 	if err != nil {
 		return nil, nil, fmt.Errorf("find member %d: %w", to, err)
 	}
-	var refused atomic.Bool // gRPC hands on only the words of an error
+	var refused atomic.Bool  // gRPC hands on only the words of an error
+	var reached atomic.Value // the address: a name may stand for several
 	client, err := t.client(addresses[0], func(ctx context.Context) (net.Conn, error) {
 		conn, err := t.reach(ctx, addresses)
 		refused.Store(errors.Is(err, syscall.ECONNREFUSED))
+		if err == nil {
+			reached.Store(conn.RemoteAddr().String())
+		}
 		return conn, err
 	})
 	if err != nil {
@@ -55,19 +58,31 @@ func (t *transport) Dial(ctx context.Context, to record.MemberID, mine *Greeting
 	c := &dialled{client: client}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	late := context.AfterFunc(ctx, func() { c.cancel(ctx.Err()) })
+	mine.Framing = t.framing
 	theirs, err := c.greet(mine)
 	if err == nil && !late() {
 		err = ctx.Err()
 	}
-	if err != nil {
-		late()
-		c.Close()
-		if refused.Load() {
-			err = fmt.Errorf("%w: %w", ErrNobodyListens, err)
-		}
-		return nil, nil, fmt.Errorf("dial member %d at %v: %w", to, addresses, err)
+	if err == nil && theirs.Framing == 0 {
+		return c, theirs, nil
 	}
-	return c, theirs, nil
+	late()
+	c.Close()
+	if err == nil && theirs.Framing > t.framing {
+		err = fmt.Errorf("it answers with version %d of framing, which was not offered", theirs.Framing)
+	}
+	if err == nil {
+		var conn Conn
+		clock := theirs.ClockUs // of the middle of the dial, as Peer.Skew takes it
+		if conn, theirs, err = t.dialFramed(ctx, reached.Load().(string), addresses[0], mine); err == nil {
+			theirs.ClockUs = clock
+			return conn, theirs, nil
+		}
+	}
+	if refused.Load() || errors.Is(err, syscall.ECONNREFUSED) {
+		err = fmt.Errorf("%w: %w", ErrNobodyListens, err)
+	}
+	return nil, nil, fmt.Errorf("dial member %d at %v: %w", to, addresses, err)
 }
 
 // client prepares a connection, which is made with the first lane and not made again: the link dials anew.
@@ -80,12 +95,13 @@ func (t *transport) client(name string, reach func(context.Context) (net.Conn, e
 		rpc.WithStaticStreamWindowSize(64<<10), rpc.WithStaticConnWindowSize(64<<10), // nothing but greetings comes back
 		rpc.WithReadBufferSize(4<<10), rpc.WithWriteBufferSize(ioBuffer),
 		experimental.WithBufferPool(wire.Buffers()),
-		rpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: pingWait}),
+		rpc.WithKeepaliveParams(keepalive.ClientParameters{Time: dialledPingAfter, Timeout: pingWait}),
 		rpc.WithDefaultCallOptions(rpc.ForceCodecV2(t.codec), rpc.MaxCallRecvMsgSize(maxPlainBytes)),
 	)
 }
 
-// greet begins the lanes, one after the other, and returns what the member said on the first.
+// greet begins the lanes, one after the other, and returns what the member said on the first. It stops there if the
+// member agrees to framing.
 func (c *dialled) greet(mine *Greeting) (theirs *Greeting, err error) {
 	for l := range Lanes {
 		stream, err := peerv1.NewLinkClient(c.client).Carry(c.ctx)
@@ -101,6 +117,9 @@ func (c *dialled) greet(mine *Greeting) (theirs *Greeting, err error) {
 		}
 		if theirs == nil {
 			theirs = answer
+		}
+		if theirs.Framing > 0 {
+			return theirs, nil
 		}
 		c.lanes[l] = stream
 	}

@@ -1,6 +1,8 @@
 package link
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -33,9 +35,10 @@ const itemBytes = 256
 
 // item is a message that waits for a lane: encoded, but for the frames, which are the sender's.
 type item struct {
-	head   []byte
-	frames [][]byte
-	size   int // what it takes of the lane's limit: its bytes and itemBytes
+	head  []byte
+	first []byte   // the first frame, or nil: most messages have one at most, which needs no slice of frames then
+	more  [][]byte // the other frames
+	size  int      // what it takes of the lane's limit: its bytes and itemBytes
 
 	letter   bool
 	owed     bool // it is taken beyond the limit
@@ -64,15 +67,17 @@ func itemOf(m *raftpb.Message) item {
 	if _, err := bare.MarshalTo(b[at:]); err != nil {
 		must(false, "encode a message of type %s: %v", m.Type, err)
 	}
-	if len(m.Entries) > 0 {
-		it.frames = make([][]byte, 0, len(m.Entries))
+	if len(m.Entries) > 1 {
+		it.more = make([][]byte, 0, len(m.Entries)-1)
 	}
 	for i := range m.Entries {
 		e := &m.Entries[i]
 		b = appendEntry(b, e)
-		if e.Data != nil {
-			it.frames = append(it.frames, e.Data)
-			it.size += len(e.Data)
+		it.size += len(e.Data)
+		if it.first == nil {
+			it.first = e.Data
+		} else if e.Data != nil {
+			it.more = append(it.more, e.Data)
 		}
 	}
 	it.head = b
@@ -80,12 +85,24 @@ func itemOf(m *raftpb.Message) item {
 	return it
 }
 
+// frames yields the frames in order.
+func (it *item) frames(yield func([]byte) bool) {
+	if it.first == nil || !yield(it.first) {
+		return
+	}
+	for _, f := range it.more {
+		if !yield(f) {
+			return
+		}
+	}
+}
+
 // letterOf encodes a letter.
 func letterOf(letter []byte) item {
 	b := make([]byte, 0, 1+protowire.SizeVarint(uint64(len(letter))))
 	b = protowire.AppendTag(b, batchLetters, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(len(letter)))
-	return item{head: b, frames: [][]byte{letter}, size: len(b) + len(letter) + itemBytes, letter: true}
+	return item{head: b, first: letter, size: len(b) + len(letter) + itemBytes, letter: true}
 }
 
 // sizeOfEntry is the size of an entry without its data.
@@ -110,13 +127,23 @@ func appendEntry(b []byte, e *raftpb.Entry) []byte {
 	return b
 }
 
+// keptJoin is the largest buffer for heads and small frames that a lane keeps.
+const keptJoin = 2 * DefaultBatchBytes
+
+// joiner makes batches. A batch is valid until reset, after which the next one uses its memory.
+type joiner struct {
+	b      []byte
+	pieces []mem.SliceBuffer
+	out    mem.BufferSlice // points into pieces: a slice in an interface would be an allocation
+}
+
 // join makes one batch of what waits: heads and small frames go to one buffer, large frames stay where they are.
-func join(items []item) mem.BufferSlice {
+func (j *joiner) join(items []item) mem.BufferSlice {
 	room, pieces := 0, 1
 	for i := range items {
 		it := &items[i]
 		room += len(it.head)
-		for _, f := range it.frames {
+		for f := range it.frames {
 			room += 1 + protowire.SizeVarint(uint64(len(f)))
 			if len(f) < apart {
 				room += len(f)
@@ -125,13 +152,12 @@ func join(items []item) mem.BufferSlice {
 			}
 		}
 	}
-	b := make([]byte, 0, room)
-	out := make(mem.BufferSlice, 0, pieces)
-	from := 0
+	j.b, j.pieces, j.out = slices.Grow(j.b, room), slices.Grow(j.pieces, pieces), slices.Grow(j.out, pieces)
+	b, from := j.b, 0
 	for i := range items {
 		it := &items[i]
 		b = append(b, it.head...)
-		for _, f := range it.frames {
+		for f := range it.frames {
 			if !it.letter { // a letter's head has its length
 				b = protowire.AppendTag(b, batchFrames, protowire.BytesType)
 				b = protowire.AppendVarint(b, uint64(len(f)))
@@ -140,12 +166,23 @@ func join(items []item) mem.BufferSlice {
 				b = append(b, f...)
 				continue
 			}
-			out = append(out, mem.SliceBuffer(b[from:len(b):len(b)]), mem.SliceBuffer(f))
+			j.pieces = append(j.pieces, b[from:len(b):len(b)], f)
 			from = len(b)
 		}
 	}
 	if from < len(b) {
-		out = append(out, mem.SliceBuffer(b[from:]))
+		j.pieces = append(j.pieces, b[from:])
 	}
-	return out
+	for i := range j.pieces {
+		j.out = append(j.out, &j.pieces[i])
+	}
+	return j.out
+}
+
+// reset lets go of the frames of the last batch.
+func (j *joiner) reset() {
+	j.pieces, j.out = emptied(j.pieces), emptied(j.out)
+	if cap(j.b) > keptJoin {
+		j.b = nil
+	}
 }

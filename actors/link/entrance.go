@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// maxVisitors is how many connections a link takes at a time: each member has one, or two for a moment.
+// maxVisitors is how many connections a link takes at a time: each member has one for each lane, and more for a moment.
 const maxVisitors = 1024
 
 // entrance is the listener of a link. It closes with all that came through it: gRPC would wait for a connection that

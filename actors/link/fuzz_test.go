@@ -12,6 +12,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
+func join(items []item) mem.BufferSlice { return new(joiner).join(items) }
+
 // samples are messages as members send them.
 func samples() []raftpb.Message {
 	return []raftpb.Message{
@@ -35,8 +37,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add(join(all).Materialize(), 70)
 	f.Fuzz(func(t *testing.T, b []byte, cut int) {
 		cut = min(max(cut, 0), len(b))
-		var d decoder
-		first, err := d.decode(mem.BufferSlice{mem.SliceBuffer(b[:cut]), mem.SliceBuffer(b[cut:])})
+		first, err := new(decoder).decode(mem.BufferSlice{mem.SliceBuffer(b[:cut]), mem.SliceBuffer(b[cut:])})
 		if err != nil {
 			return
 		}
@@ -47,7 +48,7 @@ func FuzzDecode(f *testing.F) {
 		for _, l := range first.letters {
 			items = append(items, letterOf(l))
 		}
-		second, err := d.decode(join(items))
+		second, err := new(decoder).decode(join(items))
 		if err != nil {
 			t.Fatalf("read again: %v", err)
 		}

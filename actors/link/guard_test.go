@@ -3,9 +3,12 @@ package link_test
 import (
 	"context"
 	"crypto/tls"
+	"encoding/binary"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +16,7 @@ import (
 
 	rpc "google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/actors/link"
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
@@ -44,12 +48,17 @@ func (d *door) text() string {
 
 func openDoor(t *testing.T, secret string) *door {
 	t.Helper()
+	return openDoorWith(t, link.Open, secret)
+}
+
+func openDoorWith(t *testing.T, open opener, secret string) *door {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	d := &door{address: l.Addr().String(), gone: make(chan error, 10)}
-	d.Link, err = link.Open(link.Options{
+	d.Link, err = open(link.Options{
 		Cluster: "test", Member: 1, Listener: l, Secret: []byte(secret), Receive: func(link.Arrival) {},
 		Addresses: func(context.Context, record.MemberID) ([]string, error) { return nil, nil },
 		Logger:    slog.New(slog.NewTextHandler(d, nil)),
@@ -95,10 +104,78 @@ func TestBadBatch(t *testing.T) {
 	}
 }
 
+// frame is a frame of a lane as the design describes it.
+func frame(kind byte, payload string) string {
+	return string(binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(payload)))) + payload
+}
+
+// say sends bytes to a door, and returns all that comes back until the door closes the connection.
+func (d *door) say(t *testing.T, said string) string {
+	t.Helper()
+	conn, err := net.Dial("tcp", d.address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	_, err = io.WriteString(conn, said)
+	if err := errors.Join(err, conn.SetReadDeadline(time.Now().Add(20*time.Second))); err != nil {
+		t.Fatal(err)
+	}
+	answer, err := io.ReadAll(conn)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the connection goes on after %q", said)
+	}
+	return string(answer)
+}
+
+// Goal: a frame that cannot be read ends its connection with the reason, and so does silence, before the greeting or after it; the next
+// visitor is served. Method: plain TCP, one mistake at a time.
+func TestBadFrames(t *testing.T) {
+	t.Parallel()
+	d := openDoorWith(t, func(o link.Options) (link.Link, error) {
+		o.DialTimeout = time.Second
+		o.Receive = func(a link.Arrival) { t.Errorf("%v was heard", a.Message) }
+		return link.OpenHasty(o)
+	}, "")
+	greeting := func(cluster string) string {
+		b, err := proto.Marshal(&peerv1.Greeting{Protocol: 1, Cluster: cluster, Member: 2, To: 1, Session: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return frame(0xf1, string(b))
+	}
+	hello, vote := greeting("test"), "\x12\x02\x08\x05"
+	for _, test := range []struct{ said, why string }{
+		{"\xf1\xff\xff\xff\xff", "has 4294967295 bytes, 0 to 65536 are read"},
+		{frame(0xf1, "\xff"), "read a greeting"},
+		{greeting("other") + frame(0xf2, vote), "belongs to cluster"},
+		{hello + "\xf2\x7f\xff\xff\xff", "has 2147483647 bytes"},
+		{hello + frame(0xf2, vote+"\x12\x02\x08\x00"), "type 0"},
+		{hello + frame(0xf2, "\x22\x7f"), "ends too early"},
+		{hello + frame(0x42, ""), "not known"},
+		{hello + frame(0xf3, "x"), "0 to 0 are read"},
+		{hello + hello, "not expected"},
+		{hello + frame(0xf2, vote+vote)[:10], "has sent nothing"},
+		{hello[:7], ""},
+	} {
+		if answer := d.say(t, test.said); !strings.Contains(answer, test.why) {
+			t.Errorf("%q gets %q, not %q", test.said, answer, test.why)
+		}
+	}
+	if text := d.text(); strings.Count(text, "link ended by a bad message") != 6 || strings.Count(text, "link refused") != 3 {
+		t.Errorf("log:\n%s", text)
+	}
+	if answer := openDoor(t, formerSecret).say(t, hello); len(answer) > 7 {
+		t.Errorf("a greeting without TLS gets %q", answer)
+	}
+}
+
 // Goal: whoever speaks no TLS, or TLS without the secret, gets nothing from a member that has one. Method: plain bytes,
 // and a handshake with a certificate of nobody.
-func TestIntruders(t *testing.T) {
-	d := openDoor(t, "0123456789abcdef")
+func TestIntruders(t *testing.T) { overBoth(t, intruders) }
+
+func intruders(t *testing.T, open opener) {
+	d := openDoorWith(t, open, "0123456789abcdef")
 	conn, err := net.Dial("tcp", d.address)
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +190,7 @@ func TestIntruders(t *testing.T) {
 	if answer, _ := io.ReadAll(conn); len(answer) > 7 {
 		t.Errorf("plain bytes get %q", answer)
 	}
-	c, err := tls.Dial("tcp", d.address, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
+	c, err := tls.Dial("tcp", d.address, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"millstream-lane/1", "h2"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,10 +201,12 @@ func TestIntruders(t *testing.T) {
 }
 
 // Goal: connections that never begin do not hold up Close. Method: one that says nothing, one that says a little.
-func TestCloseWithSilentVisitors(t *testing.T) {
+func TestCloseWithSilentVisitors(t *testing.T) { overBoth(t, closeWithSilentVisitors) }
+
+func closeWithSilentVisitors(t *testing.T, open opener) {
 	for _, secret := range []string{"", "0123456789abcdef"} {
-		d := openDoor(t, secret)
-		for _, said := range []string{"", "P", "\x16"} {
+		d := openDoorWith(t, open, secret)
+		for _, said := range []string{"", "P", "\x16", "\xf1"} {
 			conn, err := net.Dial("tcp", d.address)
 			if err != nil {
 				t.Fatal(err)

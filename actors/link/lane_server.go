@@ -14,6 +14,8 @@ import (
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 )
 
+var errNoGreeting = errors.New("a lane begins without a greeting")
+
 // lanes serves what other members send.
 type lanes struct {
 	peerv1.UnimplementedLinkServer
@@ -28,9 +30,11 @@ func (s *lanes) Carry(stream rpc.BidiStreamingServer[peerv1.Batch, Greeting]) er
 	}
 	from := callerOf(stream.Context())
 	if first.Greeting == nil {
-		err := errors.New("a lane begins without a greeting")
-		s.t.in.Refused(from, err)
-		return status.Error(codes.InvalidArgument, err.Error())
+		s.t.in.Refused(from, errNoGreeting)
+		return status.Error(codes.InvalidArgument, errNoGreeting.Error())
+	}
+	if both := min(first.Greeting.Framing, s.t.framing); both > 0 { // the member is judged on the lanes that it dials next
+		return stream.Send(&Greeting{Framing: both, ClockUs: s.t.o.Now().UnixMicro()})
 	}
 	v, mine, err := s.t.in.Greet(first.Greeting, from)
 	if err != nil {

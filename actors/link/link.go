@@ -71,18 +71,18 @@ func laneOf(m *raftpb.Message, bulk bool) Lane {
 type Arrival struct {
 	From    record.MemberID
 	Message raftpb.Message
-	held    *held
+	claim   claim
 }
 
 // Done gives back the room that the message takes in the window of its lane. It must be called once the receiver does
 // not count the message as waiting any more, also when it is thrown away: a lane whose window is full stands still. An
 // actor that is asked instead of told gives an exact moment for it: the answer, or the refusal. It may be called again
 // and by any goroutine.
-func (a Arrival) Done() {
-	if a.held != nil {
-		a.held.release()
-	}
-}
+func (a Arrival) Done() { a.claim.release() }
+
+// Holds reports whether the message was given room in a window. If not, as on the control lane, Done does nothing and need
+// not be called.
+func (a Arrival) Holds() bool { return a.claim.held != nil }
 
 // Lost names a message of raft that was not sent. Raft wants to hear of a lost append (ReportUnreachable) and of a lost
 // snapshot (ReportSnapshot). What was on its way when a connection broke may be lost too: only Options.Gone tells of

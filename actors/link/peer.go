@@ -139,6 +139,8 @@ func (p *peer) carry(conn Conn, theirs *Peer) {
 func (p *peer) pump(conn Conn, l Lane) {
 	q := p.lanes[l]
 	var items []item
+	var j joiner
+	_, reuse := conn.(*framed) // other carriers may read a batch after Send has returned
 	for {
 		var n int
 		clear(items)
@@ -153,9 +155,14 @@ func (p *peer) pump(conn Conn, l Lane) {
 				return
 			}
 		}
-		together := join(items)
+		together := j.join(items)
 		bytes := together.Len()
 		err := conn.Send(l, together)
+		if reuse {
+			j.reset()
+		} else {
+			j = joiner{}
+		}
 		q.sent(n)
 		if err != nil {
 			p.lose(l, items)

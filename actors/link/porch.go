@@ -59,7 +59,7 @@ func OpenPorch(o PorchOptions) (*Porch, error) {
 	t.refusals = func(from string, why error) { p.said.warn(t.o.Logger, "link refused", from, why) }
 	err := errors.Join(t.o.Validate(), t.o.validateTransport())
 	if err == nil {
-		t.creds, err = credentialsOf(t.o, t.refusals)
+		err = t.makeCredentials()
 	}
 	if err == nil {
 		p.lent, err = lend(o.Listener)

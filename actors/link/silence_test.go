@@ -95,6 +95,21 @@ func TestSilence(t *testing.T) {
 		t.Skip("it waits for 13 s")
 	}
 	t.Parallel()
+	overBoth(t, func(t *testing.T, open opener) {
+		t.Parallel()
+		silence(t, open, 2)
+	})
+}
+
+// Goal: both members notice when the framed lanes of one direction, or of both, fall silent. Method: as above, with short times.
+func TestSilentLanes(t *testing.T) {
+	t.Parallel()
+	silence(t, link.OpenHasty, 1)
+	silence(t, link.OpenHasty, 2)
+}
+
+// silence freezes the wires to so many of two members.
+func silence(t *testing.T, opens opener, frozen int) {
 	type event struct {
 		id   record.MemberID
 		came bool
@@ -118,7 +133,7 @@ func TestSilence(t *testing.T) {
 	}
 	_ = closed.Close()
 	open := func(id record.MemberID) link.Link {
-		l, err := link.Open(link.Options{
+		l, err := opens(link.Options{
 			Cluster: "test", Member: id, Listener: listeners[id], Receive: func(link.Arrival) {},
 			Addresses: func(_ context.Context, id record.MemberID) ([]string, error) {
 				return []string{closed.Addr().String(), book[id]}, nil // the first one answers no more
@@ -148,7 +163,7 @@ func TestSilence(t *testing.T) {
 		}
 	}
 	wait(true)
-	for _, w := range wires {
+	for _, w := range wires[:frozen] {
 		w.freeze()
 	}
 	begun := time.Now()

@@ -27,17 +27,24 @@ const (
 
 // A member asks whoever has said nothing for pingAfter whether it is there, and ends the connection if no answer comes
 // within pingWait. The side that dialled notices by bytes that nobody acknowledges for pingWait; while it sends nothing,
-// it asks after 10 seconds, which is gRPC's least.
+// it asks after dialledPingAfter, which is gRPC's least. Framed lanes keep these times, but say unasked that they are there.
 const (
-	pingAfter = 2 * time.Second
-	pingWait  = 3 * time.Second
+	pingAfter        = 2 * time.Second
+	pingWait         = 3 * time.Second
+	dialledPingAfter = 10 * time.Second
 )
 
-// transport is the Carrier over gRPC.
+// pace is those times for framed lanes. Tests shorten them.
+type pace struct{ after, wait, dialledAfter time.Duration }
+
+// transport is the Carrier over TCP. Its lanes are framed where both sides can, else streams of gRPC.
 type transport struct {
-	o     Options
-	creds credentials.TransportCredentials
-	codec codec
+	o       Options
+	creds   credentials.TransportCredentials
+	secrets *Secrets // nil: no TLS
+	codec   codec
+	framing uint32 // the version that is offered and taken; 0: none
+	pace    pace
 
 	server   *rpc.Server
 	in       Inbound
@@ -45,12 +52,16 @@ type transport struct {
 	refusals func(from string, why error)
 }
 
-// Open opens a link over gRPC. Beyond the loopback interface a secret is required.
+// Open opens a link over TCP. Beyond the loopback interface a secret is required.
 func Open(o Options) (Link, error) {
-	t := &transport{o: o.withDefaults(), codec: newCodec()}
+	return open(o, framing, pace{pingAfter, pingWait, dialledPingAfter})
+}
+
+func open(o Options, framing uint32, p pace) (Link, error) {
+	t := &transport{o: o.withDefaults(), codec: newCodec(), framing: framing, pace: p}
 	err := o.validateTransport()
 	if err == nil {
-		t.creds, err = credentialsOf(o, func(from string, why error) { t.refusals(from, why) })
+		err = t.makeCredentials()
 	}
 	if err != nil {
 		if o.Listener != nil {
@@ -60,6 +71,9 @@ func Open(o Options) (Link, error) {
 	}
 	return Over(o, t)
 }
+
+// maxBatchBytes is the largest batch that is read.
+func (o *Options) maxBatchBytes() int { return o.MaxMessageBytes + o.BatchBytes }
 
 // validateTransport checks what only this carrier needs.
 func (o Options) validateTransport() error {
@@ -92,7 +106,7 @@ func (t *transport) newServer(bytes int, streams uint32, more ...rpc.ServerOptio
 // Serve implements Carrier.
 func (t *transport) Serve(in Inbound) {
 	t.in, t.refusals = in, in.Refused
-	t.server = t.newServer(t.o.MaxMessageBytes+t.o.BatchBytes, Lanes,
+	t.server = t.newServer(t.o.maxBatchBytes(), Lanes,
 		rpc.StaticStreamWindowSize(streamWindow), rpc.StaticConnWindowSize(connWindow),
 		rpc.ReadBufferSize(ioBuffer), rpc.WriteBufferSize(ioBuffer),
 		experimental.BufferPool(wire.Buffers()),
@@ -117,7 +131,7 @@ func (t *transport) Close() {
 		_ = t.o.Listener.Close()
 		return
 	}
-	t.server.Stop() // closes the listener and waits for the handlers
+	t.server.Stop() // closes the listener and waits for the handlers, and for framed lanes
 	t.serving.Wait()
 }
 

@@ -134,17 +134,47 @@ func (v *Visit) Err() error { return v.s.why }
 
 // Take hands on what the member sent, in order, and frees data as soon as it is read. It blocks while the receivers hold
 // too much. An error ends the connection, and so does a panic of a receiver.
-func (v *Visit) Take(data mem.BufferSlice) (err error) {
+func (v *Visit) Take(data mem.BufferSlice) error {
+	return v.take(func() (*batch, error) {
+		defer data.Free() // not later: the receivers may take their time
+		b, err := v.d.decode(data)
+		if err != nil {
+			return nil, v.refuse(err)
+		}
+		return b, nil
+	})
+}
+
+// takeFrame is Take for a batch that is decoded as it comes from the socket.
+func (v *Visit) takeFrame(r *frameReader) error {
+	return v.take(func() (*batch, error) {
+		b, err := v.d.read(r)
+		if err != nil {
+			return nil, v.blame(r, err)
+		}
+		return b, nil
+	})
+}
+
+// blame logs an error as the fault of the sender, unless the connection has broken.
+func (v *Visit) blame(r *frameReader, err error) error {
+	if r.broken != nil {
+		return r.broken
+	}
+	return v.refuse(err)
+}
+
+func (v *Visit) take(read func() (*batch, error)) (err error) {
 	defer func() {
+		v.d.reset()
 		if r := recover(); r != nil {
 			v.p.h.o.Logger.Error("receiver panicked", "peer", v.p.id, "err", fmt.Sprint(r), "stack", string(debug.Stack()))
 			err = errors.New("its message could not be handled")
 		}
 	}()
-	b, err := v.d.decode(data)
-	data.Free() // not later: the receivers may take their time
+	b, err := read()
 	if err != nil {
-		return v.refuse(err)
+		return err
 	}
 	h, p := v.p.h, v.p
 	// What an older connection still had must not come in between.
@@ -156,7 +186,7 @@ func (v *Visit) Take(data mem.BufferSlice) (err error) {
 		if err != nil {
 			return err
 		}
-		h.o.Receive(Arrival{From: p.id, Message: b.raft[i], held: hold})
+		h.o.Receive(Arrival{From: p.id, Message: b.raft[i], claim: hold})
 	}
 	for _, letter := range b.letters {
 		if v.over() {
@@ -184,17 +214,17 @@ func (v *Visit) over() bool {
 }
 
 // hold waits for room in the window of the lane.
-func (v *Visit) hold(n int) (*held, error) {
+func (v *Visit) hold(n int) (claim, error) {
 	w := v.p.windows[v.l]
 	for stalled := false; ; stalled = true {
 		if v.over() {
-			return nil, v.s.why
+			return claim{}, v.s.why
 		}
 		if w == nil {
-			return nil, nil
+			return claim{}, nil
 		}
-		if h := w.hold(n); h != nil {
-			return h, nil
+		if c, ok := w.hold(n); ok {
+			return c, nil
 		}
 		if !stalled {
 			v.p.h.o.Observer.stalled(v.p.id, v.l)

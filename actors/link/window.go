@@ -1,51 +1,73 @@
 package link
 
-import (
-	"sync"
-	"sync/atomic"
-)
+import "sync"
 
 // window bounds what has been received and is not done. The zero value takes everything.
 type window struct {
 	limit int
 	bell  chan struct{}
 
-	mu   sync.Mutex
-	used int
+	mu    sync.Mutex
+	used  int
+	spare []*held
 }
 
 func newWindow(limit int) *window { return &window{limit: limit, bell: make(chan struct{}, 1)} }
 
-// held is the part of a window that one message has.
+// held is the part of a window that one message has. It serves another message after its release. Its window's mu guards it.
 type held struct {
 	w    *window
-	size atomic.Int64
+	size int
+	turn uint64 // counts releases
 }
 
-// hold takes n bytes; more than the limit only when nothing else is held. Nil: there is no room now.
-func (w *window) hold(n int) *held {
+// claim is one message's use of a held. The zero value holds nothing.
+type claim struct {
+	held *held
+	turn uint64
+}
+
+// hold takes n bytes; more than the limit only when nothing else is held. False: there is no room now.
+func (w *window) hold(n int) (claim, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.used > 0 && w.used+n > w.limit {
-		return nil
+		return claim{}, false
 	}
 	w.used += n
-	h := &held{w: w}
-	h.size.Store(int64(n))
-	return h
+	var h *held
+	if last := len(w.spare) - 1; last >= 0 {
+		h, w.spare = w.spare[last], w.spare[:last]
+	} else {
+		h = &held{w: w}
+	}
+	h.size = n
+	return claim{h, h.turn}, true
 }
 
 // release gives the room back, once.
-func (h *held) release() {
-	n := int(h.size.Swap(0))
-	if n == 0 {
+func (c claim) release() {
+	h := c.held
+	if h == nil {
 		return
 	}
-	h.w.mu.Lock()
-	h.w.used -= n
-	h.w.mu.Unlock()
+	w := h.w
+	w.mu.Lock()
+	if h.turn == c.turn {
+		h.turn++
+		w.used -= h.size
+		if len(w.spare) < keptMessages {
+			w.spare = append(w.spare, h)
+		}
+	}
+	w.mu.Unlock()
+	ring(w.bell)
+}
+
+// ring leaves a value in a channel of size 1, unless one is there.
+func ring(bell chan struct{}) {
 	select {
-	case h.w.bell <- struct{}{}:
+	case bell <- struct{}{}:
 	default:
 	}
 }

@@ -40,8 +40,12 @@ type Greeting struct {
 	// Wall clock of the sender.
 	ClockUs int64 `protobuf:"varint,10,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`
 	// One connection is one session; a later one has a higher number.
-	Session       uint64 `protobuf:"varint,11,opt,name=session,proto3" json:"session,omitempty"`
-	Lane          uint32 `protobuf:"varint,12,opt,name=lane,proto3" json:"lane,omitempty"`
+	Session uint64 `protobuf:"varint,11,opt,name=session,proto3" json:"session,omitempty"`
+	Lane    uint32 `protobuf:"varint,12,opt,name=lane,proto3" json:"lane,omitempty"`
+	// Only in Carry. From the member that dials: the newest version of framed TCP that it speaks. In the answer: the version
+	// to use. Such an answer has only this field and the clock, and ends the call; each lane is then a TCP connection of its own
+	// to the same port, and greets there (docs/design/link.md). 0: the lanes are streams of gRPC.
+	Framing       uint32 `protobuf:"varint,13,opt,name=framing,proto3" json:"framing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +164,13 @@ func (x *Greeting) GetLane() uint32 {
 	return 0
 }
 
+func (x *Greeting) GetFraming() uint32 {
+	if x != nil {
+		return x.Framing
+	}
+	return 0
+}
+
 // Batch is everything that waited for a lane.
 type Batch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -237,7 +248,7 @@ var File_proto_peer_v1_link_proto protoreflect.FileDescriptor
 
 const file_proto_peer_v1_link_proto_rawDesc = "" +
 	"\n" +
-	"\x18proto/peer/v1/link.proto\x12\x12millstream.peer.v1\"\xa1\x02\n" +
+	"\x18proto/peer/v1/link.proto\x12\x12millstream.peer.v1\"\xbb\x02\n" +
 	"\bGreeting\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x16\n" +
@@ -251,7 +262,8 @@ const file_proto_peer_v1_link_proto_rawDesc = "" +
 	"\bclock_us\x18\n" +
 	" \x01(\x03R\aclockUs\x12\x18\n" +
 	"\asession\x18\v \x01(\x04R\asession\x12\x12\n" +
-	"\x04lane\x18\f \x01(\rR\x04lane\"\x87\x01\n" +
+	"\x04lane\x18\f \x01(\rR\x04lane\x12\x18\n" +
+	"\aframing\x18\r \x01(\rR\aframing\"\x87\x01\n" +
 	"\x05Batch\x128\n" +
 	"\bgreeting\x18\x01 \x01(\v2\x1c.millstream.peer.v1.GreetingR\bgreeting\x12\x12\n" +
 	"\x04raft\x18\x02 \x03(\fR\x04raft\x12\x16\n" +

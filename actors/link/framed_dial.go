@@ -1,0 +1,203 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/proto"
+)
+
+// framed is a connection to a member whose lanes are TCP connections. They end together.
+type framed struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	lanes  [Lanes]outLane
+	wg     sync.WaitGroup
+}
+
+// outLane is the sending end of a lane.
+type outLane struct {
+	*laneConn
+	inFlight atomic.Int64  // bytes that were sent and not handed on
+	room     chan struct{} // rings when those become fewer
+}
+
+// dialFramed begins all lanes at a time with the member that has agreed to framing at an address. name is for TLS. It returns what
+// the member said on the control lane.
+func (t *transport) dialFramed(ctx context.Context, address, name string, mine *Greeting) (Conn, *Greeting, error) {
+	c := new(framed)
+	c.ctx, c.cancel = context.WithCancelCause(context.Background())
+	var theirs [Lanes]*Greeting
+	var errs [Lanes]error
+	for l := range Lanes {
+		g := proto.CloneOf(mine)
+		g.Lane, g.Framing = uint32(l), 0
+		c.lanes[l].room = make(chan struct{}, 1)
+		c.wg.Go(func() { c.lanes[l].laneConn, theirs[l], errs[l] = t.dialLane(ctx, address, name, g) })
+	}
+	c.wg.Wait()
+	if err := cmp.Or(errs[:]...); err != nil {
+		c.Close()
+		return nil, nil, err
+	}
+	for l := range c.lanes {
+		lane := &c.lanes[l]
+		c.wg.Go(func() { c.cancel(lane.listen()) })
+		c.wg.Go(func() { c.fail(lane.keepAlive(c.ctx, t.pace.after/2)) })
+		c.wg.Go(func() { c.cancel(lane.socket.watch(c.ctx, t.pace.dialledAfter, t.pace.wait)) })
+	}
+	return c, theirs[Control], nil
+}
+
+// dialLane connects, proves the secret and greets.
+func (t *transport) dialLane(ctx context.Context, address, name string, mine *Greeting) (c *laneConn, theirs *Greeting, err error) {
+	conn, err := t.try(ctx, address, 1)
+	if err != nil {
+		return nil, nil, err
+	}
+	s := newSocket(conn)
+	late := context.AfterFunc(ctx, func() { _ = s.Close() })
+	if Lane(mine.Lane) == Control { // the others may stand still, which the kernel would take for a cut
+		err = limitUnacknowledged(conn, pingWait)
+	}
+	var through net.Conn
+	if err == nil && t.secrets != nil {
+		through, err = t.secrets.beginLane(s, name)
+	}
+	c = newLaneConn(s, through)
+	if err == nil {
+		theirs, err = c.greet(mine)
+	}
+	if !late() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		c.close()
+		return nil, nil, err
+	}
+	return c, theirs, nil
+}
+
+// beginLane is the handshake of TLS for the side that dials a framed lane.
+func (s *Secrets) beginLane(conn net.Conn, name string) (net.Conn, error) {
+	config := s.config()
+	config.NextProtos, config.DynamicRecordSizingDisabled = []string{laneProtocol}, true
+	config.ServerName, _, _ = net.SplitHostPort(name) // as gRPC tells it, for proxies that route by it; it may be empty
+	below := &proved{Conn: conn, s: s}
+	through := tls.Client(below, config)
+	err := through.Handshake()
+	if err == nil {
+		err = below.keep(through.ConnectionState())
+	}
+	if err != nil {
+		return nil, explain(err)
+	}
+	return through, nil
+}
+
+func (c *laneConn) greet(mine *Greeting) (*Greeting, error) {
+	if err := c.writeGreeting(mine); err != nil {
+		return nil, err
+	}
+	kind, err := c.in.next(0)
+	if err != nil {
+		return nil, err
+	}
+	if kind != frameGreeting {
+		return nil, c.ending(kind)
+	}
+	return c.readGreeting()
+}
+
+// ending reads a frame that ends the lane, and returns why.
+func (c *laneConn) ending(kind frameKind) error {
+	if kind != frameEnd && kind != frameDenied {
+		return unexpected(kind)
+	}
+	text, err := c.in.rest()
+	if err != nil {
+		return err
+	}
+	if err = errors.New(string(text)); kind == frameDenied {
+		return notAdmitted{err}
+	}
+	return err
+}
+
+// listen reads what the receiver says, and returns why the lane has ended.
+func (l *outLane) listen() error {
+	var count [takenBytes]byte
+	for {
+		switch kind, err := l.in.next(0); {
+		case err != nil:
+			return err
+		case kind == frameAlive:
+			continue
+		case kind != frameTaken:
+			return l.ending(kind)
+		}
+		if _, err := io.ReadFull(&l.in, count[:]); err != nil {
+			return err
+		}
+		if left := l.inFlight.Add(-int64(binary.BigEndian.Uint32(count[:]))); left < 0 {
+			return fmt.Errorf("it has taken %d bytes more than were sent", -left)
+		}
+		ring(l.room)
+	}
+}
+
+// Send implements Conn. It keeps nothing of the batch.
+func (c *framed) Send(l Lane, batch mem.BufferSlice) error {
+	lane := &c.lanes[l]
+	for lane.inFlight.Load() >= laneWindow {
+		select {
+		case <-lane.room:
+		case <-c.ctx.Done():
+			return c.Err()
+		}
+	}
+	size := batch.Len()
+	lane.inFlight.Add(int64(size))
+	err := lane.writeBatch(batch, size)
+	c.fail(err)
+	return err
+}
+
+// fail ends the connection after a write has failed. The receiver may have said why, which is the better error.
+func (c *framed) fail(err error) {
+	if err == nil {
+		return
+	}
+	select {
+	case <-c.ctx.Done():
+	case <-time.After(lastWords):
+		c.cancel(err)
+	}
+}
+
+// Done implements Conn.
+func (c *framed) Done() <-chan struct{} { return c.ctx.Done() }
+
+// Err implements Conn.
+func (c *framed) Err() error { return context.Cause(c.ctx) }
+
+// Close implements Conn.
+func (c *framed) Close() {
+	c.cancel(errClosed)
+	for l := range c.lanes {
+		if lane := &c.lanes[l]; lane.laneConn != nil {
+			lane.close()
+		}
+	}
+	c.wg.Wait()
+}
