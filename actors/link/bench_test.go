@@ -4,6 +4,7 @@ package link_test
 
 import (
 	"fmt"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -30,21 +31,10 @@ func benchBoth(b *testing.B, name string, secured bool, run func(*testing.B, ope
 	}
 }
 
-// exchange sends m again and again, with so many under way, and returns the CPU time of each in nanoseconds. With answers, one is under
-// way until its response has come back.
-func exchange(b *testing.B, open opener, m *raftpb.Message, inFlight int, answers bool) float64 {
-	room := make(chan struct{}, inFlight)
-	response := &raftpb.Message{Type: raftpb.MsgAppResp, From: 2, To: 1, Term: 3, Index: 1 << 20}
-	var one, two *end
-	one, two = connect(b, open, func(o *link.Options) {
-		o.Receive = func(a link.Arrival) {
-			if a.Done(); answers && a.From == 1 {
-				two.Send(1, response, false)
-			} else {
-				<-room
-			}
-		}
-	})
+// stream sends m again and again, with 8 under way, and returns the CPU time of each in nanoseconds.
+func stream(b *testing.B, open opener, m *raftpb.Message) float64 {
+	room := make(chan struct{}, 8)
+	one, _ := connect(b, open, func(o *link.Options) { o.Receive = func(a link.Arrival) { a.Done(); <-room } })
 	// A node has a heap. Without one the collector would run for every few entries, and be all that is measured.
 	heap := make([]byte, 64<<20)
 	b.Cleanup(func() { heap[0] = 1 })
@@ -53,10 +43,44 @@ func exchange(b *testing.B, open opener, m *raftpb.Message, inFlight int, answer
 		room <- struct{}{}
 		one.Send(2, m, false)
 	}
-	for range inFlight { // until all have arrived
+	for range cap(room) { // until all have arrived
 		room <- struct{}{}
 	}
 	return float64(cpuTime(b)-begun) / float64(b.N)
+}
+
+// converse has partitions exchange small appends and responses, one at a time each, and returns the CPU time of a message in
+// nanoseconds. Each replica is a goroutine, as it is an actor in a node.
+func converse(b *testing.B, open opener, partitions int) float64 {
+	mailboxes := make([]chan struct{}, 2*partitions) // a leader's, then its follower's
+	for i := range mailboxes {
+		mailboxes[i] = make(chan struct{}, 1)
+	}
+	one, two := connect(b, open, func(o *link.Options) {
+		o.Receive = func(a link.Arrival) { a.Done(); mailboxes[a.Message.To] <- struct{}{} }
+	})
+	var wg sync.WaitGroup
+	b.ResetTimer()
+	begun := cpuTime(b)
+	for p := range partitions {
+		m, rounds := appendOf(200), (b.N+p)/partitions
+		m.From, m.To = uint64(2*p), uint64(2*p+1)
+		response := &raftpb.Message{Type: raftpb.MsgAppResp, From: m.To, To: m.From, Term: 3, Index: 1 << 20}
+		wg.Go(func() {
+			for range rounds {
+				one.Send(2, m, false)
+				<-mailboxes[m.From]
+			}
+		})
+		wg.Go(func() {
+			for range rounds {
+				<-mailboxes[m.To]
+				two.Send(1, response, false)
+			}
+		})
+	}
+	wg.Wait()
+	return float64(cpuTime(b)-begun) / float64(2*b.N)
 }
 
 func cpuTime(b *testing.B) time.Duration {
@@ -73,19 +97,19 @@ func BenchmarkLarge(b *testing.B) {
 		for _, kib := range []int{16, 256, 1024} {
 			benchBoth(b, fmt.Sprintf("append=%dKiB", kib), secured, func(b *testing.B, open opener) {
 				b.SetBytes(int64(kib << 10))
-				b.ReportMetric(exchange(b, open, appendOf(kib<<10), 8, false)/float64(kib<<10), "cpu-ns/B")
+				b.ReportMetric(stream(b, open, appendOf(kib<<10))/float64(kib<<10), "cpu-ns/B")
 			})
 		}
 	}
 }
 
-// BenchmarkSmall sends appends of 200 bytes, each of which gets a response. With few under way, each pays for its own system calls and
+// BenchmarkSmall sends appends of 200 bytes, each of which gets a response. With few partitions, each pays for its own system calls and
 // wake-ups.
 func BenchmarkSmall(b *testing.B) {
 	for _, secured := range []bool{true, false} {
-		for _, inFlight := range []int{1, 16, 256} {
-			benchBoth(b, fmt.Sprintf("inflight=%d", inFlight), secured, func(b *testing.B, open opener) {
-				b.ReportMetric(exchange(b, open, appendOf(200), inFlight, true)/2, "cpu-ns/msg")
+		for _, partitions := range []int{1, 16, 256} {
+			benchBoth(b, fmt.Sprintf("partitions=%d", partitions), secured, func(b *testing.B, open opener) {
+				b.ReportMetric(converse(b, open, partitions), "cpu-ns/msg")
 			})
 		}
 	}
