@@ -200,6 +200,15 @@ func (d *decoder) varint() (uint64, error) {
 // the generated code follows it on the stack. It counts the entries on the way.
 func flat(head []byte) (entries int, err error) {
 	for len(head) > 0 {
+		if tag := head[0]; tag&0x87 == byte(protowire.VarintType) && protowire.Number(tag>>3) != messageResponses {
+			// Most fields are numbers with a tag of one byte. Unmarshal checks them.
+			n := 1
+			for n < len(head)-1 && head[n] >= 0x80 {
+				n++
+			}
+			head = head[min(n+1, len(head)):]
+			continue
+		}
 		num, typ, n := protowire.ConsumeTag(head)
 		if n < 0 {
 			return 0, fmt.Errorf("a message of raft: %w", protowire.ParseError(n))

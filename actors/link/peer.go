@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -135,12 +136,16 @@ func (p *peer) carry(conn Conn, theirs *Peer) {
 	pumps.Wait()
 }
 
+// gatherBelow is the size below which a batch lets the goroutines that are ready run first, and takes what they send along. The
+// scheduler runs a pump right after whoever woke it, so each message would have a system call of its own. Nothing waits for a timer.
+const gatherBelow = 64 << 10
+
 // pump sends what waits for a lane, all of it at a time.
 func (p *peer) pump(conn Conn, l Lane) {
 	q := p.lanes[l]
 	var items []item
 	var j joiner
-	_, reuse := conn.(*framed) // other carriers may read a batch after Send has returned
+	_, direct := conn.(*framed) // Send makes the system call itself, and keeps nothing of the batch
 	for {
 		var n int
 		clear(items)
@@ -155,10 +160,16 @@ func (p *peer) pump(conn Conn, l Lane) {
 				return
 			}
 		}
+		if direct && n < gatherBelow {
+			runtime.Gosched()
+			var more int
+			items, more = q.take(p.h.o.BatchBytes-n, items)
+			n += more
+		}
 		together := j.join(items)
 		bytes := together.Len()
 		err := conn.Send(l, together)
-		if reuse {
+		if direct {
 			j.reset()
 		} else {
 			j = joiner{}
