@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/actors/link"
 )
 
-// windowBytes is what may be on its way on a lane, as in a stream of gRPC.
+// windowBytes is what may be on its way on a lane, about as over TCP.
 const windowBytes = 1 << 20
 
 // conn is a connection from one member to another.

@@ -171,7 +171,7 @@ func (x *Greeting) GetFraming() uint32 {
 	return 0
 }
 
-// Batch is everything that waited for a lane.
+// Batch is everything that waited for a lane: a message of Carry, or the content of a frame.
 type Batch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first message of a lane has a greeting and nothing else.
