@@ -65,6 +65,7 @@ type member struct {
 	changed  chan struct{}
 	arrivals []link.Arrival
 	bytes    int
+	sent     int // messages that the carrier has taken
 	letters  []string
 	lost     []link.Lost
 	peers    []string // "came 2", "gone 2"
@@ -82,7 +83,8 @@ func (c *cluster) open(id record.MemberID, with func(*link.Options)) *member {
 		Cluster: "test", Member: id, Start: 1, Life: 7, Versions: link.Versions{Build: "test", Oldest: 1, Newest: 2},
 		Listener: listener, Addresses: c.find, MinPause: time.Millisecond, MaxPause: 20 * time.Millisecond,
 		Receive: m.receive, Letter: m.letter, Lost: m.miss, Came: m.came, Gone: m.gone,
-		Logger: slog.New(slog.NewTextHandler(logged{m}, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		Observer: link.Observer{Sent: func(_ record.MemberID, _ link.Lane, n, _ int) { m.note(func() { m.sent += n }) }},
+		Logger:   slog.New(slog.NewTextHandler(logged{m}, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	if with != nil {
 		with(&o)

@@ -150,6 +150,8 @@ func limits(c *cluster) {
 		}
 	})
 	two.until("what waits arrives", func() bool { return len(two.arrivals) == many-len(one.lost)+1 })
+	// A batch may arrive before its sender has given back its room.
+	one.until("nothing waits", func() bool { return one.sent == many-len(one.lost)+1 })
 	one.Send(2, appendOf(many, data), false)
 	two.until("the next one arrives", func() bool { return two.arrivals[len(two.arrivals)-1].Message.Index == many })
 }
