@@ -69,7 +69,7 @@ func (m *Member) openPeers() error {
 	l, err := open(link.Options{
 		Cluster: m.id.cluster, Member: m.id.member, Start: m.started, Life: m.life, Versions: versions(),
 		Secret: []byte(m.config.ClusterSecret), Secrets: m.secretFile.secrets(), Listener: m.linkDoor, Contact: m.standing.Contact,
-		Admit: p.admit, Refused: p.refused, Down: p.down,
+		Admit: p.admit, Refused: p.refused, Down: p.down, Urgent: m.id.metadata,
 		Addresses: p.addresses, Receive: p.receive, Letter: m.system.Letter, Lost: p.lost, Came: p.came, Gone: p.gone,
 		Logger: m.config.Logger, Now: m.config.Now,
 	})
@@ -336,8 +336,8 @@ func (p *peers) ports(to *replica.Ports, r *placed) {
 	}
 }
 
-// receive hands a message of raft to its replica. It is asked, not told: the answer says that its place in the link is
-// free, and comes also where the replica ends.
+// receive hands a message of raft to its replica. One that has a place in the link is asked, not told: the answer says that
+// the place is free, and comes also where the replica ends.
 func (p *peers) receive(a link.Arrival) {
 	if a.Message.To == uint64(p.m.id.metadata) {
 		p.hear(record.ReplicaID(a.Message.From), a.From)
@@ -345,6 +345,10 @@ func (p *peers) receive(a link.Arrival) {
 	to := p.m.directory.resident(record.ReplicaID(a.Message.To))
 	if to == nil {
 		a.Done()
+		return
+	}
+	if !a.Holds() {
+		to.Tell(partition.Received{Message: a.Message})
 		return
 	}
 	to.Ask(p.m.config.Now().Add(arrivalPatience), partition.Received{Message: a.Message}, func(any, error) { a.Done() })

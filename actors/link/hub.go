@@ -94,6 +94,9 @@ func (h *hub) peer(id record.MemberID) *peer { return (*h.peers.Load())[id] }
 // Send implements Link.
 func (h *hub) Send(to record.MemberID, m *raftpb.Message, bulk bool) {
 	l := laneOf(m, bulk)
+	if h.o.Urgent != 0 && m.From == uint64(h.o.Urgent) {
+		l = Control
+	}
 	p := h.peer(to)
 	why := DropAbsent
 	if p != nil && p.lanes[l].isOpen() {

@@ -54,6 +54,9 @@ type Options struct {
 	// looked up each time. It may block until ctx ends.
 	Addresses func(ctx context.Context, id record.MemberID) ([]string, error)
 
+	// Urgent is a replica whose messages all take the control lane, so that they never wait behind the appends of others. May be 0.
+	Urgent record.ReplicaID
+
 	// Receive takes the messages of raft, on one goroutine for each peer and lane. It must not block. See Arrival.Done.
 	Receive func(Arrival)
 	// Letter takes what others Post, in the order in which it was sent. The bytes are its own. It must not block. An
