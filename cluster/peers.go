@@ -311,9 +311,9 @@ func (p *peers) ports(to *replica.Ports, r *placed) {
 	to.Config.Unfit = func(id record.ReplicaID) bool { return p.unfit(tp, self, id) }
 	to.Config.Stall, to.Config.LastResort = placement.Stall, lastResort
 	to.Config.Witness = tp != record.TopicPartition{} // without the metadata the member knows nothing
-	to.Send = func(m partition.Message, bulk bool) {
+	to.Send = func(m *partition.Message, bulk bool) {
 		if on, ok := p.on(tp, record.ReplicaID(m.To)); ok { // else its member has gone, or the table here is behind
-			p.link.Send(on, &m, bulk)
+			p.link.Send(on, m, bulk)
 		}
 	}
 	to.Stands = func(v *segment.View) {
@@ -351,7 +351,8 @@ func (p *peers) receive(a link.Arrival) {
 		to.Tell(partition.Received{Message: a.Message})
 		return
 	}
-	to.Ask(p.m.config.Now().Add(arrivalPatience), partition.Received{Message: a.Message}, func(any, error) { a.Done() })
+	place := a.Place()
+	to.Ask(p.m.config.Now().Add(arrivalPatience), partition.Received{Message: a.Message}, func(any, error) { place.Done() })
 }
 
 // lost tells a replica that a message of its own did not go out.

@@ -35,6 +35,14 @@ type Effects struct {
 	Stop    error         // not nil: the replica can't go on; carry out the rest of the value, then never Step again
 }
 
+// Emptied returns the memory of effects that have been carried out, for StepInto.
+func (e *Effects) Emptied() Effects {
+	clear(e.Persist)
+	clear(e.Send[:cap(e.Send)]) // some were taken out again
+	clear(e.Replies)
+	return Effects{Persist: e.Persist[:0], Send: e.Send[:0], Replies: e.Replies[:0]}
+}
+
 // Persist is a write that must become durable; its end comes back as Persisted with the same token.
 type Persist struct {
 	Token uint64

@@ -77,6 +77,7 @@ func (r *Replica) planTicks() {
 	case rest == restFully && !q.asleep:
 		r.countInSync()
 		r.forgetDeadline()
+		r.write.flushCommit()
 		*q = quiet{asleep: true}
 	case rest == restFully:
 		q.stirred, q.signedAt = false, time.Time{}
@@ -177,6 +178,9 @@ func (r *Replica) onLeaderTimer() {
 // tick is one tick of a leader.
 func (r *Replica) tick() {
 	moved := r.noteProgress()
+	if !moved {
+		r.write.flushCommit()
+	}
 	r.tickRaft()
 	r.giveUpSnapshots()
 	r.stepAside()

@@ -24,26 +24,26 @@ func (r *Replica) drain() {
 	for r.stopped == nil && r.node.HasReady() {
 		rd := r.node.Ready()
 		r.takeRole(rd)
-		var apply []raftpb.Message
+		var apply *raftpb.Message // a Ready has one at most
 		for i := range rd.Messages {
-			switch m := rd.Messages[i]; m.To {
+			switch m := &rd.Messages[i]; m.To {
 			case raft.LocalAppendThread:
 				r.store(m)
 			case raft.LocalApplyThread:
-				apply = append(apply, m)
+				apply = m
 			default:
 				if m.Type == raftpb.MsgSnap {
 					r.noteSnapshot(m.To)
 				}
-				if solicits(m) && r.abstains() || r.withheld(m) ||
+				if solicits(*m) && r.abstains() || r.withheld(*m) ||
 					m.Type == raftpb.MsgHeartbeat && len(m.Context) == 0 && !r.needsHeartbeat(m.To) {
 					continue
 				}
 				if m.Type == raftpb.MsgApp && slices.Contains(r.conf.Learners, m.To) {
-					r.eff.Bulk = append(r.eff.Bulk, m)
+					r.eff.Bulk = append(r.eff.Bulk, *m)
 					continue
 				}
-				r.eff.Send = append(r.eff.Send, m)
+				r.eff.Send = append(r.eff.Send, *m)
 			}
 		}
 		if r.stopped != nil {
@@ -52,8 +52,8 @@ func (r *Replica) drain() {
 		if !raft.IsEmptyHardState(rd.HardState) {
 			r.takeCommit(rd.HardState.Commit)
 		}
-		for _, m := range apply {
-			r.apply(m)
+		if apply != nil {
+			r.apply(apply)
 		}
 		for _, s := range rd.ReadStates {
 			r.takeReadIndex(binary.BigEndian.Uint64(s.RequestCtx), s.Index)
@@ -85,6 +85,7 @@ func (r *Replica) takeRole(rd raft.Ready) {
 	r.term, r.lead, r.leading, r.lastLead = term, lead, leading, cmp.Or(lead, r.lastLead)
 	if lost {
 		r.ready, r.follow = false, follow{}
+		r.write.flushCommit()
 		r.producers.Drop()
 		r.dropRequests(fault.New(fault.NotLeader,
 			"replica %d of %s stopped leading epoch %d before the end of the request was known",
@@ -111,7 +112,7 @@ func (r *Replica) takeRole(rd raft.Ready) {
 
 // store takes what raft wants durable into the log and into the write of this Step. Responses wait for that
 // write, or, where nothing in it needs to be durable, for the last one that does.
-func (r *Replica) store(m raftpb.Message) {
+func (r *Replica) store(m *raftpb.Message) {
 	if m.Snapshot != nil {
 		r.install(m.Snapshot)
 	}
@@ -125,13 +126,19 @@ func (r *Replica) store(m raftpb.Message) {
 		r.members.pace.grew(len(e.Frame))
 	}
 	if m.Term != 0 {
-		r.write.dirty = true
-		if m.Term != r.tail.Term || m.Vote != r.tail.Vote {
-			r.write.sync, r.write.awaited = true, true
+		switch {
+		case m.Term != r.tail.Term || m.Vote != r.tail.Vote:
+			r.write.dirty, r.write.sync, r.write.awaited = true, true, true
+		case r.leading && !r.alone() && r.cfg.Machine == nil && !r.changesMembers():
+			r.write.commit = true
+		default:
+			r.write.dirty = true
 		}
 		r.tail.Term, r.tail.Vote, r.tail.Commit = m.Term, m.Vote, m.Commit
 	}
 	switch last := r.lastAwaited(); {
+	case r.write.awaited && r.write.responses == nil:
+		r.write.responses = m.Responses // raft has given them up
 	case r.write.awaited:
 		r.write.responses = append(r.write.responses, m.Responses...)
 	case last != nil:
@@ -233,7 +240,7 @@ func (r *Replica) commitUpkeep(e state.Entry) error {
 }
 
 // apply feeds committed entries to the machine, and tells raft so at once: it is memory.
-func (r *Replica) apply(m raftpb.Message) {
+func (r *Replica) apply(m *raftpb.Message) {
 	for i := range m.Entries {
 		e, ok := r.log.At(m.Entries[i].Index)
 		if !ok || e.Index != r.applied+1 || e.Term != m.Entries[i].Term {

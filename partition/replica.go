@@ -121,12 +121,15 @@ func New(c Config) (*Replica, error) {
 
 // Step takes one input and says what must happen. It does no I/O and reads no clock; now must not go back.
 // Byte slices in the input belong to the replica from then on.
-func (r *Replica) Step(now time.Time, in Input) Effects {
+func (r *Replica) Step(now time.Time, in Input) Effects { return r.StepInto(now, in, Effects{}) }
+
+// StepInto is Step with memory for the lists of effects: those of room, which Effects.Emptied has returned.
+func (r *Replica) StepInto(now time.Time, in Input, room Effects) Effects {
 	r.now = now
-	r.eff = Effects{}
+	r.eff = room
 	if r.stopped != nil {
 		r.refuseStopped(in)
-		return r.eff
+		return r.takeEffects()
 	}
 	if !r.started {
 		r.started, r.ledAt = true, now
@@ -245,6 +248,10 @@ func (r *Replica) finish() Effects {
 	r.annotate()
 	r.persisted, r.acknowledged = false, false
 	r.opened = r.opened[:0]
+	return r.takeEffects()
+}
+
+func (r *Replica) takeEffects() Effects {
 	eff := r.eff
 	r.eff = Effects{}
 	return eff

@@ -20,6 +20,7 @@ type building struct {
 	responses []raftpb.Message
 	bytes     int  // of the frames of entries
 	dirty     bool // there is something to write
+	commit    bool // only the commit index is new: it waits for the next entry, or until the writes pause
 	records   bool // it has records, which the topic may let be durable later
 	sync      bool // it must be made durable soon
 	awaited   bool // and raft's responses wait for it: entries, term or vote
@@ -39,6 +40,9 @@ func (w *building) add(e state.Entry) {
 		w.sync = true
 	}
 }
+
+// flushCommit has a commit index written that has waited.
+func (w *building) flushCommit() { w.dirty = w.dirty || w.commit }
 
 // row carries a row; a newer one of its kind replaces it.
 func (w *building) row(kind uint8, value []byte) {

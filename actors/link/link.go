@@ -80,6 +80,15 @@ type Arrival struct {
 // and by any goroutine.
 func (a Arrival) Done() { a.claim.release() }
 
+// Place is the room of an Arrival in its window, without the message.
+type Place struct{ claim claim }
+
+// Place returns what has to be kept for Done.
+func (a Arrival) Place() Place { return Place{a.claim} }
+
+// Done is Arrival.Done.
+func (p Place) Done() { p.claim.release() }
+
 // Holds reports whether the message was given room in a window. If not, as on the control lane, Done does nothing and need
 // not be called.
 func (a Arrival) Holds() bool { return a.claim.held != nil }

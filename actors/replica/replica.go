@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,9 +38,9 @@ type Ports struct {
 	// what a former life has told. It runs in Receive and must not block. May be nil.
 	Replayed func(partition.Machine)
 
-	// Send gives a message of raft to another replica; bulk says that it may wait for more urgent ones. Dismiss tells a
+	// Send gives a message of raft to another replica, and does not keep m; bulk says that it may wait for more urgent ones. Dismiss tells a
 	// replica that it is a member no more. They run in Receive and must not block. nil: the replica is alone.
-	Send    func(m partition.Message, bulk bool)
+	Send    func(m *partition.Message, bulk bool)
 	Dismiss func(to record.ReplicaID)
 
 	// Enlist asks the coordinator of a transaction about this partition. It runs in Receive and must not block; done is
@@ -132,7 +133,7 @@ func (s *shell) Receive(c actors.Context, m any) {
 		busy.Store(s.received)
 		defer busy.Store(0)
 	}
-	switch m := m.(type) {
+	switch in := m; m := m.(type) {
 	case actors.Started:
 		s.start(c)
 	case fenced:
@@ -145,8 +146,8 @@ func (s *shell) Receive(c actors.Context, m any) {
 	case Unwatch:
 		s.unwatch(c, m)
 	case partition.Received:
-		s.step(c, m)
-		c.Reply(nil) // its place in the link is free
+		s.step(c, in.(partition.Input)) // as it is: m would be copied to the heap again
+		c.Reply(nil)                    // its place in the link is free
 	case Hung:
 		c.Fail(errHung)
 	case learned:
@@ -309,7 +310,17 @@ func (s *shell) step(c actors.Context, in partition.Input) {
 	if s.p.Ahead != nil {
 		s.core.SetClock(s.p.Ahead(now))
 	}
-	e := s.core.Step(now, in)
+	e := effectsPool.Get().(*partition.Effects)
+	*e = s.core.StepInto(now, in, *e)
+	s.carryOut(c, in, e)
+	*e = e.Emptied()
+	effectsPool.Put(e)
+}
+
+// effectsPool has memory for effects. With thousands of replicas, a little that is in the CPU's cache beats some for each.
+var effectsPool = sync.Pool{New: func() any { return new(partition.Effects) }}
+
+func (s *shell) carryOut(c actors.Context, in partition.Input, e *partition.Effects) {
 	for _, p := range e.Persist {
 		s.persist(p)
 	}
@@ -373,7 +384,7 @@ func (s *shell) letIn(c actors.Context) {
 }
 
 // send gives away what is for other replicas. What is to be durable first, the core sends when it is.
-func (s *shell) send(e partition.Effects) {
+func (s *shell) send(e *partition.Effects) {
 	if s.p.Send == nil {
 		return
 	}
@@ -381,10 +392,10 @@ func (s *shell) send(e partition.Effects) {
 		s.p.Permit(e.Permit)
 	}
 	for i := range e.Send {
-		s.p.Send(e.Send[i], false)
+		s.p.Send(&e.Send[i], false)
 	}
 	for i := range e.Bulk {
-		s.p.Send(e.Bulk[i], true)
+		s.p.Send(&e.Bulk[i], true)
 	}
 	for _, id := range e.Dismiss {
 		s.p.Dismiss(id)
