@@ -19,6 +19,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/liveness"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -46,6 +47,8 @@ type directory struct {
 	here    atomic.Pointer[residents]
 	settled bool // the store knows who lives here; of changed
 
+	anyDamaged  atomic.Bool // a replica has been damaged or has failed since the start
+	anyCopying  atomic.Bool // a leader may be copying its log to a new replica
 	anyReadOnly atomic.Bool // a replica has become so since the start: until then nobody has to look for one
 }
 
@@ -262,8 +265,11 @@ func (d *directory) stopped(id actors.Identity, err error) {
 	if p.topic != nil {
 		topic = p.topic.Name
 	}
-	d.peers.turned(p, p.view.Load(), nil)
+	d.turned(p, p.view.Load(), nil)
 	p.hide()
+	if !errors.Is(err, partition.ErrRemoved) {
+		d.anyDamaged.Store(true)
+	}
 	p.failed.Store(&err)
 	if errors.Is(err, partition.ErrRemoved) { // it has moved, and the table will say so
 		p.endOnce.Do(func() { close(p.ended) })
@@ -275,6 +281,20 @@ func (d *directory) stopped(id actors.Identity, err error) {
 		d.serveReadOnly(p)
 	}
 	p.endOnce.Do(func() { close(p.ended) })
+}
+
+// turned hears of each view of a replica, with the one before it. It notes what would else take a look at all replicas with each beat,
+// and tells other nodes what has ended.
+func (d *directory) turned(p *placed, before, now *segment.View) {
+	if now != nil && now.Damaged {
+		d.anyDamaged.Store(true)
+	}
+	if now != nil && now.Copied.Total > 0 {
+		d.anyCopying.Store(true)
+	}
+	if e, ok := liveness.EndedBetween(p.tp, before, now); ok && d.peers != nil {
+		d.peers.heartbeat.Tell(e)
+	}
 }
 
 // serveReadOnly serves what is left of a partition that damage has ended, which no other replica can mend.

@@ -10,7 +10,6 @@ import (
 	"github.com/millstream-io/millstream/actors/supervise"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/liveness"
-	"github.com/millstream-io/millstream/partition/segment"
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -60,7 +59,11 @@ func (p *peers) tell(id record.ReplicaID, in partition.Input) {
 
 // publishContacts tells all replicas, the metadata first.
 func (p *peers) publishContacts(c liveness.Contacts) {
-	p.contacts.Store(&c)
+	for id, was := range *p.contacts.Swap(&c) {
+		if linked, _ := p.connected.Load(id); linked == true && was.State == liveness.Up && c[id] != was {
+			p.m.config.Logger.Warn("heartbeats with a node were interrupted: it or this node was paused, overloaded or cut off", "peer", id)
+		}
+	}
 	p.tell(p.m.id.metadata, partition.ContactsChanged{})
 	if here := p.m.directory.here.Load(); here != nil {
 		for _, r := range here.byID {
@@ -99,15 +102,7 @@ func (p *peers) livenessPorts(to *replica.Ports, r *placed) {
 			p.heartbeat.Tell(liveness.Release{Replica: r.id})
 		}
 	}
-	to.Turned = func(before, now *segment.View) { p.turned(r, before, now) }
 	to.Busy = &r.busy
-}
-
-// turned tells other nodes what has ended between two views of a replica.
-func (p *peers) turned(r *placed, before, now *segment.View) {
-	if e, ok := liveness.EndedBetween(r.tp, before, now); ok && p != nil {
-		p.heartbeat.Tell(e)
-	}
 }
 
 // hungWatch finds replicas that do not return from a message. The heartbeats of their node would keep them leaders for ever.
@@ -146,7 +141,7 @@ func (w *hungWatch) tick() {
 
 func (w *hungWatch) giveUp(r *placed) {
 	w.p.m.config.Logger.Error("replica hangs: others take over, and it restarts if it returns", "partition", r.name(), "replica", uint64(r.id))
-	w.p.turned(r, r.view.Load(), nil)
+	w.p.m.directory.turned(r, r.view.Load(), nil)
 	if ref := r.ref.Load(); ref != nil {
 		ref.Tell(replica.Hung{})
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/queuestate"
 	"github.com/millstream-io/millstream/partition/machine/txn"
 	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/segment"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state"
@@ -352,6 +353,7 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 			Logger:      slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),
 		},
 	}
+	ports.Turned = func(before, now *segment.View) { m.directory.turned(p, before, now) }
 	m.peers.ports(&ports, p)
 	leads := func(beside string) func(record.Epoch) {
 		return func(term record.Epoch) { m.directory.leads(id.Name, beside, term) }

@@ -105,23 +105,31 @@ func (m *Member) probed(p controller.Probe) controller.Probed {
 		r.Broken = fmt.Sprintf("class %s of its log has lost durable writes", lost[0].Class)
 	}
 	here := m.directory.here.Load()
-	for id, is := range here.byID {
-		v, err := is.view.Load(), is.failed.Load()
-		failed := err != nil && !errors.Is(*err, partition.ErrRemoved)
-		if failed {
-			r.Failed = append(r.Failed, id)
-		}
-		if failed || v != nil && v.Damaged {
-			r.Damaged = append(r.Damaged, id)
-		}
+	if m.directory.anyDamaged.Load() {
+		r.Damaged, r.Failed = here.damaged()
 	}
-	slices.Sort(r.Damaged)
-	slices.Sort(r.Failed)
 	a := controller.Probed{FreeBytes: m.store.Free(), Report: r}
 	if p.Log != nil {
 		a.Log = logState(here, *p.Log)
 	}
 	return a
+}
+
+// damaged lists the replicas that are damaged or have ended by themselves, and the latter once more; both ascending.
+func (r *residents) damaged() (damaged, failed []record.ReplicaID) {
+	for id, is := range r.byID {
+		v, err := is.view.Load(), is.failed.Load()
+		ended := err != nil && !errors.Is(*err, partition.ErrRemoved)
+		if ended {
+			failed = append(failed, id)
+		}
+		if ended || v != nil && v.Damaged {
+			damaged = append(damaged, id)
+		}
+	}
+	slices.Sort(damaged)
+	slices.Sort(failed)
+	return damaged, failed
 }
 
 // logState is the end of the longest log that the member has of a partition; nil without one.
@@ -140,9 +148,13 @@ func logState(here *residents, tp record.TopicPartition) (best *controller.LogSt
 
 // copies tells how far the moves are that this member leads.
 func (m *Member) copies() (all []controller.Copy) {
+	if !m.directory.anyCopying.Swap(false) {
+		return nil
+	}
 	for _, p := range m.directory.here.Load().byID {
 		if v := p.view.Load(); v != nil && v.Copied.Total > 0 && p.topic != nil {
 			all = append(all, controller.Copy{Partition: p.tp, Done: v.Copied.Done, Total: v.Copied.Total})
+			m.directory.anyCopying.Store(true)
 		}
 	}
 	return all

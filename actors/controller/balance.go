@@ -95,7 +95,7 @@ func (s *shell) observe(now time.Time, t *placement.Table) placement.Observed {
 // balance runs the planner: with each beat, and whenever the table has changed, as it does when a slot becomes free.
 func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	d := s.tending
-	if t == d.basis && now.Sub(d.planned) < placement.Beat/2 {
+	if t == d.basis && now.Sub(d.planned) < d.planEvery(t) {
 		return nil
 	}
 	maps.DeleteFunc(d.rests, func(_ residence, r rest) bool { return !now.Before(r.until) })
@@ -115,6 +115,20 @@ func (s *shell) balance(now time.Time, t *placement.Table) []step {
 	}
 	steps := s.movesByTopic(t, moves)
 	return steps[:min(len(steps), maxRaised)]
+}
+
+// partitionsPerBeat is how many partitions the planner looks at for each beat while it finds nothing to do.
+const partitionsPerBeat = 2000
+
+// planEvery is the least time between two plans for the same table.
+func (b *balancing) planEvery(t *placement.Table) time.Duration {
+	partitions := 0
+	if len(b.plan.Moves)+len(b.plan.Transfers)+len(b.plan.Blocked) == 0 {
+		for _, topic := range t.Topics {
+			partitions += len(topic.Partitions)
+		}
+	}
+	return placement.Beat/2 + placement.Beat*time.Duration(min(partitions/partitionsPerBeat, 5))
 }
 
 // begin notes a move that is about to be proposed.

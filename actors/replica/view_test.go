@@ -17,12 +17,12 @@ func TestViewBeforeMessages(t *testing.T) {
 		for i, b := range pair {
 			b.wire = func(p *Ports) {
 				p.Config.ID, p.Config.Voters = record.ReplicaID(i+1), []record.ReplicaID{1, 2}
-				p.Send = func(m partition.Message, _ bool) {
+				p.Send = func(m *partition.Message, _ bool) {
 					if v := b.view.Load(); m.Commit > 0 && (v == nil || v.LastIndex() < m.Commit) {
 						t.Errorf("replica %d tells of commit %d, and shows %+v", i+1, m.Commit, v)
 					}
 					<-started
-					pair[1-i].ref.Tell(partition.Received{Message: m})
+					pair[1-i].ref.Tell(partition.Received{Message: *m})
 				}
 			}
 			b.start()

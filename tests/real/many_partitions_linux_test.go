@@ -53,15 +53,21 @@ func TestManyPartitions(t *testing.T) {
 	m.awaitLeaders(3)
 	m.measureIdle(empty)
 	epochs := m.awaitLeaders(3)
+	undisturbed := func() {
+		t.Helper()
+		if now := m.awaitLeaders(3); now != epochs || m.metadataEpoch() != metadata {
+			m.each(func(s *harness.Server) { t.Log(s.Log()) })
+			t.Fatalf("%d elections of partitions and %d of the metadata without a failure", now-epochs, m.metadataEpoch()-metadata)
+		}
+	}
 	m.step("flood", m.flood)
+	undisturbed()
 	m.step("pause all for 3 s", func() {
 		m.each((*harness.Server).Pause)
 		<-time.After(3 * time.Second)
 		m.each((*harness.Server).Resume)
 	})
-	if now := m.awaitLeaders(3); now != epochs || m.metadataEpoch() != metadata {
-		t.Errorf("%d elections of partitions and %d of the metadata without a failure", now-epochs, m.metadataEpoch()-metadata)
-	}
+	undisturbed()
 	m.step("kill one", func() { m.Servers[0].Kill(); m.awaitLeaders(2) })
 	m.step("start it", func() { m.Start(0); m.awaitLeaders(3) })
 	m.step("freeze one", func() { m.Servers[1].Pause(); m.awaitLeaders(2, 0, 2); m.Servers[1].Resume(); m.awaitLeaders(3) })
