@@ -144,8 +144,10 @@ func faultSuites(z *sizes) []step {
 	const real3 = " tests/real tests/harness tests/stateful"
 	return []step{
 		suite("faults/kills", 20, storage+core+real3, nil,
-			real("", names(slices.Concat(clusters, state, secured, upgrades, []string{"Operator"})...))),
+			real("", names(slices.Concat(clusters, state, secured, upgrades, []string{"Operator", "ManyPartitions"})...))),
 		suite("faults/cluster", 60, core+node+real3, network, real(names(clusters...), "")),
+		suite("faults/partitions", 50, core+node+real3, nil,
+			real(names("ManyPartitions"), "", "-partitions="+z.count("PARTITIONS", 3000, 10_000))),
 		suite("faults/state", 80, tasks+"state/engine/statedb cluster/statements/..."+real3, network, real(names(state...), "")),
 		suite("faults/security", 40, security+real3, nil, real(names(secured...), "")),
 		suite("faults/power", 40, storage+"tests/fault", diskTools, disk(names("PowerCut", "KillWhile"), "")),

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -55,10 +56,7 @@ func TestManyPartitions(t *testing.T) {
 	epochs := m.awaitLeaders(3)
 	undisturbed := func() {
 		t.Helper()
-		if now := m.awaitLeaders(3); now != epochs || m.metadataEpoch() != metadata {
-			m.each(func(s *harness.Server) { t.Log(s.Log()) })
-			t.Fatalf("%d elections of partitions and %d of the metadata without a failure", now-epochs, m.metadataEpoch()-metadata)
-		}
+		m.expectNoElection(m.awaitLeaders(3)-epochs, metadata)
 	}
 	m.step("flood", m.flood)
 	undisturbed()
@@ -74,6 +72,18 @@ func TestManyPartitions(t *testing.T) {
 	m.step("stop one and start it", func() { m.Servers[2].Stop(); m.awaitLeaders(2); m.Start(2); m.awaitLeaders(3) })
 	m.step("kill all and start them", func() { m.each((*harness.Server).Kill); m.Start(0, 1, 2); m.awaitLeaders(3) })
 	m.verify()
+}
+
+// expectNoElection fails where leaders have changed, unless the disk has stood still: then nodes are to hand them over.
+func (m *many) expectNoElection(elections int, metadata int32) {
+	m.t.Helper()
+	var logs string
+	m.each(func(s *harness.Server) { logs += s.Log() })
+	if ofMetadata := m.metadataEpoch() - metadata; (elections > 0 || ofMetadata > 0) && !strings.Contains(logs, "disk slow") {
+		m.t.Fatalf("%d elections of partitions and %d of the metadata without a failure\n%s", elections, ofMetadata, logs)
+	} else if elections > 0 || ofMetadata > 0 {
+		m.t.Logf("%d elections, and the disk was slow", elections)
+	}
 }
 
 func (m *many) each(do func(*harness.Server)) {
@@ -207,7 +217,9 @@ func (m *many) metadataEpoch() int32 {
 	c := m.client(nil)
 	defer c.Close()
 	request := kmsg.NewPtrDescribeQuorumRequest()
-	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	request.Topics = []kmsg.DescribeQuorumRequestTopic{
+		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
+	}
 	answer, err := request.RequestWith(m.t.Context(), c)
 	if err != nil || len(answer.Topics) == 0 || answer.Topics[0].Partitions[0].ErrorCode != 0 {
 		m.t.Fatalf("describe the quorum: %+v, %v", answer, err)
