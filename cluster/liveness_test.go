@@ -11,6 +11,7 @@ import (
 	"github.com/millstream-io/millstream/actors/replica"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/proto/record"
+	"github.com/millstream-io/millstream/tests/integration"
 )
 
 // quietTopic makes the topic t, writes to it, and lets it fall silent. It returns the node that leads partition 0.
@@ -49,6 +50,23 @@ func TestIdlePartitionsCostNothing(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Goal: a node catches up in many more partitions than may be read for it at a time. Method: write more to each than its leader keeps
+// in memory while the node is cut off.
+func TestCatchUpOfManyPartitions(t *testing.T) {
+	integration.Only(t)
+	operate(t, 3, func(w *trio) {
+		const partitions = 6 * replica.MaxCatchUps
+		w.quietTopic(partitions)
+		w.between(3, mem.Faults{Cut: true})
+		cl := w.kafka(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		defer cl.Close()
+		<-time.After(3 * time.Second)
+		w.fill(cl, partitions, 4, 50_000)
+		w.between(3, mem.Faults{})
+		w.awaitHealth(1, 0, "")
+	}, func(_ int, c *Config) { c.TailCacheBytes = leastTailShare })
 }
 
 // Goal: a quiet leader that is cut off stops serving and is replaced. Method: lose all messages out of its node, or into it, while the

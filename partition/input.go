@@ -103,7 +103,7 @@ type Persisted struct {
 	Err   error
 }
 
-// Loaded answers a Read effect.
+// Loaded answers a Read effect. One for a follower may be answered without entries: raft asks again.
 type Loaded struct {
 	By      state.Incarnation
 	Lo, Hi  uint64

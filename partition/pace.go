@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -68,13 +69,32 @@ func (r *Replica) fetched(entries []state.Entry) {
 	}
 	var waiting []uint64
 	r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if r.answers(id) && p.State == tracker.StateReplicate && p.Next >= entries[0].Index && p.Next <= entries[len(entries)-1].Through() {
+		if r.answers(id) && p.State != tracker.StateSnapshot && p.Next >= entries[0].Index && p.Next <= entries[len(entries)-1].Through() {
 			waiting = append(waiting, id)
 		}
 	})
 	for _, id := range waiting {
 		r.answerFor(id)
 	}
+}
+
+// CatchesUp reports whether this replica reads or holds old entries for a follower that lags.
+func (r *Replica) CatchesUp() bool { return r.node != nil && (r.fetching || r.log.HasWindows()) }
+
+// dropSent lets go of the old entries that every follower which answers has been sent.
+func (r *Replica) dropSent() {
+	if r.node == nil || !r.log.HasWindows() {
+		return
+	}
+	from := uint64(math.MaxUint64)
+	if r.leading {
+		r.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+			if r.answers(id) {
+				from = min(from, p.Next)
+			}
+		})
+	}
+	r.log.KeepWindows(from)
 }
 
 // countCopied tells readers how far the learners that are to vote have come. It runs at each tick.

@@ -240,6 +240,7 @@ func (r *Replica) finish() Effects {
 	}
 	r.issueWrite()
 	r.askWanted()
+	r.dropSent()
 	r.askSpans()
 	r.publish()
 	if r.stopped == nil {

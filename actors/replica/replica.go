@@ -79,12 +79,12 @@ type Ports struct {
 // Kind makes the kind; ports is asked once a life for what the named replica works with. Zero Ports say that
 // there is no such replica any more: the activation ends.
 func Kind(ports func(actors.Identity) Ports, restart supervise.Policy) actors.Kind {
-	keys := newKeyMemory(DefaultKeyBytes)
+	keys, turns := newKeyMemory(DefaultKeyBytes), new(catchUps)
 	return actors.Kind{
 		Name:    KindName,
 		Restart: restart,
 		New: func(id actors.Identity) actors.Actor {
-			s := &shell{p: ports(id)}
+			s := &shell{p: ports(id), catchUps: turns}
 			if s.p.Keys == nil {
 				s.p.Keys = keys.acquire
 			}
@@ -109,6 +109,9 @@ type shell struct {
 	alarm    actors.Alarm
 	open     bool // the core answers requests: its leader is known
 	untold   bool // the machine has applied something that Applied was not told of
+
+	catchUps  *catchUps
+	catchesUp bool // it has a turn there
 }
 
 type request struct {
@@ -327,6 +330,10 @@ func (s *shell) carryOut(c actors.Context, in partition.Input, e *partition.Effe
 	if e.Read != nil {
 		s.read(c, *e.Read)
 	}
+	if s.catchesUp && !s.core.CatchesUp() {
+		s.catchesUp = false
+		s.catchUps.leave(s.p.Config.ID)
+	}
 	if e.Spans != nil {
 		s.measure(c, *e.Spans)
 	}
@@ -422,6 +429,12 @@ func (s *shell) enlist(q partition.Enlist) {
 
 func (s *shell) read(c actors.Context, r partition.Read) {
 	store, id, by := s.p.Store, s.p.Config.ID, s.by
+	if s.core.CatchesUp() && s.machine == nil { // the logs that the cluster itself needs wait for no other
+		if s.catchesUp = s.catchUps.enter(id, c.Now()); !s.catchesUp {
+			s.post(partition.Loaded{By: by, Lo: r.Lo, Hi: r.Hi})
+			return
+		}
+	}
 	c.Go(func() any {
 		entries, err := store.Entries(id, r.Lo, r.Hi, r.MaxBytes, nil)
 		return partition.Loaded{By: by, Lo: r.Lo, Hi: r.Hi, Entries: entries, Err: err}

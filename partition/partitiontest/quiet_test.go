@@ -175,6 +175,25 @@ func TestLeaderStaysUnderOverload(t *testing.T) {
 	}
 }
 
+// Goal: what a leader has read for a follower leaves its memory when that one has it, or is gone. Method: a follower misses more than the
+// leader keeps, comes back, and is cut off again in the middle of its catch-up.
+func TestCatchUpEnds(t *testing.T) {
+	c := quietCluster(t, Options{Seed: 13})
+	l, f := c.leader(), c.followers()[0]
+	c.net.isolated[f.id] = true
+	c.fill(t, 5, 200)
+	c.still(t, 5*time.Second)
+	c.net.isolated[f.id] = false
+	c.await(t, "a read for the follower", l.replica.CatchesUp)
+	c.net.isolated[f.id] = true
+	c.within(t, 3*time.Second, "the end of the catch-up", func() bool { return !l.replica.CatchesUp() })
+	c.net.isolated[f.id] = false
+	c.await(t, "all to have everything", c.converged)
+	if l.replica.CatchesUp() {
+		t.Error("the leader still holds what it has read")
+	}
+}
+
 // Goal: nobody campaigns without a permit, and it does so at once with one. Method: other groups hold all permits while the leader goes.
 func TestCampaignWaitsForPermit(t *testing.T) {
 	c := quietCluster(t, Options{Seed: 10})

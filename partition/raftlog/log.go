@@ -238,6 +238,14 @@ func (l *Log) AddWindow(lo uint64, entries []state.Entry) {
 	l.windows = append(l.windows, w)
 }
 
+// KeepWindows lets go of the older ranges that end at or before index from.
+func (l *Log) KeepWindows(from uint64) {
+	l.windows = slices.DeleteFunc(l.windows, func(w window) bool { return w.hi <= from })
+}
+
+// HasWindows reports whether older ranges are held.
+func (l *Log) HasWindows() bool { return len(l.windows) > 0 }
+
 func (l *Log) push(e state.Entry) {
 	l.entries = append(l.entries, e)
 	l.raftEnt = append(l.raftEnt, ToRaft(e))
