@@ -21,6 +21,7 @@ type election struct {
 	tries    int       // campaigns since a leader was known, or a peer came
 	terms    int       // that have begun since a leader was known
 	votesAt  time.Time // until then votes may be on their way, and nobody should disturb them
+	yielded  bool      // it has put this campaign off for another's; only once, since that one may never win
 	rejected int       // votes against this candidate
 }
 
@@ -127,8 +128,9 @@ func (r *Replica) noteElection(m *raftpb.Message) {
 			if soon := r.nextTick(); !e.due && soon.Before(e.at) {
 				e.set(soon)
 			}
-		} else if later := r.afterTicks(3); e.due || e.at.Before(later) {
+		} else if later := r.afterTicks(3); !e.yielded && (e.due || e.at.Before(later)) {
 			e.set(later)
+			e.yielded = true
 		}
 	case m.Type == raftpb.MsgVoteResp && m.Term == r.term && m.Reject && r.lead == raft.None:
 		possible := -e.rejected
@@ -193,7 +195,7 @@ func (r *Replica) wantsCampaign() bool {
 func (r *Replica) campaign() {
 	e := &r.election
 	pause := 2 * r.cfg.TickInterval << min(e.tries, mostBackOff)
-	e.tries++
+	e.tries, e.yielded = e.tries+1, false
 	e.set(r.now.Add(pause + r.jitter(pause/2)))
 	err := r.node.Campaign()
 	must(err == nil, "campaign: %v", err)
