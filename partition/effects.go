@@ -38,7 +38,7 @@ type Effects struct {
 // Emptied returns the memory of effects that have been carried out, for StepInto.
 func (e *Effects) Emptied() Effects {
 	clear(e.Persist)
-	clear(e.Send[:cap(e.Send)]) // some were taken out again
+	clear(e.Send)
 	clear(e.Replies)
 	return Effects{Persist: e.Persist[:0], Send: e.Send[:0], Replies: e.Replies[:0]}
 }

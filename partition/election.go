@@ -60,12 +60,6 @@ func (r *Replica) awaitLeader() {
 	r.election = election{at: r.afterTicks(ticks)}
 }
 
-func (r *Replica) onLeaderGone(in LeaderGone) {
-	if r.node != nil && r.lead == uint64(in.Leader) {
-		r.loseLeader()
-	}
-}
-
 // loseLeader forgets the leader first: a replica gives no vote while it believes in one.
 func (r *Replica) loseLeader() {
 	if r.leading || r.lead == raft.None {

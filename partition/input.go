@@ -176,10 +176,6 @@ type Unreachable struct {
 	LogStart bool
 }
 
-// LeaderGone says that the connection to whoever leads is broken. A replica that follows it does not wait then until it
-// has heard nothing for long. Where others still hear the leader, nothing comes of it.
-type LeaderGone struct{ Leader record.ReplicaID }
-
 // ContactsChanged says that Config.Contact may give other answers than before.
 type ContactsChanged struct{}
 
@@ -252,4 +248,3 @@ func (TransferLeader) input()  {}
 func (ChangeMembers) input()   {}
 func (Dismissed) input()       {}
 func (Unreachable) input()     {}
-func (LeaderGone) input()      {}

@@ -284,7 +284,7 @@ func (r *Replica) annotate() {
 		}
 		kept++
 	}
-	r.eff.Send = r.eff.Send[:kept]
+	r.eff.Send = slices.Delete(r.eff.Send, kept, len(r.eff.Send))
 }
 
 func (r *Replica) stamp(m *raftpb.Message) {

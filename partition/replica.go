@@ -199,8 +199,6 @@ func (r *Replica) dispatch(in Input) {
 
 func (r *Replica) dispatchLiveness(in Input) {
 	switch in := in.(type) {
-	case LeaderGone:
-		r.onLeaderGone(in)
 	case Unreachable:
 		r.onUnreachable(in)
 	case ContactsChanged:

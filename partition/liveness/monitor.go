@@ -64,6 +64,9 @@ func (m *Monitor) Step(in Input) Effects {
 	case Heartbeat:
 		m.receive(in)
 	case Ended:
+		if in.Incarnation != 0 { // the replicas of a deleted topic must not hold up the queue
+			m.permits.release(in.Replica)
+		}
 		for _, p := range m.peers {
 			if p.contact.State == Up { // else nobody there relies on a replica here
 				p.ended = append(p.ended, in)

@@ -170,7 +170,7 @@ func TestEndsArriveOrSessionEnds(t *testing.T) {
 	}
 }
 
-// Goal: permits are bounded, come in order, skip who has withdrawn, and come back from who keeps them. Method: more replicas than permits.
+// Goal: permits are bounded, come in order, skip who has ended, and come back from who keeps them. Method: more replicas than permits.
 func TestPermits(t *testing.T) {
 	m := New(1, 1)
 	var got []record.ReplicaID
@@ -179,7 +179,7 @@ func TestPermits(t *testing.T) {
 		step(Want{id})
 	}
 	step(Want{Permits + 1})
-	step(Release{Permits})
+	step(Ended{Replica: Permits, Incarnation: 1})
 	if len(got) != Permits || !slices.IsSorted(got) {
 		t.Fatalf("granted: %v", got)
 	}

@@ -6,7 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/liveness"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // Goal: a replica that asks for votes again and again and never stands does not keep others from it, as one did that had left a joint
@@ -36,7 +37,7 @@ func TestHeirsInStep(t *testing.T) {
 		c.net.isolated[old.id], c.net.distance = true, 30*time.Millisecond
 		for n := range 2 {
 			heir := c.hosts[(int(old.id)+(first+n)%2)%3]
-			c.after(time.Duration(n)*100*time.Millisecond, func() { heir.step(partition.LeaderGone{Leader: old.id}) })
+			c.after(time.Duration(n)*100*time.Millisecond, func() { heir.node.step(liveness.Disconnected{Node: record.MemberID(old.id)}) })
 		}
 		c.await(t, "another leader", func() bool { return c.leader() != nil && c.leader() != old })
 		if took := c.now.Sub(began); took > 5*time.Second {

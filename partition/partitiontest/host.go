@@ -141,9 +141,7 @@ func (h *host) load() {
 		SnapshotEntries: 20,
 	}
 	o.RetentionCheck, o.TrimHold = 700*time.Millisecond, h.c.hold
-	if h.node != nil {
-		o.Contact, o.Permits = h.node.contact, true
-	}
+	o.Contact, o.Permits = h.node.contact, int(h.id) > h.c.o.Older
 	h.breakTrim(&o)
 	if h.c.o.Machine {
 		h.ledger = &ledger{history: &h.c.history}

@@ -76,10 +76,9 @@ func (c *Cluster) tellGone(id record.ReplicaID) {
 	for _, h := range c.hosts {
 		if h.id != id && h.up && c.chance(0.7) {
 			h.live(c.between(200*time.Microsecond, 20*time.Millisecond), func() {
-				if h.node == nil {
-					h.step(partition.LeaderGone{Leader: id})
+				if !c.host(id).up {
+					h.node.step(liveness.Disconnected{Node: record.MemberID(id)})
 				}
-				h.node.step(liveness.Disconnected{Node: record.MemberID(id)})
 			})
 		}
 	}

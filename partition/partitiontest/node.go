@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// node is the liveness of one process of a host. It outlives restarts of the replica. A host of an older build has none.
+// node is the liveness of one process of a host. It outlives restarts of the replica.
 type node struct {
 	h        *host
 	monitor  *liveness.Monitor
@@ -18,11 +18,8 @@ type node struct {
 
 // startNode begins a process: it connects with all that run.
 func (h *host) startNode() {
-	h.node = nil
-	if int(h.id) > h.c.o.Older {
-		h.node = &node{h: h, monitor: liveness.New(record.MemberID(h.id), h.c.seq<<20)}
-		h.node.after(h.c.between(0, liveness.Interval), h.node.tick)
-	}
+	h.node = &node{h: h, monitor: liveness.New(record.MemberID(h.id), h.c.seq<<20)}
+	h.node.after(h.c.between(0, liveness.Interval), h.node.tick)
 	for _, other := range h.c.hosts {
 		if other != h && other.up {
 			h.node.step(liveness.Connected{Node: record.MemberID(other.id)})
@@ -50,9 +47,6 @@ func (n *node) contact(id record.ReplicaID) liveness.Contact {
 }
 
 func (n *node) step(in liveness.Input) {
-	if n == nil {
-		return
-	}
 	eff := n.monitor.Step(in)
 	if eff.Contacts != nil {
 		n.contacts = eff.Contacts
@@ -79,6 +73,9 @@ func (n *node) tell(in partition.Input) {
 
 func (n *node) send(beat liveness.Heartbeat) {
 	c := n.h.c
+	if int(min(beat.From, beat.To)) <= c.o.Older { // an older build neither sends nor reads them
+		return
+	}
 	for _, d := range c.net.delays() {
 		c.after(d, func() {
 			c.steps--
@@ -108,9 +105,6 @@ func (n *node) permit(id record.ReplicaID, e partition.PermitEffect) {
 
 // crowd lets replicas of other groups hold all permits for a while.
 func (n *node) crowd(long time.Duration) {
-	if n == nil {
-		return
-	}
 	all := func(e partition.PermitEffect) {
 		for id := range record.ReplicaID(liveness.Permits) {
 			n.permit(maxHosts+1+id, e)
