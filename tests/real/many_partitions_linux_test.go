@@ -3,11 +3,14 @@
 package real
 
 import (
+	"bytes"
 	"context"
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,7 +21,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millstream-io/millstream/benchmarks/measure"
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -227,25 +229,41 @@ func (m *many) metadataEpoch() int32 {
 	return answer.Topics[0].Partitions[0].LeaderEpoch
 }
 
-// sum adds a figure of the three processes.
-func sum[T time.Duration | int64](m *many, of func(pid int) (T, error)) (all T) {
+// sum adds fields of a file in /proc over the three processes. They are counted from 0, after the name if the file has one.
+func (m *many) sum(file string, fields ...int) (all int64) {
 	m.each(func(s *harness.Server) {
-		n, err := of(s.Pid())
+		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", s.Pid(), file))
 		if err != nil {
 			m.t.Fatal(err)
 		}
-		all += n
+		words := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
+		for _, field := range fields {
+			n, err := strconv.ParseInt(words[field], 10, 64)
+			if err != nil {
+				m.t.Fatal(err)
+			}
+			all += n
+		}
 	})
 	return all
 }
 
-func (m *many) memory() int64 { return sum(m, measure.AnonymousMemory) }
+// memory is what is resident and backed by no file, in bytes.
+func (m *many) memory() int64 {
+	const resident, shared = 1, 2
+	return (m.sum("statm", resident) - m.sum("statm", shared)) * int64(os.Getpagesize())
+}
+
+func (m *many) cpu() time.Duration {
+	const user, system, tick = 11, 12, 10 * time.Millisecond
+	return time.Duration(m.sum("stat", user, system)) * tick
+}
 
 func (m *many) measureIdle(empty int64) {
 	<-time.After(time.Second)
-	before := sum(m, measure.CPU)
+	before := m.cpu()
 	<-time.After(*idleFor)
-	m.t.Logf("idle, for each node: %.1f %% of a core; %d KB for a replica", 100*float64(sum(m, measure.CPU)-before)/float64(3**idleFor),
+	m.t.Logf("idle, for each node: %.1f %% of a core; %d KB for a replica", 100*float64(m.cpu()-before)/float64(3**idleFor),
 		(m.memory()-empty)/int64(3**manyPartitions)/1000)
 }
 
