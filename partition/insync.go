@@ -12,9 +12,11 @@ import (
 
 // follow is which replicas are in sync: they answer, and hold what was committed an election timeout ago.
 type follow struct {
-	inSync []record.ReplicaID // as the last view told
-	marks  [2]uint64          // the commit index when the last two periods began
-	until  time.Time          // when this period ends
+	inSync    []record.ReplicaID // as the last view told
+	marks     [2]uint64          // the commit index when the last two periods began
+	until     time.Time          // when this period ends
+	commit    uint64             // the commit index at the last count
+	countedAt time.Time
 }
 
 // countInSync tells readers which replicas keep up. It runs at each tick of a leader, and when a peer comes or goes.
@@ -23,7 +25,10 @@ func (r *Replica) countInSync() {
 	if !r.ready || !r.ticks() {
 		return
 	}
-	if !r.now.Before(f.until) {
+	if r.now.Sub(f.countedAt) >= r.timeout() { // the leader has slept through whole periods
+		f.marks = [2]uint64{f.commit, f.commit}
+	}
+	if f.commit, f.countedAt = r.commit, r.now; !r.now.Before(f.until) {
 		f.marks, f.until = [2]uint64{f.marks[1], r.commit}, r.now.Add(r.timeout())
 	}
 	var room [5]record.ReplicaID
