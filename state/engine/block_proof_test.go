@@ -42,6 +42,11 @@ func storeOfLargeEntries(tb testing.TB, entries uint64, size int) *Store {
 // overBorder borrows an entry that stands in two blocks, and returns them.
 func overBorder(t *testing.T, s *Store, loan *state.Loan) (e state.Entry, blocks [2]*block) {
 	t.Helper()
+	// Not left to the read-ahead, which may come too late, or not at all for what the page cache has.
+	frames := s.classes[state.ClassLong].active.b.(*frameBucket).frames
+	for !s.blocks.ask(frames, 0, 2, func() bool { return true }) {
+		runtime.Gosched()
+	}
 	for i := uint64(1); i <= 16; i++ {
 		loan.Release()
 		got, err := s.Lend(1, i, i+1, 1, nil, loan)
