@@ -7,7 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/gateway/central"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
-	"github.com/millstream-io/millstream/cluster/inquiry"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -36,7 +36,7 @@ func (m *Member) offerCentral() {
 func (m *Member) centralRoutes(x *exchange.Door) {
 	central.Mount(x, central.Options{
 		Now: m.config.Now, Metrics: m.metricsOfAll, AuditTopic: audit.Topic,
-		Logs: func(ctx context.Context, request []byte) []inquiry.Answer {
+		Logs: func(ctx context.Context, request []byte) []fanout.Response {
 			return m.inquiry.AskAll(ctx, logsReport, request)
 		},
 	})

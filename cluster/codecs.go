@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/actors/leaders"
 	"github.com/millstream-io/millstream/actors/plain"
-	"github.com/millstream-io/millstream/cluster/inquiry"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/relay"
 	"github.com/millstream-io/millstream/partition"
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
@@ -24,7 +24,7 @@ func (m *Member) registerCodecs() {
 // codecs names the messages that actors of two members exchange. A number stands for one type for ever: 23 and 24 are used up.
 // The names of fields are wire format; testdata/promised_messages.txt pins them.
 func codecs(now func() time.Time) []actors.Codec {
-	return slices.Concat(relay.Codecs(now), connector.Codecs(now), inquiry.Codecs(now), []actors.Codec{
+	return slices.Concat(relay.Codecs(now), connector.Codecs(now), fanout.Codecs(now), []actors.Codec{
 		plain.Message[partition.Dismissed](1, now),
 		plain.Message[partition.ChangeMembers](2, now),
 		plain.Message[partition.Reply](3, now),

@@ -11,8 +11,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/gateway/feed"
-	"github.com/millstream-io/millstream/cluster/inquiry"
-	"github.com/millstream-io/millstream/cluster/live"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
+	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -151,7 +151,7 @@ func (l *lookout) others() (ids []record.MemberID) {
 	return ids
 }
 
-func readReport(a inquiry.Answer, into any) error {
+func readReport(a fanout.Response, into any) error {
 	if a.Err != nil {
 		return a.Err
 	}

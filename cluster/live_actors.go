@@ -11,7 +11,7 @@ import (
 	streamactor "github.com/millstream-io/millstream/actors/stream"
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	txnactor "github.com/millstream-io/millstream/actors/txn"
-	"github.com/millstream-io/millstream/cluster/live"
+	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/proto/record"
 )
 

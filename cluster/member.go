@@ -19,20 +19,20 @@ import (
 	"github.com/millstream-io/millstream/actors/pool"
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/bulletin"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/gateway/proxy"
-	"github.com/millstream-io/millstream/cluster/inquiry"
-	"github.com/millstream-io/millstream/cluster/logbook"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
+	"github.com/millstream-io/millstream/cluster/observe/traffic"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/cluster/subscription"
-	"github.com/millstream-io/millstream/cluster/traffic"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -75,8 +75,8 @@ type Member struct {
 	table         atomic.Pointer[placement.Table]
 	news          tableNews
 	broker        *broker.Broker
-	cluster       broker.Inner  // leads to all members; the broker where there is one
-	inquiry       *inquiry.Desk // Offer a report at any time; AskAll members for theirs once the member is ready
+	cluster       broker.Inner     // leads to all members; the broker where there is one
+	inquiry       *fanout.Registry // Offer a report at any time; AskAll members for theirs once the member is ready
 	client        *client.Client
 	clients       clients
 	registry      *registry.Registry // of schemas; nil: there is none
@@ -90,10 +90,10 @@ type Member struct {
 	named         []*namedListener // more for Kafka
 	router        *router.Router   // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
-	traffic       *traffic.Table  // who writes and reads what here
-	lookout       *lookout        // of the live feed
-	logbook       *logbook.Book   // has what config.Logger was told
-	bulletins     *bulletin.Board // of jobs in processes of their own
+	traffic       *traffic.Table    // who writes and reads what here
+	lookout       *lookout          // of the live feed
+	logbook       *logbuffer.Buffer // has what config.Logger was told
+	bulletins     *jobreport.Store  // of jobs in processes of their own
 	protection    protection
 
 	stage       atomic.Pointer[string] // of the start
@@ -128,15 +128,15 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 		return nil, err
 	}
 	m := &Member{config: c.withDefaults(), closed: make(chan struct{}), over: make(chan struct{})}
-	m.logbook = logbook.New()
-	m.bulletins = bulletin.NewBoard(m.logbook)
+	m.logbook = logbuffer.New()
+	m.bulletins = jobreport.NewStore(m.logbook)
 	m.config.Logger = slog.New(m.logbook.Handler(m.config.Logger.Handler()))
 	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Logger: m.config.Logger})
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)
 	m.damage.tell = m.tellReplica
-	m.inquiry = inquiry.New(inquiry.Options{Now: m.config.Now, Logger: m.config.Logger})
+	m.inquiry = fanout.New(fanout.Options{Now: m.config.Now, Logger: m.config.Logger})
 	m.offerCentral()
 	m.lookout = newLookout(m)
 	starting, stop := context.WithCancelCause(ctx)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/entrance"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/cluster/security"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/security/certs"
@@ -79,7 +79,7 @@ func (m *Member) permits() *permit.Table {
 // entrance is what a door asks of its clients: "kafka", "grpc", "nats" or "http".
 func (m *Member) entrance(door string) entrance.Entrance {
 	p := &m.protection
-	tell := entrance.Report(logbook.Audited(m.config.Logger).With("door", door), m.config.Now)
+	tell := entrance.Report(logbuffer.Audited(m.config.Logger).With("door", door), m.config.Now)
 	e := entrance.Entrance{Quotas: p.quotas, Turned: func(remote string, why entrance.Reason, err error) {
 		m.metrics.Security().Turned(door, string(why))
 		tell(remote, why, err)
@@ -102,7 +102,7 @@ func (m *Member) guarded(port broker.Port) broker.Port {
 	}
 	return security.NewGuard(port, security.Options{
 		Table: m.table.Load, Check: logins.Check, Super: logins.Super, Note: m.note, Now: m.config.Now,
-		Logger: logbook.Audited(m.config.Logger),
+		Logger: logbuffer.Audited(m.config.Logger),
 	})
 }
 

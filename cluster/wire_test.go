@@ -6,7 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app/trace"
-	"github.com/millstream-io/millstream/cluster/live"
+	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/proto/promise"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/actors/controller"
-	"github.com/millstream-io/millstream/cluster/traffic"
+	"github.com/millstream-io/millstream/cluster/observe/traffic"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/partition/segment"

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/cluster/host/kafka"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -23,14 +23,14 @@ type groups struct {
 	address string
 	kafka   *kafka.Port
 	changed func()
-	book    *logbook.Book // nil: nothing is told
+	book    *logbuffer.Buffer // nil: nothing is told
 	report  func(name string) (app.Report, error)
 
 	mu      sync.Mutex
 	running map[string]*membership
 	held    map[string]*hold
-	told    map[string]logbook.Cursor // how far the runs that have ended got in book
-	floor   uint64                    // the highest revision of the runs that have ended
+	told    map[string]logbuffer.Cursor // how far the runs that have ended got in book
+	floor   uint64                      // the highest revision of the runs that have ended
 	closed  bool
 	all     sync.WaitGroup // of running
 }
@@ -38,7 +38,7 @@ type groups struct {
 func newGroups(c Config, self record.MemberID, address string) *groups {
 	return &groups{
 		c: c, self: self, address: address,
-		running: map[string]*membership{}, held: map[string]*hold{}, told: map[string]logbook.Cursor{},
+		running: map[string]*membership{}, held: map[string]*hold{}, told: map[string]logbuffer.Cursor{},
 	}
 }
 

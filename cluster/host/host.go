@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/host/assignor"
 	"github.com/millstream-io/millstream/cluster/host/kafka"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/engine/statedb"
@@ -61,7 +61,7 @@ func notBegun(ctx context.Context, t *topology.Topology, err error) error {
 // Host runs topologies in this process. It is safe for concurrent use.
 type Host struct {
 	c       Config
-	book    *logbook.Book // has what c.Logger was told; nil with NoReports
+	book    *logbuffer.Buffer // has what c.Logger was told; nil with NoReports
 	home    *home
 	states  *statedb.States
 	kafka   *kafka.Port
@@ -85,7 +85,7 @@ func open(ctx context.Context, c Config, name string) (*Host, error) {
 	}
 	h := &Host{c: c.withDefaults()}
 	if !c.NoReports {
-		h.book = logbook.New()
+		h.book = logbuffer.New()
 		h.c.Logger = slog.New(h.book.Handler(h.c.Logger.Handler()))
 	}
 	h.closing, h.shut = context.WithCancel(context.Background())

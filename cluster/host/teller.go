@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/app"
-	"github.com/millstream-io/millstream/cluster/bulletin"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -28,14 +28,14 @@ const (
 type teller struct {
 	app    string
 	self   record.MemberID
-	book   *logbook.Book
+	book   *logbuffer.Buffer
 	report func() (app.Report, error)
 	log    *slog.Logger
 
 	// Of run, and of farewell after it.
 	startedMs int64
 	number    uint64
-	read      logbook.Cursor
+	read      logbuffer.Cursor
 
 	coordinator atomic.Int32           // what its last answer has shown
 	ready       atomic.Pointer[[]byte] // the bulletin that has not been taken yet
@@ -59,16 +59,16 @@ func (t *teller) run(ctx context.Context) {
 
 // prepare makes the next bulletin, and reports whether there are more lines than it holds.
 func (t *teller) prepare(ended bool) (more bool) {
-	page := t.book.Read(logbook.Query{
-		Own: true, Apps: true, Only: t.app, Level: slog.LevelDebug, After: &t.read, Lines: bulletin.MaxLines, Bytes: bulletin.MaxLineBytes,
+	page := t.book.Read(logbuffer.Query{
+		Own: true, Apps: true, Only: t.app, Level: slog.LevelDebug, After: &t.read, Lines: jobreport.MaxLines, Bytes: jobreport.MaxLineBytes,
 	}, time.Now())
 	t.read, t.number = page.Next, t.number+1
-	b := bulletin.Bulletin{Instance: t.self, StartedMs: t.startedMs, Number: t.number, Ended: ended, Lines: page.Lines}
+	b := jobreport.Report{Instance: t.self, StartedMs: t.startedMs, Number: t.number, Ended: ended, Lines: page.Lines}
 	if !ended {
 		r, _ := t.report() // it has no tasks before it has begun
 		heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 		metrics.Read(heap)
-		b.Figures = bulletin.FiguresOf(r)
+		b.Figures = jobreport.FiguresOf(r)
 		b.Figures.Goroutines, b.Figures.HeapBytes = int64(runtime.NumGoroutine()), int64(heap[0].Value.Uint64())
 	}
 	if text, err := json.Marshal(b); err == nil {
@@ -87,8 +87,8 @@ func (t *teller) load(q *kmsg.HeartbeatRequest) (heard func(*kmsg.HeartbeatRespo
 	if t.coordinator.Load() == listens {
 		sent = t.ready.Load()
 	}
-	if q.UnknownTags.Set(bulletin.Tag, nil); sent != nil {
-		q.UnknownTags.Set(bulletin.Tag, *sent)
+	if q.UnknownTags.Set(jobreport.Tag, nil); sent != nil {
+		q.UnknownTags.Set(jobreport.Tag, *sent)
 	}
 	return func(a *kmsg.HeartbeatResponse) {
 		if a == nil {
@@ -97,7 +97,7 @@ func (t *teller) load(q *kmsg.HeartbeatRequest) (heard func(*kmsg.HeartbeatRespo
 		}
 		shown := int32(deaf)
 		a.UnknownTags.Each(func(tag uint32, objection []byte) {
-			if tag != bulletin.Tag {
+			if tag != jobreport.Tag {
 				return
 			}
 			if shown = listens; len(objection) > 0 {

@@ -9,18 +9,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/app"
-	"github.com/millstream-io/millstream/cluster/bulletin"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 )
 
 // Goal: only a coordinator that has said so is sent bulletins, one that got lost comes again, and the farewell tells all that is
 // left. Method: the test answers the heartbeats, as Kafka, as a member, and not at all.
 func TestTeller(t *testing.T) {
-	book := logbook.New()
+	book := logbuffer.New()
 	log := slog.New(book.Handler(slog.DiscardHandler))
 	teller := &teller{app: "shop", book: book, log: log, report: func() (app.Report, error) { return app.Report{}, nil }}
 	kafka, member := kmsg.NewPtrHeartbeatResponse(), kmsg.NewPtrHeartbeatResponse()
-	member.UnknownTags.Set(bulletin.Tag, nil)
+	member.UnknownTags.Set(jobreport.Tag, nil)
 	beat := func(answer *kmsg.HeartbeatResponse) (sent string) {
 		q := kmsg.NewPtrHeartbeatRequest()
 		teller.load(q)(answer)
@@ -38,12 +38,12 @@ func TestTeller(t *testing.T) {
 			t.Errorf("heartbeat %d carries %q", i, sent)
 		}
 	}
-	for range 2 * bulletin.MaxLines {
+	for range 2 * jobreport.MaxLines {
 		log.Info("last")
 	}
 	var all string
 	teller.farewell(func(context.Context) { all += beat(member) })
-	if n := strings.Count(all, `"last"`); n != 2*bulletin.MaxLines || strings.Contains(all, `"first"`) {
+	if n := strings.Count(all, `"last"`); n != 2*jobreport.MaxLines || strings.Contains(all, `"first"`) {
 		t.Errorf("the farewell has %d lines", n)
 	}
 	beat(kafka)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/millstream-io/millstream/cluster/bulletin"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 )
 
 // perCopy describes a metric of the copies of jobs. "job" and "app" are the same: the one is Prometheus's word, the other lets
@@ -35,7 +35,7 @@ var (
 	jobHeap       = perCopy("millstream_job_heap_bytes", "Objects on the heap of its process.")
 )
 
-func collectJob(to chan<- prometheus.Metric, c bulletin.Copy) {
+func collectJob(to chan<- prometheus.Metric, c jobreport.Copy) {
 	tell := func(d *prometheus.Desc, kind prometheus.ValueType, v float64, labels ...string) {
 		labels = append([]string{c.App, strconv.FormatUint(uint64(c.Instance), 10), c.App}, labels...)
 		if m, err := prometheus.NewConstMetric(d, kind, max(v, 0), labels...); err == nil { // a job's word costs no scrape
@@ -50,7 +50,7 @@ func collectJob(to chan<- prometheus.Metric, c bulletin.Copy) {
 	} {
 		tell(d, prometheus.GaugeValue, v)
 	}
-	for _, state := range bulletin.States {
+	for _, state := range jobreport.States {
 		tell(jobTasks, prometheus.GaugeValue, float64(f.Tasks[state]), string(state))
 	}
 	if f.Degraded.Records > 0 {

@@ -14,7 +14,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/millstream-io/millstream/cluster/bulletin"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -26,11 +26,11 @@ var memberUp = describe("millstream_cluster_member_up", "1 where a member has to
 // part is what one member adds to the metrics of all.
 type part struct {
 	Families [][]byte // in protobuf
-	Jobs     []bulletin.Copy
+	Jobs     []jobreport.Copy
 }
 
 // Part is this member's metrics, and the jobs that tell it theirs, for Together on any member.
-func (m *Metrics) Part(jobs []bulletin.Copy) ([]byte, error) {
+func (m *Metrics) Part(jobs []jobreport.Copy) ([]byte, error) {
 	families, err := m.registry.Gather()
 	if err != nil {
 		scrapeLog{m.log}.Println(err) // the others are told
@@ -68,7 +68,7 @@ func (m *Metrics) Together(parts map[record.MemberID][]byte) nethttp.Handler {
 	}), promhttp.HandlerOpts{ErrorLog: scrapeLog{m.log}, ErrorHandling: promhttp.ContinueOnError})
 }
 
-func readPart(text []byte) (all []*dto.MetricFamily, jobs []bulletin.Copy, err error) {
+func readPart(text []byte) (all []*dto.MetricFamily, jobs []jobreport.Copy, err error) {
 	var p part
 	if err := json.Unmarshal(text, &p); err != nil {
 		return nil, nil, err
@@ -114,7 +114,7 @@ func (all families) add(f *dto.MetricFamily) {
 // beside is what is told beside the members' own metrics.
 type beside struct {
 	up   map[record.MemberID]bool
-	jobs []bulletin.Copy
+	jobs []jobreport.Copy
 }
 
 // Describe implements prometheus.Collector. It describes nothing, which leaves the collector unchecked.
@@ -129,7 +129,7 @@ func (b beside) Collect(to chan<- prometheus.Metric) {
 		}
 		sink(to).gauge(memberUp, told, strconv.FormatUint(uint64(id), 10))
 	}
-	for _, c := range bulletin.Running(b.jobs) {
+	for _, c := range jobreport.Running(b.jobs) {
 		collectJob(to, c)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -77,7 +77,7 @@ func (w *Worker) level(ctx context.Context, name string) report.Level {
 		return level
 	}
 	for _, level := range []string{"DEBUG", "INFO", "WARN", "ERROR"} {
-		if logbook.Behind(w.ports.Logger.Handler()).Enabled(ctx, levelsByName[level]) {
+		if logbuffer.Behind(w.ports.Logger.Handler()).Enabled(ctx, levelsByName[level]) {
 			return report.Level{Level: level}
 		}
 	}
@@ -165,7 +165,7 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 		return true
 	})
 	if _, own := h.levels.of(h.name); own {
-		ctx = logbook.Insist(ctx)
+		ctx = logbuffer.Insist(ctx)
 	}
 	return h.next.Handle(ctx, clean)
 }

@@ -269,7 +269,7 @@ func programSuites(z *sizes) []step {
 				"go", "build", "-o", os.DevNull, "./cmd/millstream", "./cluster/...", "./topology/...", "./state/...")
 		}}
 	}
-	const consoleAPI = "cluster/gateway/console/... cluster/gateway/api/... cluster/gateway/feed/... cluster/live/... tests/browser"
+	const consoleAPI = "cluster/gateway/console/... cluster/gateway/api/... cluster/gateway/feed/... cluster/observe/live/... tests/browser"
 	return []step{
 		suite("jobs/programs", 140, tasks+"tests/jobs/...", slices.Concat(java, python), jobs("", names("MemberIsLost"))),
 		suite("jobs/kafka", 30, "cluster/host/... cmd/millstream/load", java, goTest{packages: "./cluster/host/kafka ./cmd/millstream/load"}),

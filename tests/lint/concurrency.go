@@ -18,7 +18,7 @@ var goroutineFolders = []string{
 // coreFolders hold the pure state machines.
 var coreFolders = []string{
 	"partition", "topology/task", "topology/watermark", "cluster/subscription/member", "cluster/subscription/assign",
-	"cluster/membership/founding", "topology/connect/origin", "cluster/live",
+	"cluster/membership/founding", "topology/connect/origin", "cluster/observe/live",
 }
 
 // hosts are what keeps the changing state of a member beside the kinds: folders, and files of the composition root.

@@ -28,9 +28,9 @@ var doors = map[string][]string{
 	"cluster/gateway/exchange": {"cluster/broker", "cluster/gateway/entrance", "proto/access", "proto/fault"},
 	"cluster/gateway/central": {
 		"cluster/gateway/exchange", "proto/access", "proto/fault", "proto/record",
-		"cluster/inquiry", "cluster/logbook", // the lines of all members, which it holds to the rights that the port tells
+		"cluster/observe/fanout", "cluster/observe/logbuffer", // the lines of all members, which it holds to the rights that the port tells
 	},
-	"cluster/gateway/feed": {"cluster/gateway/exchange", "cluster/live", "proto/access", "proto/fault"},
+	"cluster/gateway/feed": {"cluster/gateway/exchange", "cluster/observe/live", "proto/access", "proto/fault"},
 	"cluster/gateway/insight": {
 		"cluster/app", "cluster/app/trace", "cluster/broker", "cluster/gateway/exchange", "proto/access", "proto/fault", "proto/record",
 		"topology/plan",
@@ -38,7 +38,7 @@ var doors = map[string][]string{
 	"cluster/gateway/kafka": {
 		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",
-		"cluster/bulletin", // what jobs tell with their heartbeats, which it takes from those whom the port allows
+		"cluster/observe/jobreport", // what jobs tell with their heartbeats, which it takes from those whom the port allows
 	},
 	"cluster/gateway/nats": {
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/nats/router",

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -24,17 +24,17 @@ const (
 
 // request is what all members are asked.
 type request struct {
-	logbook.Query
+	logbuffer.Query
 	// Member is the only one that is to tell; 0: all.
 	Member record.MemberID
 	// Cursors is nil in the first request. Later it has how far each member was read. One that has not told yet tells all from
 	// BeganMs on.
-	Cursors map[record.MemberID]logbook.Cursor
+	Cursors map[record.MemberID]logbuffer.Cursor
 	BeganMs int64
 }
 
 // Report answers a request of Options.Logs from the book of one member.
-func Report(book *logbook.Book, self record.MemberID, now time.Time, asked []byte) ([]byte, error) {
+func Report(book *logbuffer.Buffer, self record.MemberID, now time.Time, asked []byte) ([]byte, error) {
 	var r request
 	if err := json.Unmarshal(asked, &r); err != nil {
 		return nil, fmt.Errorf("read a request for lines: %w", err)
@@ -53,7 +53,7 @@ func Report(book *logbook.Book, self record.MemberID, now time.Time, asked []byt
 
 // parseRequest reads the query of a URL. It leaves open whose lines are meant, but for Only.
 func parseRequest(v url.Values, now time.Time) (r request, err error) {
-	r.Query = logbook.Query{
+	r.Query = logbuffer.Query{
 		Only: v.Get("app") + v.Get("connector"), Contains: v.Get("contains"), Level: slog.LevelDebug - 4, Lines: defaultLines, Bytes: pageBytes,
 	}
 	r.BeganMs = now.UnixMilli()

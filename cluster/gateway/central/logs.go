@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
-	"github.com/millstream-io/millstream/cluster/inquiry"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -36,8 +36,8 @@ type reading struct {
 
 // round is what all members have said to one request.
 type round struct {
-	lines, warnings []logbook.Line
-	cursors         map[record.MemberID]logbook.Cursor
+	lines, warnings []logbuffer.Line
+	cursors         map[record.MemberID]logbuffer.Cursor
 	cut             bool     // a member has more
 	hidden          []string // applications that were searched, and that who asks may not see
 }
@@ -56,7 +56,7 @@ func (o Options) logs(c *exchange.Call, searches chan struct{}) error {
 	if err != nil {
 		return err
 	}
-	r.request.Cursors, r.request.Lines = map[record.MemberID]logbook.Cursor{}, maxLines
+	r.request.Cursors, r.request.Lines = map[record.MemberID]logbuffer.Cursor{}, maxLines
 	for {
 		if err := r.send(out, got); err != nil || !c.Flag("follow") {
 			return err
@@ -119,29 +119,29 @@ func (r *reading) ask() (round, error) {
 	if err != nil {
 		return round{}, err
 	}
-	ctx, cancel := context.WithTimeout(r.c.Context(), inquiry.UsualTime)
+	ctx, cancel := context.WithTimeout(r.c.Context(), fanout.UsualTime)
 	defer cancel()
 	answers := r.o.Logs(ctx, asked)
 	if err := r.c.Context().Err(); err != nil {
 		return round{}, err
 	}
 	if id := r.request.Member; id != 0 {
-		if answers = slices.DeleteFunc(answers, func(a inquiry.Answer) bool { return a.Member != id }); len(answers) == 0 {
+		if answers = slices.DeleteFunc(answers, func(a fanout.Response) bool { return a.Member != id }); len(answers) == 0 {
 			return round{}, fault.New(fault.ResourceNotFound, "the cluster has no member %d", id).WithHint("`millstream cluster ls` has the ids")
 		}
 	}
 	return r.merge(answers), nil
 }
 
-func (r *reading) merge(answers []inquiry.Answer) round {
-	got, visible := round{cursors: map[record.MemberID]logbook.Cursor{}}, map[string]bool{}
+func (r *reading) merge(answers []fanout.Response) round {
+	got, visible := round{cursors: map[record.MemberID]logbuffer.Cursor{}}, map[string]bool{}
 	for _, a := range answers {
-		var p logbook.Page
+		var p logbuffer.Page
 		if a.Err == nil {
 			a.Err = json.Unmarshal(a.Report, &p)
 		}
 		if a.Err != nil {
-			got.warnings = append(got.warnings, logbook.Line{
+			got.warnings = append(got.warnings, logbuffer.Line{
 				TimeMs: r.o.Now().UnixMilli(), Member: a.Member, Level: slog.LevelWarn, Message: "member does not tell its lines",
 				Attrs: map[string]string{"err": a.Err.Error()},
 			})
@@ -162,7 +162,7 @@ func (r *reading) merge(answers []inquiry.Answer) round {
 		}
 		got.cursors[a.Member], got.cut = p.Next, got.cut || p.Cut
 	}
-	slices.SortStableFunc(got.lines, func(x, y logbook.Line) int { return cmp.Compare(x.TimeMs, y.TimeMs) })
+	slices.SortStableFunc(got.lines, func(x, y logbuffer.Line) int { return cmp.Compare(x.TimeMs, y.TimeMs) })
 	return got
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -27,7 +27,7 @@ func (d door) sendNoNumber() {
 	check(d.t, client.SendPairs(d.ctx, d.Client(), topology.NewTopic[string, string]("numbers", nil, nil), client.P("k", "two")))
 }
 
-func refusal(l logbook.Line) bool { return l.Message == "record refused" && l.Task == "0_0" }
+func refusal(l logbuffer.Line) bool { return l.Message == "record refused" && l.Task == "0_0" }
 
 // Goal: a member without a logger tells what it and its tasks have logged, as much as is asked for. Method: an application that
 // fails, lines of the program's own, and a request for each parameter, good and bad.

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/host"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -79,7 +79,7 @@ func TestJobsReport(t *testing.T) {
 	}
 	lines := d.lines("app=doubler")
 	if !slices.ContainsFunc(lines, refusal) || d.says("app=doubler&contains=k%3Dv") != "of the program" ||
-		!slices.ContainsFunc(lines, func(l logbook.Line) bool { return l.Message == "application stopped" && l.Attrs["err"] != "" }) ||
+		!slices.ContainsFunc(lines, func(l logbuffer.Line) bool { return l.Message == "application stopped" && l.Attrs["err"] != "" }) ||
 		lines[0].Instance != fmt.Sprint(uint64(h.ID())) {
 		t.Errorf("of the job: %+v", lines)
 	}

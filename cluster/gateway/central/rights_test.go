@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster"
-	"github.com/millstream-io/millstream/cluster/bulletin"
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange/exchangetest"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/proto/access"
@@ -62,7 +62,7 @@ func TestRights(t *testing.T) {
 		for _, group := range []string{"shop", "bank"} {
 			q := kmsg.NewPtrHeartbeatRequest()
 			q.Group = group
-			q.UnknownTags.Set(bulletin.Tag, []byte(`{"lines":[{"message":"of `+user+`","app":"bank","attrs":{"mark":"1"}}]}`))
+			q.UnknownTags.Set(jobreport.Tag, []byte(`{"lines":[{"message":"of `+user+`","app":"bank","attrs":{"mark":"1"}}]}`))
 			a, err := c.SeedBrokers()[0].Request(d.ctx, q)
 			check(t, err)
 			if taken := a.(*kmsg.HeartbeatResponse).UnknownTags.Len() == 1; taken != (user == "job" && group == "shop") {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
-	"github.com/millstream-io/millstream/cluster/inquiry"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -26,7 +26,7 @@ const (
 // Options is what the routes work with.
 type Options struct {
 	// Logs asks all members, and each answers with Report.
-	Logs func(ctx context.Context, request []byte) []inquiry.Answer
+	Logs func(ctx context.Context, request []byte) []fanout.Response
 	// Metrics asks all members, and returns what writes their metrics, once.
 	Metrics func(context.Context) http.Handler
 	// AuditTopic is what one has to be allowed to read for the lines about refusals, which say what its records say.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
-	"github.com/millstream-io/millstream/cluster/inquiry"
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/proto/access"
 )
 
@@ -24,7 +24,7 @@ func TestSearchesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int32
 		answer, searches := make(chan struct{}), make(chan struct{}, 2)
-		o := Options{Logs: func(context.Context, []byte) []inquiry.Answer { asked.Add(1); <-answer; return nil }}
+		o := Options{Logs: func(context.Context, []byte) []fanout.Response { asked.Add(1); <-answer; return nil }}
 		var all sync.WaitGroup
 		for range 5 {
 			r := reading{o: o, c: &exchange.Call{Request: httptest.NewRequest("GET", "/", nil), Guest: &exchange.Guest{}, Port: noRights{}}}

@@ -3,11 +3,11 @@ package central
 import (
 	"testing"
 
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/promise"
 )
 
 // Goal: nodes of different builds read each other's logs. Method: committed samples are decoded and encoded again.
 func TestWireFormatStays(t *testing.T) {
-	promise.KeepMessages(t, "testdata/promised_messages.txt", promise.JSON[request]("logs-request"), promise.JSON[logbook.Page]("logs"))
+	promise.KeepMessages(t, "testdata/promised_messages.txt", promise.JSON[request]("logs-request"), promise.JSON[logbuffer.Page]("logs"))
 }

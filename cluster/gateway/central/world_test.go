@@ -14,7 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange/exchangetest"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -71,14 +71,14 @@ func (d door) get(path string) (status int, body string) {
 }
 
 // follow returns what reads the next line of an answer; false: it has ended.
-func (d door) follow(query string) func() (logbook.Line, bool) {
+func (d door) follow(query string) func() (logbuffer.Line, bool) {
 	d.t.Helper()
 	a := d.begin("/api/v1/logs?" + query)
 	if a.StatusCode != http.StatusOK {
 		d.t.Fatalf("%s: %s", query, a.Status)
 	}
 	in := bufio.NewScanner(a.Body)
-	return func() (l logbook.Line, ok bool) {
+	return func() (l logbuffer.Line, ok bool) {
 		d.t.Helper()
 		for in.Scan() {
 			if in.Text() != "" {
@@ -91,7 +91,7 @@ func (d door) follow(query string) func() (logbook.Line, bool) {
 	}
 }
 
-func (d door) lines(query string) (all []logbook.Line) {
+func (d door) lines(query string) (all []logbuffer.Line) {
 	d.t.Helper()
 	next := d.follow(query)
 	for l, ok := next(); ok; l, ok = next() {

@@ -20,7 +20,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/client/remote"
 	"github.com/millstream-io/millstream/cluster/connectors/generator"
-	"github.com/millstream-io/millstream/cluster/live"
+	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
 	"github.com/millstream-io/millstream/proto/access"

@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/exchange/exchangetest"
-	"github.com/millstream-io/millstream/cluster/live"
+	"github.com/millstream-io/millstream/cluster/observe/live"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

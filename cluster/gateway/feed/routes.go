@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/gateway/exchange"
-	"github.com/millstream-io/millstream/cluster/live"
+	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/proto/access"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/bulletin"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/access"
 )
@@ -21,7 +21,7 @@ func (c *conn) heartbeat(k *call, body []byte) error {
 	r := kmsg.NewPtrHeartbeatResponse()
 	k.answer = func(o *output) { o.message(r) }
 	req.UnknownTags.Each(func(tag uint32, text []byte) {
-		if tag == bulletin.Tag {
+		if tag == jobreport.Tag {
 			c.takeBulletin(k, req.Group, text, r)
 		}
 	})
@@ -43,10 +43,10 @@ func (c *conn) takeBulletin(k *call, app string, text []byte, r *kmsg.HeartbeatR
 	if board == nil || !c.s.port.Operations(k.who, access.Resource{Kind: access.Group, Name: app}).Has(access.Read) {
 		return
 	}
-	if r.UnknownTags.Set(bulletin.Tag, nil); len(text) == 0 {
+	if r.UnknownTags.Set(jobreport.Tag, nil); len(text) == 0 {
 		return
 	}
 	if err := board.Take(app, text, c.s.o.Now()); err != nil {
-		r.UnknownTags.Set(bulletin.Tag, []byte(err.Error()))
+		r.UnknownTags.Set(jobreport.Tag, []byte(err.Error()))
 	}
 }

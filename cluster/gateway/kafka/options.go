@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/bulletin"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
 	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 )
 
 // The defaults of Options.
@@ -59,7 +59,7 @@ type Options struct {
 	// Now is the clock of deadlines that go to the port; nil means time.Now.
 	Now func() time.Time
 	// Bulletins takes what jobs add to their heartbeats; nil passes over that.
-	Bulletins *bulletin.Board
+	Bulletins *jobreport.Store
 	// Observer is told what happens; nil means nobody.
 	Observer Observer
 }

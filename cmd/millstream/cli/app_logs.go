@@ -20,7 +20,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster/client/httpway"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -107,7 +107,7 @@ func (s *shell) appLogs(c *urfave.Context) error {
 
 // logAnswer is a line of a log, or the error that ends them.
 type logAnswer struct {
-	logbook.Line
+	logbuffer.Line
 	Error *struct{ Code, Message, Hint string } `json:"error"`
 }
 
@@ -164,7 +164,7 @@ func (s *shell) printLogs(c *urfave.Context, what string, body io.Reader) error 
 	return nil
 }
 
-func (s *shell) printLogLine(form string, l logbook.Line) error {
+func (s *shell) printLogLine(form string, l logbuffer.Line) error {
 	switch form {
 	case "table":
 		_, err := io.WriteString(s.Stdout, logText(l))
@@ -176,12 +176,12 @@ func (s *shell) printLogLine(form string, l logbook.Line) error {
 		}
 		return err
 	}
-	return s.show(form, listing{value: []logbook.Line{l}, names: []string{l.Message}})
+	return s.show(form, listing{value: []logbuffer.Line{l}, names: []string{l.Message}})
 }
 
 // logText is a line for the eye. A value of several lines, which a stack is, stands below it, set in so that it is taken for no
 // line of its own.
-func logText(l logbook.Line) string {
+func logText(l logbuffer.Line) string {
 	where := fmt.Sprintf("member %d", l.Member)
 	if l.Instance != "" {
 		where = "job " + l.Instance

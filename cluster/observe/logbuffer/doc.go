@@ -1,4 +1,4 @@
-// Package logbook keeps the newest lines that a member or a job has logged, in memory, by whom they are about.
+// Package logbuffer keeps the newest lines that a member or a job has logged, in memory, by whom they are about.
 //
 //	slog.Logger → Handler → the program's own handler, if it wants the level
 //	                      → whose line? → allowance → text, clipped → shelf of its owner → Read(Query) → Page
@@ -15,4 +15,4 @@
 //   - Nothing runs by itself.
 //
 // It must not know of rights or of other members, and must stay small: jobs link it.
-package logbook
+package logbuffer

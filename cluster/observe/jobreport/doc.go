@@ -1,4 +1,4 @@
-// Package bulletin is what a job in a process of its own tells the cluster: its figures, and the lines that it has logged.
+// Package jobreport is what a job in a process of its own tells the cluster: its figures, and the lines that it has logged.
 //
 //	job: heartbeat + empty Tag → a member answers with the Tag; Apache Kafka and older members pass over it, and get no more
 //	job: heartbeat + Bulletin, each second → Kafka door: may it read the group? → Board: figures; logbook: lines
@@ -9,4 +9,4 @@
 // one that comes twice counts once; the board is bounded, and forgets a copy that is silent.
 //
 // It must stay small: jobs link it.
-package bulletin
+package jobreport

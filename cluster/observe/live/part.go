@@ -5,7 +5,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 
-	"github.com/millstream-io/millstream/cluster/traffic"
+	"github.com/millstream-io/millstream/cluster/observe/traffic"
 )
 
 // Part is what one member knows by itself. It travels as JSON, also between builds: keys are only added.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/traffic"
+	"github.com/millstream-io/millstream/cluster/observe/traffic"
 	"github.com/millstream-io/millstream/proto/record"
 )
 

@@ -1,11 +1,11 @@
-package bulletin
+package jobreport
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/app"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -15,7 +15,7 @@ const Tag uint32 = 0x4d53
 
 // The limits of a bulletin.
 const (
-	// MaxLines, and MaxLineBytes as logbook.Query counts them, are what a job puts into one.
+	// MaxLines, and MaxLineBytes as logbuffer.Query counts them, are what a job puts into one.
 	MaxLines     = 300
 	MaxLineBytes = 128 << 10
 
@@ -25,16 +25,16 @@ const (
 	maxNameBytes = 249
 )
 
-// Bulletin is one message of a copy of a job. Builds may differ: keys are only added.
-type Bulletin struct {
+// Report is one message of a copy of a job. Builds may differ: keys are only added.
+type Report struct {
 	Instance record.MemberID `json:"instance"`
 	// StartedMs names the run, and Number counts its bulletins from 1.
 	StartedMs int64  `json:"started_ms"`
 	Number    uint64 `json:"number"`
 	// Ended says that the run is over, and has no figures any more.
-	Ended   bool           `json:"ended,omitempty"`
-	Figures Figures        `json:"figures"`
-	Lines   []logbook.Line `json:"lines,omitempty"`
+	Ended   bool             `json:"ended,omitempty"`
+	Figures Figures          `json:"figures"`
+	Lines   []logbuffer.Line `json:"lines,omitempty"`
 }
 
 // Figures are what a copy has counted since its run began, and how it is now.
@@ -103,10 +103,10 @@ func first[T any](all []T, n int, name func(T) string) []T {
 func (f Figures) weight() (n int) {
 	const beside = 100 // a name: keys and numbers
 	for _, o := range f.Operators {
-		n += beside + logbook.Weigh(o.Node)
+		n += beside + logbuffer.Weigh(o.Node)
 	}
 	for _, t := range slices.Concat(f.Inputs, f.Outputs) {
-		n += beside + logbook.Weigh(t.Topic)
+		n += beside + logbuffer.Weigh(t.Topic)
 	}
 	return n
 }

@@ -1,4 +1,4 @@
-package bulletin
+package jobreport
 
 import (
 	"testing"
@@ -8,5 +8,5 @@ import (
 
 // Goal: a node reads the reports of a job of another build. Method: committed samples are decoded and encoded again.
 func TestWireFormatStays(t *testing.T) {
-	promise.KeepMessages(t, "testdata/promised_messages.txt", promise.JSON[Bulletin]("job-report"))
+	promise.KeepMessages(t, "testdata/promised_messages.txt", promise.JSON[Report]("job-report"))
 }

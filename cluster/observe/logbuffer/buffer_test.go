@@ -1,4 +1,4 @@
-package logbook
+package logbuffer
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 )
 
-func newLog() (*Book, *slog.Logger) {
+func newLog() (*Buffer, *slog.Logger) {
 	b := New()
 	return b, slog.New(b.Handler(slog.DiscardHandler))
 }
@@ -24,7 +24,7 @@ func all() Query {
 	return Query{Own: true, Apps: true, Connectors: true, Level: slog.LevelDebug, Lines: 1 << 20, Bytes: 1 << 30}
 }
 
-func only(b *Book, name string) []Line {
+func only(b *Buffer, name string) []Line {
 	q := all()
 	q.Only, q.Own = name, name == ""
 	return b.Read(q, time.Now()).Lines
@@ -115,7 +115,7 @@ func TestQuietOwnersKeepTheirLines(t *testing.T) {
 		for _, l := range p.Lines {
 			weight += l.weight()
 		}
-		if weight != b.bytes || weight > BookBytes || weight < BookBytes/2 || len(p.Apps) != 13+maxShelves ||
+		if weight != b.bytes || weight > BufferBytes || weight < BufferBytes/2 || len(p.Apps) != 13+maxShelves ||
 			p.Lines[0].Message != "of the member" || len(only(b, "quiet")) != 1 {
 			t.Errorf("%d bytes, %d counted, %d applications, first %v", weight, b.bytes, len(p.Apps), p.Lines[0].Message)
 		}

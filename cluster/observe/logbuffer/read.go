@@ -1,4 +1,4 @@
-package logbook
+package logbuffer
 
 import (
 	"cmp"
@@ -51,7 +51,7 @@ type held struct {
 
 // Read searches the book, on the caller's goroutine. Where lines behind q.After have made room for newer ones, the page
 // begins with a warning for each owner who has lost some.
-func (b *Book) Read(q Query, now time.Time) Page {
+func (b *Buffer) Read(q Query, now time.Time) Page {
 	shelves, last := b.look(q, now)
 	p, word := Page{Lines: []Line{}, Next: Cursor{b.life, last}}, strings.ToLower(q.Contains)
 	var after uint64
@@ -97,7 +97,7 @@ func (s held) gap(now time.Time) *entry {
 }
 
 // look takes the shelves that a query is about, and the number of the newest line of all.
-func (b *Book) look(q Query, now time.Time) (shelves []held, last uint64) {
+func (b *Buffer) look(q Query, now time.Time) (shelves []held, last uint64) {
 	hidden := map[string]bool{}
 	for _, name := range q.Hidden {
 		hidden[name] = true

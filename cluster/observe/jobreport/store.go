@@ -1,4 +1,4 @@
-package bulletin
+package jobreport
 
 import (
 	"bytes"
@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/plan"
 )
@@ -30,9 +30,9 @@ const (
 	maxObjects = 64 << 10
 )
 
-// Board has the newest figures of the copies that tell this member. It is safe for concurrent use.
-type Board struct {
-	book *logbook.Book
+// Store has the newest figures of the copies that tell this member. It is safe for concurrent use.
+type Store struct {
+	book *logbuffer.Buffer
 
 	mu     sync.Mutex
 	copies map[name]*posted
@@ -62,20 +62,20 @@ type Copy struct {
 	Figures   Figures
 }
 
-// NewBoard makes an empty board, which puts lines into book.
-func NewBoard(book *logbook.Book) *Board {
-	return &Board{book: book, copies: map[name]*posted{}, ofApp: map[string]int{}}
+// NewStore makes an empty board, which puts lines into book.
+func NewStore(book *logbuffer.Buffer) *Store {
+	return &Store{book: book, copies: map[name]*posted{}, ofApp: map[string]int{}}
 }
 
 // Take reads a bulletin of an application, for which its sender may speak. It keeps none of the bytes. The error is for the sender.
-func (b *Board) Take(app string, text []byte, now time.Time) error {
+func (b *Store) Take(app string, text []byte, now time.Time) error {
 	if err := plan.CheckTopicName(app); err != nil {
 		return fmt.Errorf("the group is no application: %w", err)
 	}
 	if len(text) > maxBytes || bytes.Count(text, []byte{','}) > maxObjects {
 		return fmt.Errorf("a bulletin of %d bytes is too large", len(text))
 	}
-	var in Bulletin
+	var in Report
 	if err := json.Unmarshal(text, &in); err != nil {
 		return fmt.Errorf("the bulletin cannot be read: %.200s", err.Error())
 	}
@@ -94,7 +94,7 @@ func (b *Board) Take(app string, text []byte, now time.Time) error {
 }
 
 // post reports whether a bulletin comes for the first time.
-func (b *Board) post(p *posted) (fresh bool, err error) {
+func (b *Store) post(p *posted) (fresh bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	key := name{p.App, p.Instance}
@@ -114,7 +114,7 @@ func (b *Board) post(p *posted) (fresh bool, err error) {
 	return true, nil
 }
 
-func (b *Board) makeRoom(app string, now time.Time) error {
+func (b *Store) makeRoom(app string, now time.Time) error {
 	b.sweep(now)
 	same := 0
 	for key := range b.copies {
@@ -128,7 +128,7 @@ func (b *Board) makeRoom(app string, now time.Time) error {
 	return nil
 }
 
-func (b *Board) sweep(now time.Time) {
+func (b *Store) sweep(now time.Time) {
 	for key, p := range b.copies {
 		if now.Sub(p.at).Abs() > Stale {
 			b.forget(key)
@@ -136,14 +136,14 @@ func (b *Board) sweep(now time.Time) {
 	}
 }
 
-func (b *Board) forget(key name) {
+func (b *Store) forget(key name) {
 	if p := b.copies[key]; p != nil {
 		b.weigh(p.App, -p.weight)
 		delete(b.copies, key)
 	}
 }
 
-func (b *Board) weigh(app string, more int) {
+func (b *Store) weigh(app string, more int) {
 	b.weight += more
 	if b.ofApp[app] += more; b.ofApp[app] == 0 {
 		delete(b.ofApp, app)
@@ -151,7 +151,7 @@ func (b *Board) weigh(app string, more int) {
 }
 
 // Copies are those that have told something lately, in no order.
-func (b *Board) Copies(now time.Time) (all []Copy) {
+func (b *Store) Copies(now time.Time) (all []Copy) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.sweep(now)

@@ -1,4 +1,4 @@
-package inquiry
+package fanout
 
 import (
 	"context"
@@ -33,9 +33,9 @@ const (
 // not change the request, and gives the report up. Members may run different builds: let both be JSON, and only add keys.
 type Reporter func(ctx context.Context, request []byte) (report []byte, err error)
 
-// Answer is what one member has said: its report, or why there is none. Err is the Reporter's own with its fault code, or
+// Response is what one member has said: its report, or why there is none. Err is the Reporter's own with its fault code, or
 // fault.Unreachable (dead, away), fault.UnsupportedVersion (it does not offer the name), fault.RequestTimedOut.
-type Answer struct {
+type Response struct {
 	Member record.MemberID
 	Report []byte
 	Err    error
@@ -47,8 +47,8 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Desk is where a member offers its reports, and asks for those of all. It is safe for concurrent use.
-type Desk struct {
+// Registry is where a member offers its reports, and asks for those of all. It is safe for concurrent use.
+type Registry struct {
 	o         Options
 	reporters sync.Map // name → Reporter
 	work      *pool.Pool
@@ -61,17 +61,17 @@ type Desk struct {
 }
 
 // New makes a desk without reports. It starts nothing.
-func New(o Options) *Desk {
-	d := &Desk{o: o, work: pool.New(pool.Options{Size: maxWorking, Limit: maxWaiting})}
+func New(o Options) *Registry {
+	d := &Registry{o: o, work: pool.New(pool.Options{Size: maxWorking, Limit: maxWaiting})}
 	d.life, d.end = context.WithCancel(context.Background())
 	return d
 }
 
 // Offer has r answer for a name from now on. It may be called at any time.
-func (d *Desk) Offer(name string, r Reporter) { d.reporters.Store(name, r) }
+func (d *Registry) Offer(name string, r Reporter) { d.reporters.Store(name, r) }
 
 // Open says which member this is, once, before anybody asks. system leads to the others; it is nil where nobody can join.
-func (d *Desk) Open(self record.MemberID, table func() *placement.Table, system *actors.System) error {
+func (d *Registry) Open(self record.MemberID, table func() *placement.Table, system *actors.System) error {
 	d.self, d.table, d.system = self, table, system
 	if system == nil {
 		return nil
@@ -84,14 +84,14 @@ func (d *Desk) Open(self record.MemberID, table func() *placement.Table, system 
 }
 
 // Close ends the reports that are being made for other members, and waits for them.
-func (d *Desk) Close() {
+func (d *Registry) Close() {
 	d.end()
 	d.work.Close()
 }
 
 // AskAll asks all members at the same time, and returns their answers ascending by member. It blocks until all have
 // answered or ctx ends; without a deadline in ctx, for UsualTime at most. The request must not be changed afterwards.
-func (d *Desk) AskAll(ctx context.Context, name string, request []byte) []Answer {
+func (d *Registry) AskAll(ctx context.Context, name string, request []byte) []Response {
 	all := []record.MemberID{d.self}
 	for id := range d.table().Members {
 		all = append(all, id)
@@ -101,7 +101,7 @@ func (d *Desk) AskAll(ctx context.Context, name string, request []byte) []Answer
 }
 
 // Ask is AskAll for some members. The answers are in their order.
-func (d *Desk) Ask(ctx context.Context, members []record.MemberID, name string, request []byte) []Answer {
+func (d *Registry) Ask(ctx context.Context, members []record.MemberID, name string, request []byte) []Response {
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, UsualTime)
@@ -109,19 +109,19 @@ func (d *Desk) Ask(ctx context.Context, members []record.MemberID, name string, 
 	}
 	deadline, _ := ctx.Deadline()
 	q := question{Name: name, Request: request, Deadline: d.o.Now().Add(time.Until(deadline))}
-	coming := make([]chan Answer, len(members))
+	coming := make([]chan Response, len(members))
 	for i, id := range members {
-		if coming[i] = make(chan Answer, 1); id != d.self {
+		if coming[i] = make(chan Response, 1); id != d.self {
 			d.send(id, q, coming[i])
 		}
 	}
 	for i, id := range members { // while the others work
 		if id == d.self {
 			report, err := d.report(ctx, q)
-			coming[i] <- Answer{id, report, err}
+			coming[i] <- Response{id, report, err}
 		}
 	}
-	answers := make([]Answer, len(members))
+	answers := make([]Response, len(members))
 	for i, id := range members {
 		answers[i] = await(ctx, id, coming[i])
 	}
@@ -129,7 +129,7 @@ func (d *Desk) Ask(ctx context.Context, members []record.MemberID, name string, 
 }
 
 // await prefers an answer that is there to the end of ctx: a slow member must not cost those behind it theirs.
-func await(ctx context.Context, id record.MemberID, coming <-chan Answer) Answer {
+func await(ctx context.Context, id record.MemberID, coming <-chan Response) Response {
 	select {
 	case a := <-coming:
 		return a
@@ -139,12 +139,12 @@ func await(ctx context.Context, id record.MemberID, coming <-chan Answer) Answer
 	case a := <-coming:
 		return a
 	default:
-		return Answer{Member: id, Err: fault.New(fault.RequestTimedOut, "member %d has not answered in time: %w", id, ctx.Err())}
+		return Response{Member: id, Err: fault.New(fault.RequestTimedOut, "member %d has not answered in time: %w", id, ctx.Err())}
 	}
 }
 
 // send asks another member. It does not block, and exactly one answer comes.
-func (d *Desk) send(to record.MemberID, q question, answer chan<- Answer) {
+func (d *Registry) send(to record.MemberID, q question, answer chan<- Response) {
 	err := q.check()
 	switch is := d.table().Members[to]; {
 	case is == nil || d.system == nil:
@@ -153,17 +153,17 @@ func (d *Desk) send(to record.MemberID, q question, answer chan<- Answer) {
 		err = fault.New(fault.Unreachable, "member %d is away", to)
 	}
 	if err != nil {
-		answer <- Answer{Member: to, Err: err}
+		answer <- Response{Member: to, Err: err}
 		return
 	}
 	d.system.On(to, KindName, clerkName, actors.AnyEpoch).Ask(q.Deadline, q, func(m any, err error) {
 		r, _ := m.(reported)
-		answer <- Answer{to, r, err}
+		answer <- Response{to, r, err}
 	})
 }
 
 // report makes this member's report. A panic costs that report only.
-func (d *Desk) report(ctx context.Context, q question) (report []byte, err error) {
+func (d *Registry) report(ctx context.Context, q question) (report []byte, err error) {
 	r, offered := d.reporters.Load(q.Name)
 	if !offered {
 		return nil, fault.New(fault.UnsupportedVersion, "member %d has no report %q", d.self, q.Name).

@@ -1,4 +1,4 @@
-package logbook
+package logbuffer
 
 import (
 	"log/slog"
@@ -12,17 +12,17 @@ import (
 
 // The limits of a book. A usual line weighs about 600 bytes.
 const (
-	// ShelfBytes is what is kept of one owner, and BookBytes of all together.
-	ShelfBytes = 2 << 20
-	BookBytes  = 16 << 20
+	// RingBytes is what is kept of one owner, and BufferBytes of all together.
+	RingBytes   = 2 << 20
+	BufferBytes = 16 << 20
 	// LinesPerSecond is the allowance of an owner. Errors have another one as large, so that no flood of warnings hides them.
 	LinesPerSecond = 1000
 
 	maxShelves = 256 // of one kind; the one that was silent longest makes room
 )
 
-// Book keeps lines. It is safe for concurrent use.
-type Book struct {
+// Buffer keeps lines. It is safe for concurrent use.
+type Buffer struct {
 	life    uint64
 	shelves atomic.Pointer[map[owner]*shelf] // replaced under mu, never changed
 
@@ -68,15 +68,15 @@ type entry struct {
 }
 
 // New makes an empty book.
-func New() *Book {
-	b := &Book{life: rand.Uint64() | 1}
+func New() *Buffer {
+	b := &Buffer{life: rand.Uint64() | 1}
 	b.shelves.Store(&map[owner]*shelf{})
 	return b
 }
 
 // Take keeps a line that a copy of a job has sent, as one of its application whatever it says. Nothing of it is believed:
 // it is clipped, and its time is now at the latest.
-func (b *Book) Take(app, instance string, l Line, now time.Time) {
+func (b *Buffer) Take(app, instance string, l Line, now time.Time) {
 	level := min(max(l.Level, slog.LevelDebug-4), slog.LevelError+4)
 	if s := b.admit(owner{ofJob, app}, level, now); s != nil {
 		own := Line{TimeMs: min(max(l.TimeMs, 0), now.UnixMilli()), Level: level, App: app, Task: l.Task, Instance: instance}
@@ -86,7 +86,7 @@ func (b *Book) Take(app, instance string, l Line, now time.Time) {
 }
 
 // admit returns the shelf for a line, or nil where the line is beyond its owner's allowance.
-func (b *Book) admit(o owner, level slog.Level, now time.Time) *shelf {
+func (b *Buffer) admit(o owner, level slog.Level, now time.Time) *shelf {
 	s := (*b.shelves.Load())[o]
 	if s == nil {
 		s = b.open(o)
@@ -108,7 +108,7 @@ func (b *Book) admit(o owner, level slog.Level, now time.Time) *shelf {
 	return s
 }
 
-func (b *Book) tellLeftOut(s *shelf, now time.Time) {
+func (b *Buffer) tellLeftOut(s *shelf, now time.Time) {
 	if n := s.leftOut.Swap(0); n > 0 {
 		l := s.owner.notice(now, "lines are left out: too many came in a second")
 		l.Attrs["lines"] = strconv.FormatInt(n, 10)
@@ -126,7 +126,7 @@ func (o owner) notice(now time.Time, message string) Line {
 	return l
 }
 
-func (b *Book) open(o owner) *shelf {
+func (b *Buffer) open(o owner) *shelf {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := *b.shelves.Load()
@@ -153,7 +153,7 @@ func (b *Book) open(o owner) *shelf {
 	return all[o]
 }
 
-func (b *Book) put(s *shelf, l Line) {
+func (b *Buffer) put(s *shelf, l Line) {
 	e := &entry{Line: l, bytes: l.weight()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -166,10 +166,10 @@ func (b *Book) put(s *shelf, l Line) {
 	s.entries = append(s.entries, e)
 	s.bytes += e.bytes
 	b.bytes += e.bytes
-	if s.bytes > ShelfBytes {
+	if s.bytes > RingBytes {
 		b.trim(s)
 	}
-	for b.bytes > BookBytes {
+	for b.bytes > BufferBytes {
 		fullest := s
 		for _, other := range all {
 			if other.bytes > fullest.bytes {
@@ -181,7 +181,7 @@ func (b *Book) put(s *shelf, l Line) {
 }
 
 // trim drops the oldest eighth of a shelf, so that it is seldom needed. The rest is copied: readers may have the array.
-func (b *Book) trim(s *shelf) {
+func (b *Buffer) trim(s *shelf) {
 	n, freed := 0, 0
 	for ; freed <= s.bytes/8; n++ {
 		freed += s.entries[n].bytes

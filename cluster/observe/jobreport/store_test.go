@@ -1,4 +1,4 @@
-package bulletin
+package jobreport
 
 import (
 	"encoding/json"
@@ -9,29 +9,29 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
-	"github.com/millstream-io/millstream/cluster/logbook"
+	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
-func text(b Bulletin) []byte {
+func text(b Report) []byte {
 	t, _ := json.Marshal(b)
 	return t
 }
 
-func linesOf(b *Board) []logbook.Line {
-	return b.book.Read(logbook.Query{Own: true, Apps: true, Connectors: true, Level: slog.LevelDebug - 4, Lines: 1e6, Bytes: 1e9}, noon).Lines
+func linesOf(b *Store) []logbuffer.Line {
+	return b.book.Read(logbuffer.Query{Own: true, Apps: true, Connectors: true, Level: slog.LevelDebug - 4, Lines: 1e6, Bytes: 1e9}, noon).Lines
 }
 
 // Goal: a copy is known while it tells, once, and speaks for its own application only. Method: its life, with a bulletin that
 // comes twice and a move of its group.
 func TestLifeOfACopy(t *testing.T) {
-	old, b := NewBoard(logbook.New()), NewBoard(logbook.New())
-	first := Bulletin{Instance: 7, StartedMs: 1, Number: 1, Figures: Figures{Late: 1}, Lines: []logbook.Line{
+	old, b := NewStore(logbuffer.New()), NewStore(logbuffer.New())
+	first := Report{Instance: 7, StartedMs: 1, Number: 1, Figures: Figures{Late: 1}, Lines: []logbuffer.Line{
 		{TimeMs: noon.Add(time.Hour).UnixMilli(), Member: 3, Message: "hello", App: "other", Connector: "feed", Instance: "8"},
 	}}
-	take := func(b *Board, in Bulletin, after time.Duration) {
+	take := func(b *Store, in Report, after time.Duration) {
 		if err := b.Take("shop", text(in), noon.Add(after)); err != nil {
 			t.Fatal(err)
 		}
@@ -41,19 +41,19 @@ func TestLifeOfACopy(t *testing.T) {
 	}
 	take(old, first, 0)
 	take(old, first, 0)
-	want := []logbook.Line{{TimeMs: noon.UnixMilli(), Message: "hello", App: "shop", Instance: "7"}}
+	want := []logbuffer.Line{{TimeMs: noon.UnixMilli(), Message: "hello", App: "shop", Instance: "7"}}
 	if got := linesOf(old); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("lines %v", got)
 	}
-	take(b, Bulletin{Instance: 7, StartedMs: 1, Number: 2, Figures: Figures{Late: 2}}, time.Second)
+	take(b, Report{Instance: 7, StartedMs: 1, Number: 2, Figures: Figures{Late: 2}}, time.Second)
 	if got := running(time.Second); len(got) != 1 || got[0].Figures.Late != 2 {
 		t.Errorf("after a move: %v", got)
 	}
-	take(b, Bulletin{Instance: 7, StartedMs: 1, Number: 3, Ended: true}, 2*time.Second)
+	take(b, Report{Instance: 7, StartedMs: 1, Number: 3, Ended: true}, 2*time.Second)
 	if got := running(2 * time.Second); len(got) != 0 {
 		t.Errorf("after its end: %v", got)
 	}
-	take(b, Bulletin{Instance: 7, StartedMs: 2, Number: 1}, 3*time.Second)
+	take(b, Report{Instance: 7, StartedMs: 2, Number: 1}, 3*time.Second)
 	if len(running(Stale+3*time.Second)) != 1 || len(running(Stale+4*time.Second)) != 0 || len(b.copies)+len(old.copies) > 0 {
 		t.Errorf("a second run, and its silence: %v", b.copies)
 	}
@@ -61,7 +61,7 @@ func TestLifeOfACopy(t *testing.T) {
 
 // Goal: a board is bounded, and one job cannot fill it. Method: too many copies, each with too many operators.
 func TestLimits(t *testing.T) {
-	b, in := NewBoard(logbook.New()), Bulletin{Number: 1}
+	b, in := NewStore(logbuffer.New()), Report{Number: 1}
 	for n := range maxOperators + 1 {
 		in.Figures.Operators = append(in.Figures.Operators, app.Operator{Node: fmt.Sprint(n)})
 	}
@@ -89,7 +89,7 @@ func TestLimits(t *testing.T) {
 // Goal: what jobs say fits into the report of a member, and no job takes the room of another. Method: jobs with many copies, whose
 // names are dear in JSON, and a modest one behind the first.
 func TestJobsShareTheRoom(t *testing.T) {
-	b, in := NewBoard(logbook.New()), Bulletin{Number: 1}
+	b, in := NewStore(logbuffer.New()), Report{Number: 1}
 	for n := range maxOperators {
 		in.Figures.Operators = append(in.Figures.Operators, app.Operator{Node: fmt.Sprint(n, strings.Repeat("<", 240))})
 	}
@@ -122,7 +122,7 @@ func FuzzTake(f *testing.F) {
 	f.Add([]byte(`{"instance":1,"figures":{"tasks":{"running":1,"x":2},"inputs":[{"topic":"a"},{"topic":"a"}]},` +
 		`"lines":[{"level":"ERROR+99","app":"b","attrs":{"k":"v"}},{}]}`))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		b := NewBoard(logbook.New())
+		b := NewStore(logbuffer.New())
 		_ = b.Take("shop", in, noon)
 		for _, l := range linesOf(b) {
 			if l.App != "shop" || l.Connector != "" || l.Attrs == nil || l.TimeMs > noon.UnixMilli() {

@@ -1,4 +1,4 @@
-package inquiry
+package fanout
 
 import (
 	"context"
@@ -34,7 +34,7 @@ func TestAskAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const here, slow, fine, refusing, panicking, verbose, without, older, away, dead = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10
 		table := &placement.Table{Members: map[record.MemberID]*placement.Member{away: {Away: true}, dead: {}}}
-		systems, desks := map[record.MemberID]*actors.System{}, map[record.MemberID]*Desk{}
+		systems, desks := map[record.MemberID]*actors.System{}, map[record.MemberID]*Registry{}
 		for id := record.MemberID(here); id <= older; id++ {
 			s, d := actors.New(actors.Options{Member: id}), New(Options{Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 			defer s.Close()

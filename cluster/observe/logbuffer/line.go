@@ -1,4 +1,4 @@
-package logbook
+package logbuffer
 
 import (
 	"log/slog"

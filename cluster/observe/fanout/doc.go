@@ -1,4 +1,4 @@
-// Package inquiry asks every member of a cluster, this one included, for a report that has a name: what it has logged, what
+// Package fanout asks every member of a cluster, this one included, for a report that has a name: what it has logged, what
 // it counts. The bytes of a request and of a report belong to whoever offers the name.
 //
 //	Offer("logs", f)                      on every member, at its start
@@ -9,4 +9,4 @@
 // report is an error in its own Answer, and delays the others' until the deadline at most; nothing runs while nobody asks.
 //
 // It must not look at rights: members trust each other. Who asks has checked them before, or filters what comes.
-package inquiry
+package fanout

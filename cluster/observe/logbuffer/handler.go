@@ -1,4 +1,4 @@
-package logbook
+package logbuffer
 
 import (
 	"context"
@@ -10,10 +10,10 @@ import (
 
 // Handler returns a handler that keeps lines in the book, and passes on to next those that next wants. The book gets all from
 // Info up, and below that what next gets.
-func (b *Book) Handler(next slog.Handler) slog.Handler { return &handler{book: b, next: next} }
+func (b *Buffer) Handler(next slog.Handler) slog.Handler { return &handler{book: b, next: next} }
 
 type handler struct {
-	book   *Book
+	book   *Buffer
 	next   slog.Handler
 	about  subject
 	attrs  []pair

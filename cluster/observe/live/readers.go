@@ -6,7 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/app"
 
-	"github.com/millstream-io/millstream/cluster/traffic"
+	"github.com/millstream-io/millstream/cluster/observe/traffic"
 )
 
 // The states of applications and connectors that are made here. They are spelled as their own routes spell them.

@@ -1,4 +1,4 @@
-package inquiry
+package fanout
 
 import (
 	"context"
@@ -46,7 +46,7 @@ func Codecs(now func() time.Time) []actors.Codec {
 }
 
 // clerk hands the questions of other members to the desk's pool. It never blocks.
-type clerk struct{ desk *Desk }
+type clerk struct{ desk *Registry }
 
 // finished is a report or an error, on its way to who asked.
 type finished struct {
