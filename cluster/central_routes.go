@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/millstream-io/millstream/cluster/gateway/central"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/record"
@@ -33,7 +33,7 @@ func (m *Member) offerCentral() {
 }
 
 // centralRoutes serve what all members have logged and counted.
-func (m *Member) centralRoutes(x *exchange.Door) {
+func (m *Member) centralRoutes(x *router.Router) {
 	central.Mount(x, central.Options{
 		Now: m.config.Now, Metrics: m.metricsOfAll, AuditTopic: audit.Topic,
 		Logs: func(ctx context.Context, request []byte) []fanout.Response {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/millstream-io/millstream/cluster/app/trace"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/gateway/insight"
 )
 
@@ -14,7 +14,7 @@ import (
 const traceReport = "traces"
 
 // insightRoutes are the graphs of applications and the traces of records.
-func (m *Member) insightRoutes(x *exchange.Door) {
+func (m *Member) insightRoutes(x *router.Router) {
 	x.Mount(insight.Routes(insight.Options{Ask: m.askForTraces, Now: m.config.Now}))
 }
 

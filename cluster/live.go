@@ -9,8 +9,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/observe"
 
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/gateway/feed"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/partition/config"
@@ -52,7 +52,7 @@ func newLookout(m *Member) *lookout {
 }
 
 // feedRoutes serves the live feed, the lags and the actors.
-func (m *Member) feedRoutes(x *exchange.Door) { feed.Mount(x, m.lookout) }
+func (m *Member) feedRoutes(x *router.Router) { feed.Mount(x, m.lookout) }
 
 // open is the last step of the member's start: what it reads is set by then.
 func (l *lookout) open() {

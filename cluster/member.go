@@ -21,9 +21,9 @@ import (
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
+	"github.com/millstream-io/millstream/cluster/gateway/http/restproxy"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
-	"github.com/millstream-io/millstream/cluster/gateway/proxy"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
@@ -79,13 +79,13 @@ type Member struct {
 	inquiry       *fanout.Registry // Offer a report at any time; AskAll members for theirs once the member is ready
 	client        *client.Client
 	clients       clients
-	registry      *registry.Registry // of schemas; nil: there is none
-	sql           *statements.Engine // nil: there is none
-	connect       *worker.Worker     // nil: there is none
-	memberships   *subscription.Host // of groups, for clients
-	instances     proxy.Instances    // the consumers of the REST proxy
-	inFlight      *budget.Bytes      // bytes of requests and answers, over all doors
-	kafka, grpc   *door              // closed doors are nil
+	registry      *registry.Registry  // of schemas; nil: there is none
+	sql           *statements.Engine  // nil: there is none
+	connect       *worker.Worker      // nil: there is none
+	memberships   *subscription.Host  // of groups, for clients
+	instances     restproxy.Instances // the consumers of the REST proxy
+	inFlight      *budget.Bytes       // bytes of requests and answers, over all doors
+	kafka, grpc   *door               // closed doors are nil
 	nats, http    *door
 	named         []*namedListener // more for Kafka
 	router        *router.Router   // of plain NATS subjects; nil: that door stays closed

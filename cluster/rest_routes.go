@@ -5,9 +5,9 @@ import (
 	nethttp "net/http"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/console"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/gateway/http/console"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/statements/transient"
@@ -16,7 +16,7 @@ import (
 
 // restRoutes are what the HTTP door serves beside its own.
 func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who, port func() broker.Port) {
-	gate := &exchange.Gate{Who: who, Quotas: m.protection.quotas, Closing: m.closed}
+	gate := &router.Gate{Who: who, Quotas: m.protection.quotas, Closing: m.closed}
 	o := rest.Options{Gate: gate, Note: m.note}
 	healthy := func() bool { return !m.closing() && len(m.unhealthy()) == 0 }
 	if len(m.config.Schemas) > 0 {
@@ -54,7 +54,7 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who, port func() bro
 		}
 	}
 	rest.Mount(mux, o)
-	x := exchange.New(mux, exchange.Options{Gate: gate, Port: port, Pace: exchange.Pace{Closing: m.closed}})
+	x := router.New(mux, router.Options{Gate: gate, Port: port, Pace: router.Pace{Closing: m.closed}})
 	m.feedRoutes(x)
 	x.MountDocument()
 	m.proxyRoutes(x, port)
@@ -72,7 +72,7 @@ func toClusterRoute(w nethttp.ResponseWriter, _ *nethttp.Request) {
 // httpConnections has one for each stream and query on top of the usual ones, so that those leave room for probes and the registry.
 func (m *Member) httpConnections() int {
 	if m.config.SQL == nil {
-		return http.DefaultMaxConnections + exchange.DefaultStreams
+		return http.DefaultMaxConnections + router.DefaultStreams
 	}
-	return http.DefaultMaxConnections + exchange.DefaultStreams + cmp.Or(m.config.SQL.Limits.Sessions, transient.DefaultSessions)
+	return http.DefaultMaxConnections + router.DefaultStreams + cmp.Or(m.config.SQL.Limits.Sessions, transient.DefaultSessions)
 }

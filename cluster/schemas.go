@@ -6,7 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client/schemas"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -19,7 +19,7 @@ func (m *Member) Schemas() *schemas.Client { return m.schemasAs(localWho, m.port
 
 // schemasAs is Schemas for somebody whom rules decide about.
 func (m *Member) schemasAs(who broker.Who, rules broker.Access) *schemas.Client {
-	gate := &exchange.Gate{Who: func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error) {
+	gate := &router.Gate{Who: func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error) {
 		switch {
 		case m.registry == nil:
 			return who, schema.Refuse(schema.NotPermitted, "this member has no registry; set Config.Schemas to languages.All()")

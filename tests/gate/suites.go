@@ -108,7 +108,7 @@ func simulationSuites(z *sizes) []step {
 
 // slowSuites have the tests that begin with integration.Only, in packages whose other tests are part of go test ./....
 func slowSuites() []step {
-	const gateways = "cluster/gateway/grpc cluster/gateway/proxy cluster/gateway/kafka cluster/client/remote actors/link"
+	const gateways = "cluster/gateway/grpc cluster/gateway/http/restproxy cluster/gateway/kafka cluster/client/remote actors/link"
 	return []step{
 		suite("slow/engine", 25, storage, nil, goTest{packages: "./state/engine/...", onlyMarked: true}),
 		suite("slow/gateways", 40, gateways+" cluster/client", []string{"kcat"},
@@ -179,7 +179,7 @@ func protocolSuites(z *sizes) []step {
 	)
 	const (
 		own     = " tests/foreign/... tests/kafkaserver"
-		restAPI = " cluster/gateway/proxy/... cluster/gateway/rest/... cluster/gateway/grpc/... cluster/registry/... state/schema/..."
+		restAPI = " cluster/gateway/http/restproxy/... cluster/gateway/rest/... cluster/gateway/grpc/... cluster/registry/... state/schema/..."
 	)
 	return []step{
 		suite("conformance/kafka", 45, kafkaAPI+"tests/conformance", []string{"kcat"},
@@ -269,7 +269,7 @@ func programSuites(z *sizes) []step {
 				"go", "build", "-o", os.DevNull, "./cmd/millstream", "./cluster/...", "./topology/...", "./state/...")
 		}}
 	}
-	const consoleAPI = "cluster/gateway/console/... cluster/gateway/api/... cluster/gateway/feed/... cluster/observe/live/... tests/browser"
+	const consoleAPI = "cluster/gateway/http/console/... cluster/gateway/http/api/... cluster/gateway/feed/... cluster/observe/live/... tests/browser"
 	return []step{
 		suite("jobs/programs", 140, tasks+"tests/jobs/...", slices.Concat(java, python), jobs("", names("MemberIsLost"))),
 		suite("jobs/kafka", 30, "cluster/host/... cmd/millstream/load", java, goTest{packages: "./cluster/host/kafka ./cmd/millstream/load"}),

@@ -9,8 +9,8 @@ import (
 // doors is what each door knows of this module: the port, the words that its intents are made of, and where connections
 // come from. Whatever else there is lies behind the port, where a door has no way to ask who may see it.
 var doors = map[string][]string{
-	"cluster/gateway/api": {
-		"cluster/app/rows", "cluster/broker", "cluster/gateway/exchange", "cluster/seek", "partition/config", "partition/machine/group",
+	"cluster/gateway/http/api": {
+		"cluster/app/rows", "cluster/broker", "cluster/gateway/http/router", "cluster/seek", "partition/config", "partition/machine/group",
 		"cluster/health", // judges what the port has told
 		"proto/access", "proto/fault", "proto/record", "topology", "topology/query",
 		"cluster/registry", "state/schema", // the schemas of records, which it shows to who may know their subjects
@@ -21,18 +21,18 @@ var doors = map[string][]string{
 	"cluster/gateway/listener": {},
 	"cluster/gateway/visit":    {"cluster/caller", "cluster/gateway/entrance", "proto/fault"},
 	"cluster/gateway/http": {
-		"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/exchange", "cluster/gateway/listener", "cluster/gateway/visit",
+		"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/http/router", "cluster/gateway/listener", "cluster/gateway/visit",
 		"proto/access", "proto/fault",
 	},
-	"cluster/gateway/console":  {"cluster/broker", "cluster/gateway/exchange", "proto/fault"},
-	"cluster/gateway/exchange": {"cluster/broker", "cluster/gateway/entrance", "proto/access", "proto/fault"},
+	"cluster/gateway/http/console": {"cluster/broker", "cluster/gateway/http/router", "proto/fault"},
+	"cluster/gateway/http/router":  {"cluster/broker", "cluster/gateway/entrance", "proto/access", "proto/fault"},
 	"cluster/gateway/central": {
-		"cluster/gateway/exchange", "proto/access", "proto/fault", "proto/record",
+		"cluster/gateway/http/router", "proto/access", "proto/fault", "proto/record",
 		"cluster/observe/fanout", "cluster/observe/logbuffer", // the lines of all members, which it holds to the rights that the port tells
 	},
-	"cluster/gateway/feed": {"cluster/gateway/exchange", "cluster/observe/live", "proto/access", "proto/fault"},
+	"cluster/gateway/feed": {"cluster/gateway/http/router", "cluster/observe/live", "proto/access", "proto/fault"},
 	"cluster/gateway/insight": {
-		"cluster/app", "cluster/app/trace", "cluster/broker", "cluster/gateway/exchange", "proto/access", "proto/fault", "proto/record",
+		"cluster/app", "cluster/app/trace", "cluster/broker", "cluster/gateway/http/router", "proto/access", "proto/fault", "proto/record",
 		"topology/plan",
 	},
 	"cluster/gateway/kafka": {
@@ -44,12 +44,12 @@ var doors = map[string][]string{
 		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
-	"cluster/gateway/proxy": {
-		"cluster/broker", "cluster/gateway/exchange", "partition/config", "proto/access", "proto/fault", "proto/pattern", "proto/record",
+	"cluster/gateway/http/restproxy": {
+		"cluster/broker", "cluster/gateway/http/router", "partition/config", "proto/access", "proto/fault", "proto/pattern", "proto/record",
 		"cluster/client", "state/schema", "state/serde/registered", // clients of the guarded port and of the registry, as who asks
 	},
 	"cluster/gateway/rest": {
-		"cluster/broker", "cluster/gateway/exchange", "cluster/security/audit", "proto/access", "proto/fault", "state/schema",
+		"cluster/broker", "cluster/gateway/http/router", "cluster/security/audit", "proto/access", "proto/fault", "state/schema",
 		"cluster/registry", // the schemas, which it reads and writes as a client
 		// SQL, and its JSON
 		"cluster/statements", "cluster/client/ksql", "topology/sql", "topology/sql/row", "topology/sql/syntax",

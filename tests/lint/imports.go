@@ -20,7 +20,7 @@ var testPackages = []string{
 	"tests/stateful", "proto/promise", "actors/link/linktest", "actors/link/mem", "topology/batchtest",
 	"tests/connectworker",
 	"tests/kafkaserver", "cluster/security/login/logintest", "topology/connect/connecttest", "tests/servers",
-	"cluster/gateway/exchange/exchangetest",
+	"cluster/gateway/http/router/routertest",
 }
 
 // realServers start the real binary and other systems, and check what those hold. Any test and any benchmark may use them.
@@ -83,7 +83,7 @@ var owners = []owner{
 	{what: "github.com/twmb/avro", may: []string{"state/schema/avro", "state/serde/avro"}},
 	{what: "github.com/bufbuild/protocompile", may: []string{"state/schema/protobuf"}},
 	{what: "github.com/santhosh-tekuri/jsonschema", may: []string{
-		"state/schema/jsonschema", "state/serde/jsonschema", "cluster/statements/schemaformat", "cluster/gateway/exchange/exchangetest",
+		"state/schema/jsonschema", "state/serde/jsonschema", "cluster/statements/schemaformat", "cluster/gateway/http/router/routertest",
 	}},
 	{what: "github.com/prometheus/common", tests: true, may: []string{"cluster/observe/..."}}, // its parser checks what is served
 	{what: "github.com/prometheus", may: []string{"cluster/observe/..."}},

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/proto/access"
@@ -29,7 +29,7 @@ func application(name string) access.Resource {
 // reading is one request for lines.
 type reading struct {
 	o       Options
-	c       *exchange.Call
+	c       *router.Call
 	request request
 	silent  map[record.MemberID]bool // who was named as not telling, and has not told since
 }
@@ -42,7 +42,7 @@ type round struct {
 	hidden          []string // applications that were searched, and that who asks may not see
 }
 
-func (o Options) logs(c *exchange.Call, searches chan struct{}) error {
+func (o Options) logs(c *router.Call, searches chan struct{}) error {
 	q, err := parseRequest(c.URL.Query(), o.Now())
 	if err != nil {
 		return err
@@ -167,7 +167,7 @@ func (r *reading) merge(answers []fanout.Response) round {
 }
 
 // send hands a round to the client, and notes how far it has read. A member that stays silent is named once.
-func (r *reading) send(out *exchange.Stream, got round) error {
+func (r *reading) send(out *router.Stream, got round) error {
 	for id, at := range got.cursors {
 		r.request.Cursors[id], r.silent[id] = at, false
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange/exchangetest"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/worker"
@@ -52,7 +52,7 @@ func TestRights(t *testing.T) {
 		way, theirs := &http.Transport{TLSClientConfig: certified(t, k, user)}, d
 		t.Cleanup(way.CloseIdleConnections)
 		theirs.base = "https://" + d.HTTPAddr()
-		theirs.client = exchangetest.Client(t, theirs.base, way)
+		theirs.client = routertest.Client(t, theirs.base, way)
 		return theirs
 	}
 	for _, user := range []string{"job", "shopper"} {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -35,16 +35,16 @@ type Options struct {
 }
 
 // Mount adds the routes.
-func Mount(d *exchange.Door, o Options) {
+func Mount(d *router.Router, o Options) {
 	var scrapes atomic.Int32
 	searches := make(chan struct{}, maxSearches)
-	d.Mount(exchange.Set{OpenAPI: openAPI, Routes: map[string]exchange.Route{
-		"GET /api/v1/logs":     func(c *exchange.Call) error { return o.logs(c, searches) },
-		"GET /metrics/cluster": func(c *exchange.Call) error { return o.metrics(c, &scrapes) },
+	d.Mount(router.Set{OpenAPI: openAPI, Routes: map[string]router.Route{
+		"GET /api/v1/logs":     func(c *router.Call) error { return o.logs(c, searches) },
+		"GET /metrics/cluster": func(c *router.Call) error { return o.metrics(c, &scrapes) },
 	}})
 }
 
-func (o Options) metrics(c *exchange.Call, scrapes *atomic.Int32) error {
+func (o Options) metrics(c *router.Call, scrapes *atomic.Int32) error {
 	if err := c.Need(access.Describe); err != nil {
 		return err
 	}

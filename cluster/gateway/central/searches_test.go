@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/proto/access"
 )
@@ -27,7 +27,7 @@ func TestSearchesTakeTurns(t *testing.T) {
 		o := Options{Logs: func(context.Context, []byte) []fanout.Response { asked.Add(1); <-answer; return nil }}
 		var all sync.WaitGroup
 		for range 5 {
-			r := reading{o: o, c: &exchange.Call{Request: httptest.NewRequest("GET", "/", nil), Guest: &exchange.Guest{}, Port: noRights{}}}
+			r := reading{o: o, c: &router.Call{Request: httptest.NewRequest("GET", "/", nil), Guest: &router.Guest{}, Port: noRights{}}}
 			all.Go(func() {
 				if _, err := r.newest(searches); err != nil {
 					t.Error(err)

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/millstream-io/millstream/cluster"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange/exchangetest"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 )
 
@@ -48,7 +48,7 @@ func start(t *testing.T, c cluster.Config) door {
 
 func open(t *testing.T, c cluster.Config) door {
 	d := start(t, c)
-	d.client = exchangetest.Client(t, d.base, nil)
+	d.client = routertest.Client(t, d.base, nil)
 	return d
 }
 

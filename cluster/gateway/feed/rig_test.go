@@ -15,7 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange/exchangetest"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 )
 
@@ -54,7 +54,7 @@ func start(t testing.TB, change func(*cluster.Config)) *rig {
 	if c.Security.AdminPassword != "" {
 		return r.as("admin", c.Security.AdminPassword)
 	}
-	r.http = exchangetest.Client(t, "http://"+m.HTTPAddr(), nil)
+	r.http = routertest.Client(t, "http://"+m.HTTPAddr(), nil)
 	return r
 }
 
@@ -73,7 +73,7 @@ func (l login) RoundTrip(r *http.Request) (*http.Response, error) {
 func (r *rig) as(user, password string) *rig {
 	way := &http.Transport{}
 	r.t.Cleanup(way.CloseIdleConnections)
-	return &rig{r.Member, r.t, exchangetest.Client(r.t, "http://"+r.HTTPAddr(), login{user, password, way})}
+	return &rig{r.Member, r.t, routertest.Client(r.t, "http://"+r.HTTPAddr(), login{user, password, way})}
 }
 
 func (r *rig) open(path, accept string) *http.Response {

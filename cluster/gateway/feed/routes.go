@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/proto/access"
 )
@@ -38,16 +38,16 @@ type routes struct {
 }
 
 // Mount adds the routes.
-func Mount(door *exchange.Door, source Source) {
+func Mount(door *router.Router, source Source) {
 	r := &routes{source: source, hub: hub{watch: source.Watch}}
-	door.Mount(exchange.Set{OpenAPI: openAPI, Routes: map[string]exchange.Route{
+	door.Mount(router.Set{OpenAPI: openAPI, Routes: map[string]router.Route{
 		"GET /api/v1/live":                       r.live,
 		"GET /api/v1/groups/{group}/lag-history": r.lagHistory,
 		"GET /api/v1/actors":                     r.actors,
 	}})
 }
 
-func (r *routes) live(c *exchange.Call) error {
+func (r *routes) live(c *router.Call) error {
 	may := func() error { return c.Need(access.Describe) }
 	if err := may(); err != nil {
 		return err
@@ -57,16 +57,16 @@ func (r *routes) live(c *exchange.Call) error {
 		return err
 	}
 	defer r.hub.leave()
-	if c.Accepts(exchange.JSONType) && !c.Accepts(exchange.EventsType) {
+	if c.Accepts(router.JSONType) && !c.Accepts(router.EventsType) {
 		f, err := s.after(c.Context(), 1) // the first has no rates
 		if err != nil {
 			return err
 		}
-		c.Writer.Header().Set("Content-Type", exchange.JSONType)
+		c.Writer.Header().Set("Content-Type", router.JSONType)
 		_, _ = c.Writer.Write(append(slices.Clip(f.document()), '\n')) // the client has gone
 		return nil
 	}
-	out, err := c.Stream(exchange.EventsType)
+	out, err := c.Stream(router.EventsType)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (r *routes) live(c *exchange.Call) error {
 }
 
 // lagHistory shows what committed offsets would: a group that who asks may describe, in the topics that they may.
-func (r *routes) lagHistory(c *exchange.Call) error {
+func (r *routes) lagHistory(c *router.Call) error {
 	name := c.PathValue("group")
 	if err := c.Port.Authorize(c.Who, access.Describe, access.Resource{Kind: access.Group, Name: name}); err != nil {
 		return err
@@ -93,7 +93,7 @@ func (r *routes) lagHistory(c *exchange.Call) error {
 	return c.JSON(http.StatusOK, lags)
 }
 
-func (r *routes) actors(c *exchange.Call) error {
+func (r *routes) actors(c *router.Call) error {
 	if err := c.Need(access.Describe); err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 	nethttp "net/http"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/gateway/visit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -91,7 +91,7 @@ func (p porter) confides(w nethttp.ResponseWriter, r *nethttp.Request) bool {
 func refuse(w nethttp.ResponseWriter, err error) {
 	status := fault.CodeOf(err).HTTP()
 	if status == nethttp.StatusUnauthorized {
-		exchange.AskForLogin(w)
+		router.AskForLogin(w)
 	}
 	nethttp.Error(w, err.Error(), status)
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/entrance"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 )
 
 // The defaults of Options.
@@ -16,7 +16,7 @@ const (
 	DefaultMaxConnections = 256
 	DefaultMaxHeaderBytes = 16 << 10
 	DefaultHeaderTimeout  = 5 * time.Second
-	DefaultReadTimeout    = exchange.BodyPatience
+	DefaultReadTimeout    = router.BodyPatience
 	DefaultWriteTimeout   = 15 * time.Second
 	DefaultIdleTimeout    = time.Minute
 	DefaultDrainTimeout   = 10 * time.Second

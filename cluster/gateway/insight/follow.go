@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
@@ -22,7 +22,7 @@ type followed struct {
 	*trace.Record
 }
 
-func (o Options) follow(c *exchange.Call) error {
+func (o Options) follow(c *router.Call) error {
 	t, err := readable(c)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ type standing struct {
 	err   error
 }
 
-func standingOf(c *exchange.Call, name, topic string, p record.Partition) standing {
+func standingOf(c *router.Call, name, topic string, p record.Partition) standing {
 	d, err := c.Port.DescribeApp(c.Context(), c.Who, name, false)
 	for _, t := range d.Tasks {
 		if i := slices.IndexFunc(t.Inputs, func(in app.Input) bool { return in.Topic == topic && in.Partition == p }); i >= 0 {

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -32,7 +32,7 @@ type edge struct {
 	Topic string `json:"topic,omitempty"` // the repartition topic that it goes through
 }
 
-func graph(c *exchange.Call) error {
+func graph(c *router.Call) error {
 	name := c.PathValue("app")
 	text, err := c.Port.DrawApp(c.Who, name, "json")
 	if err != nil {

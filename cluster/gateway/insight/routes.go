@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app/trace"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -28,8 +28,8 @@ type Answer struct {
 }
 
 // Routes returns the routes with their description.
-func Routes(o Options) exchange.Set {
-	return exchange.Set{OpenAPI: openAPI, Routes: map[string]exchange.Route{
+func Routes(o Options) router.Set {
+	return router.Set{OpenAPI: openAPI, Routes: map[string]router.Route{
 		"GET /api/v1/apps/{app}/graph":                                             graph,
 		"POST /api/v1/topics/{topic}/trace":                                        o.switchOn,
 		"GET /api/v1/topics/{topic}/trace":                                         o.list,
@@ -40,7 +40,7 @@ func Routes(o Options) exchange.Set {
 // memberTime is how long a member may take for what it has in memory.
 const memberTime = 2 * time.Second
 
-func (o Options) ask(c *exchange.Call, q trace.Question) []Answer {
+func (o Options) ask(c *router.Call, q trace.Question) []Answer {
 	if len(q.Apps) == 0 {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -27,7 +27,7 @@ type untold struct {
 }
 
 // readable returns the topic of the path, if who asks may read it.
-func readable(c *exchange.Call) (broker.Topic, error) {
+func readable(c *router.Call) (broker.Topic, error) {
 	name := c.PathValue("topic")
 	if err := c.Port.Authorize(c.Who, access.Read, access.Resource{Kind: access.Topic, Name: name}); err != nil {
 		return broker.Topic{}, err
@@ -70,7 +70,7 @@ func downstream(all []app.Report, topic string) []string {
 	return names
 }
 
-func (o Options) switchOn(c *exchange.Call) error {
+func (o Options) switchOn(c *router.Call) error {
 	t, err := readable(c)
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (o Options) tracing(apps []string, answers []Answer) tracing {
 	return t
 }
 
-func (o Options) list(c *exchange.Call) error {
+func (o Options) list(c *router.Call) error {
 	t, err := readable(c)
 	if err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/client"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange/exchangetest"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/state/serde"
 	"github.com/millstream-io/millstream/topology"
@@ -39,7 +39,7 @@ func start(t *testing.T, c cluster.Config) *world {
 	m, err := cluster.Start(t.Context(), c)
 	check(t, err)
 	t.Cleanup(func() { check(t, m.Close()) })
-	return &world{m, t, exchangetest.Client(t, "http://"+m.HTTPAddr(), nil)}
+	return &world{m, t, routertest.Client(t, "http://"+m.HTTPAddr(), nil)}
 }
 
 func check(t *testing.T, err error) {

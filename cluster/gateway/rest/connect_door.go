@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
@@ -58,7 +58,7 @@ func (d *door) mountConnect(mux *http.ServeMux) {
 		var handler http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			v, err := d.serveConnect(w, r, answer)
 			if err != nil {
-				v = connectRefusal(w, err, exchange.AskForLogin)
+				v = connectRefusal(w, err, router.AskForLogin)
 			}
 			sendConnect(w, v)
 		})
@@ -69,7 +69,7 @@ func (d *door) mountConnect(mux *http.ServeMux) {
 	}
 	// Strangers fill a bound of their own, and leave room for the bodies of those who have logged in.
 	strangers := &door{o: d.o}
-	strangers.o.Gate = &exchange.Gate{Who: func(w http.ResponseWriter, _ *http.Request) (broker.Who, error) {
+	strangers.o.Gate = &router.Gate{Who: func(w http.ResponseWriter, _ *http.Request) (broker.Who, error) {
 		d.o.Connect.withoutLogin(w)
 		return broker.Who{}, nil
 	}}

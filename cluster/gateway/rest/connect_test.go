@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
@@ -58,7 +58,7 @@ func (echo) Receive(_ context.Context, _ string, r connect.Request) (int, error)
 func connectDoor(api worker.API, refusal error) func(request, body string, header ...string) (string, http.Header) {
 	mux := http.NewServeMux()
 	rest.Mount(mux, rest.Options{
-		Gate: &exchange.Gate{Who: func(http.ResponseWriter, *http.Request) (broker.Who, error) { return broker.Who{}, refusal }},
+		Gate: &router.Gate{Who: func(http.ResponseWriter, *http.Request) (broker.Who, error) { return broker.Who{}, refusal }},
 		Connect: &rest.Connect{
 			Behind: func() (worker.API, string) { return api, "id" }, Healthy: func() bool { return refusal == nil }, Logins: refusal != nil,
 		},

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -20,13 +20,13 @@ const patience = 10 * time.Second
 
 const (
 	contentType = "application/vnd.schemaregistry.v1+json"
-	jsonType    = exchange.JSONType
+	jsonType    = router.JSONType
 )
 
 // Options is what the routes work with.
 type Options struct {
 	// Gate lets requests in.
-	Gate *exchange.Gate
+	Gate *router.Gate
 	// Behind returns what is asked; nil while the member starts. Without it there are no routes of a registry.
 	Behind func() (broker.Access, *registry.Registry)
 	// Note is told of changes by those who have logged in. It must not block.
@@ -42,7 +42,7 @@ type door struct{ o Options }
 // call is one request that was let in.
 type call struct {
 	*http.Request
-	*exchange.Guest
+	*router.Guest
 	d        *door
 	rules    broker.Access
 	registry *registry.Registry
@@ -72,7 +72,7 @@ var errStarting = schema.Refuse(schema.Starting, "the member is starting; try ag
 
 func (d *door) admit(w http.ResponseWriter, r *http.Request) (*call, error) {
 	guest, err := d.o.Gate.Admit(w, r)
-	if errors.Is(err, exchange.ErrOtherOrigin) {
+	if errors.Is(err, router.ErrOtherOrigin) {
 		err = schema.Refuse(schema.Denied, "%v", err)
 	}
 	return &call{Request: r, Guest: guest, d: d}, err
@@ -101,7 +101,7 @@ func respond(w http.ResponseWriter, v any, err error) {
 	if err != nil {
 		refusal := refusalOf(err)
 		if refusal.Code == schema.NoLogin {
-			exchange.AskForLogin(w)
+			router.AskForLogin(w)
 		}
 		w.WriteHeader(refusal.Code.Status())
 		v = refusal

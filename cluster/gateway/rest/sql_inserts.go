@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/topology/sql/row"
@@ -59,7 +59,7 @@ func (c *sqlCall) inserts() error {
 		if c.Context().Err() != nil {
 			err = context.Cause(c.Context())
 		}
-		_ = c.out.Send(append(exchange.AppendJSON(nil, struct {
+		_ = c.out.Send(append(router.AppendJSON(nil, struct {
 			Status string `json:"status"`
 			Seq    int    `json:"seq"`
 			*ksql.Error
@@ -145,11 +145,11 @@ func (n *inserter) write() error {
 	waiting := n.rows
 	n.rows = nil
 	for size := len(waiting); len(waiting) > 0; size = min(size, len(waiting)) {
-		if err := n.Pay(n.Context(), exchange.Produce); err != nil {
+		if err := n.Pay(n.Context(), router.Produce); err != nil {
 			return err
 		}
 		values := strings.Join(waiting[:size], "),\n(")
-		n.Count(exchange.Produce, len(values))
+		n.Count(router.Produce, len(values))
 		_, err := n.execute("INSERT INTO " + n.target + " (" + n.names + ") VALUES\n(" + values + ")")
 		if size > 1 && fault.CodeOf(err) == fault.InvalidRequest {
 			size /= 2

@@ -14,7 +14,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/client/ksql"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/state/schema"
@@ -48,7 +48,7 @@ type sqlCall struct {
 	*call
 	engine    Engine
 	clusterID string
-	out       *exchange.Outlet
+	out       *router.StreamWriter
 	w         http.ResponseWriter // for headers
 }
 
@@ -63,15 +63,15 @@ var sqlRoutes = map[string]func(*sqlCall) error{
 }
 
 func (d *door) mountSQL(mux *http.ServeMux) {
-	pace := exchange.Pace{Closing: d.o.SQL.Closing, KeepAlive: d.o.SQL.KeepAlive, Stall: d.o.SQL.Stall}
+	pace := router.Pace{Closing: d.o.SQL.Closing, KeepAlive: d.o.SQL.KeepAlive, Stall: d.o.SQL.Stall}
 	for pattern, answer := range sqlRoutes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			ctx, out := exchange.OpenOutlet(w, r, pace)
+			ctx, out := router.OpenStreamWriter(w, r, pace)
 			defer out.Close()
 			if err := d.serveSQL(w, out, r.WithContext(ctx), answer); err != nil {
 				refusal := sqlRefusal(ctx, err)
 				if refusal.Code/100 == http.StatusUnauthorized {
-					exchange.AskForLogin(w)
+					router.AskForLogin(w)
 				}
 				out.Document(refusal.Code/100, refusal)
 			}
@@ -89,7 +89,7 @@ func (d *door) mountSQL(mux *http.ServeMux) {
 	})
 }
 
-func (d *door) serveSQL(w http.ResponseWriter, out *exchange.Outlet, r *http.Request, answer func(*sqlCall) error) (err error) {
+func (d *door) serveSQL(w http.ResponseWriter, out *router.StreamWriter, r *http.Request, answer func(*sqlCall) error) (err error) {
 	c := &sqlCall{out: out, w: w}
 	if c.call, err = d.admit(w, r); err != nil {
 		return err
@@ -115,10 +115,10 @@ func (c *sqlCall) statements(f *framing) error {
 		return c.query(r, f)
 	}
 	if slices.ContainsFunc(parsed, hasValues) {
-		if err := c.PayFirst(c.Context(), c.w, exchange.Produce); err != nil {
+		if err := c.PayFirst(c.Context(), c.w, router.Produce); err != nil {
 			return err
 		}
-		c.Count(exchange.Produce, len(r.Text))
+		c.Count(router.Produce, len(r.Text))
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), statementPatience)
 	defer cancel()

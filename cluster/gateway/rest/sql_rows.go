@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/client/ksql"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
@@ -71,7 +71,7 @@ type rows struct {
 }
 
 func (c *sqlCall) query(r statements.Request, f *framing) error {
-	if err := c.PayFirst(c.Context(), c.w, exchange.Fetch); err != nil {
+	if err := c.PayFirst(c.Context(), c.w, router.Fetch); err != nil {
 		return err
 	}
 	a := &rows{c: c, f: f}
@@ -93,7 +93,7 @@ func (c *sqlCall) query(r statements.Request, f *framing) error {
 }
 
 func (a *rows) add(f frame, v any) {
-	a.held = append(exchange.AppendJSON(append(a.held, f.before...), v), f.behind...)
+	a.held = append(router.AppendJSON(append(a.held, f.before...), v), f.behind...)
 }
 
 // Begin implements statements.Rows.
@@ -122,7 +122,7 @@ func (a *rows) Row(r row.Row, deleted bool) error {
 		}
 		b = row.AppendJSON(b, c.Type, r[i])
 	}
-	if a.held = append(append(b, ']'), f.behind...); len(a.held) < exchange.PieceBytes {
+	if a.held = append(append(b, ']'), f.behind...); len(a.held) < router.PieceBytes {
 		return nil
 	}
 	return a.Flush()
@@ -133,8 +133,8 @@ func (a *rows) Flush() error {
 	if len(a.held) == 0 {
 		return nil
 	}
-	err := a.c.Pay(a.c.Context(), exchange.Fetch)
-	a.c.Count(exchange.Fetch, len(a.held))
+	err := a.c.Pay(a.c.Context(), router.Fetch)
+	a.c.Count(router.Fetch, len(a.held))
 	err = cmp.Or(a.c.out.Send(a.held), err) // a request that was ended is still told why
 	a.held = a.held[:0]
 	return err

@@ -14,8 +14,8 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/exchange"
 	door "github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
 	"github.com/millstream-io/millstream/cluster/gateway/rest"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -44,7 +44,7 @@ func script(t *testing.T, stall time.Duration) *scripted {
 	s.check(err)
 	s.addr = l.Addr().String()
 	o := door.Options{WriteTimeout: doorTimeout, Routes: func(mux *http.ServeMux, who door.Who) {
-		rest.Mount(mux, rest.Options{Gate: &exchange.Gate{Who: who}, SQL: &rest.SQL{
+		rest.Mount(mux, rest.Options{Gate: &router.Gate{Who: who}, SQL: &rest.SQL{
 			Behind: func() (rest.Engine, string) { return s, "c1" }, Healthy: func() bool { return true }, Closing: s.closing,
 			KeepAlive: 2 * doorTimeout, Stall: stall,
 		}})

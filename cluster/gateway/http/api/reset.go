@@ -1,0 +1,149 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/seek"
+	"github.com/millstream-io/millstream/partition/machine/group"
+	"github.com/millstream-io/millstream/proto/access"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+type resetBody struct {
+	To         router.Word        `json:"to"`
+	Topic      string             `json:"topic"`
+	Partitions []record.Partition `json:"partitions"`
+	Execute    bool               `json:"execute"`
+}
+
+// move is one partition of a reset. From is -1 where nothing was committed.
+type move struct {
+	Topic     string           `json:"topic"`
+	Partition record.Partition `json:"partition"`
+	From      record.Offset    `json:"from"`
+	To        record.Offset    `json:"to"`
+}
+
+func (c call) resetGroup() error {
+	name := c.PathValue("group")
+	var body resetBody
+	if err := c.Decode(&body, `{"to":"earliest","topic":"orders","execute":false}`); err != nil {
+		return err
+	}
+	to, ok := c.position(string(body.To))
+	if !ok {
+		return invalid("to=%.60q is no position", body.To).
+			WithHint(`"earliest", "latest", an offset, "+10" or "-10" (from where the group is), "-1h" or "2026-01-31T12:00:00Z"`)
+	}
+	shift, err := strconv.ParseInt(string(body.To), 10, 64)
+	shifts := err == nil && strings.ContainsAny(string(body.To), "+-")
+	committed, err := c.resettable(name, body.Topic != "")
+	if err != nil {
+		return err
+	}
+	wanted, err := c.toReset(name, body, committed, shifts)
+	if err != nil {
+		return err
+	}
+	held, err := c.knownExtents(wanted, false)
+	if err != nil {
+		return err
+	}
+	offsets, err := c.offsetsAt(to, wanted, held)
+	if err != nil {
+		return err
+	}
+	moves := make([]move, len(wanted))
+	for i, p := range wanted {
+		moves[i] = move{Topic: p.Topic, Partition: p.Partition, From: -1, To: offsets[i]}
+		if o, ok := committed[p]; ok {
+			moves[i].From = o.Offset
+		}
+		if shifts {
+			moves[i].To = seek.Shift(moves[i].From, shift, held[i].start, held[i].end)
+		}
+	}
+	if body.Execute {
+		if err := c.commit(name, moves); err != nil {
+			return err
+		}
+	}
+	return c.JSON(http.StatusOK, map[string]any{"done": body.Execute, "offsets": moves})
+}
+
+// resettable returns the offsets of a group that nobody goes on from. With mayBeNew it need not be there yet.
+func (c call) resettable(name string, mayBeNew bool) (map[broker.PartitionName]broker.CommitOffset, error) {
+	report, err := c.inspect(name)
+	switch {
+	case err != nil && (!mayBeNew || !errors.Is(err, fault.GroupIDNotFound)):
+		return nil, err
+	case report.Members > 0:
+		return nil, fault.New(fault.NonEmptyGroup, "group %q has members, which commit offsets of their own", name).
+			WithHint("stop its members first")
+	}
+	committed, err := c.committed(name)
+	for _, o := range committed {
+		if o.Generation > 0 {
+			return nil, fault.New(fault.NonEmptyGroup, "group %q has the positions of an application, which belong with what its stores keep", name).
+				WithHint("reset the application, or pass a record with `millstream app skip`")
+		}
+	}
+	return committed, err
+}
+
+// toReset is the partitions of the topic that is named, or else those that have an offset. Only those can be shifted.
+func (c call) toReset(name string, body resetBody, committed map[broker.PartitionName]broker.CommitOffset, shifts bool) (
+	[]broker.PartitionName, error,
+) {
+	wanted := slices.DeleteFunc(ascending(committed), func(p broker.PartitionName) bool { return !c.has(p) })
+	if body.Topic == "" && len(body.Partitions) > 0 {
+		return nil, invalid("partitions are named, and no topic").WithHint(`add "topic"`)
+	}
+	if body.Topic != "" {
+		t, err := c.topic(body.Topic)
+		if err != nil {
+			return nil, err
+		}
+		named := map[record.Partition]bool{}
+		for _, n := range body.Partitions {
+			if n < 0 || int(n) >= len(t.Partitions) {
+				return nil, noPartition(t, int(n))
+			}
+			named[n] = true
+		}
+		wanted = slices.DeleteFunc(partitionsOf(t), func(p broker.PartitionName) bool {
+			_, there := committed[p]
+			return len(named) > 0 && !named[p.Partition] || shifts && !there
+		})
+	}
+	if len(wanted) == 0 {
+		return nil, fault.New(fault.GroupIDNotFound, "group %q has no offsets to move", name).WithHint(`name a "topic", and a position in it`)
+	}
+	// The commit would be refused for some topics and made for the others.
+	err := c.Port.Authorize(c.Who, access.Read, access.Resource{Kind: access.Group, Name: name})
+	for i := 0; err == nil && i < len(wanted); i++ {
+		if i == 0 || wanted[i].Topic != wanted[i-1].Topic {
+			err = c.Port.Authorize(c.Who, access.Read, topicNamed(wanted[i].Topic))
+		}
+	}
+	return wanted, err
+}
+
+// commit is refused by the coordinator once somebody has joined the group.
+func (c call) commit(name string, moves []move) error {
+	commit := broker.CommitGroup{Who: c.Who, Group: name, Generation: group.NoGeneration, Deadline: c.by()}
+	for _, m := range moves {
+		commit.Offsets = append(commit.Offsets,
+			broker.CommitOffset{Topic: m.Topic, Partition: m.Partition, Offset: m.To, LeaderEpoch: record.NoEpoch})
+	}
+	refusals, err := broker.Await(c.Context(), func(done func([]error)) { c.Port.CommitGroup(commit, done) })
+	return cmp.Or(err, cmp.Or(refusals...))
+}

@@ -1,0 +1,160 @@
+package api
+
+import (
+	"context"
+	_ "embed"
+	"maps"
+	"net/url"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/registry"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/topology/connect"
+)
+
+const (
+	// patience bounds a request that is no search. One may make thousands of partitions.
+	patience = time.Minute
+	// lookPatience bounds a question whose answer a report can do without.
+	lookPatience = 8 * time.Second
+)
+
+//go:embed openapi.json
+var openAPI []byte
+
+// Options is what the routes work with beside the port.
+type Options struct {
+	// Registry returns the schemas, or nil where there are none. It is not called while the member starts.
+	Registry func() *registry.Registry
+	// Filter compiles the filter of a search, as expression.Filter does; nil refuses filters.
+	Filter func(source string) (match func(*connect.Record) (bool, error), err error)
+	// Now is the member's clock.
+	Now func() time.Time
+}
+
+type routes struct {
+	Options
+	producers producers
+	filtering chan struct{} // has a value for each filter at work
+}
+
+// call is a request to one of the routes.
+type call struct {
+	*router.Call
+	*routes
+	query url.Values
+}
+
+// Mount adds the routes to a door.
+func Mount(d *router.Router, o Options) {
+	r := &routes{Options: o, filtering: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	d.Mount(router.Set{OpenAPI: openAPI, Patience: patience, Routes: map[string]router.Route{
+		"GET /api/v1/topics":                  r.route(call.listTopics),
+		"POST /api/v1/topics":                 r.route(call.createTopic),
+		"GET /api/v1/topics/{topic}":          r.route(call.showTopic),
+		"PATCH /api/v1/topics/{topic}":        r.route(call.alterTopic),
+		"DELETE /api/v1/topics/{topic}":       r.route(call.deleteTopic),
+		"POST /api/v1/topics/{topic}/records": r.route(call.produce, "key", "partition", "header"),
+		"GET /api/v1/topics/{topic}/records": r.route(call.read,
+			"partition", "from", "until", "limit", "follow", "key", "contains", "filter", "progress"),
+
+		"GET /api/v1/groups":                r.route(call.listGroups),
+		"GET /api/v1/groups/{group}":        r.route(call.showGroup),
+		"DELETE /api/v1/groups/{group}":     r.route(call.deleteGroup),
+		"POST /api/v1/groups/{group}/reset": r.route(call.resetGroup),
+
+		"GET /api/v1/apps":               r.route(call.listApps),
+		"GET /api/v1/apps/{app}":         r.route(call.showApp, "rows"),
+		"POST /api/v1/apps/{app}/pause":  r.route(func(c call) error { return c.pauseApp(true) }),
+		"POST /api/v1/apps/{app}/resume": r.route(func(c call) error { return c.pauseApp(false) }),
+		"POST /api/v1/apps/{app}/reset":  r.route(call.resetApp),
+		"GET /api/v1/apps/{app}/stores/{store}/rows": r.route(call.readRows,
+			"key", "prefix", "from", "to", "since", "until", "partition", "limit", "cursor"),
+
+		"GET /api/v1/cluster":                             r.route(call.showCluster),
+		"GET /api/v1/cluster/members/{member}/ok-to-stop": r.route(call.okToStop),
+	}})
+}
+
+// route refuses parameters that it does not know: one that is misspelled would have a search find what was not asked for.
+func (r *routes) route(answer func(call) error, parameters ...string) router.Route {
+	return func(c *router.Call) error {
+		query, err := url.ParseQuery(c.URL.RawQuery)
+		if err != nil {
+			return invalid("the query cannot be read: %.200v", err).WithHint("percent-encode its values, as curl's --url-query does")
+		}
+		for _, name := range slices.Sorted(maps.Keys(query)) {
+			switch {
+			case len(parameters) == 0:
+				return invalid("there is no parameter %.40q", name).WithHint("this route takes none")
+			case !slices.Contains(parameters, name):
+				return invalid("there is no parameter %.40q", name).WithHint("this route takes %s", strings.Join(parameters, ", "))
+			case len(query[name]) > 1 && name != "header":
+				return invalid("the parameter %s is there %d times", name, len(query[name])).WithHint("give it once")
+			}
+		}
+		return answer(call{c, r, query})
+	}
+}
+
+func invalid(format string, args ...any) *fault.Error {
+	return fault.New(fault.InvalidRequest, format, args...)
+}
+
+// number reads a parameter that is not negative; without it, or empty, it is usual.
+func (c call) number(name string, usual int) (int, error) {
+	if c.query.Get(name) == "" {
+		return usual, nil
+	}
+	n, err := strconv.ParseUint(c.query.Get(name), 10, 31)
+	if err != nil {
+		return 0, invalid("%s=%.40q is no number from 0 to 2147483647", name, c.query.Get(name)).WithHint("%s=10", name)
+	}
+	return int(n), nil
+}
+
+// by is the deadline of a question to the port, early enough for its refusal to be the answer.
+func (c call) by() time.Time { return c.Now().Add(patience / 2) }
+
+// only waits for the answer to a question about one thing, and returns the error that it has.
+func only[A any](ctx context.Context, ask func(done func([]A)), refusal func(A) error) error {
+	a, err := broker.Await(ctx, ask)
+	if err != nil {
+		return err
+	}
+	return refusal(a[0])
+}
+
+// passing reports whether a refusal is one of a partition that is being made or changes its leader.
+func passing(err error) bool {
+	code := fault.CodeOf(err)
+	return code.Retryable() && (code.Family() == fault.FamilyPlace || code.Family() == fault.FamilyWait)
+}
+
+// pause waits before the try of that number, longer for later ones.
+func pause(ctx context.Context, try int) error { return rest(ctx, 5*time.Millisecond<<min(try, 6)) }
+
+func rest(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// listed is a list that JSON does not write as null.
+func listed[T any](s []T) []T {
+	if s == nil {
+		return []T{}
+	}
+	return s
+}

@@ -1,0 +1,175 @@
+package api_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"github.com/millstream-io/millstream/cluster"
+	"github.com/millstream-io/millstream/cluster/gateway/http/router/routertest"
+	"github.com/millstream-io/millstream/state/schema/languages"
+	"github.com/millstream-io/millstream/topology/connect/transform/expression"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const lines = "Content-Type: application/x-ndjson"
+
+// door is a member, asked through a client that holds every answer to the OpenAPI document.
+type door struct {
+	*cluster.Member
+	t     *testing.T
+	ctx   context.Context
+	base  string
+	http  *http.Client
+	plain *http.Client // for routes that the document does not describe
+}
+
+func start(t *testing.T, c cluster.Config) door {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	c.DataDir, c.HTTP, c.Schemas, c.Filter = t.TempDir(), "127.0.0.1:0", languages.All(), expression.Filter
+	m, err := cluster.Start(ctx, c)
+	check(t, err)
+	t.Cleanup(func() { check(t, m.Close()) })
+	return door{Member: m, t: t, ctx: ctx, base: "http://" + m.HTTPAddr()}
+}
+
+func open(t *testing.T, c cluster.Config) door {
+	t.Helper()
+	d := start(t, c)
+	way := &http.Transport{}
+	t.Cleanup(way.CloseIdleConnections)
+	d.http, d.plain = routertest.Client(t, d.base, way), &http.Client{Transport: way}
+	return d
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// send takes a request like "GET topics", and headers like "Accept: text/plain".
+func (d door) send(request, body string, headers ...string) *http.Response {
+	d.t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	r, err := http.NewRequestWithContext(d.ctx, method, d.base+"/api/v1/"+path, strings.NewReader(body))
+	check(d.t, err)
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl -d
+	for _, h := range headers {
+		name, value, _ := strings.Cut(h, ": ")
+		r.Header.Set(name, value)
+	}
+	a, err := d.http.Do(r)
+	check(d.t, err)
+	d.t.Cleanup(func() { _ = a.Body.Close() })
+	return a
+}
+
+func (d door) ask(request, body string, headers ...string) (status int, answer string) {
+	d.t.Helper()
+	a := d.send(request, body, headers...)
+	b, err := io.ReadAll(a.Body)
+	check(d.t, err)
+	return a.StatusCode, string(b)
+}
+
+// want returns an answer that must have a status, and a text in it.
+func (d door) want(status int, text, request, body string, headers ...string) string {
+	d.t.Helper()
+	got, answer := d.ask(request, body, headers...)
+	if got != status || !strings.Contains(answer, text) {
+		d.t.Errorf("%.200s %.200s: %d %.1500s\nwant %d with %s", request, body, got, answer, status, text)
+	}
+	return answer
+}
+
+// until asks until the answer has a text.
+func (d door) until(text, request string) {
+	d.t.Helper()
+	for {
+		_, answer := d.ask(request, "")
+		if strings.Contains(answer, text) {
+			return
+		}
+		select {
+		case <-d.ctx.Done():
+			d.t.Fatalf("%s: %s, want %s", request, answer, text)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+type line struct {
+	Partition, Offset int
+	Key, Value        string
+	Progress          *struct {
+		Read, Matched, Total, Failed int
+		Cursor                       string
+		Done                         bool
+	}
+	Error *struct{ Code, Message string }
+}
+
+// follow returns the next line each time; the zero one is the end.
+func (d door) follow(path string, headers ...string) (next func() line) {
+	d.t.Helper()
+	in := bufio.NewScanner(d.send("GET "+path, "", headers...).Body)
+	in.Buffer(nil, 8<<20)
+	return func() (l line) {
+		d.t.Helper()
+		for in.Scan() {
+			if text := strings.TrimPrefix(in.Text(), "data: "); strings.HasPrefix(text, "{") {
+				check(d.t, json.Unmarshal([]byte(text), &l))
+				return l
+			}
+		}
+		check(d.t, in.Err())
+		return l
+	}
+}
+
+func (d door) read(path string) (all []line) {
+	d.t.Helper()
+	next := d.follow(path)
+	for l := next(); l != (line{}); l = next() {
+		all = append(all, l)
+	}
+	return all
+}
+
+// finds compares the values of the records that a read gives, and the code of its error.
+func (d door) finds(want, path string) {
+	d.t.Helper()
+	var got []string
+	for _, l := range d.read(path) {
+		if l.Error != nil {
+			got = append(got, l.Error.Code)
+		} else if l.Progress == nil {
+			got = append(got, l.Value)
+		}
+	}
+	if strings.Join(got, " ") != want {
+		d.t.Errorf("%s finds %.500q, want %q", path, strings.Join(got, " "), want)
+	}
+}
+
+// numbered is n lines of a format with the number in it.
+func numbered(n int, format string) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, format+"\n", i)
+	}
+	return b.String()
+}

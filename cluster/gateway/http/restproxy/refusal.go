@@ -1,0 +1,108 @@
+package restproxy
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/state/schema"
+)
+
+// code is a number by which Confluent's clients know a refusal: an HTTP status, or one with two digits behind it.
+type code int
+
+const (
+	badRequest         code = 400
+	refusedByCluster   code = 40002
+	noLogin            code = 40101
+	denied             code = 40301
+	notFound           code = 404
+	unknownTopic       code = 40401
+	unknownPartition   code = 40402
+	unknownInstance    code = 40403
+	unknownTopicOfV3   code = 40403
+	wrongMethod        code = 405
+	wrongFormat        code = 40601
+	instanceExists     code = 40902
+	illegalState       code = 40903
+	tooLarge           code = 413
+	unknownMediaType   code = 415
+	unprocessable      code = 422
+	keySchemaMissing   code = 42201
+	valueSchemaMissing code = 42202
+	misfit             code = 42203
+	invalidSettings    code = 42204
+	invalidSchema      code = 42205
+	tooMany            code = 429
+	failed             code = 50002
+	failedForNow       code = 50003
+	unavailable        code = 50302
+)
+
+func (c code) status() int { return schema.Code(c).Status() }
+
+// refusal is an error as Confluent's clients get it.
+type refusal struct {
+	Code    code   `json:"error_code"`
+	Message string `json:"message"` // what, why, and what to try
+}
+
+// Error returns the message.
+func (r *refusal) Error() string { return r.Message }
+
+func refuse(c code, format string, args ...any) error {
+	return &refusal{c, fmt.Sprintf("%.2000s", fmt.Sprintf(format, args...))}
+}
+
+// about puts the place of an error before it.
+func about(err error, format string, args ...any) error {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return refuse(r.Code, "%s: %s", fmt.Sprintf(format, args...), r.Message)
+	}
+	return err
+}
+
+// refusalOf translates an error. The versions differ in their code for a topic that is not there.
+func refusalOf(err error, noTopic code) *refusal {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r
+	}
+	status, e := router.Refusal(err)
+	r := &refusal{code(status), e.Message}
+	if e.Hint != "" {
+		r.Message += "; " + e.Hint
+	}
+	switch f := fault.CodeOf(err); {
+	case f == fault.UnknownTopicOrPartition, f == fault.UnknownTopicID:
+		r.Code = noTopic
+	case f == fault.InvalidRequest:
+		r.Code = badRequest
+	case status == http.StatusBadRequest, f == fault.TopicAlreadyExists:
+		r.Code = refusedByCluster
+	case status == http.StatusUnauthorized:
+		r.Code = noLogin
+	case status == http.StatusForbidden:
+		r.Code = denied
+	case status == http.StatusConflict, f == fault.UnknownMember: // a 404 would say that the instance is gone
+		r.Code = illegalState
+	case status == http.StatusServiceUnavailable:
+		r.Code = unavailable
+	case status == http.StatusGatewayTimeout:
+		r.Code = failedForNow
+	case status >= http.StatusInternalServerError:
+		r.Code = failed
+	}
+	return r
+}
+
+func refuseV2(c *router.Call, err error) {
+	r := refusalOf(err, unknownTopic)
+	_ = answerV2(c, r.Code.status(), r) // it is always nil
+}
+
+func refuseV3(c *router.Call, err error) {
+	r := refusalOf(err, unknownTopicOfV3)
+	_ = c.JSON(r.Code.status(), r) // likewise
+}
