@@ -86,7 +86,7 @@ func (m *Member) serveKafka(d *door, l net.Listener, name string) {
 	o := kafka.Options{
 		Logger: m.config.Logger, Advertised: d.advertised, Listener: name, Now: m.config.Now,
 		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.bulletins,
-		Observer: m.config.doorObserver, Entrance: m.entrance("kafka"),
+		Observer: m.config.doorObserver, Security: m.entrance("kafka"),
 	}
 	if o.Observer == nil {
 		o.Observer = m.metrics.Kafka()
@@ -115,7 +115,7 @@ func (m *Member) openGRPC(l net.Listener) {
 	o := grpc.Options{
 		Logger: m.config.Logger, Now: m.config.Now, MemberBytes: m.inFlight, DrainTimeout: closeTimeout,
 		ReadBytes: m.config.RequestBytes / 4, Degraded: m.degraded,
-		Observer: m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Entrance: m.entrance("grpc"),
+		Observer: m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Security: m.entrance("grpc"),
 	}
 	m.serve(m.grpc, "grpc", func(ctx context.Context) error { return grpc.Serve(ctx, l, m.guarded(m.port()), o) })
 }

@@ -53,7 +53,7 @@ func (m *Member) openHTTP() error {
 	port := m.portWhenReady()
 	o := http.Options{
 		Logger: m.config.Logger, Metrics: m.metrics.Handler(), Health: m.unhealthy, Ready: m.unready,
-		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Entrance: m.entrance("http"),
+		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Security: m.entrance("http"),
 		MaxConnections: m.httpConnections(), Hosts: m.config.HTTPHosts,
 		Routes: func(mux *nethttp.ServeMux, who http.Who) { m.restRoutes(mux, who, port) },
 	}

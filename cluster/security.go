@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/cluster/security"
 	"github.com/millstream-io/millstream/cluster/security/audit"
@@ -77,19 +77,19 @@ func (m *Member) permits() *permit.Table {
 }
 
 // entrance is what a door asks of its clients: "kafka", "grpc", "nats" or "http".
-func (m *Member) entrance(door string) entrance.Entrance {
+func (m *Member) entrance(door string) listener.Security {
 	p := &m.protection
-	tell := entrance.Report(logbuffer.Audited(m.config.Logger).With("door", door), m.config.Now)
-	e := entrance.Entrance{Quotas: p.quotas, Turned: func(remote string, why entrance.Reason, err error) {
-		m.metrics.Security().Turned(door, string(why))
+	tell := listener.Report(logbuffer.Audited(m.config.Logger).With("door", door), m.config.Now)
+	e := listener.Security{Quotas: p.quotas, Rejected: func(remote string, why listener.Reason, err error) {
+		m.metrics.Security().Rejected(door, string(why))
 		tell(remote, why, err)
 	}}
-	e.LobbyBytes = m.config.RequestBytes / int64(len(m.config.doors()))
+	e.PendingBytes = m.config.RequestBytes / int64(len(m.config.doors()))
 	if source := p.certificates[m.config.doorNamed(door).files]; source != nil {
 		e.TLS = source.Config()
 	}
 	if p.logins != nil {
-		e.Logins = p.logins
+		e.Authenticator = p.logins
 	}
 	return e
 }

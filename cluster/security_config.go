@@ -1,6 +1,6 @@
 package cluster
 
-// Security says what the doors ask of clients. The zero value asks nothing, which is for loopback. Logins are on where
+// Security says what the doors ask of clients. The zero value asks nothing, which is for loopback. Authenticator are on where
 // AdminPassword, a ClientCA or an OAuth issuer is set: then every door asks, and a user may do what rules allow. Code in the
 // member's own process is never asked.
 type Security struct {

@@ -64,7 +64,7 @@ func busy(n int, o Options) *Metrics {
 	s := m.Security()
 	s.Login("kafka", true)
 	s.Denied("nats")
-	s.Turned("http", "late")
+	s.Rejected("http", "late")
 	s.Throttled("producer_byte_rate", time.Second)
 	s.Expires("cert.pem", time.Unix(2e9, 0))
 	for i := range n {

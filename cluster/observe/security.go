@@ -20,7 +20,7 @@ func (m *Metrics) Security() *Security { return m.security }
 
 func newSecurity(r *prometheus.Registry) *Security {
 	s := &Security{
-		logins: counters(r, "millstream_security_logins_total", "Logins, by door and by whether they were ok or failed.", "door", "outcome"),
+		logins: counters(r, "millstream_security_logins_total", "Authentication attempts, by listener and outcome.", "door", "outcome"),
 		denied: counters(r, "millstream_security_denied_operations_total", "Operations that no rule allowed, by door.", "door"),
 		turned: counters(r, "millstream_security_turned_connections_total",
 			"Connections that were turned away before a login, by door and cause.", "door", "cause"),
@@ -47,8 +47,8 @@ func (s *Security) Login(door string, ok bool) {
 // Denied counts an operation that was refused.
 func (s *Security) Denied(door string) { s.denied.WithLabelValues(door).Inc() }
 
-// Turned counts a connection that was turned away.
-func (s *Security) Turned(door, cause string) { s.turned.WithLabelValues(door, cause).Inc() }
+// Rejected counts a connection that was turned away.
+func (s *Security) Rejected(door, cause string) { s.turned.WithLabelValues(door, cause).Inc() }
 
 // Throttled counts a pause.
 func (s *Security) Throttled(limit string, pause time.Duration) {

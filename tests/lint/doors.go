@@ -17,15 +17,15 @@ var doors = map[string][]string{
 		"topology/connect", "topology/connect/data", // what a filter sees
 	},
 	"cluster/gateway/budget":   {},
-	"cluster/gateway/entrance": {"cluster/caller"},
+	"cluster/gateway/listener": {"cluster/caller"},
 	"cluster/gateway/listener": {},
-	"cluster/gateway/visit":    {"cluster/caller", "cluster/gateway/entrance", "proto/fault"},
+	"cluster/gateway/listener": {"cluster/caller", "cluster/gateway/listener", "proto/fault"},
 	"cluster/gateway/http": {
-		"cluster/broker", "cluster/gateway/entrance", "cluster/gateway/http/router", "cluster/gateway/listener", "cluster/gateway/visit",
+		"cluster/broker", "cluster/gateway/listener", "cluster/gateway/http/router", "cluster/gateway/listener", "cluster/gateway/listener",
 		"proto/access", "proto/fault",
 	},
 	"cluster/gateway/http/console": {"cluster/broker", "cluster/gateway/http/router", "proto/fault"},
-	"cluster/gateway/http/router":  {"cluster/broker", "cluster/gateway/entrance", "proto/access", "proto/fault"},
+	"cluster/gateway/http/router":  {"cluster/broker", "cluster/gateway/listener", "proto/access", "proto/fault"},
 	"cluster/gateway/central": {
 		"cluster/gateway/http/router", "proto/access", "proto/fault", "proto/record",
 		"cluster/observe/fanout", "cluster/observe/logbuffer", // the lines of all members, which it holds to the rights that the port tells
@@ -36,12 +36,12 @@ var doors = map[string][]string{
 		"topology/plan",
 	},
 	"cluster/gateway/kafka": {
-		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
+		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/listener",
 		"partition/config", "partition/machine/group", "proto/access", "proto/fault", "proto/record", "proto/uncleared",
 		"cluster/observe/jobreport", // what jobs tell with their heartbeats, which it takes from those whom the port allows
 	},
 	"cluster/gateway/nats": {
-		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener", "cluster/gateway/nats/router",
+		"cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"proto/access", "proto/fault", "proto/nats", "proto/record",
 	},
 	"cluster/gateway/http/restproxy": {
@@ -57,13 +57,13 @@ var doors = map[string][]string{
 	},
 	"cluster/gateway/nats/router": {"cluster/caller", "proto/fault", "proto/nats", "proto/record"},
 	"cluster/gateway/nats/jetstream": {
-		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/nats/router",
+		"cluster/broker", "cluster/caller", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/nats/router",
 		"partition/config", "partition/queue", "partition/stream", "proto/access", "proto/fault", "proto/nats", "proto/nats/jsapi",
 		"proto/record",
 	},
 	"cluster/gateway/grpc": {
-		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/entrance", "cluster/gateway/listener",
-		"cluster/caller", "cluster/gateway/visit",
+		"cluster/app", "cluster/broker", "cluster/client", "cluster/gateway/budget", "cluster/gateway/listener", "cluster/gateway/listener",
+		"cluster/caller", "cluster/gateway/listener",
 		"cluster/health",       // judges what the port has told
 		"cluster/queues",       // makes one queue of those of a topic's partitions, and asks the port
 		"cluster/subscription", // the memberships behind Consume, which ask the port

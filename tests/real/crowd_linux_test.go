@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/tests/harness"
 )
 
@@ -40,7 +40,7 @@ var unfinished = map[string][]byte{
 }
 
 // halfHello is records of TLS with most of a first message: nearly all that a handshake may have.
-var halfHello = bytes.Repeat(append([]byte{22, 3, 1, 0x3f, 0, 1, 0, 0xff, 0xf0}, make([]byte, 0x3f00-4)...), entrance.HandshakeBytes>>14)
+var halfHello = bytes.Repeat(append([]byte{22, 3, 1, 0x3f, 0, 1, 0, 0xff, 0xf0}, make([]byte, 0x3f00-4)...), listener.HandshakeBytes>>14)
 
 // loiter has a connection stay silent, send noise, or begin and not go on; before TLS and after.
 // The member may end it at any time: errors are no news.
@@ -139,7 +139,7 @@ func TestCrowdBeforeLogin(t *testing.T) {
 	}
 	more := memory(t, s, "VmHWM") - before
 	t.Logf("at most %d files and %d MiB more than %d MiB; %d lines of log", most, more>>20, before>>20, strings.Count(s.Log(), "\n"))
-	if most > len(doors)*entrance.LobbySize+500 || more > crowdBytes || most < entrance.LobbySize || more < 10<<20 {
+	if most > len(doors)*listener.MaxPending+500 || more > crowdBytes || most < listener.MaxPending || more < 10<<20 {
 		t.Error("that is beyond the bounds, or too little for a crowd")
 	}
 	if strings.Count(s.Log(), "\n") > crowd/5 {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/access"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
@@ -21,7 +21,7 @@ func (s *rights) WhoAmI(ctx context.Context, _ *apiv1.WhoAmIRequest) (*apiv1.Who
 	who := whoOf(ctx)
 	p := who.Principal
 	if p == nil { // a door that asks lets nobody get this far
-		return &apiv1.WhoAmIResponse{User: access.Anonymous, Host: entrance.Origin{Remote: who.Remote}.Host(), SuperUser: true}, nil
+		return &apiv1.WhoAmIResponse{User: access.Anonymous, Host: listener.Origin{Remote: who.Remote}.Host(), SuperUser: true}, nil
 	}
 	out := &apiv1.WhoAmIResponse{User: p.Name, Method: p.Method, Host: p.Host, SuperUser: p.Super}
 	if !p.Expires.IsZero() {

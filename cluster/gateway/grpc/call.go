@@ -17,7 +17,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/visit"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -71,7 +71,7 @@ func (d *door) stream(srv any, s rpc.ServerStream, info *rpc.StreamServerInfo, n
 	}
 	every := max(d.o.SendTimeout/4, time.Millisecond)
 	if w.who != nil {
-		every = min(every, visit.LookEvery)
+		every = min(every, listener.RecheckInterval)
 	}
 	look := time.NewTicker(every)
 	defer look.Stop()

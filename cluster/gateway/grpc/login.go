@@ -60,7 +60,7 @@ func (w doorway) RegisterService(service *rpc.ServiceDesc, impl any) {
 
 // enter lets a call in, and puts who it is from into its context; leave is called at its end. The error is a status.
 func (d *door) enter(ctx context.Context, method string) (_ context.Context, leave func(), err error) {
-	if !d.o.Entrance.Asks() {
+	if !d.o.Security.Enabled() {
 		return ctx, func() {}, nil
 	}
 	c := connOf(ctx)
@@ -74,7 +74,7 @@ func (d *door) enter(ctx context.Context, method string) (_ context.Context, lea
 		return nil, nil, fault.New(fault.AuthenticationFailed, "this door speaks TLS only, and the client has connected without it").
 			WithHint("connect with TLS, and give the client the certificate of the member's authority (CA)")
 	}
-	if d.o.Entrance.Logins == nil {
+	if d.o.Security.Authenticator == nil {
 		return ctx, func() {}, nil
 	}
 	var p *caller.Principal
@@ -100,7 +100,7 @@ func (d *door) over(p *caller.Principal) error {
 	if p == nil {
 		return nil
 	}
-	return d.o.Entrance.Logins.Check(p)
+	return d.o.Security.Authenticator.Check(p)
 }
 
 // tellOver says in the trailer that a call fails for a login that was good when it began: another call may bring a new token.

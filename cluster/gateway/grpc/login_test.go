@@ -19,8 +19,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
-	"github.com/millstream-io/millstream/cluster/gateway/visit"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/access"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
@@ -29,9 +28,9 @@ import (
 )
 
 // tokens takes the token "good" for a minute, and "slow" after five seconds.
-type tokens struct{ entrance.Logins }
+type tokens struct{ listener.Authenticator }
 
-func (tokens) Token(_ context.Context, _ entrance.Origin, token string) (*caller.Principal, error) {
+func (tokens) Token(_ context.Context, _ listener.Origin, token string) (*caller.Principal, error) {
 	switch token {
 	case "slow":
 		<-time.After(5 * time.Second)
@@ -143,14 +142,14 @@ func publishing(bytes int) *apiv1.PublishRequest {
 	return &apiv1.PublishRequest{Topic: "t", Records: []*apiv1.Record{{Value: make([]byte, bytes)}}}
 }
 
-var withTokens = Options{Entrance: entrance.Entrance{Logins: tokens{}}, MaxStreams: 40}
+var withTokens = Options{Security: listener.Security{Authenticator: tokens{}}, MaxStreams: 40}
 
 // Goal: before its login little is read of a connection, and yet a large first message is no mistake. Method: 900 KB with a
 // wrong token, and with one that takes five seconds to check, beside more calls than a stranger may begin.
 func TestLittleIsReadBeforeTheLogin(t *testing.T) {
 	enterAt(t, withTokens, func(e *entered) {
 		_, err := apiv1.NewRecordsClient(e.dial()).Publish(e.bearing("wrong"), publishing(900_000))
-		if <-time.After(entrance.LoginTimeout); status.Code(err) != codes.Unauthenticated || e.l.read.Swap(0) > strangerBytes {
+		if <-time.After(listener.LoginTimeout); status.Code(err) != codes.Unauthenticated || e.l.read.Swap(0) > strangerBytes {
 			e.Errorf("with a wrong token: %v", err)
 		}
 		records, ended := apiv1.NewRecordsClient(e.dial()), make(chan error)
@@ -192,7 +191,7 @@ func TestStrangersGetHealth(t *testing.T) {
 		begun := time.Now()
 		_, err := apiv1.NewRecordsClient(e.dial()).Publish(e.bearing("good"), publishing(1))
 		e.must(err)
-		if _, err := last.Recv(); err == nil || time.Since(begun) > entrance.LoginTimeout {
+		if _, err := last.Recv(); err == nil || time.Since(begun) > listener.LoginTimeout {
 			e.Errorf("a stranger's watch ends after %s: %v", time.Since(begun), err)
 		}
 	})
@@ -202,7 +201,7 @@ func TestStrangersGetHealth(t *testing.T) {
 func TestStreamEndsWithItsLogin(t *testing.T) {
 	enterAt(t, withTokens, func(e *entered) {
 		records := apiv1.NewRecordsClient(e.dial())
-		for token, lasts := range map[string]time.Duration{"wrong": 0, "good": time.Minute + visit.LookEvery} {
+		for token, lasts := range map[string]time.Duration{"wrong": 0, "good": time.Minute + listener.RecheckInterval} {
 			begun := time.Now()
 			s, err := records.Produce(e.bearing(token))
 			e.must(err)
@@ -239,13 +238,13 @@ type thousand struct{ paidAt atomic.Int64 }
 
 func (*thousand) Any() bool { return true }
 
-func (q *thousand) Charge(_ caller.Who, use entrance.Use) time.Duration {
+func (q *thousand) Charge(_ caller.Who, use listener.Use) time.Duration {
 	if use.Produced+use.Fetched == 0 {
 		return 0
 	}
 	now := time.Now().UnixNano()
 	q.paidAt.Store(max(q.paidAt.Load(), now) + int64(use.Produced+use.Fetched)*int64(time.Millisecond))
-	return min(time.Duration(q.paidAt.Load()-now), entrance.MaxPause)
+	return min(time.Duration(q.paidAt.Load()-now), listener.MaxPause)
 }
 
 // Goal: every way of writing and reading is held to a quota, also where the debt is more than one pause, and whatever commands
@@ -276,7 +275,7 @@ func TestQuotasPause(t *testing.T) {
 		}, 9 * time.Second},
 		"fetch": {(*entered).restlessFetch, 9 * time.Second},
 	} {
-		enterAt(t, Options{Entrance: entrance.Entrance{Quotas: &thousand{}}}, func(e *entered) {
+		enterAt(t, Options{Security: listener.Security{Quotas: &thousand{}}}, func(e *entered) {
 			once, begun := c.way(e, apiv1.NewRecordsClient(e.dial())), time.Now()
 			for range 4 {
 				e.must(once())

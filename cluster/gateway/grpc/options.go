@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/app"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/subscription"
 	"github.com/millstream-io/millstream/partition/config"
 )
@@ -38,8 +38,8 @@ const MaxMessageBytes = config.MaxMaxMessageBytes + 1<<20
 type Options struct {
 	// Logger takes the door's log lines; nil drops them.
 	Logger *slog.Logger
-	// Entrance is what is asked of clients: TLS, a login, and to keep to their quotas. The zero value asks nothing.
-	Entrance entrance.Entrance
+	// Security is what is asked of clients: TLS, a login, and to keep to their quotas. The zero value asks nothing.
+	Security listener.Security
 	// Memberships are where clients of Consume are members of their groups; nil: the service is not offered.
 	Memberships *subscription.Host
 	// Ready says why the member should get no traffic now; none means that it should, and nil that it always should. It may

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -168,7 +168,7 @@ func (p *produceStream) metered(m *wire.Produce) error {
 	}
 	size := max(len(m.Frame)-frameRoom, 0) + proto.Size(&m.Request)
 	p.work.begin()
-	defer func() { p.d.used(p.who, entrance.Use{Produced: size, Busy: p.work.take()}) }()
+	defer func() { p.d.used(p.who, listener.Use{Produced: size, Busy: p.work.take()}) }()
 	return p.take(m)
 }
 

@@ -8,43 +8,43 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 )
 
 // The least uses, which ask what is owed of a quota. A client pays that before its next work, not after the last one: so no
 // answer waits in memory, and giving a call up saves nothing.
 var (
-	aWrite = entrance.Use{Produced: 1, Busy: 1}
-	aRead  = entrance.Use{Fetched: 1, Busy: 1}
-	aCall  = entrance.Use{Busy: 1}
+	aWrite = listener.Use{Produced: 1, Busy: 1}
+	aRead  = listener.Use{Fetched: 1, Busy: 1}
+	aCall  = listener.Use{Busy: 1}
 )
 
 // metered reports whether there is a quota at all.
-func (d *door) metered() bool { return d.o.Entrance.Quotas != nil && d.o.Entrance.Quotas.Any() }
+func (d *door) metered() bool { return d.o.Security.Quotas != nil && d.o.Security.Quotas.Any() }
 
 // used counts a use, which is paid for before the next.
-func (d *door) used(who broker.Who, use entrance.Use) {
+func (d *door) used(who broker.Who, use listener.Use) {
 	if use.Deferred = true; d.metered() {
-		d.o.Entrance.Quotas.Charge(who, use)
+		d.o.Security.Quotas.Charge(who, use)
 	}
 }
 
 // owed is how long who has to pause before a use of the kind of least.
-func (d *door) owed(who broker.Who, least entrance.Use) time.Duration {
+func (d *door) owed(who broker.Who, least listener.Use) time.Duration {
 	if !d.metered() || d.life.Err() != nil {
 		return 0
 	}
-	return d.o.Entrance.Quotas.Charge(who, least)
+	return d.o.Security.Quotas.Charge(who, least)
 }
 
-// pay is entrance.Pay at this door.
-func (d *door) pay(stop <-chan struct{}, who broker.Who, least entrance.Use, owed time.Duration) bool {
-	return entrance.Pay(stop, d.draining, owed, func() time.Duration { return d.owed(who, least) })
+// pay is listener.Pay at this door.
+func (d *door) pay(stop <-chan struct{}, who broker.Who, least listener.Use, owed time.Duration) bool {
+	return listener.Pay(stop, d.draining, owed, func() time.Duration { return d.owed(who, least) })
 }
 
 // payUp blocks until who may go on, or ctx ends.
-func (d *door) payUp(ctx context.Context, who broker.Who, least entrance.Use) error {
+func (d *door) payUp(ctx context.Context, who broker.Who, least listener.Use) error {
 	if !d.pay(ctx.Done(), who, least, d.owed(who, least)) {
 		return ctx.Err()
 	}
@@ -67,12 +67,12 @@ func (d *door) meter(ctx context.Context, method string, req any, call func(cont
 		return nil, err
 	}
 	if least == aWrite {
-		d.used(who, entrance.Use{Produced: proto.Size(req.(proto.Message))})
+		d.used(who, listener.Use{Produced: proto.Size(req.(proto.Message))})
 	}
 	ctx, work := withWork(ctx)
 	work.begin()
 	answer, err := call(ctx)
-	use := entrance.Use{Busy: work.take()}
+	use := listener.Use{Busy: work.take()}
 	if least == aRead && err == nil {
 		use.Fetched = proto.Size(answer.(proto.Message))
 	}
@@ -134,7 +134,7 @@ func answerOf[A any](ctx context.Context, ask func(done func(A))) (A, error) {
 func (d *door) opened(who broker.Who, o *opener, room int) ([]*apiv1.Record, int, error) {
 	if d.metered() {
 		begun := time.Now()
-		defer func() { d.used(who, entrance.Use{Busy: time.Since(begun)}) }()
+		defer func() { d.used(who, listener.Use{Busy: time.Since(begun)}) }()
 	}
 	return o.records(room)
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -262,7 +262,7 @@ func (q *question) answer(a broker.Fetched, reserved int64) {
 		n += bytesOf(p.Batches)
 	}
 	r, release := q.r, a.Release
-	r.d.used(q.f.Who, entrance.Use{Fetched: int(n)})
+	r.d.used(q.f.Who, listener.Use{Fetched: int(n)})
 	a.Partitions = q.stillAllowed(a.Partitions)
 	r.hungry.Store(n >= smallRead)
 	r.account.force(n)

@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -53,7 +53,7 @@ func (s *rows) GetRows(r *apiv1.GetRowsRequest, out apiv1.Rows_GetRowsServer) er
 		}
 		m := &apiv1.GetRowsResponse{Answers: answers}
 		if s.d.metered() {
-			s.d.used(who, entrance.Use{Fetched: proto.Size(m)})
+			s.d.used(who, listener.Use{Fetched: proto.Size(m)})
 		}
 		if err := out.Send(m); err != nil {
 			return err

@@ -16,7 +16,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
-	"github.com/millstream-io/millstream/cluster/gateway/visit"
 	apiv1 "github.com/millstream-io/millstream/proto/api/v1"
 	"github.com/millstream-io/millstream/proto/api/wire"
 )
@@ -77,8 +76,8 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 
 // listen bounds the connections of l.
 func (d *door) listen(l net.Listener) net.Listener {
-	if d.o.Entrance.Asks() {
-		return visit.Door{Name: "grpc", Entrance: d.o.Entrance, Connections: d.o.MaxConnections, Full: d.o.Observer.Refused}.Listen(l)
+	if d.o.Security.Enabled() {
+		return listener.SessionConfig{Name: "grpc", Security: d.o.Security, Connections: d.o.MaxConnections, Full: d.o.Observer.Refused}.Listen(l)
 	}
 	return listener.Limit(l, d.o.MaxConnections, func(net.Conn) { d.o.Observer.Refused() })
 }
@@ -100,7 +99,7 @@ func (d *door) server() (*rpc.Server, *health) {
 		rpc.ChainUnaryInterceptor(d.call), rpc.ChainStreamInterceptor(d.stream),
 		rpc.StatsHandler(connections{d}),
 	}
-	if d.o.Entrance.Asks() {
+	if d.o.Security.Enabled() {
 		options = append(options, rpc.Creds(handshake{d}), rpc.InTapHandle(countCall), rpc.ReadBufferSize(0))
 	}
 	s := doorway{rpc.NewServer(options...), d}

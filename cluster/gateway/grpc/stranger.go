@@ -14,8 +14,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
-	"github.com/millstream-io/millstream/cluster/gateway/visit"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
 // What is read of a connection before its login. Then it waits for that, in the socket: so windows, streams and the size of
@@ -35,7 +34,7 @@ type handshake struct{ d *door }
 // ServerHandshake implements credentials.TransportCredentials. A client without TLS at a door with it gets as far as its calls,
 // since only their status reaches people in every language.
 func (h handshake) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	e, v := h.d.o.Entrance, visit.Of(raw)
+	e, v := h.d.o.Security, listener.SessionOf(raw)
 	stop := context.AfterFunc(h.d.life, func() {
 		if !v.Admitted() { // nobody waits for strangers
 			v.Cut()
@@ -50,10 +49,10 @@ func (h handshake) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 	var state *tls.ConnectionState
 	switch remote, speaksTLS := raw.RemoteAddr().String(), begun.first[0] == firstOfTLS; {
 	case e.TLS == nil && speaksTLS:
-		e.Turn(remote, entrance.SpeaksTLS, nil) // what gRPC sends first tells the client
+		e.Reject(remote, listener.SpeaksTLS, nil) // what gRPC sends first tells the client
 		return c, c, nil
 	case e.TLS != nil && !speaksTLS:
-		e.Turn(remote, entrance.PlainText, entrance.ErrPlainText)
+		e.Reject(remote, listener.PlainText, listener.ErrPlainText)
 		c.lacksTLS = true
 		return c, c, nil
 	case speaksTLS:
@@ -101,7 +100,7 @@ func (p *peeked) NetConn() net.Conn { return p.Conn }
 // conn is what gRPC reads of a door that asks for something, and what calls know of their connection.
 type conn struct {
 	net.Conn
-	visit    *visit.Visit
+	visit    *listener.Session
 	secure   bool
 	lacksTLS bool
 
@@ -156,7 +155,7 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // awaitLogin waits while one of the calls may still bring a login, and a moment longer, for the refusals to arrive.
 func (c *conn) awaitLogin() error {
-	look := time.NewTicker(visit.LookEvery)
+	look := time.NewTicker(listener.RecheckInterval)
 	defer look.Stop()
 	for {
 		hopeless := c.decided.Load() >= c.calls
@@ -178,7 +177,7 @@ func (c *conn) awaitLogin() error {
 func countCall(ctx context.Context, _ *tap.Info) (context.Context, error) {
 	c := connOf(ctx)
 	if c.calls++; c.calls == 1 && !c.lacksTLS {
-		entrance.Progress(c.Conn)
+		listener.Progress(c.Conn)
 	}
 	return ctx, nil
 }

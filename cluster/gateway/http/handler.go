@@ -17,7 +17,7 @@ import (
 
 // handler is everything that the door serves, on a mux of its own.
 func handler(port func() broker.Port, o Options, loopback bool) nethttp.Handler {
-	mux, in := nethttp.NewServeMux(), porter{port: port, asks: o.Entrance.Logins != nil}
+	mux, in := nethttp.NewServeMux(), porter{port: port, asks: o.Security.Authenticator != nil}
 	if o.Metrics != nil {
 		mux.Handle("GET /metrics", in.needs(access.Describe, o.Metrics.ServeHTTP))
 	}

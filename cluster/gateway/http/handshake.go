@@ -8,8 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
-	"github.com/millstream-io/millstream/cluster/gateway/visit"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
 // toPlainClients answers a client without TLS at a door with it.
@@ -26,7 +25,7 @@ const (
 // nobody of those that fail.
 type handshakes struct {
 	net.Listener
-	entrance entrance.Entrance
+	entrance listener.Security
 	life     context.Context
 	end      context.CancelFunc
 	ready    chan accepted
@@ -39,7 +38,7 @@ type accepted struct {
 }
 
 // shakeHands takes the connections of l, which have a visit each.
-func shakeHands(l net.Listener, e entrance.Entrance) *handshakes {
+func shakeHands(l net.Listener, e listener.Security) *handshakes {
 	h := &handshakes{Listener: l, entrance: e, ready: make(chan accepted)}
 	h.life, h.end = context.WithCancel(context.Background())
 	h.wg.Go(func() {
@@ -70,7 +69,7 @@ func (h *handshakes) hand(a accepted) bool {
 
 // greet returns what the server reads of a connection; nil: it is turned away.
 func (h *handshakes) greet(c net.Conn) net.Conn {
-	v := visit.Of(c)
+	v := listener.SessionOf(c)
 	if h.entrance.TLS == nil {
 		if v.Begin(nil) != nil {
 			return nil
@@ -78,7 +77,7 @@ func (h *handshakes) greet(c net.Conn) net.Conn {
 		return c
 	}
 	secure, _, err := h.entrance.Secure(h.life, c, "h2", "http/1.1")
-	if errors.Is(err, entrance.ErrPlainText) {
+	if errors.Is(err, listener.ErrPlainText) {
 		_ = c.SetDeadline(time.Now().Add(plainTime)) // whatever fails here, the connection is closed next
 		_, _ = io.WriteString(c, toPlainClients)
 		_, _ = io.CopyN(io.Discard, c, plainBytes)

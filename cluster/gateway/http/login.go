@@ -6,7 +6,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
-	"github.com/millstream-io/millstream/cluster/gateway/visit"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -17,7 +17,7 @@ var theCluster = access.Resource{Kind: access.Cluster, Name: access.ClusterName}
 // visitKey finds the connection's visit in the context of a request.
 type visitKey struct{}
 
-func visitOf(ctx context.Context) *visit.Visit { return ctx.Value(visitKey{}).(*visit.Visit) }
+func visitOf(ctx context.Context) *listener.Session { return ctx.Value(visitKey{}).(*listener.Session) }
 
 // porter finds out who asks, and what the port allows them.
 type porter struct {

@@ -10,15 +10,15 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // tokens takes each token for the name of its user.
-type tokens struct{ entrance.Logins }
+type tokens struct{ listener.Authenticator }
 
-func (tokens) Token(_ context.Context, _ entrance.Origin, token string) (*caller.Principal, error) {
+func (tokens) Token(_ context.Context, _ listener.Origin, token string) (*caller.Principal, error) {
 	return &caller.Principal{Name: token, Super: token == "admin"}, nil
 }
 
@@ -45,7 +45,7 @@ func (p ruled) Authorize(who broker.Who, op access.Operation, r access.Resource)
 // more. Method: a member that is not well, before and after it has a port.
 func TestWhoIsToldWhat(t *testing.T) {
 	o := Options{
-		Entrance: entrance.Entrance{Logins: tokens{}}, Metrics: nethttp.NotFoundHandler(),
+		Security: listener.Security{Authenticator: tokens{}}, Metrics: nethttp.NotFoundHandler(),
 		Health: func() []string { return []string{"a secret reason"} }, Notes: func() []string { return []string{"a secret note"} },
 		Ready: func(context.Context) []string { return []string{"a secret reason"} },
 	}
@@ -80,9 +80,9 @@ func TestWhoIsToldWhat(t *testing.T) {
 // Goal: a client without TLS is told so, and so is the member; one that stays silent does not hold up the end of the door. Method:
 // both at a door with TLS, which needs no certificate for that.
 func TestPlainClientIsTold(t *testing.T) {
-	turned := make(chan entrance.Reason, 2)
-	tell := func(_ string, why entrance.Reason, _ error) { turned <- why }
-	d := open(t, Options{Entrance: entrance.Entrance{TLS: &tls.Config{}, Turned: tell}})
+	turned := make(chan listener.Reason, 2)
+	tell := func(_ string, why listener.Reason, _ error) { turned <- why }
+	d := open(t, Options{Security: listener.Security{TLS: &tls.Config{}, Rejected: tell}})
 	silent, err := net.Dial("tcp", d.addr)
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +91,7 @@ func TestPlainClientIsTold(t *testing.T) {
 	if status, body := d.get("/healthz"); status != nethttp.StatusBadRequest || !strings.HasSuffix(toPlainClients, "\r\n"+body) {
 		t.Errorf("%d %q", status, body)
 	}
-	if d.stop(); len(turned) != 1 || <-turned != entrance.PlainText {
+	if d.stop(); len(turned) != 1 || <-turned != listener.PlainText {
 		t.Error("the member is not told of that one alone")
 	}
 }

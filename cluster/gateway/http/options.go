@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
 // The defaults of Options.
@@ -27,8 +27,8 @@ const (
 type Options struct {
 	// Logger takes the door's log lines; nil drops them.
 	Logger *slog.Logger
-	// Entrance is what is asked of clients: TLS and a login. The zero value asks nothing. Quotas do not count here.
-	Entrance entrance.Entrance
+	// Security is what is asked of clients: TLS and a login. The zero value asks nothing. Quotas do not count here.
+	Security listener.Security
 	// Hosts are the names that requests may ask for, beside addresses and localhost. None: any name, but on loopback without TLS.
 	Hosts []string
 	// Metrics answers /metrics; nil leaves the path out.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
-	"github.com/millstream-io/millstream/cluster/gateway/visit"
 )
 
 // What one connection of HTTP/2 may cost, also before its login. Bodies are rare and small, so the sizes are the least there are.
@@ -27,7 +26,7 @@ const (
 func Serve(ctx context.Context, l net.Listener, port func() broker.Port, o Options) error {
 	o = o.withDefaults()
 	s := &nethttp.Server{
-		Handler:           handler(port, o, isLoopback(l.Addr()) && o.Entrance.TLS == nil), // a certificate names its hosts
+		Handler:           handler(port, o, isLoopback(l.Addr()) && o.Security.TLS == nil), // a certificate names its hosts
 		ReadHeaderTimeout: o.HeaderTimeout,
 		ReadTimeout:       o.ReadTimeout,
 		WriteTimeout:      o.WriteTimeout,
@@ -37,7 +36,7 @@ func Serve(ctx context.Context, l net.Listener, port func() broker.Port, o Optio
 		// The end of the door ends what a request waits for.
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, visitKey{}, visit.Of(c))
+			return context.WithValue(ctx, visitKey{}, listener.SessionOf(c))
 		},
 		HTTP2: &nethttp.HTTP2Config{
 			MaxConcurrentStreams: connRequests, MaxReadFrameSize: frameBytes, MaxReceiveBufferPerConnection: bodyBytes,
@@ -60,11 +59,11 @@ func Serve(ctx context.Context, l net.Listener, port func() broker.Port, o Optio
 
 // listen bounds the connections of l.
 func listen(l net.Listener, o Options) net.Listener {
-	if !o.Entrance.Asks() {
+	if !o.Security.Enabled() {
 		return listener.Limit(l, o.MaxConnections, func(net.Conn) { o.Observer.Refused() })
 	}
-	door := visit.Door{Name: "http", Entrance: o.Entrance, Connections: o.MaxConnections, Full: o.Observer.Refused}
-	return shakeHands(door.Listen(l), o.Entrance)
+	door := listener.SessionConfig{Name: "http", Security: o.Security, Connections: o.MaxConnections, Full: o.Observer.Refused}
+	return shakeHands(door.Listen(l), o.Security)
 }
 
 // drain lets answers in flight finish, and cuts those that take too long.

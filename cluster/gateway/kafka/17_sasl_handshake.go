@@ -16,7 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -37,11 +37,11 @@ func (c *conn) saslHandshake(k *call, body []byte) error {
 		}
 		return nil
 	}
-	l, logins := &c.login, c.s.o.Entrance.Logins
+	l, logins := &c.login, c.s.o.Security.Authenticator
 	r.SupportedMechanisms = logins.Mechanisms(l.origin)
 	if l.exchange != nil {
 		r.ErrorCode = fault.IllegalSASLState.Kafka()
-		c.last = turnedAway{entrance.Unreadable, errors.New("a second SaslHandshake within a login")}
+		c.last = turnedAway{listener.Unreadable, errors.New("a second SaslHandshake within a login")}
 		return nil
 	}
 	exchange, err := logins.Begin(l.origin, req.Mechanism)

@@ -18,7 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -52,8 +52,8 @@ func (c *conn) apiVersions(k *call, body []byte) error {
 				r.ApiKeys = append(r.ApiKeys, apiRange(&a))
 			}
 		}
-	case c.login.plainText && c.s.o.Entrance.Logins == nil:
-		return turnedAway{err: entrance.ErrPlainText}
+	case c.login.plainText && c.s.o.Security.Authenticator == nil:
+		return turnedAway{err: listener.ErrPlainText}
 	case k.version >= apiVersionsSoftware && !named:
 		r.ErrorCode = fault.InvalidRequest.Kafka()
 	default:

@@ -11,7 +11,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -30,7 +30,7 @@ func (c *conn) saslAuthenticate(k *call, body []byte) error {
 	if c.login.exchange == nil {
 		err := fault.New(fault.IllegalSASLState, "SaslAuthenticate without a SaslHandshake before it")
 		r.ErrorCode, r.ErrorMessage = kafkaCode(err), kafkaMessage(err)
-		c.last = turnedAway{entrance.Unreadable, err}
+		c.last = turnedAway{listener.Unreadable, err}
 		return nil
 	}
 	answer, p, err := c.step(k, req.SASLAuthBytes)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
 // queueCalls is the number of requests of one connection that may be in flight.
@@ -59,8 +59,8 @@ func newConn(s *server, nc net.Conn) *conn {
 		stop:   make(chan struct{}), dead: make(chan struct{}),
 		waits: map[*call]func(){},
 	}
-	c.login.origin = entrance.Origin{Door: "kafka", Remote: c.remote}
-	c.login.admitted = !s.o.Entrance.Asks()
+	c.login.origin = listener.Origin{Door: "kafka", Remote: c.remote}
+	c.login.admitted = !s.o.Security.Enabled()
 	return c
 }
 
@@ -229,7 +229,7 @@ func (c *conn) kill(cause Cause) {
 	c.endReading(cause)
 	c.deadOnce.Do(func() {
 		close(c.dead)
-		entrance.Cut(c.nc)
+		listener.Abort(c.nc)
 	})
 }
 
@@ -310,19 +310,19 @@ func (c *conn) who(clientID []byte) broker.Who {
 }
 
 // report logs why the reader ended, where that is worth a line. Anybody can fail at the entrance, as often as they like:
-// that goes to Turned, which bounds its lines.
+// that goes to Rejected, which bounds its lines.
 func (c *conn) report(err error) {
 	turned, isTurned := errors.AsType[turnedAway](err)
-	switch e := c.s.o.Entrance; {
+	switch e := c.s.o.Security; {
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, errPanicked), errors.Is(err, net.ErrClosed):
 	case c.login.plainText, isTurned && turned.why == "": // it has been told of
 	case isTurned:
-		e.Turn(c.remote, turned.why, turned.err)
+		e.Reject(c.remote, turned.why, turned.err)
 	case errors.Is(err, speaksTLS):
-		e.Turn(c.remote, entrance.SpeaksTLS, errSpeaksTLS)
+		e.Reject(c.remote, listener.SpeaksTLS, errSpeaksTLS)
 	case !c.login.admitted:
 		if errors.Is(err, errMalformed) {
-			e.Turn(c.remote, entrance.Unreadable, err)
+			e.Reject(c.remote, listener.Unreadable, err)
 		}
 	case errors.As(err, new(otherProtocol)):
 		c.s.o.Logger.Info("not a kafka client", "remote", c.remote, "err", err)

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
 // errMalformed marks what cannot be read: the connection ends, as with Kafka.
@@ -34,7 +34,7 @@ func greeting(b []byte) otherProtocol {
 	case "PRI ":
 		return "HTTP/2 or gRPC"
 	}
-	if entrance.LooksLikeTLS(b) {
+	if listener.LooksLikeTLS(b) {
 		return speaksTLS
 	}
 	return ""

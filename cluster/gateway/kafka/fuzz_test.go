@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
 // silentConn is a connection that reads from memory and forgets what is written.
@@ -30,16 +30,16 @@ func (silentConn) SetWriteDeadline(time.Time) error { return nil }
 // fuzzDoor runs one connection over the bytes, in this goroutine and its writer's, and reports whether
 // all is given back: at a door that asks nobody, and at one that wants a login.
 func fuzzDoor(t *testing.T, b []byte) {
-	fuzzEntrance(t, b, entrance.Entrance{})
+	fuzzEntrance(t, b, listener.Security{})
 	fuzzEntrance(t, b, (&wordLogins{}).entrance(nil))
 }
 
-func fuzzEntrance(t *testing.T, b []byte, e entrance.Entrance) {
+func fuzzEntrance(t *testing.T, b []byte, e listener.Security) {
 	port := newMemPort()
 	port.topic("t", 2)
 	seen := &ledger{}
 	member := budget.New(64 << 20)
-	o := Options{Observer: seen, MemberBytes: member, Entrance: e}.withDefaults()
+	o := Options{Observer: seen, MemberBytes: member, Security: e}.withDefaults()
 	s := &server{port: port, o: o, conns: map[*conn]struct{}{}}
 	c := newConn(s, silentConn{bytes.NewReader(b)})
 	c.run()

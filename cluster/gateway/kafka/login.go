@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -28,21 +28,21 @@ const checkLoginsEvery = time.Second
 // login is how far a connection has come with its entrance. All but principal is the reader's.
 type login struct {
 	principal atomic.Pointer[caller.Principal] // nil: nobody has logged in
-	origin    entrance.Origin
+	origin    listener.Origin
 
 	admitted  bool
 	plainText bool  // it has not spoken TLS where it must, and stays only to be told so
 	unnamed   error // why its certificate has logged nobody in
 	requests  int   // of those that a login may take
 
-	exchange entrance.Exchange // the login by SASL that is under way
-	bare     bool              // its messages come without a header
-	bySASL   bool              // one has succeeded: the next is for the same user
+	exchange listener.SASLSession // the login by SASL that is under way
+	bare     bool                 // its messages come without a header
+	bySASL   bool                 // one has succeeded: the next is for the same user
 }
 
 // turnedAway ends a connection at the entrance. Without a reason that has been told already, by the lobby or the logins.
 type turnedAway struct {
-	why entrance.Reason
+	why listener.Reason
 	err error
 }
 
@@ -51,13 +51,13 @@ func (t turnedAway) Error() string { return t.err.Error() }
 
 // enter does what comes before the first request: TLS, and the login by a certificate.
 func (c *conn) enter() error {
-	e := c.s.o.Entrance
+	e := c.s.o.Security
 	if e.TLS == nil {
 		return nil
 	}
 	// A door that closes ends the handshake by the deadline of the socket.
 	secure, head, err := e.Secure(context.Background(), c.nc)
-	if errors.Is(err, entrance.ErrPlainText) {
+	if errors.Is(err, listener.ErrPlainText) {
 		c.login.plainText = true
 		c.in.src = io.MultiReader(bytes.NewReader(head), c.nc)
 		return nil
@@ -67,10 +67,10 @@ func (c *conn) enter() error {
 	}
 	state := secure.ConnectionState()
 	c.secure, c.in.src, c.login.origin.TLS = secure, secure, &state
-	if e.Logins == nil {
+	if e.Authenticator == nil {
 		return c.admit(nil)
 	}
-	p, err := e.Logins.Certificate(c.login.origin)
+	p, err := e.Authenticator.Certificate(c.login.origin)
 	switch {
 	case fault.CodeOf(err) == fault.AuthenticationFailed: // it may have a password too
 		c.login.unnamed = err
@@ -84,7 +84,7 @@ func (c *conn) enter() error {
 
 // admit lets the connection in as p, which is nil where nobody is asked.
 func (c *conn) admit(p *caller.Principal) error {
-	if err := entrance.Admit(c.nc); err != nil {
+	if err := listener.Admit(c.nc); err != nil {
 		return turnedAway{err: err}
 	}
 	c.login.principal.Store(p)
@@ -101,22 +101,22 @@ func (c *conn) mayAsk(key int16) error {
 	if l.admitted && l.exchange == nil && !sasl {
 		return c.checkLogin()
 	}
-	if l.admitted && c.s.o.Entrance.Logins == nil {
+	if l.admitted && c.s.o.Security.Authenticator == nil {
 		return nil
 	}
 	if l.requests++; l.requests > maxLoginRequests {
-		return turnedAway{entrance.NoLogin, fmt.Errorf("%d requests and no login", l.requests)}
+		return turnedAway{listener.NoLogin, fmt.Errorf("%d requests and no login", l.requests)}
 	}
 	switch {
 	case sasl || key == keyApiVersions:
 		if !l.plainText {
-			entrance.Progress(c.nc)
+			listener.Progress(c.nc)
 		}
 		return nil
 	case l.unnamed != nil:
-		return turnedAway{entrance.NoLogin, fmt.Errorf("api key %d before a login; its certificate: %w", key, l.unnamed)}
+		return turnedAway{listener.NoLogin, fmt.Errorf("api key %d before a login; its certificate: %w", key, l.unnamed)}
 	}
-	return turnedAway{entrance.NoLogin, fmt.Errorf("api key %d before a login: set security.protocol and sasl.mechanism", key)}
+	return turnedAway{listener.NoLogin, fmt.Errorf("api key %d before a login: set security.protocol and sasl.mechanism", key)}
 }
 
 // checkLogin says whether the login of the connection is over. Any goroutine may call it.
@@ -125,7 +125,7 @@ func (c *conn) checkLogin() error {
 	if p == nil {
 		return nil
 	}
-	if err := c.s.o.Entrance.Logins.Check(p); err != nil {
+	if err := c.s.o.Security.Authenticator.Check(p); err != nil {
 		c.s.o.Logger.Info("kafka login is over", "remote", c.remote, "user", p.Name, "err", err)
 		return turnedAway{err: err}
 	}
@@ -155,7 +155,7 @@ func (c *conn) noLogin() error {
 	switch {
 	case c.login.plainText:
 		return fault.New(fault.AuthenticationFailed, "this port speaks TLS only").WithHint("set security.protocol to SASL_SSL or SSL")
-	case c.s.o.Entrance.Logins != nil:
+	case c.s.o.Security.Authenticator != nil:
 		return nil
 	case c.secure != nil:
 		return fault.New(fault.AuthenticationFailed, "this member asks for no login").WithHint("set security.protocol to SSL")
@@ -166,7 +166,7 @@ func (c *conn) noLogin() error {
 // step hands a message of the client to the login that is under way, and lets the connection in where that is through. It blocks
 // the reader: nothing may be asked meanwhile.
 func (c *conn) step(k *call, message []byte) (answer []byte, p *caller.Principal, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), entrance.LoginTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), listener.LoginTimeout)
 	defer cancel()
 	c.watch(k, cancel)
 	l := &c.login

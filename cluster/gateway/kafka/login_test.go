@@ -21,23 +21,23 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // wordLogins knows the mechanism WORD, whose message is a user's name, or says what is to happen.
 type wordLogins struct {
-	entrance.Logins
+	listener.Authenticator
 	lasts   time.Duration // a login; 0: for ever
 	deleted atomic.Bool   // all users are
 
 	mu     sync.Mutex
-	turned []entrance.Reason
+	turned []listener.Reason
 }
 
-func (l *wordLogins) entrance(config *tls.Config) entrance.Entrance {
-	return entrance.Entrance{TLS: config, Logins: l, Turned: func(_ string, why entrance.Reason, _ error) {
+func (l *wordLogins) entrance(config *tls.Config) listener.Security {
+	return listener.Security{TLS: config, Authenticator: l, Rejected: func(_ string, why listener.Reason, _ error) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.turned = append(l.turned, why)
@@ -50,9 +50,9 @@ func (l *wordLogins) hasTurned(want ...entrance.Reason) bool {
 	return slices.Equal(l.turned, want)
 }
 
-func (*wordLogins) Mechanisms(entrance.Origin) []string { return []string{"WORD"} }
+func (*wordLogins) Mechanisms(listener.Origin) []string { return []string{"WORD"} }
 
-func (l *wordLogins) Begin(_ entrance.Origin, mechanism string) (entrance.Exchange, error) {
+func (l *wordLogins) Begin(_ listener.Origin, mechanism string) (listener.SASLSession, error) {
 	if mechanism != "WORD" {
 		return nil, fault.New(fault.UnsupportedSASLMechanism, "take WORD")
 	}
@@ -78,7 +78,7 @@ func (l *wordLogins) Step(ctx context.Context, message []byte) ([]byte, *caller.
 	return []byte("hello"), p, nil
 }
 
-func (*wordLogins) Certificate(o entrance.Origin) (*caller.Principal, error) {
+func (*wordLogins) Certificate(o listener.Origin) (*caller.Principal, error) {
 	if len(o.TLS.VerifiedChains) == 0 {
 		return nil, nil
 	}
@@ -135,7 +135,7 @@ func withLogins(t *testing.T, o Options, test func(t *testing.T, dial func() *ra
 	synctest.Test(t, func(t *testing.T) {
 		port, logins := newMemPort(), &wordLogins{}
 		port.topic("t", 1)
-		o.Entrance = logins.entrance(nil)
+		o.Security = logins.entrance(nil)
 		dial, stop := servePipes(t, port, o)
 		defer stop()
 		test(t, dial, port, logins)
@@ -209,8 +209,8 @@ func TestBeforeLogin(t *testing.T) {
 	member := budget.New(1 << 20)
 	member.Force(1 << 20)
 	withLogins(t, Options{MemberBytes: member}, func(t *testing.T, dial func() *raw, port *memPort, logins *wordLogins) {
-		var want []entrance.Reason
-		ends := func(r *raw, why entrance.Reason) {
+		var want []listener.Reason
+		ends := func(r *raw, why listener.Reason) {
 			t.Helper()
 			r.closed()
 			if want = append(want, why); !logins.hasTurned(want...) {
@@ -221,27 +221,27 @@ func TestBeforeLogin(t *testing.T) {
 			if a.key != keyApiVersions && !ofSASL(a.key) {
 				r := dial()
 				r.send(refusable(a.key, a.min, [16]byte{}))
-				ends(r, entrance.NoLogin)
+				ends(r, listener.NoLogin)
 			}
 		}
 		large, tagged, talker, secure := dial(), dial(), dial(), dial()
 		large.write(binary.BigEndian.AppendUint32(nil, maxLoginFrame+1))
-		ends(large, entrance.Unreadable)
+		ends(large, listener.Unreadable)
 		req := &kmsg.ApiVersionsRequest{Version: 3}
 		for tag := range uint32(maxLoginElements + 1) {
 			req.UnknownTags.Set(tag, nil)
 		}
 		tagged.send(req)
-		ends(tagged, entrance.Unreadable)
+		ends(tagged, listener.Unreadable)
 		for range maxLoginRequests {
 			talker.ask(&kmsg.ApiVersionsRequest{})
 		}
 		talker.send(&kmsg.ApiVersionsRequest{})
-		ends(talker, entrance.NoLogin)
+		ends(talker, listener.NoLogin)
 		secure.write([]byte("\x16\x03\x01\x02\x00"))
-		ends(secure, entrance.SpeaksTLS)
+		ends(secure, listener.SpeaksTLS)
 		began := time.Now()
-		if ends(dial(), entrance.Late); time.Since(began) != entrance.LoginTimeout {
+		if ends(dial(), listener.Late); time.Since(began) != listener.LoginTimeout {
 			t.Errorf("silent for %v", time.Since(began))
 		}
 		if a := dial().logIn(strings.Repeat("a", 2*inputBytes)); a.ErrorCode != 0 || !port.takenAre(0, 0) || member.Used() != 1<<20 {
@@ -286,7 +286,7 @@ func TestLoginEnds(t *testing.T) {
 func TestLoginAtFullDoor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logins := &wordLogins{}
-		dial, stop := servePipes(t, newMemPort(), Options{MaxConnections: 1, Entrance: logins.entrance(nil)})
+		dial, stop := servePipes(t, newMemPort(), Options{MaxConnections: 1, Security: logins.entrance(nil)})
 		began, first, second, slow := time.Now(), dial(), dial(), dial()
 		first.logIn("ann")
 		for r, word := range map[*raw]string{second: "bob", slow: "slow"} {
@@ -294,7 +294,7 @@ func TestLoginAtFullDoor(t *testing.T) {
 			r.send(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte(word)})
 		}
 		second.closed()
-		if stop(); time.Since(began) != 0 || !logins.hasTurned(entrance.Full) {
+		if stop(); time.Since(began) != 0 || !logins.hasTurned(listener.Full) {
 			t.Errorf("closed after %v, turned away for %v", time.Since(began), logins.turned)
 		}
 	})
@@ -348,7 +348,7 @@ func TestLoginByCertificate(t *testing.T) {
 	server, client := testTLS(t)
 	port, logins := newMemPort(), &wordLogins{}
 	port.topic("t", 1)
-	d := openDoor(t, port, func(o *Options) { o.Entrance = logins.entrance(server) })
+	d := openDoor(t, port, func(o *Options) { o.Security = logins.entrance(server) })
 	r := d.dial().secured(client("carl"))
 	r.writesAs(port, "carl")
 	r.logIn("ann")
@@ -372,7 +372,7 @@ func TestTLSJoinsPieces(t *testing.T) {
 	server, client := testTLS(t)
 	port := newMemPort()
 	port.topic("t", 1)
-	d := openDoor(t, port, func(o *Options) { o.Entrance.TLS = server })
+	d := openDoor(t, port, func(o *Options) { o.Security.TLS = server })
 	r := d.dial().secured(client(""))
 	for _, value := range append(slices.Repeat([]string{"small"}, 200), strings.Repeat("large", 10_000)) {
 		r.ask(produceRequest(9, "t", [16]byte{}, 0, testBatch(value, 1)))
@@ -393,7 +393,7 @@ func TestTLSJoinsPieces(t *testing.T) {
 func TestMistakenClientsAreTold(t *testing.T) {
 	server, _ := testTLS(t)
 	logins := &wordLogins{}
-	secure := openDoor(t, newMemPort(), func(o *Options) { o.Entrance = logins.entrance(server) })
+	secure := openDoor(t, newMemPort(), func(o *Options) { o.Security = logins.entrance(server) })
 	for d, want := range map[*door]string{secure: "speaks TLS only", openDoor(t, newMemPort()): "asks for no login"} {
 		r := d.dial()
 		r.ask(&kmsg.ApiVersionsRequest{})
@@ -415,10 +415,10 @@ func TestMistakenClientsAreTold(t *testing.T) {
 		t.Errorf("a login without TLS: %+v", a)
 	}
 	r.send(metadataRequest(9, nil, false))
-	if r.closed(); !logins.hasTurned(entrance.PlainText, entrance.PlainText) {
+	if r.closed(); !logins.hasTurned(listener.PlainText, listener.PlainText) {
 		t.Errorf("turned away for %v", logins.turned)
 	}
-	r = openDoor(t, newMemPort(), func(o *Options) { o.Entrance.TLS = server }).dial()
+	r = openDoor(t, newMemPort(), func(o *Options) { o.Security.TLS = server }).dial()
 	r.send(&kmsg.ApiVersionsRequest{})
 	r.closed()
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 )
 
@@ -33,8 +33,8 @@ type Options struct {
 	Advertised string
 	// Listener is the name of this listener, empty for the default one. Clients are told the listeners of that name of other members.
 	Listener string
-	// Entrance is what the door asks of its clients: TLS, a login, and to keep to their quotas.
-	Entrance entrance.Entrance
+	// Security is what the door asks of its clients: TLS, a login, and to keep to their quotas.
+	Security listener.Security
 	// MaxFrameBytes is the largest request; a larger one costs its connection.
 	MaxFrameBytes int
 	// ConnectionBytes is what one connection may hold in flight, requests and answers together.
@@ -79,8 +79,8 @@ func (o Options) withDefaults() Options {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	if o.Entrance.Turned == nil {
-		o.Entrance.Turned = func(remote string, why entrance.Reason, err error) {
+	if o.Security.Rejected == nil {
+		o.Security.Rejected = func(remote string, why listener.Reason, err error) {
 			o.Logger.Info("kafka connection turned away", "remote", remote, "reason", string(why), "err", err)
 		}
 	}

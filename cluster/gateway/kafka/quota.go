@@ -11,19 +11,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
 // meter is what quotas need to know of one request.
 type meter struct {
-	use   entrance.Use  // not charged yet
+	use   listener.Use  // not charged yet
 	pause time.Duration // that the client is told of
 	until time.Time     // when that is over
 }
 
 // meterFor returns a meter for a request of a key, nil where it counts for no quota. A login never does: it must not be late.
 func (c *conn) meterFor(key int16) *meter {
-	q := c.s.o.Entrance.Quotas
+	q := c.s.o.Security.Quotas
 	if q == nil || !q.Any() || !c.login.admitted || ofSASL(key) {
 		return nil
 	}
@@ -47,8 +47,8 @@ func (m *meter) stop(began time.Time) {
 // spend charges what k has used so far, and returns the pause that is due.
 func (k *call) spend() time.Duration {
 	use := k.meter.use
-	k.meter.use = entrance.Use{}
-	return k.conn.s.o.Entrance.Quotas.Charge(k.who, use)
+	k.meter.use = listener.Use{}
+	return k.conn.s.o.Security.Quotas.Charge(k.who, use)
 }
 
 // slowDown has the answer to k tell of a pause, and the reader keep it.
@@ -114,9 +114,9 @@ func (k *call) overdrawn() bool {
 	if k.meter == nil {
 		return false
 	}
-	if k.meter.use.Fetched = 1; k.spend() < entrance.MaxPause { // the least use that asks about fetched bytes
+	if k.meter.use.Fetched = 1; k.spend() < listener.MaxPause { // the least use that asks about fetched bytes
 		return false
 	}
-	k.meter.pause = entrance.MaxPause
+	k.meter.pause = listener.MaxPause
 	return true
 }

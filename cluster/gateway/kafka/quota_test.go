@@ -10,7 +10,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
 // fixedPause answers every use with one pause; without one there are no quotas.
@@ -19,16 +19,16 @@ type fixedPause struct {
 
 	mu      sync.Mutex
 	charges int
-	sum     entrance.Use
+	sum     listener.Use
 }
 
 func (q *fixedPause) Any() bool { return q.pause > 0 }
 
-func (q *fixedPause) Charge(_ caller.Who, use entrance.Use) time.Duration {
+func (q *fixedPause) Charge(_ caller.Who, use listener.Use) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.charges++
-	q.sum = entrance.Use{Produced: q.sum.Produced + use.Produced, Fetched: q.sum.Fetched + use.Fetched, Busy: q.sum.Busy + use.Busy}
+	q.sum = listener.Use{Produced: q.sum.Produced + use.Produced, Fetched: q.sum.Fetched + use.Fetched, Busy: q.sum.Busy + use.Busy}
 	return q.pause
 }
 
@@ -38,7 +38,7 @@ func withPause(t *testing.T, pause time.Duration, test func(t *testing.T, dial f
 	synctest.Test(t, func(t *testing.T) {
 		port, q := newMemPort(), &fixedPause{pause: pause}
 		port.topic("t", 1)
-		dial, stop := servePipes(t, port, Options{Entrance: entrance.Entrance{Quotas: q}})
+		dial, stop := servePipes(t, port, Options{Security: listener.Security{Quotas: q}})
 		test(t, dial, port, q)
 		began := time.Now()
 		if stop(); time.Since(began) != 0 {
@@ -98,7 +98,7 @@ func TestThrottleWithoutAnswers(t *testing.T) {
 // Goal: a consumer that owes more than a pause gets no records, and without quotas nothing is charged. Method: the longest pause,
 // and none.
 func TestOverdrawnAndFree(t *testing.T) {
-	for pause, topics := range map[time.Duration]int{entrance.MaxPause: 0, 0: 1} {
+	for pause, topics := range map[time.Duration]int{listener.MaxPause: 0, 0: 1} {
 		withPause(t, pause, func(t *testing.T, dial func() *raw, _ *memPort, q *fixedPause) {
 			dial().ask(produceRequest(9, "t", [16]byte{}, 0, testBatch("v", 1)))
 			a := dial().ask(fetchRequest(12, "t", [16]byte{}, 0)).(*kmsg.FetchResponse)
@@ -114,7 +114,7 @@ func TestRequestTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		port, q := newMemPort(), &fixedPause{pause: time.Millisecond}
 		id := port.topic("t", 1).ID
-		dial, stop := servePipes(t, slowTopics{port}, Options{Entrance: entrance.Entrance{Quotas: q}})
+		dial, stop := servePipes(t, slowTopics{port}, Options{Security: listener.Security{Quotas: q}})
 		r := dial()
 		r.ask(metadataRequest(9, nil, false))
 		r.ask(longFetch(id))

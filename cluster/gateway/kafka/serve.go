@@ -39,13 +39,13 @@ func Serve(ctx context.Context, l net.Listener, p broker.Port, o Options) error 
 		return fmt.Errorf("serve kafka: %w", err)
 	}
 	s := &server{port: p, o: o, self: self, conns: map[*conn]struct{}{}}
-	if o.Entrance.Asks() {
-		l = o.Entrance.Listen(l, o.MaxConnections)
+	if o.Security.Enabled() {
+		l = o.Security.Listen(l, o.MaxConnections)
 	} else {
 		l = listener.Limit(l, o.MaxConnections, s.refused)
 	}
 	open, closed := context.WithCancel(ctx)
-	if o.Entrance.Logins != nil {
+	if o.Security.Authenticator != nil {
 		s.wg.Go(func() { s.checkLogins(open) })
 	}
 	listener.Accept(ctx, l, s.open, func(err error, pause time.Duration) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/nats"
 )
@@ -48,7 +48,7 @@ type conn struct {
 
 func newConn(s *server, nc net.Conn, id uint64) *conn {
 	c := &conn{s: s, socket: nc, nc: nc, id: id, remote: nc.RemoteAddr().String(), gone: make(chan struct{})}
-	if s.o.Entrance.Asks() {
+	if s.o.Security.Enabled() {
 		c.nc = bare(nc)
 	}
 	c.out.c, c.out.woken = c, make(chan struct{}, 1)
@@ -58,7 +58,7 @@ func newConn(s *server, nc net.Conn, id uint64) *conn {
 // run is the life of the connection, on the goroutine of its reader.
 func (c *conn) run(tooMany bool) Cause {
 	var in *entry
-	if c.s.o.Entrance.Asks() {
+	if c.s.o.Security.Enabled() {
 		in = c.enter()
 	} else {
 		c.sayInfo(c.s.addresses(false))
@@ -88,7 +88,7 @@ func (c *conn) run(tooMany bool) Cause {
 	if c.cause != CauseClient {
 		c.linger()
 	}
-	entrance.Cut(c.socket)
+	listener.Abort(c.socket)
 	if c.why != nil && entered {
 		c.s.o.Logger.Warn("nats connection ended", "remote", c.remote, "cause", string(c.cause), "err", c.why)
 	}
@@ -122,7 +122,7 @@ func (c *conn) end(cause Cause, why error) {
 func (c *conn) kill(cause Cause, why error) {
 	c.end(cause, why)
 	c.out.abandon()
-	entrance.Cut(c.socket)
+	listener.Abort(c.socket)
 }
 
 func (c *conn) ended() bool {

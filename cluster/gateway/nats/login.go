@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/nats"
 )
@@ -30,7 +30,7 @@ type entry struct {
 // enter takes a connection through TLS and the login, before its writer runs. If that fails, the connection has ended. The
 // result is nil then, and at a door without logins.
 func (c *conn) enter() *entry {
-	until := time.Now().Add(min(c.s.o.ConnectTimeout, entrance.LoginTimeout-lastWord))
+	until := time.Now().Add(min(c.s.o.ConnectTimeout, listener.LoginTimeout-lastWord))
 	ctx, cancel := context.WithDeadline(c.s.life, until)
 	defer cancel()
 	_ = c.socket.SetDeadline(until)
@@ -42,19 +42,19 @@ func (c *conn) enter() *entry {
 		c.end(CauseClient, nil)
 		return nil
 	}
-	origin := entrance.Origin{Door: doorName, Remote: c.remote}
-	if c.s.o.Entrance.TLS != nil {
+	origin := listener.Origin{Door: doorName, Remote: c.remote}
+	if c.s.o.Security.TLS != nil {
 		if origin.TLS = c.secure(ctx); origin.TLS == nil {
 			return nil
 		}
 	}
 	var in *entry
-	if c.s.o.Entrance.Logins != nil {
+	if c.s.o.Security.Authenticator != nil {
 		if in = c.logIn(ctx, origin); in == nil {
 			return nil
 		}
 	}
-	if err := entrance.Admit(c.socket); errors.Is(err, entrance.ErrFull) {
+	if err := listener.Admit(c.socket); errors.Is(err, listener.ErrFull) {
 		c.end(CauseLimit, nats.ErrManyConnections)
 		return nil
 	} else if err != nil {
@@ -77,9 +77,9 @@ func (s *server) greeting() nats.Info {
 
 // secure does the handshake, or ends the connection and returns nil.
 func (c *conn) secure(ctx context.Context) *tls.ConnectionState {
-	secure, _, err := c.s.o.Entrance.Secure(ctx, c.socket)
+	secure, _, err := c.s.o.Security.Secure(ctx, c.socket)
 	switch {
-	case errors.Is(err, entrance.ErrPlainText):
+	case errors.Is(err, listener.ErrPlainText):
 		c.end(CauseLogin, nats.ErrPlainText)
 		return nil
 	case err != nil:
@@ -92,15 +92,15 @@ func (c *conn) secure(ctx context.Context) *tls.ConnectionState {
 }
 
 // logIn finds out who the client is, or ends the connection and returns nil.
-func (c *conn) logIn(ctx context.Context, origin entrance.Origin) *entry {
+func (c *conn) logIn(ctx context.Context, origin listener.Origin) *entry {
 	login, early, ok := c.readLogin(origin)
 	if !ok {
 		return nil
 	}
-	entrance.Progress(c.socket)
+	listener.Progress(c.socket)
 	var p *caller.Principal
 	var err error
-	switch logins, given := c.s.o.Entrance.Logins, login.Credentials; {
+	switch logins, given := c.s.o.Security.Authenticator, login.Credentials; {
 	case given.Password != "":
 		p, err = logins.Password(ctx, origin, given.User, given.Password)
 	case given.Token != "":
@@ -114,7 +114,7 @@ func (c *conn) logIn(ctx context.Context, origin entrance.Origin) *entry {
 	case err != nil: // it may pass, and clients give up on a server that has refused them twice
 		c.end(CauseLogin, nil)
 	case p == nil:
-		c.s.o.Entrance.Turn(c.remote, entrance.NoLogin, nil)
+		c.s.o.Security.Reject(c.remote, listener.NoLogin, nil)
 		c.end(CauseLogin, nats.ErrAuthorization)
 	default:
 		own := *p // the router tells connections apart by it
@@ -124,7 +124,7 @@ func (c *conn) logIn(ctx context.Context, origin entrance.Origin) *entry {
 }
 
 // readLogin reads the CONNECT, and returns what has come behind it. Where there is none, it ends the connection.
-func (c *conn) readLogin(origin entrance.Origin) (login nats.Login, early []byte, ok bool) {
+func (c *conn) readLogin(origin listener.Origin) (login nats.Login, early []byte, ok bool) {
 	buffer, filled := make([]byte, smallBytes), 0
 	for {
 		if filled == len(buffer) {
@@ -133,20 +133,20 @@ func (c *conn) readLogin(origin entrance.Origin) (login nats.Login, early []byte
 		n, failure := c.nc.Read(buffer[filled:])
 		filled += n
 		login, size, err := nats.ParseLogin(buffer[:filled])
-		switch e := c.s.o.Entrance; {
+		switch e := c.s.o.Security; {
 		case size > 0:
 			return login, append([]byte(nil), buffer[size:filled]...), true
-		case err != nil && origin.TLS == nil && entrance.LooksLikeTLS(buffer[:filled]):
-			e.Turn(c.remote, entrance.SpeaksTLS, nil)
+		case err != nil && origin.TLS == nil && listener.LooksLikeTLS(buffer[:filled]):
+			e.Reject(c.remote, listener.SpeaksTLS, nil)
 			c.end(CauseLogin, nil)
 		case errors.Is(err, nats.ErrAuthorization):
-			e.Turn(c.remote, entrance.NoLogin, nil)
+			e.Reject(c.remote, listener.NoLogin, nil)
 			c.end(CauseLogin, err)
 		case err != nil:
-			e.Turn(c.remote, entrance.Unreadable, err)
+			e.Reject(c.remote, listener.Unreadable, err)
 			c.end(CauseMalformed, err)
 		case errors.Is(failure, os.ErrDeadlineExceeded) && !c.ended():
-			e.Turn(c.remote, entrance.Late, nil)
+			e.Reject(c.remote, listener.Late, nil)
 			c.end(CauseTimeout, nats.ErrNoConnect)
 		case failure != nil:
 			c.end(CauseClient, nil)
@@ -159,7 +159,7 @@ func (c *conn) readLogin(origin entrance.Origin) (login nats.Login, early []byte
 
 // checkLogin ends the connection if its login is over, and reports whether it goes on.
 func (c *conn) checkLogin(p *caller.Principal) bool {
-	switch err := c.s.o.Entrance.Logins.Check(p); {
+	switch err := c.s.o.Security.Authenticator.Check(p); {
 	case err == nil:
 		return true
 	case fault.CodeOf(err) == fault.AuthenticationFailed:

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/cluster/security/certs"
 	"github.com/millstream-io/millstream/proto/access"
@@ -27,24 +27,26 @@ import (
 // office is logins and rules. A token names its user before "-secret", and lasts an hour. Everybody may do everything to the
 // subjects that begin with "open", until that is revoked.
 type office struct {
-	entrance.Logins
+	listener.Authenticator
 	revoked atomic.Uint64
 }
 
-func (f *office) options() Options { return Options{Entrance: entrance.Entrance{Logins: f}, Rules: f} }
+func (f *office) options() Options {
+	return Options{Security: listener.Security{Authenticator: f}, Rules: f}
+}
 
-func (*office) Token(_ context.Context, _ entrance.Origin, token string) (*caller.Principal, error) {
+func (*office) Token(_ context.Context, _ listener.Origin, token string) (*caller.Principal, error) {
 	if name, _, ok := strings.Cut(token, "-secret"); ok {
 		return &caller.Principal{Name: name, Expires: time.Now().Add(time.Hour)}, nil
 	}
 	return nil, fault.AuthenticationFailed
 }
 
-func (*office) Password(context.Context, entrance.Origin, string, string) (*caller.Principal, error) {
+func (*office) Password(context.Context, listener.Origin, string, string) (*caller.Principal, error) {
 	return nil, fault.LoginUnavailable
 }
 
-func (*office) Certificate(entrance.Origin) (*caller.Principal, error) { return nil, nil }
+func (*office) Certificate(listener.Origin) (*caller.Principal, error) { return nil, nil }
 
 func (*office) Check(p *caller.Principal) error {
 	if time.Now().After(p.Expires) {
@@ -208,7 +210,7 @@ func TestTLS(t *testing.T) {
 	must(err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca.Pair().Cert)
-	d, _ := onSockets(t, Options{Entrance: entrance.Entrance{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}}})
+	d, _ := onSockets(t, Options{Security: listener.Security{TLS: &tls.Config{Certificates: []tls.Certificate{cert}}}})
 	d.connect(terse).endsWith("-ERR 'Secure Connection - TLS Required'|")
 	c := d.connect("")
 	if !strings.HasSuffix(c.info, `"client_id":0,"tls_required":true}`+"\r\n") {
@@ -224,13 +226,13 @@ type tariff struct{}
 
 func (tariff) Any() bool { return true }
 
-func (tariff) Charge(_ caller.Who, use entrance.Use) time.Duration {
+func (tariff) Charge(_ caller.Who, use listener.Use) time.Duration {
 	return time.Duration(use.Produced) * time.Second
 }
 
 // Goal: who publishes beyond a quota is read later, and its message is not held back. Method: fake time.
 func TestQuotaSlowsTheReader(t *testing.T) {
-	inBubble(t, Options{Entrance: entrance.Entrance{Quotas: tariff{}}}, func(t *testing.T, d *door) {
+	inBubble(t, Options{Security: listener.Security{Quotas: tariff{}}}, func(t *testing.T, d *door) {
 		begun := time.Now()
 		c := d.connect(terse + "SUB a 1|" + publish("a", 5)).gets(delivery("a", 5))
 		delivered := time.Since(begun)

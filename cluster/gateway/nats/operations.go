@@ -86,7 +86,7 @@ func (r *reader) pong() {
 		// the INFO before a login tells little.
 		r.greeted = true
 		r.c.takesInfo.Store(r.options.Protocol > 0)
-		if addresses := r.c.s.addresses(false); r.options.Protocol > 0 && (len(addresses) > 0 || r.c.s.o.Entrance.Asks()) {
+		if addresses := r.c.s.addresses(false); r.options.Protocol > 0 && (len(addresses) > 0 || r.c.s.o.Security.Enabled()) {
 			r.c.sayInfo(addresses)
 		}
 	}

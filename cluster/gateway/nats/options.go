@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 )
 
@@ -34,8 +34,8 @@ type Options struct {
 	Name, Cluster string
 	// Advertised is the "host:port" at which clients of other members may find this door; empty keeps it from them.
 	Advertised string
-	// Entrance is what clients are asked; the zero value asks nothing.
-	Entrance entrance.Entrance
+	// Security is what clients are asked; the zero value asks nothing.
+	Security listener.Security
 	// Rules decides who may publish and subscribe. A door with logins must have them, and no other asks them.
 	Rules Rules
 	// Router knows who listens, and stays the caller's to close; nil means one of the door's own.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/nats"
 )
@@ -106,7 +106,7 @@ func (r *reader) take(n int) {
 		return
 	}
 	var begun time.Time
-	quotas := r.c.s.o.Entrance.Quotas
+	quotas := r.c.s.o.Security.Quotas
 	if quotas != nil && quotas.Any() {
 		begun = time.Now()
 	}
@@ -123,7 +123,7 @@ func (r *reader) take(n int) {
 	r.op = nats.Operation{} // it would keep a buffer that has been replaced
 	var pause time.Duration
 	if !begun.IsZero() && len(rest) < all {
-		pause = quotas.Charge(r.who, entrance.Use{Produced: r.produced, Busy: min(time.Since(begun), mostBusy)})
+		pause = quotas.Charge(r.who, listener.Use{Produced: r.produced, Busy: min(time.Since(begun), mostBusy)})
 	}
 	r.flush()
 	r.c.s.o.Observer.Received(r.published, n)

@@ -51,10 +51,10 @@ func Serve(ctx context.Context, l net.Listener, o Options) {
 	}
 	life, end := context.WithCancel(context.Background())
 	defer end()
-	if s.life = life; o.Entrance.Asks() {
-		l = o.Entrance.Listen(l, s.o.MaxConnections)
+	if s.life = life; o.Security.Enabled() {
+		l = o.Security.Listen(l, s.o.MaxConnections)
 	}
-	if o.Entrance.Logins != nil {
+	if o.Security.Authenticator != nil {
 		version := o.Rules.MetadataVersion()
 		s.running.Go(func() { s.watchRights(life, version) })
 	}
@@ -76,8 +76,8 @@ func (s *server) describe(at net.Addr) nats.Info {
 		ServerID: rand.Text(), ServerName: s.o.Name, Cluster: s.o.Cluster, Version: Version, Protocol: 1, Go: runtime.Version(),
 		Headers: true, MaxPayload: nats.MaxPayloadBytes,
 	}
-	info.AuthRequired = s.o.Entrance.Logins != nil
-	if config := s.o.Entrance.TLS; config != nil {
+	info.AuthRequired = s.o.Security.Authenticator != nil
+	if config := s.o.Security.TLS; config != nil {
 		info.TLSRequired, info.TLSVerify = true, config.ClientAuth == tls.RequireAndVerifyClientCert
 	}
 	if s.service != nil {
@@ -114,7 +114,7 @@ func (s *server) open(nc net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	over := len(s.conns) - s.o.MaxConnections
-	if s.o.Entrance.Asks() {
+	if s.o.Security.Enabled() {
 		over = -1 // the lobby counts
 	}
 	if over >= maxRefusals {

@@ -26,8 +26,8 @@ type Connect struct {
 	Behind func() (worker.API, string)
 	// Healthy reports whether the member can do its work. It must not block.
 	Healthy func() bool
-	// Logins says that the door asks for them. A connection without one is good for one answer then.
-	Logins bool
+	// Authenticator says that the door asks for them. A connection without one is good for one answer then.
+	Authenticator bool
 	// Front stands before the handler of the root, which is not Connect's alone. Nil: nothing does.
 	Front func(http.Handler) http.Handler
 }
@@ -105,7 +105,7 @@ func (d *door) serveConnect(w http.ResponseWriter, r *http.Request, answer func(
 
 // withoutLogin ends a connection that would only wait in the lobby.
 func (c *Connect) withoutLogin(w http.ResponseWriter) {
-	if c.Logins {
+	if c.Authenticator {
 		w.Header().Set("Connection", "close")
 	}
 }

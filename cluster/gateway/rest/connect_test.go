@@ -60,7 +60,7 @@ func connectDoor(api worker.API, refusal error) func(request, body string, heade
 	rest.Mount(mux, rest.Options{
 		Gate: &router.Gate{Who: func(http.ResponseWriter, *http.Request) (broker.Who, error) { return broker.Who{}, refusal }},
 		Connect: &rest.Connect{
-			Behind: func() (worker.API, string) { return api, "id" }, Healthy: func() bool { return refusal == nil }, Logins: refusal != nil,
+			Behind: func() (worker.API, string) { return api, "id" }, Healthy: func() bool { return refusal == nil }, Authenticator: refusal != nil,
 		},
 	})
 	return func(request, body string, header ...string) (string, http.Header) {

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Certificate implements entrance.Logins. The login ends with the first certificate of its chain that does.
-func (s *Service) Certificate(o entrance.Origin) (*caller.Principal, error) {
+// Certificate implements listener.Authenticator. The login ends with the first certificate of its chain that does.
+func (s *Service) Certificate(o listener.Origin) (*caller.Principal, error) {
 	if o.TLS == nil || len(o.TLS.VerifiedChains) == 0 {
 		return nil, nil
 	}

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -37,7 +37,7 @@ func TestSubjectsAsInJava(t *testing.T) {
 }
 
 // showing is a client whose certificate TLS has verified. Its issuer ends first.
-func showing(commonName string, issuerEnds time.Time) entrance.Origin {
+func showing(commonName string, issuerEnds time.Time) listener.Origin {
 	subject := pkix.Name{CommonName: commonName, OrganizationalUnit: []string{"Services"}}
 	leaf := &x509.Certificate{
 		RawSubject: sure(asn1.Marshal(subject.ToRDNSequence())), NotAfter: issuerEnds.Add(time.Hour),
@@ -45,7 +45,7 @@ func showing(commonName string, issuerEnds time.Time) entrance.Origin {
 		URIs: []*url.URL{sure(url.Parse("spiffe://shop/pay"))},
 	}
 	chains := [][]*x509.Certificate{{leaf, {NotAfter: issuerEnds}}}
-	return entrance.Origin{Remote: far.Remote, TLS: &tls.ConnectionState{VerifiedChains: chains}}
+	return listener.Origin{Remote: far.Remote, TLS: &tls.ConnectionState{VerifiedChains: chains}}
 }
 
 // Goal: rules name the user as in Kafka. Method: settings, and the name that each makes of one certificate; empty is a refusal.
@@ -86,12 +86,12 @@ func TestCertificateMustHold(t *testing.T) {
 	w := newWorld(t, Options{})
 	unverified := showing("ann", time.Now().Add(time.Hour))
 	unverified.TLS.PeerCertificates, unverified.TLS.VerifiedChains = unverified.TLS.VerifiedChains[0], nil
-	for _, o := range []entrance.Origin{near, unverified} {
+	for _, o := range []listener.Origin{near, unverified} {
 		if p, err := w.Certificate(o); p != nil || err != nil {
 			t.Errorf("without one: %v, %v", p, err)
 		}
 	}
-	for _, o := range []entrance.Origin{showing("ann", time.Now().Add(-time.Minute)), showing("a\nb", time.Now().Add(time.Hour))} {
+	for _, o := range []listener.Origin{showing("ann", time.Now().Add(-time.Minute)), showing("a\nb", time.Now().Add(time.Hour))} {
 		if p, err := w.Certificate(o); p != nil || !errors.Is(err, fault.AuthenticationFailed) {
 			t.Errorf("a bad one: %v, %v", p, err)
 		}

@@ -9,13 +9,13 @@ import (
 	"sync"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// Password implements entrance.Logins. The password of either mechanism of SCRAM counts.
-func (s *Service) Password(ctx context.Context, o entrance.Origin, user, password string) (*caller.Principal, error) {
+// Password implements listener.Authenticator. The password of either mechanism of SCRAM counts.
+func (s *Service) Password(ctx context.Context, o listener.Origin, user, password string) (*caller.Principal, error) {
 	a := s.attempt(o, "password")
 	if !o.Private() {
 		return nil, a.refuse(notPrivate(fault.AuthenticationFailed, "a password"))

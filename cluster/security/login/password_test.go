@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -40,7 +40,7 @@ func TestRecentPasswords(t *testing.T) {
 	w := newWorld(t, Options{})
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	remembered := func(from entrance.Origin, password string) bool {
+	remembered := func(from listener.Origin, password string) bool {
 		w.turns = newTurns(0)
 		_, err := w.Password(over, from, "ann", password)
 		w.turns = newTurns(1)
@@ -48,7 +48,7 @@ func TestRecentPasswords(t *testing.T) {
 	}
 	w.set("ann", marker, access.ScramSHA256)
 	sure(w.login(plain, "ann", marker))
-	elsewhere := entrance.Origin{Remote: far.Remote, TLS: &tls.ConnectionState{}}
+	elsewhere := listener.Origin{Remote: far.Remote, TLS: &tls.ConnectionState{}}
 	if remembered(elsewhere, marker) || remembered(elsewhere, "guess") || !remembered(near, marker) {
 		t.Error("not remembered for its address alone")
 	}
@@ -123,7 +123,7 @@ func TestTurnsAreFair(t *testing.T) {
 	if slices.ContainsFunc(flood, func(w *waiter) bool { return len(w.answer) > 0 }) || q.waiting != maxWaiting-2 || len(q.lines) != 1 {
 		t.Errorf("%d wait in %d lines", q.waiting, len(q.lines))
 	}
-	if a, b := (entrance.Origin{Remote: "[2001:db8::1]:1"}), (entrance.Origin{Remote: "[2001:db8::2]:2"}); a.Network() != b.Network() {
+	if a, b := (listener.Origin{Remote: "[2001:db8::1]:1"}), (listener.Origin{Remote: "[2001:db8::2]:2"}); a.Network() != b.Network() {
 		t.Error("a machine with IPv6 has many lines")
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -18,8 +18,8 @@ const (
 	maxMessageBytes = 64 << 10
 )
 
-// Mechanisms implements entrance.Logins. It leaves out those that nobody has a password for.
-func (s *Service) Mechanisms(o entrance.Origin) []string {
+// Mechanisms implements listener.Authenticator. It leaves out those that nobody has a password for.
+func (s *Service) Mechanisms(o listener.Origin) []string {
 	var offered []string
 	t := s.options.Table()
 	for _, m := range scramMechanisms {
@@ -36,8 +36,8 @@ func (s *Service) Mechanisms(o entrance.Origin) []string {
 	return offered
 }
 
-// Begin implements entrance.Logins.
-func (s *Service) Begin(o entrance.Origin, mechanism string) (entrance.Exchange, error) {
+// Begin implements listener.Authenticator.
+func (s *Service) Begin(o listener.Origin, mechanism string) (listener.SASLSession, error) {
 	a := s.attempt(o, mechanism)
 	if offered := s.Mechanisms(o); !slices.Contains(offered, mechanism) {
 		return nil, a.refuse(a.notOffered(offered))
@@ -84,7 +84,7 @@ type exchange struct {
 	next step
 }
 
-// Step implements entrance.Exchange.
+// Step implements listener.SASLSession.
 func (e *exchange) Step(ctx context.Context, message []byte) ([]byte, *caller.Principal, error) {
 	now := e.next
 	e.next = nil

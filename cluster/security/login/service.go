@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/partition/placement"
@@ -54,7 +54,7 @@ type Service struct {
 	running sync.WaitGroup
 }
 
-var _ entrance.Logins = (*Service)(nil)
+var _ listener.Authenticator = (*Service)(nil)
 
 // New makes a service, which its caller closes. It does not wait for the issuer of tokens. Errors: fault.InvalidConfig.
 func New(o Options) (*Service, error) {
@@ -136,7 +136,7 @@ var (
 	errClosing  = fault.New(fault.LoginUnavailable, "the member is stopping").WithHint("try another one")
 )
 
-// Check implements entrance.Logins. It takes no lock and allocates nothing. A new password does not end a login, as in Kafka.
+// Check implements listener.Authenticator. It takes no lock and allocates nothing. A new password does not end a login, as in Kafka.
 func (s *Service) Check(p *caller.Principal) error {
 	switch {
 	case p == nil:
@@ -167,14 +167,14 @@ func usable(name string) bool {
 // attempt is one login. Each ends in exactly one of admit, refuse and fail.
 type attempt struct {
 	*Service
-	origin entrance.Origin
+	origin listener.Origin
 	method string
 
 	user string // for the audit, once it is known to exist
 	why  string // for the audit, where the client is told less
 }
 
-func (s *Service) attempt(o entrance.Origin, method string) *attempt {
+func (s *Service) attempt(o listener.Origin, method string) *attempt {
 	return &attempt{Service: s, origin: o, method: method}
 }
 

@@ -13,7 +13,7 @@ import (
 	xdg "github.com/xdg-go/scram"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/cluster/security/login/logintest"
 	"github.com/millstream-io/millstream/partition/permit"
@@ -26,8 +26,8 @@ import (
 const marker = "s3cret"
 
 var (
-	near = entrance.Origin{Door: "kafka", Remote: "127.0.0.1:4000"}
-	far  = entrance.Origin{Door: "kafka", Remote: "192.0.2.1:4000"} // only a text: nothing is dialled
+	near = listener.Origin{Door: "kafka", Remote: "127.0.0.1:4000"}
+	far  = listener.Origin{Door: "kafka", Remote: "192.0.2.1:4000"} // only a text: nothing is dialled
 )
 
 func sure[T any](v T, err error) T {
@@ -126,7 +126,7 @@ func (w *world) scram(m access.Mechanism, client *xdg.Client) (p *caller.Princip
 }
 
 // say begins a login and sends one message.
-func (w *world) say(mechanism, message string) (entrance.Exchange, string, *caller.Principal, error) {
+func (w *world) say(mechanism, message string) (listener.SASLSession, string, *caller.Principal, error) {
 	e := sure(w.Begin(near, mechanism))
 	answer, p, err := e.Step(w.t.Context(), []byte(message))
 	return e, string(answer), p, err
@@ -214,7 +214,7 @@ func TestMechanisms(t *testing.T) {
 	one.set("ann", marker, access.ScramSHA512)
 	for _, c := range []struct {
 		w    *world
-		from entrance.Origin
+		from listener.Origin
 		want string
 	}{
 		{all, near, "SCRAM-SHA-256 SCRAM-SHA-512 PLAIN OAUTHBEARER"}, {all, far, "SCRAM-SHA-256 SCRAM-SHA-512"},

@@ -13,7 +13,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -31,8 +31,8 @@ func badToken(format string, args ...any) *fault.Error {
 
 var errNoToken = badToken("is no JSON Web Token that is signed with RSA, ECDSA or Ed25519")
 
-// Token implements entrance.Logins.
-func (s *Service) Token(ctx context.Context, o entrance.Origin, token string) (*caller.Principal, error) {
+// Token implements listener.Authenticator.
+func (s *Service) Token(ctx context.Context, o listener.Origin, token string) (*caller.Principal, error) {
 	a := s.attempt(o, "token")
 	switch {
 	case !o.Private():

@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
 const (
-	maxWaiting  = 2 * entrance.LobbySize
-	maxTurnWait = entrance.LoginTimeout / 2 // so that the client hears why
+	maxWaiting  = 2 * listener.MaxPending
+	maxTurnWait = listener.LoginTimeout / 2 // so that the client hears why
 )
 
 var errBusy = fault.New(fault.LoginUnavailable, "too many passwords wait to be checked").WithHint("try again")

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 )
@@ -28,7 +28,7 @@ type Options struct {
 	Throttled func(limit string, pause time.Duration) // must not block
 }
 
-// Meter implements entrance.Quotas.
+// Meter implements listener.Quotas.
 type Meter struct {
 	o Options
 
@@ -37,7 +37,7 @@ type Meter struct {
 	swept    time.Time
 }
 
-var _ entrance.Quotas = (*Meter)(nil)
+var _ listener.Quotas = (*Meter)(nil)
 
 // share is who draws on one account: as in Kafka, all clients that a quota does not tell apart.
 type share struct {
@@ -54,11 +54,11 @@ type account struct {
 // New makes a meter.
 func New(o Options) *Meter { return &Meter{o: o, accounts: map[share]*account{}} }
 
-// Any implements entrance.Quotas.
+// Any implements listener.Quotas.
 func (m *Meter) Any() bool { return m.o.Table().HasQuotas() }
 
-// Charge implements entrance.Quotas.
-func (m *Meter) Charge(who caller.Who, use entrance.Use) time.Duration {
+// Charge implements listener.Quotas.
+func (m *Meter) Charge(who caller.Who, use listener.Use) time.Duration {
 	t := m.o.Table()
 	if !t.HasQuotas() {
 		return 0
@@ -127,12 +127,12 @@ func (a *account) filled(now time.Time) float64 {
 // draw takes an amount, and returns how long it takes to pay for it.
 func (a *account) draw(amount, rate float64, now time.Time) time.Duration {
 	if rate <= 0 {
-		return entrance.MaxPause
+		return listener.MaxPause
 	}
 	a.rate = rate
 	a.balance = max(a.filled(now)-amount, -rate*mostDebt.Seconds())
 	if now.After(a.at) || a.at.Sub(now) > burst { // callers read the clock before the lock, and a clock may be set back
 		a.at = now
 	}
-	return min(time.Duration(max(-a.balance/rate, 0)*float64(time.Second)), entrance.MaxPause)
+	return min(time.Duration(max(-a.balance/rate, 0)*float64(time.Second)), listener.MaxPause)
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/access"
 )
@@ -40,7 +40,7 @@ var everyUser = access.Entity{User: access.Party{Default: true}}
 // Goal: a client that heeds its pauses gets its rate, and only the limit that is set holds it. Method: each kind of use under each
 // limit, as fast as the pauses allow.
 func TestRateHolds(t *testing.T) {
-	uses := map[string]entrance.Use{
+	uses := map[string]listener.Use{
 		access.ProduceBytes: {Produced: 100}, access.FetchBytes: {Fetched: 100}, access.RequestTime: {Busy: time.Second},
 	}
 	for limit := range uses {
@@ -79,8 +79,8 @@ func TestWhoShares(t *testing.T) {
 		{access.Entity{User: each, ClientID: each}, who("orders", "a"), true},
 	} {
 		b := newBench(c.of, access.ProduceBytes, 1000)
-		first := b.Charge(who("orders", "a"), entrance.Use{Produced: 1000})
-		if second := b.Charge(c.other, entrance.Use{Produced: 10}); first != 0 || (second > 0) != c.shares {
+		first := b.Charge(who("orders", "a"), listener.Use{Produced: 1000})
+		if second := b.Charge(c.other, listener.Use{Produced: 10}); first != 0 || (second > 0) != c.shares {
 			t.Errorf("%+v, then %+v: pauses of %s and %s", c.of, c.other, first, second)
 		}
 	}
@@ -89,16 +89,16 @@ func TestWhoShares(t *testing.T) {
 // Goal: pauses and debts are bounded, and a higher quota helps at once. Method: a use far above the rate.
 func TestDebtEnds(t *testing.T) {
 	b, orders := newBench(everyUser, access.FetchBytes, 10), who("orders", "")
-	if pause := b.Charge(orders, entrance.Use{Fetched: 1 << 30}); pause != entrance.MaxPause {
+	if pause := b.Charge(orders, listener.Use{Fetched: 1 << 30}); pause != listener.MaxPause {
 		t.Errorf("a pause of %s", pause)
 	}
 	b.now = b.now.Add(mostDebt + burst)
-	if pause := b.Charge(orders, entrance.Use{Fetched: 1}); pause != 0 {
+	if pause := b.Charge(orders, listener.Use{Fetched: 1}); pause != 0 {
 		t.Errorf("a pause of %s after %s", pause, mostDebt)
 	}
-	b.Charge(orders, entrance.Use{Fetched: 1 << 30})
+	b.Charge(orders, listener.Use{Fetched: 1 << 30})
 	b.set(everyUser, access.FetchBytes, 1e6)
-	if pause := b.Charge(orders, entrance.Use{Fetched: 1}); pause > 10*time.Millisecond {
+	if pause := b.Charge(orders, listener.Use{Fetched: 1}); pause > 10*time.Millisecond {
 		t.Errorf("a pause of %s under the higher quota", pause)
 	}
 }
@@ -108,13 +108,13 @@ func TestAccountsAreBounded(t *testing.T) {
 	b := newBench(access.Entity{ClientID: access.Party{Default: true}}, access.ProduceBytes, 1000)
 	var pause time.Duration
 	for i := range 2 * mostAccounts {
-		pause = b.Charge(who("orders", fmt.Sprint(i)), entrance.Use{Produced: 10})
+		pause = b.Charge(who("orders", fmt.Sprint(i)), listener.Use{Produced: 10})
 	}
 	if len(b.accounts) > mostAccounts+1 || pause == 0 {
 		t.Errorf("%d accounts, and a pause of %s for the last", len(b.accounts), pause)
 	}
 	b.now = b.now.Add(time.Minute)
-	if b.Charge(who("orders", "new"), entrance.Use{Produced: 10}); len(b.accounts) > 2 {
+	if b.Charge(who("orders", "new"), listener.Use{Produced: 10}); len(b.accounts) > 2 {
 		t.Errorf("%d accounts after a rest", len(b.accounts))
 	}
 }

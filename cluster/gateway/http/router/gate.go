@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -28,7 +28,7 @@ type Gate struct {
 	// Who tells who a request is from, or why they are not let in.
 	Who func(http.ResponseWriter, *http.Request) (broker.Who, error)
 	// Quotas count the bytes of records; nil counts nothing. Closing ends their pauses.
-	Quotas  entrance.Quotas
+	Quotas  listener.Quotas
 	Closing <-chan struct{}
 
 	origins        http.CrossOriginProtection

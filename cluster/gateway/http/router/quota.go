@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -32,9 +32,9 @@ func (g *Guest) charge(f Flow, bytes int, deferred bool) time.Duration {
 	case quotas == nil:
 		return 0
 	case f == Produce:
-		return quotas.Charge(g.Who, entrance.Use{Produced: bytes, Deferred: deferred})
+		return quotas.Charge(g.Who, listener.Use{Produced: bytes, Deferred: deferred})
 	default:
-		return quotas.Charge(g.Who, entrance.Use{Fetched: bytes, Deferred: deferred})
+		return quotas.Charge(g.Who, listener.Use{Fetched: bytes, Deferred: deferred})
 	}
 }
 
@@ -52,16 +52,16 @@ func (g *Guest) PayFirst(ctx context.Context, w http.ResponseWriter, f Flow) err
 
 // owedFirst refuses who owes more than one pause: the client would give up, and its request would hold a connection.
 func (g *Guest) owedFirst(w http.ResponseWriter, f Flow) (time.Duration, error) {
-	if owed := g.owed(f); owed < entrance.MaxPause {
+	if owed := g.owed(f); owed < listener.MaxPause {
 		return owed, nil
 	}
-	w.Header().Set("Retry-After", strconv.Itoa(int(entrance.MaxPause.Seconds())))
-	return 0, fault.New(fault.ThrottlingQuotaExceeded, "this client is more than %s ahead of its quota", entrance.MaxPause).
+	w.Header().Set("Retry-After", strconv.Itoa(int(listener.MaxPause.Seconds())))
+	return 0, fault.New(fault.ThrottlingQuotaExceeded, "this client is more than %s ahead of its quota", listener.MaxPause).
 		WithHint("try again then; `millstream quota ls` shows the rate")
 }
 
 func (g *Guest) pause(ctx context.Context, f Flow, owed time.Duration) error {
-	if !entrance.Pay(ctx.Done(), g.gate.Closing, owed, func() time.Duration { return g.owed(f) }) {
+	if !listener.Pay(ctx.Done(), g.gate.Closing, owed, func() time.Duration { return g.owed(f) }) {
 		return context.Cause(ctx)
 	}
 	return nil

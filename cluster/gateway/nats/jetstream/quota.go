@@ -3,7 +3,7 @@ package jetstream
 import (
 	"time"
 
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
 // held reports whether the client of a pull has had its share for now. The pump wakes when that is over.
@@ -24,7 +24,7 @@ func (p *pump) bill(w *pull) {
 	if w.session != nil {
 		w.session.fetched(bytes)
 	} else if who, found := p.subscriber(); found {
-		if until := p.now.Add(s.quotas.Charge(who, entrance.Use{Fetched: bytes})); until.After(p.pace.until) {
+		if until := p.now.Add(s.quotas.Charge(who, listener.Use{Fetched: bytes})); until.After(p.pace.until) {
 			p.pace.until = until
 		}
 	}
@@ -37,7 +37,7 @@ func (c *session) fetched(bytes int) {
 	if !c.s.metered() {
 		return
 	}
-	if pause := c.s.quotas.Charge(c.who, entrance.Use{Fetched: bytes}); pause > 0 {
+	if pause := c.s.quotas.Charge(c.who, listener.Use{Fetched: bytes}); pause > 0 {
 		until := c.s.now().Add(pause)
 		c.heldUntil.Store(&until)
 	}

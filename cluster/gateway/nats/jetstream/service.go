@@ -9,7 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/budget"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
+	"github.com/millstream-io/millstream/cluster/gateway/listener"
 	"github.com/millstream-io/millstream/cluster/gateway/nats/router"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -29,7 +29,7 @@ type Options struct {
 	// for pumps, and for figures of which a client is told its own part. Nil: nobody is asked.
 	Unguarded Port
 	// Quotas is charged for what clients get of streams. May be nil.
-	Quotas entrance.Quotas
+	Quotas listener.Quotas
 
 	// Unstored is told of each publish that its stream has not taken and that gets no answer: nobody else hears of it. Any goroutine
 	// calls it, and it must not block. May be nil.
@@ -70,7 +70,7 @@ type Service struct {
 
 	guarded   bool // port is a guard
 	unguarded Port // port, where that is none
-	quotas    entrance.Quotas
+	quotas    listener.Quotas
 	unstored  func(Loss)
 
 	consumers *consumers

@@ -1,4 +1,4 @@
-package visit
+package listener
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
@@ -30,15 +29,15 @@ type login struct {
 }
 
 // Shows reports whether a request with these values of the header "Authorization" tries to log in at all.
-func (v *Visit) Shows(authorization []string) bool { return len(authorization) > 0 || v.certified() }
+func (v *Session) Shows(authorization []string) bool { return len(authorization) > 0 || v.certified() }
 
 // Login finds out who a request is from: by its header "Authorization", and without one by the connection's certificate. It may
-// block, at most for entrance.LoginTimeout. Errors: fault.AuthenticationFailed, fault.LoginUnavailable, that of ctx.
-func (v *Visit) Login(ctx context.Context, authorization []string) (*caller.Principal, error) {
+// block, at most for LoginTimeout. Errors: fault.AuthenticationFailed, fault.LoginUnavailable, that of ctx.
+func (v *Session) Login(ctx context.Context, authorization []string) (*caller.Principal, error) {
 	switch {
 	case !v.Shows(authorization):
 		if !v.told.Swap(true) {
-			v.door.Entrance.Turn(v.origin.Remote, entrance.NoLogin, nil)
+			v.door.Security.Reject(v.origin.Remote, NoLogin, nil)
 		}
 		return nil, noLogin()
 	case len(authorization) > 1:
@@ -62,22 +61,22 @@ func (v *Visit) Login(ctx context.Context, authorization []string) (*caller.Prin
 }
 
 // known is what was found out before, if it still holds.
-func (v *Visit) known(key digest) (login, bool) {
+func (v *Session) known(key digest) (login, bool) {
 	v.mu.Lock()
 	l, ok := v.logins[key]
 	v.mu.Unlock()
 	return l, ok && v.fresh(l)
 }
 
-func (v *Visit) fresh(l login) bool {
+func (v *Session) fresh(l login) bool {
 	if l.refusal != nil {
 		return time.Since(l.at) < refusalLasts
 	}
-	return v.door.Entrance.Logins.Check(l.who) == nil
+	return v.door.Security.Authenticator.Check(l.who) == nil
 }
 
 // holds reports whether any login does. Call it with the lock held.
-func (v *Visit) holds() bool {
+func (v *Session) holds() bool {
 	for _, l := range v.logins {
 		if l.refusal == nil && v.fresh(l) {
 			return true
@@ -87,8 +86,8 @@ func (v *Visit) holds() bool {
 }
 
 // check waits for its turn, and asks unless another request has done so meanwhile.
-func (v *Visit) check(ctx context.Context, key digest, header string) login {
-	within, cancel := context.WithTimeout(ctx, entrance.LoginTimeout)
+func (v *Session) check(ctx context.Context, key digest, header string) login {
+	within, cancel := context.WithTimeout(ctx, LoginTimeout)
 	defer cancel()
 	var l login
 	select {
@@ -107,14 +106,14 @@ func (v *Visit) check(ctx context.Context, key digest, header string) login {
 	case ctx.Err() != nil:
 		l.refusal = ctx.Err()
 	case within.Err() != nil:
-		l.refusal = fault.New(fault.LoginUnavailable, "the login was not checked within %s", entrance.LoginTimeout).
+		l.refusal = fault.New(fault.LoginUnavailable, "the login was not checked within %s", LoginTimeout).
 			WithHint("try again in a moment")
 	}
 	return l
 }
 
-func (v *Visit) ask(ctx context.Context, header string) (p *caller.Principal, err error) {
-	logins := v.door.Entrance.Logins
+func (v *Session) ask(ctx context.Context, header string) (p *caller.Principal, err error) {
+	logins := v.door.Security.Authenticator
 	c, ok := parse(header)
 	switch {
 	case header == "":
@@ -136,7 +135,7 @@ func (v *Visit) ask(ctx context.Context, header string) (p *caller.Principal, er
 }
 
 // keep notes a login. Those that are over make room, and refusals never push out what holds.
-func (v *Visit) keep(key digest, l login) {
+func (v *Session) keep(key digest, l login) {
 	l.at = time.Now()
 	v.mu.Lock()
 	defer v.mu.Unlock()

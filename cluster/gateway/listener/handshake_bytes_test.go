@@ -1,4 +1,4 @@
-package entrance
+package listener
 
 import (
 	"crypto/tls"
@@ -23,7 +23,7 @@ func TestHandshakeIsBounded(t *testing.T) {
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)
 	}
-	e := Entrance{TLS: &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert, SessionTicketsDisabled: true}}
+	e := Security{TLS: &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert, SessionTicketsDisabled: true}}
 	for size, want := range map[int]error{16 << 10: nil, 200 << 10: errLongHandshake} {
 		chain := pair
 		for len(chain.Certificate)*len(pair.Certificate[0]) < size {

@@ -1,4 +1,4 @@
-package entrance
+package listener
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 // tell it so in its own protocol.
 var ErrPlainText = errors.New("a client without TLS: this door speaks TLS only")
 
-// Secure does the server's half of the handshake on c, within LoginTimeout, and tells Turned if it fails. protocols are those of
+// Secure does the server's half of the handshake on c, within LoginTimeout, and tells Rejected if it fails. protocols are those of
 // ALPN. Beside ErrPlainText it returns the first bytes that the client has sent, at least 5; what it sent after them may be lost.
-func (e Entrance) Secure(ctx context.Context, c net.Conn, protocols ...string) (secure *tls.Conn, head []byte, err error) {
+func (e Security) Secure(ctx context.Context, c net.Conn, protocols ...string) (secure *tls.Conn, head []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, LoginTimeout)
 	defer cancel()
 	first := &firstBytes{Conn: c}
@@ -25,10 +25,10 @@ func (e Entrance) Secure(ctx context.Context, c net.Conn, protocols ...string) (
 		Progress(c)
 		return secure, nil, nil
 	case ok && bad.Conn != nil:
-		e.Turn(c.RemoteAddr().String(), PlainText, ErrPlainText)
+		e.Reject(c.RemoteAddr().String(), PlainText, ErrPlainText)
 		return nil, head, ErrPlainText
 	case len(head) > 0 && !errors.Is(err, net.ErrClosed): // a probe of the port says nothing, and the lobby has told of its own
-		e.Turn(c.RemoteAddr().String(), Handshake, err)
+		e.Reject(c.RemoteAddr().String(), Handshake, err)
 	}
 	return nil, nil, err
 }

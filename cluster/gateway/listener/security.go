@@ -1,4 +1,4 @@
-package entrance
+package listener
 
 import (
 	"context"
@@ -8,17 +8,17 @@ import (
 	"github.com/millstream-io/millstream/cluster/caller"
 )
 
-// Entrance is what one door asks of its clients. The zero value asks nothing.
-type Entrance struct {
-	TLS    *tls.Config // nil: plain text. It follows the files by itself. A door that needs ALPN adds it with WithProtocols.
-	Logins Logins      // nil: nobody is asked
-	Quotas Quotas      // nil: nobody is slowed down
+// Security is what one door asks of its clients. The zero value asks nothing.
+type Security struct {
+	TLS           *tls.Config   // nil: plain text. It follows the files by itself. A door that needs ALPN adds it with WithProtocols.
+	Authenticator Authenticator // nil: nobody is asked
+	Quotas        Quotas        // nil: nobody is slowed down
 
-	// LobbyBytes is the memory for those who wait for their login. Zero means enough for LobbySize of them.
-	LobbyBytes int64
+	// PendingBytes is the memory for those who wait for their login. Zero means enough for MaxPending of them.
+	PendingBytes int64
 
-	// Turned is told of each connection that is turned away before a login was tried. It must not block. May be nil.
-	Turned func(remote string, why Reason, err error)
+	// Rejected is told of each connection that is turned away before a login was tried. It must not block. May be nil.
+	Rejected func(remote string, why Reason, err error)
 }
 
 // Origin is where a login comes from.
@@ -52,14 +52,14 @@ func (o Origin) Private() bool {
 	return o.TLS != nil || err == nil && host.IsLoopback()
 }
 
-// Logins finds out who somebody is. It notes each success and failure for the audit, so a door asks once for a connection, not
+// Authenticator finds out who somebody is. It notes each success and failure for the audit, so a door asks once for a connection, not
 // for each request. It is safe for concurrent use. A refusal is fault.AuthenticationFailed, with a message for the client that is
 // the same for a wrong name and a wrong password; what may pass, such as a member that starts, is fault.LoginUnavailable.
-type Logins interface {
+type Authenticator interface {
 	// Mechanisms lists those of SASL that are offered to an origin.
 	Mechanisms(o Origin) []string
 	// Begin begins a login by SASL. Error: fault.UnsupportedSASLMechanism.
-	Begin(o Origin, mechanism string) (Exchange, error)
+	Begin(o Origin, mechanism string) (SASLSession, error)
 	// Password checks a name and a password. It may block, for its turn to compute.
 	Password(ctx context.Context, o Origin, user, password string) (*caller.Principal, error)
 	// Token checks a bearer token. It may block, for the keys of its issuer.
@@ -70,8 +70,8 @@ type Logins interface {
 	Check(p *caller.Principal) error
 }
 
-// Exchange is one login by SASL, for one goroutine.
-type Exchange interface {
+// SASLSession is one login by SASL, for one goroutine.
+type SASLSession interface {
 	// Step answers a message of the client. The login is over with a principal or an error. It may block, as Password does.
 	Step(ctx context.Context, message []byte) (answer []byte, p *caller.Principal, err error)
 }

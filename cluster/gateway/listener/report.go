@@ -1,4 +1,4 @@
-package entrance
+package listener
 
 import (
 	"log/slog"
@@ -20,7 +20,7 @@ var reports = map[Reason]string{
 	Unreadable: "connection closed before its login: it does not speak the door's protocol",
 }
 
-// Report returns a Turned that tells the log, of each reason a few times a minute.
+// Report returns a Rejected that tells the log, of each reason a few times a minute.
 func Report(log *slog.Logger, now func() time.Time) func(remote string, why Reason, err error) {
 	var mu sync.Mutex
 	var since time.Time

@@ -1,4 +1,4 @@
-package entrance
+package listener
 
 import (
 	"errors"
@@ -8,35 +8,35 @@ import (
 	"time"
 )
 
-// socket is a connection that only knows where it is from, and whether it is closed.
-type socket struct {
+// fakeConn is a connection that only knows where it is from, and whether it is closed.
+type fakeConn struct {
 	net.Conn
 	from   string
 	closed bool
 }
 
-func (s *socket) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(s.from), Port: 1} }
-func (s *socket) Close() error         { s.closed = true; return nil }
+func (s *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(s.from), Port: 1} }
+func (s *fakeConn) Close() error         { s.closed = true; return nil }
 
 // hall is a lobby whose connections come when the test says so.
 type hall struct {
 	net.Listener
-	next   *socket
-	lobby  net.Listener
-	turned chan Reason
+	next         *fakeConn
+	pendingConns net.Listener
+	turned       chan Reason
 }
 
 func newHall(connections int) *hall {
-	h := &hall{turned: make(chan Reason, 20*LobbySize)}
-	h.lobby = Entrance{Turned: func(_ string, why Reason, _ error) { h.turned <- why }}.Listen(h, connections)
+	h := &hall{turned: make(chan Reason, 20*MaxPending)}
+	h.pendingConns = Security{Rejected: func(_ string, why Reason, _ error) { h.turned <- why }}.Listen(h, connections)
 	return h
 }
 
 func (h *hall) Accept() (net.Conn, error) { return h.next, nil }
 
-func (h *hall) come(from string) (net.Conn, *socket) {
-	h.next = &socket{from: from}
-	c, _ := h.lobby.Accept()
+func (h *hall) come(from string) (net.Conn, *fakeConn) {
+	h.next = &fakeConn{from: from}
+	c, _ := h.pendingConns.Accept()
 	return c, h.next
 }
 
@@ -51,10 +51,10 @@ func TestCrowdKeepsNobodyOut(t *testing.T) {
 	}{
 		"another address":        {"10.0.0.1", "10.0.0.2", true, false, 10_000, true},
 		"speaks among silent":    {"10.0.0.1", "10.0.0.1", false, true, 10_000, true},
-		"new among stalled":      {"10.0.0.1", "10.0.0.1", true, false, LobbySize / 2, true},
+		"new among stalled":      {"10.0.0.1", "10.0.0.1", true, false, MaxPending / 2, true},
 		"another network of v6":  {"fd00:0:0:1::1", "fd00::2", false, false, 10_000, true},
-		"control: same network":  {"fd00::1", "fd00::2", false, false, LobbySize, false},
-		"control: silent itself": {"10.0.0.1", "10.0.0.1", false, false, LobbySize, false},
+		"control: same network":  {"fd00::1", "fd00::2", false, false, MaxPending, false},
+		"control: silent itself": {"10.0.0.1", "10.0.0.1", false, false, MaxPending, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h := newHall(1)
@@ -65,7 +65,7 @@ func TestCrowdKeepsNobodyOut(t *testing.T) {
 					}
 				}
 			}
-			crowd(LobbySize)
+			crowd(MaxPending)
 			one, _ := h.come(c.from)
 			if c.speaks {
 				Progress(one)
@@ -106,14 +106,14 @@ func TestPlacesAndDeadline(t *testing.T) {
 
 // Goal: strangers cannot take the memory of a small machine. Method: a full crowd at doors with little, some and much of it.
 func TestLobbyFitsItsMemory(t *testing.T) {
-	for bytes, want := range map[int64]int{1: leastLobby, 32 << 20: 128, 1 << 40: LobbySize} {
+	for bytes, want := range map[int64]int{1: leastLobby, 32 << 20: 128, 1 << 40: MaxPending} {
 		synctest.Test(t, func(t *testing.T) {
 			h, turned := &hall{}, 0
-			h.lobby = Entrance{LobbyBytes: bytes, Turned: func(_ string, why Reason, _ error) { turned++ }}.Listen(h, 1)
-			for range 2 * LobbySize {
+			h.pendingConns = Security{PendingBytes: bytes, Rejected: func(_ string, why Reason, _ error) { turned++ }}.Listen(h, 1)
+			for range 2 * MaxPending {
 				h.come("10.0.0.1")
 			}
-			if waiting := 2*LobbySize - turned; waiting != want {
+			if waiting := 2*MaxPending - turned; waiting != want {
 				t.Errorf("%d wait in %d bytes, want %d", waiting, bytes, want)
 			}
 		})
@@ -124,7 +124,7 @@ func TestLobbyFitsItsMemory(t *testing.T) {
 // in fake time one comes each millisecond, and logs in two lobbies later. Then logins stall, and newcomers must have places again.
 func TestStormUndoesFewLogins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const takes, all = 2 * LobbySize, 12 * LobbySize
+		const takes, all = 2 * MaxPending, 12 * MaxPending
 		h := newHall(all)
 		var seated [all]net.Conn
 		in, undone := 0, 0
@@ -151,14 +151,14 @@ func TestStormUndoesFewLogins(t *testing.T) {
 				undone++
 			}
 		}
-		if in < 2*LobbySize || undone > in/10 {
+		if in < 2*MaxPending || undone > in/10 {
 			t.Errorf("%d logins have finished, and %d were undone", in, undone)
 		}
-		for range 5 * LobbySize {
+		for range 5 * MaxPending {
 			<-time.After(time.Millisecond)
 			h.come("10.0.0.1")
 		}
-		for range LobbySize {
+		for range MaxPending {
 			if _, s := h.come("10.0.0.1"); s.closed {
 				t.Fatal("a newcomer is refused for logins that stall")
 			}

@@ -1,4 +1,4 @@
-package entrance
+package listener
 
 import (
 	"container/list"
@@ -27,8 +27,8 @@ const (
 // LoginTimeout is how long TLS and the login may take together.
 const LoginTimeout = 10 * time.Second
 
-// LobbySize is how many connections of a door may wait for their login, where there is memory for them.
-const LobbySize = 1024
+// MaxPending is how many connections of a door may wait for their login, where there is memory for them.
+const MaxPending = 1024
 
 const (
 	leastLobby = 64
@@ -36,22 +36,22 @@ const (
 )
 
 // lobbySize is how many may wait at this door.
-func (e Entrance) lobbySize() int {
-	if e.LobbyBytes == 0 {
-		return LobbySize
+func (e Security) lobbySize() int {
+	if e.PendingBytes == 0 {
+		return MaxPending
 	}
-	return int(min(max(e.LobbyBytes/guestBytes, leastLobby), LobbySize))
+	return int(min(max(e.PendingBytes/guestBytes, leastLobby), MaxPending))
 }
 
-// Turn tells that a connection is turned away. err may be nil.
-func (e Entrance) Turn(remote string, why Reason, err error) {
-	if e.Turned != nil {
-		e.Turned(remote, why, err)
+// Reject tells that a connection is turned away. err may be nil.
+func (e Security) Reject(remote string, why Reason, err error) {
+	if e.Rejected != nil {
+		e.Rejected(remote, why, err)
 	}
 }
 
-// Asks reports whether a client has anything to do before it is let in.
-func (e Entrance) Asks() bool { return e.TLS != nil || e.Logins != nil }
+// Enabled reports whether a client has anything to do before it is let in.
+func (e Security) Enabled() bool { return e.TLS != nil || e.Authenticator != nil }
 
 // Listen gives the connections of l a place in a lobby, where they stay until Admit, for at most LoginTimeout. At most connections
 // are admitted at one time. Closing the result closes l.
@@ -59,46 +59,46 @@ func (e Entrance) Asks() bool { return e.TLS != nil || e.Logins != nil }
 // A full lobby makes room, so that those who only sit there keep nobody out. It closes a connection of the address that has the
 // most: an old one that has not got as far as Progress, else an old one. But where the logins of that address do finish, and take
 // longer than that one has had, it closes the newcomer from there: Accept then returns a closed connection.
-func (e Entrance) Listen(l net.Listener, connections int) net.Listener {
-	return &lobby{Listener: l, entrance: e, free: connections, hosts: map[string]*party{}}
+func (e Security) Listen(l net.Listener, connections int) net.Listener {
+	return &pendingConns{Listener: l, entrance: e, free: connections, hosts: map[string]*addressConns{}}
 }
 
-type lobby struct {
+type pendingConns struct {
 	net.Listener
-	entrance Entrance
+	entrance Security
 
 	mu      sync.Mutex
 	free    int // places for those who are admitted
 	waiting int
-	hosts   map[string]*party
+	hosts   map[string]*addressConns
 }
 
-// party is those of one address who wait, the oldest first.
-type party struct {
+// addressConns is those of one address who wait, the oldest first.
+type addressConns struct {
 	idle, busy list.List
 
 	usual  time.Duration // what its logins take: a moving mean, from zero, so that one slow login counts little
 	latest time.Time     // when one of them has finished
 }
 
-func (p *party) size() int { return p.idle.Len() + p.busy.Len() }
+func (p *addressConns) size() int { return p.idle.Len() + p.busy.Len() }
 
 // learn notes that g has logged in.
-func (p *party) learn(g *guest) {
+func (p *addressConns) learn(g *pendingConn) {
 	p.latest = time.Now()
 	p.usual += (p.latest.Sub(g.came) - p.usual) / 8
 }
 
 // expects reports whether g is likely to log in yet: others do so, and take about as long.
-func (p *party) expects(g *guest) bool {
+func (p *addressConns) expects(g *pendingConn) bool {
 	return max(time.Since(g.came), time.Since(p.latest)) < 2*p.usual
 }
 
-// guest is a connection that has come through a lobby. All below lobby belongs to its lock.
-type guest struct {
+// pendingConn is a connection that has come through a lobby. All below lobby belongs to its lock.
+type pendingConn struct {
 	net.Conn
-	host  string
-	lobby *lobby
+	host         string
+	pendingConns *pendingConns
 
 	queue    *list.List // nil once it waits no more
 	place    *list.Element
@@ -108,12 +108,12 @@ type guest struct {
 }
 
 // Accept implements net.Listener.
-func (l *lobby) Accept() (net.Conn, error) {
+func (l *pendingConns) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	g := &guest{Conn: c, host: Origin{Remote: c.RemoteAddr().String()}.Network(), lobby: l}
+	g := &pendingConn{Conn: c, host: Origin{Remote: c.RemoteAddr().String()}.Network(), pendingConns: l}
 	if out := l.seat(g); out != nil {
 		out.turn(Crowded)
 	}
@@ -121,11 +121,11 @@ func (l *lobby) Accept() (net.Conn, error) {
 }
 
 // seat lets g wait, and returns who has to go for it, if anybody. That may be g itself.
-func (l *lobby) seat(g *guest) (out *guest) {
+func (l *pendingConns) seat(g *pendingConn) (out *pendingConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.waiting >= l.entrance.lobbySize() {
-		out = l.spare()
+		out = l.pickEviction()
 		// In a storm of honest clients each newcomer would undo a login that is half done, and come back to be undone itself.
 		if out.host == g.host && l.hosts[g.host].expects(out) {
 			return g
@@ -133,7 +133,7 @@ func (l *lobby) seat(g *guest) (out *guest) {
 		l.unseat(out)
 	}
 	if l.hosts[g.host] == nil {
-		l.hosts[g.host] = &party{}
+		l.hosts[g.host] = &addressConns{}
 	}
 	g.queue = &l.hosts[g.host].idle
 	g.place, g.came = g.queue.PushBack(g), time.Now()
@@ -149,11 +149,11 @@ func (l *lobby) seat(g *guest) (out *guest) {
 	return out
 }
 
-// spare chooses who makes room. Those without progress go first only while they are many: else stalled logins could fill the
+// pickEviction chooses who makes room. Those without progress go first only while they are many: else stalled logins could fill the
 // lobby, and each newcomer would push out the one before. The oldest eighth stays, so that some logins finish however fast
 // newcomers come.
-func (l *lobby) spare() *guest {
-	var most *party
+func (l *pendingConns) pickEviction() *pendingConn {
+	var most *addressConns
 	for _, p := range l.hosts {
 		if most == nil || p.size() > most.size() {
 			most = p
@@ -167,11 +167,11 @@ func (l *lobby) spare() *guest {
 	for range queue.Len() / 8 {
 		place = place.Next()
 	}
-	return place.Value.(*guest)
+	return place.Value.(*pendingConn)
 }
 
 // unseat ends the wait of g, and reports whether it was waiting.
-func (l *lobby) unseat(g *guest) bool {
+func (l *pendingConns) unseat(g *pendingConn) bool {
 	if g.queue == nil {
 		return false
 	}
@@ -185,14 +185,14 @@ func (l *lobby) unseat(g *guest) bool {
 	return true
 }
 
-func (g *guest) turn(why Reason) {
-	g.lobby.entrance.Turn(g.RemoteAddr().String(), why, nil)
+func (g *pendingConn) turn(why Reason) {
+	g.pendingConns.entrance.Reject(g.RemoteAddr().String(), why, nil)
 	_ = g.Conn.Close()
 }
 
 // Close implements net.Conn.
-func (g *guest) Close() error {
-	l := g.lobby
+func (g *pendingConn) Close() error {
+	l := g.pendingConns
 	l.mu.Lock()
 	l.unseat(g)
 	if g.admitted {
@@ -204,13 +204,13 @@ func (g *guest) Close() error {
 }
 
 // NetConn returns the socket, for what only that can do, such as writev.
-func (g *guest) NetConn() net.Conn { return g.Conn }
+func (g *pendingConn) NetConn() net.Conn { return g.Conn }
 
-// guestOf finds the guest below a connection of TLS, or of anything else that has a method NetConn.
-func guestOf(c net.Conn) *guest {
+// pendingConnOf finds the guest below a connection of TLS, or of anything else that has a method NetConn.
+func pendingConnOf(c net.Conn) *pendingConn {
 	for {
 		switch at := c.(type) {
-		case *guest:
+		case *pendingConn:
 			return at
 		case interface{ NetConn() net.Conn }:
 			c = at.NetConn()
@@ -222,13 +222,13 @@ func guestOf(c net.Conn) *guest {
 
 // Progress says that a connection in the lobby has spoken the protocol, which keeps it there longer than silent ones.
 func Progress(c net.Conn) {
-	g := guestOf(c)
+	g := pendingConnOf(c)
 	if g == nil {
 		return
 	}
-	g.lobby.mu.Lock()
-	defer g.lobby.mu.Unlock()
-	if p := g.lobby.hosts[g.host]; p != nil && g.queue == &p.idle {
+	g.pendingConns.mu.Lock()
+	defer g.pendingConns.mu.Unlock()
+	if p := g.pendingConns.hosts[g.host]; p != nil && g.queue == &p.idle {
 		p.idle.Remove(g.place)
 		g.queue, g.place = &p.busy, p.busy.PushBack(g)
 	}
@@ -240,18 +240,18 @@ var ErrFull = errors.New("the door has all the connections that it takes")
 // Admit takes a connection out of the lobby. It may be called again, and for one that came through none. After an error the
 // connection is the caller's to close: ErrFull, or net.ErrClosed for one that was turned away meanwhile.
 func Admit(c net.Conn) error {
-	g := guestOf(c)
+	g := pendingConnOf(c)
 	if g == nil {
 		return nil
 	}
-	err := g.lobby.admit(g)
+	err := g.pendingConns.admit(g)
 	if errors.Is(err, ErrFull) {
-		g.lobby.entrance.Turn(g.RemoteAddr().String(), Full, nil)
+		g.pendingConns.entrance.Reject(g.RemoteAddr().String(), Full, nil)
 	}
 	return err
 }
 
-func (l *lobby) admit(g *guest) error {
+func (l *pendingConns) admit(g *pendingConn) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -269,8 +269,8 @@ func (l *lobby) admit(g *guest) error {
 	return nil
 }
 
-// Cut closes a connection at once. Close of a TLS connection may write for some seconds first.
-func Cut(c net.Conn) {
+// Abort closes a connection at once. Close of a TLS connection may write for some seconds first.
+func Abort(c net.Conn) {
 	if secure, ok := c.(*tls.Conn); ok {
 		c = secure.NetConn()
 	}

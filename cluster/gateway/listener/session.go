@@ -1,4 +1,4 @@
-package visit
+package listener
 
 import (
 	"context"
@@ -10,74 +10,73 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// LookEvery is how often open connections and streams are looked at, for whether their login still holds.
-const LookEvery = time.Second
+// RecheckInterval is how often open connections and streams are looked at, for whether their login still holds.
+const RecheckInterval = time.Second
 
 // graceLooks is how many looks a connection may be without a login: its client has to hear why, and may bring a new token.
 const graceLooks = 3
 
-// Door says where visits come in.
-type Door struct {
+// SessionConfig says where visits come in.
+type SessionConfig struct {
 	Name        string // "grpc" or "http"
-	Entrance    entrance.Entrance
+	Security    Security
 	Connections int    // that are admitted at one time
 	Full        func() // is told of one too many; it must not block
 }
 
 // Listen gives each connection of l a place in the lobby and a Visit, which Of finds. Closing the result closes l.
-func (d Door) Listen(l net.Listener) net.Listener {
-	return lobby{d.Entrance.Listen(sockets{l, &d}, d.Connections)}
+func (d SessionConfig) Listen(l net.Listener) net.Listener {
+	return sessionListener{d.Security.Listen(sessionConns{l, &d}, d.Connections)}
 }
 
-// sockets lies below the lobby, so that a visit knows when it is turned away.
-type sockets struct {
+// sessionConns lies below the lobby, so that a visit knows when it is turned away.
+type sessionConns struct {
 	net.Listener
-	door *Door
+	door *SessionConfig
 }
 
-func (s sockets) Accept() (net.Conn, error) {
+func (s sessionConns) Accept() (net.Conn, error) {
 	c, err := s.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	v := &Visit{door: s.door, turn: make(chan struct{}, 1), in: make(chan struct{})}
-	v.origin = entrance.Origin{Door: s.door.Name, Remote: c.RemoteAddr().String()}
+	v := &Session{door: s.door, turn: make(chan struct{}, 1), in: make(chan struct{})}
+	v.origin = Origin{Door: s.door.Name, Remote: c.RemoteAddr().String()}
 	v.life, v.end = context.WithCancel(context.Background())
-	return socket{c, v}, nil
+	return sessionConn{c, v}, nil
 }
 
-type socket struct {
+type sessionConn struct {
 	net.Conn
-	visit *Visit
+	session *Session
 }
 
-func (s socket) Close() error {
-	s.visit.end()
+func (s sessionConn) Close() error {
+	s.session.end()
 	return s.Conn.Close()
 }
 
-// lobby tells each visit its connection as the lobby knows it.
-type lobby struct{ net.Listener }
+// sessionListener tells each visit its connection as the lobby knows it.
+type sessionListener struct{ net.Listener }
 
-func (l lobby) Accept() (net.Conn, error) {
+func (l sessionListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err == nil {
-		Of(c).guest = c
+		SessionOf(c).pendingConn = c
 	}
 	return c, err
 }
 
-// Of finds the visit of a connection that came from Listen, also below TLS or whatever else has a method NetConn. It is nil for
+// SessionOf finds the visit of a connection that came from Listen, also below TLS or whatever else has a method NetConn. It is nil for
 // any other.
-func Of(c net.Conn) *Visit {
+func SessionOf(c net.Conn) *Session {
 	for {
 		switch at := c.(type) {
-		case socket:
-			return at.visit
+		case sessionConn:
+			return at.session
 		case interface{ NetConn() net.Conn }:
 			c = at.NetConn()
 		default:
@@ -86,13 +85,13 @@ func Of(c net.Conn) *Visit {
 	}
 }
 
-// Visit is one connection and its logins. After Begin it is safe for concurrent use.
-type Visit struct {
-	door   *Door
-	guest  net.Conn
-	origin entrance.Origin
-	life   context.Context
-	end    context.CancelFunc
+// Session is one connection and its logins. After Begin it is safe for concurrent use.
+type Session struct {
+	door        *SessionConfig
+	pendingConn net.Conn
+	origin      Origin
+	life        context.Context
+	end         context.CancelFunc
 
 	turn  chan struct{} // holds a value while a login is checked
 	in    chan struct{} // closed when it is admitted
@@ -107,9 +106,9 @@ type Visit struct {
 
 // Begin takes what TLS has found out, nil for plain text. A certificate logs in at once, and where nobody is asked all are let
 // in. After an error the connection is the caller's to close.
-func (v *Visit) Begin(state *tls.ConnectionState) error {
+func (v *Session) Begin(state *tls.ConnectionState) error {
 	v.origin.TLS = state
-	if v.door.Entrance.Logins == nil {
+	if v.door.Security.Authenticator == nil {
 		return v.letIn()
 	}
 	if v.certified() {
@@ -118,18 +117,18 @@ func (v *Visit) Begin(state *tls.ConnectionState) error {
 	return nil
 }
 
-func (v *Visit) certified() bool {
+func (v *Session) certified() bool {
 	return v.origin.TLS != nil && len(v.origin.TLS.PeerCertificates) > 0
 }
 
 // Context ends when the connection is closed, by whomever.
-func (v *Visit) Context() context.Context { return v.life }
+func (v *Session) Context() context.Context { return v.life }
 
 // In is closed when the connection has left the lobby.
-func (v *Visit) In() <-chan struct{} { return v.in }
+func (v *Session) In() <-chan struct{} { return v.in }
 
 // Admitted reports whether In is closed.
-func (v *Visit) Admitted() bool {
+func (v *Session) Admitted() bool {
 	select {
 	case <-v.in:
 		return true
@@ -139,12 +138,12 @@ func (v *Visit) Admitted() bool {
 }
 
 // Cut closes the connection at once.
-func (v *Visit) Cut() { _ = v.guest.Close() }
+func (v *Session) Cut() { _ = v.pendingConn.Close() }
 
 // Outlived closes the connection if its certificate has expired since Begin, and reports that. A refusal would be for good, but
 // the client may well have a new one, which it can show only to a new connection.
-func (v *Visit) Outlived() bool {
-	if v.certificate == nil || v.door.Entrance.Logins.Check(v.certificate) == nil {
+func (v *Session) Outlived() bool {
+	if v.certificate == nil || v.door.Security.Authenticator.Check(v.certificate) == nil {
 		return false
 	}
 	v.Cut()
@@ -152,9 +151,9 @@ func (v *Visit) Outlived() bool {
 }
 
 // letIn takes the connection out of the lobby.
-func (v *Visit) letIn() error {
-	switch err := entrance.Admit(v.guest); {
-	case errors.Is(err, entrance.ErrFull):
+func (v *Session) letIn() error {
+	switch err := Admit(v.pendingConn); {
+	case errors.Is(err, ErrFull):
 		v.door.Full()
 		return fault.New(fault.LoginUnavailable, "this door has %d connections, as many as it takes", v.door.Connections).
 			WithHint("try again in a moment, or at another member")
@@ -163,7 +162,7 @@ func (v *Visit) letIn() error {
 	}
 	v.admit.Do(func() {
 		close(v.in)
-		if v.door.Entrance.Logins != nil {
+		if v.door.Security.Authenticator != nil {
 			v.watch()
 		}
 	})
@@ -171,12 +170,12 @@ func (v *Visit) letIn() error {
 }
 
 // watch closes the connection when it has been without a login for a while.
-func (v *Visit) watch() {
+func (v *Session) watch() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	var look *time.Timer
 	without := 0
-	look = time.AfterFunc(LookEvery, func() {
+	look = time.AfterFunc(RecheckInterval, func() {
 		v.mu.Lock()
 		defer v.mu.Unlock()
 		if without++; v.holds() {
@@ -185,7 +184,7 @@ func (v *Visit) watch() {
 		if without >= graceLooks {
 			v.Cut()
 		} else if v.life.Err() == nil {
-			look.Reset(LookEvery)
+			look.Reset(RecheckInterval)
 		}
 	})
 	context.AfterFunc(v.life, func() { look.Stop() })

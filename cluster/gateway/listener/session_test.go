@@ -1,4 +1,4 @@
-package visit
+package listener
 
 import (
 	"context"
@@ -17,17 +17,16 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/gateway/entrance"
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
 // logins takes the password "right", and every token for as many seconds as it has letters.
 type logins struct {
-	entrance.Logins
+	Authenticator
 	asked atomic.Int64
 }
 
-func (l *logins) Password(ctx context.Context, _ entrance.Origin, user, password string) (*caller.Principal, error) {
+func (l *logins) Password(ctx context.Context, _ Origin, user, password string) (*caller.Principal, error) {
 	l.asked.Add(1)
 	switch password {
 	case "right":
@@ -39,12 +38,12 @@ func (l *logins) Password(ctx context.Context, _ entrance.Origin, user, password
 	return nil, fault.New(fault.AuthenticationFailed, "wrong")
 }
 
-func (l *logins) Token(_ context.Context, _ entrance.Origin, token string) (*caller.Principal, error) {
+func (l *logins) Token(_ context.Context, _ Origin, token string) (*caller.Principal, error) {
 	l.asked.Add(1)
 	return &caller.Principal{Name: token, Expires: time.Now().Add(time.Duration(len(token)) * time.Second)}, nil
 }
 
-func (l *logins) Certificate(entrance.Origin) (*caller.Principal, error) {
+func (l *logins) Certificate(Origin) (*caller.Principal, error) {
 	l.asked.Add(1)
 	return &caller.Principal{Name: "certified"}, nil
 }
@@ -65,20 +64,20 @@ func (pipes) Accept() (net.Conn, error) {
 }
 
 // inBubble runs a test in fake time, at a door that admits one connection.
-func inBubble(t *testing.T, test func(t *testing.T, l *logins, come func(*tls.ConnectionState) *Visit)) {
+func inBubble(t *testing.T, test func(t *testing.T, l *logins, come func(*tls.ConnectionState) *Session)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &logins{}
-		door := Door{Name: "test", Entrance: entrance.Entrance{Logins: l}, Connections: 1, Full: func() {}}.Listen(pipes{})
-		test(t, l, func(state *tls.ConnectionState) *Visit {
+		door := SessionConfig{Name: "test", Security: Security{Authenticator: l}, Connections: 1, Full: func() {}}.Listen(pipes{})
+		test(t, l, func(state *tls.ConnectionState) *Session {
 			c, err := door.Accept()
 			if err == nil {
-				err = Of(c).Begin(state)
+				err = SessionOf(c).Begin(state)
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(Of(c).Cut)
-			return Of(c)
+			t.Cleanup(SessionOf(c).Cut)
+			return SessionOf(c)
 		})
 	})
 }
@@ -90,7 +89,7 @@ func basic(user, password string) []string {
 // Goal: what a connection shows is checked once, right or wrong, and users on one connection stay apart. Method: many requests at
 // once, and a count of the checks.
 func TestCheckedOnce(t *testing.T) {
-	inBubble(t, func(t *testing.T, l *logins, come func(*tls.ConnectionState) *Visit) {
+	inBubble(t, func(t *testing.T, l *logins, come func(*tls.ConnectionState) *Session) {
 		v := come(nil)
 		if _, err := v.Login(t.Context(), nil); !errors.Is(err, fault.AuthenticationFailed) || v.Admitted() {
 			t.Errorf("without a login: %v", err)
@@ -123,7 +122,7 @@ func TestCheckedOnce(t *testing.T) {
 
 // Goal: a certificate logs in at once, and a password goes before it without falling back on it. Method: the three requests.
 func TestCertificate(t *testing.T) {
-	inBubble(t, func(t *testing.T, _ *logins, come func(*tls.ConnectionState) *Visit) {
+	inBubble(t, func(t *testing.T, _ *logins, come func(*tls.ConnectionState) *Session) {
 		v := come(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{{}}})
 		if !v.Admitted() {
 			t.Error("it is still in the lobby")
@@ -139,7 +138,7 @@ func TestCertificate(t *testing.T) {
 // Goal: a connection lasts as long as one of its logins, then gives its place to another, and one without a login is closed by the
 // lobby even while it is being checked. Method: tokens of 2 and 20 seconds in fake time, at a door with one place.
 func TestEndsWithItsLogins(t *testing.T) {
-	inBubble(t, func(t *testing.T, _ *logins, come func(*tls.ConnectionState) *Visit) {
+	inBubble(t, func(t *testing.T, _ *logins, come func(*tls.ConnectionState) *Session) {
 		v, begun := come(nil), time.Now()
 		for _, seconds := range []int{2, 20} {
 			if _, err := v.Login(t.Context(), []string{"bearer " + strings.Repeat("t", seconds)}); err != nil {
@@ -150,10 +149,10 @@ func TestEndsWithItsLogins(t *testing.T) {
 		if _, err := second.Login(t.Context(), basic("alice", "right")); !errors.Is(err, fault.LoginUnavailable) {
 			t.Errorf("one too many: %v", err)
 		}
-		if _, err := second.Login(second.Context(), basic("alice", "slow")); err == nil || time.Since(begun) != entrance.LoginTimeout {
+		if _, err := second.Login(second.Context(), basic("alice", "slow")); err == nil || time.Since(begun) != LoginTimeout {
 			t.Errorf("a slow check ends after %s: %v", time.Since(begun), err)
 		}
-		if <-v.Context().Done(); time.Since(begun) != 20*time.Second+graceLooks*LookEvery {
+		if <-v.Context().Done(); time.Since(begun) != 20*time.Second+graceLooks*RecheckInterval {
 			t.Errorf("closed after %s", time.Since(begun))
 		}
 		if _, err := come(nil).Login(t.Context(), basic("alice", "right")); err != nil {
