@@ -73,7 +73,7 @@ var doors = map[string][]string{
 }
 
 // anyDoor knows nothing of a member, like the standard library.
-const anyDoor = "proto/sorting"
+const anyDoor = "proto/backoff"
 
 // doorsApart keeps doors from what is behind the port and from each other. Tests are free: they play what is behind.
 func doorsApart(s *source) []finding {
