@@ -353,7 +353,7 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 			Logger:      slog.New(m.raftLog), Observer: m.replicaObserver(p.id), MaxTailCacheBytes: m.tailShare(),
 		},
 	}
-	ports.Rejected = func(before, now *segment.View) { m.directory.turned(p, before, now) }
+	ports.Turned = func(before, now *segment.View) { m.directory.turned(p, before, now) }
 	m.peers.ports(&ports, p)
 	leads := func(beside string) func(record.Epoch) {
 		return func(term record.Epoch) { m.directory.leads(id.Name, beside, term) }

@@ -44,7 +44,7 @@ func (l *wordLogins) entrance(config *tls.Config) listener.Security {
 	}}
 }
 
-func (l *wordLogins) hasTurned(want ...entrance.Reason) bool {
+func (l *wordLogins) hasTurned(want ...listener.Reason) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Equal(l.turned, want)

@@ -1,4 +1,4 @@
-// Package login finds out who somebody is: by a password, a token or a certificate. It is the entrance.Authenticator of all doors.
+// Package login finds out who somebody is: by a password, a token or a certificate. It is the listener.Authenticator of all doors.
 //
 //	SCRAM ──────────────────────────────┐
 //	PLAIN, Password → recent → turns ───┴→ the credentials of the metadata, or the admin's ┐
