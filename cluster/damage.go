@@ -3,11 +3,11 @@ package cluster
 import (
 	"cmp"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -70,7 +70,7 @@ func (l *damageLog) add(id record.ReplicaID, d DamagedRange, err error) DamagedR
 	}
 	l.all++
 	l.of[id] = append(l.of[id], d)
-	sorting.SortFunc(l.of[id], func(a, b DamagedRange) int { return cmp.Compare(a.First, b.First) })
+	slices.SortFunc(l.of[id], func(a, b DamagedRange) int { return cmp.Compare(a.First, b.First) })
 	l.log.Error("damage found: what is in this range cannot be read", "topic", topic, "partition", p,
 		"offset", d.From, "to", d.To, "first_index", d.First, "last_index", d.Last, "class", d.Class,
 		"code", fault.CodeOf(err).String(), "err", err)
@@ -113,7 +113,7 @@ func (l *damageLog) list() []DamagedRange {
 	for _, ds := range l.of {
 		out = append(out, ds...)
 	}
-	sorting.SortFunc(out, func(a, b DamagedRange) int {
+	slices.SortFunc(out, func(a, b DamagedRange) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.First, b.First))
 	})
 	return out

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // What is told of damage; see package broker.
@@ -52,7 +51,7 @@ func readOnlyAmong(here *residents) []ReadOnlyPartition {
 			all = append(all, ReadOnlyPartition{Topic: p.topicName(), Partition: p.tp.Partition, Err: (*err).Error()})
 		}
 	}
-	sorting.SortFunc(all, func(a, b ReadOnlyPartition) int {
+	slices.SortFunc(all, func(a, b ReadOnlyPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return all

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,7 +16,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine"
 	"github.com/millstream-io/millstream/state/engine/dirlock"
@@ -76,7 +76,7 @@ func (i *Inspection) open(dir string) (err error) {
 			i.know(InspectedPartition{h.Topic.Name, h.Partition.Partition, h.Replica})
 		}
 	}
-	sorting.SortFunc(i.known, func(a, b InspectedPartition) int {
+	slices.SortFunc(i.known, func(a, b InspectedPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return nil
@@ -144,7 +144,7 @@ func (i *Inspection) Verify(ctx context.Context, report func(DamagedRange)) erro
 			return err
 		}
 	}
-	for _, id := range sorting.Keys(found) {
+	for _, id := range slices.Sorted(maps.Keys(found)) {
 		if _, known := i.by[id]; !known && i.tableErr == nil {
 			continue // it has been deleted
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // RelaxedTopic is a topic whose records are acknowledged before they are durable: a power cut may lose those of its
@@ -37,7 +36,7 @@ func relaxedOf(t *placement.Table) []RelaxedTopic {
 			all = append(all, RelaxedTopic{topic.Name, ms})
 		}
 	}
-	sorting.SortFunc(all, func(a, b RelaxedTopic) int { return cmp.Compare(a.Topic, b.Topic) }) // not all topics: the feed asks each second
+	slices.SortFunc(all, func(a, b RelaxedTopic) int { return cmp.Compare(a.Topic, b.Topic) }) // not all topics: the feed asks each second
 	return all
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -13,7 +14,6 @@ import (
 	"github.com/millstream-io/millstream/partition/raftlog"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -45,7 +45,7 @@ func (r *Replica) openNew() error {
 	for _, id := range r.cfg.Voters {
 		r.conf.Voters = append(r.conf.Voters, uint64(id))
 	}
-	sorting.Sort(r.conf.Voters)
+	slices.Sort(r.conf.Voters)
 	conf, err := r.conf.Marshal()
 	if err != nil {
 		return fmt.Errorf("encode membership: %w", err)

@@ -2,8 +2,9 @@ package topology
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 )
 
@@ -27,8 +28,8 @@ func (b *Builder) graph() *plan.Graph {
 		}
 		n.Sub = sub.ID
 		sub.Nodes = append(sub.Nodes, n.Node)
-		sorting.SortFunc(n.Next, func(a, b *plan.Node) int { return cmp.Compare(a.ID, b.ID) })
-		sorting.SortFunc(n.Stores, func(a, b *plan.Store) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortFunc(n.Next, func(a, b *plan.Node) int { return cmp.Compare(a.ID, b.ID) })
+		slices.SortFunc(n.Stores, func(a, b *plan.Store) int { return cmp.Compare(a.Name, b.Name) })
 	}
 	for _, sub := range g.Subs {
 		var sources []*node
@@ -41,7 +42,7 @@ func (b *Builder) graph() *plan.Graph {
 		sub.Open = func(rt plan.Runtime) (plan.Instance, error) { return open(b, rt, sources) }
 		sub.CoPartitioned = b.coPartitioned(sub)
 	}
-	for _, name := range sorting.Keys(b.stores) {
+	for _, name := range slices.Sorted(maps.Keys(b.stores)) {
 		s := b.stores[name].Store
 		sub := g.Subs[s.Node.Sub]
 		s.Sub, s.Number = sub.ID, uint16(len(sub.Stores))
@@ -52,7 +53,7 @@ func (b *Builder) graph() *plan.Graph {
 	for _, r := range b.internal {
 		g.Repartitions = append(g.Repartitions, r.Repartition)
 	}
-	sorting.SortFunc(g.Repartitions, func(a, b *plan.Repartition) int { return cmp.Compare(a.Topic, b.Topic) })
+	slices.SortFunc(g.Repartitions, func(a, b *plan.Repartition) int { return cmp.Compare(a.Topic, b.Topic) })
 	return g
 }
 
@@ -126,7 +127,7 @@ func (b *Builder) coPartitioned(sub *plan.Sub) [][]*plan.Node {
 		groups[root] = append(groups[root], source)
 	}
 	var together [][]*plan.Node
-	for _, root := range sorting.Keys(groups) {
+	for _, root := range slices.Sorted(maps.Keys(groups)) {
 		if len(groups[root]) > 1 {
 			together = append(together, groups[root])
 		}

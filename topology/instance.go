@@ -3,10 +3,10 @@ package topology
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/watermark"
 )
@@ -56,8 +56,8 @@ func open(b *Builder, rt plan.Runtime, sources []*node) (*instance, error) {
 	for _, s := range sources {
 		in.chains = append(in.chains, s.chain(in))
 	}
-	sorting.SortStableFunc(in.gauges, func(a, b gauge) int { return a.from.ID - b.from.ID })
-	sorting.SortFunc(in.releases, func(a, b lastTimer) int { return a.node - b.node })
+	slices.SortStableFunc(in.gauges, func(a, b gauge) int { return a.from.ID - b.from.ID })
+	slices.SortFunc(in.releases, func(a, b lastTimer) int { return a.node - b.node })
 	for _, t := range in.releases {
 		in.timers = append(in.timers, t.run)
 	}

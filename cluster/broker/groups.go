@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // GroupDirectory finds the groups that this member decides for. It is safe for concurrent use and does not
@@ -399,7 +399,7 @@ func (b *Broker) ListGroups(_ Who, deadline time.Time, done func([]ListedGroup, 
 				list = append(list, ListedGroup{name, s})
 			}
 		}
-		sorting.SortFunc(list, func(a, b ListedGroup) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortFunc(list, func(a, b ListedGroup) int { return strings.Compare(a.Name, b.Name) })
 		done(list, nil)
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -47,7 +46,7 @@ func (b *Broker) hosted(wanted []PartitionName) []residence {
 		}
 		here = slices.DeleteFunc(here, func(r residence) bool { return !asked[r.PartitionName] })
 	}
-	sorting.SortFunc(here, func(x, y residence) int {
+	slices.SortFunc(here, func(x, y residence) int {
 		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 	return here

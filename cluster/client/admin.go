@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -24,7 +23,7 @@ func (c *Client) Topics(ctx context.Context, names ...string) ([]TopicMetadata, 
 	if err != nil {
 		return nil, err
 	}
-	sorting.SortFunc(all, func(a, b TopicMetadata) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b TopicMetadata) int { return cmp.Compare(a.Name, b.Name) })
 	return all, nil
 }
 
@@ -60,7 +59,7 @@ func (c *Client) EnsureTopic(ctx context.Context, t NewTopic) (TopicMetadata, er
 func (c *Client) EnsureTopics(ctx context.Context, t *topology.Topology, partitions int) error {
 	g := t.Graph()
 	names := slices.Concat(g.SourceTopics(), g.SinkTopics(), g.GlobalTopics())
-	sorting.Sort(names)
+	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		topic := NewTopic{Name: name, Partitions: partitions}
 		if slices.Contains(g.GlobalTopics(), name) {
@@ -95,7 +94,7 @@ func (c *Client) AddPartitions(ctx context.Context, topic string, total int) err
 func (c *Client) DescribeConfigs(ctx context.Context, topic string) ([]ConfigEntry, error) {
 	a, err := c.t.DescribeConfigs(ctx, []string{topic})
 	d, err := only(a, err, func(a TopicConfigs) error { return a.Err })
-	sorting.SortFunc(d.Entries, func(a, b ConfigEntry) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(d.Entries, func(a, b ConfigEntry) int { return cmp.Compare(a.Key, b.Key) })
 	return d.Entries, err
 }
 

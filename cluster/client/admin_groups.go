@@ -3,10 +3,10 @@ package client
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Groups lists the consumer groups, sorted by name. It blocks, like all calls here.
@@ -19,7 +19,7 @@ func (c *Client) Groups(ctx context.Context) ([]GroupListing, error) {
 	if err != nil {
 		return nil, err
 	}
-	sorting.SortFunc(all, func(a, b GroupListing) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b GroupListing) int { return cmp.Compare(a.Name, b.Name) })
 	return all, nil
 }
 
@@ -61,7 +61,7 @@ func (c *Client) GroupOffsets(ctx context.Context, group string, parts ...TopicP
 }
 
 func sortOffsets(o []GroupOffset) {
-	sorting.SortFunc(o, func(a, b GroupOffset) int {
+	slices.SortFunc(o, func(a, b GroupOffset) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 }

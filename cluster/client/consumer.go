@@ -9,7 +9,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The defaults of the consumer's options.
@@ -314,7 +313,7 @@ func (k *Consumer) Reached(ends []Position) bool {
 }
 
 func sortPositions(ps []Position) {
-	sorting.SortFunc(ps, func(a, b Position) int {
+	slices.SortFunc(ps, func(a, b Position) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Verb says what an Op does to its key; numbers as in Kafka's IncrementalAlterConfigs.
@@ -71,7 +70,7 @@ func Plan(t Topic, ops []Op, replace bool) (Change, error) {
 	if len(faults) > 0 {
 		return Change{}, joined(faults)
 	}
-	sorting.Sort(c.Delete)
+	slices.Sort(c.Delete)
 	return c, nil
 }
 

@@ -2,13 +2,14 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -54,7 +55,7 @@ func Default() Topic {
 func Parse(settings map[string]*string) (Topic, error) {
 	t := Default()
 	var faults []error
-	for _, name := range sorting.Keys(settings) {
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if len(faults) == mostFaults {
 			break
 		}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Limits of a plan: the partitions of one topic, and the replicas of one member. They bound what a client
@@ -248,7 +247,7 @@ func byRack(t *Table, ring []record.MemberID) []record.MemberID {
 			before[rack]++
 		}
 	}
-	sorting.SortStableFunc(ring, func(a, b record.MemberID) int { return cmp.Compare(turn[a], turn[b]) })
+	slices.SortStableFunc(ring, func(a, b record.MemberID) int { return cmp.Compare(turn[a], turn[b]) })
 	return ring
 }
 
@@ -300,7 +299,7 @@ func staying(t *Table) []record.MemberID {
 // byLoad lists the members that are there, those with fewer replicas first, equals by id.
 func byLoad(t *Table, load map[record.MemberID]int) []record.MemberID {
 	ring := present(t)
-	sorting.SortFunc(ring, func(a, b record.MemberID) int {
+	slices.SortFunc(ring, func(a, b record.MemberID) int {
 		return cmp.Or(cmp.Compare(load[a], load[b]), cmp.Compare(a, b))
 	})
 	return ring

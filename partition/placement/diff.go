@@ -3,9 +3,9 @@ package placement
 import (
 	"cmp"
 	"maps"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Hosted is one replica that a member hosts. Topic is the topic as its table tells it.
@@ -76,7 +76,7 @@ func Diff(old, new *Table, m record.MemberID) Change {
 	byReplica(c.Start)
 	byReplica(c.Reconfigure)
 	for _, topics := range [][]*Topic{c.Created, c.Deleted, c.PartitionsAddedTo} {
-		sorting.SortFunc(topics, func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortFunc(topics, func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
 	}
 	return c
 }
@@ -153,12 +153,12 @@ func (a *App) appendHosted(to []HostedTask, m record.MemberID) []HostedTask {
 }
 
 func byReplica(h []Hosted) []Hosted {
-	sorting.SortFunc(h, func(a, b Hosted) int { return cmp.Compare(a.Replica, b.Replica) })
+	slices.SortFunc(h, func(a, b Hosted) int { return cmp.Compare(a.Replica, b.Replica) })
 	return h
 }
 
 func byTask(t []HostedTask) []HostedTask {
-	sorting.SortFunc(t, func(a, b HostedTask) int {
+	slices.SortFunc(t, func(a, b HostedTask) int {
 		return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.Task, b.Task))
 	})
 	return t

@@ -1,13 +1,13 @@
 package placement
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/permit"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Table says what exists and where it lives. It is immutable: every change of the metadata makes a new one.
@@ -206,7 +206,7 @@ func (p Partition) All() []Replica {
 
 func sortedValues[K interface{ ~string | ~uint64 }, V any](m map[K]V) []V {
 	values := make([]V, 0, len(m))
-	for _, k := range sorting.Keys(m) {
+	for _, k := range slices.Sorted(maps.Keys(m)) {
 		values = append(values, m[k])
 	}
 	return values

@@ -3,10 +3,10 @@ package producer
 import (
 	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The oldest versions that know a snapshot: what began with the format, one with fences and one with transactions, which
@@ -111,7 +111,7 @@ func (s *State) Restore(b []byte) (err error) {
 	if need := t.version(); need != version {
 		return fault.New(fault.CorruptRecord, "producer snapshot of version %d with what belongs in version %d", version, need)
 	}
-	sorting.SortFunc(t.open, func(a, b opened) int { return cmp.Compare(a.first, b.first) })
+	slices.SortFunc(t.open, func(a, b opened) int { return cmp.Compare(a.first, b.first) })
 	for i := 1; i < len(t.open); i++ {
 		if t.open[i].first == t.open[i-1].first {
 			return fault.New(fault.CorruptRecord, "producer snapshot has two transactions that begin at offset %d", t.open[i].first)

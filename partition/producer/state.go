@@ -6,7 +6,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Window is how many batches of a producer are remembered, as in Kafka: clients keep at most five in flight.
@@ -232,7 +231,7 @@ func (s *State) sweep(nowMs int64) {
 		p := s.applied[id]
 		return p.kept()
 	})
-	sorting.SortFunc(ids, func(a, b record.ProducerID) int {
+	slices.SortFunc(ids, func(a, b record.ProducerID) int {
 		return cmp.Or(cmp.Compare(s.applied[a].lastMs, s.applied[b].lastMs), cmp.Compare(a, b))
 	})
 	for _, id := range ids[:min(len(ids), len(s.applied)-MaxProducers*9/10)] {
@@ -245,6 +244,6 @@ func (s *State) ids() []record.ProducerID {
 	for id := range s.applied {
 		ids = append(ids, id)
 	}
-	sorting.Sort(ids)
+	slices.Sort(ids)
 	return ids
 }

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -141,7 +141,7 @@ func (v *memoryVolume) open(id bucketID, _ bool) (bucket, error) {
 func (v *memoryVolume) list() ([]string, error) {
 	v.disk.mu.RLock()
 	defer v.disk.mu.RUnlock()
-	return sorting.Keys(v.buckets), nil
+	return slices.Sorted(maps.Keys(v.buckets)), nil
 }
 
 func (v *memoryVolume) remove(name string) error {
@@ -376,7 +376,7 @@ func (b *memoryBucket) floor(prefix, key []byte, fn func(k, v []byte) error) err
 func (b *memoryBucket) replicas(kd kind, fn func(k, v []byte) error) error {
 	b.v.disk.mu.RLock()
 	defer b.v.disk.mu.RUnlock()
-	for _, name := range sorting.Keys(b.runs) {
+	for _, name := range slices.Sorted(maps.Keys(b.runs)) {
 		id, k := keyReplica([]byte(name)), keyKind([]byte(name))
 		if k != kd || id == classRows || len(b.runs[name]) == 0 {
 			continue

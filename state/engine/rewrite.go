@@ -3,12 +3,12 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -58,7 +58,7 @@ func shares(from []source) []share {
 		}
 	}
 	var all []share
-	for _, id := range sorting.Keys(at) {
+	for _, id := range slices.Sorted(maps.Keys(at)) {
 		all = append(all, *at[id])
 	}
 	return all

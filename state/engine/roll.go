@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -177,7 +176,7 @@ func (c *class) movers() (ms []mover, left []record.ReplicaID) {
 			ms = append(ms, mover{id, row, r.damage, c.s.carries(r)})
 		}
 	}
-	sorting.SortFunc(ms, func(a, b mover) int {
+	slices.SortFunc(ms, func(a, b mover) int {
 		if a.id < b.id {
 			return -1
 		}

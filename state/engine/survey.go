@@ -8,7 +8,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -110,7 +109,7 @@ func (s *Store) surveyOnce() (*survey, error) {
 		}
 	}
 	for _, p := range sv.parts {
-		sorting.SortFunc(p.live, func(a, b extent) int { return cmp.Compare(a.id, b.id) })
+		slices.SortFunc(p.live, func(a, b extent) int { return cmp.Compare(a.id, b.id) })
 	}
 	return sv, nil
 }
@@ -176,7 +175,7 @@ func (s *Store) fateLocked(id record.ReplicaID, sv *survey) fate {
 // divide gives each bucket its part of one replica's log. The newest bucket that begins at or below an index
 // has its entry, as in locate; so a bucket's part ends where a newer one begins.
 func (sv *survey) divide(id record.ReplicaID, ps []place, f fate) {
-	sorting.SortFunc(ps, func(a, b place) int { return cmp.Compare(b.span.version, a.span.version) })
+	slices.SortFunc(ps, func(a, b place) int { return cmp.Compare(b.span.version, a.span.version) })
 	end := uint64(math.MaxUint64)
 	for _, at := range ps {
 		p := sv.parts[at.h]

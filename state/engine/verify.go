@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -73,7 +73,7 @@ func (sv *survey) logs() map[record.ReplicaID][]piece {
 		}
 	}
 	for _, ps := range logs {
-		sorting.SortFunc(ps, func(a, b piece) int { return cmp.Compare(a.lo, b.lo) })
+		slices.SortFunc(ps, func(a, b piece) int { return cmp.Compare(a.lo, b.lo) })
 	}
 	return logs
 }
@@ -82,7 +82,7 @@ func (sv *survey) logs() map[record.ReplicaID][]piece {
 func (s *Store) residents() []record.ReplicaID {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	ids := sorting.Keys(s.replicas)
+	ids := slices.Sorted(maps.Keys(s.replicas))
 	return slices.DeleteFunc(ids, func(id record.ReplicaID) bool { return !s.replicas[id].known })
 }
 

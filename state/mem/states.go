@@ -1,10 +1,11 @@
 package mem
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/gate"
 )
@@ -67,7 +68,7 @@ func (s *States) List() ([]state.StateInfo, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []state.StateInfo
-	for _, task := range sorting.Keys(s.tasks) {
+	for _, task := range slices.Sorted(maps.Keys(s.tasks)) {
 		sh := s.tasks[task]
 		all = append(all, state.StateInfo{Task: task, Bytes: sh.applied.Load().bytes, Open: sh.open != nil})
 	}

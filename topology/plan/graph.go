@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Graph is a whole topology. It is immutable.
@@ -121,6 +119,6 @@ func topicsOf(nodes []*Node, kind string, internal bool) []string {
 			names = append(names, n.Topic)
 		}
 	}
-	sorting.Sort(names)
+	slices.Sort(names)
 	return slices.Compact(names)
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // ResetOffsets implements apiv1.GroupsServer.
@@ -86,7 +85,7 @@ func (s *groups) resetPartitions(ctx context.Context, r *apiv1.ResetOffsetsReque
 	order := func(a, b broker.CommitOffset) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	}
-	sorting.SortFunc(before, order)
+	slices.SortFunc(before, order)
 	return slices.CompactFunc(before, func(a, b broker.CommitOffset) bool { return order(a, b) == 0 }), nil
 }
 

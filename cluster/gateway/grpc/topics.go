@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/partition/config"
@@ -11,7 +12,6 @@ import (
 	"github.com/millstream-io/millstream/proto/api/wire"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // topics serves apiv1.Topics.
@@ -185,7 +185,7 @@ func (s *topics) DescribeConfigs(ctx context.Context, r *apiv1.DescribeConfigsRe
 				Note: e.Note,
 			})
 		}
-		sorting.SortFunc(t.Entries, func(a, b *apiv1.ConfigEntry) int { return cmp.Compare(a.Key, b.Key) })
+		slices.SortFunc(t.Entries, func(a, b *apiv1.ConfigEntry) int { return cmp.Compare(a.Key, b.Key) })
 		out.Topics = append(out.Topics, t)
 	}
 	return out, nil

@@ -8,11 +8,10 @@ import (
 	"runtime"
 	"runtime/pprof"
 	"runtime/trace"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Bounds of a profile that takes time.
@@ -35,7 +34,7 @@ func (p profiles) index(w nethttp.ResponseWriter, _ *nethttp.Request) {
 	var b strings.Builder
 	b.WriteString("profiles of this process; read one with: go tool pprof http://ADDRESS/debug/pprof/NAME\n\n")
 	all := pprof.Profiles()
-	sorting.SortFunc(all, func(a, b *pprof.Profile) int { return strings.Compare(a.Name(), b.Name()) })
+	slices.SortFunc(all, func(a, b *pprof.Profile) int { return strings.Compare(a.Name(), b.Name()) })
 	for _, p := range all {
 		fmt.Fprintf(&b, "%8d %s\n", p.Count(), p.Name())
 	}

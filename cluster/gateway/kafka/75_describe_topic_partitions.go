@@ -17,7 +17,6 @@ import (
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // mostPartitionsTold is how many partitions one answer describes, as in Kafka.
@@ -52,7 +51,7 @@ func (c *conn) askedTopics(who broker.Who, req *kmsg.DescribeTopicPartitionsRequ
 	for i, t := range req.Topics {
 		names[i] = t.Topic
 	}
-	sorting.Sort(names)
+	slices.Sort(names)
 	names = slices.Compact(names)
 	out := make([]askedTopic, len(names))
 	for i, name := range names {

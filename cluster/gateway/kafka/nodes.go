@@ -7,7 +7,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // node is a member as clients see it.
@@ -41,7 +40,7 @@ func (c *conn) allNodes(cluster broker.Cluster) []node {
 		}
 	}
 	list = append(list, self)
-	sorting.SortFunc(list, func(a, b node) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(list, func(a, b node) int { return cmp.Compare(a.id, b.id) })
 	return list
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/millstream-io/millstream/partition/machine/group"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // ProtocolType is the type of groups whose members are kept here; Kafka's own are "consumer". A group is of one
@@ -69,7 +68,7 @@ func EncodeAssignment(a Assignment) []byte {
 	for name, s := range a.Shapes {
 		m.Shapes = append(m.Shapes, &diskv1.GroupTopicShape{Topic: name, TopicId: s.ID[:], Partitions: int32(s.Partitions)})
 	}
-	sorting.SortFunc(m.Shapes, func(a, b *diskv1.GroupTopicShape) int {
+	slices.SortFunc(m.Shapes, func(a, b *diskv1.GroupTopicShape) int {
 		if a.Topic < b.Topic {
 			return -1
 		}
@@ -150,7 +149,7 @@ func unpack(packed []*diskv1.GroupPartitions) (out []Partition, err error) {
 			out = append(out, Partition{g.Topic, id, record.Partition(n)})
 		}
 	}
-	sorting.SortFunc(out, Compare)
+	slices.SortFunc(out, Compare)
 	return slices.Compact(out), nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Partition is a partition of a topic by name and id.
@@ -114,11 +113,11 @@ type topic struct {
 func newSharing(members []Member, topics map[string]Shape) *sharing {
 	s := &sharing{}
 	byName := map[string]*topic{}
-	sorted := sorting.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
+	sorted := slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
 	for _, m := range sorted {
 		r := &reader{id: m.ID, by: map[*topic][]record.Partition{}}
 		s.readers = append(s.readers, r)
-		for _, name := range slices.Compact(sorting.Copy(m.Topics)) {
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(m.Topics))) {
 			if topics[name].Partitions == 0 {
 				continue
 			}
@@ -131,7 +130,7 @@ func newSharing(members []Member, topics map[string]Shape) *sharing {
 			t.readers = append(t.readers, r)
 		}
 	}
-	sorting.SortFunc(s.topics, func(a, b *topic) int {
+	slices.SortFunc(s.topics, func(a, b *topic) int {
 		return cmp.Or(cmp.Compare(len(a.readers), len(b.readers)), strings.Compare(a.name, b.name))
 	})
 	return s
@@ -285,6 +284,6 @@ func (r *reader) list() []Partition {
 			out = append(out, Partition{t.name, t.shape.ID, n})
 		}
 	}
-	sorting.SortFunc(out, Compare)
+	slices.SortFunc(out, Compare)
 	return out
 }

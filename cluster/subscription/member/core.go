@@ -2,13 +2,13 @@ package member
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/subscription/assign"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // State is where the member is in its group.
@@ -172,7 +172,7 @@ func (c *Core) each(list []client.TopicPartition, f func(*part)) {
 // sorted returns what is held, in order. It is not to be changed, and stays as it is when something is let go.
 func (c *Core) sorted() []*part {
 	if c.order == nil {
-		c.order = sorting.SortedFunc(maps.Values(c.held), func(a, b *part) int { return assign.Compare(a.Partition, b.Partition) })
+		c.order = slices.SortedFunc(maps.Values(c.held), func(a, b *part) int { return assign.Compare(a.Partition, b.Partition) })
 	}
 	return c.order
 }

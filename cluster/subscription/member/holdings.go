@@ -1,13 +1,13 @@
 package member
 
 import (
+	"slices"
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/subscription/assign"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // part is a partition that is held.
@@ -159,7 +159,7 @@ func (c *Core) onSeek(in Seek) {
 }
 
 func sortNames(list []client.TopicPartition) {
-	sorting.SortFunc(list, func(a, b client.TopicPartition) int {
+	slices.SortFunc(list, func(a, b client.TopicPartition) int {
 		return assign.Compare(assign.Partition{Topic: a.Topic, Number: a.Partition}, assign.Partition{Topic: b.Topic, Number: b.Partition})
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/subscription/assign"
 	"github.com/millstream-io/millstream/partition/machine/group"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // join asks to be in the next generation, with all that is held.
@@ -62,7 +61,7 @@ func (c *Core) onJoined(answer any, err error) {
 	for _, m := range members {
 		c.topics = append(c.topics, m.Topics...)
 	}
-	sorting.Sort(c.topics)
+	slices.Sort(c.topics)
 	c.topics = slices.Compact(c.topics)
 	if a.SkipAssignment {
 		c.sync(a, nil)

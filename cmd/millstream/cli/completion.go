@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/access"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The scripts ask the hidden command __complete; it knows commands, options, their values, and asks a member
@@ -170,7 +170,7 @@ func (s *shell) argumentsOf(
 	case within("app"):
 		return s.appNames(ctx, addr, command, said)
 	case within("group"):
-		return slices.Compact(sorting.Copy(append(s.groupNames(ctx, addr), s.queueNames(ctx, addr)...)))
+		return slices.Compact(slices.Sorted(slices.Values(append(s.groupNames(ctx, addr), s.queueNames(ctx, addr)...))))
 	case within("txn"):
 		return s.txnNames(ctx, addr, command)
 	case within("user") && (command.Name == "passwd" || command.Name == "rm"):
@@ -248,7 +248,7 @@ func (s *shell) txnNames(ctx context.Context, addr string, command *urfave.Comma
 // contextNames are the contexts of the user's file.
 func (s *shell) contextNames() []string {
 	c, _ := s.readContexts() // a file that cannot be read has no names
-	return sorting.Keys(c.Contexts)
+	return slices.Sorted(maps.Keys(c.Contexts))
 }
 
 // appNames asks a member for what the next word of an app command may be: an application, and for a query then a store.

@@ -2,12 +2,11 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	urfave "github.com/urfave/cli/v2"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 func (s *shell) contextCommand() *urfave.Command {
@@ -114,7 +113,7 @@ func (s *shell) contextList(c *urfave.Context) error {
 	}
 	rows, current := []contextRow{}, s.named(all)
 	l := listing{columns: []string{"current", "name", "kafka", "grpc", "http"}}
-	for _, name := range sorting.Keys(all.Contexts) {
+	for _, name := range slices.Sorted(maps.Keys(all.Contexts)) {
 		p, mark := all.Contexts[name], ""
 		if name == current {
 			mark = "*"

@@ -3,15 +3,16 @@ package cli
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml"
 	urfave "github.com/urfave/cli/v2"
 
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/proto/spelling"
 )
 
@@ -179,7 +180,7 @@ func (s *shell) address(option string, d door) (string, error) {
 }
 
 func noSuchContext(c contexts, name string) error {
-	names := sorting.Keys(c.Contexts)
+	names := slices.Sorted(maps.Keys(c.Contexts))
 	f := fail(exitNotFound, "there is no context \""+name+"\"").hint("millstream context ls")
 	if len(names) > 0 {
 		f.because("the contexts are: %s", strings.Join(names, ", "))

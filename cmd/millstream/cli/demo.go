@@ -13,7 +13,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cmd/examples/texts"
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/topology"
 )
 
@@ -221,7 +220,7 @@ func (d *demoRun) status(took time.Duration) string {
 	line := fmt.Sprintf("  %4.0f s  %6d lines in, on disk   %6d lines out", took.Seconds(), d.in, d.out)
 	if n := len(d.lags); n > 0 {
 		lags := slices.Clone(d.lags)
-		sorting.Sort(lags)
+		slices.Sort(lags)
 		line += fmt.Sprintf("   line in → line out %.0f ms (median of the last %d)", lags[n/2].Seconds()*1000, n)
 	}
 	return line

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -11,7 +12,6 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // lagRow is one partition of `group lag`: what is committed (-1: nothing), where the partition ends, and how
@@ -95,7 +95,7 @@ func lagOf(ctx context.Context, cl *client.Client, g client.GroupDescription) ([
 	}
 	held := map[string][]extent{}
 	if len(topics) > 0 {
-		described, err := cl.Topics(ctx, sorting.Keys(topics)...)
+		described, err := cl.Topics(ctx, slices.Sorted(maps.Keys(topics))...)
 		if err == nil {
 			described = slices.DeleteFunc(described, func(t client.TopicMetadata) bool { return t.Err != nil })
 			held, err = extents(ctx, cl, described...)
@@ -120,7 +120,7 @@ func lagOf(ctx context.Context, cl *client.Client, g client.GroupDescription) ([
 			rows = append(rows, lagRow{Topic: p.Topic, Partition: p.Partition, Committed: o.Offset, End: -1, Lag: -1})
 		}
 	}
-	sorting.SortFunc(rows, func(a, b lagRow) int {
+	slices.SortFunc(rows, func(a, b lagRow) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return rows, nil

@@ -16,7 +16,6 @@ import (
 	"github.com/millstream-io/millstream/cluster/seek"
 	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 func (s *shell) groupResetCommand() *urfave.Command {
@@ -251,7 +250,7 @@ func (to target) place(ctx context.Context, cl *client.Client, topics []client.T
 			rows = append(rows, r)
 		}
 	}
-	sorting.SortFunc(rows, func(a, b resetRow) int {
+	slices.SortFunc(rows, func(a, b resetRow) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return rows, nil

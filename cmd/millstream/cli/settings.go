@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +14,6 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"github.com/millstream-io/millstream/cluster"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/proto/spelling"
 	"github.com/millstream-io/millstream/state/schema/languages"
 	"github.com/millstream-io/millstream/topology/connect/transform/expression"
@@ -359,7 +359,7 @@ func (s *shell) fileLayer(name string) (layer, error) {
 // take sets the keys of a file, which may have them nested, with dots, or both. Layers are merged by their nesting, so a key with
 // dots would stand beside its default.
 func (l layer) take(file, above string, read map[string]any, seen map[string]bool) error {
-	for _, name := range sorting.Keys(read) {
+	for _, name := range slices.Sorted(maps.Keys(read)) {
 		key := above + name
 		if key == programsKey {
 			read[name] = programLines(read[name])

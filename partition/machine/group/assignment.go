@@ -1,11 +1,12 @@
 package group
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The types of groups whose members' bytes are understood: those of Kafka's consumers, and those that members of
@@ -28,7 +29,7 @@ func Assigned(protocolType string, b []byte) (parts []TopicPartition, ok bool) {
 	default:
 		parts, ok = ownAssignment(b)
 	}
-	sorting.SortFunc(parts, compare)
+	slices.SortFunc(parts, compare)
 	return parts, ok
 }
 

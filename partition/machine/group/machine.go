@@ -7,7 +7,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -170,7 +169,7 @@ func (m *Machine) positions(q Question) Answer {
 			})
 		}
 	}
-	sorting.SortFunc(answer, func(a, b Committed) int { return compare(a.TopicPartition, b.TopicPartition) })
+	slices.SortFunc(answer, func(a, b Committed) int { return compare(a.TopicPartition, b.TopicPartition) })
 	return answer
 }
 

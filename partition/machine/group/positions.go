@@ -6,7 +6,6 @@ import (
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 func (g *Coordinator) onCommit(in CommitOffsets) {
@@ -141,7 +140,7 @@ func (g *Coordinator) onDelete(in Delete) {
 		g.refuse(in.Req, g.beingDeleted())
 		return
 	}
-	g.forget(sorting.SortedFunc(maps.Keys(g.rows), compare), g.stored, func(err error) {
+	g.forget(slices.SortedFunc(maps.Keys(g.rows), compare), g.stored, func(err error) {
 		if err != nil {
 			g.refuse(in.Req, err)
 			return
@@ -187,7 +186,7 @@ func (g *Coordinator) onExpire() {
 	before := g.wall().Add(-g.set.Retention)
 	a := age{g.wall().UnixMilli(), before.UnixMilli(), g.stored && !g.since.Before(before)}
 	var old []TopicPartition
-	for _, p := range sorting.SortedFunc(maps.Keys(g.rows), compare) {
+	for _, p := range slices.SortedFunc(maps.Keys(g.rows), compare) {
 		if a.over(g.rows[p]) {
 			old = append(old, p)
 		}
@@ -202,7 +201,7 @@ func (g *Coordinator) onExpire() {
 // onForgetTopics forgets positions in topics that are gone, whoever is in the group.
 func (g *Coordinator) onForgetTopics(in ForgetTopics) {
 	var gone []TopicPartition
-	for _, p := range sorting.SortedFunc(maps.Keys(g.rows), compare) {
+	for _, p := range slices.SortedFunc(maps.Keys(g.rows), compare) {
 		if r := g.rows[p]; !r.fenced && r.timeMs <= in.BeforeMs && slices.Contains(in.Topics, p.Topic) {
 			gone = append(gone, p)
 		}

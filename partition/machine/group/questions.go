@@ -3,8 +3,6 @@ package group
 import (
 	"maps"
 	"slices"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // Load asks for everything that is stored of one group; answered by Stored.
@@ -70,7 +68,7 @@ func (m *Machine) topicsRead() map[string][]string {
 func (m *Machine) load(group string) Stored {
 	s := Stored{Metadata: m.metadata[group]}
 	rows := m.foreseen(group)
-	for _, p := range sorting.SortedFunc(maps.Keys(rows), compare) {
+	for _, p := range slices.SortedFunc(maps.Keys(rows), compare) {
 		v := rows[p]
 		s.Positions = append(s.Positions, StoredPosition{p, v.timeMs, v.generation != NoGeneration, v.expiresMs})
 	}
@@ -102,7 +100,7 @@ func (m *Machine) names() []string {
 	names := slices.AppendSeq(make([]string, 0, len(m.groups)+len(m.metadata)), maps.Keys(m.groups))
 	names = slices.AppendSeq(names, maps.Keys(m.metadata))
 	names = slices.AppendSeq(names, maps.Keys(m.stage.rows))
-	sorting.Sort(names)
+	slices.Sort(names)
 	return slices.Compact(names)
 }
 

@@ -3,10 +3,10 @@ package group
 import (
 	"encoding/binary"
 	"maps"
+	"slices"
 
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // snapshotVersion is the format version of a snapshot: version (1 byte), number of rows, then each row's
@@ -28,16 +28,16 @@ func (m *Machine) Snapshot() []byte {
 	}
 	b := binary.AppendUvarint([]byte{snapshotSettled}, uint64(n))
 	var scratch []byte
-	for _, group := range sorting.Keys(m.groups) {
+	for _, group := range slices.Sorted(maps.Keys(m.groups)) {
 		rows := m.groups[group]
-		for _, p := range sorting.SortedFunc(maps.Keys(rows), compare) {
+		for _, p := range slices.SortedFunc(maps.Keys(rows), compare) {
 			scratch = appendKey(scratch[:0], group, p)
 			b = append(binary.AppendUvarint(b, uint64(len(scratch))), scratch...)
 			scratch = appendValue(scratch[:0], rows[p])
 			b = append(binary.AppendUvarint(b, uint64(len(scratch))), scratch...)
 		}
 	}
-	for _, group := range sorting.Keys(m.metadata) {
+	for _, group := range slices.Sorted(maps.Keys(m.metadata)) {
 		scratch = appendMetadataKey(scratch[:0], group)
 		b = append(binary.AppendUvarint(b, uint64(len(scratch))), scratch...)
 		scratch = appendMetadata(scratch[:0], m.metadata[group])
@@ -58,8 +58,8 @@ func (s *stage) append(b []byte) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(n))
 	var scratch []byte
-	for _, group := range sorting.Keys(s.rows) {
-		for _, p := range sorting.SortedFunc(maps.Keys(s.rows[group]), compare) {
+	for _, group := range slices.Sorted(maps.Keys(s.rows)) {
+		for _, p := range slices.SortedFunc(maps.Keys(s.rows[group]), compare) {
 			for _, r := range s.rows[group][p] {
 				b = binary.AppendUvarint(b, uint64(r.producer))
 				scratch = appendKey(scratch[:0], group, p)

@@ -1,9 +1,9 @@
 package group
 
 import (
+	"maps"
+	"slices"
 	"time"
-
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // lateness is how late a Tick may come before the coordinator takes it that it was not there itself: paused,
@@ -64,7 +64,7 @@ func (g *Coordinator) findNext() {
 
 // expirePending forgets ids that nobody came back with.
 func (g *Coordinator) expirePending() {
-	for _, id := range sorting.Keys(g.pending) {
+	for _, id := range slices.Sorted(maps.Keys(g.pending)) {
 		if !g.now.Before(g.pending[id]) {
 			delete(g.pending, id)
 		}

@@ -1,13 +1,15 @@
 package meta
 
 import (
+	"maps"
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/millstream-io/millstream/partition/config"
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 )
 
@@ -67,7 +69,7 @@ func allocateProducers(from record.ProducerID, count int32) Command {
 
 func placeTasks(app string, tasks map[string]record.MemberID) Command {
 	placed := &diskv1.PlaceTasks{App: app}
-	for _, name := range sorting.Keys(tasks) {
+	for _, name := range slices.Sorted(maps.Keys(tasks)) {
 		placed.Tasks = append(placed.Tasks, &diskv1.TaskOn{Task: name, MemberId: uint64(tasks[name])})
 	}
 	c := command(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_PlaceTasks{PlaceTasks: placed}})
@@ -76,7 +78,7 @@ func placeTasks(app string, tasks map[string]record.MemberID) Command {
 }
 
 func removeTasks(app string, tasks []string) Command {
-	removed := &diskv1.RemoveTasks{App: app, Tasks: sorting.Copy(tasks)}
+	removed := &diskv1.RemoveTasks{App: app, Tasks: slices.Sorted(slices.Values(tasks))}
 	return command(&diskv1.MetadataCommand{Change: &diskv1.MetadataCommand_RemoveTasks{RemoveTasks: removed}})
 }
 
@@ -147,7 +149,7 @@ func command(c *diskv1.MetadataCommand) Command {
 
 func storedSettings(settings map[string]string) []*diskv1.Setting {
 	stored := make([]*diskv1.Setting, 0, len(settings))
-	for _, k := range sorting.Keys(settings) {
+	for _, k := range slices.Sorted(maps.Keys(settings)) {
 		stored = append(stored, &diskv1.Setting{Key: k, Value: settings[k]})
 	}
 	return stored

@@ -10,7 +10,6 @@ import (
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // SetMemberState puts a member into a state. Whether the others can take over is for the caller to check: see
@@ -138,7 +137,7 @@ func (m *Machine) storeOperations(s *diskv1.MetadataSnapshot) {
 	if b != (placement.Balancer{}) {
 		s.Balancer = &diskv1.SetBalancer{Mode: uint32(b.Mode), MoveRate: b.MoveRate, ReplaceAfterMs: b.ReplaceAfter.Milliseconds()}
 	}
-	for _, id := range sorting.Keys(m.table.Removed) {
+	for _, id := range slices.Sorted(maps.Keys(m.table.Removed)) {
 		s.Removed = append(s.Removed, storedMember(m.table.Removed[id]))
 	}
 	s.NextMemberId = uint64(m.nextMember)

@@ -1,11 +1,13 @@
 package meta
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // ProducerBlock is how many producer ids one command takes. Ids of a block that were not handed out when
@@ -175,7 +177,7 @@ func (p Policy) PlaceTasks(
 		return Command{}, fault.New(fault.InvalidRequest, "application %s has %d tasks to place, not 1 to %d", app,
 			len(tasks), placement.MaxPartitions)
 	}
-	for _, name := range sorting.Keys(tasks) {
+	for _, name := range slices.Sorted(maps.Keys(tasks)) {
 		if err := config.CheckName(name); err != nil {
 			return Command{}, fault.New(fault.InvalidRequest, "task name of application %s: %w", app, err)
 		}

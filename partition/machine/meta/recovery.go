@@ -8,7 +8,6 @@ import (
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // How far a recovery raises counters. The survivors may not know the last values that were given, and clients and logs may.
@@ -110,7 +109,7 @@ func (m *Machine) Recover(r Recovery) {
 		m.putTopic(&is)
 	}
 	clear(m.editApps().Apps)
-	for _, app := range sorting.Keys(m.epochs) {
+	for _, app := range slices.Sorted(maps.Keys(m.epochs)) {
 		m.epochs[app] += epochGap
 		for task, p := range maps.Clone(m.producers[app]) {
 			p.Epoch = record.ProducerEpoch(min(int(p.Epoch)+epochGap, int(placement.RetiredEpoch)-1))

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -10,7 +11,6 @@ import (
 	diskv1 "github.com/millstream-io/millstream/proto/disk/v1"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
-	"github.com/millstream-io/millstream/proto/sorting"
 )
 
 // The oldest versions that know a snapshot: what began with the format, one with a topic that compacts, one
@@ -59,7 +59,7 @@ func (m *Machine) Snapshot() []byte {
 			s.Version = max(s.Version, snapshotOfCompaction)
 		}
 	}
-	for _, name := range sorting.Keys(m.epochs) {
+	for _, name := range slices.Sorted(maps.Keys(m.epochs)) {
 		app := storedApp(name, m.epochs[name], m.table.Apps[name], m.producers[name])
 		if s.Apps = append(s.Apps, app); len(app.Producers) > 0 {
 			s.Version = max(s.Version, snapshotOfTaskProducers)
@@ -295,7 +295,7 @@ func storedApp(
 	name string, epoch uint64, app *placement.App, producers map[string]placement.TaskProducer,
 ) *diskv1.StoredApp {
 	s := &diskv1.StoredApp{Name: name, Epoch: epoch}
-	for _, task := range sorting.Keys(producers) {
+	for _, task := range slices.Sorted(maps.Keys(producers)) {
 		p := producers[task]
 		s.Producers = append(s.Producers, &diskv1.StoredProducer{
 			Task: task, ProducerId: int64(p.ID), Epoch: int32(p.Epoch), FormerId: int64(p.Former),
@@ -305,7 +305,7 @@ func storedApp(
 		return s
 	}
 	s.Hosting = storedHosting(app)
-	for _, task := range sorting.Keys(app.Tasks) {
+	for _, task := range slices.Sorted(maps.Keys(app.Tasks)) {
 		s.Tasks = append(s.Tasks, storedTask(app, task))
 	}
 	return s

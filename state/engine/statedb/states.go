@@ -6,12 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/millstream-io/millstream/proto/fault"
-	"github.com/millstream-io/millstream/proto/sorting"
 	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/state/engine/dirlock"
 	"github.com/millstream-io/millstream/state/gate"
@@ -250,7 +250,7 @@ func (s *States) List() ([]state.StateInfo, error) {
 		s.mu.Unlock()
 		all = append(all, state.StateInfo{Task: m.task, Bytes: diskBytes(dir), Open: open})
 	}
-	sorting.SortFunc(all, func(a, b state.StateInfo) int { return strings.Compare(a.Task, b.Task) })
+	slices.SortFunc(all, func(a, b state.StateInfo) int { return strings.Compare(a.Task, b.Task) })
 	return all, nil
 }
 
