@@ -130,21 +130,13 @@ func (c *coordinators) names(question any, deadline time.Time, done func([]strin
 	var left atomic.Int64
 	left.Store(int64(len(refs)))
 	for i, ref := range refs {
-		askMachine(ref, question, deadline, func(names []string, _ error) {
+		broker.QueryMachine(ref, question, deadline, func(names []string, _ error) {
 			found[i] = names // a partition that can't answer is asked again at the next sweep
 			if left.Add(-1) == 0 {
 				done(slices.Concat(found...))
 			}
 		})
 	}
-}
-
-// askMachine puts a question to the machine of a replica that leads, and takes an answer of type A.
-func askMachine[A any](replica actors.Ref, question any, deadline time.Time, done func(A, error)) {
-	broker.Ask(replica, deadline, partition.Query{Question: question, Deadline: deadline}, func(r partition.Reply, err error) {
-		a, _ := r.Answer.(A)
-		done(a, firstError(err, r.Err))
-	})
 }
 
 // appending is how a coordinator adds rows to a log, which takes them in its term only.

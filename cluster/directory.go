@@ -17,6 +17,7 @@ import (
 	txnactor "github.com/millstream-io/millstream/actors/txn"
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/membership"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/liveness"
@@ -42,7 +43,7 @@ type directory struct {
 	peers    *peers
 
 	transactions *transactionHost
-	streams      *streamHost
+	streams      *streams.Host
 
 	here    atomic.Pointer[residents]
 	settled bool // the store knows who lives here; of changed
@@ -162,7 +163,7 @@ func (d *directory) changed(old, now *placement.Table) {
 	}
 	d.apps.Changed()
 	d.groups.changedTopics(now, c.Deleted)
-	d.streams.changed(old, now, c)
+	d.streams.TableChanged(old, now, c)
 }
 
 // replace publishes a new set of residents, stops those that left and starts those that came.
@@ -256,7 +257,7 @@ func (d *directory) over(name string) {
 // that it has no leader. After a crash nobody has told the end of its term yet.
 func (d *directory) stopped(id actors.Identity, err error) {
 	d.over(id.Name)
-	d.streams.over(id.Name, record.NoEpoch)
+	d.streams.StopOtherTerms(id.Name, record.NoEpoch)
 	p := d.named(id.Name)
 	if p == nil || err == nil {
 		return

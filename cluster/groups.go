@@ -92,7 +92,7 @@ func (h *groupHost) ports(id actors.Identity) groupactor.Ports {
 			h.roster.Tell(groupactor.Changed{Group: id.Name, Epoch: id.Epoch, Summary: s})
 		},
 		Load: func(deadline time.Time, done func(group.Stored, error)) {
-			askMachine(ref, group.Load{Group: id.Name}, deadline, done)
+			broker.QueryMachine(ref, group.Load{Group: id.Name}, deadline, done)
 		},
 		Append: appending(ref, id.Epoch),
 		AppendWithin: func(frame []byte, w group.Within, deadline time.Time, done func(error)) {

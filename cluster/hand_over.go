@@ -48,7 +48,7 @@ func (m *Member) handOverAll() {
 	if m.peers == nil || !m.ready.Load() || m.expelled.Load() != nil || m.config.network.crashes {
 		return
 	}
-	m.directory.streams.flush() // only a leader can save the acknowledgements that its queues have gathered
+	m.directory.streams.Flush() // only a leader can save the acknowledgements that its queues have gathered
 	handed := false
 	for _, metadata := range []bool{false, true} {
 		for end, least := time.Now().Add(handOverWithin), math.MaxInt; time.Now().Before(end); {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
+	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/record"
@@ -229,7 +230,7 @@ func (m *Member) snapshot() observe.Snapshot {
 
 // appOf is the application that a task belongs to, by the name of the task.
 func appOf(name string) string {
-	if strings.HasPrefix(name, cachePrefix) {
+	if strings.HasPrefix(name, streams.CachePrefix) {
 		return streamsApp
 	}
 	if of, _, ok := task.ParseGlobalName(name); ok {

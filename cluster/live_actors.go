@@ -11,6 +11,7 @@ import (
 	streamactor "github.com/millstream-io/millstream/actors/stream"
 	taskactor "github.com/millstream-io/millstream/actors/task"
 	txnactor "github.com/millstream-io/millstream/actors/txn"
+	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -60,7 +61,7 @@ func (l *lookout) ownActors() live.Actors {
 		switch r.Kind {
 		case taskactor.KindName:
 			a.Restarts = max(a.Restarts, restarts[r.Name])
-		case replica.KindName, readOnlyKind, streamactor.KindName, streamWakerKind, groupactor.WakerKind, txnactor.WakerKind:
+		case replica.KindName, readOnlyKind, streamactor.KindName, streams.WakerKind, groupactor.WakerKind, txnactor.WakerKind:
 			id, _ := strconv.ParseUint(r.Name, 10, 64) // no replica has the id 0
 			if p := here.byID[record.ReplicaID(id)]; p != nil {
 				a.Name, a.Role = p.topicName()+"/"+strconv.Itoa(int(p.tp.Partition)), roleOf(r.Kind, p)

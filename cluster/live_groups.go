@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/group"
@@ -91,7 +92,7 @@ func (l *lookout) refresh(n record.Partition, p *placed) (s *standing, asked <-c
 	answered := make(chan struct{})
 	s.asked = answered
 	all.mu.Unlock()
-	askMachine(*p.ref.Load(), standingsLimits, l.m.config.Now().Add(localTimeout), func(a group.Stood, err error) {
+	broker.QueryMachine(*p.ref.Load(), standingsLimits, l.m.config.Now().Add(localTimeout), func(a group.Stood, err error) {
 		groups := groupParts(a.Groups)
 		all.mu.Lock()
 		defer all.mu.Unlock()

@@ -232,7 +232,7 @@ func (m *Member) start(ctx context.Context) error {
 	}
 	_ = m.jobs.Submit(m.noteWritten) // Close makes up for it
 	if broker.QueuesTopic(m.table.Load()) != nil {
-		_ = m.jobs.Submit(m.directory.streams.dropCaches) // of replicas that left while the member was off
+		_ = m.jobs.Submit(m.directory.streams.DropCaches) // of replicas that left while the member was off
 	}
 	if err := m.startScrubber(); err != nil {
 		return err
@@ -357,8 +357,8 @@ func (m *Member) shutdown() error {
 	if m.client != nil {
 		faults = append(faults, m.client.Close())
 	}
-	if m.directory != nil {
-		m.directory.streams.flush()
+	if m.directory != nil && m.directory.streams != nil {
+		m.directory.streams.Flush()
 	}
 	if m.peers != nil {
 		m.closeRelay()

@@ -121,7 +121,6 @@ func (m *Member) openActors(ctx context.Context) error {
 	m.directory = &directory{
 		log: m.config.Logger, self: m.id.member, metadata: m.id.metadata,
 		system: m.system, store: m.store, apps: m.apps, groups: groups, transactions: newTransactionHost(m),
-		streams: newStreamHost(m),
 	}
 	m.table.Store(meta.New().Table())
 	m.broker = broker.New(broker.Config{
@@ -137,6 +136,7 @@ func (m *Member) openActors(ctx context.Context) error {
 		return err
 	}
 	port.Broker, port.Cluster = m.broker, m.cluster
+	m.directory.streams = newStreamHost(m)
 	replicas := replica.Kind(m.replicaPorts, supervise.Replica())
 	replicas.Shared = m.directory.isPlain
 	m.system.Register(replicas)
@@ -331,7 +331,7 @@ func (m *Member) stopped(id actors.Identity, err error) {
 	case txnactor.WakerKind:
 		m.directory.transactions.termOver()
 	case streamactor.KindName:
-		m.directory.streams.stopped(id, err)
+		m.directory.streams.Stopped(id, err)
 	default:
 		if err != nil {
 			m.config.Logger.Error("actor stopped", "kind", id.Kind, "identity", id.Name, "err", err)
@@ -369,10 +369,10 @@ func (m *Member) replicaPorts(id actors.Identity) replica.Ports {
 	case p.topic.Name == config.TransactionsTopic:
 		ports.Leads = leads(txnactor.WakerKind)
 	case p.topic.Name == config.QueuesTopic && p.topic.Internal:
-		ports.Leads = m.directory.streams.keepsRows
+		ports.Leads = m.directory.streams.QueueStateLeadershipChanged
 	default:
 		ports.Enlist = m.directory.transactions.enlisting(p)
-		ports.Leads = func(term record.Epoch) { m.directory.streams.leads(p, term) }
+		ports.Leads = func(term record.Epoch) { m.directory.streams.LeadershipChanged(p, term) }
 		ports.Config.SnapshotEntries, ports.Config.SnapshotBytes = replayShare(len(m.directory.here.Load().byID))
 	}
 	return ports

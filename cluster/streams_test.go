@@ -12,6 +12,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	streamactor "github.com/millstream-io/millstream/actors/stream"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/internal/streams"
 	"github.com/millstream-io/millstream/partition"
 	"github.com/millstream-io/millstream/partition/config"
 	"github.com/millstream-io/millstream/partition/machine/queuestate"
@@ -49,7 +50,7 @@ func (u streamUser) living(kind string) []actors.Ref {
 func TestStreamsWake(t *testing.T) {
 	streaming(t, func(u streamUser) {
 		u.is("queues", u.queues(), "")
-		if n := len(u.living(streamWakerKind)) + len(u.living(streamSweeperKind)); n > 0 || broker.QueuesTopic(u.m.table.Load()) != nil {
+		if n := len(u.living(streams.WakerKind)) + len(u.living(streams.SweeperKind)); n > 0 || broker.QueuesTopic(u.m.table.Load()) != nil {
 			u.t.Errorf("%d actors, and the topics %v", n, u.m.table.Load().Topics)
 		}
 		for _, name := range []string{"idle", "tended", "queued"} {
@@ -139,7 +140,7 @@ func TestStreamsGoWithTheirTopic(t *testing.T) {
 		u.is("queues", u.queues(), "t/stays")
 		u.is("the same id", u.publish("a0"), "[{0 1  <nil>}]")
 		u.is("streams with rows", u.streamsWithRows(), "3")
-		<-time.After(2*sweepRowsEvery + time.Second)
+		<-time.After(2*streams.SweepInterval + time.Second)
 		u.is("after two sweeps", u.streamsWithRows(), "2")
 		u.is("queues", u.queues(), "t/stays")
 	})
@@ -149,7 +150,7 @@ func (u streamUser) streamsWithRows() (n int) {
 	for p := range record.Partition(config.QueuesPartitions) {
 		r, _ := u.m.directory.Replica(record.TopicPartition{Topic: broker.QueuesTopic(u.m.table.Load()).ID, Partition: p})
 		n += answerOf(u.t, func(deadline time.Time, done func(int)) {
-			askMachine(r.Ref, queuestate.Streams{}, deadline, func(s []queuestate.Stream, _ error) { done(len(s)) })
+			broker.QueryMachine(r.Ref, queuestate.Streams{}, deadline, func(s []queuestate.Stream, _ error) { done(len(s)) })
 		})
 	}
 	return n

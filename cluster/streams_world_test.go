@@ -191,7 +191,7 @@ func (w *trio) leaderOf(topic string) (n int) {
 	w.until("a leader", func() bool {
 		for n = 1; n <= w.size; n++ {
 			if p := w.member(n).replicaOf(topic); p != nil && !w.member(n).closing() {
-				if _, err := p.term(); err == nil {
+				if _, err := p.Term(); err == nil {
 					return true
 				}
 			}

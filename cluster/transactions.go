@@ -81,12 +81,12 @@ func (h *transactionHost) ports(id actors.Identity) txnactor.Ports {
 // load reads the row of an id, and for a new one whether there is room.
 func (h *transactionHost) load(p *placed, id string, deadline time.Time, done func(txnactor.Stored, error)) {
 	ref := *p.ref.Load()
-	askMachine(ref, txn.Load{ID: id}, deadline, func(row txn.Row, err error) {
+	broker.QueryMachine(ref, txn.Load{ID: id}, deadline, func(row txn.Row, err error) {
 		if err != nil || row.State != txn.Dead {
 			done(txnactor.Stored{Row: row}, err)
 			return
 		}
-		askMachine(ref, txn.Size{}, deadline, func(n int, err error) {
+		broker.QueryMachine(ref, txn.Size{}, deadline, func(n int, err error) {
 			s := txnactor.Stored{Row: row}
 			if n >= cmp.Or(h.m.config.maxStoredIDs, maxStoredIDs) {
 				s.Full = fault.New(fault.PolicyViolation, "transactional id %q is new, and %s keeps %d already", id, p.name(), n).
@@ -159,7 +159,7 @@ func (h *transactionHost) wakerPorts(id actors.Identity) wake.WakerPorts {
 			if known := p.ref.Load(); known != nil {
 				ref = *known
 			}
-			askMachine(ref, txn.Unfinished{}, deadline, done)
+			broker.QueryMachine(ref, txn.Unfinished{}, deadline, done)
 		},
 		Refused: func(waiting int, err error) {
 			if fault.CodeOf(err) != fault.Closing {

@@ -1,6 +1,7 @@
-package cluster
+package streams
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,37 +19,37 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// letterRoom is how many bytes a topic that is made for dead letters takes beyond the topic that they come from.
-const letterRoom = 8 << 10
+// headerBytes is added to the source topic's max.message.bytes when a dead letter topic is created, to leave room for headers.
+const headerBytes = 8 << 10
 
-// burial writes the dead letters of one stream.Bury, as many at a time as one read gives. After an error some may have been
-// written, and are written again. One goroutine works on it at a time.
-type burial struct {
-	m        *Member
-	from     *placed
-	bury     stream.Bury // with the letters that are left
+// deadLetterWriter writes the dead letters of one stream.Bury, as many at a time as one read returns. After an error some may
+// have been written, and are written again. One goroutine uses it at a time.
+type deadLetterWriter struct {
+	c        *Config
+	from     broker.LocalReplica
+	bury     stream.Bury // with the dead letters that are left
 	deadline time.Time
 	done     func(error)
 }
 
-// begin makes the topic where it is missing, if the member makes topics.
-func (b *burial) begin() {
-	table := b.m.table.Load()
+// begin creates the topic if it is missing and the node may create topics.
+func (b *deadLetterWriter) begin() {
+	table := b.c.Table()
 	if table.Topics[b.bury.Topic] != nil {
 		b.next()
 		return
 	}
-	if !b.m.config.makesTopics() {
-		b.end(fault.New(fault.UnknownTopicOrPartition, "it is missing, and with Config.OnlyKnownTopics the member makes none: create it"))
+	if !b.c.CreateTopics {
+		b.end(fault.New(fault.UnknownTopicOrPartition, "it is missing, and with Config.OnlyKnownTopics the node creates no topics: create it"))
 		return
 	}
-	size := b.from.topic.Config.MaxMessageBytes
-	if t := table.ByID[b.from.tp.Topic]; t != nil {
+	size := b.from.Topic().Config.MaxMessageBytes
+	if t := table.ByID[b.from.Partition().Topic]; t != nil {
 		size = t.Config.MaxMessageBytes
 	}
-	most := strconv.Itoa(min(size+letterRoom, config.MaxMaxMessageBytes))
+	most := strconv.Itoa(min(size+headerBytes, config.MaxMaxMessageBytes))
 	topic := broker.NewTopic{Name: b.bury.Topic, Partitions: 1, Replicas: -1, Configs: map[string]*string{config.KeyMaxMessageBytes: &most}}
-	b.m.cluster.CreateTopics(broker.Who{}, []broker.NewTopic{topic}, false, b.deadline, func(made []broker.CreatedTopic) {
+	b.c.Cluster.CreateTopics(broker.Who{}, []broker.NewTopic{topic}, false, b.deadline, func(made []broker.CreatedTopic) {
 		if err := made[0].Err; err != nil && fault.CodeOf(err) != fault.TopicAlreadyExists {
 			b.end(err)
 			return
@@ -57,15 +58,15 @@ func (b *burial) begin() {
 	})
 }
 
-func (b *burial) end(err error) {
+func (b *deadLetterWriter) end(err error) {
 	if err != nil {
 		err = fault.New(fault.CodeOf(err), "write dead letters to topic %q: %w", b.bury.Topic, err)
 	}
 	b.done(err)
 }
 
-// next reads some records, and writes their letters.
-func (b *burial) next() {
+// next reads some records and writes their dead letters.
+func (b *deadLetterWriter) next() {
 	if len(b.bury.Letters) == 0 {
 		b.end(nil)
 		return
@@ -74,10 +75,10 @@ func (b *burial) next() {
 	for i, l := range b.bury.Letters {
 		offsets[i] = l.Offset
 	}
-	b.m.broker.ReadRecords(b.from.tp, offsets, func(records []record.Record, left int, err error) {
-		to := b.m.table.Load().Topics[b.bury.Topic]
+	b.c.Broker.ReadRecords(b.from.Partition(), offsets, func(records []record.Record, left int, err error) {
+		to := b.c.Table().Topics[b.bury.Topic]
 		if to == nil {
-			b.end(fault.New(fault.LeaderNotAvailable, "this member has not heard of the topic yet"))
+			b.end(fault.New(fault.LeaderNotAvailable, "this node does not know the topic yet"))
 			return
 		}
 		read := b.bury.Letters[:len(offsets)-left]
@@ -100,23 +101,23 @@ func (b *burial) next() {
 	})
 }
 
-// letter is the copy of a record. Where the topic would refuse that for good, it only says where the record was and why it is
-// left out: one record must not hold up its queue for ever.
-func (b *burial) letter(to *placement.Topic, l stream.Letter, r record.Record, leftOut string) record.Record {
+// letter copies a record. If the topic would always reject the copy, the dead letter only says where the record was and why it is
+// left out: one record must not block its queue for ever.
+func (b *deadLetterWriter) letter(to *placement.Topic, l stream.Letter, r record.Record, leftOut string) record.Record {
 	reason := l.Reason
 	if leftOut != "" {
 		reason = strings.TrimSpace(fmt.Sprintf("%s (the record is left out: %s)", reason, leftOut))
 		r = record.Record{Value: []byte{}}
-		b.m.config.Logger.Warn("dead letter without its record", "topic", b.from.topic.Name, "partition", b.from.tp.Partition,
+		b.c.Logger.Warn("dead letter without its record", "topic", b.from.Topic().Name, "partition", b.from.Partition().Partition,
 			"offset", l.Offset, "queue", b.bury.Queue, "err", leftOut)
 	}
-	out := record.Record{TimestampMs: b.m.config.Now().UnixMilli(), Key: r.Key, Value: r.Value}
+	out := record.Record{TimestampMs: b.c.Now().UnixMilli(), Key: r.Key, Value: r.Value}
 	if out.Key == nil && to.Config.Compact {
-		out.Key = fmt.Appendf(nil, "%s/%d", b.from.name(), l.Offset)
+		out.Key = fmt.Appendf(nil, "%s/%d", b.from.Name(), l.Offset)
 	}
-	out.Headers = append(slices.DeleteFunc(slices.Clone(r.Headers), spent),
-		record.Header{Key: record.HeaderDeadTopic, Value: []byte(b.from.topic.Name)},
-		record.Header{Key: record.HeaderDeadPartition, Value: strconv.AppendInt(nil, int64(b.from.tp.Partition), 10)},
+	out.Headers = append(slices.DeleteFunc(slices.Clone(r.Headers), isSourceOnly),
+		record.Header{Key: record.HeaderDeadTopic, Value: []byte(b.from.Topic().Name)},
+		record.Header{Key: record.HeaderDeadPartition, Value: strconv.AppendInt(nil, int64(b.from.Partition().Partition), 10)},
 		record.Header{Key: record.HeaderDeadOffset, Value: strconv.AppendInt(nil, int64(l.Offset), 10)},
 		record.Header{Key: record.HeaderDeadQueue, Value: []byte(b.bury.Queue)},
 		record.Header{Key: record.HeaderDeadDeliveries, Value: strconv.AppendInt(nil, int64(l.Deliveries), 10)},
@@ -127,8 +128,8 @@ func (b *burial) letter(to *placement.Topic, l stream.Letter, r record.Record, l
 	return out
 }
 
-// spent reports whether a header was meant for the record's first topic, and would do harm in another one.
-func spent(h record.Header) bool {
+// isSourceOnly reports whether a header applies to the source topic only, and would do harm in another.
+func isSourceOnly(h record.Header) bool {
 	switch h.Key {
 	case record.HeaderDelay, record.HeaderTTL, nats.HeaderTTL, nats.HeaderMsgID, nats.HeaderRollup:
 		return true
@@ -136,8 +137,8 @@ func spent(h record.Header) bool {
 	return strings.HasPrefix(h.Key, "Nats-Expected-") || strings.HasPrefix(h.Key, "Millstream-Dead-")
 }
 
-// write produces letters, each to the partition of its key, and goes on when all are acknowledged.
-func (b *burial) write(to *placement.Topic, letters []record.Record) {
+// write produces dead letters, each to the partition of its key, and continues when all are acknowledged.
+func (b *deadLetterWriter) write(to *placement.Topic, letters []record.Record) {
 	produces, err := b.batches(to, letters)
 	if err != nil {
 		b.end(err)
@@ -147,7 +148,7 @@ func (b *burial) write(to *placement.Topic, letters []record.Record) {
 	left := len(produces) + 1
 	answered := func(a broker.Produced) {
 		mu.Lock()
-		left, err = left-1, firstError(err, a.Err)
+		left, err = left-1, cmp.Or(err, a.Err)
 		last, err := left == 0, err
 		mu.Unlock()
 		if last && err != nil {
@@ -157,16 +158,16 @@ func (b *burial) write(to *placement.Topic, letters []record.Record) {
 		}
 	}
 	for _, p := range produces {
-		b.m.cluster.Produce(p, answered)
+		b.c.Cluster.Produce(p, answered)
 	}
 	answered(broker.Produced{})
 }
 
-// batches packs letters as their topic takes them. Those without a key stay together.
-func (b *burial) batches(to *placement.Topic, letters []record.Record) (out []broker.Produce, err error) {
+// batches packs dead letters into batches that fit their topic. Those without a key stay together.
+func (b *deadLetterWriter) batches(to *placement.Topic, letters []record.Record) (out []broker.Produce, err error) {
 	shares := map[record.Partition][]*record.Record{}
 	for i := range letters {
-		p := b.from.tp.Partition % record.Partition(len(to.Partitions))
+		p := b.from.Partition().Partition % record.Partition(len(to.Partitions))
 		if key := letters[i].Key; key != nil {
 			p = record.PartitionFor(key, len(to.Partitions))
 		}

@@ -1,0 +1,92 @@
+package streams
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	streamactor "github.com/millstream-io/millstream/actors/stream"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/partition"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/partition/stream"
+	"github.com/millstream-io/millstream/partition/stream/index"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// ports returns the dependencies of one incarnation of a stream.
+func (h *Host) ports(id actors.Identity) streamactor.Ports {
+	p := h.led(id)
+	if p == nil || p.Ref() == nil {
+		return streamactor.Ports{}
+	}
+	incarnation, term := h.incarnations.Add(1), record.Epoch(id.Epoch)
+	log, rows := partitionLog{h.c.Broker, p, *p.Ref(), term}, &rowStore{c: &h.c, p: p, term: term}
+	return streamactor.Ports{
+		Name: p.Name(), Topic: p.Partition().Topic, Settings: h.settings(p),
+		View: log.view, Fetch: log.fetch, Append: log.append, Trim: log.trim,
+		Load: rows.load, Save: rows.save,
+		Bury: func(b stream.Bury, deadline time.Time, done func(error)) {
+			(&deadLetterWriter{c: &h.c, from: p, bury: b, deadline: deadline, done: done}).begin()
+		},
+		Cache: func(wipe bool) (index.Cache, error) { return h.caches.open(id.Name, incarnation, wipe) },
+		Count: h.c.Count,
+	}
+}
+
+// settings returns a reader of the topic's current settings, for one incarnation. A deleted topic keeps its last settings.
+func (h *Host) settings(p broker.LocalReplica) func() stream.Settings {
+	topic, settings := p.Topic(), settingsOf(p.Topic())
+	return func() stream.Settings {
+		if t := h.c.Table().ByID[p.Partition().Topic]; t != nil && t != topic {
+			topic, settings = t, settingsOf(t)
+		}
+		return settings
+	}
+}
+
+func settingsOf(t *placement.Topic) stream.Settings {
+	c := &t.Config
+	return stream.Settings{Stream: c.Stream, Prefix: c.SubjectPrefix(t.Name), Limits: index.LimitsOf(c), MaxBatchBytes: c.MaxMessageBytes}
+}
+
+// partitionLog is a stream's partition, in one term of its local replica.
+type partitionLog struct {
+	broker  *broker.Broker
+	p       broker.LocalReplica
+	replica actors.Ref
+	term    record.Epoch
+}
+
+func (l partitionLog) view() stream.View {
+	v := l.p.View()
+	if v == nil {
+		return stream.View{}
+	}
+	return stream.View{
+		Leads: v.Leader && v.Ready && v.Epoch == l.term, LogStart: v.LogStart, LastStable: v.LastStable, End: v.LogEnd,
+		Open: v.LastStable < v.HighWatermark,
+	}
+}
+
+// fetch borrows no buffers, so its response needs no release.
+func (l partitionLog) fetch(f stream.Fetch, deadline time.Time, done func([][]byte, error)) (cancel func()) {
+	return l.broker.Fetch(broker.Fetch{
+		MinBytes: 1, MaxBytes: f.MaxBytes, Deadline: deadline, ReadCommitted: true,
+		Partitions: []broker.FetchPartition{{
+			TopicID: l.p.Partition().Topic, Partition: l.p.Partition().Partition, From: f.From, MaxBytes: f.MaxBytes,
+			Epoch: record.NoEpoch, LastEpoch: record.NoEpoch,
+		}},
+	}, func(a broker.Fetched) { done(a.Partitions[0].Batches, a.Partitions[0].Err) })
+}
+
+func (l partitionLog) append(frame []byte, expectEnd *record.Offset, deadline time.Time, done func(record.Offset, error)) {
+	m := partition.Append{Acks: -1, Epoch: l.term, Frame: frame, ExpectEnd: expectEnd, Deadline: deadline}
+	broker.Ask(l.replica, deadline, m, func(a partition.Reply, err error) { done(a.Base, cmp.Or(err, a.Err)) })
+}
+
+func (l partitionLog) trim(to record.Offset, deadline time.Time, done func(error)) {
+	broker.Ask(l.replica, deadline, partition.Trim{To: to, Deadline: deadline}, func(a partition.Reply, err error) {
+		done(cmp.Or(err, a.Err))
+	})
+}
