@@ -161,7 +161,7 @@ func (run *eventRun) judge(got, want []windowSum) (wrong string) {
 	if wrong != "" {
 		wrong += fmt.Sprintf("%d rows for %d\n", len(got), len(want))
 	}
-	for _, d := range run.member(1).degraded(run.ctx) {
+	for _, d := range run.member(1).sampler.Degraded(run.ctx) {
 		wrong += fmt.Sprintf("%s is degraded: %s\n", d.Name, d.Degraded)
 	}
 	return wrong

@@ -208,7 +208,7 @@ func (m *Member) snapshot() observe.Snapshot {
 	s.DamagedRanges, s.Connectors = m.damage.total(), m.connectorTasks()
 	s.Health, s.StalledFor = m.healthNow(), m.store.Stalled()
 	s.ScrubbedBytes, s.ScrubbedMs = m.scrubbed.bytes.Load(), m.scrubbed.passMs.Load()
-	s.Apps, s.Lags = m.apps.Apps(localWho), m.lookout.ownLags()
+	s.Apps, s.Lags = m.apps.Apps(localWho), m.sampler.OwnLags()
 	s.Partitions = func(yield func(observe.Partition) bool) {
 		for _, p := range m.directory.here.Load().at {
 			o := p.observed()

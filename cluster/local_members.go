@@ -20,7 +20,7 @@ func (l local) ClusterState(ctx context.Context) (client.ClusterState, error) {
 	}
 	s := client.ClusterState{
 		ID: o.ID, Member: o.Self, Controller: o.Controller, Partitions: o.Partitions, TroubledTotal: o.InTrouble,
-		ControllerErr: o.Err, Degraded: l.m.degraded(ctx),
+		ControllerErr: o.Err, Degraded: l.m.sampler.Degraded(ctx),
 	}
 	for i, m := range o.Members {
 		is := o.States[i]

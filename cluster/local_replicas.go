@@ -56,6 +56,9 @@ func (p *placed) Partition() record.TopicPartition { return p.tp }
 // Topic implements broker.LocalReplica.
 func (p *placed) Topic() *placement.Topic { return p.topic }
 
+// TopicName implements broker.LocalReplica.
+func (p *placed) TopicName() string { return p.topicName() }
+
 // Name implements broker.LocalReplica.
 func (p *placed) Name() string { return p.name() }
 

@@ -29,6 +29,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/observe/fanout"
 	"github.com/millstream-io/millstream/cluster/observe/jobreport"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
+	"github.com/millstream-io/millstream/cluster/observe/sampler"
 	"github.com/millstream-io/millstream/cluster/observe/traffic"
 	"github.com/millstream-io/millstream/cluster/registry"
 	"github.com/millstream-io/millstream/cluster/statements"
@@ -91,7 +92,7 @@ type Member struct {
 	router        *router.Router   // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
 	traffic       *traffic.Table    // who writes and reads what here
-	lookout       *lookout          // of the live feed
+	sampler       *sampler.Sampler  // of the live feed
 	logbook       *logbuffer.Buffer // has what config.Logger was told
 	bulletins     *jobreport.Store  // of jobs in processes of their own
 	protection    protection
@@ -138,7 +139,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.damage.tell = m.tellReplica
 	m.inquiry = fanout.New(fanout.Options{Now: m.config.Now, Logger: m.config.Logger})
 	m.offerCentral()
-	m.lookout = newLookout(m)
+	m.sampler = sampler.New()
 	starting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	m.stopStart = stop
@@ -237,7 +238,7 @@ func (m *Member) start(ctx context.Context) error {
 	if err := m.startScrubber(); err != nil {
 		return err
 	}
-	m.lookout.open()
+	m.sampler.Start(samplerConfig(m))
 	m.ready.Store(true)
 	m.config.Logger.Info("member ready", "node", uint64(m.id.member), "cluster", m.id.cluster,
 		"data", m.dir, "kafka", m.KafkaAddr(), "grpc", m.GRPCAddr(), "nats", m.NATSAddr(), "http", m.HTTPAddr())
@@ -341,7 +342,7 @@ func (m *Member) shutdown() error {
 	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()
 	faults := []error{m.closeDoors()}
 	m.closeSecurity()
-	m.lookout.close()
+	m.sampler.Close()
 	m.inquiry.Close()
 	if m.router != nil {
 		m.router.Close()

@@ -5,6 +5,7 @@ import (
 	nethttp "net/http"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/gateway/feed"
 	"github.com/millstream-io/millstream/cluster/gateway/http"
 	"github.com/millstream-io/millstream/cluster/gateway/http/console"
 	"github.com/millstream-io/millstream/cluster/gateway/http/router"
@@ -55,7 +56,7 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who, port func() bro
 	}
 	rest.Mount(mux, o)
 	x := router.New(mux, router.Options{Gate: gate, Port: port, Pace: router.Pace{Closing: m.closed}})
-	m.feedRoutes(x)
+	feed.Mount(x, m.sampler)
 	x.MountDocument()
 	m.proxyRoutes(x, port)
 	m.apiRoutes(x)

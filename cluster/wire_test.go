@@ -7,6 +7,7 @@ import (
 	"github.com/millstream-io/millstream/actors"
 	"github.com/millstream-io/millstream/cluster/app/trace"
 	"github.com/millstream-io/millstream/cluster/observe/live"
+	"github.com/millstream-io/millstream/cluster/observe/sampler"
 	"github.com/millstream-io/millstream/proto/promise"
 )
 
@@ -14,7 +15,7 @@ import (
 // and of the reports that travel inside message 61, is decoded and encoded again. The controls are in package promise.
 func TestWireFormatStays(t *testing.T) {
 	messages := []promise.Message{
-		promise.JSON[live.Part](liveReport), promise.JSON[live.Actors](actorsReport),
+		promise.JSON[live.Part](sampler.LiveReport), promise.JSON[live.Actors](sampler.ActorsReport),
 		promise.JSON[trace.Question](traceReport + "-request"), promise.JSON[[]trace.Told](traceReport),
 	}
 	for _, c := range codecs(promise.Now) {

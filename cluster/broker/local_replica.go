@@ -19,6 +19,8 @@ type LocalReplica interface {
 	Partition() record.TopicPartition
 	// Topic is the topic as it was when the replica was placed; nil for the metadata log.
 	Topic() *placement.Topic
+	// TopicName also names the metadata log.
+	TopicName() string
 	// Name is "topic/3", for messages.
 	Name() string
 	// View is the latest published view; nil before the first one and after the replica has failed.

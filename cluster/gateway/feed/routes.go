@@ -25,12 +25,7 @@ type Source interface {
 }
 
 // Watch is a series of samples, for one goroutine.
-type Watch interface {
-	// Sample takes the next one, within a fraction of a second whatever other members do.
-	Sample(ctx context.Context) *live.State
-	// Close waits for what was begun. The context of the samples has ended by then.
-	Close()
-}
+type Watch = live.Watch
 
 type routes struct {
 	source Source

@@ -122,12 +122,12 @@ func (h *Host) led(id actors.Identity) broker.LocalReplica {
 // LeadershipChanged is called with the term in which a replica leads, or record.NoEpoch. It runs on the replica's goroutine.
 func (h *Host) LeadershipChanged(p broker.LocalReplica, term record.Epoch) {
 	h.StopOtherTerms(replica.Name(p.ID()), term)
-	if table := h.c.Table(); term != record.NoEpoch && (broker.QueuesTopic(table) != nil || hasTimers(table, p)) {
+	if table := h.c.Table(); term != record.NoEpoch && (broker.QueuesTopic(table) != nil || alwaysRuns(table, p)) {
 		h.watch(p, uint64(term))
 	}
 }
 
-func hasTimers(table *placement.Table, p broker.LocalReplica) bool {
+func alwaysRuns(table *placement.Table, p broker.LocalReplica) bool {
 	t := table.ByID[p.Partition().Topic]
 	return t != nil && t.Config.Stream.Tended()
 }
@@ -196,7 +196,7 @@ func (h *Host) reconfigured(table *placement.Table, p broker.LocalReplica) {
 	if ref, ok := h.c.System.Lookup(streamactor.KindName, name); ok {
 		ref.Tell(streamactor.Reconfigured{})
 	}
-	if term, err := p.Term(); err == nil && hasTimers(table, p) {
+	if term, err := p.Term(); err == nil && alwaysRuns(table, p) {
 		h.watch(p, term).Tell(wake.Again{Name: name})
 	}
 }
@@ -228,7 +228,7 @@ func (h *Host) wakerPorts(id actors.Identity) wake.WakerPorts {
 	}
 	return wake.WakerPorts{
 		Find: func(deadline time.Time, done func([]string, error)) {
-			if hasTimers(h.c.Table(), p) {
+			if alwaysRuns(h.c.Table(), p) {
 				done([]string{id.Name}, nil)
 				return
 			}

@@ -83,7 +83,8 @@ func (h *Host) hasQueues(p broker.LocalReplica, deadline time.Time, done func(bo
 		done(false, nil)
 		return
 	}
-	h.c.Cluster.HasQueues(broker.RowsAt(p.Partition(), deadline), queuestate.HasQueues{Stream: p.Partition()}, func(has queuestate.Has, err error) {
+	tp := p.Partition()
+	h.c.Cluster.HasQueues(broker.RowsAt(tp, deadline), queuestate.HasQueues{Stream: tp}, func(has queuestate.Has, err error) {
 		done(has.Queues, err)
 	})
 }

@@ -1,9 +1,8 @@
-package cluster
+package sampler
 
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 
 	"github.com/millstream-io/millstream/cluster/app"
@@ -14,31 +13,35 @@ import (
 const degradedReport = "degraded"
 
 // degradedHere lists the applications and the tasks of connectors that have lately dropped records on this node.
-func (m *Member) degradedHere() (all []app.DegradedEntry) {
-	for _, r := range m.apps.Reports() {
+func (l *Sampler) degradedHere() (all []app.DegradedEntry) {
+	for _, r := range l.c.Apps() {
 		all = append(all, app.DegradedEntry{Kind: app.KindApplication, Name: r.Name, Degraded: r.Degraded.Public()})
 	}
-	for _, t := range m.connectorTasks() {
-		all = append(all, app.DegradedEntry{Kind: app.KindConnector, Name: t.Connector, Degraded: t.Degraded.Public()})
+	if l.c.Connect != nil {
+		for _, c := range l.c.Connect.Here() {
+			for _, t := range c.Tasks {
+				all = append(all, app.DegradedEntry{Kind: app.KindConnector, Name: c.Name, Degraded: t.Degraded.Public()})
+			}
+		}
 	}
 	return slices.DeleteFunc(all, func(e app.DegradedEntry) bool { return !e.Degraded.Any() })
 }
 
-// degraded adds up degradedHere of the nodes that answer, by kind and name.
-func (m *Member) degraded(ctx context.Context) (sums []app.DegradedEntry) {
-	if !m.ready.Load() {
+// Degraded adds up degradedHere of the nodes that answer, by kind and name.
+func (l *Sampler) Degraded(ctx context.Context) (sums []app.DegradedEntry) {
+	if !l.started.Load() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, reportPatience)
 	defer cancel()
 	var present []record.MemberID
-	for _, other := range m.table.Load().MembersByID() {
-		if other.ID != m.id.member && !other.Away {
+	for _, other := range l.c.Table().MembersByID() {
+		if other.ID != l.c.Self && !other.Away {
 			present = append(present, other.ID)
 		}
 	}
-	all := m.degradedHere()
-	for _, a := range m.inquiry.Ask(ctx, present, degradedReport, nil) {
+	all := l.degradedHere()
+	for _, a := range l.c.Fanout.Ask(ctx, present, degradedReport, nil) {
 		if part := new([]app.DegradedEntry); readReport(a, part) == nil {
 			all = append(all, *part...)
 		}
@@ -55,8 +58,4 @@ func (m *Member) degraded(ctx context.Context) (sums []app.DegradedEntry) {
 		}
 	}
 	return sums
-}
-
-func (m *Member) offerDegraded() {
-	m.inquiry.Offer(degradedReport, func(context.Context, []byte) ([]byte, error) { return json.Marshal(m.degradedHere()) })
 }

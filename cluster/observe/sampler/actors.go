@@ -1,4 +1,4 @@
-package cluster
+package sampler
 
 import (
 	"cmp"
@@ -6,18 +6,15 @@ import (
 	"slices"
 	"strconv"
 
-	groupactor "github.com/millstream-io/millstream/actors/group"
 	"github.com/millstream-io/millstream/actors/replica"
-	streamactor "github.com/millstream-io/millstream/actors/stream"
 	taskactor "github.com/millstream-io/millstream/actors/task"
-	txnactor "github.com/millstream-io/millstream/actors/txn"
-	"github.com/millstream-io/millstream/cluster/internal/streams"
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Actors implements feed.Source.
-func (l *lookout) Actors(ctx context.Context) (all []live.Actors, err error) {
+// Actors implements the source of the live feed.
+func (l *Sampler) Actors(ctx context.Context) (all []live.Actors, err error) {
 	err = l.actors.use(ctx, l.askActors, func(newest *[]live.Actors) bool {
 		all = *newest
 		return true
@@ -25,11 +22,11 @@ func (l *lookout) Actors(ctx context.Context) (all []live.Actors, err error) {
 	return all, err
 }
 
-func (l *lookout) askActors(ctx context.Context, into *[]live.Actors) {
+func (l *Sampler) askActors(ctx context.Context, into *[]live.Actors) {
 	ctx, cancel := context.WithTimeout(ctx, reportPatience)
 	defer cancel()
 	var all []live.Actors
-	for _, a := range l.m.inquiry.Ask(ctx, l.others(), actorsReport, nil) {
+	for _, a := range l.c.Fanout.Ask(ctx, l.others(), ActorsReport, nil) {
 		var of live.Actors
 		if err := readReport(a, &of); err != nil {
 			of = live.ListActors(int64(a.Member), nil, nil, 0)
@@ -43,41 +40,41 @@ func (l *lookout) askActors(ctx context.Context, into *[]live.Actors) {
 }
 
 // ownActors names those of this member as their users know them.
-func (l *lookout) ownActors() live.Actors {
-	m, here := l.m, l.m.directory.here.Load()
+func (l *Sampler) ownActors() live.Actors {
+	here := l.c.Replicas()
 	restarts := map[string]int{} // of tasks: each life is an activation of its own
-	for _, r := range m.apps.Reports() {
+	for _, r := range l.c.Apps() {
 		for _, t := range r.Tasks {
 			restarts[r.Name+"/"+t.Task] = t.Restarts
 		}
 	}
-	census := m.system.Census()
+	census := l.c.System.Census()
 	all := make([]live.Actor, len(census))
 	for i, r := range census {
 		a := live.Actor{
 			Kind: r.Kind, Name: validName(r.Name[:min(len(r.Name), maxNameBytes)]), Mailbox: r.Mailbox, Restarts: r.Restarts,
 			SinceMs: r.Since.UnixMilli(),
 		}
-		switch r.Kind {
-		case taskactor.KindName:
+		switch {
+		case r.Kind == taskactor.KindName:
 			a.Restarts = max(a.Restarts, restarts[r.Name])
-		case replica.KindName, readOnlyKind, streamactor.KindName, streams.WakerKind, groupactor.WakerKind, txnactor.WakerKind:
+		case slices.Contains(l.c.ReplicaKinds, r.Kind):
 			id, _ := strconv.ParseUint(r.Name, 10, 64) // no replica has the id 0
-			if p := here.byID[record.ReplicaID(id)]; p != nil {
-				a.Name, a.Role = p.topicName()+"/"+strconv.Itoa(int(p.tp.Partition)), roleOf(r.Kind, p)
+			if p := here.ByID(record.ReplicaID(id)); p != nil {
+				a.Name, a.Role = p.TopicName()+"/"+strconv.Itoa(int(p.Partition().Partition)), roleOf(r.Kind, p)
 			}
 		}
 		all[i] = a
 	}
 	totals := map[string]live.Kind{}
-	for kind, t := range m.metrics.ActorTotals() {
+	for kind, t := range l.c.Metrics.ActorTotals() {
 		totals[kind] = live.Kind{Received: t.Received, Restarts: t.Restarts}
 	}
-	return live.ListActors(int64(m.id.member), all, totals, live.MaxActors)
+	return live.ListActors(int64(l.c.Self), all, totals, live.MaxActors)
 }
 
-func roleOf(kind string, p *placed) string {
-	switch v := p.view.Load(); {
+func roleOf(kind string, p broker.LocalReplica) string {
+	switch v := p.View(); {
 	case kind != replica.KindName || v == nil:
 		return ""
 	case v.Leader:

@@ -1,4 +1,4 @@
-package cluster
+package sampler
 
 import (
 	"cmp"
@@ -9,7 +9,6 @@ import (
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/gateway/feed"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/partition/placement"
 	"github.com/millstream-io/millstream/proto/fault"
@@ -21,32 +20,31 @@ const samplePatience = 200 * time.Millisecond
 
 // watch samples the cluster for the viewers of this member.
 type watch struct {
-	l      *lookout
+	l      *Sampler
 	core   live.Core
 	asked  map[record.MemberID]chan live.Seat // one question at a time is open at each
 	asking sync.WaitGroup
 	heard  atomic.Pointer[map[record.MemberID]int64] // when the controller heard of members last, in milliseconds
 }
 
-// Watch implements feed.Source.
-func (l *lookout) Watch() feed.Watch {
+// Watch implements the source of the live feed.
+func (l *Sampler) Watch() live.Watch {
 	return &watch{l: l, asked: map[record.MemberID]chan live.Seat{}}
 }
 
-// Close implements feed.Watch.
+// Close implements live.Watch.
 func (w *watch) Close() { w.asking.Wait() }
 
-// Sample implements feed.Watch.
+// Sample implements live.Watch.
 func (w *watch) Sample(ctx context.Context) *live.State {
-	m := w.l.m
 	soon, cancel := context.WithTimeout(ctx, samplePatience)
 	defer cancel()
 	seats := w.gather(ctx, soon)
-	table := m.table.Load()
+	table := w.l.c.Table()
 	layout := w.l.layouts.ofTable(table)
 	s := live.Sample{
-		AtMs: m.config.Now().UnixMilli(), Cluster: m.id.cluster, Self: m.id.member, Controller: w.controller(table),
-		Topics: layout.shapes, Apps: map[string]live.Placed{}, Leader: w.leader, Warnings: m.warnings(),
+		AtMs: w.l.c.Now().UnixMilli(), Cluster: w.l.c.ClusterID, Self: w.l.c.Self, Controller: w.controller(table),
+		Topics: layout.shapes, Apps: map[string]live.Placed{}, Leader: w.leader, Warnings: w.l.c.Warnings(),
 	}
 	for _, is := range table.MembersByID() {
 		seat := seats[is.ID]
@@ -67,8 +65,8 @@ func (w *watch) Sample(ctx context.Context) *live.State {
 // gather has what members have said since the last sample. It waits until soon ends, but not for those who owe an older answer.
 func (w *watch) gather(ctx, soon context.Context) map[record.MemberID]live.Seat {
 	seats, awaited, away := map[record.MemberID]live.Seat{}, []record.MemberID(nil), false
-	for _, is := range w.l.m.table.Load().MembersByID() {
-		if is.ID == w.l.m.id.member {
+	for _, is := range w.l.c.Table().MembersByID() {
+		if is.ID == w.l.c.Self {
 			continue
 		}
 		away = away || is.Away
@@ -87,7 +85,7 @@ func (w *watch) gather(ctx, soon context.Context) map[record.MemberID]live.Seat 
 		w.asked[is.ID] = answer
 		w.asking.Go(func() { answer <- w.ask(ctx, is.ID) })
 	}
-	seats[w.l.m.id.member] = live.Seat{Part: w.l.part(soon)}
+	seats[w.l.c.Self] = live.Seat{Part: w.l.part(soon)}
 	if away {
 		w.askController(soon)
 	}
@@ -117,7 +115,7 @@ func receive[T any](ctx context.Context, from <-chan T) (v T, ok bool) {
 
 func (w *watch) ask(ctx context.Context, id record.MemberID) live.Seat {
 	p := new(live.Part)
-	err := readReport(w.l.m.inquiry.Ask(ctx, []record.MemberID{id}, liveReport, nil)[0], p)
+	err := readReport(w.l.c.Fanout.Ask(ctx, []record.MemberID{id}, LiveReport, nil)[0], p)
 	switch code := fault.CodeOf(err); {
 	case err == nil:
 		return live.Seat{Part: p}
@@ -131,12 +129,13 @@ func (w *watch) ask(ctx context.Context, id record.MemberID) live.Seat {
 
 // askController learns since when members are silent: they may have gone before anybody watched.
 func (w *watch) askController(soon context.Context) {
-	m, answered := w.l.m, make(chan struct{})
-	broker.AskController(m.directory, m.config.Now().Add(reportPatience), controller.ListMembers{}, func(a controller.MembersListed, _ error) {
+	answered := make(chan struct{})
+	deadline := w.l.c.Now().Add(reportPatience)
+	broker.AskController(w.l.c.Directory, deadline, controller.ListMembers{}, func(a controller.MembersListed, _ error) {
 		defer close(answered)
 		heard := map[record.MemberID]int64{}
 		for _, is := range a.Members {
-			heard[is.Member] = m.config.Now().Add(-is.Silent).UnixMilli()
+			heard[is.Member] = w.l.c.Now().Add(-is.Silent).UnixMilli()
 		}
 		w.heard.Store(&heard)
 	})
@@ -145,13 +144,12 @@ func (w *watch) askController(soon context.Context) {
 
 // controller is the member that leads the metadata, or 0.
 func (w *watch) controller(table *placement.Table) record.MemberID {
-	m := w.l.m
-	v := m.directory.here.Load().byID[m.id.metadata].view.Load()
+	v := w.l.c.Replicas().ByID(w.l.c.Metadata).View()
 	switch {
 	case v == nil || v.LeaderReplica == 0:
 		return 0
 	case v.Leader:
-		return m.id.member
+		return w.l.c.Self
 	}
 	for id, is := range table.Members {
 		if is.Metadata == v.LeaderReplica {
@@ -162,7 +160,7 @@ func (w *watch) controller(table *placement.Table) record.MemberID {
 }
 
 func (w *watch) leader(topic string, p record.Partition) record.MemberID {
-	if lead := w.l.m.broker.Leader(localWho, broker.TopicRef{Name: topic}, p); lead.Known && lead.Epoch != record.NoEpoch {
+	if lead := w.l.c.Broker.Leader(w.l.c.Caller, broker.TopicRef{Name: topic}, p); lead.Known && lead.Epoch != record.NoEpoch {
 		return lead.Member
 	}
 	return 0

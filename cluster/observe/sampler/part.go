@@ -1,4 +1,4 @@
-package cluster
+package sampler
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/observe/live"
 	"github.com/millstream-io/millstream/cluster/worker"
 	"github.com/millstream-io/millstream/cluster/worker/report"
@@ -26,26 +27,25 @@ const (
 )
 
 // part is what this member knows by itself. It waits for samplePatience at most.
-func (l *lookout) part(ctx context.Context) *live.Part {
-	m := l.m
+func (l *Sampler) part(ctx context.Context) *live.Part {
 	ctx, cancel := context.WithTimeout(ctx, samplePatience)
 	defer cancel()
 	groups, leftOut := l.storedGroups(ctx)
-	p := &live.Part{Groups: l.withAwake(ctx, groups), FreeBytes: m.store.Free(), Reasons: m.unhealthy(), Notes: m.notes()}
+	groups = l.withAwake(ctx, groups)
+	p := l.c.Status()
+	p.Groups = groups
 	if leftOut > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("the live feed has no room for %d groups", leftOut))
 	}
-	d := m.Damage()
-	p.Damaged = int64(len(d.Lost) + len(d.ReadOnly) + len(d.Ranges) + d.Unlisted)
 	// What is counted comes last and together, so that it belongs to the time.
-	p.Apps, p.Connectors, p.Flows = l.apps(), l.connectors(), m.traffic.Flows()
+	p.Apps, p.Connectors, p.Flows = l.apps(), l.connectors(), l.c.Traffic.Flows()
 	p.Logs, p.Troubled = l.logs()
 	p.Uptime = time.Since(l.began)
 	return p
 }
 
 // lagsPart is as much of part as lags need. While no group commits, it sends no message.
-func (l *lookout) lagsPart(ctx context.Context) *live.Part {
+func (l *Sampler) lagsPart(ctx context.Context) *live.Part {
 	p := &live.Part{}
 	p.Groups, _ = l.storedGroups(ctx)
 	p.Logs, _ = l.logs()
@@ -53,13 +53,13 @@ func (l *lookout) lagsPart(ctx context.Context) *live.Part {
 }
 
 // logs reads the views of the replicas that lead here.
-func (l *lookout) logs() (all []live.Log, troubled int64) {
-	here := l.layouts.ofResidents(l.m.table.Load(), l.m.directory.here.Load())
+func (l *Sampler) logs() (all []live.Log, troubled int64) {
+	here := l.layouts.ofResidents(l.c.Table(), l.c.Replicas())
 	all, bounds := make([]live.Log, 0, len(here.topics)), make([][3]int64, 0, len(here.replicas))
 	// Waiting for memory is what this walk costs. In a short loop of their own, many of these loads wait at the same time.
 	views := make([]*segment.View, len(here.replicas))
 	for i := range views {
-		views[i] = here.replicas[i].view.Load()
+		views[i] = here.replicas[i].replica.View()
 	}
 	i := 0
 	for _, t := range here.topics {
@@ -85,8 +85,8 @@ func lifeOf(id record.TopicID) uint64 {
 	return binary.BigEndian.Uint64(id[:8]) ^ binary.BigEndian.Uint64(id[8:])
 }
 
-func (l *lookout) apps() (all []live.AppPart) {
-	for _, r := range l.m.apps.Reports() {
+func (l *Sampler) apps() (all []live.AppPart) {
+	for _, r := range l.c.Apps() {
 		a := live.AppPart{
 			Name: r.Name, Paused: r.Paused, CPUSeconds: r.Usage.CPUSeconds, MemoryBytes: r.Usage.MemoryBytes, DiskBytes: r.Usage.DiskBytes,
 			Inputs: topicParts(r.Inputs), Outputs: topicParts(r.Outputs), Degraded: r.Degraded.Public(),
@@ -95,10 +95,11 @@ func (l *lookout) apps() (all []live.AppPart) {
 			a.Operators = append(a.Operators, live.OperatorPart{Node: o.Node, In: o.In, Out: o.Out})
 		}
 		for _, t := range r.Tasks {
-			if t.Member != 0 && t.Member != l.m.id.member {
+			if t.Member != 0 && t.Member != l.c.Self {
 				continue
 			}
-			switch a.Tasks++; t.State {
+			a.Tasks++
+			switch t.State {
 			case app.TaskRunning, app.TaskPaused:
 				a.Running++
 			case app.TaskFailed:
@@ -122,11 +123,11 @@ func topicParts(all []app.Traffic) (parts []live.TopicPart) {
 	return parts
 }
 
-func (l *lookout) connectors() (all []live.ConnectorPart) {
-	if l.m.connect == nil {
+func (l *Sampler) connectors() (all []live.ConnectorPart) {
+	if l.c.Connect == nil {
 		return nil
 	}
-	for _, t := range worker.Tallies(l.m.connect) {
+	for _, t := range worker.Tallies(l.c.Connect) {
 		c := live.ConnectorPart{
 			Name: t.Name, Type: t.Type, Class: t.Plugin, Group: t.Group, Wish: string(t.Wish), Tasks: int64(t.Tasks), Records: t.Records,
 		}
@@ -149,8 +150,8 @@ func (l *lookout) connectors() (all []live.ConnectorPart) {
 }
 
 // trouble leaves out why where there are logins: that is for the connector's owner, and one feed serves all viewers.
-func (l *lookout) trouble(task int, what, why string) string {
-	if l.m.config.asksLogins() {
+func (l *Sampler) trouble(task int, what, why string) string {
+	if l.c.HideErrors {
 		why = "see its status"
 	}
 	return fmt.Sprintf("task %d %s: %s", task, what, validName(why[:min(len(why), maxErrorBytes)]))
@@ -174,7 +175,7 @@ type tableLayout struct {
 // residentsLayout is the replicas here in one piece of memory, with all that logs needs of the table.
 type residentsLayout struct {
 	table    *placement.Table
-	of       *residents
+	of       broker.LocalReplicas
 	topics   []residentTopic   // ascending by name
 	replicas []residentReplica // by topic and partition
 }
@@ -186,7 +187,7 @@ type residentTopic struct {
 }
 
 type residentReplica struct {
-	view      *atomic.Pointer[segment.View]
+	replica   broker.LocalReplica
 	copies    int // that the partition is to have
 	partition record.Partition
 	moves     bool
@@ -211,16 +212,16 @@ func (l *layouts) ofTable(table *placement.Table) *tableLayout {
 	return is
 }
 
-func (l *layouts) ofResidents(table *placement.Table, here *residents) *residentsLayout {
+func (l *layouts) ofResidents(table *placement.Table, here broker.LocalReplicas) *residentsLayout {
 	if is := l.residents.Load(); is != nil && is.table == table && is.of == here {
 		return is
 	}
-	is := &residentsLayout{table: table, of: here, replicas: make([]residentReplica, 0, len(here.at))}
+	is := &residentsLayout{table: table, of: here}
 	for _, shape := range l.ofTable(table).shapes {
 		t := table.Topics[shape.Name]
 		for n := range record.Partition(len(t.Partitions)) {
-			if p, at := here.at[record.TopicPartition{Topic: t.ID, Partition: n}], &t.Partitions[n]; p != nil {
-				is.replicas = append(is.replicas, residentReplica{&p.view, len(at.Replicas), n, len(at.Next) > 0})
+			if p, at := here.Serving(record.TopicPartition{Topic: t.ID, Partition: n}), &t.Partitions[n]; p != nil {
+				is.replicas = append(is.replicas, residentReplica{p, len(at.Replicas), n, len(at.Next) > 0})
 			}
 		}
 		is.topics = append(is.topics, residentTopic{shape.Name, shape.Life, len(is.replicas)})

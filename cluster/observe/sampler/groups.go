@@ -1,4 +1,4 @@
-package cluster
+package sampler
 
 import (
 	"cmp"
@@ -36,16 +36,16 @@ type standing struct {
 
 // storedGroups are those that this member coordinates, as the log has them, ascending. What has not come when ctx ends is
 // told as it was.
-func (l *lookout) storedGroups(ctx context.Context) (all []live.GroupPart, leftOut int) {
-	t := l.m.table.Load().Topics[config.OffsetsTopic]
+func (l *Sampler) storedGroups(ctx context.Context) (all []live.GroupPart, leftOut int) {
+	t := l.c.Table().Topics[config.OffsetsTopic]
 	if t == nil {
 		return nil, 0
 	}
 	var led []*standing
 	var open []<-chan struct{}
-	here := l.m.directory.here.Load()
+	here := l.c.Replicas()
 	for n := range record.Partition(len(t.Partitions)) {
-		if s, asked := l.refresh(n, here.at[record.TopicPartition{Topic: t.ID, Partition: n}]); s != nil {
+		if s, asked := l.refresh(n, here.Serving(record.TopicPartition{Topic: t.ID, Partition: n})); s != nil {
 			led, open = append(led, s), append(open, asked)
 		}
 	}
@@ -66,11 +66,11 @@ func (l *lookout) storedGroups(ctx context.Context) (all []live.GroupPart, leftO
 func groupsByName(a, b live.GroupPart) int { return cmp.Compare(a.Name, b.Name) }
 
 // refresh asks a partition that has news. s is nil where it is not led here, asked where there is nothing to wait for.
-func (l *lookout) refresh(n record.Partition, p *placed) (s *standing, asked <-chan struct{}) {
+func (l *Sampler) refresh(n record.Partition, p broker.LocalReplica) (s *standing, asked <-chan struct{}) {
 	all := &l.standings
 	var v *segment.View
-	if p != nil && p.ref.Load() != nil {
-		v = p.view.Load()
+	if p != nil && p.Ref() != nil {
+		v = p.View()
 	}
 	all.mu.Lock()
 	if v == nil || !v.Leader || !v.Ready {
@@ -92,7 +92,7 @@ func (l *lookout) refresh(n record.Partition, p *placed) (s *standing, asked <-c
 	answered := make(chan struct{})
 	s.asked = answered
 	all.mu.Unlock()
-	broker.QueryMachine(*p.ref.Load(), standingsLimits, l.m.config.Now().Add(localTimeout), func(a group.Stood, err error) {
+	broker.QueryMachine(*p.Ref(), standingsLimits, l.c.Now().Add(queryTimeout), func(a group.Stood, err error) {
 		groups := groupParts(a.Groups)
 		all.mu.Lock()
 		defer all.mu.Unlock()
@@ -128,12 +128,12 @@ func groupParts(stood []group.Standing) []live.GroupPart {
 }
 
 // withAwake adds what the roster knows of the groups that have an actor. It takes groups over.
-func (l *lookout) withAwake(ctx context.Context, groups []live.GroupPart) []live.GroupPart {
-	if l.m.table.Load().Topics[config.OffsetsTopic] == nil {
+func (l *Sampler) withAwake(ctx context.Context, groups []live.GroupPart) []live.GroupPart {
+	if l.c.Table().Topics[config.OffsetsTopic] == nil {
 		return groups
 	}
 	answer := make(chan map[string]group.Summary, 1)
-	l.m.directory.Groups(l.m.config.Now().Add(reportPatience), func(awake map[string]group.Summary, _ error) { answer <- awake })
+	l.c.Directory.Groups(l.c.Now().Add(reportPatience), func(awake map[string]group.Summary, _ error) { answer <- awake })
 	awake, _ := receive(ctx, answer)
 	stored := len(groups)
 	for name, s := range awake {

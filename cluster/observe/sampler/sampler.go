@@ -1,0 +1,233 @@
+package sampler
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/millstream-io/millstream/actors"
+	"github.com/millstream-io/millstream/cluster/app"
+	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/cluster/observe"
+	"github.com/millstream-io/millstream/cluster/worker"
+
+	"github.com/millstream-io/millstream/cluster/observe/fanout"
+	"github.com/millstream-io/millstream/cluster/observe/live"
+	"github.com/millstream-io/millstream/cluster/observe/traffic"
+	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/partition/placement"
+	"github.com/millstream-io/millstream/proto/fault"
+	"github.com/millstream-io/millstream/proto/record"
+)
+
+// The reports that members ask of each other for the feed.
+const (
+	LiveReport   = "live"   // a live.Part
+	lagsReport   = "lags"   // only its logs and groups
+	ActorsReport = "actors" // live.Actors
+)
+
+const (
+	// freshTime is how long the lags and the actors are good for all who ask.
+	freshTime = time.Second
+	// reportPatience is how long other members may take for those.
+	reportPatience = time.Second
+)
+
+// queryTimeout bounds a query to a local state machine.
+const queryTimeout = 30 * time.Second
+
+// Config is what a Sampler reads of its node.
+type Config struct {
+	Self      record.MemberID
+	ClusterID string
+	Metadata  record.ReplicaID // this node's replica of the metadata log
+
+	Table     func() *placement.Table
+	NextTable func() <-chan struct{} // closed when the next table is published
+	Replicas  func() broker.LocalReplicas
+	Directory broker.Directory
+	Broker    *broker.Broker
+	Caller    broker.Who // for requests to Broker
+	System    *actors.System
+	Fanout    *fanout.Registry
+	Metrics   *observe.Metrics
+	Traffic   *traffic.Table
+
+	Apps     func() []app.Report
+	Connect  *worker.Worker    // nil without connectors
+	Status   func() *live.Part // a new Part with only FreeBytes, Reasons, Notes and Damaged
+	Warnings func() []string   // of the cluster's health
+
+	ReplicaKinds []string // the actor kinds that are named after a replica's id
+	HideErrors   bool     // clients authenticate, so a connector's errors are for its owner only
+	KeepLags     bool     // record the lag history in the background
+
+	Now func() time.Time
+}
+
+// Sampler is the source of a node's live feed, and reports to the feeds of other nodes. It is safe for concurrent use. Before Start,
+// only Degraded and Close may be called.
+type Sampler struct {
+	c         Config
+	started   atomic.Bool
+	began     time.Time
+	layouts   layouts
+	standings standings
+
+	lags    recent[live.History]
+	actors  recent[[]live.Actors]
+	end     context.CancelFunc // of keepLags; nil: it does not run
+	keeping sync.WaitGroup
+}
+
+// New returns a Sampler that counts the node's uptime from now.
+func New() *Sampler {
+	l := &Sampler{began: time.Now()}
+	l.lags.turn, l.actors.turn = make(chan struct{}, 1), make(chan struct{}, 1)
+	return l
+}
+
+// Start registers this node's reports with the fan-out registry.
+func (l *Sampler) Start(c Config) {
+	l.c = c
+	c.Fanout.Offer(LiveReport, func(ctx context.Context, _ []byte) ([]byte, error) { return json.Marshal(l.part(ctx)) })
+	c.Fanout.Offer(lagsReport, func(ctx context.Context, _ []byte) ([]byte, error) { return json.Marshal(l.lagsPart(ctx)) })
+	c.Fanout.Offer(ActorsReport, func(context.Context, []byte) ([]byte, error) { return json.Marshal(l.ownActors()) })
+	c.Fanout.Offer(degradedReport, func(context.Context, []byte) ([]byte, error) { return json.Marshal(l.degradedHere()) })
+	if c.KeepLags {
+		var ctx context.Context
+		ctx, l.end = context.WithCancel(context.Background())
+		l.keeping.Go(func() { l.keepLags(ctx) })
+	}
+	l.started.Store(true)
+}
+
+// Close stops the background sampling and waits for it.
+func (l *Sampler) Close() {
+	if l.end != nil {
+		l.end()
+	}
+	l.keeping.Wait()
+}
+
+// keepLags looks once in each step, so that who opens a page sees what was before. A cluster that never had a group has no timer.
+func (l *Sampler) keepLags(ctx context.Context) {
+	for next := l.c.NextTable(); l.c.Table().Topics[config.OffsetsTopic] == nil; next = l.c.NextTable() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-next:
+		}
+	}
+	const step = live.StepMs * time.Millisecond
+	timer := time.NewTimer(step)
+	defer timer.Stop()
+	for {
+		// In the middle of a step, where neither a late timer nor a slow member makes it miss one.
+		past := time.Duration(l.c.Now().UnixMilli()+live.StepMs/2) % live.StepMs * time.Millisecond
+		timer.Reset(step - past)
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+			_ = l.lags.use(ctx, l.noteLags, func(*live.History) bool { return true }) // the member closes
+		}
+	}
+}
+
+func (l *Sampler) noteLags(ctx context.Context, h *live.History) {
+	ctx, cancel := context.WithTimeout(ctx, reportPatience)
+	defer cancel()
+	parts := []*live.Part{l.lagsPart(ctx)}
+	for _, a := range l.c.Fanout.Ask(ctx, l.others(), lagsReport, nil) {
+		if p := new(live.Part); readReport(a, p) == nil {
+			parts = append(parts, p)
+		}
+	}
+	h.Note(l.c.Now().UnixMilli(), l.layouts.ofTable(l.c.Table()).shapes, parts)
+}
+
+// Lags implements the source of the live feed.
+func (l *Sampler) Lags(ctx context.Context, group string) (lags live.Lags, err error) {
+	known := false
+	err = l.lags.use(ctx, l.noteLags, func(h *live.History) bool {
+		lags, known = h.Of(validName(group))
+		return known
+	})
+	if err == nil && !known {
+		err = fault.New(fault.GroupIDNotFound, "no lags of group %.250q are known: it does not exist, or its coordinator is not there", group).
+			WithHint("check the name with a group listing")
+	}
+	return lags, err
+}
+
+// OwnLags gives the lags of the groups that this node coordinates, for its metrics. It waits for reportPatience at most.
+func (l *Sampler) OwnLags() (all []observe.Lag) {
+	table := l.c.Table()
+	if table.Topics[config.OffsetsTopic] == nil {
+		return nil
+	}
+	_ = l.lags.use(context.Background(), l.noteLags, func(h *live.History) bool { // its context does not end
+		for _, t := range h.Totals() {
+			ofApp := table.Apps[t.Group] != nil
+			all = append(all, observe.Lag{Group: t.Group, App: ofApp, Members: t.Members, Records: t.Records, Seconds: t.Seconds})
+		}
+		return true
+	})
+	return slices.CompactFunc(all, func(a, b observe.Lag) bool { return a.Group == b.Group }) // names that were not UTF-8 may coincide
+}
+
+// others are all members but this one, ascending.
+func (l *Sampler) others() (ids []record.MemberID) {
+	for _, m := range l.c.Table().MembersByID() {
+		if m.ID != l.c.Self {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+func readReport(a fanout.Response, into any) error {
+	if a.Err != nil {
+		return a.Err
+	}
+	if err := json.Unmarshal(a.Report, into); err != nil {
+		return fault.New(fault.UnsupportedVersion, "the report of member %d cannot be read: %w", a.Member, err)
+	}
+	return nil
+}
+
+// recent is a value that is renewed at most once in freshTime, by whoever needs it then.
+type recent[T any] struct {
+	turn  chan struct{} // holds one token while the value is in use
+	at    time.Time
+	value T
+}
+
+// use shows the value to read, which says whether it has found what it looks for. If not, a value from before this call is
+// renewed for it. Error: the end of ctx.
+func (r *recent[T]) use(ctx context.Context, renew func(context.Context, *T), read func(*T) bool) error {
+	asked := time.Now()
+	select {
+	case r.turn <- struct{}{}:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	defer func() { <-r.turn }()
+	if asked.Sub(r.at) < freshTime && (read(&r.value) || r.at.After(asked)) {
+		return nil
+	}
+	began := time.Now()
+	renew(ctx, &r.value)
+	if ctx.Err() != nil { // what was cut short is good for nobody
+		r.at = time.Time{}
+		return context.Cause(ctx)
+	}
+	r.at = began
+	read(&r.value)
+	return nil
+}
