@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/millstream-io/millstream/cluster/app/host"
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/state/engine/statedb"
 	"github.com/millstream-io/millstream/topology/task"
 )
 
@@ -13,7 +14,7 @@ func (m *Member) newApps(port *broker.HostPort) *host.Host {
 		CommitInterval: m.config.CommitInterval, RequestTime: localTimeout, OnlyKnownTopics: m.config.OnlyKnownTopics,
 		Self: m.id.member, Shared: port.Shared, Workers: m.config.TaskWorkers, CleanupDelay: m.config.StateCleanupDelay,
 		TaskPorts: m.config.taskPorts, MaxTransactionTimeout: m.config.MaxTransactionTimeout,
-		StateMemory: m.stateMemory, Writers: m.sqlWriters,
+		StateMemory: func() map[string]int64 { return stateMemory(m.states) }, Writers: m.sqlWriters,
 		Observer: host.Observer{
 			Runs:       m.metrics.AppRuns,
 			Task:       func(id task.ID, next task.Observer) task.Observer { return m.metrics.Task(id, next) },
@@ -23,9 +24,9 @@ func (m *Member) newApps(port *broker.HostPort) *host.Host {
 }
 
 // stateMemory is what the state databases have in memory, by application.
-func (m *Member) stateMemory() map[string]int64 {
+func stateMemory(states *statedb.States) map[string]int64 {
 	bytes := map[string]int64{}
-	for _, d := range m.states.InMemory() {
+	for _, d := range states.InMemory() {
 		bytes[appOf(d.Task)] += d.MemTable + d.CacheBytes
 	}
 	return bytes

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"log/slog"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -93,15 +94,15 @@ func skewsOf(self record.MemberID, heard []controller.MemberState) map[record.Me
 	return skews
 }
 
-// hearClocks takes in clocks of other members, and says so where ours counts differently now.
-func (m *Member) hearClocks(at time.Time, skews map[record.MemberID]time.Duration) {
-	if !m.clocks.heard(at, skews) {
+// update takes in clocks of other members, and says so where ours counts differently now.
+func (c *clocks) update(log *slog.Logger, self record.MemberID, at time.Time, skews map[record.MemberID]time.Duration) {
+	if !c.heard(at, skews) {
 		return
 	}
-	if ahead := m.clocks.ahead(at); ahead == 0 {
-		m.config.Logger.Info("the clock of this member agrees with the others again", "node", uint64(m.id.member))
+	if ahead := c.ahead(at); ahead == 0 {
+		log.Info("the clock of this member agrees with the others again", "node", uint64(self))
 	} else {
-		m.config.Logger.Warn("clocks of members differ: ages of records are judged by the middle one",
-			"node", uint64(m.id.member), "ahead_ms", ahead.Milliseconds())
+		log.Warn("clocks of members differ: ages of records are judged by the middle one",
+			"node", uint64(self), "ahead_ms", ahead.Milliseconds())
 	}
 }

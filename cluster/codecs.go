@@ -15,12 +15,6 @@ import (
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 )
 
-func (m *Member) registerCodecs() {
-	for _, c := range codecs(m.config.Now) {
-		m.system.RegisterCodec(c)
-	}
-}
-
 // codecs names the messages that actors of two members exchange. A number stands for one type for ever: 23 and 24 are used up.
 // The names of fields are wire format; testdata/promised_messages.txt pins them.
 func codecs(now func() time.Time) []actors.Codec {

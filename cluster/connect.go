@@ -24,11 +24,11 @@ func (m *Member) openConnect() (err error) {
 	}
 	hosting := &broker.HostPort{Broker: m.broker, Cluster: m.cluster, Shared: m.config.linked()}
 	m.connect, err = worker.Start(*m.config.Connect, worker.Ports{
-		Self: m.id.member, Shared: hosting.Shared, DataDir: m.dir, System: m.system, Port: m.cluster, Guarded: m.guarded(m.port()),
+		Self: m.id.member, Shared: hosting.Shared, DataDir: m.dir, System: m.system, Port: m.cluster, Guarded: m.protection.guard(m.port()),
 		Registry: m.registryOf, Offer: hosting.Offer, NextTable: m.news.next, Define: m.define,
 		CatchUp: func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
-		OwnerOf: m.ownerOf, Allows: m.allows, LetIn: m.loginHolds, Note: m.note, Logger: m.config.Logger, Now: m.config.Now,
-		CrashLoop: m.crashLoop, Result: m.sqlResult,
+		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
+		Logger: m.config.Logger, Now: m.config.Now, CrashLoop: m.crashLoop, Result: m.sqlResult,
 	})
 	return err
 }
@@ -39,8 +39,8 @@ func (m *Member) registryOf(o definition.Owner) registered.Registry {
 		return m.Schemas()
 	}
 	who := localWho
-	who.Principal = m.principalOf(o)
-	return m.schemasAs(who, m.guarded(m.port()))
+	who.Principal = m.protection.principalOf(o)
+	return m.schemasAs(who, m.protection.guard(m.port()))
 }
 
 // stopConnect has the tasks end while the doors drain. What it returns waits until they have.
@@ -55,15 +55,15 @@ func (m *Member) stopConnect() (wait func()) {
 const troubleTime = 30 * time.Second
 
 // connectNotes leave out why: whoever asks for the health need not have logged in.
-func (m *Member) connectNotes() (notes []string) {
-	for _, t := range m.connectorTasks() {
+func connectNotes(w *worker.Worker, now time.Time) (notes []string) {
+	for _, t := range connectorTasks(w) {
 		var trouble string
 		switch {
 		case t.State == report.Failed:
 			trouble = "has failed"
 		case t.State == report.Paused && t.Reason != "":
 			trouble = "is held back"
-		case !t.FailingSince.IsZero() && m.config.Now().Sub(t.FailingSince) >= troubleTime:
+		case !t.FailingSince.IsZero() && now.Sub(t.FailingSince) >= troubleTime:
 			trouble = "has made no progress since " + t.FailingSince.UTC().Format(time.RFC3339)
 		default:
 			continue
@@ -77,11 +77,11 @@ func (m *Member) connectNotes() (notes []string) {
 }
 
 // connectorTasks are those on this member. The start must be over.
-func (m *Member) connectorTasks() (all []observe.ConnectorTask) {
-	if m.connect == nil {
+func connectorTasks(w *worker.Worker) (all []observe.ConnectorTask) {
+	if w == nil {
 		return nil
 	}
-	for _, c := range m.connect.Here() {
+	for _, c := range w.Here() {
 		for _, t := range c.Tasks {
 			all = append(all, observe.ConnectorTask{Connector: c.Name, TaskState: t})
 		}

@@ -180,7 +180,7 @@ func TestTroubleOfAConnectorIsTold(t *testing.T) {
 		ok(err)
 		defer func() { ok(m.Close()) }()
 		ok(m.Client().SetPassword(ctx, "ann", "the password of ann"))
-		ann := m.permits().User("ann")
+		ann := m.protection.permits().User("ann")
 		who := caller.Who{Principal: &caller.Principal{Name: "ann", Life: ann.Life, Super: true}}
 		_, _, err = m.Connect().Put(ctx, who, "a", map[string]string{"connector.class": "lanes", "fail": "a private reason"})
 		ok(err)

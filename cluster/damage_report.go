@@ -64,7 +64,7 @@ func (m *Member) notes() []string {
 		return notes
 	}
 	notes = append(notes, m.securityNotes()...)
-	notes = append(notes, m.connectNotes()...)
+	notes = append(notes, connectNotes(m.connect, m.config.Now())...)
 	for i, r := range relaxedOf(m.table.Load()) {
 		if i == maxUnready {
 			notes = append(notes, "relaxed: there are more such topics")

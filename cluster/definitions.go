@@ -9,10 +9,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/controller"
 	"github.com/millstream-io/millstream/cluster/broker"
-	"github.com/millstream-io/millstream/cluster/caller"
-	"github.com/millstream-io/millstream/cluster/security"
 	"github.com/millstream-io/millstream/partition/machine/meta"
-	"github.com/millstream-io/millstream/proto/access"
 	"github.com/millstream-io/millstream/proto/definition"
 	"github.com/millstream-io/millstream/proto/fault"
 )
@@ -125,39 +122,4 @@ func (m *Member) awaitVersion(ctx context.Context, version uint64) error {
 func undecided(why error) error {
 	return fault.New(fault.RequestTimedOut, "this member has not heard what the controller has decided: %w", why).
 		WithHint("the change may have been made: look, or ask again")
-}
-
-// ownerOf is what a definition keeps of who asks for it. The end of a token or a certificate is not kept: what is defined outlives
-// the login.
-func (m *Member) ownerOf(who caller.Who) definition.Owner {
-	p := who.Principal
-	if p == nil {
-		return definition.Owner{}
-	}
-	return definition.Owner{Name: p.Name, Host: p.Host, Life: p.Life, Super: p.Super}
-}
-
-// allows decides as the guard would if the owner asked now, and tells neither the audit nor the log. The zero Owner counts as a super
-// user. Errors: the guard's refusals, fault.AuthenticationFailed for a user who was deleted, fault.LoginUnavailable during the start.
-func (m *Member) allows(o definition.Owner, op access.Operation, r access.Resource) error {
-	logins := m.protection.logins
-	if logins == nil {
-		return nil
-	}
-	if !m.caughtUp.Load() { // an old table may have a rule that is gone
-		return fault.New(fault.LoginUnavailable, "the member does not know its rules yet: it is starting").WithHint("try again")
-	}
-	p := m.principalOf(o)
-	if logins.Check(p) != nil {
-		return fault.New(fault.AuthenticationFailed, "its owner, the user %q, was deleted", o.Name).
-			WithHint("a new user of that name is somebody else: define it again")
-	}
-	return security.NewGuard(nil, security.Options{Table: m.table.Load}).Authorize(caller.Who{Principal: p}, op, r)
-}
-
-// principalOf is an owner as if they had logged in now. The member asks for logins.
-func (m *Member) principalOf(o definition.Owner) *caller.Principal {
-	// The name alone makes nobody the member's admin: a token or a certificate may have it too.
-	super := o == definition.Owner{} || slices.Contains(m.config.Security.SuperUsers, o.Name) || o.Super && m.protection.logins.Super(o.Name)
-	return &caller.Principal{Name: o.Name, Host: o.Host, Life: o.Life, Super: super}
 }

@@ -125,7 +125,7 @@ func TestOwnersRights(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f(m, func(o definition.Owner) error { return m.allows(o, access.Read, topic) })
+		f(m, func(o definition.Owner) error { return m.protection.allows(o, access.Read, topic) })
 		if err := m.Close(); err != nil {
 			t.Error(err)
 		}
@@ -135,11 +135,11 @@ func TestOwnersRights(t *testing.T) {
 	life(Security{AdminPassword: password, SuperUsers: []string{"boss"}}, func(m *Member, reads func(definition.Owner) error) {
 		a, note := accessOf{m}, notesNamed("a", 1, 1)
 		codesAre(t, "a user", a.users(passwordFor("ann")), ok)
-		note[0].Owner = m.ownerOf(caller.Who{Principal: &caller.Principal{Name: "ann", Host: "::1", Life: a.table().User("ann").Life}})
+		note[0].Owner = definitionOwner(caller.Who{Principal: &caller.Principal{Name: "ann", Host: "::1", Life: a.table().User("ann").Life}})
 		codesAre(t, "without a rule", []error{
 			m.define(t.Context(), note), reads(note[0].Owner), reads(admin), reads(definition.Owner{Name: "admin"}), reads(boss),
-			reads(definition.Owner{Name: "boss"}), reads(m.ownerOf(localWho)),
-			m.allows(admin, access.Write, access.Resource{Kind: access.Topic, Name: audit.Topic}),
+			reads(definition.Owner{Name: "boss"}), reads(definitionOwner(localWho)),
+			m.protection.allows(admin, access.Write, access.Resource{Kind: access.Topic, Name: audit.Topic}),
 		}, ok, denied, ok, denied, ok, ok, ok, denied)
 		_, news := m.definitions("note")
 		rule.Host = "::1"

@@ -86,12 +86,12 @@ func (m *Member) serveKafka(d *door, l net.Listener, name string) {
 	o := kafka.Options{
 		Logger: m.config.Logger, Advertised: d.advertised, Listener: name, Now: m.config.Now,
 		MemberBytes: m.inFlight, DrainTimeout: closeTimeout, Bulletins: m.bulletins,
-		Observer: m.config.doorObserver, Security: m.entrance("kafka"),
+		Observer: m.config.doorObserver, Security: m.protection.forListener("kafka"),
 	}
 	if o.Observer == nil {
 		o.Observer = m.metrics.Kafka()
 	}
-	m.serve(d, "kafka", func(ctx context.Context) error { return kafka.Serve(ctx, l, m.guarded(m.broker), o) })
+	m.serve(d, "kafka", func(ctx context.Context) error { return kafka.Serve(ctx, l, m.protection.guard(m.broker), o) })
 }
 
 // advertised is what clients of the Kafka door are told, empty where it stays closed.
@@ -115,9 +115,9 @@ func (m *Member) openGRPC(l net.Listener) {
 	o := grpc.Options{
 		Logger: m.config.Logger, Now: m.config.Now, MemberBytes: m.inFlight, DrainTimeout: closeTimeout,
 		ReadBytes: m.config.RequestBytes / 4, Degraded: m.sampler.Degraded,
-		Observer: m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Security: m.entrance("grpc"),
+		Observer: m.metrics.GRPC(), Memberships: m.memberships, Ready: m.unready, Security: m.protection.forListener("grpc"),
 	}
-	m.serve(m.grpc, "grpc", func(ctx context.Context) error { return grpc.Serve(ctx, l, m.guarded(m.port()), o) })
+	m.serve(m.grpc, "grpc", func(ctx context.Context) error { return grpc.Serve(ctx, l, m.protection.guard(m.port()), o) })
 }
 
 // closeDoors drains the doors that clients use, at the same time. Listeners that were given and never served are closed.
@@ -134,5 +134,5 @@ func (m *Member) closeDoors() error {
 	m.grpc.drain()
 	m.nats.drain()
 	m.kafka.drain()
-	return errors.Join(m.closeNamed(), m.kafka.close(), m.grpc.close(), m.nats.close())
+	return errors.Join(m.named.close(), m.kafka.close(), m.grpc.close(), m.nats.close())
 }

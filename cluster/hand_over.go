@@ -28,14 +28,13 @@ const (
 
 // handOver asks the leaders here that it is told to, to hand over to a replica that is in sync and fit. It returns how many it has
 // asked.
-func (m *Member) handOver(nodes placement.Nodes, which func(*placed) bool) (asked int) {
-	t := m.table.Load()
-	for _, p := range m.directory.here.Load().byID {
+func (d *directory) handOver(t *placement.Table, nodes placement.Nodes, which func(*placed) bool) (asked int) {
+	for _, p := range d.here.Load().byID {
 		v, ref := p.view.Load(), p.ref.Load()
 		if v == nil || !v.Leader || ref == nil || !which(p) {
 			continue
 		}
-		if to, ok := nodes.Successor(t, p.tp, m.id.member, v.InSync); ok {
+		if to, ok := nodes.Successor(t, p.tp, d.self, v.InSync); ok {
 			ref.Tell(partition.TransferLeader{To: to})
 			asked++
 		}
@@ -52,7 +51,8 @@ func (m *Member) handOverAll() {
 	handed := false
 	for _, metadata := range []bool{false, true} {
 		for end, least := time.Now().Add(handOverWithin), math.MaxInt; time.Now().Before(end); {
-			left := m.handOver(m.peers.nodes(m.probed(controller.Probe{})), func(p *placed) bool { return metadata || p.topic != nil })
+			nodes := m.peers.nodes(m.probed(controller.Probe{}))
+			left := m.directory.handOver(m.table.Load(), nodes, func(p *placed) bool { return metadata || p.topic != nil })
 			if left == 0 {
 				break
 			}

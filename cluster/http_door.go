@@ -54,7 +54,7 @@ func (m *Member) openHTTP() error {
 	port := m.portWhenReady()
 	o := http.Options{
 		Logger: m.config.Logger, Metrics: m.metrics.Handler(), Health: m.unhealthy, Ready: m.unready,
-		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Security: m.entrance("http"),
+		Notes: m.notes, Observer: m.metrics.HTTP(), DrainTimeout: closeTimeout, Security: m.protection.forListener("http"),
 		MaxConnections: m.httpConnections(), Hosts: m.config.HTTPHosts,
 		Routes: func(mux *nethttp.ServeMux, who http.Who) { m.restRoutes(mux, who, port) },
 	}
@@ -65,7 +65,7 @@ func (m *Member) openHTTP() error {
 
 // portWhenReady returns what gives the guarded port, and nil while the member starts.
 func (m *Member) portWhenReady() func() broker.Port {
-	guarded := sync.OnceValue(func() broker.Port { return m.guarded(m.port()) })
+	guarded := sync.OnceValue(func() broker.Port { return m.protection.guard(m.port()) })
 	return func() broker.Port {
 		if !m.ready.Load() {
 			return nil
@@ -205,7 +205,7 @@ func (m *Member) snapshot() observe.Snapshot {
 	for _, d := range m.store.Damaged() {
 		s.LostClasses = append(s.LostClasses, d.Class.String())
 	}
-	s.DamagedRanges, s.Connectors = m.damage.total(), m.connectorTasks()
+	s.DamagedRanges, s.Connectors = m.damage.total(), connectorTasks(m.connect)
 	s.Health, s.StalledFor = m.healthNow(), m.store.Stalled()
 	s.ScrubbedBytes, s.ScrubbedMs = m.scrubbed.bytes.Load(), m.scrubbed.passMs.Load()
 	s.Apps, s.Lags = m.apps.Apps(localWho), m.sampler.OwnLags()

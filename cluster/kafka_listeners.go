@@ -30,6 +30,8 @@ type namedListener struct {
 	served   bool
 }
 
+type namedListeners []*namedListener
+
 var listenerName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 
 // validateAdvertised reports what is wrong with the named listeners, and with what is advertised for gRPC and NATS.
@@ -66,11 +68,10 @@ func (c Config) validateAdvertised(bad func(field, format string, args ...any)) 
 	}
 }
 
-// listenNamed opens the named listeners, whose addresses the member registers.
-func (m *Member) listenNamed() error {
-	var pairs []string
-	for _, c := range m.config.KafkaListeners {
-		d := m.config.door("kafka")
+// open opens the named listeners, whose addresses the member registers.
+func (all *namedListeners) open(config Config) error {
+	for _, c := range config.KafkaListeners {
+		d := config.door("kafka")
 		d.Name, d.Given, d.Address = "Kafka "+c.Name, nil, c.Address
 		l, err := d.Open()
 		if err != nil {
@@ -78,11 +79,19 @@ func (m *Member) listenNamed() error {
 		}
 		n := &namedListener{name: c.Name, listener: l, server: newDoor(l)}
 		n.server.advertised = cmp.Or(c.Advertised, n.server.listens)
-		m.named, pairs = append(m.named, n), append(pairs, c.Name+"="+n.server.advertised)
+		*all = append(*all, n)
+	}
+	return nil
+}
+
+// advertised is "name=host:port,…", as the metadata stores it.
+func (all namedListeners) advertised() string {
+	var pairs []string
+	for _, n := range all {
+		pairs = append(pairs, n.name+"="+n.server.advertised)
 	}
 	slices.Sort(pairs)
-	m.listeners = strings.Join(pairs, ",")
-	return nil
+	return strings.Join(pairs, ",")
 }
 
 // KafkaListenerAddr is the address that clients of a named listener are told, "host:port", or empty where there is no such listener.
@@ -95,15 +104,15 @@ func (m *Member) KafkaListenerAddr(name string) string {
 	return ""
 }
 
-func (m *Member) closeNamed() (err error) {
-	for _, n := range m.named {
+func (all namedListeners) close() (err error) {
+	for _, n := range all {
 		if n.served {
 			n.server.drain()
 		} else {
 			listener.Close(n.listener)
 		}
 	}
-	for _, n := range m.named {
+	for _, n := range all {
 		if n.served {
 			err = errors.Join(err, n.server.close())
 		}

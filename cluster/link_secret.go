@@ -35,10 +35,9 @@ type secretFile struct {
 }
 
 // openSecretFile reads the cluster secrets, and looks for others until the member closes.
-func (m *Member) openSecretFile() error {
-	c := m.config
+func openSecretFile(c Config) (*secretFile, error) {
 	if c.ClusterSecretFile == "" || !c.linked() {
-		return nil
+		return nil, nil
 	}
 	f := &secretFile{name: c.ClusterSecretFile, logger: c.Logger, stop: make(chan struct{}), stopped: make(chan struct{})}
 	var err error
@@ -46,16 +45,15 @@ func (m *Member) openSecretFile() error {
 		f.ring, err = link.NewSecrets(f.taken...)
 	}
 	if err != nil {
-		return fault.New(fault.InvalidConfig, "the cluster secrets in %s (link.secret_file) cannot be taken: %w", f.name, err).
+		return nil, fault.New(fault.InvalidConfig, "the cluster secrets in %s (link.secret_file) cannot be taken: %w", f.name, err).
 			WithHint("write one secret on each line and nothing else; `head -c 32 /dev/urandom | base64` makes one")
 	}
-	m.secretFile = f
 	every := secretFileEvery
 	if c.network.secretFileEvery > 0 {
 		every = c.network.secretFileEvery
 	}
 	go f.follow(every)
-	return nil
+	return f, nil
 }
 
 func (f *secretFile) secrets() *link.Secrets {
@@ -90,7 +88,8 @@ func (f *secretFile) follow(every time.Duration) {
 			return
 		case <-timer.C:
 		}
-		if f.look(); f.seen != nil {
+		f.look()
+		if f.seen != nil {
 			timer.Reset(every / 20)
 		} else {
 			timer.Reset(every)
@@ -103,7 +102,8 @@ func (f *secretFile) follow(every time.Duration) {
 func (f *secretFile) look() {
 	before := f.seen
 	secrets, err := readSecrets(f.name)
-	switch f.seen = nil; {
+	f.seen = nil
+	switch {
 	case err != nil || slices.EqualFunc(secrets, f.taken, bytes.Equal):
 	case !slices.EqualFunc(secrets, before, bytes.Equal):
 		f.seen = secrets

@@ -56,7 +56,6 @@ type Member struct {
 	standing      membership.Standing
 	linkDoor      net.Listener // the link closes it, once there is one
 	linkAddress   string
-	listeners     string // the named Kafka listeners, as the table has them
 	secretFile    *secretFile
 	store         *engine.Store
 	reader        *watchedStore // the store as readers and replicas see it
@@ -88,8 +87,8 @@ type Member struct {
 	inFlight      *budget.Bytes       // bytes of requests and answers, over all doors
 	kafka, grpc   *door               // closed doors are nil
 	nats, http    *door
-	named         []*namedListener // more for Kafka
-	router        *router.Router   // of plain NATS subjects; nil: that door stays closed
+	named         namedListeners // more for Kafka
+	router        *router.Router // of plain NATS subjects; nil: that door stays closed
 	metrics       *observe.Metrics
 	traffic       *traffic.Table    // who writes and reads what here
 	sampler       *sampler.Sampler  // of the live feed
@@ -134,6 +133,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	m.config.Logger = slog.New(m.logbook.Handler(m.config.Logger.Handler()))
 	m.inFlight, m.traffic = budget.New(m.config.RequestBytes), traffic.New()
 	m.metrics = observe.New(observe.Options{Snapshot: m.snapshot, Logger: m.config.Logger})
+	m.protection = protection{config: &m.config, meter: m.metrics.Security(), table: m.table.Load, caughtUp: &m.caughtUp}
 	m.disk = newDiskWatch(m.metrics, m.config.Logger, m.config.Now)
 	m.damage = newDamageLog(m.config.Logger, m.replicaName)
 	m.damage.tell = m.tellReplica
@@ -183,14 +183,14 @@ func (m *Member) ClusterID() string { return m.id.cluster }
 // DataDir is the directory that the member keeps its log in.
 func (m *Member) DataDir() string { return m.dir }
 
-func (m *Member) start(ctx context.Context) error {
-	if err := m.openSecretFile(); err != nil {
+func (m *Member) start(ctx context.Context) (err error) {
+	if m.secretFile, err = openSecretFile(m.config); err != nil {
 		return err
 	}
 	if err := m.openDir(); err != nil {
 		return err
 	}
-	if err := m.openSecurity(); err != nil {
+	if err := m.protection.open(); err != nil {
 		return err
 	}
 	m.reached("opening the log")
@@ -208,7 +208,7 @@ func (m *Member) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := m.listenNamed(); err != nil {
+	if err := m.named.open(m.config); err != nil {
 		listener.Close(kafka)
 		return err
 	}
@@ -218,7 +218,7 @@ func (m *Member) start(ctx context.Context) error {
 		return err
 	}
 	m.caughtUp.Store(true)
-	m.startAudit()
+	m.protection.startAudit(m.id.member, local{m: m})
 	m.openRegistry()
 	m.openKafka(kafka)
 	m.openGRPC(grpc)
@@ -341,7 +341,7 @@ func (m *Member) shutdown() error {
 	m.handOverAll()
 	awaitSQL, awaitConnect := m.stopSQL(), m.stopConnect()
 	faults := []error{m.closeDoors()}
-	m.closeSecurity()
+	m.protection.close()
 	m.sampler.Close()
 	m.inquiry.Close()
 	if m.router != nil {

@@ -68,10 +68,10 @@ func (m *Member) openNATS() error {
 	o := nats.Options{
 		Logger: m.config.Logger, Name: fmt.Sprintf("millstream-%d", m.id.member), Router: m.router, APILevel: jetstream.APILevel,
 		MemberBytes: m.inFlight, MemberPendingBytes: max(m.config.RequestBytes/2, 2*nats.DefaultPendingBytes),
-		DrainTimeout: closeTimeout, Observer: m.metrics.NATS(), Security: m.entrance("nats"),
+		DrainTimeout: closeTimeout, Observer: m.metrics.NATS(), Security: m.protection.forListener("nats"),
 		MaxConnections: min(nats.DefaultMaxConnections, openFiles()/4*3), // the log needs files too
 	}
-	port := m.guarded(m.port())
+	port := m.protection.guard(m.port())
 	streams := jetstream.Options{Logger: m.config.Logger, Now: m.config.Now, Unstored: m.metrics.Unstored, Quotas: o.Security.Quotas}
 	if o.Security.Authenticator != nil {
 		o.Rules, streams.Unguarded = port, m.port()

@@ -55,10 +55,12 @@ func (m *Member) openPeers() error {
 	if !m.config.linked() {
 		return nil
 	}
-	p := &peers{m: m, known: m.neighbours()}
+	p := &peers{m: m, known: neighbourAddresses(m.standing)}
 	p.listed.Store(&lastAnswer{})
 	p.heard.Store(&map[record.ReplicaID]record.MemberID{})
-	m.registerCodecs()
+	for _, c := range codecs(m.config.Now) {
+		m.system.RegisterCodec(c)
+	}
 	if err := errors.Join(p.startLeaders(), p.startHeartbeat()); err != nil {
 		return err
 	}
@@ -379,7 +381,7 @@ func (p *peers) isDown(id record.MemberID) bool {
 func (p *peers) came(is link.Peer) {
 	p.dead.Delete(is.Member)
 	p.connected.Store(is.Member, true)
-	p.m.hearClocks(p.m.config.Now(), map[record.MemberID]time.Duration{is.Member: is.Skew})
+	p.m.clocks.update(p.m.config.Logger, p.m.id.member, p.m.config.Now(), map[record.MemberID]time.Duration{is.Member: is.Skew})
 	p.heartbeat.Tell(liveness.Connected{Node: is.Member})
 	p.leads.Tell(leaders.Came{Member: is.Member})
 	if p.m.router != nil {

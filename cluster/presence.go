@@ -53,12 +53,12 @@ func (p *presence) beat(done func(error)) {
 	own := m.probed(controller.Probe{})
 	here := controller.Here{
 		Member: m.id.member, Start: m.started, Life: m.life, FreeBytes: own.FreeBytes, ClockMs: now.UnixMilli(),
-		Deadline: now.Add(placement.Beat), Report: &own.Report, Copies: m.copies(), Sizes: p.sizes.due(m, p.beats),
+		Deadline: now.Add(placement.Beat), Report: &own.Report, Copies: m.directory.copies(), Sizes: p.sizes.due(m, p.beats),
 	}
 	p.beats++
 	broker.AskController(m.directory, here.Deadline, here, func(heard controller.MembersListed, err error) {
 		if err == nil {
-			m.hearClocks(now, skewsOf(m.id.member, heard.Members))
+			m.clocks.update(m.config.Logger, m.id.member, now, skewsOf(m.id.member, heard.Members))
 			nodes := placement.Nodes{}
 			for _, s := range heard.Members {
 				nodes[s.Member] = controller.NodeOf(s)
@@ -69,7 +69,7 @@ func (p *presence) beat(done func(error)) {
 	})
 	nodes := m.peers.nodes(own)
 	if t := m.table.Load(); !nodes.CanLead(t, placement.Replica{Member: m.id.member}) && !m.closing() && !away(t, m.id.member) {
-		m.handOver(nodes, func(*placed) bool { return true })
+		m.directory.handOver(t, nodes, func(*placed) bool { return true })
 	}
 	p.claim(now, nodes)
 	p.claimMetadata()
@@ -79,7 +79,7 @@ func (p *presence) beat(done func(error)) {
 // registerListeners tells the controller of the named listeners, where that had to wait for the end of an upgrade.
 func (p *presence) registerListeners(now time.Time) {
 	m, t := p.m, p.m.table.Load()
-	if is := t.Members[m.id.member]; is == nil || is.Listeners == m.listeners || meta.KnowOperations(t) != nil {
+	if is := t.Members[m.id.member]; is == nil || is.Listeners == m.named.advertised() || meta.KnowOperations(t) != nil {
 		return
 	}
 	if r := m.registration(p.kafka, now.Add(localTimeout)); p.registering.CompareAndSwap(false, true) {
@@ -147,14 +147,14 @@ func logState(here *residents, tp record.TopicPartition) (best *controller.LogSt
 }
 
 // copies tells how far the moves are that this member leads.
-func (m *Member) copies() (all []controller.Copy) {
-	if !m.directory.anyCopying.Swap(false) {
+func (d *directory) copies() (all []controller.Copy) {
+	if !d.anyCopying.Swap(false) {
 		return nil
 	}
-	for _, p := range m.directory.here.Load().byID {
+	for _, p := range d.here.Load().byID {
 		if v := p.view.Load(); v != nil && v.Copied.Total > 0 && p.topic != nil {
 			all = append(all, controller.Copy{Partition: p.tp, Done: v.Copied.Done, Total: v.Copied.Total})
-			m.directory.anyCopying.Store(true)
+			d.anyCopying.Store(true)
 		}
 	}
 	return all

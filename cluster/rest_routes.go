@@ -18,7 +18,7 @@ import (
 // restRoutes are what the HTTP door serves beside its own.
 func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who, port func() broker.Port) {
 	gate := &router.Gate{Who: who, Quotas: m.protection.quotas, Closing: m.closed}
-	o := rest.Options{Gate: gate, Note: m.note}
+	o := rest.Options{Gate: gate, Note: m.protection.note}
 	healthy := func() bool { return !m.closing() && len(m.unhealthy()) == 0 }
 	if len(m.config.Schemas) > 0 {
 		o.Behind = func() (broker.Access, *registry.Registry) {

@@ -29,7 +29,7 @@ func (m *Member) schemasAs(who broker.Who, rules broker.Access) *schemas.Client 
 		return who, nil
 	}}
 	return schemas.New("localhost", schemas.Options{Transport: rest.InProcess(rest.Options{
-		Gate: gate, Behind: func() (broker.Access, *registry.Registry) { return rules, m.registry }, Note: m.note,
+		Gate: gate, Behind: func() (broker.Access, *registry.Registry) { return rules, m.registry }, Note: m.protection.note,
 	})})
 }
 

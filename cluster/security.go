@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/millstream-io/millstream/cluster/broker"
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
+	"github.com/millstream-io/millstream/cluster/observe"
 	"github.com/millstream-io/millstream/cluster/observe/logbuffer"
 	"github.com/millstream-io/millstream/cluster/security"
 	"github.com/millstream-io/millstream/cluster/security/audit"
@@ -19,6 +21,11 @@ import (
 
 // protection is what stands between the doors and the port. The start fills it before the first door opens.
 type protection struct {
+	config   *Config
+	meter    *observe.Security
+	table    func() *placement.Table
+	caughtUp *atomic.Bool // table is current, not an old one from the disk
+
 	certificates map[certs.Files]*certs.Source
 	logins       *login.Service // nil: nobody is asked
 	audit        *audit.Log     // likewise
@@ -29,26 +36,26 @@ type protection struct {
 	runs sync.WaitGroup
 }
 
-// openSecurity reads the certificates, and makes what checks logins and quotas.
-func (m *Member) openSecurity() (err error) {
-	p, s, meter := &m.protection, m.config.Security, m.metrics.Security()
+// open reads the certificates, and makes what checks logins and quotas.
+func (p *protection) open() (err error) {
+	s := p.config.Security
 	p.life, p.end = context.WithCancel(context.Background())
-	p.quotas = quota.New(quota.Options{Table: m.permits, Now: m.config.Now, Throttled: meter.Throttled})
-	if err := m.openCertificates(); err != nil {
+	p.quotas = quota.New(quota.Options{Table: p.permits, Now: p.config.Now, Throttled: p.meter.Throttled})
+	if err := p.openCertificates(); err != nil {
 		return err
 	}
-	if !m.config.asksLogins() {
+	if !p.config.asksLogins() {
 		return nil
 	}
-	p.audit = audit.New(audit.Options{Now: m.config.Now, Dropped: meter.Unaudited})
+	p.audit = audit.New(audit.Options{Now: p.config.Now, Dropped: p.meter.Unaudited})
 	p.logins, err = login.New(login.Options{
 		AdminPassword: s.AdminPassword, SuperUsers: s.SuperUsers, CertificateNames: s.CertificateNames, OAuth: login.OAuth(s.OAuth),
-		Note: m.note, Logger: m.config.Logger, Now: m.config.Now,
+		Note: p.note, Logger: p.config.Logger, Now: p.config.Now,
 		Table: func() *placement.Table {
-			if !m.caughtUp.Load() { // an old table may have a user who is gone
+			if !p.caughtUp.Load() { // an old table may have a user who is gone
 				return nil
 			}
-			return m.table.Load()
+			return p.table()
 		},
 	})
 	if err != nil {
@@ -57,9 +64,9 @@ func (m *Member) openSecurity() (err error) {
 	return nil
 }
 
-// closeSecurity writes the rest of the audit. The doors of clients are closed by then.
-func (m *Member) closeSecurity() {
-	if p := &m.protection; p.end != nil {
+// close writes the rest of the audit. The doors of clients are closed by then.
+func (p *protection) close() {
+	if p.end != nil {
 		p.end()
 		p.runs.Wait()
 		if p.logins != nil {
@@ -69,23 +76,22 @@ func (m *Member) closeSecurity() {
 }
 
 // permits is the users, rules and quotas of now.
-func (m *Member) permits() *permit.Table {
-	if t := m.table.Load(); t != nil {
+func (p *protection) permits() *permit.Table {
+	if t := p.table(); t != nil {
 		return t.Access
 	}
 	return nil
 }
 
-// entrance is what a door asks of its clients: "kafka", "grpc", "nats" or "http".
-func (m *Member) entrance(door string) listener.Security {
-	p := &m.protection
-	tell := listener.Report(logbuffer.Audited(m.config.Logger).With("door", door), m.config.Now)
+// forListener is what a door asks of its clients: "kafka", "grpc", "nats" or "http".
+func (p *protection) forListener(door string) listener.Security {
+	tell := listener.Report(logbuffer.Audited(p.config.Logger).With("door", door), p.config.Now)
 	e := listener.Security{Quotas: p.quotas, Rejected: func(remote string, why listener.Reason, err error) {
-		m.metrics.Security().Rejected(door, string(why))
+		p.meter.Rejected(door, string(why))
 		tell(remote, why, err)
 	}}
-	e.PendingBytes = m.config.RequestBytes / int64(len(m.config.doors()))
-	if source := p.certificates[m.config.doorNamed(door).files]; source != nil {
+	e.PendingBytes = p.config.RequestBytes / int64(len(p.config.doors()))
+	if source := p.certificates[p.config.doorNamed(door).files]; source != nil {
 		e.TLS = source.Config()
 	}
 	if p.logins != nil {
@@ -94,25 +100,25 @@ func (m *Member) entrance(door string) listener.Security {
 	return e
 }
 
-// guarded is a port as a door may have it.
-func (m *Member) guarded(port broker.Port) broker.Port {
-	logins := m.protection.logins
+// guard is a port as a door may have it.
+func (p *protection) guard(port broker.Port) broker.Port {
+	logins := p.logins
 	if logins == nil {
 		return port
 	}
 	return security.NewGuard(port, security.Options{
-		Table: m.table.Load, Check: logins.Check, Super: logins.Super, Note: m.note, Now: m.config.Now,
-		Logger: logbuffer.Audited(m.config.Logger),
+		Table: p.table, Check: logins.Check, Super: logins.Super, Note: p.note, Now: p.config.Now,
+		Logger: logbuffer.Audited(p.config.Logger),
 	})
 }
 
 // note counts an event, and gives it to the audit.
-func (m *Member) note(e audit.Event) {
-	switch meter := m.metrics.Security(); e.Kind {
+func (p *protection) note(e audit.Event) {
+	switch e.Kind {
 	case audit.Login, audit.LoginFailed:
-		meter.Login(e.Door, e.Kind == audit.Login)
+		p.meter.Login(e.Door, e.Kind == audit.Login)
 	case audit.Denied:
-		meter.Denied(e.Door)
+		p.meter.Denied(e.Door)
 	}
-	m.protection.audit.Note(e)
+	p.audit.Note(e)
 }

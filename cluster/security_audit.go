@@ -8,6 +8,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 	"github.com/millstream-io/millstream/cluster/security/audit"
 	"github.com/millstream-io/millstream/partition/config"
+	"github.com/millstream-io/millstream/proto/record"
 )
 
 // auditGrace is how long a member that closes waits for the last records of its audit.
@@ -17,8 +18,7 @@ const auditGrace = 2 * time.Second
 const auditPause = time.Second
 
 // startAudit has the events written, from those of the start on. It needs the member's client.
-func (m *Member) startAudit() {
-	p := &m.protection
+func (p *protection) startAudit(self record.MemberID, transport client.Transport) {
 	if p.audit == nil {
 		return
 	}
@@ -29,25 +29,25 @@ func (m *Member) startAudit() {
 		defer late.Stop()
 		defer context.AfterFunc(p.life, func() { late.Reset(auditGrace) })()
 
-		c := client.New(local{m: m}, client.WithClientID("audit"), client.WithCloseTimeout(time.Millisecond))
-		m.makeAuditTopic(ctx, c)
-		p.audit.Run(p.life, uint64(m.id.member), func(records [][]byte) int { return m.writeAudit(ctx, c, records) })
+		c := client.New(transport, client.WithClientID("audit"), client.WithCloseTimeout(time.Millisecond))
+		p.makeAuditTopic(ctx, c)
+		p.audit.Run(p.life, uint64(self), func(records [][]byte) int { return p.writeAudit(ctx, c, records) })
 		_ = c.Close() // what it has not written is counted
 	})
 }
 
 // makeAuditTopic returns when the topic is there, or ctx has ended.
-func (m *Member) makeAuditTopic(ctx context.Context, c *client.Client) {
+func (p *protection) makeAuditTopic(ctx context.Context, c *client.Client) {
 	topic := client.NewTopic{Name: audit.Topic, Partitions: 1, Configs: map[string]string{
 		config.KeyRetentionMs: "7776000000", config.KeyRetentionBytes: "1073741824", // 90 days, 1 GiB
 	}}
-	for told := false; m.table.Load().Topics[audit.Topic] == nil; told = true {
+	for told := false; p.table().Topics[audit.Topic] == nil; told = true {
 		_, err := c.EnsureTopic(ctx, topic)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		if !told {
-			m.config.Logger.Warn("audit waits for its topic", "topic", audit.Topic, "err", err)
+			p.config.Logger.Warn("audit waits for its topic", "topic", audit.Topic, "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -58,8 +58,8 @@ func (m *Member) makeAuditTopic(ctx context.Context, c *client.Client) {
 }
 
 // writeAudit returns how many records were not stored.
-func (m *Member) writeAudit(ctx context.Context, c *client.Client, records [][]byte) (lost int) {
-	m.makeAuditTopic(ctx, c) // the program that embeds the member may have deleted it
+func (p *protection) writeAudit(ctx context.Context, c *client.Client, records [][]byte) (lost int) {
+	p.makeAuditTopic(ctx, c) // the program that embeds the member may have deleted it
 	var stored atomic.Int64
 	var refusal atomic.Pointer[error]
 	for _, text := range records {
@@ -76,7 +76,7 @@ func (m *Member) writeAudit(ctx context.Context, c *client.Client, records [][]b
 		err = *why
 	}
 	if lost = len(records) - int(stored.Load()); lost > 0 {
-		m.config.Logger.Warn("audit records not written", "topic", audit.Topic, "records", lost, "err", err)
+		p.config.Logger.Warn("audit records not written", "topic", audit.Topic, "records", lost, "err", err)
 	}
 	return lost
 }

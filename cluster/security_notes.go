@@ -14,14 +14,13 @@ import (
 const certificateLook = 10 * time.Second
 
 // openCertificates reads the files of the doors that open, and follows them from then on.
-func (m *Member) openCertificates() error {
-	p := &m.protection
+func (p *protection) openCertificates() error {
 	p.certificates = map[certs.Files]*certs.Source{}
-	for _, d := range m.config.doors() {
+	for _, d := range p.config.doors() {
 		if !d.opens() || d.files.Cert == "" || p.certificates[d.files] != nil {
 			continue
 		}
-		source, err := certs.Open(d.files, m.config.Logger)
+		source, err := certs.Open(d.files, p.config.Logger)
 		if err != nil {
 			return fmt.Errorf("read the certificate of the %s door: %w", d.title, err)
 		}
@@ -30,7 +29,7 @@ func (m *Member) openCertificates() error {
 	if len(p.certificates) == 0 {
 		return nil
 	}
-	m.meterExpiries()
+	p.meterExpiries()
 	p.runs.Go(func() {
 		looks := time.NewTicker(certificateLook)
 		defer looks.Stop()
@@ -39,25 +38,23 @@ func (m *Member) openCertificates() error {
 			case <-p.life.Done():
 				return
 			case <-looks.C:
-				m.ReloadCertificates()
+				p.reloadCertificates()
 			}
 		}
 	})
 	return nil
 }
 
-// ReloadCertificates looks at the files of Config.Security now, as the member does every 10 s. Files that cannot be used leave
-// the old ones at work, and health tells why.
-func (m *Member) ReloadCertificates() {
-	for _, source := range m.protection.certificates {
+func (p *protection) reloadCertificates() {
+	for _, source := range p.certificates {
 		source.Reload()
 	}
-	m.meterExpiries()
+	p.meterExpiries()
 }
 
-func (m *Member) meterExpiries() {
+func (p *protection) meterExpiries() {
 	first := map[string]time.Time{}
-	for _, source := range m.protection.certificates {
+	for _, source := range p.certificates {
 		for _, e := range source.Expiries() {
 			if at, ok := first[e.File]; !ok || e.NotAfter.Before(at) {
 				first[e.File] = e.NotAfter
@@ -65,22 +62,22 @@ func (m *Member) meterExpiries() {
 		}
 	}
 	for file, at := range first {
-		m.metrics.Security().Expires(file, at)
+		p.meter.Expires(file, at)
 	}
 }
 
-// securityNotes is what an operator should know of the doors' protection. The member is ready.
-func (m *Member) securityNotes() (notes []string) {
-	for _, d := range m.config.doors() {
-		at := m.served(d.name)
+// notes is what an operator should know of the doors' protection. The member is ready.
+func (p *protection) notes(served map[string]*door, linked bool) (notes []string) {
+	for _, d := range p.config.doors() {
+		at := served[d.name]
 		if at == nil {
 			continue
 		}
-		if lack := m.config.lacks(d); lack != "" && listener.Exposed(at.listens) {
+		if lack := p.config.lacks(d); lack != "" && listener.Exposed(at.listens) {
 			notes = append(notes, fmt.Sprintf("insecure: the %s door on %s has %s", d.title, at.listens, lack))
 		}
-		if source := m.protection.certificates[d.files]; source != nil {
-			notes = append(notes, certificateNotes(source, m.config.Now())...)
+		if source := p.certificates[d.files]; source != nil {
+			notes = append(notes, certificateNotes(source, p.config.Now())...)
 			if host, _, _ := net.SplitHostPort(at.advertised); d.name == "kafka" {
 				if err := source.Names(host); err != nil {
 					notes = append(notes, fmt.Sprintf("certificate: Kafka clients are sent to %s (kafka.advertise), and will refuse it: %v",
@@ -89,10 +86,10 @@ func (m *Member) securityNotes() (notes []string) {
 			}
 		}
 	}
-	if logins := m.protection.logins; logins != nil && logins.Problem() != nil {
+	if logins := p.logins; logins != nil && logins.Problem() != nil {
 		notes = append(notes, fmt.Sprintf("tokens: %v", logins.Problem()))
 	}
-	if m.config.asksLogins() && m.linkDoor != nil && !m.config.hasClusterSecret() {
+	if p.config.asksLogins() && linked && !p.config.hasClusterSecret() {
 		notes = append(notes, "link: it has no secret, so every user of this machine can get past the logins; set link.secret on all members")
 	}
 	slices.Sort(notes)
@@ -115,7 +112,11 @@ func certificateNotes(source *certs.Source, now time.Time) (notes []string) {
 	return notes
 }
 
-// served is the door of a name, nil where it is closed.
-func (m *Member) served(name string) *door {
-	return map[string]*door{"kafka": m.kafka, "grpc": m.grpc, "nats": m.nats, "http": m.http}[name]
+// ReloadCertificates looks at the files of Config.Security now, as the member does every 10 s. Files that cannot be used leave
+// the old ones at work, and health tells why.
+func (m *Member) ReloadCertificates() { m.protection.reloadCertificates() }
+
+// securityNotes lists the security warnings of a node that is ready.
+func (m *Member) securityNotes() []string {
+	return m.protection.notes(map[string]*door{"kafka": m.kafka, "grpc": m.grpc, "nats": m.nats, "http": m.http}, m.linkDoor != nil)
 }

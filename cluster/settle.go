@@ -114,7 +114,7 @@ func (m *Member) registration(kafka string, deadline time.Time) controller.Regis
 				"node", uint64(m.id.member), "data", m.dir)
 		}
 		r.Link, r.Metadata, r.Start, r.Life, r.Newest = m.linkAddress, m.id.metadata, m.started, m.life, meta.Newest
-		r.GRPC, r.Listeners = m.config.grpcAddress(), m.listeners
+		r.GRPC, r.Listeners = m.config.grpcAddress(), m.named.advertised()
 	}
 	return r
 }
@@ -134,10 +134,10 @@ func (c Config) grpcAddress() string {
 	return at
 }
 
-// neighbours is where other members were last, by what the directory remembers.
-func (m *Member) neighbours() map[record.MemberID]string {
+// neighbourAddresses is where other members were last, by what the directory remembers.
+func neighbourAddresses(s membership.Standing) map[record.MemberID]string {
 	known := map[record.MemberID]string{}
-	for _, n := range m.standing.Neighbours {
+	for _, n := range s.Neighbours {
 		known[n.Member] = n.Address
 	}
 	return known

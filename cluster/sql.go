@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/millstream-io/millstream/cluster/caller"
 	"github.com/millstream-io/millstream/cluster/statements"
 	"github.com/millstream-io/millstream/partition/machine/meta"
+	"github.com/millstream-io/millstream/state"
 	"github.com/millstream-io/millstream/topology/plan"
 	"github.com/millstream-io/millstream/topology/task"
 )
@@ -23,11 +23,13 @@ func (m *Member) openSQL(ctx context.Context) error {
 	}
 	m.reached("starting the queries of SQL")
 	m.sql = statements.New(*m.config.SQL, statements.Ports{
-		Port: m.port(), Guarded: m.guarded(m.port()), Client: m.ownClient(), Querier: m, Registry: m.Schemas(),
-		Definitions: m.definitions, Define: m.define, OwnerOf: m.ownerOf, Allows: m.allows, LetIn: m.loginHolds, Note: m.note,
+		Port: m.port(), Guarded: m.protection.guard(m.port()), Client: m.ownClient(), Querier: m, Registry: m.Schemas(),
+		Definitions: m.definitions, Define: m.define,
+		OwnerOf: definitionOwner, Allows: m.protection.allows, LetIn: m.protection.checkPrincipal, Note: m.protection.note,
 		CatchUp:       func(ctx context.Context) error { return m.patiently(ctx, func() error { return m.awaitTable(ctx) }) },
 		KnowRevisions: func() error { return meta.KnowRevisions(m.table.Load()) },
-		Run:           m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop, AppsWithRows: m.appsWithRows,
+		Run:           m.Run, Backlog: m.backlog, CrashLoop: m.crashLoop,
+		AppsWithRows:      func() ([]string, error) { return appsWithRows(m.states) },
 		DefaultPartitions: m.config.DefaultPartitions, OnlyKnownTopics: m.config.OnlyKnownTopics, Logger: m.config.Logger, Now: m.config.Now,
 	})
 	if err := m.sql.Start(ctx); err != nil {
@@ -66,17 +68,9 @@ func (m *Member) stopSQL() (wait func()) {
 	return m.sql.Stop()
 }
 
-// loginHolds says whether a login still holds.
-func (m *Member) loginHolds(p *caller.Principal) error {
-	if m.protection.logins == nil {
-		return nil
-	}
-	return m.protection.logins.Check(p)
-}
-
 // appsWithRows names the applications that have rows on this member. It blocks on the disk.
-func (m *Member) appsWithRows() ([]string, error) {
-	states, err := m.states.List()
+func appsWithRows(all state.States) ([]string, error) {
+	states, err := all.List()
 	var apps []string
 	for _, s := range states {
 		if id, err := task.ParseID(s.Task); err == nil {
