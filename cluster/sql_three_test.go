@@ -107,7 +107,7 @@ func TestSQLMovesWithItsMembers(t *testing.T) {
 		})
 		w.start(1)
 		w.soon("the end of its rows", func() bool {
-			apps, err := w.member(1).appsWithRows()
+			apps, err := appsWithRows(w.member(1).states)
 			return err == nil && !strings.Contains(fmt.Sprint(apps), "sql-totals-1")
 		})
 		w.sums(1, 30)
