@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// newApps makes the host of this member's applications. It works over port, whose broker comes later.
+// newApps creates the host of this node's applications. The broker of port is set later.
 func (m *Member) newApps(port *broker.HostPort) *host.Host {
 	return host.New(host.Config{
 		Port: port, System: m.system, States: m.states, Now: m.config.Now, Logger: m.config.Logger,
@@ -23,7 +23,7 @@ func (m *Member) newApps(port *broker.HostPort) *host.Host {
 	})
 }
 
-// stateMemory is what the state databases have in memory, by application.
+// stateMemory is the memory that the state databases use, by application.
 func stateMemory(states *statedb.States) map[string]int64 {
 	bytes := map[string]int64{}
 	for _, d := range states.InMemory() {

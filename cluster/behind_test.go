@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: no member tells a reader to go back because it has heard less than others: neither that the log ends earlier, nor that
-// its group has no position. Method: a follower, and a member that was cut off before the first commit, are asked directly.
+// Goal: no node tells a reader to go back because it has heard less than others: neither that the log ends earlier, nor that its
+// group has no position. Method: a follower, and a node that was cut off before the first commit, are asked directly.
 func TestBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTrio(t)
@@ -78,7 +78,7 @@ func TestBeyondTheEnd(t *testing.T) {
 	})
 }
 
-// writeOne makes the topic t with a replica on each member, and writes a record to it.
+// writeOne makes the topic t with a replica on each node, and writes a record to it.
 func (w *trio) writeOne() {
 	w.until("the vote of all", func() bool { return w.voters() == 3 })
 	cl := newWire(w.dial, w.addresses()...).client(w.t, kgo.DefaultProduceTopic("t"))

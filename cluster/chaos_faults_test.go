@@ -37,7 +37,7 @@ func (c *chaos) disturb(long time.Duration) {
 	}
 }
 
-// between sets what messages from a member to the others meet, and back.
+// between sets what messages from a node to the others meet, and back.
 func (c *chaos) between(one record.MemberID, out, in mem.Faults) {
 	for other := record.MemberID(1); other <= record.MemberID(c.size); other++ {
 		if other != one {
@@ -47,7 +47,7 @@ func (c *chaos) between(one record.MemberID, out, in mem.Faults) {
 	}
 }
 
-// stopReplicas ends the replicas of the topic on a member that goes on, and starts them again.
+// stopReplicas ends the replicas of the topic on a node that goes on, and starts them again.
 func (c *chaos) stopReplicas(m *Member, after time.Duration) {
 	var stopped []*placed
 	for _, p := range m.directory.here.Load().byID {

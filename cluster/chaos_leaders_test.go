@@ -51,12 +51,12 @@ func (r *reigns) check(t *testing.T) {
 	}
 }
 
-// watchLeaders asks all members all the time who leads: their replicas every few milliseconds, their doors now and then.
+// watchLeaders asks all nodes all the time who leads: their replicas every few milliseconds, their listeners now and then.
 func (c *chaos) watchLeaders(calm <-chan struct{}) {
-	doors := make([]*kgo.Client, c.size+1)
+	listeners := make([]*kgo.Client, c.size+1)
 	for n := 1; n <= c.size; n++ {
-		doors[n] = c.wire(n).client(c.t)
-		defer doors[n].Close()
+		listeners[n] = c.wire(n).client(c.t)
+		defer listeners[n].Close()
 	}
 	for round := 0; ; round++ {
 		select {
@@ -67,12 +67,12 @@ func (c *chaos) watchLeaders(calm <-chan struct{}) {
 		n := round%c.size + 1
 		c.askReplicas(n)
 		if round%20 == 0 {
-			c.askDoor(round/20%c.size+1, doors)
+			c.askDoor(round/20%c.size+1, listeners)
 		}
 	}
 }
 
-// askReplicas takes what the replicas of a member believe: that they lead, or who does.
+// askReplicas takes what the replicas of a node believe: that they lead, or who does.
 func (c *chaos) askReplicas(n int) {
 	m, by := c.member(n), fmt.Sprintf("a replica of member %d", n)
 	for _, r := range m.directory.here.Load().byID {
@@ -113,11 +113,11 @@ func (c *chaos) settled() bool {
 	return true
 }
 
-// askDoor takes what a client is told that asks one member.
-func (c *chaos) askDoor(n int, doors []*kgo.Client) {
+// askDoor takes what a client is told that asks one node.
+func (c *chaos) askDoor(n int, listeners []*kgo.Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
-	answer, err := doors[n].SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
+	answer, err := listeners[n].SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
 	if err != nil {
 		return // it is closed
 	}

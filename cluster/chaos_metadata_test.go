@@ -22,8 +22,8 @@ import (
 	"github.com/millstream-io/millstream/partition/placement"
 )
 
-// Two things are promised to be linearisable: changes that were done, and questions that the leader of the metadata log
-// answers through that log (meta.Read). What a member says from its own table may be old, and so may a refusal.
+// Two things are promised to be linearisable: changes that were done, and questions that the leader of the metadata log answers
+// through that log (meta.Read). What a node says from its own table may be old, and so may a refusal.
 
 // verb is what a client does with a topic.
 type verb int
@@ -79,7 +79,7 @@ var metadataModel = porcupine.Model{
 // history is what clients did with topics. The zero value is an empty one.
 type history struct {
 	mu   sync.Mutex
-	time int64 // counts calls and returns: fake time stands still while members work
+	time int64 // counts calls and returns: fake time stands still while nodes work
 	all  []porcupine.Operation
 }
 
@@ -130,7 +130,7 @@ func (h *history) check(t *testing.T) {
 	}
 }
 
-// change makes, changes, removes and reads a few topics at one member until all is calm.
+// change makes, changes, removes and reads a few topics at one node until all is calm.
 func (c *chaos) change(n int, calm <-chan struct{}) {
 	rng := rand.New(rand.NewPCG(c.seed, uint64(10+n)))
 	door := c.wire(n).client(c.t)
@@ -160,7 +160,7 @@ func (c *chaos) change(n int, calm <-chan struct{}) {
 	}
 }
 
-// look asks the metadata log: one member after the other, since only the leader answers.
+// look asks the metadata log: one node after the other, since only the leader answers.
 func (c *chaos) look(n int, topics []string) {
 	called := c.changes.now()
 	for i := range c.size {

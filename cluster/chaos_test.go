@@ -26,11 +26,11 @@ const (
 	chaosLasts      = 15 * time.Second
 )
 
-// Goal: whatever happens between the members of a cluster, no acknowledged record is lost, none is there twice, and each
-// producer's stay in order; a group reads all of them, and each partition has one owner in it; an epoch has one leader;
-// the metadata is linearisable. Method: franz-go over the Kafka doors of three or five members, in fake time; members are
-// cut off, one way too, closed and started again, replicas are stopped, and links lose, double and reorder messages. One checker for each
-// promise, each with a test of its own that it finds what must never be.
+// Goal: whatever happens between the nodes of a cluster, no acknowledged record is lost, none is there twice, and each producer's
+// stay in order; a group reads all of them, and each partition has one owner in it; an epoch has one leader; the metadata is
+// linearisable. Method: franz-go over the Kafka listeners of three or five nodes, in fake time; nodes are cut off, one way too,
+// closed and started again, replicas are stopped, and links lose, double and reorder messages. One checker for each promise, each
+// with a test of its own that it finds what must never be.
 func TestChaos(t *testing.T) {
 	integration.Only(t)
 	first, last := uint64(*firstSeed+1), uint64(*firstSeed+*chaosSeeds)
@@ -69,7 +69,7 @@ type chaos struct {
 	changes *history
 }
 
-// newChaos makes the cluster of a seed: every fifth has five members.
+// newChaos makes the cluster of a seed: every fifth has five nodes.
 func newChaos(t *testing.T, seed uint64, changes *history) *chaos {
 	size := 3
 	if seed%5 == 0 {
@@ -122,7 +122,7 @@ func (c *chaos) run() {
 	c.reigns.check(c.t)
 }
 
-// wire is how one client reaches members, all of them if none are named. Answers take a moment: a client that is told at once to
+// wire is how one client reaches nodes, all of them if none are named. Answers take a moment: a client that is told at once to
 // come again would do so for ever before fake time goes on.
 func (c *chaos) wire(members ...int) *wire {
 	seeds := c.addresses()

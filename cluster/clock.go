@@ -11,22 +11,22 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// leastSkew is by how much clocks may differ before anybody minds: the way of a message is in it, also between busy members.
-const leastSkew = 5 * time.Second
+// minSkew is the smallest clock difference that counts. It must exceed the latency of a message, also between busy nodes.
+const minSkew = 5 * time.Second
 
-// clocks is how far this member's clock is ahead of the middle one of all that it hears. Whatever is stored with a time, or
-// judged by its age, goes by the middle one; deadlines and pauses go by the member's own.
+// clocks tracks how far this node's clock is ahead of the median clock of the cluster. Stored timestamps and ages use the median
+// clock; deadlines and backoffs use the node's own.
 type clocks struct{ now atomic.Pointer[heardClocks] }
 
 // heardClocks is immutable.
 type heardClocks struct {
-	at    time.Time                         // when it was so
-	skews map[record.MemberID]time.Duration // of others, less ours
+	at    time.Time                         // when the skews were measured
+	skews map[record.MemberID]time.Duration // each other node's clock minus ours
 	ahead time.Duration
 }
 
-// ahead is how far our clock is ahead when it says now. That it was set counts at once, and not with the next beat: the
-// time of a log never goes back, so one append by a wrong clock would make all records before it old.
+// ahead is how far our clock is ahead when it reads now. A step of our clock counts at once, not with the next heartbeat: a log's
+// time never goes back, so one append with a wrong clock would make all earlier records look old.
 func (c *clocks) ahead(now time.Time) time.Duration {
 	if h := c.now.Load(); h != nil {
 		return h.ahead + setBetween(h.at, now)
@@ -34,18 +34,18 @@ func (c *clocks) ahead(now time.Time) time.Duration {
 	return 0
 }
 
-// middle is the time by the middle clock when ours says now.
+// middle is the time of the median clock when ours reads now.
 func (c *clocks) middle(now time.Time) time.Time { return now.Add(-c.ahead(now)) }
 
-// setBetween is by how much the clock was set between two of its readings: what it has gained on the monotonic one.
+// setBetween is by how much the wall clock was stepped between two readings: what it has gained on the monotonic clock.
 func setBetween(from, to time.Time) time.Duration {
-	if set := to.Round(0).Sub(from.Round(0)) - to.Sub(from); set.Abs() >= leastSkew {
+	if set := to.Round(0).Sub(from.Round(0)) - to.Sub(from); set.Abs() >= minSkew {
 		return set.Round(time.Millisecond)
 	}
 	return 0
 }
 
-// heard takes in how clocks of other members stood to ours at a time, and reports whether ours counts differently now.
+// heard records the skews of other nodes at a time, and reports whether our distance from the median has changed.
 func (c *clocks) heard(at time.Time, skews map[record.MemberID]time.Duration) bool {
 	for {
 		old, now := c.now.Load(), &heardClocks{at: at, skews: map[record.MemberID]time.Duration{}}
@@ -57,7 +57,7 @@ func (c *clocks) heard(at time.Time, skews map[record.MemberID]time.Duration) bo
 		}
 		maps.Copy(now.skews, skews)
 		ahead := aheadOf(now.skews)
-		differs := (ahead - now.ahead).Abs() >= leastSkew
+		differs := (ahead - now.ahead).Abs() >= minSkew
 		if differs {
 			now.ahead = ahead
 		}
@@ -67,19 +67,19 @@ func (c *clocks) heard(at time.Time, skews map[record.MemberID]time.Duration) bo
 	}
 }
 
-// aheadOf is how far our clock is ahead of the middle one. Of two members nobody knows whose is right: the earlier counts,
-// by which records are not older than they are.
+// aheadOf is how far our clock is ahead of the median. With two nodes either may be right: the earlier clock counts, so that
+// records never look older than they are.
 func aheadOf(others map[record.MemberID]time.Duration) time.Duration {
 	all := append(slices.Collect(maps.Values(others)), 0)
 	slices.Sort(all)
 	middle := all[(len(all)-1)/2]
-	if middle.Abs() < leastSkew {
+	if middle.Abs() < minSkew {
 		return 0
 	}
 	return -middle
 }
 
-// skewsOf is what the controller has heard of the clocks of all members, by the clock of this one.
+// skewsOf converts the controller's view of all clocks into skews relative to this node.
 func skewsOf(self record.MemberID, heard []controller.MemberState) map[record.MemberID]time.Duration {
 	at := slices.IndexFunc(heard, func(s controller.MemberState) bool { return s.Member == self })
 	if at < 0 {
@@ -94,15 +94,15 @@ func skewsOf(self record.MemberID, heard []controller.MemberState) map[record.Me
 	return skews
 }
 
-// update takes in clocks of other members, and says so where ours counts differently now.
+// update records the skews of other nodes, and logs a change of our distance from the median.
 func (c *clocks) update(log *slog.Logger, self record.MemberID, at time.Time, skews map[record.MemberID]time.Duration) {
 	if !c.heard(at, skews) {
 		return
 	}
 	if ahead := c.ahead(at); ahead == 0 {
-		log.Info("the clock of this member agrees with the others again", "node", uint64(self))
+		log.Info("the clock of this node agrees with the others again", "node", uint64(self))
 	} else {
-		log.Warn("clocks of members differ: ages of records are judged by the middle one",
+		log.Warn("clocks of nodes differ: the median clock decides the age of records",
 			"node", uint64(self), "ahead_ms", ahead.Milliseconds())
 	}
 }

@@ -34,8 +34,8 @@ func TestClocks(t *testing.T) {
 	}
 }
 
-// Goal: a clock that is set while members run counts from the next beat on, and small differences between beats are no news.
-// Method: what the controller hears of three members, the first of which is this one; its clock is set a day ahead, then back.
+// Goal: a clock that is set while nodes run counts from the next beat on, and small differences between beats are no news.
+// Method: what the controller hears of three nodes, the first of which is this one; its clock is set a day ahead, then back.
 func TestClockIsSet(t *testing.T) {
 	now := time.Now()
 	var k clocks
@@ -70,7 +70,7 @@ func TestOwnClockIsSet(t *testing.T) {
 		k.heard(time.Now(), map[record.MemberID]time.Duration{2: 0, 3: 0})
 		now := setBy(t, time.Now(), by)
 		expect := func(when string, want time.Duration) {
-			if ahead := k.ahead(now); (ahead - want).Abs() >= leastSkew {
+			if ahead := k.ahead(now); (ahead - want).Abs() >= minSkew {
 				t.Errorf("set by %v, %s: ahead by %v", by, when, ahead)
 			}
 		}

@@ -15,8 +15,8 @@ import (
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 )
 
-// codecs names the messages that actors of two members exchange. A number stands for one type for ever: 23 and 24 are used up.
-// The names of fields are wire format; testdata/promised_messages.txt pins them.
+// codecs lists the messages that actors of two nodes exchange. A number stands for one type for ever: 23 and 24 are retired.
+// Field names are wire format; testdata/promised_messages.txt pins them.
 func codecs(now func() time.Time) []actors.Codec {
 	return slices.Concat(relay.Codecs(now), connector.Codecs(now), fanout.Codecs(now), []actors.Codec{
 		plain.Message[partition.Dismissed](1, now),

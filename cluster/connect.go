@@ -13,11 +13,11 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// Connect manages connectors inside the process; it is nil without Config.Connect. A Who without a Principal is the program's own, and
-// needs no right.
+// Connect manages connectors inside the process; it is nil without Config.Connect. A Who without a Principal is the embedding
+// program, and needs no permission.
 func (m *Member) Connect() *worker.Worker { return m.connect }
 
-// openConnect needs the member's registry.
+// openConnect needs the node's schema registry.
 func (m *Member) openConnect() (err error) {
 	if m.config.Connect == nil {
 		return nil
@@ -33,9 +33,9 @@ func (m *Member) openConnect() (err error) {
 	return err
 }
 
-// registryOf is the registry as the owner of a definition may use it.
+// registryOf is the schema registry with the permissions of a definition's owner.
 func (m *Member) registryOf(o definition.Owner) registered.Registry {
-	if m.protection.logins == nil || o == (definition.Owner{}) {
+	if m.protection.authenticator == nil || o == (definition.Owner{}) {
 		return m.Schemas()
 	}
 	who := localWho
@@ -43,7 +43,7 @@ func (m *Member) registryOf(o definition.Owner) registered.Registry {
 	return m.schemasAs(who, m.protection.guard(m.port()))
 }
 
-// stopConnect has the tasks end while the doors drain. What it returns waits until they have.
+// stopConnect stops the connector tasks while the listeners drain. The returned function waits for them.
 func (m *Member) stopConnect() (wait func()) {
 	if m.connect == nil {
 		return func() {}
@@ -51,10 +51,10 @@ func (m *Member) stopConnect() (wait func()) {
 	return m.connect.Close()
 }
 
-// troubleTime is how long a task may meet errors before the health tells of it.
-const troubleTime = 30 * time.Second
+// failingWarnAfter is how long a task may keep failing before the health check reports it.
+const failingWarnAfter = 30 * time.Second
 
-// connectNotes leave out why: whoever asks for the health need not have logged in.
+// connectNotes omits the errors themselves: a health check needs no authentication.
 func connectNotes(w *worker.Worker, now time.Time) (notes []string) {
 	for _, t := range connectorTasks(w) {
 		var trouble string
@@ -63,7 +63,7 @@ func connectNotes(w *worker.Worker, now time.Time) (notes []string) {
 			trouble = "has failed"
 		case t.State == report.Paused && t.Reason != "":
 			trouble = "is held back"
-		case !t.FailingSince.IsZero() && now.Sub(t.FailingSince) >= troubleTime:
+		case !t.FailingSince.IsZero() && now.Sub(t.FailingSince) >= failingWarnAfter:
 			trouble = "has made no progress since " + t.FailingSince.UTC().Format(time.RFC3339)
 		default:
 			continue
@@ -76,7 +76,7 @@ func connectNotes(w *worker.Worker, now time.Time) (notes []string) {
 	return notes
 }
 
-// connectorTasks are those on this member. The start must be over.
+// connectorTasks lists the connector tasks on this node.
 func connectorTasks(w *worker.Worker) (all []observe.ConnectorTask) {
 	if w == nil {
 		return nil

@@ -64,7 +64,7 @@ func (l *lanes) Read(context.Context) (all []connect.Record, _ error) {
 func (*lanes) Acked(context.Context, []connect.Position) error { return nil }
 func (*lanes) Close() error                                    { return nil }
 
-// connectTrio is three members with the plugin "lanes" in fake time.
+// connectTrio is three nodes with the plugin "lanes" in fake time.
 type connectTrio struct {
 	sqlTrio
 	last atomic.Uint64
@@ -78,7 +78,7 @@ func (w *connectTrio) put(n int, name string, tasks int) {
 	}
 }
 
-// spreadOver waits until member n finds that all tasks run, on so many members.
+// spreadOver waits until node n finds that all tasks run, on so many nodes.
 func (w *connectTrio) spreadOver(n, members int) {
 	w.t.Helper()
 	w.soon(fmt.Sprint("tasks on ", members, " members"), func() bool {
@@ -118,8 +118,8 @@ func (w *connectTrio) hasEachOnce(n int, topic string) {
 	}
 }
 
-// Goal: tasks spread over the members, and a source loses and repeats nothing when one is cut off, comes back or leaves, or when the
-// number of tasks changes; any member answers for all. Method: fake time; the source is at work at each change.
+// Goal: tasks spread over the nodes, and a source loses and repeats nothing when one is cut off, comes back or leaves, or when
+// the number of tasks changes; any node answers for all. Method: fake time; the source is at work at each change.
 func TestConnectorsMoveWithTheirMembers(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()
@@ -164,7 +164,8 @@ func TestConnectorsMoveWithTheirMembers(t *testing.T) {
 	})
 }
 
-// Goal: a connector that gets nowhere is in the metrics and a note of a member that stays healthy; one whose owner is deleted pauses.
+// Goal: a connector that gets nowhere is in the metrics and a note of a node that stays healthy; one whose owner is deleted
+// pauses.
 // Method: a source that cannot open, in fake time.
 func TestTroubleOfAConnectorIsTold(t *testing.T) {
 	t.Parallel()
@@ -180,11 +181,11 @@ func TestTroubleOfAConnectorIsTold(t *testing.T) {
 		ok(err)
 		defer func() { ok(m.Close()) }()
 		ok(m.Client().SetPassword(ctx, "ann", "the password of ann"))
-		ann := m.protection.permits().User("ann")
+		ann := m.protection.accessTable().User("ann")
 		who := caller.Who{Principal: &caller.Principal{Name: "ann", Life: ann.Life, Super: true}}
 		_, _, err = m.Connect().Put(ctx, who, "a", map[string]string{"connector.class": "lanes", "fail": "a private reason"})
 		ok(err)
-		<-time.After(troubleTime + time.Second)
+		<-time.After(failingWarnAfter + time.Second)
 		metrics := httptest.NewRecorder()
 		m.metrics.Handler().ServeHTTP(metrics, httptest.NewRequest(nethttp.MethodGet, "/metrics", nil))
 		told := fmt.Sprint(m.notes(), metrics.Body)

@@ -14,16 +14,17 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// defineAttempt is how long one controller is waited for. One that is cut off never answers, and the next one knows the request again.
+// defineAttempt is the timeout for one controller. One that is cut off never responds, and its successor recognizes a repeated
+// request.
 const defineAttempt = 5 * time.Second
 
-// tableNews tells of new tables. The zero value is ready, and it is safe for concurrent use.
+// tableNews signals new metadata tables. The zero value is ready, and it is safe for concurrent use.
 type tableNews struct {
 	mu      sync.Mutex
-	awaited chan struct{} // nil: nobody waits
+	awaited chan struct{} // nil without waiters
 }
 
-// next is closed at the next table. Who takes it before looking at the table misses none.
+// next is closed at the next table. A caller that takes it before reading the table misses no change.
 func (n *tableNews) next() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -43,8 +44,8 @@ func (n *tableNews) tell() {
 	}
 }
 
-// definitions lists those of a kind by name; their bodies must not be changed. The channel closes at the next table, whatever is new
-// in it: users and rules too. It does not close when the member does.
+// definitions lists the definitions of a kind by name; their bodies must not be changed. The channel closes at the next table,
+// whatever has changed in it, including users and ACLs. It does not close when the node does.
 func (m *Member) definitions(kind string) ([]definition.Definition, <-chan struct{}) {
 	next := m.news.next()
 	if t := m.table.Load(); t != nil {
@@ -53,13 +54,13 @@ func (m *Member) definitions(kind string) ([]definition.Definition, <-chan struc
 	return nil, next
 }
 
-// define makes all changes or none, and returns when the table of this member has them. It follows the controller from member to
-// member until ctx ends, or for localTimeout if that has no deadline. The bodies must not be changed afterwards. Errors:
-//   - fault.ConditionFailed: an Expect is wrong. The table of this member has what somebody else did by then.
-//   - fault.PolicyViolation for a limit, fault.InvalidRequest, fault.UnsupportedVersion beside a member of an earlier build.
-//   - Any other leaves open whether the changes are made.
+// define applies all changes or none, and returns when this node's table has them. It follows the controller from node to node
+// until ctx ends, or for localTimeout if ctx has no deadline. The bodies must not be changed afterwards. Errors:
+//   - fault.ConditionFailed: an Expect is wrong. This node's table has the conflicting change by then.
+//   - fault.PolicyViolation for a limit, fault.InvalidRequest, fault.UnsupportedVersion while a node runs an earlier build.
+//   - After any other error the changes may or may not have been applied.
 func (m *Member) define(ctx context.Context, changes []definition.Change) error {
-	// The controller checks again, but what is no UTF-8 would not reach it as it is.
+	// The controller checks again, but invalid UTF-8 would not reach it unchanged.
 	if err := meta.CheckDefinitions(changes); err != nil || len(changes) == 0 {
 		return err
 	}
@@ -105,7 +106,7 @@ func (m *Member) askToDefine(ctx context.Context, r controller.ChangeDefinitions
 	return a.changed, a.err
 }
 
-// awaitVersion waits until the table of this member is that of a version, or a later one.
+// awaitVersion waits until this node's table has at least a version.
 func (m *Member) awaitVersion(ctx context.Context, version uint64) error {
 	for next := m.news.next(); m.table.Load().Version < version; next = m.news.next() {
 		select {
@@ -120,6 +121,6 @@ func (m *Member) awaitVersion(ctx context.Context, version uint64) error {
 }
 
 func undecided(why error) error {
-	return fault.New(fault.RequestTimedOut, "this member has not heard what the controller has decided: %w", why).
-		WithHint("the change may have been made: look, or ask again")
+	return fault.New(fault.RequestTimedOut, "this node has not received the controller's decision: %w", why).
+		WithHint("the change may have been made: check, or retry")
 }

@@ -34,7 +34,7 @@ func notesOf(m *Member) []definition.Definition {
 	return all
 }
 
-// definesAt writes a definition, fails to write it again, and looks at the member's own table as soon as it has an answer.
+// definesAt writes a definition, fails to write it again, and looks at the node's own table as soon as it has an answer.
 func definesAt(ctx context.Context, t *testing.T, m *Member) {
 	prefix := fmt.Sprint("of-", m.ID())
 	before, news := m.definitions("note")
@@ -54,8 +54,8 @@ func definesAt(ctx context.Context, t *testing.T, m *Member) {
 	}
 }
 
-// Goal: each member of three defines, and has the change when it answers; definitions wait for an upgrade, come by the hundred,
-// outlive the first member, and reach one that starts again. Method: a cluster in fake time.
+// Goal: each node of three defines, and has the change when it answers; definitions wait for an upgrade, come by the hundred,
+// outlive the first node, and reach one that starts again. Method: a cluster in fake time.
 func TestDefinitionsInThree(t *testing.T) {
 	t.Parallel()
 	together(t, func(ctx context.Context, w *trio) {
@@ -82,8 +82,8 @@ func TestDefinitionsInThree(t *testing.T) {
 	})
 }
 
-// Goal: a request whose answer is lost is made once, and not taken for that of somebody else. Method: fake time; nothing gets from
-// the controller to the member that asks, until that has given up its first attempt.
+// Goal: a request whose answer is lost is made once, and not taken for that of somebody else. Method: fake time; nothing gets
+// from the controller to the node that asks, until that has given up its first attempt.
 func TestDefinitionWithoutAnswer(t *testing.T) {
 	t.Parallel()
 	together(t, func(ctx context.Context, w *trio) {
@@ -115,7 +115,7 @@ func TestDefinitionWithoutAnswer(t *testing.T) {
 }
 
 // Goal: an owner may do what the rules, the users and the configuration of now allow, and definitions are there after a start.
-// Method: three lives of one member: with a super user, without, and without logins.
+// Method: three lives of one node: with a super user, without, and without logins.
 func TestOwnersRights(t *testing.T) {
 	t.Parallel()
 	dir, rule := t.TempDir(), readingRules("ann", 1, 1)[0]

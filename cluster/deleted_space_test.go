@@ -11,9 +11,9 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// Goal: what a deleted topic took comes back soon, and also where the member is stopped before that. Method: a member on
-// fake time; delete the only topic, and look at the files of the log after seconds, or after a restart and the time that a
-// member then leaves to replicas that it does not know of.
+// Goal: what a deleted topic took comes back soon, and also where the node is stopped before that. Method: a node on fake time;
+// delete the only topic, and look at the files of the log after seconds, or after a restart and the time that a node then leaves
+// to replicas that it does not know of.
 func TestSpaceOfDeletedTopics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := Config{DataDir: t.TempDir(), BucketBytes: minBucketBytes}

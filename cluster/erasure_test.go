@@ -20,8 +20,9 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: an erased record leaves the files of every member, also of one that is away, and when the log start passes it; readers of the
-// topic get all others. Method: a cluster in fake time, whose files are searched. The control is a record that is only removed.
+// Goal: an erased record leaves the files of every node, also of one that is away, and when the log start passes it; readers of
+// the topic get all others. Method: a cluster in fake time, whose files are searched. The control is a record that is only
+// removed.
 func TestErasure(t *testing.T) {
 	t.Parallel()
 	together(t, func(ctx context.Context, w *trio) {
@@ -60,7 +61,7 @@ func TestErasure(t *testing.T) {
 }
 
 // Goal: in a compacted topic an erased record leaves a tombstone, so that no older value comes back; a topic that is acknowledged
-// early is erased too; a restart forgets no order, and a stream that denies deletes keeps its records. Method: a member alone.
+// early is erased too; a restart forgets no order, and a stream that denies deletes keeps its records. Method: a node alone.
 func TestErasureInOtherTopics(t *testing.T) {
 	streaming(t, func(u streamUser) {
 		table, early := u.of("table"), u.of("early")
@@ -96,7 +97,7 @@ func (u streamUser) erase(offset record.Offset) error {
 	return err
 }
 
-// shows is what the member's replica of the topic says of itself.
+// shows is what the node's replica of the topic says of itself.
 func (u streamUser) shows() (p observe.Partition) {
 	if r := u.m.replicaOf(u.topic); r != nil {
 		p = r.observed()
@@ -104,7 +105,7 @@ func (u streamUser) shows() (p observe.Partition) {
 	return p
 }
 
-// awaitErased waits until the member's replica has no order left.
+// awaitErased waits until the node's replica has no order left.
 func (u streamUser) awaitErased() {
 	u.t.Helper()
 	for range 600 {

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// overviewNow is how the cluster is by the controller's last answer. It asks nobody, so it may be a second old.
+// overviewNow is the cluster's state according to the controller's last response. It sends no request, so it may be a second old.
 func (m *Member) overviewNow() broker.Overview {
 	var heard controller.MembersListed
 	var err error

@@ -11,8 +11,8 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Goal: the positions of an application belong to its tasks on a member or to the members of its group, never to both, and go
-// from the one to the other and back. Method: each of them asks while the other has them, and when that has gone.
+// Goal: the positions of an application belong to its tasks on a node or to the members of its group, never to both, and go from
+// the one to the other and back. Method: each of them asks while the other has them, and when that has gone.
 func TestApplicationAndGroupTakeTurns(t *testing.T) {
 	m, ctx := startGroups(t, Config{}), t.Context()
 	in, seen := topology.NewTopic("t", serde.String, serde.String), make(chan string, 10)

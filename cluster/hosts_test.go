@@ -25,8 +25,8 @@ import (
 
 var comingAndGoing = flag.Duration("coming-and-going", 20*time.Second, "how long the hosts of TestHostsComeAndGo do so")
 
-// Goal: members that run the same topology share its tasks with their state, hand them back when they end, repeat nothing, and
-// say why tasks move. Method: one, two and three hosts and one again, with records before each change.
+// Goal: nodes that run the same topology share its tasks with their state, hand them back when they end, repeat nothing, and say
+// why tasks move. Method: one, two and three hosts and one again, with records before each change.
 func TestTasksAreShared(t *testing.T) {
 	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
@@ -50,8 +50,8 @@ func TestTasksAreShared(t *testing.T) {
 	})
 }
 
-// Goal: a member that is cut off stops by itself and answers no query; standbys take over within a second of its lease, and
-// read nothing again, on disk or in memory. Method: cut off one that is not the controller; then let it come back.
+// Goal: a node that is cut off stops by itself and answers no query; standbys take over within a second of its lease, and read
+// nothing again, on disk or in memory. Method: cut off one that is not the controller; then let it come back.
 func TestStandbysTakeOver(t *testing.T) {
 	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
@@ -120,7 +120,7 @@ func TestHostsComeAndGo(t *testing.T) {
 	})
 }
 
-// Goal: a task that crashes stays where it is, and its crashes go with it when its host ends; any member has it skip the record.
+// Goal: a task that crashes stays where it is, and its crashes go with it when its host ends; any node has it skip the record.
 // Method: count the tries of one poisonous record.
 func TestPoisonIsNotSentRound(t *testing.T) {
 	integration.Only(t)
@@ -156,8 +156,8 @@ func TestPoisonIsNotSentRound(t *testing.T) {
 	})
 }
 
-// Goal: a version with other operators is rolled out member by member; one with another store is refused, says so, and stops no
-// task. Method: both, while records come.
+// Goal: a version with other operators is rolled out node by node; one with another store is refused, says so, and stops no task.
+// Method: both, while records come.
 func TestRollingDeployment(t *testing.T) {
 	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
@@ -190,7 +190,7 @@ func TestRollingDeployment(t *testing.T) {
 	})
 }
 
-// Goal: any member speaks for the whole application, over gRPC too, and a pause outlasts moves. Method: ask the one of three that
+// Goal: any node speaks for the whole application, over gRPC too, and a pause outlasts moves. Method: ask the one of three that
 // does not run it.
 func TestQuestionsToAnyMember(t *testing.T) {
 	withHosts(t, 1, func(w *hosts) {
@@ -242,8 +242,8 @@ func TestQuestionsToAnyMember(t *testing.T) {
 	})
 }
 
-// Goal: a task waits for records at the replica of its own member. Method: a follower's broker, which asks nobody, is asked
-// before the record is written; a reader that is not near is the control.
+// Goal: a task waits for records at the replica of its own node. Method: a follower's broker, which asks nobody, is asked before
+// the record is written; a reader that is not near is the control.
 func TestNearReaders(t *testing.T) {
 	withHosts(t, 1, func(w *hosts) {
 		w.spread(w.ctx, salesIn.Name, []record.MemberID{1, 2, 3})

@@ -39,12 +39,12 @@ const (
 
 type salesStream = topology.Stream[string, string]
 
-// hosts is three members in fake time, some of which run the application "app".
+// hosts is three nodes in fake time, some of which run the application "app".
 type hosts struct {
 	*trio
 	ctx    context.Context
 	topo   *topology.Topology
-	runs   map[int]func() error // ends the Run of a member
+	runs   map[int]func() error // ends the Run of a node
 	log    sharedText
 	rounds int64 // records that each key has got
 }
@@ -96,7 +96,7 @@ func (w *hosts) ok(err error) {
 	}
 }
 
-// build makes the topology that members run from now on. front, unless it is nil, comes first in it.
+// build makes the topology that nodes run from now on. front, unless it is nil, comes first in it.
 func (w *hosts) build(front func(salesStream) salesStream, opts ...topology.BuilderOption) {
 	b := topology.NewBuilder("app", opts...)
 	s := topology.From(b, salesIn)
@@ -127,13 +127,13 @@ func (w *hosts) stop(members ...int) {
 	}
 }
 
-// table is the newest that any member knows of the application.
+// table is the newest that any node knows of the application.
 func (w *hosts) table() *placement.App {
 	tables := []*placement.Table{w.member(1).table.Load(), w.member(2).table.Load(), w.member(3).table.Load()}
 	return slices.MaxFunc(tables, func(a, b *placement.Table) int { return cmp.Compare(a.Version, b.Version) }).App("app")
 }
 
-// working is how many tasks run on a member.
+// working is how many tasks run on a node.
 func (w *hosts) working(n int) (tasks int) {
 	r, _ := w.member(n).AppReport("app")
 	for _, t := range r.Tasks {
@@ -144,7 +144,7 @@ func (w *hosts) working(n int) (tasks int) {
 	return tasks
 }
 
-// shared waits until the members run so many tasks each.
+// shared waits until the nodes run so many tasks each.
 func (w *hosts) shared(tasks ...int) {
 	w.t.Helper()
 	w.until(fmt.Sprint("tasks shared as ", tasks), func() bool {
@@ -183,7 +183,7 @@ func (w *hosts) has(through int, s topology.Store[string, string], key string) b
 	return found
 }
 
-// metric sums the series of a member that begin so.
+// metric sums the series of a node that begin so.
 func (w *hosts) metric(n int, prefix string) (sum float64) {
 	page := httptest.NewRecorder()
 	w.member(n).MetricsHandler().ServeHTTP(page, httptest.NewRequest("GET", "/", nil))
@@ -196,7 +196,7 @@ func (w *hosts) metric(n int, prefix string) (sum float64) {
 	return sum
 }
 
-// databases is how many tasks have rows on the disk of a member.
+// databases is how many tasks have rows on the disk of a node.
 func (w *hosts) databases(n int) int {
 	all, err := w.member(n).states.List()
 	w.ok(err)
@@ -205,7 +205,7 @@ func (w *hosts) databases(n int) int {
 
 func (w *hosts) logged(text string) int { return strings.Count(w.log.String(), text) }
 
-// toggle ends the Run of a member, or begins one.
+// toggle ends the Run of a node, or begins one.
 func (w *hosts) toggle(n int) {
 	if w.runs[n] == nil {
 		w.run(n)
@@ -221,7 +221,7 @@ func (w *hosts) slow(by time.Duration) {
 	}
 }
 
-// ownerOf is the member that has the task of a key.
+// ownerOf is the node that has the task of a key.
 func ownerOf(a *placement.App, key int) record.MemberID {
 	return a.Tasks[placement.TaskName(0, record.PartitionFor(fmt.Append(nil, key), salesTasks))].Member
 }

@@ -12,17 +12,17 @@ import (
 	"github.com/millstream-io/millstream/cluster/gateway/listener"
 )
 
-// NamedListener is one more listener for Kafka's clients.
+// NamedListener is an additional listener for Kafka clients.
 type NamedListener struct {
-	// Name is the same on all members: letters, digits, '-' and '_'.
+	// Name is the same on all nodes: letters, digits, '-' and '_'.
 	Name string
-	// Address is listened on, "host:port", under the rules of Config.Kafka.
+	// Address is the "host:port" to listen on, under the rules of Config.Kafka.
 	Address string
-	// Advertised is what its clients are told, "host:port". Empty means the one listened on.
+	// Advertised is the "host:port" that the listener's clients are given. Empty means Address.
 	Advertised string
 }
 
-// namedListener is one that is open.
+// namedListener is a NamedListener that is open.
 type namedListener struct {
 	name     string
 	listener net.Listener
@@ -34,7 +34,7 @@ type namedListeners []*namedListener
 
 var listenerName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 
-// validateAdvertised reports what is wrong with the named listeners, and with what is advertised for gRPC and NATS.
+// validateAdvertised reports errors in the named listeners, and in the advertised addresses of gRPC and NATS.
 func (c Config) validateAdvertised(bad func(field, format string, args ...any)) {
 	dialable := func(field, address string) {
 		host, _, err := net.SplitHostPort(address)
@@ -59,7 +59,7 @@ func (c Config) validateAdvertised(bad func(field, format string, args ...any)) 
 		at, err := listener.Resolve(l.Address, c.door("kafka").Anywhere)
 		if errors.Is(err, listener.ErrExposed) {
 			bad("KafkaListeners", "%s: %v, and has %s: protect it as the Kafka listener, or set Insecure (--insecure)", l.Name, err,
-				c.lacks(c.doorNamed("kafka")))
+				c.lacks(c.listenerNamed("kafka")))
 		} else if err != nil {
 			bad("KafkaListeners", "%s: %v", l.Name, err)
 		} else {
@@ -68,7 +68,7 @@ func (c Config) validateAdvertised(bad func(field, format string, args ...any)) 
 	}
 }
 
-// open opens the named listeners, whose addresses the member registers.
+// open opens the named listeners, whose addresses the node registers.
 func (all *namedListeners) open(config Config) error {
 	for _, c := range config.KafkaListeners {
 		d := config.door("kafka")
@@ -94,7 +94,7 @@ func (all namedListeners) advertised() string {
 	return strings.Join(pairs, ",")
 }
 
-// KafkaListenerAddr is the address that clients of a named listener are told, "host:port", or empty where there is no such listener.
+// KafkaListenerAddr is the advertised "host:port" of a named listener, or empty if there is no such listener.
 func (m *Member) KafkaListenerAddr(name string) string {
 	for _, n := range m.named {
 		if n.name == name {

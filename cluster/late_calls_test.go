@@ -37,7 +37,7 @@ func (p latePorts) late(what string, call func()) {
 	}
 }
 
-// withLateCalls keeps back the calls of one kind that member 3 makes while holds is set.
+// withLateCalls keeps back the calls of one kind that node 3 makes while holds is set.
 func withLateCalls(t *testing.T, what string, f func(w *hosts, holds *atomic.Bool, held chan func())) {
 	var holds atomic.Bool
 	held := make(chan func(), 1000)
@@ -48,7 +48,7 @@ func withLateCalls(t *testing.T, what string, f func(w *hosts, holds *atomic.Boo
 	})
 }
 
-// Goal: what a member sent before it was cut off, and what arrives after its tasks have moved, is refused and counted.
+// Goal: what a node sent before it was cut off, and what arrives after its tasks have moved, is refused and counted.
 // Method: each kind of call is kept back until then. But for outputs the new owner is paused: they are refused before it has
 // written anything.
 func TestLateCallsAreFenced(t *testing.T) {

@@ -89,7 +89,7 @@ func TestDeletedKeysStayDeleted(t *testing.T) {
 	}
 }
 
-// deleteForGood deletes a key, and waits until the changelog on member 1 has nothing of it.
+// deleteForGood deletes a key, and waits until the changelog on node 1 has nothing of it.
 func (w *hosts) deleteForGood(key string) {
 	const changelog = "app-last-changelog"
 	c, second := w.member(1).Client(), "1000"
@@ -115,8 +115,8 @@ func (w *hosts) deleteForGood(key string) {
 	}
 }
 
-// Goal: rows of a task that lives elsewhere are kept for a while and then deleted, and a store without a changelog that has missed
-// records begins empty. Method: all tasks go to another member, come back, and go again.
+// Goal: rows of a task that lives elsewhere are kept for a while and then deleted, and a store without a changelog that has
+// missed records begins empty. Method: all tasks go to another node, come back, and go again.
 func TestRowsLeftBehind(t *testing.T) {
 	integration.Only(t)
 	withHosts(t, 1, func(w *hosts) {
@@ -143,7 +143,7 @@ func TestRowsLeftBehind(t *testing.T) {
 	}, func(_ int, c *Config) { c.StateCleanupDelay = 10 * time.Second })
 }
 
-// Goal: a reset is refused while anybody runs the application, and then leaves no row: not on other members, and not on one that
+// Goal: a reset is refused while anybody runs the application, and then leaves no row: not on other nodes, and not on one that
 // was away. Method: that one gets the tasks when the new changelogs have grown beyond its marks.
 func TestResetEverywhere(t *testing.T) {
 	integration.Only(t)

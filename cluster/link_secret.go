@@ -15,13 +15,13 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// secretFileEvery is the time between two looks at Config.ClusterSecretFile.
+// secretFileEvery is how often Config.ClusterSecretFile is read.
 const secretFileEvery = 10 * time.Second
 
-// hasClusterSecret reports whether links speak TLS.
+// hasClusterSecret reports whether links between nodes use TLS.
 func (c Config) hasClusterSecret() bool { return c.ClusterSecret != "" || c.ClusterSecretFile != "" }
 
-// secretFile follows Config.ClusterSecretFile. A member without one has none: it is nil.
+// secretFile watches Config.ClusterSecretFile. It is nil on a node without one.
 type secretFile struct {
 	name    string
 	logger  *slog.Logger
@@ -30,11 +30,11 @@ type secretFile struct {
 	stop    chan struct{}
 	stopped chan struct{}
 
-	taken, seen [][]byte // the secrets in use, and others that the last look has found
-	problem     string   // why the file is not taken
+	taken, seen [][]byte // the secrets in use, and different ones that the last read has found
+	problem     string   // why the file is rejected
 }
 
-// openSecretFile reads the cluster secrets, and looks for others until the member closes.
+// openSecretFile reads the cluster secrets, and watches the file until close.
 func openSecretFile(c Config) (*secretFile, error) {
 	if c.ClusterSecretFile == "" || !c.linked() {
 		return nil, nil
@@ -63,12 +63,12 @@ func (f *secretFile) secrets() *link.Secrets {
 	return f.ring
 }
 
-// notes says that the file is broken while it is.
+// notes returns a warning while the file is invalid.
 func (f *secretFile) notes() []string {
 	if f == nil || !f.broken.Load() {
 		return nil
 	}
-	return []string{"link.secret_file is not taken, and the member would not start with it: see the log"}
+	return []string{"link.secret_file is not taken, and the node would not start with it: see the log"}
 }
 
 func (f *secretFile) close() {
@@ -97,8 +97,8 @@ func (f *secretFile) follow(every time.Duration) {
 	}
 }
 
-// look takes other secrets when it finds them for the second time: a file that is being written may lack a line, which would end
-// the connections of that secret.
+// look applies new secrets only when it reads them for the second time: a file that is being written may lack a line, which would
+// close the connections that use that secret.
 func (f *secretFile) look() {
 	before := f.seen
 	secrets, err := readSecrets(f.name)
@@ -126,7 +126,7 @@ func (f *secretFile) look() {
 	f.broken.Store(err != nil)
 }
 
-// readSecrets reads a file of secrets. Its errors name lines, and never what stands there.
+// readSecrets reads a file of secrets. Its errors name lines, never their contents.
 func readSecrets(name string) ([][]byte, error) {
 	text, err := keyfile.Read(name)
 	if err != nil {
@@ -135,7 +135,7 @@ func readSecrets(name string) ([][]byte, error) {
 	return parseSecrets(text)
 }
 
-// parseSecrets has no comments: a line that was meant as one would be a secret that others can guess.
+// parseSecrets allows no comments: a line that was meant as one would be a secret that others can guess.
 func parseSecrets(text []byte) (secrets [][]byte, err error) {
 	isUTF8 := utf8.Valid(text)
 	for i, line := range bytes.Split(keyfile.Text(text), []byte("\n")) {

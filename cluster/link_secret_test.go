@@ -43,7 +43,7 @@ func (s *sayings) count(text string) int {
 
 func (s *sayings) logger() *slog.Logger { return slog.New(slog.NewTextHandler(s, nil)) }
 
-// secretKeepers are members on real sockets, each with a file of secrets and a log of its own.
+// secretKeepers are nodes on real sockets, each with a file of secrets and a log of its own.
 type secretKeepers struct {
 	t       *testing.T
 	ctx     context.Context
@@ -84,16 +84,16 @@ func (k *secretKeepers) add() {
 	k.members, k.logs = append(k.members, m), append(k.logs, log)
 }
 
-// tell returns when a member has taken the secrets.
+// tell returns when a node has taken the secrets.
 func (k *secretKeepers) tell(n int, secrets ...string) {
 	before := k.logs[n].count("cluster secrets changed")
 	writeSecrets(k.t, k.members[n].config.ClusterSecretFile, secrets...)
 	k.until("the change of secrets", func() bool { return k.logs[n].count("cluster secrets changed") > before })
 }
 
-// Goal: the cluster secret is changed in three steps without a failed write; then the connections of the old one have ended, and a
-// member that has only that one is refused. Method: three members over TCP, which all produce meanwhile and take each step one after
-// the other.
+// Goal: the cluster secret is changed in three steps without a failed write; then the connections of the old one have ended, and
+// a node that has only that one is refused. Method: three nodes over TCP, which all produce meanwhile and take each step one
+// after the other.
 func TestClusterSecretChanges(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

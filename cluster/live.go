@@ -27,6 +27,6 @@ func samplerConfig(m *Member) sampler.Config {
 		ReplicaKinds: []string{
 			replica.KindName, readOnlyKind, streamactor.KindName, streams.WakerKind, groupactor.WakerKind, txnactor.WakerKind,
 		},
-		HideErrors: m.config.asksLogins(), KeepLags: m.http != nil, Now: m.config.Now,
+		HideErrors: m.config.requiresAuthentication(), KeepLags: m.http != nil, Now: m.config.Now,
 	}
 }

@@ -14,14 +14,14 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// A replica that is still in the same message after hungLooks looks, one each hungEvery ticks of the heartbeat, counts as ended.
-// Looks are counted and not timed, since the whole process may have been paused.
+// A replica that is still handling the same message after hungChecks checks, one every hungEvery ticks of the heartbeat, counts as
+// stopped. Checks are counted and not timed, since the whole process may have been paused.
 const (
-	hungEvery = int(time.Second / liveness.Interval)
-	hungLooks = 5
+	hungEvery  = int(time.Second / liveness.Interval)
+	hungChecks = 5
 )
 
-// startHeartbeat begins to tell other nodes that this one is alive, and which of its replicas are not.
+// startHeartbeat starts reporting to other nodes that this one is alive, and which of its replicas are not.
 func (p *peers) startHeartbeat() (err error) {
 	p.contacts.Store(&liveness.Contacts{})
 	p.m.system.Register(heartbeat.Kind(func(actors.Identity) heartbeat.Ports {
@@ -40,7 +40,7 @@ func (p *peers) startHeartbeat() (err error) {
 	return nil
 }
 
-// linked lists the nodes that are connected, also those that the table does not name yet.
+// linked lists the connected nodes, including those that the metadata does not name yet.
 func (p *peers) linked() (all []record.MemberID) {
 	p.connected.Range(func(id, up any) bool {
 		if up == true {
@@ -57,7 +57,7 @@ func (p *peers) tell(id record.ReplicaID, in partition.Input) {
 	}
 }
 
-// publishContacts tells all replicas, the metadata first.
+// publishContacts passes c to all replicas, the metadata replica first.
 func (p *peers) publishContacts(c liveness.Contacts) {
 	for id, was := range *p.contacts.Swap(&c) {
 		if linked, _ := p.connected.Load(id); linked == true && was.State == liveness.Up && c[id] != was {
@@ -86,7 +86,8 @@ func (p *peers) peerEnded(e liveness.Ended) {
 	}
 }
 
-// livenessPorts connects a replica with the heartbeat. The logs that the cluster itself needs wait for no permit.
+// livenessPorts connects a replica with the heartbeat. The logs that the cluster itself needs campaign without waiting for a
+// permit.
 func (p *peers) livenessPorts(to *replica.Ports, r *placed) {
 	to.Config.Permits = to.Machine == nil
 	to.Config.Contact = func(id record.ReplicaID) liveness.Contact {
@@ -109,10 +110,10 @@ func (p *peers) livenessPorts(to *replica.Ports, r *placed) {
 type hungWatch struct {
 	p     *peers
 	ticks int
-	busy  map[*placed]busyLook // at the last look
+	busy  map[*placed]busyCheck // at the last check
 }
 
-type busyLook struct {
+type busyCheck struct {
 	message uint64
 	looks   int
 }
@@ -122,17 +123,17 @@ func (w *hungWatch) tick() {
 	if w.ticks++; w.ticks%hungEvery != 0 || here == nil {
 		return
 	}
-	busy := map[*placed]busyLook{}
+	busy := map[*placed]busyCheck{}
 	for _, r := range here.byID {
 		message := r.busy.Load()
 		if message == 0 {
 			continue
 		}
-		is := busyLook{message: message, looks: 1}
+		is := busyCheck{message: message, looks: 1}
 		if was := w.busy[r]; was.message == message {
 			is.looks += was.looks
 		}
-		if busy[r] = is; is.looks == hungLooks {
+		if busy[r] = is; is.looks == hungChecks {
 			w.giveUp(r)
 		}
 	}

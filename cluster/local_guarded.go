@@ -5,14 +5,14 @@ import (
 	"github.com/millstream-io/millstream/cluster/client"
 )
 
-// guest is somebody who has come through a door, and the port that decides what they may do.
+// guest is a client of a listener, and the port that authorizes its requests.
 type guest struct {
 	who     broker.Who
 	guarded broker.Port
 }
 
-// transportAs is the transport inside the process for who has come through a door. It makes no topic by itself. It is a
-// client.Transport and no more, since the other methods of local ask as the member.
+// transportAs is an in-process transport that acts as a listener's client. It creates no topic automatically. It is only a
+// client.Transport, because the other methods of local act with the node's own permissions.
 func (m *Member) transportAs(who broker.Who, guarded broker.Port) client.Transport {
 	return struct{ client.Transport }{local{m: m, as: &guest{who, guarded}}}
 }

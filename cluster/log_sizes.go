@@ -9,14 +9,14 @@ import (
 
 // How the balancer learns the sizes of logs.
 const (
-	measureEvery = 10      // beats
-	remeasureAll = 30      // measurements: compaction makes a log smaller without a change of its ends
-	leastTold    = 1 << 20 // bytes: a smaller log counts as empty, which keeps the beat short
+	measureEvery     = 10      // heartbeats
+	remeasureAll     = 30      // measurements: compaction makes a log smaller without a change of its ends
+	minReportedBytes = 1 << 20 // bytes: a smaller log counts as empty, which keeps the heartbeat short
 )
 
-// logSizes measures the member's logs in the background.
+// logSizes measures the node's logs in the background.
 type logSizes struct {
-	busy   atomic.Bool // a job has the rest of the fields
+	busy   atomic.Bool // a running job owns the other fields
 	fresh  atomic.Pointer[map[record.ReplicaID]int64]
 	known  map[record.ReplicaID]measuredLog
 	rounds int
@@ -27,7 +27,7 @@ type measuredLog struct {
 	spans      []state.Span
 }
 
-// due returns the sizes that were measured since the last beat, if any, and begins the next measurement when it is time.
+// due returns the sizes that were measured since the last heartbeat, if any, and starts the next measurement when it is time.
 func (s *logSizes) due(m *Member, beat int) map[record.ReplicaID]int64 {
 	if beat%measureEvery == 0 && s.busy.CompareAndSwap(false, true) {
 		if m.jobs.Submit(func() { s.measure(m) }) != nil {
@@ -46,7 +46,7 @@ func (s *logSizes) measure(m *Member) {
 	_, total, _ := m.volume()
 	m.volumeBytes.Store(max(total, 0))
 	s.rounds++
-	// The metadata log is always told: an empty map would not arrive, and leave the last sizes in place.
+	// The metadata log is always reported: an empty map would not arrive, and leave the last sizes in place.
 	known, sizes := map[record.ReplicaID]measuredLog{}, map[record.ReplicaID]int64{m.id.metadata: 0}
 	for id, p := range m.directory.here.Load().byID {
 		v, log := p.view.Load(), s.known[id]
@@ -62,7 +62,7 @@ func (s *logSizes) measure(m *Member) {
 		for _, span := range log.spans {
 			bytes += span.Bytes
 		}
-		if known[id] = log; bytes >= leastTold {
+		if known[id] = log; bytes >= minReportedBytes {
 			sizes[id] = bytes
 		}
 	}

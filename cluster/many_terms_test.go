@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// crowd is clients that go on through the terms of one member, and what they have heard.
+// crowd is clients that go on through the terms of one node, and what they have heard.
 type crowd struct {
 	groupMember
 	done    chan struct{} // closed when they shall end
@@ -76,8 +76,8 @@ func (k *crowd) goes(pause time.Duration) bool {
 	}
 }
 
-// member is in a group until the end. One that is restless joins again and again, with other metadata, so that the group
-// has to share out anew. It never leaves: where a term ends before the log has that, others wait for its session.
+// member is in a group until the end. One that is restless joins again and again, with other metadata, so that the group has to
+// share out anew. It never leaves: where a term ends before the log has that, others wait for its session.
 func (k *crowd) member(name string, number int, restless bool) {
 	var a group.Joined
 	for k.goes(10 * time.Millisecond) {

@@ -22,8 +22,8 @@ import (
 var moveSeeds = flag.Int("move-seeds", 3, "how many seeds TestRandomMoves runs")
 
 // Goal: whatever a topology is made of, and wherever its tasks move, its final table is what a batch evaluator gets. Method:
-// random topologies on three members whose runs begin and end while records are under way. In half of them members are
-// cut off too, and half work exactly once.
+// random topologies on three nodes whose runs begin and end while records are under way. In half of them nodes are cut off too,
+// and half work exactly once.
 func TestRandomMoves(t *testing.T) {
 	integration.Only(t)
 	seeds := *moveSeeds
@@ -77,7 +77,7 @@ func (w *hosts) produce(in batchtest.Input) {
 	w.ok(err)
 }
 
-// upset cuts a member off for longer than its lease, or has it begin or end its run.
+// upset cuts a node off for longer than its lease, or has it begin or end its run.
 func (w *hosts) upset(n int, cut bool) {
 	if cut {
 		w.cut(record.MemberID(n), true)

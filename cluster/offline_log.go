@@ -15,7 +15,7 @@ type offlineLog struct {
 	store  state.LogStore
 	id     record.ReplicaID
 	core   *partition.Replica
-	writes bool // else what the core wants to write goes nowhere
+	writes bool // otherwise the core's writes are discarded
 	view   *segment.View
 }
 
@@ -31,7 +31,7 @@ func openOffline(store state.LogStore, c partition.Config, writes bool) (*offlin
 	return l, err
 }
 
-// ask has the log carry out one request.
+// ask makes the log execute one request.
 func (l *offlineLog) ask(in partition.Input) (partition.Reply, error) {
 	replies, err := l.run(in)
 	if err == nil && len(replies) == 0 {

@@ -21,7 +21,7 @@ import (
 	"github.com/millstream-io/millstream/tests/integration"
 )
 
-// operate runs a test in fake time on so many members, which hand their leaders on when they stop.
+// operate runs a test in fake time on so many nodes, which hand their leaders on when they stop.
 func operate(t *testing.T, size int, test func(w *trio), adjust ...func(int, *Config)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMembers(t, size, 1, append(adjust, func(_ int, c *Config) { c.network.crashes = false })...)
@@ -52,7 +52,7 @@ func (w *trio) state(n int) client.ClusterState {
 	return s
 }
 
-// awaitHealth waits until a member tells a level of health, and says something.
+// awaitHealth waits until a node tells a level of health, and says something.
 func (w *trio) awaitHealth(n, level int, says string) {
 	w.t.Helper()
 	w.within(time.Minute, fmt.Sprintf("health %d with %q", level, says), func() (any, bool) {
@@ -62,7 +62,7 @@ func (w *trio) awaitHealth(n, level int, says string) {
 	})
 }
 
-// awaitEven waits until so many members have replicas and leaders within one of each other, and nothing is left to move.
+// awaitEven waits until so many nodes have replicas and leaders within one of each other, and nothing is left to move.
 func (w *trio) awaitEven(members int) {
 	w.t.Helper()
 	w.within(5*time.Minute, fmt.Sprintf("%d even members", members), func() (any, bool) {
@@ -124,8 +124,8 @@ func (w *trio) epochs(cl *kgo.Client) (sum int32) {
 	return sum
 }
 
-// Goal: a cluster goes from one member to three, five and three with no command but remove, is even at each size, and then neither a
-// replica nor a leader moves for an hour. Method: real members in fake time; the control is the cluster right after it has grown.
+// Goal: a cluster goes from one node to three, five and three with no command but remove, is even at each size, and then neither
+// a replica nor a leader moves for an hour. Method: real nodes in fake time; the control is the cluster right after it has grown.
 func TestQuietHour(t *testing.T) {
 	integration.Only(t)
 	operate(t, 1, func(w *trio) {
@@ -160,8 +160,8 @@ func TestQuietHour(t *testing.T) {
 	})
 }
 
-// Goal: the replicas of a member that stays away go to a spare one by themselves, and health is green again. Method: four members in fake
-// time, with the shortest patience.
+// Goal: the replicas of a node that stays away go to a spare one by themselves, and health is green again. Method: four nodes in
+// fake time, with the shortest patience.
 func TestAwayMemberIsRepaired(t *testing.T) {
 	operate(t, 4, func(w *trio) {
 		w.create(4)
@@ -178,8 +178,9 @@ func TestAwayMemberIsRepaired(t *testing.T) {
 	})
 }
 
-// Goal: a member that stops has handed on its leaders, so that a writer hardly pauses; after its start it is ready only when it has caught
-// up. Method: fake time; franz-go with its defaults writes through a rolling restart, and then a member starts behind a slow link.
+// Goal: a node that stops has handed on its leaders, so that a writer hardly pauses; after its start it is ready only when it has
+// caught up. Method: fake time; franz-go with its defaults writes through a rolling restart, and then a node starts behind a slow
+// link.
 func TestRollingRestart(t *testing.T) {
 	operate(t, 3, func(w *trio) {
 		w.create(6)
@@ -224,7 +225,7 @@ func TestRollingRestart(t *testing.T) {
 }
 
 // Goal: a partition that has lost two of three replicas for good goes on with the third when it is told to, and gets its copies back.
-// Method: five members in fake time, two of which stop.
+// Method: five nodes in fake time, two of which stop.
 func TestRecoverPartition(t *testing.T) {
 	operate(t, 5, func(w *trio) {
 		ctx, c, p := w.t.Context(), w.member(1).Client(), client.TopicPartition{Topic: "t"}
@@ -259,8 +260,8 @@ func TestRecoverPartition(t *testing.T) {
 	})
 }
 
-// Goal: an operation that the cluster cannot afford is refused, and one that it can tells beforehand what it moves. Method: three members,
-// then four.
+// Goal: an operation that the cluster cannot afford is refused, and one that it can tells beforehand what it moves. Method: three
+// nodes, then four.
 func TestMemberChangesAreChecked(t *testing.T) {
 	operate(t, 3, func(w *trio) {
 		ctx, c := w.t.Context(), w.member(1).Client()

@@ -27,36 +27,36 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// arrivalPatience bounds how long a message of raft may wait for the replica that it is for.
-const arrivalPatience = time.Minute
+// arrivalTimeout bounds how long a raft message may wait for its replica.
+const arrivalTimeout = time.Minute
 
-// peers leads to the other members, and takes what they send. A member that nobody can join has none: it is nil.
+// peers sends to the other nodes and receives from them. It is nil on a node that no other can join.
 type peers struct {
 	m     *Member
 	link  link.Link
-	leads actors.Ref // tells and knows who leads
+	leads actors.Ref // announces and tracks partition leaders
 	told  atomic.Pointer[leaders.Known]
 	known map[record.MemberID]string                           // addresses, before the table names them; immutable
-	noted []membership.Neighbour                               // in the member file; of follow
-	heard atomic.Pointer[map[record.ReplicaID]record.MemberID] // who sent what of the metadata log; immutable
-	dead  sync.Map                                             // members at whose address nobody has listened since they were last connected
+	noted []membership.Neighbour                               // in the node's identity file; owned by follow
+	heard atomic.Pointer[map[record.ReplicaID]record.MemberID] // the node of each metadata replica that has sent a message; immutable
+	dead  sync.Map                                             // nodes whose address has refused connections since they were last connected
 
 	heartbeat actors.Ref
 	contacts  atomic.Pointer[liveness.Contacts]
 
-	connected sync.Map    // by member: whether it is; no entry for one that never was in this run
-	dials     sync.Map    // by member: how often its address was guessed
-	moved     atomic.Bool // the table had this member at another address
-	listed    atomic.Pointer[lastAnswer]
+	connected sync.Map    // by node; no entry for one that was never connected in this run
+	dials     sync.Map    // by node: how often its address was guessed
+	moved     atomic.Bool // the table had this node at another address
+	listed    atomic.Pointer[controllerResponse]
 }
 
-// openPeers connects the member with the others. It needs the actors, and nothing that lives on them.
+// openPeers connects the node with the others. It needs the actor system, but no actor.
 func (m *Member) openPeers() error {
 	if !m.config.linked() {
 		return nil
 	}
 	p := &peers{m: m, known: neighbourAddresses(m.standing)}
-	p.listed.Store(&lastAnswer{})
+	p.listed.Store(&controllerResponse{})
 	p.heard.Store(&map[record.ReplicaID]record.MemberID{})
 	for _, c := range codecs(m.config.Now) {
 		m.system.RegisterCodec(c)
@@ -76,7 +76,7 @@ func (m *Member) openPeers() error {
 		Logger: m.config.Logger, Now: m.config.Now,
 	})
 	if err != nil {
-		return fmt.Errorf("open the link to other members: %w", err)
+		return fmt.Errorf("open the link to other nodes: %w", err)
 	}
 	p.link = l
 	m.system.Attach(l)
@@ -87,7 +87,7 @@ func (m *Member) openPeers() error {
 	return nil
 }
 
-// startLeaders begins to tell others who leads here.
+// startLeaders starts announcing this node's leaders to the others.
 func (p *peers) startLeaders() (err error) {
 	p.told.Store(&leaders.Known{})
 	p.m.system.Register(leaders.Kind(func(actors.Identity) leaders.Ports {
@@ -99,7 +99,7 @@ func (p *peers) startLeaders() (err error) {
 		}
 	}, supervise.Task()))
 	if p.leads, err = p.m.system.Activate(leaders.KindName, leaders.Name, 1); err != nil {
-		return fmt.Errorf("start to tell others who leads: %w", err)
+		return fmt.Errorf("start announcing leaders: %w", err)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (p *peers) close() {
 	}
 }
 
-// follow connects with the members that a table names, and forgets those that were removed.
+// follow connects with the nodes that a table names, and forgets those that were removed.
 func (p *peers) follow(old, now *placement.Table) {
 	if p == nil {
 		return
@@ -129,12 +129,12 @@ func (p *peers) follow(old, now *placement.Table) {
 		}
 	}
 	if now.Removed[p.m.id.member] != nil {
-		p.m.outcast(meta.Removed(p.m.id.member))
+		p.m.expel(meta.Removed(p.m.id.member))
 	}
 	p.remember(now)
 }
 
-// remember keeps where the others are, for the next start.
+// remember stores the addresses of the other nodes for the next start.
 func (p *peers) remember(t *placement.Table) {
 	var others []membership.Neighbour
 	for _, is := range t.MembersByID() {
@@ -148,11 +148,11 @@ func (p *peers) remember(t *placement.Table) {
 	p.noted = others
 	err := p.m.jobs.Submit(func() {
 		if err := p.m.file.Remember(others); err != nil {
-			p.m.config.Logger.Warn("where other members are was not noted for the next start", "err", err)
+			p.m.config.Logger.Warn("addresses of other nodes not saved for the next start", "err", err)
 		}
 	})
 	if err != nil {
-		p.noted = nil // the next table brings it again
+		p.noted = nil // retried with the next table
 	}
 }
 
@@ -166,13 +166,14 @@ func (p *peers) addresses(_ context.Context, id record.MemberID) ([]string, erro
 		found = append(found, a)
 	}
 	if len(found) == 0 {
-		return nil, fault.New(fault.UnknownMember, "nobody has told the address of member %d", id)
+		return nil, fault.New(fault.UnknownMember, "the address of node %d is not known", id)
 	}
 	return p.guess(id, found), nil
 }
 
-// guess tries the addresses of Config.Join by turns for a member that has not been reached in this run, where they or this member's
-// own differ from the stored ones: a cluster that was restored elsewhere has to find itself before it can store anything.
+// guess tries the addresses of Config.Join in turn for a node that has not been reached in this run, if they or this node's own
+// address differ from the stored ones: the nodes of a cluster that was restored elsewhere must find each other before they can
+// store anything.
 func (p *peers) guess(id record.MemberID, stored []string) []string {
 	if _, reached := p.connected.Load(id); reached {
 		return stored
@@ -188,7 +189,7 @@ func (p *peers) guess(id record.MemberID, stored []string) []string {
 	return stored
 }
 
-// on finds the member that has a replica of a partition.
+// on finds the node that has a replica of a partition.
 func (p *peers) on(tp record.TopicPartition, id record.ReplicaID) (record.MemberID, bool) {
 	t := p.m.table.Load()
 	if tp != (record.TopicPartition{}) {
@@ -209,7 +210,7 @@ func (p *peers) on(tp record.TopicPartition, id record.ReplicaID) (record.Member
 	return on, ok
 }
 
-// hear notes where a replica of the metadata log lives, which a member that joins has no table to tell.
+// hear records the node of a metadata replica. A joining node has no table yet to look that up in.
 func (p *peers) hear(id record.ReplicaID, on record.MemberID) {
 	for old := p.heard.Load(); (*old)[id] != on; old = p.heard.Load() {
 		now := maps.Clone(*old)
@@ -218,8 +219,8 @@ func (p *peers) hear(id record.ReplicaID, on record.MemberID) {
 	}
 }
 
-// admit refuses a member that was removed, an older copy of a member's directory, and a second one: it would vote against what the
-// member has acknowledged.
+// admit rejects a node that was removed, and an older or second copy of a node's data directory: it would vote against what the
+// node has acknowledged.
 func (p *peers) admit(is link.Peer) error {
 	t := p.m.table.Load()
 	if t.Removed[is.Member] != nil {
@@ -229,16 +230,16 @@ func (p *peers) admit(is link.Peer) error {
 	if known == nil || is.Start > known.Start || is.Start == known.Start && is.Life == known.Life {
 		return nil
 	}
-	return fault.New(fault.FencedInstanceID, "member %d was started %d times, the cluster knows of %d", is.Member, is.Start, known.Start).
+	return fault.New(fault.FencedInstanceID, "node %d was started %d times, the cluster knows of %d", is.Member, is.Start, known.Start).
 		WithHint("its data directory is an older copy, or used twice: give it an empty one, and let it join anew")
 }
 
-// refused hears that another member does not admit this one, which is for good.
+// refused is called when another node rejects this one, which is permanent.
 func (p *peers) refused(by record.MemberID, why error) {
-	p.m.outcast(fmt.Errorf("member %d refuses this one: %w", by, why))
+	p.m.expel(fmt.Errorf("node %d refuses this one: %w", by, why))
 }
 
-// beside finds who decides beside the leader of a log that has a replica here, where another member leads it.
+// beside finds the controller or coordinator next to the leader of a log that has a local replica and is led by another node.
 func (p *peers) beside(replica *placed, kind, name string) (actors.Ref, bool) {
 	if p == nil || replica == nil {
 		return actors.Ref{}, false
@@ -258,7 +259,7 @@ func (p *peers) beside(replica *placed, kind, name string) (actors.Ref, bool) {
 func (p *peers) changeReplicas(tp record.TopicPartition, m partition.ChangeMembers, done func([]record.ReplicaID, error)) {
 	to, ok := p.leader(tp)
 	if !ok {
-		done(nil, fault.New(fault.LeaderNotAvailable, "nobody is known to lead partition %s", tp).WithHint("try again in a moment"))
+		done(nil, fault.New(fault.LeaderNotAvailable, "the leader of partition %s is not known", tp).WithHint("try again in a moment"))
 		return
 	}
 	broker.Ask(to, m.Deadline, m, func(a partition.Reply, err error) { done(a.Voters, firstError(err, a.Err)) })
@@ -271,7 +272,7 @@ func (p *peers) transferLeader(tp record.TopicPartition, to record.ReplicaID) {
 	}
 }
 
-// leader finds the actor of the replica that leads a partition, wherever it lives.
+// leader finds the actor of a partition's leader, on any node.
 func (p *peers) leader(tp record.TopicPartition) (actors.Ref, bool) {
 	if p == nil {
 		return actors.Ref{}, false
@@ -302,7 +303,7 @@ func (p *peers) metadataVoters() (voters, inSync []record.ReplicaID) {
 	return nil, nil
 }
 
-// ports gives a replica its way to the others of its partition.
+// ports connects a replica with the other replicas of its partition.
 func (p *peers) ports(to *replica.Ports, r *placed) {
 	if p == nil {
 		return
@@ -312,9 +313,9 @@ func (p *peers) ports(to *replica.Ports, r *placed) {
 	to.Config.DiskStalled = p.m.store.Stalled
 	to.Config.Unfit = func(id record.ReplicaID) bool { return p.unfit(tp, self, id) }
 	to.Config.Stall, to.Config.LastResort = placement.Stall, lastResort
-	to.Config.Witness = tp != record.TopicPartition{} // without the metadata the member knows nothing
+	to.Config.Witness = tp != record.TopicPartition{} // a node cannot work without the metadata
 	to.Send = func(m *partition.Message, bulk bool) {
-		if on, ok := p.on(tp, record.ReplicaID(m.To)); ok { // else its member has gone, or the table here is behind
+		if on, ok := p.on(tp, record.ReplicaID(m.To)); ok { // otherwise its node was removed, or the local table is stale
 			p.link.Send(on, m, bulk)
 		}
 	}
@@ -338,8 +339,8 @@ func (p *peers) ports(to *replica.Ports, r *placed) {
 	}
 }
 
-// receive hands a message of raft to its replica. One that has a place in the link is asked, not told: the answer says that
-// the place is free, and comes also where the replica ends.
+// receive passes a raft message to its replica. A message that holds flow-control credit of the link is sent with Ask: the
+// response releases the credit, and also arrives if the replica stops.
 func (p *peers) receive(a link.Arrival) {
 	if a.Message.To == uint64(p.m.id.metadata) {
 		p.hear(record.ReplicaID(a.Message.From), a.From)
@@ -354,17 +355,17 @@ func (p *peers) receive(a link.Arrival) {
 		return
 	}
 	place := a.Place()
-	to.Ask(p.m.config.Now().Add(arrivalPatience), partition.Received{Message: a.Message}, func(any, error) { place.Done() })
+	to.Ask(p.m.config.Now().Add(arrivalTimeout), partition.Received{Message: a.Message}, func(any, error) { place.Done() })
 }
 
-// lost tells a replica that a message of its own did not go out.
+// lost notifies a replica that one of its messages was not sent.
 func (p *peers) lost(l link.Lost) {
 	if from := p.m.directory.resident(l.From); from != nil && (l.Append() || l.LogStart()) {
 		from.Tell(partition.Unreachable{To: l.To, LogStart: l.LogStart()})
 	}
 }
 
-// down hears that the process of a member is gone: its tasks need not wait for its lease.
+// down is called when a node's process is gone: its tasks need not wait for its lease to expire.
 func (p *peers) down(id record.MemberID) {
 	p.dead.Store(id, true)
 	if ref, here := p.m.system.Lookup(controller.KindName, controllerName); here {
@@ -389,7 +390,7 @@ func (p *peers) came(is link.Peer) {
 	}
 }
 
-// gone hears that a member is not connected any more. Replicas whose leader is there look for another.
+// gone is called when a node is disconnected. Replicas whose leader is on that node look for another.
 func (p *peers) gone(id record.MemberID, why error) {
 	p.connected.Store(id, false)
 	if p.m.router != nil {

@@ -18,31 +18,32 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// lastAnswer is the controller's last answer to a beat. It is immutable.
-type lastAnswer struct {
+// controllerResponse is the controller's last response to a heartbeat. It is immutable.
+type controllerResponse struct {
 	controller.MembersListed
 	at    time.Time
 	nodes placement.Nodes
 }
 
-// presence is what one life of the member's beat remembers. Its methods run on that actor.
+// presence is the state of one incarnation of the actor that sends this node's heartbeats to the controller. Its methods run on
+// that actor.
 type presence struct {
 	m           *Member
-	kafka       string // the address that the member has registered
+	kafka       string // the address that the node has registered
 	beats       int
 	sizes       logSizes
-	claims      map[record.MemberID]int // for how many beats this member has been better connected than another
+	claims      map[record.MemberID]int // for how many heartbeats this node has been better connected than another
 	registering atomic.Bool
 }
 
-// startPresence begins to tell the controller that this member is there, and how it is.
+// startPresence starts the heartbeats that report this node's state to the controller.
 func (m *Member) startPresence(kafka string) error {
 	if m.peers == nil {
 		return nil
 	}
 	m.system.Register(controller.Presence(func(actors.Identity) controller.PresencePorts {
 		p := &presence{m: m, kafka: kafka, claims: map[record.MemberID]int{}}
-		return controller.PresencePorts{Refused: m.outcast, Here: p.beat, Probe: m.probed}
+		return controller.PresencePorts{Refused: m.expel, Here: p.beat, Probe: m.probed}
 	}, supervise.Task()))
 	_, err := m.system.Activate(controller.PresenceKind, controller.PresenceName, 1)
 	return err
@@ -63,7 +64,7 @@ func (p *presence) beat(done func(error)) {
 			for _, s := range heard.Members {
 				nodes[s.Member] = controller.NodeOf(s)
 			}
-			m.peers.listed.Store(&lastAnswer{heard, now, nodes})
+			m.peers.listed.Store(&controllerResponse{heard, now, nodes})
 		}
 		done(err)
 	})
@@ -76,7 +77,7 @@ func (p *presence) beat(done func(error)) {
 	p.registerListeners(now)
 }
 
-// registerListeners tells the controller of the named listeners, where that had to wait for the end of an upgrade.
+// registerListeners registers the named listeners with the controller, if that had to wait for the end of an upgrade.
 func (p *presence) registerListeners(now time.Time) {
 	m, t := p.m, p.m.table.Load()
 	if is := t.Members[m.id.member]; is == nil || is.Listeners == m.named.advertised() || meta.KnowOperations(t) != nil {
@@ -96,7 +97,7 @@ func (m *Member) probe(id record.MemberID, p controller.Probe, deadline time.Tim
 	broker.Ask(m.system.On(id, controller.PresenceKind, controller.PresenceName, actors.AnyEpoch), deadline, p, done)
 }
 
-// probed says how this member is. It does not touch the disk, which may hang.
+// probed reports this node's state. It does not touch the disk, which may hang.
 func (m *Member) probed(p controller.Probe) controller.Probed {
 	r := placement.Report{TotalBytes: m.volumeBytes.Load(), Stalled: m.store.Stalled(), Stopping: m.closing(), Peers: m.peers.reached()}
 	if err := m.fenced.Load(); err != nil {
@@ -115,7 +116,7 @@ func (m *Member) probed(p controller.Probe) controller.Probed {
 	return a
 }
 
-// damaged lists the replicas that are damaged or have ended by themselves, and the latter once more; both ascending.
+// damaged lists the replicas that are damaged or have failed, and the failed ones separately; both ascending.
 func (r *residents) damaged() (damaged, failed []record.ReplicaID) {
 	for id, is := range r.byID {
 		v, err := is.view.Load(), is.failed.Load()
@@ -132,7 +133,7 @@ func (r *residents) damaged() (damaged, failed []record.ReplicaID) {
 	return damaged, failed
 }
 
-// logState is the end of the longest log that the member has of a partition; nil without one.
+// logState is the end of the longest log that the node has of a partition; nil without one.
 func logState(here *residents, tp record.TopicPartition) (best *controller.LogState) {
 	for id, is := range here.byID {
 		v := is.view.Load()
@@ -146,7 +147,7 @@ func logState(here *residents, tp record.TopicPartition) (best *controller.LogSt
 	return best
 }
 
-// copies tells how far the moves are that this member leads.
+// copies reports the progress of the replica moves that this node leads.
 func (d *directory) copies() (all []controller.Copy) {
 	if !d.anyCopying.Swap(false) {
 		return nil
@@ -160,7 +161,7 @@ func (d *directory) copies() (all []controller.Copy) {
 	return all
 }
 
-// reached lists the members that this one is connected with, ascending.
+// reached lists the nodes that this one is connected with, ascending.
 func (p *peers) reached() (all []record.MemberID) {
 	if p == nil {
 		return nil
@@ -173,7 +174,7 @@ func (p *peers) reached() (all []record.MemberID) {
 	return all
 }
 
-// nodes is how all members are: this one now, and the others by the controller's last answer.
+// nodes is the state of all nodes: this one's now, and the others' according to the controller's last response.
 func (p *peers) nodes(own controller.Probed) placement.Nodes {
 	nodes := placement.Nodes{}
 	for id, is := range p.m.table.Load().Members {
@@ -186,8 +187,8 @@ func (p *peers) nodes(own controller.Probed) placement.Nodes {
 	return nodes
 }
 
-// away reports whether a table has a member as away. One that hears so of itself is cut off, or about to be marked as back: whoever
-// reaches it claims its leaders.
+// away reports whether a table marks a node as away. A node that reads this of itself is cut off, or about to be marked as back:
+// any node that reaches it claims its leaders.
 func away(t *placement.Table, id record.MemberID) bool {
 	is := t.Members[id]
 	return is == nil || is.Away

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	raftMessage = "raft"      // of the lines in which replicas pass on what raft says
-	raftPause   = time.Minute // for which lines of a kind are counted instead of logged
-	raftKinds   = 64          // of lines that are counted at a time; others pass
+	raftMessage    = "raft"      // the message of raft's log lines
+	raftFoldWindow = time.Minute // how long lines of one kind are counted instead of logged
+	raftKinds      = 64          // kinds counted at one time; others pass
 )
 
-// raftLog is a slog.Handler that folds what raft warns of: under load each of a thousand partitions may say the same many
-// times a second. The first line of a kind passes at once. Those behind it are counted, over all partitions, and each
-// minute the last of them is logged with their number. Everything else passes.
+// raftLog is a slog.Handler that folds raft's warnings: under load each of a thousand partitions may log the same line many times
+// a second. The first line of a kind passes at once. Later ones are counted over all partitions, and each minute the last of them
+// is logged with the count. Everything else passes.
 type raftLog struct {
 	slog.Handler
 	kinds *foldedKinds
@@ -24,7 +24,7 @@ type raftLog struct {
 
 // foldedKinds are the kinds of lines that came within the last minute.
 type foldedKinds struct {
-	mu     sync.Mutex // held while a number is logged, so that nothing is after close
+	mu     sync.Mutex // held while a count is logged, so that nothing is logged after close
 	by     map[string]*foldedKind
 	closed bool
 }
@@ -58,7 +58,7 @@ func (l raftLog) WithGroup(name string) slog.Handler {
 	return raftLog{l.Handler.WithGroup(name), l.kinds}
 }
 
-// kindOfLine is what raft says without what differs between partitions: the replica, with which it begins, and numbers.
+// kindOfLine is raft's text without what differs between partitions: the leading replica id, and numbers.
 func kindOfLine(r slog.Record) string {
 	var kind []string
 	r.Attrs(func(a slog.Attr) bool {
@@ -82,12 +82,12 @@ func (f *foldedKinds) fold(kind string, r slog.Record, to slog.Handler) bool {
 		return true
 	}
 	if len(f.by) < raftKinds && !f.closed {
-		f.by[kind] = &foldedKind{timer: time.AfterFunc(raftPause, func() { f.over(kind) })}
+		f.by[kind] = &foldedKind{timer: time.AfterFunc(raftFoldWindow, func() { f.over(kind) })}
 	}
 	return false
 }
 
-// over ends a minute: a kind that came again is counted on.
+// over ends a minute. A kind that was repeated is counted for another minute.
 func (f *foldedKinds) over(kind string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,13 +97,13 @@ func (f *foldedKinds) over(kind string) {
 		return
 	}
 	k.tell()
-	k.timer.Reset(raftPause)
+	k.timer.Reset(raftFoldWindow)
 }
 
 func (k *foldedKind) tell() {
 	if k.repeated > 0 {
 		k.last.Add("repeated", k.repeated)
-		_ = k.to.Handle(context.Background(), k.last) // as slog.Logger does: there is nobody to tell
+		_ = k.to.Handle(context.Background(), k.last) // as slog.Logger does: there is nowhere to report it
 		k.repeated = 0
 	}
 }

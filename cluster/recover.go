@@ -20,20 +20,20 @@ import (
 	"github.com/millstream-io/millstream/state/engine/dirlock"
 )
 
-// Recovery tells how a cluster goes on with some of its members.
+// Recovery describes how a cluster continues with some of its nodes.
 type Recovery struct {
 	ClusterID  string            // the new one; empty unless it was carried out
-	Members    []record.MemberID // that go on
+	Members    []record.MemberID // the nodes that continue
 	Removed    []record.MemberID
 	Partitions []RecoveredPartition // ascending by topic and number
 
-	// What had to be put in order, where it was carried out.
+	// What had to be repaired, if the recovery was carried out.
 	Aborted []AbortedTransaction
 	Rewound []RewoundOffset
 }
 
-// RecoveredPartition is the replica that a partition goes on with. End is the offset behind its last record. Empty says that no
-// survivor has a replica, and the partition begins anew on Member.
+// RecoveredPartition is the replica that a partition continues with. End is the offset after its last record. Empty means that no
+// surviving node has a replica, and the partition starts empty on Member.
 type RecoveredPartition struct {
 	Topic          string
 	Partition      record.Partition
@@ -42,7 +42,7 @@ type RecoveredPartition struct {
 	Empty, Damaged bool
 }
 
-// AbortedTransaction was open in a partition from an offset on, and its coordinator did not know of that.
+// AbortedTransaction was open in a partition from an offset on, unknown to its coordinator.
 type AbortedTransaction struct {
 	Topic     string
 	Partition record.Partition
@@ -50,17 +50,18 @@ type AbortedTransaction struct {
 	From      record.Offset
 }
 
-// RewoundOffset is a committed offset that lay behind the end of its partition, and is that end now.
+// RewoundOffset is a committed offset that lay past the end of its partition, and was moved back to that end.
 type RewoundOffset struct {
 	Group, Topic string
 	Partition    record.Partition
 	From, To     record.Offset
 }
 
-// Recover makes a new cluster of the stopped data directories of one that has lost the majority of its metadata for good. Each
-// partition goes on with the replica that has come furthest, so what only the other members had is lost. Without execute it only tells
-// what it would do. Where it is interrupted the directories cannot be started until it has run again. It blocks on the disk. Errors:
-// fault.InvalidRequest where the directories are not of one cluster, or are its majority; those of Inspect.
+// Recover makes a new cluster from the stopped data directories of one that has permanently lost the majority of its metadata
+// replicas. Each partition continues with its most advanced replica, so records that only the other nodes had are lost. Without
+// execute it only reports what it would do. If it is interrupted, the directories cannot be started until it has run again. It
+// blocks on the disk. Errors: fault.InvalidRequest if the directories are not of one cluster, or are its majority; those of
+// Inspect.
 func Recover(ctx context.Context, dirs []string, execute bool) (_ Recovery, err error) {
 	r := &recovery{best: map[record.TopicPartition]meta.Survivor{}, ends: map[string][]record.Offset{}}
 	defer func() { err = errors.Join(err, r.close()) }()
@@ -79,10 +80,10 @@ func Recover(ctx context.Context, dirs []string, execute bool) (_ Recovery, err 
 	return r.Recovery, err
 }
 
-// recovery is one that is under way.
+// recovery is a Recovery in progress.
 type recovery struct {
 	Recovery
-	survivors []*survivor // ascending by member
+	survivors []*survivor // ascending by node
 	machine   *meta.Machine
 	metadata  state.Tail // of the best replica
 	best      map[record.TopicPartition]meta.Survivor
@@ -122,7 +123,7 @@ func (r *recovery) open(dir string) (err error) {
 	return nil
 }
 
-// of is the directory of a member; nil without one.
+// of is the directory of a node; nil without one.
 func (r *recovery) of(m record.MemberID) *survivor {
 	if at := slices.IndexFunc(r.survivors, func(s *survivor) bool { return s.id.Member == m }); at >= 0 {
 		return r.survivors[at]
@@ -172,7 +173,7 @@ func examine(on *survivor, id record.ReplicaID, topic *placement.Topic) *candida
 	return c
 }
 
-// bestOf is the whole replica that has come furthest, and a damaged one only where there is no other; nil for none at all. term is the
+// bestOf is the most advanced undamaged replica, or a damaged one if there is no other; nil if there is none at all. term is the
 // newest that any of them knows.
 func bestOf(all []*candidate) (best *candidate, term uint64) {
 	for _, c := range all {
@@ -222,7 +223,7 @@ func (r *recovery) plan(ctx context.Context) error {
 	return nil
 }
 
-// readMetadata takes the metadata from the survivor that knows most, and refuses a recovery that is none.
+// readMetadata takes the metadata from the most advanced survivor, and rejects a recovery that is not needed.
 func (r *recovery) readMetadata() error {
 	if len(r.survivors) == 0 || r.mixed() {
 		return fault.New(fault.InvalidRequest, "the data directories are not of one cluster").WithHint("name those of its surviving nodes")
@@ -240,7 +241,7 @@ func (r *recovery) readMetadata() error {
 	r.metadata.Term = term
 	for _, s := range r.survivors {
 		if r.machine.Table().Members[s.id.Member] == nil {
-			return fault.New(fault.InvalidRequest, "%s is of node %d, which is no member of the cluster", s.dir, s.id.Member).
+			return fault.New(fault.InvalidRequest, "%s is of node %d, which is not part of the cluster", s.dir, s.id.Member).
 				WithHint("leave it out")
 		}
 	}
@@ -285,7 +286,7 @@ func (r *recovery) execute(ctx context.Context) error {
 		if err := writeNow(s.store, state.ClassMeta, state.Write{Replica: replicas[i], By: 1, Tail: tail, Carried: rows}); err != nil {
 			return fmt.Errorf("write the metadata in %s: %w", s.dir, err)
 		}
-		// The state of tasks may have come further than their changelogs.
+		// State stores may be ahead of their recovered changelogs.
 		if err := os.RemoveAll(filepath.Join(s.dir, stateDirName)); err != nil {
 			return err
 		}
@@ -293,7 +294,7 @@ func (r *recovery) execute(ctx context.Context) error {
 	return r.enter(t)
 }
 
-// enter makes the directories members of the recovered cluster. It is the last step: all else is durable by then.
+// enter makes the directories nodes of the recovered cluster. It is the last step: all else is durable by then.
 func (r *recovery) enter(t *placement.Table) error {
 	for _, s := range r.survivors {
 		var others []membership.Neighbour
@@ -313,7 +314,7 @@ func (r *recovery) enter(t *placement.Table) error {
 	return nil
 }
 
-// finishInterrupted completes a recovery that one directory has seen the end of.
+// finishInterrupted completes a recovery that has finished in one directory only.
 func (r *recovery) finishInterrupted(done *survivor, execute bool) (Recovery, error) {
 	t, err := readTable(done.store, done.id.Metadata)
 	if err != nil {

@@ -22,8 +22,8 @@ type share struct {
 	producer record.ProducerID
 }
 
-// reconcile makes the logs of a recovered table fit each other again: each has lost an end of its own. It goes through the
-// coordinators of transactions first, then all records, and the committed offsets last.
+// reconcile makes the recovered logs consistent with each other: each may have lost a different tail. It reads the transaction
+// coordinators first, then all records, and the committed offsets last.
 func (r *recovery) reconcile(ctx context.Context, t *placement.Table) error {
 	turn := map[string]int{config.TransactionsTopic: -1, config.OffsetsTopic: 1}
 	topics := t.TopicsByName()
@@ -45,7 +45,7 @@ func (r *recovery) reconcileLog(topic *placement.Topic, n record.Partition, know
 	store := r.of(replica.Member).store
 	tail, rows, err := store.Load(replica.ID)
 	if err != nil || tail.First == 0 {
-		return err // it begins empty at the next start
+		return err // it starts empty at the next start
 	}
 	if slices.ContainsFunc(r.Partitions, func(p RecoveredPartition) bool { return p.Damaged && p.Topic == topic.Name && p.Partition == n }) {
 		r.ends[topic.Name][n] = -1 // it is served as far as it can be read
@@ -76,7 +76,7 @@ func (r *recovery) reconcileLog(topic *placement.Topic, n record.Partition, know
 	return nil
 }
 
-// abortHanging aborts the open transactions of a partition that no coordinator will end. They would hold up its readers for ever.
+// abortHanging aborts the open transactions of a partition that no coordinator will end. They would block its readers for ever.
 func (r *recovery) abortHanging(l *offlineLog, at txn.TopicPartition, known map[share]bool) error {
 	a, err := l.ask(partition.Query{Question: partition.Producers{}})
 	if err != nil {
@@ -95,8 +95,8 @@ func (r *recovery) abortHanging(l *offlineLog, at txn.TopicPartition, known map[
 	return nil
 }
 
-// rewind moves committed offsets back to the ends of their partitions. A group would else skip the next records that get these
-// offsets.
+// rewind moves committed offsets back to the ends of their partitions. Otherwise a group would skip the next records that get
+// these offsets.
 func (r *recovery) rewind(l *offlineLog, m *group.Machine) error {
 	for _, g := range m.Query(group.List{}).([]group.Listed) {
 		for _, is := range m.Query(group.Question{Group: g.Group}).(group.Answer) {

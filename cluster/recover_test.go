@@ -17,10 +17,10 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: a recovery takes each partition from the survivor that has come furthest, aborts a transaction whose coordinator is lost, moves a
-// group back that is beyond the end of its partition, and changes nothing without execute; a majority is refused. Method: two of five
-// members survive in fake time. One of them had stopped early, and the other has no replica of the transaction's coordinator or of
-// partition 2.
+// Goal: a recovery takes each partition from the survivor that has come furthest, aborts a transaction whose coordinator is lost,
+// moves a group back that is beyond the end of its partition, and changes nothing without execute; a majority is refused. Method:
+// two of five nodes survive in fake time. One of them had stopped early, and the other has no replica of the transaction's
+// coordinator or of partition 2.
 func TestRecoverFromSurvivors(t *testing.T) {
 	operate(t, 5, func(w *trio) {
 		ctx, c := w.t.Context(), w.member(1).Client()
@@ -74,7 +74,7 @@ func TestRecoverFromSurvivors(t *testing.T) {
 	})
 }
 
-// openTransactionElsewhere leaves a transaction open in partition 0 of topic t, whose coordinator has no replica on member 1 or 2.
+// openTransactionElsewhere leaves a transaction open in partition 0 of topic t, whose coordinator has no replica on node 1 or 2.
 func (w *trio) openTransactionElsewhere(admin *kgo.Client) *kgo.Client {
 	open := w.kafka(kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
 	if err := errors.Join(open.BeginTransaction(), open.ProduceSync(w.t.Context(), kgo.StringRecord("open")).FirstErr()); err != nil {
@@ -91,7 +91,7 @@ func (w *trio) openTransactionElsewhere(admin *kgo.Client) *kgo.Client {
 	return open
 }
 
-// startTogether starts members that wait for each other.
+// startTogether starts nodes that wait for each other.
 func (w *trio) startTogether(members ...int) {
 	var starting sync.WaitGroup
 	for _, n := range members {

@@ -9,8 +9,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// openRelay makes what leads clients to other members, and serves those of the others. A member alone has only
-// itself to ask.
+// openRelay creates the relay, which forwards clients' requests to other nodes and serves those that they forward. A single node
+// needs none.
 func (m *Member) openRelay() (err error) {
 	m.cluster = m.broker
 	if !m.config.linked() {
@@ -26,13 +26,12 @@ func (m *Member) openRelay() (err error) {
 	return err
 }
 
-// settled runs done when the table here is as new as that of the member whose controller has just answered, or could not be
-// asked.
+// settled calls done when the local table is as new as the controller's, or the controller could not be reached.
 func (m *Member) settled(deadline time.Time, done func()) {
 	m.catchUp(deadline, func(bool) { done() })
 }
 
-// catchUp runs done when the table here has all that was decided before, or with false.
+// catchUp calls done once the local table has every change that was committed before the call, or with false.
 func (m *Member) catchUp(deadline time.Time, done func(caughtUp bool)) {
 	r, linked := m.cluster.(*relay.Relay)
 	if _, here := m.system.Lookup(controller.KindName, controllerName); here || !linked {
@@ -48,13 +47,13 @@ func (m *Member) catchUp(deadline time.Time, done func(caughtUp bool)) {
 	done(false)
 }
 
-// closeRelay ends what would be tried again.
+// closeRelay ends the relay's retries.
 func (m *Member) closeRelay() {
 	if r, ok := m.cluster.(*relay.Relay); ok {
 		r.Close()
 	}
 }
 
-// port is what doors get, and all that they get: the port to all members. The Kafka door gets that of this member, because
-// its clients know whom to ask.
+// port is all that a gateway gets of the node: an interface that reaches every node. The Kafka gateway gets the local broker
+// instead, because its clients route their own requests.
 func (m *Member) port() broker.Port { return m.cluster }

@@ -24,7 +24,7 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// together runs f with three members that have met, for two minutes of fake time at most, and closes them.
+// together runs f with three nodes that have met, for two minutes of fake time at most, and closes them.
 func together(t *testing.T, f func(ctx context.Context, w *trio)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
@@ -36,7 +36,7 @@ func together(t *testing.T, f func(ctx context.Context, w *trio)) {
 	})
 }
 
-// cut takes a member from the others, or back to them.
+// cut takes a node from the others, or back to them.
 func (w *trio) cut(id record.MemberID, off bool) {
 	for other := record.MemberID(1); other <= 3; other++ {
 		if other != id {
@@ -46,11 +46,11 @@ func (w *trio) cut(id record.MemberID, off bool) {
 	}
 }
 
-// connect opens a gRPC door at a member, and a client to it.
+// connect opens a gRPC listener at a node, and a client to it.
 func (w *trio) connect(ctx context.Context, m *Member) *client.Client {
 	door := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	name := fmt.Sprintf("grpc%d", m.ID())
-	w.doors[name] = door
+	w.listeners[name] = door
 	m.openGRPC(door)
 	c, err := remote.Dial(ctx, name, remote.With(client.WithPartitioner(client.Explicit)),
 		remote.WithDialer(func(ctx context.Context, _ string) (net.Conn, error) { return w.dial(ctx, "", name) }))
@@ -60,7 +60,7 @@ func (w *trio) connect(ctx context.Context, m *Member) *client.Client {
 	return c
 }
 
-// spread makes a topic whose partitions have a replica on each of the named members.
+// spread makes a topic whose partitions have a replica on each of the named nodes.
 func (w *trio) spread(ctx context.Context, name string, replicas ...[]record.MemberID) {
 	t := broker.NewTopic{Name: name, Partitions: -1, Replicas: -1, Assignment: map[record.Partition][]record.MemberID{}}
 	for p, on := range replicas {
@@ -106,8 +106,8 @@ func readAll(ctx context.Context, t *testing.T, c *client.Client, topic string, 
 	return got
 }
 
-// Goal: a member alone costs its clients nothing more than before. Method: what they get is the broker itself, and nobody
-// serves other members.
+// Goal: a node alone costs its clients nothing more than before. Method: what they get is the broker itself, and nobody serves
+// other nodes.
 func TestNoRelayAlone(t *testing.T) {
 	m, err := Start(t.Context(), Config{})
 	if err != nil {
@@ -121,8 +121,8 @@ func TestNoRelayAlone(t *testing.T) {
 	}
 }
 
-// Goal: any member takes and gives the records of every partition. Method: a topic with a replica on each member and one with
-// single replicas that are spread over them; a client in the process of each writes to all partitions and reads all.
+// Goal: any node takes and gives the records of every partition. Method: a topic with a replica on each node and one with single
+// replicas that are spread over them; a client in the process of each writes to all partitions and reads all.
 func TestRelayRecords(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		all := []record.MemberID{1, 2, 3}
@@ -149,9 +149,9 @@ func TestRelayRecords(t *testing.T) {
 	})
 }
 
-// Goal: members of a group may be anywhere, and so may who asks for it. Method: a client at every member reads one partition
-// and commits, so that two of them have their coordinator elsewhere; then all members tell of the group, and it is deleted. So
-// it goes with several groups.
+// Goal: members of a group may be anywhere, and so may who asks for it. Method: a client at every node reads one partition and
+// commits, so that two of them have their coordinator elsewhere; then all nodes tell of the group, and it is deleted. So it goes
+// with several groups.
 func TestRelayGroups(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		all := []record.MemberID{1, 2, 3}
@@ -168,11 +168,11 @@ func TestRelayGroups(t *testing.T) {
 	})
 }
 
-// useGroup has a client at every member in a group that reads the three partitions of t.
+// useGroup has a client at every node in a group that reads the three partitions of t.
 func (w *trio) useGroup(ctx context.Context, name string) {
 	t := w.t
 	var wg sync.WaitGroup
-	var has [4]atomic.Bool // by member: one partition, and has read it
+	var has [4]atomic.Bool // by node: one partition, and has read it
 	for _, m := range w.members {
 		wg.Go(func() {
 			g, err := m.Client().Group(ctx, name, []string{"t"}, client.WithStart(client.FromEarliest()))
@@ -225,8 +225,8 @@ func (w *trio) useGroup(ctx context.Context, name string) {
 	}
 }
 
-// Goal: a client over gRPC may connect to any member. Method: a connection to each writes to partitions that three members
-// lead, reads all of them, and is in a group whose coordinator is elsewhere.
+// Goal: a client over gRPC may connect to any node. Method: a connection to each writes to partitions that three nodes lead,
+// reads all of them, and is in a group whose coordinator is elsewhere.
 func TestRelayRemote(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		all := []record.MemberID{1, 2, 3}
@@ -257,9 +257,9 @@ func TestRelayRemote(t *testing.T) {
 	})
 }
 
-// Goal: when the member that leads is cut off while clients write, nothing that was acknowledged is lost, doubled or in another
-// order. Method: clients at the two other members write one record after the other to one partition; its leader goes and
-// comes back; then each member reads all.
+// Goal: when the node that leads is cut off while clients write, nothing that was acknowledged is lost, doubled or in another
+// order. Method: clients at the two other nodes write one record after the other to one partition; its leader goes and comes
+// back; then each node reads all.
 func TestRelayCutOff(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		w.spread(ctx, "t", []record.MemberID{1, 2, 3})
@@ -317,8 +317,8 @@ func TestRelayCutOff(t *testing.T) {
 	})
 }
 
-// Goal: an application reads, keeps and writes what other members lead. Method: one that counts words, at a member that leads
-// none of its topics; it is stopped after half of them and goes on at that member.
+// Goal: an application reads, keeps and writes what other nodes lead. Method: one that counts words, at a node that leads none of
+// its topics; it is stopped after half of them and goes on at that node.
 func TestRelayApplication(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		w.spread(ctx, "words", []record.MemberID{2}, []record.MemberID{3})
@@ -372,8 +372,8 @@ func TestRelayApplication(t *testing.T) {
 	})
 }
 
-// Goal: any member answers any administrative request, and what it has answered holds there at once. Method: the client of
-// each member makes a topic, uses it, changes it and deletes it, without a pause.
+// Goal: any node answers any administrative request, and what it has answered holds there at once. Method: the client of each
+// node makes a topic, uses it, changes it and deletes it, without a pause.
 func TestRelayAdministration(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		for id, m := range w.members {

@@ -1,7 +1,7 @@
 package cluster
 
-// A start reads each log again from its last snapshot on. What that may be for all partitions together is shared out among them,
-// within bounds: else a member with many would read all that it has stored.
+// A start replays each log from its last snapshot. The budget for that is shared among all partitions, within bounds: otherwise a
+// node with many partitions would read everything that it has stored.
 const (
 	replayEntries      = 100_000
 	leastReplayEntries = 8
@@ -12,8 +12,8 @@ const (
 	mostReplayBytes  = 16 << 20
 )
 
-// replayShare is after how many entries, or bytes of them, a partition without a machine takes a snapshot, where so many replicas
-// live on the member when it starts.
+// replayShare is after how many entries, or bytes, a partition without a state machine takes a snapshot, given the number of
+// replicas on the node when it starts.
 func replayShare(replicas int) (entries, bytes int) {
 	n := max(1, replicas)
 	return min(max(replayEntries/n, leastReplayEntries), mostReplayEntries), min(max(replayBytes/n, leastReplayBytes), mostReplayBytes)

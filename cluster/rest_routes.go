@@ -45,7 +45,7 @@ func (m *Member) restRoutes(mux *nethttp.ServeMux, who http.Who, port func() bro
 		mux.Handle("GET /{$}", page.Front(nethttp.HandlerFunc(toClusterRoute)))
 	} else {
 		o.Connect = &rest.Connect{
-			Healthy: healthy, Authenticator: m.config.asksLogins(), Front: page.Front,
+			Healthy: healthy, Authenticator: m.config.requiresAuthentication(), Front: page.Front,
 			Behind: func() (worker.API, string) {
 				if !m.ready.Load() {
 					return nil, ""

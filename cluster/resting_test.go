@@ -124,7 +124,7 @@ func (s *restingSession) put(t *testing.T, p int, bytes int) {
 }
 
 // Goal: a record to a reader with a session costs a look at a few partitions, not at all; MinBytes holds over partitions that
-// rest; and those that stay rest again when one is forgotten. Method: count what the door asks the port for.
+// rest; and those that stay rest again when one is forgotten. Method: count what the listener asks the port for.
 func TestSessionLooksAtWhatHasChanged(t *testing.T) {
 	s := newRestingSession(t)
 	var writer sync.WaitGroup

@@ -13,18 +13,18 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// Schemas is a client of the schema registry inside the process. It needs no door and no login. Without Config.Schemas it is
-// refused, with schema.NotPermitted.
+// Schemas is an in-process client of the schema registry. It needs no listener and no authentication. Without Config.Schemas its
+// requests fail with schema.NotPermitted.
 func (m *Member) Schemas() *schemas.Client { return m.schemasAs(localWho, m.port()) }
 
-// schemasAs is Schemas for somebody whom rules decide about.
+// schemasAs is Schemas for a caller whose requests are checked against ACLs.
 func (m *Member) schemasAs(who broker.Who, rules broker.Access) *schemas.Client {
 	gate := &router.Gate{Who: func(nethttp.ResponseWriter, *nethttp.Request) (broker.Who, error) {
 		switch {
 		case m.registry == nil:
-			return who, schema.Refuse(schema.NotPermitted, "this member has no registry; set Config.Schemas to languages.All()")
+			return who, schema.Refuse(schema.NotPermitted, "this node has no registry; set Config.Schemas to languages.All()")
 		case m.closing():
-			return who, schema.Refuse(schema.LogFailed, "the member is closed")
+			return who, schema.Refuse(schema.LogFailed, "the node is closed")
 		}
 		return who, nil
 	}}
@@ -47,7 +47,7 @@ func (m *Member) openRegistry() {
 	})
 }
 
-// awaitTable waits until the table here has all that was decided before.
+// awaitTable waits until the local table has every change that was committed before the call.
 func (m *Member) awaitTable(ctx context.Context) error {
 	caughtUp, err := broker.Await(ctx, func(done func(bool)) { m.catchUp(m.by(ctx), done) })
 	if err == nil && !caughtUp {
@@ -56,13 +56,14 @@ func (m *Member) awaitTable(ctx context.Context) error {
 	return err
 }
 
-// confirmLeader asks partition 0 of a topic for its producers: a leader answers that only when its peers have confirmed it.
+// confirmLeader requests the producers of a topic's partition 0: a leader responds to that only when its followers have confirmed
+// its leadership.
 func (m *Member) confirmLeader(ctx context.Context, topic string) error {
 	a, err := broker.Await(ctx, func(done func([]broker.DescribedProducers)) {
 		m.cluster.DescribeProducers(localWho, []broker.PartitionName{{Topic: topic}}, m.by(ctx), done)
 	})
 	if err != nil || fault.CodeOf(a[0].Err) == fault.UnknownTopicOrPartition && m.table.Load().Topics[topic] == nil {
-		return err // who goes on to read hears that it is gone
+		return err // the following read reports that the topic is gone
 	}
 	return a[0].Err
 }

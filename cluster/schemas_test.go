@@ -27,7 +27,7 @@ func namedSchema(name string) schema.Schema {
 	return schema.Schema{Text: `{"type":"int","doc":"` + name + `"}`}
 }
 
-// between gives all that a member sends and gets some faults.
+// between gives all that a node sends and gets some faults.
 func (w *trio) between(n int, f mem.Faults) {
 	for other := 1; other <= w.size; other++ {
 		if other != n {
@@ -37,8 +37,8 @@ func (w *trio) between(n int, f mem.Faults) {
 	}
 }
 
-// Goal: all members register at once, while leaders are cut off and started again: each answered id is there for good, none is
-// given twice or left out, and every member knows of an answer at once. Method: fake time; one writer at each member.
+// Goal: all nodes register at once, while leaders are cut off and started again: each answered id is there for good, none is
+// given twice or left out, and every node knows of an answer at once. Method: fake time; one writer at each node.
 func TestSchemasOfThree(t *testing.T) {
 	integration.Only(t)
 	for seed := range uint64(2) {
@@ -116,7 +116,8 @@ func schemasAreAll(t *testing.T, m *Member, answers *sync.Map) {
 	}
 }
 
-// Goal: a member with a queue of registrations does not shut out the others, and one that is cut off still tells the schemas of ids.
+// Goal: a node with a queue of registrations does not shut out the others, and one that is cut off still tells the schemas of
+// ids.
 // Method: fake time and a network that takes some; four writers at the leader never pause.
 func TestSchemasAwayFromTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// scrubbed is how far the scrubber has come, for metrics.
+// scrubbed is the scrubber's progress, for metrics.
 type scrubbed struct {
 	bytes  atomic.Uint64
 	passMs atomic.Int64 // when the last pass ended, since 1970; 0 before the first

@@ -11,13 +11,13 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// auditGrace is how long a member that closes waits for the last records of its audit.
+// auditGrace is how long a closing node waits for its last audit records.
 const auditGrace = 2 * time.Second
 
-// auditPause is the time between two tries to make the topic.
-const auditPause = time.Second
+// auditBackoff is the time between two attempts to create the topic.
+const auditBackoff = time.Second
 
-// startAudit has the events written, from those of the start on. It needs the member's client.
+// startAudit starts writing audit events, including those collected during the start.
 func (p *protection) startAudit(self record.MemberID, transport client.Transport) {
 	if p.audit == nil {
 		return
@@ -32,7 +32,7 @@ func (p *protection) startAudit(self record.MemberID, transport client.Transport
 		c := client.New(transport, client.WithClientID("audit"), client.WithCloseTimeout(time.Millisecond))
 		p.makeAuditTopic(ctx, c)
 		p.audit.Run(p.life, uint64(self), func(records [][]byte) int { return p.writeAudit(ctx, c, records) })
-		_ = c.Close() // what it has not written is counted
+		_ = c.Close() // unwritten records are counted
 	})
 }
 
@@ -52,14 +52,14 @@ func (p *protection) makeAuditTopic(ctx context.Context, c *client.Client) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(auditPause):
+		case <-time.After(auditBackoff):
 		}
 	}
 }
 
 // writeAudit returns how many records were not stored.
 func (p *protection) writeAudit(ctx context.Context, c *client.Client, records [][]byte) (lost int) {
-	p.makeAuditTopic(ctx, c) // the program that embeds the member may have deleted it
+	p.makeAuditTopic(ctx, c) // the program that embeds the node may have deleted it
 	var stored atomic.Int64
 	var refusal atomic.Pointer[error]
 	for _, text := range records {

@@ -1,49 +1,50 @@
 package cluster
 
-// Security says what the doors ask of clients. The zero value asks nothing, which is for loopback. Authenticator are on where
-// AdminPassword, a ClientCA or an OAuth issuer is set: then every door asks, and a user may do what rules allow. Code in the
-// member's own process is never asked.
+// Security configures TLS and authentication for the client listeners. The zero value requires nothing, which suits loopback.
+// Authentication is on if AdminPassword, a ClientCA or an OAuth issuer is set: then every listener requires it, and a user may do
+// what ACLs allow. Code in the node's own process needs no authentication.
 type Security struct {
-	// TLS is for all doors.
+	// TLS is for all listeners.
 	TLS TLS
 
-	// KafkaTLS, GRPCTLS, NATSTLS and HTTPTLS are for one door each. What they leave empty is taken from TLS.
+	// KafkaTLS, GRPCTLS, NATSTLS and HTTPTLS are for one listener each. What they leave empty is taken from TLS.
 	KafkaTLS, GRPCTLS, NATSTLS, HTTPTLS TLS
 
-	// AdminPassword is that of the user "admin", who needs no rule and makes the other users. It is the member's own, and not
-	// stored: give all members the same.
+	// AdminPassword is the password of the user "admin", who needs no ACL and creates the other users. It belongs to the node and
+	// is not stored: give all nodes the same.
 	AdminPassword string
 
-	// SuperUsers names others who need no rule, without "User:".
+	// SuperUsers names other users who need no ACL, without "User:".
 	SuperUsers []string
 
-	// CertificateNames says which user a client's certificate names: rules as in Kafka's ssl.principal.mapping.rules, of which the
-	// first that fits counts. None means the whole subject, such as "CN=orders,O=shop".
+	// CertificateNames maps a client certificate (mTLS) to a user, with rules as in Kafka's ssl.principal.mapping.rules
+	// (KIP-371). The first matching rule applies. Without rules the user is the whole subject, such as "CN=orders,O=shop".
 	CertificateNames []string
 
-	// OAuth lets clients log in with tokens.
+	// OAuth lets clients authenticate with tokens (OIDC).
 	OAuth OAuth
 }
 
-// TLS names files in PEM. They are read again when they change, and open connections go on.
+// TLS names PEM files. They are read again when they change, and open connections continue.
 type TLS struct {
-	Cert     string // the certificate, and after it those of its issuers
+	Cert     string // the certificate, followed by those of its issuers
 	Key      string // its key
-	ClientCA string // those who sign the certificates that clients may log in with
-	Off      bool   // one door stays without TLS, which it may on loopback
+	ClientCA string // the CAs whose certificates clients may authenticate with (mTLS)
+	Off      bool   // this listener has no TLS, which is allowed on loopback
 }
 
-// OAuth says whose tokens are believed: JSON Web Tokens of one issuer.
+// OAuth configures which tokens are trusted: JSON Web Tokens of one issuer.
 type OAuth struct {
 	Issuer   string // its URL, as tokens name it; empty: no tokens
-	Audience string // what tokens must be meant for
-	Keys     string // the URL or file of its keys (JWKS); empty asks the issuer where they are
-	Claim    string // that names the user; empty is "sub"
+	Audience string // the audience that tokens must name
+	Keys     string // the URL or file of its keys (JWKS); empty uses OIDC discovery
+	Claim    string // the claim that names the user; empty is "sub"
 
-	// AllowNoAudience also takes tokens without the claim aud. Those that have it must still name Audience, which may then be empty.
+	// AllowNoAudience also accepts tokens without the claim aud. Those that have it must still name Audience, which may then be
+	// empty.
 	AllowNoAudience bool
 
-	CA      string // the PEM file of those who sign the certificate of the issuer; empty: whom the system trusts
-	Proxy   string // through which keys are fetched over https, as in HTTPS_PROXY; empty: none
+	CA      string // the PEM file of the CAs of the issuer's certificate; empty: the system's
+	Proxy   string // the proxy for fetching keys over https, as in HTTPS_PROXY; empty: none
 	NoProxy string // the hosts that are reached without it, as in NO_PROXY
 }

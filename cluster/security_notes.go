@@ -10,19 +10,19 @@ import (
 	"github.com/millstream-io/millstream/cluster/security/certs"
 )
 
-// certificateLook is how often the files of certificates are looked at.
-const certificateLook = 10 * time.Second
+// certificateCheckInterval is how often certificate files are checked for changes.
+const certificateCheckInterval = 10 * time.Second
 
-// openCertificates reads the files of the doors that open, and follows them from then on.
+// openCertificates reads the certificates of the configured listeners, and watches their files from then on.
 func (p *protection) openCertificates() error {
 	p.certificates = map[certs.Files]*certs.Source{}
-	for _, d := range p.config.doors() {
+	for _, d := range p.config.listeners() {
 		if !d.opens() || d.files.Cert == "" || p.certificates[d.files] != nil {
 			continue
 		}
 		source, err := certs.Open(d.files, p.config.Logger)
 		if err != nil {
-			return fmt.Errorf("read the certificate of the %s door: %w", d.title, err)
+			return fmt.Errorf("read the certificate of the %s listener: %w", d.title, err)
 		}
 		p.certificates[d.files] = source
 	}
@@ -31,7 +31,7 @@ func (p *protection) openCertificates() error {
 	}
 	p.meterExpiries()
 	p.runs.Go(func() {
-		looks := time.NewTicker(certificateLook)
+		looks := time.NewTicker(certificateCheckInterval)
 		defer looks.Stop()
 		for {
 			select {
@@ -66,15 +66,15 @@ func (p *protection) meterExpiries() {
 	}
 }
 
-// notes is what an operator should know of the doors' protection. The member is ready.
+// notes lists the security warnings for an operator. served has the open listeners by name.
 func (p *protection) notes(served map[string]*door, linked bool) (notes []string) {
-	for _, d := range p.config.doors() {
+	for _, d := range p.config.listeners() {
 		at := served[d.name]
 		if at == nil {
 			continue
 		}
 		if lack := p.config.lacks(d); lack != "" && listener.Exposed(at.listens) {
-			notes = append(notes, fmt.Sprintf("insecure: the %s door on %s has %s", d.title, at.listens, lack))
+			notes = append(notes, fmt.Sprintf("insecure: the %s listener on %s has %s", d.title, at.listens, lack))
 		}
 		if source := p.certificates[d.files]; source != nil {
 			notes = append(notes, certificateNotes(source, p.config.Now())...)
@@ -86,11 +86,11 @@ func (p *protection) notes(served map[string]*door, linked bool) (notes []string
 			}
 		}
 	}
-	if logins := p.logins; logins != nil && logins.Problem() != nil {
-		notes = append(notes, fmt.Sprintf("tokens: %v", logins.Problem()))
+	if authenticator := p.authenticator; authenticator != nil && authenticator.Problem() != nil {
+		notes = append(notes, fmt.Sprintf("tokens: %v", authenticator.Problem()))
 	}
-	if p.config.asksLogins() && linked && !p.config.hasClusterSecret() {
-		notes = append(notes, "link: it has no secret, so every user of this machine can get past the logins; set link.secret on all members")
+	if p.config.requiresAuthentication() && linked && !p.config.hasClusterSecret() {
+		notes = append(notes, "link: it has no secret, so every user of this machine can bypass authentication; set link.secret on all nodes")
 	}
 	slices.Sort(notes)
 	return slices.Compact(notes)
@@ -112,8 +112,8 @@ func certificateNotes(source *certs.Source, now time.Time) (notes []string) {
 	return notes
 }
 
-// ReloadCertificates looks at the files of Config.Security now, as the member does every 10 s. Files that cannot be used leave
-// the old ones at work, and health tells why.
+// ReloadCertificates checks the files of Config.Security now, as the node does every 10 s. If the files cannot be used, the old
+// certificates stay in use, and the health check reports why.
 func (m *Member) ReloadCertificates() { m.protection.reloadCertificates() }
 
 // securityNotes lists the security warnings of a node that is ready.

@@ -10,8 +10,8 @@ import (
 	"github.com/millstream-io/millstream/proto/fault"
 )
 
-// definitionOwner is what a definition keeps of who asks for it. The end of a token or a certificate is not kept: what is defined outlives
-// the login.
+// definitionOwner is what a definition stores of its creator. The expiry of a token or certificate is not stored: a definition
+// outlives the authentication.
 func definitionOwner(who caller.Who) definition.Owner {
 	p := who.Principal
 	if p == nil {
@@ -20,35 +20,36 @@ func definitionOwner(who caller.Who) definition.Owner {
 	return definition.Owner{Name: p.Name, Host: p.Host, Life: p.Life, Super: p.Super}
 }
 
-// allows decides as the guard would if the owner asked now, and tells neither the audit nor the log. The zero Owner counts as a super
-// user. Errors: the guard's refusals, fault.AuthenticationFailed for a user who was deleted, fault.LoginUnavailable during the start.
+// allows decides as the authorizer would if the owner sent a request now, but writes neither the audit log nor the log. The zero
+// Owner counts as a super user. Errors: the authorizer's, fault.AuthenticationFailed for a deleted user, fault.LoginUnavailable
+// during the start.
 func (p *protection) allows(o definition.Owner, op access.Operation, r access.Resource) error {
-	logins := p.logins
-	if logins == nil {
+	authenticator := p.authenticator
+	if authenticator == nil {
 		return nil
 	}
-	if !p.caughtUp.Load() { // an old table may have a rule that is gone
-		return fault.New(fault.LoginUnavailable, "the member does not know its rules yet: it is starting").WithHint("try again")
+	if !p.caughtUp.Load() { // an old table may have a deleted ACL
+		return fault.New(fault.LoginUnavailable, "the node is starting, and does not know its ACLs yet").WithHint("try again")
 	}
 	owner := p.principalOf(o)
-	if logins.Check(owner) != nil {
+	if authenticator.Check(owner) != nil {
 		return fault.New(fault.AuthenticationFailed, "its owner, the user %q, was deleted", o.Name).
 			WithHint("a new user of that name is somebody else: define it again")
 	}
 	return security.NewGuard(nil, security.Options{Table: p.table}).Authorize(caller.Who{Principal: owner}, op, r)
 }
 
-// principalOf is an owner as if they had logged in now. The member asks for logins.
+// principalOf is the principal that an owner would get by authenticating now. Authentication must be on.
 func (p *protection) principalOf(o definition.Owner) *caller.Principal {
-	// The name alone makes nobody the member's admin: a token or a certificate may have it too.
-	super := o == definition.Owner{} || slices.Contains(p.config.Security.SuperUsers, o.Name) || o.Super && p.logins.Super(o.Name)
+	// The name alone does not make a user the node's admin: a token or a certificate may carry it too.
+	super := o == definition.Owner{} || slices.Contains(p.config.Security.SuperUsers, o.Name) || o.Super && p.authenticator.Super(o.Name)
 	return &caller.Principal{Name: o.Name, Host: o.Host, Life: o.Life, Super: super}
 }
 
-// checkPrincipal says whether a login still holds.
+// checkPrincipal returns an error if an authentication is no longer valid.
 func (p *protection) checkPrincipal(who *caller.Principal) error {
-	if p.logins == nil {
+	if p.authenticator == nil {
 		return nil
 	}
-	return p.logins.Check(who)
+	return p.authenticator.Check(who)
 }

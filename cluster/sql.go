@@ -12,11 +12,11 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// SQL carries out statements inside the process; it is nil without Config.SQL. A request whose Who has no Principal is the program's
-// own, and needs no right.
+// SQL executes statements inside the process; it is nil without Config.SQL. A request whose Who has no Principal comes from the
+// embedding program, and needs no permission.
 func (m *Member) SQL() *statements.Engine { return m.sql }
 
-// openSQL needs the member's registry.
+// openSQL needs the node's schema registry.
 func (m *Member) openSQL(ctx context.Context) error {
 	if m.config.SQL == nil {
 		return nil
@@ -38,7 +38,7 @@ func (m *Member) openSQL(ctx context.Context) error {
 	return nil
 }
 
-// backlog counts nothing as waiting for an application that is paused.
+// backlog reports no backlog for a paused application.
 func (m *Member) backlog(ctx context.Context, g *plan.Graph) (waiting bool, offsets string, err error) {
 	waiting, offsets, err = m.apps.Backlog(ctx, localWho, g)
 	return waiting && !m.table.Load().App(g.App).Paused, offsets, err
@@ -60,7 +60,8 @@ func (m *Member) sqlResult(topic string) *statements.Output {
 	return statements.OutputOf(m.sql, topic)
 }
 
-// stopSQL ends push queries, which would keep the doors from draining. What it returns waits, once the applications are closed.
+// stopSQL ends push queries, which would keep the listeners from draining. Call the returned function to wait, once the
+// applications are closed.
 func (m *Member) stopSQL() (wait func()) {
 	if m.sql == nil {
 		return func() {}
@@ -68,7 +69,7 @@ func (m *Member) stopSQL() (wait func()) {
 	return m.sql.Stop()
 }
 
-// appsWithRows names the applications that have rows on this member. It blocks on the disk.
+// appsWithRows names the applications that have state stores on this node. It blocks on the disk.
 func appsWithRows(all state.States) ([]string, error) {
 	states, err := all.List()
 	var apps []string

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// sqlTrio is three members with SQL in fake time.
+// sqlTrio is three nodes with SQL in fake time.
 type sqlTrio struct {
 	*trio
 	ctx    context.Context
@@ -65,7 +65,7 @@ func (w *sqlTrio) soon(what string, fact func() bool) {
 	}
 }
 
-// sums waits until a member finds that the totals add up so.
+// sums waits until a node finds that the totals add up so.
 func (w *sqlTrio) sums(n int, want int64) {
 	w.t.Helper()
 	w.soon(fmt.Sprint("the sum ", want), func() bool {
@@ -81,8 +81,8 @@ const (
 	sqlSold   = "INSERT INTO sales VALUES ('a', 1), ('b', 1), ('c', 1), ('d', 1), ('e', 1), ('f', 1);"
 )
 
-// Goal: a query runs on all members, moves when one stops, is replaced meanwhile, and is cleared away also on the one that was off.
-// Method: three members in fake time; each statement goes to another one.
+// Goal: a query runs on all nodes, moves when one stops, is replaced meanwhile, and is cleared away also on the one that was off.
+// Method: three nodes in fake time; each statement goes to another one.
 func TestSQLMovesWithItsMembers(t *testing.T) {
 	integration.Only(t)
 	withSQL(t, func(w *sqlTrio) {
@@ -114,8 +114,8 @@ func TestSQLMovesWithItsMembers(t *testing.T) {
 	})
 }
 
-// Goal: pull queries have the whole answer while tasks move, by key and by scan. Method: one member asks again and again, while another
-// that has a task stops, and starts again and takes one back.
+// Goal: pull queries have the whole answer while tasks move, by key and by scan. Method: one node asks again and again, while
+// another that has a task stops, and starts again and takes one back.
 func TestSQLPullsWhileTasksMove(t *testing.T) {
 	integration.Only(t)
 	withSQL(t, func(w *sqlTrio) {
@@ -149,7 +149,7 @@ func TestSQLPullsWhileTasksMove(t *testing.T) {
 	})
 }
 
-// Goal: of a DROP and a query over the same stream, sent to two members at once, exactly one is done. Method: rounds in fake time.
+// Goal: of a DROP and a query over the same stream, sent to two nodes at once, exactly one is done. Method: rounds in fake time.
 func TestSQLAtTwoMembersAtOnce(t *testing.T) {
 	withSQL(t, func(w *sqlTrio) {
 		for round := range 3 {
@@ -168,7 +168,7 @@ func TestSQLAtTwoMembersAtOnce(t *testing.T) {
 	})
 }
 
-// Goal: members with the same file agree: the first makes what it says, and the others change nothing; those that still wait for a
+// Goal: nodes with the same file agree: the first makes what it says, and the others change nothing; those that still wait for a
 // topic give way to a later file. Method: a rolling restart, and one more.
 func TestSQLHeadlessInThree(t *testing.T) {
 	integration.Only(t)
@@ -192,7 +192,7 @@ func TestSQLHeadlessInThree(t *testing.T) {
 		w.stop(3)
 		w.start(3)
 		w.soon("the end of the query", func() bool { return len(w.do(3, "SHOW QUERIES").Queries) == 0 })
-		<-time.After(5 * time.Second) // longer than a member waits before it looks again
+		<-time.After(5 * time.Second) // longer than a node waits before it looks again
 		if got := w.do(1, "SHOW QUERIES").Queries; len(got) > 0 {
 			w.t.Errorf("the former file is back: %+v", got)
 		}

@@ -23,13 +23,13 @@ import (
 	"github.com/millstream-io/millstream/state"
 )
 
-// streaming runs f in fake time, with a member alone and its topic "t".
+// streaming runs f in fake time, with a node alone and its topic "t".
 func streaming(t *testing.T, f func(u streamUser)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { f(streamUser{t, startGroups(t, Config{}).Member, "t"}) })
 }
 
-// restarted is the same user at the member's next start.
+// restarted is the same user at the node's next start.
 func (u streamUser) restarted() streamUser {
 	if err := u.m.Close(); err != nil {
 		u.t.Fatal(err)

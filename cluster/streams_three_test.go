@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Goal: streams wait for the end of an upgrade; then every intent works at a member that does not lead, and all that a stream
-// knows outlives its leader. Method: one cluster in fake time goes through these in turn, since it costs most to start one.
+// Goal: streams wait for the end of an upgrade; then every intent works at a node that does not lead, and all that a stream knows
+// outlives its leader. Method: one cluster in fake time goes through these in turn, since it costs most to start one.
 func TestStreamsOfThree(t *testing.T) {
 	t.Parallel()
 	together(t, func(ctx context.Context, w *trio) {
@@ -30,7 +30,7 @@ func TestStreamsOfThree(t *testing.T) {
 	})
 }
 
-// beside is a user of topic "t" at a member that does not lead it.
+// beside is a user of topic "t" at a node that does not lead it.
 func (w *trio) beside() streamUser { return streamUser{w.t, w.member(w.leaderOf("t")%3 + 1), "t"} }
 
 func (w *trio) streamsWaitForAnUpgrade(ctx context.Context) {

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// streamUser uses partition 0 of a topic as a stream, at the port of a member that leads to all.
+// streamUser uses partition 0 of a topic as a stream, at the port of a node that leads to all.
 type streamUser struct {
 	t     *testing.T
 	m     *Member
@@ -95,7 +95,7 @@ func (u streamUser) publish(values ...string) []stream.Receipt {
 	return insisted(u, u.m.cluster.Publish, proposals(values...)).Receipts
 }
 
-// produce appends one batch, as other doors do.
+// produce appends one batch, as other listeners do.
 func (u streamUser) produce(codec record.Codec, expect *record.Offset, records ...record.Record) error {
 	u.t.Helper()
 	var b record.Builder
@@ -186,7 +186,7 @@ func (u streamUser) is(what string, got any, want string) {
 	}
 }
 
-// leaderOf waits until a member leads partition 0 of a topic.
+// leaderOf waits until a node leads partition 0 of a topic.
 func (w *trio) leaderOf(topic string) (n int) {
 	w.until("a leader", func() bool {
 		for n = 1; n <= w.size; n++ {

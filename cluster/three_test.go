@@ -57,25 +57,24 @@ func (p *pipeListener) Accept() (net.Conn, error) {
 func (p *pipeListener) Close() error   { p.once.Do(func() { close(p.closed) }); return nil }
 func (p *pipeListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9092} }
 
-// trio is three members in a bubble, or another number of them, on a network in memory.
+// trio is three nodes in a bubble, or another number of them, on a network in memory.
 type trio struct {
-	t       *testing.T
-	size    int
-	net     *mem.Network
-	mu      sync.Mutex
-	doors   map[string]*pipeListener
-	members map[int]*Member
-	dirs    map[int]string
-	adjust  []func(n int, c *Config)
+	t         *testing.T
+	size      int
+	net       *mem.Network
+	mu        sync.Mutex
+	listeners map[string]*pipeListener
+	members   map[int]*Member
+	dirs      map[int]string
+	adjust    []func(n int, c *Config)
 }
 
 func newTrio(t *testing.T) *trio { return newMembers(t, 3, 1) }
 
-// newMembers starts so many members; the seed decides what the faults of the network do. adjust may change what
-// each is told.
+// newMembers starts so many nodes; the seed decides what the faults of the network do. adjust may change what each is told.
 func newMembers(t *testing.T, size int, seed uint64, adjust ...func(n int, c *Config)) *trio {
 	w := &trio{
-		t: t, size: size, net: mem.New(seed), doors: map[string]*pipeListener{}, members: map[int]*Member{}, dirs: map[int]string{},
+		t: t, size: size, net: mem.New(seed), listeners: map[string]*pipeListener{}, members: map[int]*Member{}, dirs: map[int]string{},
 		adjust: adjust,
 	}
 	for n := 1; n <= size; n++ {
@@ -84,14 +83,14 @@ func newMembers(t *testing.T, size int, seed uint64, adjust ...func(n int, c *Co
 	return w
 }
 
-// member is the newest life of a member.
+// node is the newest life of a node.
 func (w *trio) member(n int) *Member {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.members[n]
 }
 
-// addresses are the Kafka doors of all members.
+// addresses are the Kafka listeners of all nodes.
 func (w *trio) addresses() (all []string) {
 	for n := 1; n <= w.size; n++ {
 		all = append(all, fmt.Sprintf("m%d:9092", n))
@@ -99,7 +98,7 @@ func (w *trio) addresses() (all []string) {
 	return all
 }
 
-// settle founds a cluster, or lets the first member let this one in: there is no port in memory for strangers.
+// settle founds a cluster, or lets the first node let this one in: there is no port in memory for strangers.
 func (w *trio) settle(ctx context.Context, o membership.Options) (membership.Standing, error) {
 	if o.Directory.Identity().Cluster != "" {
 		return membership.Standing{Identity: o.Directory.Identity(), Neighbours: o.Directory.Neighbours()}, nil
@@ -111,7 +110,7 @@ func (w *trio) settle(ctx context.Context, o membership.Options) (membership.Sta
 		err := o.Directory.Found()
 		return membership.Standing{Identity: o.Directory.Identity()}, err
 	}
-	a, err := first.letIn(ctx, membership.Newcomer{Directory: o.Directory.ID(), Address: "by id", Versions: o.Versions})
+	a, err := first.admitNode(ctx, membership.Newcomer{Directory: o.Directory.ID(), Address: "by id", Versions: o.Versions})
 	if err != nil {
 		return membership.Standing{}, err
 	}
@@ -127,7 +126,7 @@ func (w *trio) start(n int) {
 	door := newPipes()
 	address := fmt.Sprintf("m%d:9092", n)
 	w.mu.Lock()
-	w.doors[address] = door
+	w.listeners[address] = door
 	w.mu.Unlock()
 	c := Config{
 		DataDir: w.dirs[n], KafkaListener: door, AdvertisedKafka: address, AdvertisedLink: fmt.Sprintf("m%d:7080", n),
@@ -161,7 +160,7 @@ func (w *trio) close() {
 
 func (w *trio) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	w.mu.Lock()
-	door := w.doors[address]
+	door := w.listeners[address]
 	w.mu.Unlock()
 	return door.dial(ctx)
 }
@@ -191,8 +190,8 @@ func (w *trio) voters() int {
 	return 0
 }
 
-// Goal: three members become one cluster by themselves, topics get three replicas, and when the member that leads is cut off
-// the others go on within a second. Method: real members and the Kafka door in fake time, franz-go as the client.
+// Goal: three nodes become one cluster by themselves, topics get three replicas, and when the node that leads is cut off the
+// others go on within a second. Method: real nodes and the Kafka listener in fake time, franz-go as the client.
 func TestThree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTrio(t)
@@ -222,7 +221,7 @@ func TestThree(t *testing.T) {
 			w.net.Set(other, 1, mem.Faults{Cut: true})
 		}
 		w.mu.Lock()
-		_ = w.doors["m1:9092"].Close()
+		_ = w.listeners["m1:9092"].Close()
 		w.mu.Unlock()
 		topic := w.members[2].table.Load().Topics["t"]
 		w.until("other leaders", func() bool {
@@ -244,8 +243,8 @@ func TestThree(t *testing.T) {
 	})
 }
 
-// Goal: a topic that is made while a member is away has its three replicas, and outlives another member once that one is back.
-// Method: fake time; the third member is stopped until its lease is over, then started, and the first one stopped.
+// Goal: a topic that is made while a node is away has its three replicas, and outlives another node once that one is back.
+// Method: fake time; the third node is stopped until its lease is over, then started, and the first one stopped.
 func TestTopicMadeWhileOneIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, ctx := newTrio(t), t.Context()

@@ -17,8 +17,8 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// maxTransactors is how many transactional ids may have an actor at one time on a member; those without an open transaction
-// sleep. maxStoredIDs is how many one partition keeps, nearly: those that are being made may not count yet.
+// maxTransactors is how many transactional ids may have an actor at one time on a node; those without an open transaction have
+// none. maxStoredIDs is about how many ids one partition stores: those being created may not count yet.
 const (
 	maxTransactors = 20_000
 	maxStoredIDs   = 1 << 16
@@ -30,11 +30,11 @@ const (
 	sweepIDs      = 500
 )
 
-// transactionHost keeps the actors of the transactional ids that this member decides for: those whose partition of the
-// topic of transactions it leads. Before that topic is there it starts nothing.
+// transactionHost runs the transaction coordinators (KIP-98) of the ids whose partition of the transaction topic this node leads.
+// It starts nothing before that topic exists.
 type transactionHost struct{ coordinators }
 
-// newTransactionHost makes the kinds known.
+// newTransactionHost registers the actor kinds.
 func newTransactionHost(m *Member) *transactionHost {
 	h := &transactionHost{coordinators{
 		m: m, topic: config.TransactionsTopic, partitionOf: txn.PartitionOf, noun: "transactional id",
@@ -48,7 +48,7 @@ func newTransactionHost(m *Member) *transactionHost {
 	return h
 }
 
-// ports gives a life of a coordinator what it works with.
+// ports returns the dependencies of one incarnation of a coordinator.
 func (h *transactionHost) ports(id actors.Identity) txnactor.Ports {
 	p, epoch, err := h.partition(id.Name)
 	if err != nil || epoch != id.Epoch {
@@ -78,7 +78,7 @@ func (h *transactionHost) ports(id actors.Identity) txnactor.Ports {
 	}
 }
 
-// load reads the row of an id, and for a new one whether there is room.
+// load reads the row of an id, and checks that there is room for a new one.
 func (h *transactionHost) load(p *placed, id string, deadline time.Time, done func(txnactor.Stored, error)) {
 	ref := *p.ref.Load()
 	broker.QueryMachine(ref, txn.Load{ID: id}, deadline, func(row txn.Row, err error) {
@@ -97,8 +97,8 @@ func (h *transactionHost) load(p *placed, id string, deadline time.Time, done fu
 	})
 }
 
-// mark has a marker written by whoever leads its partition. One that is not known here may be newer than this member's
-// metadata, and would stay open for ever without its marker: it counts as deleted only when this member knows all.
+// mark has a transaction marker written by its partition's leader. An unknown partition may be newer than this node's metadata,
+// and its transaction would stay open for ever without the marker: it counts as deleted only after the metadata has caught up.
 func (h *transactionHost) mark(m txn.Mark, deadline time.Time, done func(error)) {
 	name := broker.PartitionName{Topic: m.Topic, Partition: m.Partition}
 	h.m.cluster.Mark(broker.Mark{PartitionName: name, Marker: m.Marker, Deadline: deadline}, func(err error) {
@@ -108,14 +108,14 @@ func (h *transactionHost) mark(m txn.Mark, deadline time.Time, done func(error))
 		}
 		h.m.catchUp(deadline, func(caughtUp bool) {
 			if t := h.m.table.Load().Topics[m.Topic]; !caughtUp || t != nil && int(m.Partition) < len(t.Partitions) {
-				err = fault.New(fault.LeaderNotAvailable, "this member has not heard of the partition yet: %w", err)
+				err = fault.New(fault.LeaderNotAvailable, "this node does not know the partition yet: %w", err)
 			}
 			done(err)
 		})
 	})
 }
 
-// enlisting is how a replica asks about the first batch that a transaction brings it.
+// enlisting returns the function with which a replica verifies the first batch of a transaction with the coordinator (KIP-890).
 func (h *transactionHost) enlisting(p *placed) func(partition.Enlist, func(error)) {
 	here := []broker.PartitionName{{Topic: p.topic.Name, Partition: p.tp.Partition}}
 	return func(e partition.Enlist, done func(error)) {
@@ -126,15 +126,15 @@ func (h *transactionHost) enlisting(p *placed) func(partition.Enlist, func(error
 	}
 }
 
-// stopped hears of a coordinator that ended. One that did not mean to may have left a transaction open, so it is woken again
-// as long as its term lasts.
+// stopped is called when a coordinator has ended. One that failed may have left a transaction open, so it is restarted as long as
+// its term lasts.
 func (h *transactionHost) stopped(id actors.Identity, err error) {
 	if err == nil {
 		return
 	}
 	h.m.config.Logger.Info("transaction coordinator ended", "txn", id.Name, "epoch", id.Epoch, "err", err)
 	if _, ok := h.m.system.Lookup(h.kind, id.Name); !ok {
-		h.m.metrics.Transactions().Closed(id.Name) // after a crash nobody has said so
+		h.m.metrics.Transactions().Closed(id.Name) // a crashed coordinator has not reported it
 	}
 	if p, _, err := h.partition(id.Name); err == nil {
 		if waker, ok := h.m.system.Lookup(h.waker, replica.Name(p.id)); ok {
@@ -143,19 +143,19 @@ func (h *transactionHost) stopped(id actors.Identity, err error) {
 	}
 }
 
-// wakerPorts gives the waker of a partition what it works with. The first one brings the sweeper.
+// wakerPorts returns the dependencies of a partition's waker. The first waker starts the sweeper.
 func (h *transactionHost) wakerPorts(id actors.Identity) wake.WakerPorts {
 	p := h.m.directory.named(id.Name)
-	if p == nil { // the table dropped the partition in this moment
+	if p == nil { // the table has just dropped the partition
 		return wake.WakerPorts{}
 	}
 	if _, err := h.m.system.Activate(txnactor.SweeperKind, "member", 1); err != nil && !h.m.closing() {
-		h.m.config.Logger.Error("nobody sweeps transactional ids", "err", err)
+		h.m.config.Logger.Error("sweeper of transactional ids not started", "err", err)
 	}
 	return wake.WakerPorts{
 		Wake: h.waking(id.Epoch),
 		Find: func(deadline time.Time, done func([]string, error)) {
-			var ref actors.Ref // refuses: the directory has not noted the replica yet
+			var ref actors.Ref // rejects requests: the directory does not have the replica's actor yet
 			if known := p.ref.Load(); known != nil {
 				ref = *known
 			}
@@ -170,7 +170,7 @@ func (h *transactionHost) wakerPorts(id actors.Identity) wake.WakerPorts {
 	}
 }
 
-// sweeperPorts is what the sweeper of this member works with.
+// sweeperPorts returns the dependencies of this node's sweeper.
 func (h *transactionHost) sweeperPorts() wake.SweeperPorts {
 	return wake.SweeperPorts{
 		Every: sweepIDsEvery,
@@ -179,7 +179,7 @@ func (h *transactionHost) sweeperPorts() wake.SweeperPorts {
 			h.names(txn.Aged{BeforeMs: before.UnixMilli(), Limit: sweepIDs}, now.Add(sweepIDsEvery), done)
 		},
 		Expire: func(id string) {
-			if ref, err := h.find(id); err == nil { // else the next sweep finds it again
+			if ref, err := h.find(id); err == nil { // otherwise the next sweep finds it again
 				ref.Tell(txn.Expire{})
 			}
 		},

@@ -21,7 +21,7 @@ import (
 
 var transactionSeeds = flag.Int("transaction-seeds", 1, "how many seeds TestTransactionsUnderFaults runs")
 
-// transacting runs f with three members whose topic "t" has three partitions on all of them.
+// transacting runs f with three nodes whose topic "t" has three partitions on all of them.
 func transacting(t *testing.T, f func(w *trio)) {
 	together(t, func(ctx context.Context, w *trio) {
 		w.spread(ctx, "t", []record.MemberID{1, 2, 3}, []record.MemberID{2, 3, 1}, []record.MemberID{3, 1, 2})
@@ -29,7 +29,7 @@ func transacting(t *testing.T, f func(w *trio)) {
 	})
 }
 
-// coordinatorOf waits until a member decides for an id.
+// coordinatorOf waits until a node decides for an id.
 func (w *trio) coordinatorOf(id string) (n int) {
 	w.until("a coordinator", func() bool {
 		for n = 1; n <= w.size; n++ {
@@ -48,9 +48,9 @@ func (w *trio) stop(n int) {
 	}
 }
 
-// Goal: when a coordinator dies the others finish what it has left: an open transaction goes on, one that was committed gets
-// its last marker, and an abandoned one ends by its timeout; every member shows the same. Method: fake time; the coordinator
-// is closed, at first in an open transaction, then while a partition that only another member has cannot take its marker.
+// Goal: when a coordinator dies the others finish what it has left: an open transaction goes on, one that was committed gets its
+// last marker, and an abandoned one ends by its timeout; every node shows the same. Method: fake time; the coordinator is closed,
+// at first in an open transaction, then while a partition that only another node has cannot take its marker.
 func TestTransactionsOutliveTheirCoordinator(t *testing.T) {
 	transacting(t, func(w *trio) {
 		t := w.t
@@ -104,9 +104,9 @@ func TestTransactionsOutliveTheirCoordinator(t *testing.T) {
 	})
 }
 
-// Goal: whichever member is cut off or started again at whichever step, each partition shows exactly the transactions that
-// were committed, and the position is that of the last one. Method: fake time, faults from a seed; the producer changes its
-// member and repeats each step until it has an answer.
+// Goal: whichever node is cut off or started again at whichever step, each partition shows exactly the transactions that were
+// committed, and the position is that of the last one. Method: fake time, faults from a seed; the producer changes its node and
+// repeats each step until it has an answer.
 func TestTransactionsUnderFaults(t *testing.T) {
 	for seed := uint64(*firstSeed); seed < uint64(*firstSeed+*transactionSeeds); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -153,8 +153,8 @@ func transactUnderFaults(w *trio, rng *rand.Rand, bump bool) {
 	}
 }
 
-// Goal: what a member alone knows of transactions reaches the replicas that it gets later: an aborted one stays hidden, and an open
-// one is committed by the others. Method: fake time; two members join, and the first is closed once all has three replicas.
+// Goal: what a node alone knows of transactions reaches the replicas that it gets later: an aborted one stays hidden, and an open
+// one is committed by the others. Method: fake time; two nodes join, and the first is closed once all has three replicas.
 func TestTransactionsGoFromOneMemberToThree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMembers(t, 1, 1)
@@ -193,7 +193,7 @@ func TestTransactionsGoFromOneMemberToThree(t *testing.T) {
 	})
 }
 
-// runsBuild has member 3 register as of a build that reads the metadata up to a version.
+// runsBuild has node 3 register as of a build that reads the metadata up to a version.
 func (w *trio) runsBuild(ctx context.Context, newest uint32) {
 	m := w.member(3)
 	if err := m.askController(ctx, func(d time.Time) any {
@@ -209,7 +209,7 @@ func (w *trio) runsBuild(ctx context.Context, newest uint32) {
 }
 
 // Goal: in the middle of an upgrade a host takes no tasks that would stand still with it, says so once, and can end at once; it
-// begins when the upgrade is over. Method: a member registers as of the build before.
+// begins when the upgrade is over. Method: a node registers as of the build before.
 func TestHostsWaitForAnUpgrade(t *testing.T) {
 	withHosts(t, 1, func(w *hosts) {
 		w.runsBuild(w.ctx, 6)
@@ -229,8 +229,8 @@ func TestHostsWaitForAnUpgrade(t *testing.T) {
 	})
 }
 
-// Goal: in the middle of an upgrade transactions are refused at once, with a reason and so that clients try again, and nothing
-// is written that the earlier build cannot read; afterwards they work. Method: a member registers as of the build before.
+// Goal: in the middle of an upgrade transactions are refused at once, with a reason and so that clients try again, and nothing is
+// written that the earlier build cannot read; afterwards they work. Method: a node registers as of the build before.
 func TestTransactionsWaitForAnUpgrade(t *testing.T) {
 	together(t, func(ctx context.Context, w *trio) {
 		t := w.t

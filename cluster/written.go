@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// hasWritten reports whether a replica had a log here. Where it is the only one, the operator may accept that it is lost.
+// hasWritten reports whether a replica had a log on this node. If it is the only replica, the operator may accept its loss.
 func (m *Member) hasWritten(p *placed) bool {
 	return p.id <= m.file.Written() && (!m.config.AcceptLoss || len(p.voters) > 1)
 }
 
-// noteWritten notes through which replica all that live here have a log by now. It blocks on the disk.
+// noteWritten records the replica id up to which all local replicas have a log. It blocks on the disk.
 func (m *Member) noteWritten() {
 	if m.directory == nil || m.store == nil || m.directory.here.Load() == nil {
 		return
@@ -27,6 +27,6 @@ func (m *Member) noteWritten() {
 		through = id
 	}
 	if err := m.file.RaiseWritten(through); err != nil {
-		m.config.Logger.Warn("not noted which logs there are", "err", err)
+		m.config.Logger.Warn("list of written logs not saved", "err", err)
 	}
 }

@@ -31,8 +31,8 @@ func setBy(t testing.TB, now time.Time, by time.Duration) time.Time {
 	return set
 }
 
-// clocked is three members, the first of which has a clock of its own, and a client whose clock is right. Its topic "t"
-// keeps records, and groups keep their positions, for clockedKeeps.
+// clocked is three nodes, the first of which has a clock of its own, and a client whose clock is right. Its topic "t" keeps
+// records, and groups keep their positions, for clockedKeeps.
 type clocked struct {
 	*trio
 	client *kgo.Client
@@ -70,7 +70,7 @@ func newClocked(t *testing.T, stamps string, first func() time.Time) *clocked {
 	return w
 }
 
-// hand has a member lead a partition.
+// hand has a node lead a partition.
 func (w *clocked) hand(topic string, p record.Partition, to record.MemberID) {
 	w.t.Helper()
 	w.until("another leader", func() bool { return w.member(2).Client().TransferLeader(context.Background(), topic, p, to) == nil })
@@ -108,9 +108,9 @@ func (w *clocked) kept(groups ...string) (partitions, positions int) {
 	return partitions, positions
 }
 
-// Goal: a member whose clock is a day ahead or behind takes records of the right time, and lets neither records nor
-// positions of groups go early or late. Method: in fake time, write and commit at each of three members, hand each log on
-// to the next member, and look before and after the retention is over.
+// Goal: a node whose clock is a day ahead or behind takes records of the right time, and lets neither records nor positions of
+// groups go early or late. Method: in fake time, write and commit at each of three nodes, hand each log on to the next node, and
+// look before and after the retention is over.
 func TestWrongClock(t *testing.T) {
 	integration.Only(t)
 	for _, off := range []time.Duration{day, -day} {
@@ -155,9 +155,9 @@ func (w *clocked) commit(name string, first, next record.MemberID) {
 	w.hand(config.OffsetsTopic, p, next)
 }
 
-// Goal: a clock that is set while its member leads never reaches a log, also not before anybody has heard of it, nor by
-// way of the controller: the time of a log does not go back, so retention would take a day of records. Method: in real
-// time, set the controller's clock, write at all members until it is known, and read when the records were appended.
+// Goal: a clock that is set while its node leads never reaches a log, also not before anybody has heard of it, nor by way of the
+// controller: the time of a log does not go back, so retention would take a day of records. Method: in real time, set the
+// controller's clock, write at all nodes until it is known, and read when the records were appended.
 func TestClockIsSetUnderLoad(t *testing.T) {
 	integration.Only(t)
 	t.Parallel()

@@ -30,7 +30,7 @@ const (
 	natsAPI  = "cluster/gateway/nats/... proto/nats/... partition/stream/... partition/queue/... actors/stream/... cluster/queues/... "
 	tasks    = "cluster/app/... cluster/host/... topology/task/... actors/task/... actors/standby/... partition/placement/... " +
 		"topology/watermark actors/survey "
-	security   = "cluster/security/... cluster/gateway/listener/... cluster/gateway/listener/... partition/permit/... "
+	security   = "cluster/security/... cluster/gateway/listener/... partition/permit/... "
 	connectAPI = "cluster/worker/... actors/connector/... topology/connect/... "
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Actors implements the source of the live feed.
+// Actors lists the actors of all nodes, ascending by node. The result is read-only. Error: the end of ctx.
 func (l *Sampler) Actors(ctx context.Context) (all []live.Actors, err error) {
 	err = l.actors.use(ctx, l.askActors, func(newest *[]live.Actors) bool {
 		all = *newest
@@ -23,7 +23,7 @@ func (l *Sampler) Actors(ctx context.Context) (all []live.Actors, err error) {
 }
 
 func (l *Sampler) askActors(ctx context.Context, into *[]live.Actors) {
-	ctx, cancel := context.WithTimeout(ctx, reportPatience)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	var all []live.Actors
 	for _, a := range l.c.Fanout.Ask(ctx, l.others(), ActorsReport, nil) {
@@ -39,10 +39,10 @@ func (l *Sampler) askActors(ctx context.Context, into *[]live.Actors) {
 	*into = all
 }
 
-// ownActors names those of this member as their users know them.
+// ownActors lists this node's actors under the names that users know.
 func (l *Sampler) ownActors() live.Actors {
 	here := l.c.Replicas()
-	restarts := map[string]int{} // of tasks: each life is an activation of its own
+	restarts := map[string]int{} // of tasks: each attempt is a separate activation
 	for _, r := range l.c.Apps() {
 		for _, t := range r.Tasks {
 			restarts[r.Name+"/"+t.Task] = t.Restarts

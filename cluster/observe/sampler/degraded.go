@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// degradedReport is what nodes ask of each other for the cluster's health: a list of app.DegradedEntry.
+// degradedReport is the fan-out report for the cluster's health: a list of app.DegradedEntry.
 const degradedReport = "degraded"
 
 // degradedHere lists the applications and the tasks of connectors that have lately dropped records on this node.
@@ -27,12 +27,12 @@ func (l *Sampler) degradedHere() (all []app.DegradedEntry) {
 	return slices.DeleteFunc(all, func(e app.DegradedEntry) bool { return !e.Degraded.Any() })
 }
 
-// Degraded adds up degradedHere of the nodes that answer, by kind and name.
+// Degraded sums what the responding nodes have dropped lately, by kind and name. It returns nil before Start.
 func (l *Sampler) Degraded(ctx context.Context) (sums []app.DegradedEntry) {
 	if !l.started.Load() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportPatience)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	var present []record.MemberID
 	for _, other := range l.c.Table().MembersByID() {

@@ -15,33 +15,33 @@ import (
 	"github.com/millstream-io/millstream/topology/task"
 )
 
-// standingsLimits bound what the feed takes of one partition of the offsets topic.
-var standingsLimits = group.Standings{MaxGroups: 1000, MaxPositions: 20_000}
+// groupLimits bound what the feed takes of one partition of the offsets topic.
+var groupLimits = group.Standings{MaxGroups: 1000, MaxPositions: 20_000}
 
-// standings keeps what the partitions of the offsets topic have said of their groups. One is asked again only when its log has
-// grown, and it is the log's machine that answers: no group is woken.
-type standings struct {
+// groupCache caches the group summaries of the offsets topic's partitions. A partition is queried again only when its log has
+// grown. The log's state machine responds, so no group coordinator is started.
+type groupCache struct {
 	mu sync.Mutex
-	of map[record.Partition]*standing
+	of map[record.Partition]*cachedGroups
 }
 
-// standing is one partition in one term. Its fields change under standings.mu.
-type standing struct {
+// cachedGroups is the cache of one partition in one term. Its fields change under groupCache.mu.
+type cachedGroups struct {
 	epoch   record.Epoch
-	end     record.Offset // the high watermark that groups is good for
+	end     record.Offset // the high watermark that groups is valid for
 	groups  []live.GroupPart
 	leftOut int
-	asked   chan struct{} // closed with the answer; nil: no question is open
+	asked   chan struct{} // closed with the response; nil: no query is in flight
 }
 
-// storedGroups are those that this member coordinates, as the log has them, ascending. What has not come when ctx ends is
-// told as it was.
+// storedGroups lists the groups that this node coordinates, as the log has them, ascending. A partition that has not responded
+// when ctx ends is reported from the cache.
 func (l *Sampler) storedGroups(ctx context.Context) (all []live.GroupPart, leftOut int) {
 	t := l.c.Table().Topics[config.OffsetsTopic]
 	if t == nil {
 		return nil, 0
 	}
-	var led []*standing
+	var led []*cachedGroups
 	var open []<-chan struct{}
 	here := l.c.Replicas()
 	for n := range record.Partition(len(t.Partitions)) {
@@ -54,20 +54,20 @@ func (l *Sampler) storedGroups(ctx context.Context) (all []live.GroupPart, leftO
 			receive(ctx, asked)
 		}
 	}
-	l.standings.mu.Lock()
+	l.groupCache.mu.Lock()
 	for _, s := range led {
 		all, leftOut = append(all, s.groups...), leftOut+s.leftOut
 	}
-	l.standings.mu.Unlock()
+	l.groupCache.mu.Unlock()
 	slices.SortFunc(all, groupsByName)
 	return all, leftOut
 }
 
 func groupsByName(a, b live.GroupPart) int { return cmp.Compare(a.Name, b.Name) }
 
-// refresh asks a partition that has news. s is nil where it is not led here, asked where there is nothing to wait for.
-func (l *Sampler) refresh(n record.Partition, p broker.LocalReplica) (s *standing, asked <-chan struct{}) {
-	all := &l.standings
+// refresh queries a partition whose log has grown. s is nil if it is not led here; asked is nil if there is nothing to wait for.
+func (l *Sampler) refresh(n record.Partition, p broker.LocalReplica) (s *cachedGroups, asked <-chan struct{}) {
+	all := &l.groupCache
 	var v *segment.View
 	if p != nil && p.Ref() != nil {
 		v = p.View()
@@ -79,10 +79,10 @@ func (l *Sampler) refresh(n record.Partition, p broker.LocalReplica) (s *standin
 		return nil, nil
 	}
 	if all.of == nil {
-		all.of = map[record.Partition]*standing{}
+		all.of = map[record.Partition]*cachedGroups{}
 	}
 	if s = all.of[n]; s == nil || s.epoch != v.Epoch {
-		s = &standing{epoch: v.Epoch}
+		s = &cachedGroups{epoch: v.Epoch}
 		all.of[n] = s
 	}
 	if asked = s.asked; asked != nil || s.end == v.HighWatermark {
@@ -92,7 +92,7 @@ func (l *Sampler) refresh(n record.Partition, p broker.LocalReplica) (s *standin
 	answered := make(chan struct{})
 	s.asked = answered
 	all.mu.Unlock()
-	broker.QueryMachine(*p.Ref(), standingsLimits, l.c.Now().Add(queryTimeout), func(a group.Stood, err error) {
+	broker.QueryMachine(*p.Ref(), groupLimits, l.c.Now().Add(queryTimeout), func(a group.Stood, err error) {
 		groups := groupParts(a.Groups)
 		all.mu.Lock()
 		defer all.mu.Unlock()
@@ -116,7 +116,7 @@ func groupParts(stood []group.Standing) []live.GroupPart {
 			if n := len(g.Topics); n == 0 || g.Topics[n-1].Topic != p.Topic {
 				g.Topics = append(g.Topics, live.Positions{Topic: p.Topic})
 			}
-			if p.Generation > 0 { // a task's
+			if p.Generation > 0 { // committed by a stream task
 				p.Offset = task.Finished(p.Metadata, p.Offset)
 			}
 			t := &g.Topics[len(g.Topics)-1]
@@ -127,13 +127,13 @@ func groupParts(stood []group.Standing) []live.GroupPart {
 	return all
 }
 
-// withAwake adds what the roster knows of the groups that have an actor. It takes groups over.
-func (l *Sampler) withAwake(ctx context.Context, groups []live.GroupPart) []live.GroupPart {
+// withRunning adds the state of the groups that have a running coordinator. It takes ownership of groups.
+func (l *Sampler) withRunning(ctx context.Context, groups []live.GroupPart) []live.GroupPart {
 	if l.c.Table().Topics[config.OffsetsTopic] == nil {
 		return groups
 	}
 	answer := make(chan map[string]group.Summary, 1)
-	l.c.Directory.Groups(l.c.Now().Add(reportPatience), func(awake map[string]group.Summary, _ error) { answer <- awake })
+	l.c.Directory.Groups(l.c.Now().Add(reportTimeout), func(awake map[string]group.Summary, _ error) { answer <- awake })
 	awake, _ := receive(ctx, answer)
 	stored := len(groups)
 	for name, s := range awake {

@@ -26,25 +26,25 @@ const (
 	maxErrorBytes = 1000
 )
 
-// part is what this member knows by itself. It waits for samplePatience at most.
+// part is this node's own report. It waits for sampleTimeout at most.
 func (l *Sampler) part(ctx context.Context) *live.Part {
-	ctx, cancel := context.WithTimeout(ctx, samplePatience)
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
 	groups, leftOut := l.storedGroups(ctx)
-	groups = l.withAwake(ctx, groups)
+	groups = l.withRunning(ctx, groups)
 	p := l.c.Status()
 	p.Groups = groups
 	if leftOut > 0 {
 		p.Notes = append(p.Notes, fmt.Sprintf("the live feed has no room for %d groups", leftOut))
 	}
-	// What is counted comes last and together, so that it belongs to the time.
+	// Counters are read last and together, so that they match the uptime.
 	p.Apps, p.Connectors, p.Flows = l.apps(), l.connectors(), l.c.Traffic.Flows()
 	p.Logs, p.Troubled = l.logs()
 	p.Uptime = time.Since(l.began)
 	return p
 }
 
-// lagsPart is as much of part as lags need. While no group commits, it sends no message.
+// lagsPart is the subset of part that lags need. While no group commits, it sends no message.
 func (l *Sampler) lagsPart(ctx context.Context) *live.Part {
 	p := &live.Part{}
 	p.Groups, _ = l.storedGroups(ctx)
@@ -54,9 +54,9 @@ func (l *Sampler) lagsPart(ctx context.Context) *live.Part {
 
 // logs reads the views of the replicas that lead here.
 func (l *Sampler) logs() (all []live.Log, troubled int64) {
-	here := l.layouts.ofResidents(l.c.Table(), l.c.Replicas())
+	here := l.layouts.ofReplicas(l.c.Table(), l.c.Replicas())
 	all, bounds := make([]live.Log, 0, len(here.topics)), make([][3]int64, 0, len(here.replicas))
-	// Waiting for memory is what this walk costs. In a short loop of their own, many of these loads wait at the same time.
+	// This walk is bound by cache misses. In a short loop of their own, many of these loads overlap.
 	views := make([]*segment.View, len(here.replicas))
 	for i := range views {
 		views[i] = here.replicas[i].replica.View()
@@ -81,7 +81,7 @@ func (l *Sampler) logs() (all []live.Log, troubled int64) {
 	return all, troubled
 }
 
-func lifeOf(id record.TopicID) uint64 {
+func incarnationOf(id record.TopicID) uint64 {
 	return binary.BigEndian.Uint64(id[:8]) ^ binary.BigEndian.Uint64(id[8:])
 }
 
@@ -111,7 +111,7 @@ func (l *Sampler) apps() (all []live.AppPart) {
 	return all
 }
 
-// topicParts sums up what several nodes read of one topic. all ascends by topic.
+// topicParts sums up what several source operators read of one topic. all ascends by topic.
 func topicParts(all []app.Traffic) (parts []live.TopicPart) {
 	for _, t := range all {
 		if n := len(parts); n > 0 && parts[n-1].Topic == t.Topic {
@@ -136,12 +136,12 @@ func (l *Sampler) connectors() (all []live.ConnectorPart) {
 			switch {
 			case task.State == report.Failed:
 				c.Failed++
-				c.Error = l.trouble(task.ID, "has failed", task.Trace)
+				c.Error = l.taskError(task.ID, "has failed", task.Trace)
 			case task.State == report.Paused && task.Reason != "":
 				c.Held++
-				c.Error = cmp.Or(c.Error, l.trouble(task.ID, "is held back", task.Reason))
+				c.Error = cmp.Or(c.Error, l.taskError(task.ID, "is held back", task.Reason))
 			case !task.FailingSince.IsZero():
-				c.Error = cmp.Or(c.Error, l.trouble(task.ID, "is tried again", task.LastError))
+				c.Error = cmp.Or(c.Error, l.taskError(task.ID, "is tried again", task.LastError))
 			}
 		}
 		all = append(all, c)
@@ -149,8 +149,8 @@ func (l *Sampler) connectors() (all []live.ConnectorPart) {
 	return all
 }
 
-// trouble leaves out why where there are logins: that is for the connector's owner, and one feed serves all viewers.
-func (l *Sampler) trouble(task int, what, why string) string {
+// taskError hides the error if authentication is on: only the connector's owner may see it, and one feed serves all viewers.
+func (l *Sampler) taskError(task int, what, why string) string {
 	if l.c.HideErrors {
 		why = "see its status"
 	}
@@ -160,10 +160,10 @@ func (l *Sampler) trouble(task int, what, why string) string {
 // validName is a name as JSON will show it.
 func validName(name string) string { return strings.ToValidUTF8(name, "\uFFFD") }
 
-// layouts keeps what follows from the metadata alone, until that changes. It is safe for concurrent use.
+// layouts caches what follows from the metadata alone, until that changes. It is safe for concurrent use.
 type layouts struct {
-	table     atomic.Pointer[tableLayout]
-	residents atomic.Pointer[residentsLayout]
+	table atomic.Pointer[tableLayout]
+	local atomic.Pointer[replicasLayout]
 }
 
 type tableLayout struct {
@@ -172,23 +172,23 @@ type tableLayout struct {
 	replicas map[record.MemberID]int
 }
 
-// residentsLayout is the replicas here in one piece of memory, with all that logs needs of the table.
-type residentsLayout struct {
+// replicasLayout is the local replicas in contiguous memory, with all that logs needs of the table.
+type replicasLayout struct {
 	table    *placement.Table
 	of       broker.LocalReplicas
-	topics   []residentTopic   // ascending by name
-	replicas []residentReplica // by topic and partition
+	topics   []localTopic   // ascending by name
+	replicas []localReplica // by topic and partition
 }
 
-type residentTopic struct {
+type localTopic struct {
 	name string
 	life uint64
 	end  int // of its replicas
 }
 
-type residentReplica struct {
+type localReplica struct {
 	replica   broker.LocalReplica
-	copies    int // that the partition is to have
+	copies    int // the replication factor
 	partition record.Partition
 	moves     bool
 }
@@ -200,7 +200,7 @@ func (l *layouts) ofTable(table *placement.Table) *tableLayout {
 	is := &tableLayout{of: table, replicas: map[record.MemberID]int{}}
 	for _, t := range table.TopicsByName() {
 		is.shapes = append(is.shapes, live.Shape{
-			Name: t.Name, Life: lifeOf(t.ID), Partitions: len(t.Partitions), Replicas: t.Replicas(), Internal: t.Internal,
+			Name: t.Name, Life: incarnationOf(t.ID), Partitions: len(t.Partitions), Replicas: t.Replicas(), Internal: t.Internal,
 		})
 		for _, p := range t.Partitions {
 			for _, r := range p.All() {
@@ -212,20 +212,20 @@ func (l *layouts) ofTable(table *placement.Table) *tableLayout {
 	return is
 }
 
-func (l *layouts) ofResidents(table *placement.Table, here broker.LocalReplicas) *residentsLayout {
-	if is := l.residents.Load(); is != nil && is.table == table && is.of == here {
+func (l *layouts) ofReplicas(table *placement.Table, here broker.LocalReplicas) *replicasLayout {
+	if is := l.local.Load(); is != nil && is.table == table && is.of == here {
 		return is
 	}
-	is := &residentsLayout{table: table, of: here}
+	is := &replicasLayout{table: table, of: here}
 	for _, shape := range l.ofTable(table).shapes {
 		t := table.Topics[shape.Name]
 		for n := range record.Partition(len(t.Partitions)) {
 			if p, at := here.Serving(record.TopicPartition{Topic: t.ID, Partition: n}), &t.Partitions[n]; p != nil {
-				is.replicas = append(is.replicas, residentReplica{p, len(at.Replicas), n, len(at.Next) > 0})
+				is.replicas = append(is.replicas, localReplica{p, len(at.Replicas), n, len(at.Next) > 0})
 			}
 		}
-		is.topics = append(is.topics, residentTopic{shape.Name, shape.Life, len(is.replicas)})
+		is.topics = append(is.topics, localTopic{shape.Name, shape.Life, len(is.replicas)})
 	}
-	l.residents.Store(is)
+	l.local.Store(is)
 	return is
 }

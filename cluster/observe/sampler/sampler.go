@@ -23,7 +23,7 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The reports that members ask of each other for the feed.
+// The fan-out reports that nodes request from each other for the feed.
 const (
 	LiveReport   = "live"   // a live.Part
 	lagsReport   = "lags"   // only its logs and groups
@@ -31,10 +31,10 @@ const (
 )
 
 const (
-	// freshTime is how long the lags and the actors are good for all who ask.
-	freshTime = time.Second
-	// reportPatience is how long other members may take for those.
-	reportPatience = time.Second
+	// cacheTime is how long lags and actors are cached.
+	cacheTime = time.Second
+	// reportTimeout is how long other nodes may take to report them.
+	reportTimeout = time.Second
 )
 
 // queryTimeout bounds a query to a local state machine.
@@ -72,16 +72,16 @@ type Config struct {
 // Sampler is the source of a node's live feed, and reports to the feeds of other nodes. It is safe for concurrent use. Before Start,
 // only Degraded and Close may be called.
 type Sampler struct {
-	c         Config
-	started   atomic.Bool
-	began     time.Time
-	layouts   layouts
-	standings standings
+	c          Config
+	started    atomic.Bool
+	began      time.Time
+	layouts    layouts
+	groupCache groupCache
 
-	lags    recent[live.History]
-	actors  recent[[]live.Actors]
-	end     context.CancelFunc // of keepLags; nil: it does not run
-	keeping sync.WaitGroup
+	lags       recent[live.History]
+	actors     recent[[]live.Actors]
+	end        context.CancelFunc // of recordLags; nil: it does not run
+	background sync.WaitGroup
 }
 
 // New returns a Sampler that counts the node's uptime from now.
@@ -101,7 +101,7 @@ func (l *Sampler) Start(c Config) {
 	if c.KeepLags {
 		var ctx context.Context
 		ctx, l.end = context.WithCancel(context.Background())
-		l.keeping.Go(func() { l.keepLags(ctx) })
+		l.background.Go(func() { l.recordLags(ctx) })
 	}
 	l.started.Store(true)
 }
@@ -111,11 +111,12 @@ func (l *Sampler) Close() {
 	if l.end != nil {
 		l.end()
 	}
-	l.keeping.Wait()
+	l.background.Wait()
 }
 
-// keepLags looks once in each step, so that who opens a page sees what was before. A cluster that never had a group has no timer.
-func (l *Sampler) keepLags(ctx context.Context) {
+// recordLags samples once in each step, so that a page shows history when it is opened. A cluster that never had a group has no
+// timer.
+func (l *Sampler) recordLags(ctx context.Context) {
 	for next := l.c.NextTable(); l.c.Table().Topics[config.OffsetsTopic] == nil; next = l.c.NextTable() {
 		select {
 		case <-ctx.Done():
@@ -127,20 +128,20 @@ func (l *Sampler) keepLags(ctx context.Context) {
 	timer := time.NewTimer(step)
 	defer timer.Stop()
 	for {
-		// In the middle of a step, where neither a late timer nor a slow member makes it miss one.
+		// In the middle of a step, where neither a late timer nor a slow node makes it miss one.
 		past := time.Duration(l.c.Now().UnixMilli()+live.StepMs/2) % live.StepMs * time.Millisecond
 		timer.Reset(step - past)
 		select {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
-			_ = l.lags.use(ctx, l.noteLags, func(*live.History) bool { return true }) // the member closes
+			_ = l.lags.use(ctx, l.sampleLags, func(*live.History) bool { return true }) // fails only when the node closes
 		}
 	}
 }
 
-func (l *Sampler) noteLags(ctx context.Context, h *live.History) {
-	ctx, cancel := context.WithTimeout(ctx, reportPatience)
+func (l *Sampler) sampleLags(ctx context.Context, h *live.History) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	parts := []*live.Part{l.lagsPart(ctx)}
 	for _, a := range l.c.Fanout.Ask(ctx, l.others(), lagsReport, nil) {
@@ -151,10 +152,10 @@ func (l *Sampler) noteLags(ctx context.Context, h *live.History) {
 	h.Note(l.c.Now().UnixMilli(), l.layouts.ofTable(l.c.Table()).shapes, parts)
 }
 
-// Lags implements the source of the live feed.
+// Lags is the lag history of a group, which the caller owns. Errors: fault.GroupIDNotFound, the end of ctx.
 func (l *Sampler) Lags(ctx context.Context, group string) (lags live.Lags, err error) {
 	known := false
-	err = l.lags.use(ctx, l.noteLags, func(h *live.History) bool {
+	err = l.lags.use(ctx, l.sampleLags, func(h *live.History) bool {
 		lags, known = h.Of(validName(group))
 		return known
 	})
@@ -165,13 +166,13 @@ func (l *Sampler) Lags(ctx context.Context, group string) (lags live.Lags, err e
 	return lags, err
 }
 
-// OwnLags gives the lags of the groups that this node coordinates, for its metrics. It waits for reportPatience at most.
+// OwnLags gives the lags of the groups that this node coordinates, for its metrics. It waits for reportTimeout at most.
 func (l *Sampler) OwnLags() (all []observe.Lag) {
 	table := l.c.Table()
 	if table.Topics[config.OffsetsTopic] == nil {
 		return nil
 	}
-	_ = l.lags.use(context.Background(), l.noteLags, func(h *live.History) bool { // its context does not end
+	_ = l.lags.use(context.Background(), l.sampleLags, func(h *live.History) bool { // its context does not end
 		for _, t := range h.Totals() {
 			ofApp := table.Apps[t.Group] != nil
 			all = append(all, observe.Lag{Group: t.Group, App: ofApp, Members: t.Members, Records: t.Records, Seconds: t.Seconds})
@@ -181,7 +182,7 @@ func (l *Sampler) OwnLags() (all []observe.Lag) {
 	return slices.CompactFunc(all, func(a, b observe.Lag) bool { return a.Group == b.Group }) // names that were not UTF-8 may coincide
 }
 
-// others are all members but this one, ascending.
+// others lists all nodes but this one, ascending.
 func (l *Sampler) others() (ids []record.MemberID) {
 	for _, m := range l.c.Table().MembersByID() {
 		if m.ID != l.c.Self {
@@ -196,20 +197,20 @@ func readReport(a fanout.Response, into any) error {
 		return a.Err
 	}
 	if err := json.Unmarshal(a.Report, into); err != nil {
-		return fault.New(fault.UnsupportedVersion, "the report of member %d cannot be read: %w", a.Member, err)
+		return fault.New(fault.UnsupportedVersion, "the report of node %d cannot be read: %w", a.Member, err)
 	}
 	return nil
 }
 
-// recent is a value that is renewed at most once in freshTime, by whoever needs it then.
+// recent is a cached value that a caller renews at most once in cacheTime.
 type recent[T any] struct {
 	turn  chan struct{} // holds one token while the value is in use
 	at    time.Time
 	value T
 }
 
-// use shows the value to read, which says whether it has found what it looks for. If not, a value from before this call is
-// renewed for it. Error: the end of ctx.
+// use passes the value to read, which reports whether it has found what it needs. If not, a value older than this call is
+// renewed. Error: the end of ctx.
 func (r *recent[T]) use(ctx context.Context, renew func(context.Context, *T), read func(*T) bool) error {
 	asked := time.Now()
 	select {
@@ -218,12 +219,12 @@ func (r *recent[T]) use(ctx context.Context, renew func(context.Context, *T), re
 		return context.Cause(ctx)
 	}
 	defer func() { <-r.turn }()
-	if asked.Sub(r.at) < freshTime && (read(&r.value) || r.at.After(asked)) {
+	if asked.Sub(r.at) < cacheTime && (read(&r.value) || r.at.After(asked)) {
 		return nil
 	}
 	began := time.Now()
 	renew(ctx, &r.value)
-	if ctx.Err() != nil { // what was cut short is good for nobody
+	if ctx.Err() != nil { // an interrupted value must not be cached
 		r.at = time.Time{}
 		return context.Cause(ctx)
 	}

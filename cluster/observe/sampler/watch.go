@@ -15,19 +15,19 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// samplePatience is how long a sample waits for an answer. One that comes later goes into the next.
-const samplePatience = 200 * time.Millisecond
+// sampleTimeout is how long a sample waits for a response. A later one goes into the next sample.
+const sampleTimeout = 200 * time.Millisecond
 
-// watch samples the cluster for the viewers of this member.
+// watch samples the cluster for the viewers of this node.
 type watch struct {
 	l      *Sampler
 	core   live.Core
-	asked  map[record.MemberID]chan live.Seat // one question at a time is open at each
+	asked  map[record.MemberID]chan live.Seat // one request at a time is in flight to each node
 	asking sync.WaitGroup
-	heard  atomic.Pointer[map[record.MemberID]int64] // when the controller heard of members last, in milliseconds
+	heard  atomic.Pointer[map[record.MemberID]int64] // each node's last heartbeat at the controller, in milliseconds
 }
 
-// Watch implements the source of the live feed.
+// Watch starts a series of samples. It does not block.
 func (l *Sampler) Watch() live.Watch {
 	return &watch{l: l, asked: map[record.MemberID]chan live.Seat{}}
 }
@@ -37,9 +37,9 @@ func (w *watch) Close() { w.asking.Wait() }
 
 // Sample implements live.Watch.
 func (w *watch) Sample(ctx context.Context) *live.State {
-	soon, cancel := context.WithTimeout(ctx, samplePatience)
+	soon, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	seats := w.gather(ctx, soon)
+	reports := w.gather(ctx, soon)
 	table := w.l.c.Table()
 	layout := w.l.layouts.ofTable(table)
 	s := live.Sample{
@@ -47,12 +47,12 @@ func (w *watch) Sample(ctx context.Context) *live.State {
 		Topics: layout.shapes, Apps: map[string]live.Placed{}, Leader: w.leader, Warnings: w.l.c.Warnings(),
 	}
 	for _, is := range table.MembersByID() {
-		seat := seats[is.ID]
-		seat.ID, seat.Address, seat.Replicas = is.ID, cmp.Or(is.Address, is.GRPC, is.Link), layout.replicas[is.ID]
+		report := reports[is.ID]
+		report.ID, report.Address, report.Replicas = is.ID, cmp.Or(is.Address, is.GRPC, is.Link), layout.replicas[is.ID]
 		if heard := w.heard.Load(); heard != nil && is.Away {
-			seat.HeardMs = (*heard)[is.ID]
+			report.HeardMs = (*heard)[is.ID]
 		}
-		s.Seats = append(s.Seats, seat)
+		s.Seats = append(s.Seats, report)
 	}
 	for name, a := range table.Apps {
 		if _, connector := placement.ConnectorOf(name); len(a.Hosts) > 0 && !connector {
@@ -62,9 +62,10 @@ func (w *watch) Sample(ctx context.Context) *live.State {
 	return w.core.Step(s)
 }
 
-// gather has what members have said since the last sample. It waits until soon ends, but not for those who owe an older answer.
+// gather collects the nodes' reports since the last sample. It waits until soon ends, but not for nodes with an older request in
+// flight.
 func (w *watch) gather(ctx, soon context.Context) map[record.MemberID]live.Seat {
-	seats, awaited, away := map[record.MemberID]live.Seat{}, []record.MemberID(nil), false
+	reports, awaited, away := map[record.MemberID]live.Seat{}, []record.MemberID(nil), false
 	for _, is := range w.l.c.Table().MembersByID() {
 		if is.ID == w.l.c.Self {
 			continue
@@ -73,32 +74,32 @@ func (w *watch) gather(ctx, soon context.Context) map[record.MemberID]live.Seat 
 		late, open := w.asked[is.ID]
 		if open {
 			select {
-			case seats[is.ID] = <-late:
+			case reports[is.ID] = <-late:
 			default:
 				continue
 			}
 		}
-		if !open || seats[is.ID].Part != nil {
+		if !open || reports[is.ID].Part != nil {
 			awaited = append(awaited, is.ID)
 		}
 		answer := make(chan live.Seat, 1)
 		w.asked[is.ID] = answer
 		w.asking.Go(func() { answer <- w.ask(ctx, is.ID) })
 	}
-	seats[w.l.c.Self] = live.Seat{Part: w.l.part(soon)}
+	reports[w.l.c.Self] = live.Seat{Part: w.l.part(soon)}
 	if away {
 		w.askController(soon)
 	}
 	for _, id := range awaited {
-		if seat, ok := receive(soon, w.asked[id]); ok {
-			seats[id] = seat
+		if report, ok := receive(soon, w.asked[id]); ok {
+			reports[id] = report
 			delete(w.asked, id)
 		}
 	}
-	return seats
+	return reports
 }
 
-// receive prefers what is there to the end of ctx.
+// receive prefers an available value to the end of ctx.
 func receive[T any](ctx context.Context, from <-chan T) (v T, ok bool) {
 	select {
 	case v = <-from:
@@ -127,10 +128,10 @@ func (w *watch) ask(ctx context.Context, id record.MemberID) live.Seat {
 	return live.Seat{Mute: err.Error()}
 }
 
-// askController learns since when members are silent: they may have gone before anybody watched.
+// askController learns since when nodes have been silent: they may have failed before the first viewer came.
 func (w *watch) askController(soon context.Context) {
 	answered := make(chan struct{})
-	deadline := w.l.c.Now().Add(reportPatience)
+	deadline := w.l.c.Now().Add(reportTimeout)
 	broker.AskController(w.l.c.Directory, deadline, controller.ListMembers{}, func(a controller.MembersListed, _ error) {
 		defer close(answered)
 		heard := map[record.MemberID]int64{}
@@ -142,7 +143,7 @@ func (w *watch) askController(soon context.Context) {
 	receive(soon, answered)
 }
 
-// controller is the member that leads the metadata, or 0.
+// controller is the node that leads the metadata, or 0.
 func (w *watch) controller(table *placement.Table) record.MemberID {
 	v := w.l.c.Replicas().ByID(w.l.c.Metadata).View()
 	switch {

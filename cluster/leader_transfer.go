@@ -12,22 +12,22 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The times of handing leaders on.
+// Timing of leadership transfers.
 const (
 	// lastResort is how long a partition may be without a leader before a damaged or stalled replica asks for votes.
 	lastResort = 5 * time.Second
-	// handOverWithin ends each of the two rounds before a shutdown where it makes little progress. Raft gives a transfer up after a second,
-	// so there is a second try.
+	// handOverWithin ends each of the two rounds before a shutdown if it makes little progress. Raft abandons a transfer after a
+	// second, so this allows a second attempt.
 	handOverWithin = 2500 * time.Millisecond
-	handOverLook   = 20 * time.Millisecond
-	// redirectFor is how long the listeners stay open then, so that clients hear who leads now (KIP-951).
+	handOverPoll   = 20 * time.Millisecond
+	// redirectFor is how long the listeners stay open afterwards, so that clients learn the new leaders (KIP-951).
 	redirectFor = 500 * time.Millisecond
-	// claimAfter is for how many beats a member must be better connected than a leader: links of a node that starts come one by one.
+	// claimAfter is for how many heartbeats a node must be better connected than a leader: the links of a starting node come up
+	// one by one.
 	claimAfter = 3
 )
 
-// handOver asks the leaders here that it is told to, to hand over to a replica that is in sync and fit. It returns how many it has
-// asked.
+// handOver asks the selected local leaders to transfer leadership to a healthy in-sync replica. It returns how many it has asked.
 func (d *directory) handOver(t *placement.Table, nodes placement.Nodes, which func(*placed) bool) (asked int) {
 	for _, p := range d.here.Load().byID {
 		v, ref := p.view.Load(), p.ref.Load()
@@ -42,12 +42,12 @@ func (d *directory) handOver(t *placement.Table, nodes placement.Nodes, which fu
 	return asked
 }
 
-// handOverAll comes before a shutdown: all partitions go to other members, then the metadata, while clients are still answered.
+// handOverAll precedes a shutdown: it transfers all partitions to other nodes, then the metadata, while clients are still served.
 func (m *Member) handOverAll() {
 	if m.peers == nil || !m.ready.Load() || m.expelled.Load() != nil || m.config.network.crashes {
 		return
 	}
-	m.directory.streams.Flush() // only a leader can save the acknowledgements that its queues have gathered
+	m.directory.streams.Flush() // only a leader can save its queues' buffered acknowledgements
 	handed := false
 	for _, metadata := range []bool{false, true} {
 		for end, least := time.Now().Add(handOverWithin), math.MaxInt; time.Now().Before(end); {
@@ -56,11 +56,11 @@ func (m *Member) handOverAll() {
 			if left == 0 {
 				break
 			}
-			if left <= least-liveness.Permits { // thousands take turns
+			if left <= least-liveness.Permits { // thousands of transfers take turns
 				end, least = time.Now().Add(handOverWithin), left
 			}
 			handed = true
-			<-time.After(handOverLook * time.Duration(1+left/liveness.Permits))
+			<-time.After(handOverPoll * time.Duration(1+left/liveness.Permits))
 		}
 	}
 	if handed && m.kafka != nil {
@@ -68,13 +68,14 @@ func (m *Member) handOverAll() {
 	}
 }
 
-// claim takes over from leaders that a cut link hides from the controller or from another member, where this one reaches both.
-// The leader cannot decide that: without the controller it does not know whether anybody else has one.
+// claim takes over from leaders that a cut link hides from the controller or from another node, if this node reaches both. The
+// leader cannot decide that: without the controller it does not know whether any other node reaches one.
 func (p *presence) claim(now time.Time, nodes placement.Nodes) {
 	m, t := p.m, p.m.table.Load()
 	informed, due := now.Sub(m.peers.listed.Load().at) < 2*placement.Beat, false
 	for id := range t.Members {
-		if p.claims[id]++; !informed || id == m.id.member || !nodes.BetterConnected(m.id.member, id) {
+		p.claims[id]++
+		if !informed || id == m.id.member || !nodes.BetterConnected(m.id.member, id) {
 			delete(p.claims, id)
 		}
 		due = due || p.claims[id] >= claimAfter
@@ -91,8 +92,8 @@ func (p *presence) claim(now time.Time, nodes placement.Nodes) {
 	}
 }
 
-// claimMetadata takes the metadata from a controller of release 0.2.0 while a member that it has replaced still votes. That controller
-// would leave the vote where it is, and no other voter could be stopped for its upgrade.
+// claimMetadata takes the metadata from a controller of release 0.2.0 while a node that it has replaced still votes. That
+// controller would leave the vote where it is, and no other voter could be stopped for its upgrade.
 func (p *presence) claimMetadata() {
 	m, t, heard := p.m, p.m.table.Load(), p.m.peers.listed.Load()
 	if heard.Voters != nil || len(heard.Members) == 0 || m.closing() {
@@ -111,12 +112,12 @@ func (p *peers) unfit(tp record.TopicPartition, self, id record.ReplicaID) bool 
 	return slices.ContainsFunc(p.m.table.Load().ReplicasOfLog(tp), func(r placement.Replica) bool { return r.ID == id && !p.serves(r) })
 }
 
-// serves reports whether a replica on another member is a good place for clients, by what the controller has said last.
+// serves reports whether a replica on another node can serve clients, according to the controller's last response.
 func (p *peers) serves(r placement.Replica) bool {
 	return p != nil && p.listed.Load().nodes.CanLead(p.m.table.Load(), r)
 }
 
-// wholeElsewhere reports whether another member can lead in the place of a replica here.
+// wholeElsewhere reports whether another node can lead in the place of a local replica.
 func (m *Member) wholeElsewhere(id record.ReplicaID) bool {
 	p := m.directory.here.Load().byID[id]
 	if m.peers == nil || p == nil || p.topic == nil {

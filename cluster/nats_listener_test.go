@@ -15,7 +15,7 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 )
 
-// natsPipes is the NATS door of a member in a bubble, and the way there for nats.go.
+// natsPipes is the NATS listener of a node in a bubble, and the way there for nats.go.
 type natsPipes struct {
 	*pipeListener
 	port int
@@ -35,20 +35,20 @@ func (p natsPipes) connect(t *testing.T) *natsgo.Conn {
 	return c
 }
 
-// Goal: clients of different members publish, share work, ask and answer as if they had one; they learn of the other doors; a
-// member without that door is no obstacle; and what a member listens to goes and comes with it. Method: nats.go on four members
-// in fake time, the last without a NATS door. Only calls with a context are used: the timers of the others outlive a bubble.
+// Goal: clients of different nodes publish, share work, ask and answer as if they had one; they learn of the other listeners; a
+// node without that listener is no obstacle; and what a node listens to goes and comes with it. Method: nats.go on four nodes in
+// fake time, the last without a NATS listener. Only calls with a context are used: the timers of the others outlive a bubble.
 func TestNATSAcrossMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		doors := map[int]natsPipes{}
+		listeners := map[int]natsPipes{}
 		w := newMembers(t, 4, 1, func(n int, c *Config) {
 			if n < 4 {
-				doors[n] = natsPipes{newPipes(), 4220 + n}
-				c.NATSListener = doors[n]
+				listeners[n] = natsPipes{newPipes(), 4220 + n}
+				c.NATSListener = listeners[n]
 			}
 		})
 		defer w.close()
-		one, two, three := doors[1].connect(t), doors[2].connect(t), doors[3].connect(t)
+		one, two, three := listeners[1].connect(t), listeners[2].connect(t), listeners[3].connect(t)
 		defer one.Close()
 		defer two.Close()
 		defer three.Close()
@@ -88,15 +88,15 @@ func TestNATSAcrossMembers(t *testing.T) {
 			t.Errorf("a request to a member that has gone: %v", err)
 		}
 		w.start(3)
-		again := doors[3].connect(t)
+		again := listeners[3].connect(t)
 		defer again.Close()
 		w.until("it hears of old subscriptions", func() bool { _, err := again.RequestWithContext(ctx, "at.2", nil); return err == nil })
 		serve(3, again)
 	})
 }
 
-// Goal: a NATS address that is in use stops a start with a clear error, unless that door is optional: then the member works without
-// it and says so. Method: a listener in the way.
+// Goal: a NATS address that is in use stops a start with a clear error, unless that listener is optional: then the node works
+// without it and says so. Method: a listener in the way.
 func TestNATSAddressInUse(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -114,12 +114,12 @@ func TestNATSAddressInUse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := m.Close(); err != nil || m.NATSAddr() != "" || !strings.Contains(log.String(), "nats door stays closed") {
+	if err := m.Close(); err != nil || m.NATSAddr() != "" || !strings.Contains(log.String(), "nats listener stays closed") {
 		t.Errorf("%v, address %q, log:\n%s", err, m.NATSAddr(), &log)
 	}
 }
 
-// Goal: clients of other members are told only of a door that they can reach. Method: a table.
+// Goal: clients of other nodes are told only of a listener that they can reach. Method: a table.
 func TestReachableDoors(t *testing.T) {
 	for _, c := range []struct{ door, link, want string }{
 		{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:1"}, {"127.0.0.1:1", "localhost:2", "127.0.0.1:1"}, {"127.0.0.1:1", "m1:2", ""},

@@ -17,19 +17,19 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The actor that takes the letters of other members' routers. A member without a NATS door has none.
+// The actor that receives messages from the NATS routers of other nodes. A node without a NATS listener has none.
 const (
 	routerKind = "router"
 	routerName = "nats"
 )
 
-// routerPatience is how long a router waits to hear that its letter has arrived.
-const routerPatience = 10 * time.Second
+// routerTimeout is how long a router waits for the acknowledgement of a forwarded message.
+const routerTimeout = 10 * time.Second
 
-// NATSAddr is the address that NATS clients are served on, "host:port", or empty where the door is closed.
+// NATSAddr is the "host:port" of the NATS listener, or empty if there is none.
 func (m *Member) NATSAddr() string { return m.nats.address() }
 
-// openRouter makes the router of plain subjects. It comes before the link, so that it hears of every member.
+// openRouter creates the router of core NATS subjects. It precedes the link, so that it learns of every node.
 func (m *Member) openRouter() error {
 	if m.config.NATS == "" && m.config.NATSListener == nil {
 		return nil
@@ -38,27 +38,27 @@ func (m *Member) openRouter() error {
 		Observer: m.metrics.Router(),
 		Post: func(to record.MemberID, parts [][]byte, done func(error)) {
 			m.system.On(to, routerKind, routerName, actors.AnyEpoch).
-				Ask(m.config.Now().Add(routerPatience), routerLetter{m.id.member, parts}, func(_ any, err error) { done(err) })
+				Ask(m.config.Now().Add(routerTimeout), routerMessage{m.id.member, parts}, func(_ any, err error) { done(err) })
 		},
 	})
 	if !m.config.linked() {
 		return nil
 	}
 	m.system.Register(actors.Kind{
-		Name: routerKind, Restart: supervise.Task(), New: func(actors.Identity) actors.Actor { return routerDesk{m.router} },
+		Name: routerKind, Restart: supervise.Task(), New: func(actors.Identity) actors.Actor { return routerReceiver{m.router} },
 	})
 	if _, err := m.system.Activate(routerKind, routerName, 1); err != nil {
-		return fmt.Errorf("start to take NATS messages of other members: %w", err)
+		return fmt.Errorf("start receiving NATS messages from other nodes: %w", err)
 	}
 	return nil
 }
 
-// openNATS serves the NATS protocol, unless the door stays closed. It comes after the other doors: where it is optional, they
-// have the first claim to an address.
+// openNATS serves the NATS protocol, if configured. It opens after the other listeners, so that an optional NATS listener does
+// not take their address.
 func (m *Member) openNATS() error {
 	l, err := m.config.door("nats").Open()
 	if err != nil && m.config.NATSOptional {
-		m.config.Logger.Warn("nats door stays closed", "err", err)
+		m.config.Logger.Warn("nats listener stays closed", "err", err)
 		return nil
 	}
 	if l == nil {
@@ -90,10 +90,10 @@ func (m *Member) openNATS() error {
 	return nil
 }
 
-// reachable is where clients of other members find a door, by where those members find this one. It is empty where they would
-// come to their own machine.
+// reachable is the address under which clients of other nodes find a listener, derived from this node's link address. It is empty
+// if that address would lead them to their own machine.
 func reachable(door, link string) string {
-	host, port, _ := net.SplitHostPort(door) // what is no address has no host
+	host, port, _ := net.SplitHostPort(door) // an invalid address has no host
 	member, _, _ := net.SplitHostPort(link)
 	switch ip := net.ParseIP(host); {
 	case ip == nil || member == "":
@@ -106,17 +106,17 @@ func reachable(door, link string) string {
 	return door
 }
 
-// routerLetter is what one router says to another. It arrives in one part.
-type routerLetter struct {
+// routerMessage is a message from one node's router to another's. It arrives in one part.
+type routerMessage struct {
 	from  record.MemberID
 	parts [][]byte
 }
 
 func routerCodec(number uint32) actors.Codec {
 	return actors.Codec{
-		Number: number, Type: routerLetter{}, Bulk: true,
+		Number: number, Type: routerMessage{}, Bulk: true,
 		Encode: func(m any) ([]byte, error) {
-			l := m.(routerLetter)
+			l := m.(routerMessage)
 			head := binary.BigEndian.AppendUint64(make([]byte, actors.LetterRoom, actors.LetterRoom+8), uint64(l.from))
 			return slices.Concat(append([][]byte{head}, l.parts...)...), nil
 		},
@@ -124,19 +124,19 @@ func routerCodec(number uint32) actors.Codec {
 			if len(b) < 8 {
 				return nil, errors.New("it names no sender")
 			}
-			return routerLetter{record.MemberID(binary.BigEndian.Uint64(b)), [][]byte{b[8:]}}, nil
+			return routerMessage{record.MemberID(binary.BigEndian.Uint64(b)), [][]byte{b[8:]}}, nil
 		},
 	}
 }
 
-// routerDesk hands letters to the router.
-type routerDesk struct{ router *router.Router }
+// routerReceiver passes forwarded messages to the router.
+type routerReceiver struct{ router *router.Router }
 
 // Receive implements actors.Actor.
-func (d routerDesk) Receive(c actors.Context, m any) {
+func (d routerReceiver) Receive(c actors.Context, m any) {
 	switch m := m.(type) {
 	case actors.Started, actors.Stopping:
-	case routerLetter:
+	case routerMessage:
 		c.Reply(d.router.Receive(m.from, m.parts[0]))
 	default:
 		c.Unknown(m)

@@ -12,90 +12,90 @@ import (
 	"github.com/millstream-io/millstream/cluster/security/login"
 )
 
-// doorConfig is what a Config says of one door.
-type doorConfig struct {
-	name    string // in settings, metrics and the audit
-	title   string // for people
-	field   string // of Config
+// listenerConfig is the configuration of one client listener.
+type listenerConfig struct {
+	name    string // in settings, metrics and the audit log
+	title   string // in messages
+	field   string // the field of Config
 	address string
-	given   net.Listener // that the embedding program has opened
+	given   net.Listener // opened by the embedding program
 	own     TLS
 	files   certs.Files // zero: no TLS
 }
 
-func (d doorConfig) opens() bool { return d.address != "" || d.given != nil }
+func (d listenerConfig) opens() bool { return d.address != "" || d.given != nil }
 
-func (c Config) doors() []doorConfig {
+func (c Config) listeners() []listenerConfig {
 	s := c.Security
-	doors := []doorConfig{
+	listeners := []listenerConfig{
 		{name: "kafka", title: "Kafka", field: "Kafka", address: c.Kafka, given: c.KafkaListener, own: s.KafkaTLS},
 		{name: "grpc", title: "gRPC", field: "GRPC", address: c.GRPC, given: c.GRPCListener, own: s.GRPCTLS},
 		{name: "nats", title: "NATS", field: "NATS", address: c.NATS, given: c.NATSListener, own: s.NATSTLS},
 		{name: "http", title: "HTTP", field: "HTTP", address: c.HTTP, given: c.HTTPListener, own: s.HTTPTLS},
 	}
-	for i, d := range doors {
+	for i, d := range listeners {
 		pair := d.own
 		if pair.Cert == "" && pair.Key == "" {
 			pair = s.TLS
 		}
 		if !d.own.Off {
-			doors[i].files = certs.Files{Cert: pair.Cert, Key: pair.Key, ClientCA: cmp.Or(d.own.ClientCA, s.TLS.ClientCA)}
+			listeners[i].files = certs.Files{Cert: pair.Cert, Key: pair.Key, ClientCA: cmp.Or(d.own.ClientCA, s.TLS.ClientCA)}
 		}
 	}
-	return doors
+	return listeners
 }
 
-func (c Config) doorNamed(name string) doorConfig {
-	doors := c.doors()
-	return doors[slices.IndexFunc(doors, func(d doorConfig) bool { return d.name == name })]
+func (c Config) listenerNamed(name string) listenerConfig {
+	listeners := c.listeners()
+	return listeners[slices.IndexFunc(listeners, func(d listenerConfig) bool { return d.name == name })]
 }
 
-// asksLogins reports whether clients have to say who they are. A setting for one door counts for all, closed or not: whoever has
-// made it does not expect open ones beside it.
-func (c Config) asksLogins() bool {
+// requiresAuthentication reports whether clients must authenticate. A setting for one listener applies to all, even if that listener is
+// closed: an operator who sets it does not expect the others to be open to anyone.
+func (c Config) requiresAuthentication() bool {
 	s := c.Security
 	return s.AdminPassword != "" || s.OAuth.Issuer != "" || s.TLS.ClientCA != "" ||
-		slices.ContainsFunc(c.doors(), func(d doorConfig) bool { return d.own.ClientCA != "" })
+		slices.ContainsFunc(c.listeners(), func(d listenerConfig) bool { return d.own.ClientCA != "" })
 }
 
-// lacks says what keeps a door from being safe beyond loopback, empty for nothing.
-func (c Config) lacks(d doorConfig) string {
+// lacks names what a listener needs to be safe beyond loopback; empty if nothing.
+func (c Config) lacks(d listenerConfig) string {
 	var lacks []string
 	if d.files.Cert == "" {
 		lacks = append(lacks, "no TLS")
 	}
-	if !c.asksLogins() {
+	if !c.requiresAuthentication() {
 		lacks = append(lacks, "no login")
 	}
 	return strings.Join(lacks, " and ")
 }
 
-// door says where the door of a name listens.
+// door returns the address configuration of the listener with a name.
 func (c Config) door(name string) listener.Door {
-	d := c.doorNamed(name)
+	d := c.listenerNamed(name)
 	return listener.Door{Name: d.title, Given: d.given, Address: d.address, Anywhere: c.Insecure || c.lacks(d) == ""}
 }
 
-// kafkaProtocol is what Kafka calls the protection of that door.
+// kafkaProtocol is Kafka's security.protocol of the Kafka listener.
 func (c Config) kafkaProtocol() string {
 	protocol := "PLAINTEXT"
-	if c.doorNamed("kafka").files.Cert != "" {
+	if c.listenerNamed("kafka").files.Cert != "" {
 		protocol = "SSL"
 	}
-	if c.asksLogins() {
+	if c.requiresAuthentication() {
 		return "SASL_" + protocol
 	}
 	return protocol
 }
 
-// validateDoors reports what is wrong with their addresses and their protection.
+// validateDoors reports errors in the addresses and the security of the listeners.
 func (c Config) validateDoors(bad func(field, format string, args ...any)) {
 	way := ": set tls.cert, tls.key and security.admin (Config.Security), or let `millstream server --secure` make them; " +
 		"or set Insecure (--insecure) if the network is trusted"
-	for _, d := range c.doors() {
+	for _, d := range c.listeners() {
 		if d.address != "" {
 			if _, err := listener.Resolve(d.address, c.door(d.name).Anywhere); errors.Is(err, listener.ErrExposed) {
-				bad(d.field, "%v, and the door has %s%s", err, c.lacks(d), way)
+				bad(d.field, "%v, and the listener has %s%s", err, c.lacks(d), way)
 				way = "" // once is enough
 			} else if err != nil {
 				bad(d.field, "%v", err)
@@ -111,9 +111,9 @@ func (c Config) validateDoors(bad func(field, format string, args ...any)) {
 	}
 	c.Security.TLS.validate("Security.TLS", "tls", bad)
 	if c.Security.TLS.Off {
-		bad("Security.TLS", "Off is for single doors: name no files to have no TLS at all")
+		bad("Security.TLS", "Off is for single listeners: name no files to have no TLS at all")
 	}
-	c.validateLogins(bad)
+	c.validateAuthentication(bad)
 }
 
 func (t TLS) validate(field, setting string, bad func(field, format string, args ...any)) {
@@ -122,7 +122,7 @@ func (t TLS) validate(field, setting string, bad func(field, format string, args
 	}
 }
 
-func (c Config) validateLogins(bad func(field, format string, args ...any)) {
+func (c Config) validateAuthentication(bad func(field, format string, args ...any)) {
 	s := c.Security
 	if err := login.ValidateCertificateNames(s.CertificateNames); err != nil {
 		bad("Security.CertificateNames", "%v", err)
@@ -130,8 +130,8 @@ func (c Config) validateLogins(bad func(field, format string, args ...any)) {
 	if err := login.OAuth(s.OAuth).Validate(); err != nil {
 		bad("Security.OAuth", "%v", err)
 	}
-	if len(s.SuperUsers)+len(s.CertificateNames) > 0 && !c.asksLogins() {
-		bad("Security", "users are named, but nobody is asked to log in: set security.admin, tls.client_ca or oauth.issuer")
+	if len(s.SuperUsers)+len(s.CertificateNames) > 0 && !c.requiresAuthentication() {
+		bad("Security", "users are named, but authentication is off: set security.admin, tls.client_ca or oauth.issuer")
 	}
 	if err := login.ValidateSuperUsers(s.SuperUsers); err != nil {
 		bad("Security.SuperUsers", "%v", err)

@@ -14,7 +14,7 @@ import (
 // door is a listener being served.
 type door struct {
 	listens    string // "host:port"
-	advertised string // where clients are told to find it
+	advertised string // the address that clients are given
 	cancel     context.CancelFunc
 	done       chan error
 }
@@ -24,20 +24,20 @@ func newDoor(l net.Listener) *door {
 	return &door{listens: at, advertised: at, done: make(chan error, 1)}
 }
 
-// serve runs what answers at the door. The member knows the door by then: the first request may ask for its address.
+// serve runs a gateway on a listener. The node must have stored d already: the first request may need its address.
 func (m *Member) serve(d *door, name string, answer func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	d.cancel = cancel
 	go func() {
 		err := answer(ctx)
 		if err != nil {
-			m.config.Logger.Error(name+" door closed by itself", "err", err)
+			m.config.Logger.Error(name+" listener closed unexpectedly", "err", err)
 		}
 		d.done <- err
 	}()
 }
 
-// address is where a door is found, empty where there is none.
+// address is the advertised address, or empty for a nil listener.
 func (d *door) address() string {
 	if d == nil {
 		return ""
@@ -45,14 +45,14 @@ func (d *door) address() string {
 	return d.advertised
 }
 
-// drain tells a door to take no more and to answer what it has.
+// drain makes the gateway stop accepting, and finish the requests in flight.
 func (d *door) drain() {
 	if d != nil {
 		d.cancel()
 	}
 }
 
-// close drains a door and waits for it.
+// close drains a listener and waits for it.
 func (d *door) close() error {
 	if d == nil {
 		return nil
@@ -61,13 +61,13 @@ func (d *door) close() error {
 	return <-d.done
 }
 
-// KafkaAddr is the address that Kafka clients may use, "host:port", or empty where the door is closed.
+// KafkaAddr is the "host:port" that Kafka clients may use, or empty if there is no Kafka listener.
 func (m *Member) KafkaAddr() string { return m.kafka.address() }
 
-// GRPCAddr is the address that the gRPC services are served on, "host:port", or empty where the door is closed.
+// GRPCAddr is the "host:port" of the gRPC listener, or empty if there is none.
 func (m *Member) GRPCAddr() string { return m.grpc.address() }
 
-// openKafka serves the Kafka protocol; nil: the door stays closed.
+// openKafka serves the Kafka protocol on l, unless it is nil.
 func (m *Member) openKafka(l net.Listener) {
 	if l == nil {
 		return
@@ -94,7 +94,7 @@ func (m *Member) serveKafka(d *door, l net.Listener, name string) {
 	m.serve(d, "kafka", func(ctx context.Context) error { return kafka.Serve(ctx, l, m.protection.guard(m.broker), o) })
 }
 
-// advertised is what clients of the Kafka door are told, empty where it stays closed.
+// advertised is the address that Kafka clients are given, or empty if l is nil.
 func (m *Member) advertised(l net.Listener) string {
 	if l == nil {
 		return ""
@@ -105,7 +105,7 @@ func (m *Member) advertised(l net.Listener) string {
 	return l.Addr().String()
 }
 
-// openGRPC serves the gRPC services; nil: the door stays closed.
+// openGRPC serves the gRPC services on l, unless it is nil.
 func (m *Member) openGRPC(l net.Listener) {
 	if l == nil {
 		return
@@ -120,7 +120,7 @@ func (m *Member) openGRPC(l net.Listener) {
 	m.serve(m.grpc, "grpc", func(ctx context.Context) error { return grpc.Serve(ctx, l, m.protection.guard(m.port()), o) })
 }
 
-// closeDoors drains the doors that clients use, at the same time. Listeners that were given and never served are closed.
+// closeDoors drains the client listeners concurrently. Listeners that were given and never served are closed.
 func (m *Member) closeDoors() error {
 	if m.kafka == nil {
 		listener.Close(m.config.KafkaListener)

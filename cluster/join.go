@@ -14,27 +14,26 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// network is how tests let members find each other without one.
+// network lets tests connect nodes without sockets.
 type network struct {
 	open   func(link.Options) (link.Link, error)
 	settle func(context.Context, membership.Options) (membership.Standing, error)
 
 	secretFileEvery time.Duration // 0: the constant
-	crashes         bool          // Close hands no leader on, as if the process died
+	crashes         bool          // Close transfers no leadership, as if the process had died
 }
 
-// oldestFormat is the oldest version of what members store and send that this build can work with.
+// oldestFormat is the oldest version of what nodes store and send that this build can work with.
 const oldestFormat = 1
 
 func versions() link.Versions {
 	return link.Versions{Build: "millstream", Oldest: oldestFormat, Newest: meta.Newest}
 }
 
-// settle finds out which member of which cluster this is, as long as that takes: a new directory founds a cluster, or joins
-// one.
+// settle determines this node's id and cluster, however long that takes: a new directory founds a cluster, or joins one.
 func (m *Member) settle(ctx context.Context) error {
 	o := membership.Options{
-		Directory: m.file, Join: m.config.Join, Secret: []byte(m.config.ClusterSecret), Versions: versions(), LetIn: m.letIn,
+		Directory: m.file, Join: m.config.Join, Secret: []byte(m.config.ClusterSecret), Versions: versions(), LetIn: m.admitNode,
 		Secrets: m.secretFile.secrets(), Progress: m.reached, Logger: m.config.Logger,
 	}
 	if err := m.listen(&o); err != nil {
@@ -53,7 +52,7 @@ func (m *Member) settle(ctx context.Context) error {
 	return nil
 }
 
-// listen opens the port for other members, where there is to be one.
+// listen opens the listener for other nodes, if one is configured.
 func (m *Member) listen(o *membership.Options) error {
 	c := m.config
 	if m.linkAddress = c.AdvertisedLink; !c.linked() || c.network.open != nil {
@@ -73,8 +72,8 @@ func (m *Member) listen(o *membership.Options) error {
 	return nil
 }
 
-// letIn gives a newcomer its place, by whoever is the controller.
-func (m *Member) letIn(ctx context.Context, who membership.Newcomer) (membership.Admission, error) {
+// admitNode asks the controller to add a joining node.
+func (m *Member) admitNode(ctx context.Context, who membership.Newcomer) (membership.Admission, error) {
 	type answer struct {
 		controller.Joined
 		err error
@@ -97,7 +96,7 @@ func (m *Member) letIn(ctx context.Context, who membership.Newcomer) (membership
 	return out, nil
 }
 
-// LinkAddr is where other members reach this one; nil where they do not.
+// LinkAddr is the address of the listener for other nodes; nil if there is none.
 func (m *Member) LinkAddr() net.Addr {
 	if m.linkDoor == nil {
 		return nil
@@ -105,12 +104,12 @@ func (m *Member) LinkAddr() net.Addr {
 	return m.linkDoor.Addr()
 }
 
-// registration is what the controller is to know of this member. Alone, it says nothing that older builds do not know.
+// registration is what this node registers with the controller. A single node sends nothing that older builds do not know.
 func (m *Member) registration(kafka string, deadline time.Time) controller.RegisterMember {
 	r := controller.RegisterMember{ID: m.id.member, Address: kafka, Rack: m.config.Rack, Deadline: deadline}
 	if m.peers != nil {
 		if is := m.table.Load().Members[m.id.member]; is == nil || is.Link == "" {
-			m.config.Logger.Info("other members can join from now on: builds that know no others cannot open this directory any more",
+			m.config.Logger.Info("other nodes can join from now on: builds that know no others cannot open this directory any more",
 				"node", uint64(m.id.member), "data", m.dir)
 		}
 		r.Link, r.Metadata, r.Start, r.Life, r.Newest = m.linkAddress, m.id.metadata, m.started, m.life, meta.Newest
@@ -119,7 +118,7 @@ func (m *Member) registration(kafka string, deadline time.Time) controller.Regis
 	return r
 }
 
-// grpcAddress is where the gRPC door will be, which opens last; empty where there is none, or only its port will tell.
+// grpcAddress is the future address of the gRPC listener, which opens last; empty if there is none, or its port is not known yet.
 func (c Config) grpcAddress() string {
 	if c.AdvertisedGRPC != "" {
 		return c.AdvertisedGRPC
@@ -134,7 +133,7 @@ func (c Config) grpcAddress() string {
 	return at
 }
 
-// neighbourAddresses is where other members were last, by what the directory remembers.
+// neighbourAddresses is the last known addresses of the other nodes, from the data directory.
 func neighbourAddresses(s membership.Standing) map[record.MemberID]string {
 	known := map[record.MemberID]string{}
 	for _, n := range s.Neighbours {
@@ -143,13 +142,13 @@ func neighbourAddresses(s membership.Standing) map[record.MemberID]string {
 	return known
 }
 
-// outcast ends what a member does whose directory the cluster does not take: it must not vote, and will not start again. The
-// program that embeds it is told by Done and Err.
-func (m *Member) outcast(why error) {
+// expel stops a node whose data directory the cluster rejects: it must not vote, and will not start again. The embedding
+// program learns of it through Done and Err.
+func (m *Member) expel(why error) {
 	if !m.expelled.CompareAndSwap(nil, &why) {
 		return
 	}
-	m.config.Logger.Error("the cluster does not take this member", "node", uint64(m.id.member), "err", why)
+	m.config.Logger.Error("the cluster rejects this node", "node", uint64(m.id.member), "err", why)
 	if err := m.jobs.Submit(func() {
 		if err := m.file.Refuse(why.Error()); err != nil {
 			m.config.Logger.Error("the data directory can still be started", "err", err)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Goal: a door beyond loopback needs TLS and logins or Insecure, and half a setting is refused with what is missing. Method:
+// Goal: a listener beyond loopback needs TLS and logins or Insecure, and half a setting is refused with what is missing. Method:
 // validate configurations; nothing is opened.
 func TestDoorsNeedProtection(t *testing.T) {
 	pair := TLS{Cert: "cert.pem", Key: "key.pem"}
@@ -25,7 +25,7 @@ func TestDoorsNeedProtection(t *testing.T) {
 		{Config{Kafka: "0.0.0.0:1", Security: Security{TLS: pair, KafkaTLS: TLS{ClientCA: "ca.pem"}}}, ""},
 		{Config{Security: Security{NATSTLS: TLS{Cert: "cert.pem"}}}, "nats.tls.cert and nats.tls.key come together"},
 		{Config{Kafka: ":1", Security: Security{TLS: TLS{ClientCA: "ca.pem"}}}, "over TLS only"},
-		{Config{Security: Security{SuperUsers: []string{"root"}}}, "nobody is asked to log in"},
+		{Config{Security: Security{SuperUsers: []string{"root"}}}, "authentication is off"},
 		{Config{Security: Security{AdminPassword: "x", SuperUsers: []string{"User:root"}}}, "Security.SuperUsers"},
 		{Config{Security: Security{OAuth: OAuth{Audience: "millstream"}}}, "Security.OAuth"},
 	} {
