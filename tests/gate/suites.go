@@ -283,6 +283,8 @@ func programSuites(z *sizes) []step {
 		suite("release/packages", 70, "cmd/release/... cmd/millstream/deploy/... tests/release", []string{"root", "modules/cmd/release"},
 			goTest{packages: "./tests/release", args: []string{"-release"}}),
 		suite("examples", 120, "cmd/examples/...", []string{"python3", "postgres", "pgbouncer"}, goTest{packages: "./cmd/examples/..."}),
+		suite("tutorial", 30, "tests/tutorial cmd/millstream/cli cluster/connectors/postgres cluster/statements/... cluster/host/...",
+			[]string{"postgres"}, goTest{packages: "./tests/tutorial"}),
 		suite("benchmarks/own", 210, "benchmarks/... cmd/millstream/load", slices.Concat(connectJVM, []string{"root", "postgres"}),
 			goTest{packages: "./benchmarks/..."}),
 		suite("benchmarks/peers", 270, "benchmarks/peers/... cmd/millstream/load",
