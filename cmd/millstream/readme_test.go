@@ -5,23 +5,27 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/millstream-io/millstream/tests/harness"
 )
 
 const repository = "../.." // seen from this package
 
-// Goal: the lines of README's "First five minutes" work as they are printed. Method: read them from
-// README.md, type each into bash against a binary built from this tree while the demonstration runs, and look
-// at what they print. Two things differ from a reader's terminal: where the binary is built to, and the ports
-// where 7070 and 9092 are in use.
+// Goal: the commands of README's "First five minutes" work as they are printed. Method: read them from README.md, run each in bash
+// against a binary built from this tree while the demo runs, and check the output. Two things differ from a reader's terminal: where
+// the binary is built to, and the ports where the default ones are in use.
 func TestFirstFiveMinutes(t *testing.T) {
+	const pullQuery = "millstream sql -e 'SELECT"
 	lines := readmeLines(t, "## First five minutes")
 	expect := map[string]func(*testing.T, string){
 		"go build":                       func(*testing.T, string) {},
@@ -30,11 +34,15 @@ func TestFirstFiveMinutes(t *testing.T) {
 		"cat README.md":                  func(*testing.T, string) {},
 		"millstream consume lines":       sameAs("README.md"),
 		"kcat":                           tenLines,
-		"go run ./cmd/examples/texttran": contains("A SCANDAL IN BOHEMIA", "lines out"),
+		"millstream topic create":        func(*testing.T, string) {},
+		"echo":                           contains("RUNNING"),
+		"millstream consume orders":      contains(`"item":`, `"price":`),
+		"millstream sql -e 'CREATE":      contains("sales"),
+		pullQuery:                        contains("item\tsold\trevenue\n"),
 	}
 	bin := t.TempDir()
-	var env []string
-	doors := map[string]string{}
+	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH")}
+	var addresses map[string]string
 	for _, line := range lines {
 		t.Run(line, func(t *testing.T) {
 			check := matchingCheck(t, expect, line)
@@ -44,15 +52,18 @@ func TestFirstFiveMinutes(t *testing.T) {
 				}
 			}
 			typed := strings.ReplaceAll(line, "bin/millstream", bin+"/millstream")
-			typed = strings.ReplaceAll(typed, "127.0.0.1:9092", doors["Kafka"])
-			check(t, bash(t, append(env, "PATH="+bin+":"+os.Getenv("PATH")), typed))
+			typed = strings.ReplaceAll(typed, "127.0.0.1:9092", addresses["Kafka"])
+			check(t, bash(t, env, typed))
+			if strings.HasPrefix(line, pullQuery) {
+				awaitGrowingSales(t, func() string { return bash(t, env, typed) })
+			}
 		})
 		if t.Failed() {
 			return
 		}
-		if env == nil {
-			doors = startDemo(t, filepath.Join(bin, "millstream"))
-			env = []string{"MILLSTREAM_ADDR=" + doors["gRPC"]}
+		if addresses == nil {
+			addresses = startDemo(t, filepath.Join(bin, "millstream"))
+			env = append(env, "MILLSTREAM_ADDR="+addresses["gRPC"], "MILLSTREAM_HTTP_LISTEN="+addresses["HTTP"])
 		}
 	}
 	if len(lines) != len(expect) {
@@ -60,16 +71,86 @@ func TestFirstFiveMinutes(t *testing.T) {
 	}
 }
 
-// readmeLines returns the lines of the first block of shell commands under a heading.
+var salesRow = regexp.MustCompile(`(?m)^(?:cocoa|coffee|tea)\t([1-9]\d*)\t[1-9][\d.]*$`)
+
+// awaitGrowingSales repeats README's query until it has a row for each of the generator's three items, and then a higher total.
+func awaitGrowingSales(t *testing.T, query func() string) {
+	t.Helper()
+	first := 0
+	harness.Await(t, time.Minute, func() bool {
+		rows, sold := salesRow.FindAllStringSubmatch(query(), -1), 0
+		for _, row := range rows {
+			n, _ := strconv.Atoi(row[1]) // the pattern matches only digits
+			sold += n
+		}
+		if first == 0 && len(rows) == 3 {
+			first = sold
+		}
+		return first > 0 && sold > first
+	}, "three rows of sales with growing totals")
+}
+
+// readmeLines returns the lines of all shell blocks in a section of README.
 func readmeLines(t *testing.T, heading string) []string {
 	t.Helper()
-	_, rest, _ := strings.Cut(page(t, "README.md"), heading)
-	_, rest, _ = strings.Cut(rest, "```sh\n")
-	block, _, ok := strings.Cut(rest, "```")
-	if !ok || strings.TrimSpace(block) == "" {
+	_, section, _ := strings.Cut(page(t, "README.md"), heading)
+	section, _, _ = strings.Cut(section, "\n## ")
+	commands := strings.TrimSpace(strings.Join(blocks(section, "sh"), ""))
+	if commands == "" {
 		t.Fatalf("README has no commands under %q", heading)
 	}
-	return strings.Split(strings.TrimSpace(block), "\n")
+	return strings.Split(commands, "\n")
+}
+
+// Goal: a reader can reach every page from the contents. Method: look for a link to each Markdown file below docs.
+func TestContentsLinkEveryPage(t *testing.T) {
+	contents := page(t, "docs/README.md")
+	for _, name := range filesIn(t, "docs", ".md") {
+		if name != "README.md" && !strings.Contains(contents, "]("+name+")") {
+			t.Errorf("docs/README.md has no link to %s", name)
+		}
+	}
+}
+
+// Goal: a user who searches docs/troubleshooting.md for an error message finds it, also after the message is reworded. Method: each
+// quoted message in the first column of its tables must be in the product's source. An ellipsis stands for a variable part.
+func TestTroubleshootingQuotesRealMessages(t *testing.T) {
+	var source strings.Builder
+	for _, folder := range []string{"proto", "state", "partition", "topology", "actors", "cluster", "cmd/millstream"} {
+		for _, name := range filesIn(t, folder, ".go") {
+			if !strings.HasSuffix(name, "_test.go") {
+				source.WriteString(page(t, folder+"/"+name))
+			}
+		}
+	}
+	rows := regexp.MustCompile("(?m)^\\| (`[^|]+)").FindAllStringSubmatch(page(t, "docs/troubleshooting.md"), -1)
+	if len(rows) < 10 {
+		t.Fatalf("only %d messages were found", len(rows))
+	}
+	for _, row := range rows {
+		for _, message := range inCode.FindAllStringSubmatch(row[1], -1) {
+			for part := range strings.SplitSeq(message[1], "…") {
+				if !strings.Contains(source.String(), strings.TrimSpace(part)) {
+					t.Errorf("docs/troubleshooting.md quotes %q, but no source file has %q", message[1], part)
+				}
+			}
+		}
+	}
+}
+
+// filesIn lists the files with a suffix below a folder of the repository, relative to that folder.
+func filesIn(t *testing.T, folder, suffix string) (names []string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(filepath.Join(repository, folder)), ".", func(name string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(name, suffix) {
+			names = append(names, name)
+		}
+		return err
+	})
+	if err != nil || len(names) == 0 {
+		t.Fatalf("%d files in %s: %v", len(names), folder, err)
+	}
+	return names
 }
 
 func matchingCheck(t *testing.T, expect map[string]func(*testing.T, string), line string) func(*testing.T, string) {
