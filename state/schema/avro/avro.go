@@ -23,7 +23,7 @@ type Schema struct {
 	sources  []schema.Source // as they were compiled
 	bare     bool            // the schema is "bytes", which serializers write without their length
 	defaults int             // the most that they weigh in one record
-	outline  func() (outline, error)
+	outline  func() (*outline, error)
 }
 
 // Parse is that of schema.Language.
@@ -53,7 +53,7 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	if err != nil {
 		return nil, err
 	}
-	outlined := sync.OnceValues(func() (outline, error) { return outlineOf(compiled.Canonical()) })
+	outlined := sync.OnceValues(func() (*outline, error) { return outlineOf(compiled.Canonical()) })
 	return &Schema{compiled, compact, sources, string(compiled.Canonical()) == `"bytes"`, defaults, outlined}, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/avro"
@@ -34,10 +35,7 @@ func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 	if s.bare {
 		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 	}
-	o, err := s.outline()
-	if err == nil {
-		err = o.weigh(payload)
-	}
+	payload, err := s.Prepare(payload, Limits{Depth: maxDepth, Values: math.MaxInt, Weight: maxWeight})
 	if err != nil {
 		return nil, err
 	}
