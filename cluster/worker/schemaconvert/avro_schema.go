@@ -62,7 +62,7 @@ func parseAvro(s schema.Schema, find finder) (layout, error) {
 		top = named.node(tree, "")
 	}
 	finite := isFinite(top.describe())
-	l := layout{decode: func(payload []byte) (data.Value, error) { return decodeAvro(top, finite, payload) }}
+	l := layout{decode: newAvroDecoder(top, finite)}
 	if finite {
 		l.root = top.schema
 	}

@@ -25,10 +25,13 @@ type language struct {
 	// numbered says that fields are known by their places, so a schema must go on from the one before.
 	numbered bool
 
-	derive func(s *data.Schema) (string, error)
-	write  func(dst []byte, s *data.Schema, tree any) ([]byte, error) // what follows the id
-	parse  func(s schema.Schema, find finder) (layout, error)
+	derive     func(s *data.Schema) (string, error)
+	newEncoder func(s *data.Schema, derived string) (encoder, error)
+	parse      func(s schema.Schema, find finder) (layout, error)
 }
+
+// encoder appends the payload of a tree: the bytes that follow the schema ID.
+type encoder func(dst []byte, tree any) ([]byte, error)
 
 // layout is a schema of the registry that was read.
 type layout struct {
@@ -39,15 +42,15 @@ type layout struct {
 var languages = []language{
 	{
 		name: "avro", class: "avro.AvroConverter", doc: "Avro", kind: schema.Avro,
-		derive: deriveAvro, write: writeAvro, parse: parseAvro,
+		derive: deriveAvro, newEncoder: newAvroEncoder, parse: parseAvro,
 	},
 	{
 		name: "protobuf", class: "protobuf.ProtobufConverter", doc: "Protobuf", kind: schema.Protobuf, numbered: true,
-		derive: deriveProtobuf, write: writeProtobuf, parse: parseProtobuf,
+		derive: deriveProtobuf, newEncoder: newProtobufEncoder, parse: parseProtobuf,
 	},
 	{
 		name: "json-schema", class: "json.JsonSchemaConverter", doc: "JSON", kind: schema.JSON,
-		derive: deriveJSON, write: writeJSON, parse: parseJSON,
+		derive: deriveJSON, newEncoder: newJSONEncoder, parse: parseJSON,
 	},
 }
 
@@ -147,7 +150,10 @@ const (
 	maxWriteDepth, maxWriteParts = 30, 10_000
 )
 
-var errDeep = fmt.Errorf("it is nested more than %d deep", data.MaxDepth)
+var (
+	errDeep    = fmt.Errorf("it is nested more than %d deep", data.MaxDepth)
+	errDamaged = errors.New("the bytes are not what the schema says")
+)
 
 // within reports whether s is whole, and within bounds when it is written out. It takes from parts.
 func within(s *data.Schema, depth int, parts *int) bool {

@@ -18,6 +18,10 @@ var jsonPayload = typed.Payload{Numeric: true, Strict: true}
 
 func deriveJSON(s *data.Schema) (string, error) { return textOf(jsonType(s)), nil }
 
+func newJSONEncoder(s *data.Schema, _ string) (encoder, error) {
+	return func(dst []byte, tree any) ([]byte, error) { return writeJSON(dst, s, tree) }, nil
+}
+
 func writeJSON(dst []byte, s *data.Schema, tree any) ([]byte, error) {
 	b, err := jsonPayload.Append(dst, s, tree)
 	if err == nil && bytes.Contains(b[len(dst):], []byte("\ufffd")) { // it may stand for other bytes

@@ -81,6 +81,23 @@ func TestForeignAvro(t *testing.T) {
 	})
 }
 
+// Goal: what the Avro library would decode differently keeps its value, and many small blocks cost linear time. Method: a table with
+// unsorted and repeated map keys, a boolean of 2, values out of range, and nested arrays in several blocks; then 300,000 blocks.
+func TestAvroBeyondTheLibrary(t *testing.T) {
+	const ints = `{"type":"array","items":"int"}`
+	readAll(t, schema.Avro, []foreign{
+		{text: `{"type":"map","values":"int"}`, payload: "\x04\x02z\x02\x02a\x04\x02\x02z\x06\x00", want: `{"z":1,"a":2,"z":3}`},
+		{text: `"boolean"`, payload: "\x02", want: "true"},
+		{text: record("R", `"int"`), payload: "\x80\x80\x80\x80\x10", want: `"a": a number does not fit`},
+		{text: record("R", `{"type":"enum","name":"E","symbols":["X"]}`), payload: "\x02", want: `"a": the bytes are not`},
+		{text: record("R", `{"type":"map","values":`+record("S", `"int"`, `"string"`)+`}`), payload: "\x02\x00\x00\x7e", want: `"a.b": it ends`},
+		{text: `["null",` + ints + `,{"type":"map","values":"int"}]`, payload: "\x04\x00", want: "{}"},
+		{text: `{"type":"array","items":` + ints + `}`, payload: "\x02\x02\x02\x01\x02\x04\x00\x04\x00\x02\x06\x00\x00", want: "[[1,2],[],[3]]"},
+		{text: `{"type":"array","items":"null"}`, payload: "\x82\x40\x00", want: "4096"},
+		{text: ints, payload: strings.Repeat("\x02\x00", 300_000) + "\x00", want: "[" + strings.Repeat("0,", 299_999) + "0]"},
+	})
+}
+
 // Goal: Protobuf of others is read. Method: a table with oneofs, enums, maps, Google's types, references and recursion.
 func TestForeignProtobuf(t *testing.T) {
 	const head = `syntax = "proto3"; `

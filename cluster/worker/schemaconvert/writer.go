@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/state/schema"
 	"github.com/millstream-io/millstream/state/serde"
@@ -39,6 +40,7 @@ type origin struct {
 type target struct {
 	schema *data.Schema
 	header []byte
+	encode encoder
 }
 
 func (w *writer) Append(dst []byte, topic string, v data.Value) (b []byte, err error) {
@@ -49,7 +51,7 @@ func (w *writer) Append(dst []byte, topic string, v data.Value) (b []byte, err e
 		t, err = w.declared(topic, v.Schema)
 	}
 	if err == nil {
-		b, err = w.write(append(dst, t.header...), t.schema, v.Tree)
+		b, err = t.encode(append(dst, t.header...), v.Tree)
 	}
 	if err != nil {
 		return dst, err
@@ -115,7 +117,7 @@ func (w *writer) settle(topic string, own *data.Schema, next func(earlier *data.
 	header := registered.Writer{Register: func(ctx context.Context, subject string) (v schema.Version, refusal error) {
 		if own != nil && !w.numbered {
 			t.schema = own
-			if v, refusal = w.register(ctx, subject, own); schema.CodeOf(refusal) != schema.Incompatible {
+			if v, refusal = w.register(ctx, subject, &t); schema.CodeOf(refusal) != schema.Incompatible {
 				return v, refusal
 			}
 		}
@@ -131,7 +133,7 @@ func (w *writer) settle(topic string, own *data.Schema, next func(earlier *data.
 			if misfit != nil {
 				return v, misfit
 			}
-			if v, refusal = w.register(ctx, subject, t.schema); schema.CodeOf(refusal) != schema.Incompatible {
+			if v, refusal = w.register(ctx, subject, &t); schema.CodeOf(refusal) != schema.Incompatible {
 				break
 			}
 			tried = id
@@ -144,12 +146,20 @@ func (w *writer) settle(topic string, own *data.Schema, next func(earlier *data.
 	return t, err
 }
 
-func (w *writer) register(ctx context.Context, subject string, s *data.Schema) (schema.Version, error) {
-	text, err := w.derive(s)
+// register registers t.schema, and sets t.encode if the registry accepts it.
+func (w *writer) register(ctx context.Context, subject string, t *target) (schema.Version, error) {
+	text, err := w.derive(t.schema)
 	if err != nil {
 		return schema.Version{}, registered.Unusable(err)
 	}
-	return w.registry.Register(ctx, subject, schema.Schema{Type: w.kind, Text: text})
+	v, err := w.registry.Register(ctx, subject, schema.Schema{Type: w.kind, Text: text})
+	if err != nil {
+		return v, err
+	}
+	if t.encode, err = w.newEncoder(t.schema, text); err != nil {
+		return v, registered.Unusable(err)
+	}
+	return v, nil
 }
 
 // newest has no schema where the subject has none that a version could go on from.
@@ -166,4 +176,27 @@ func (w *writer) newest(ctx context.Context, subject string) (schema.ID, *data.S
 		return v.ID, withOptional(l.root, false), nil
 	}
 	return v.ID, nil, nil
+}
+
+// listOf returns the elements of an array, or the entries of a map.
+func listOf(s *data.Schema, tree any) ([]any, data.Map, error) {
+	elements, isArray := tree.([]any)
+	entries, isMap := tree.(data.Map)
+	if isArray && s.Type == data.TypeArray || isMap && s.Type == data.TypeMap {
+		return elements, entries, nil
+	}
+	return nil, nil, typed.Misfit(s, tree)
+}
+
+var errNotUTF8 = errors.New("its text is not UTF-8, which this format needs; fix the encoding at the source, or make the field bytes")
+
+func validText(s *data.Schema, tree any) (string, error) {
+	if tree == nil {
+		return "", typed.Misfit(s, tree)
+	}
+	text, err := typed.Text(s, tree)
+	if !utf8.ValidString(text) {
+		return "", errNotUTF8
+	}
+	return text, err
 }

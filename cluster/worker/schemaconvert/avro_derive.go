@@ -1,14 +1,10 @@
 package schemaconvert
 
 import (
-	"encoding/binary"
-	"errors"
-	"math"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/topology/connect/convert/typed"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -166,109 +162,4 @@ func (a *avroText) define(s *data.Schema, name, way string) data.Object {
 	}
 	dot := strings.LastIndexByte(name, '.')
 	return object("type", "record", "name", name[dot+1:], "namespace", name[:dot], "fields", fields)
-}
-
-func writeAvro(dst []byte, s *data.Schema, tree any) ([]byte, error) {
-	if s.Type == data.TypeBytes { // alone they are written without their length
-		b, err := typed.Bytes(s, tree)
-		return append(dst, b...), err
-	}
-	return appendAvro(dst, s, tree)
-}
-
-func appendAvro(dst []byte, s *data.Schema, tree any) ([]byte, error) {
-	switch {
-	case s.Optional && tree == nil:
-		return append(dst, 0), nil
-	case s.Optional:
-		dst = append(dst, 2)
-	case tree == nil:
-		tree = s.Default
-	}
-	switch s.Type {
-	case data.TypeInt8, data.TypeInt16, data.TypeInt32, data.TypeInt64:
-		n, err := typed.Whole(s, tree)
-		return binary.AppendVarint(dst, n), err
-	case data.TypeFloat32, data.TypeFloat64:
-		return appendFloat(dst, s, tree)
-	case data.TypeString:
-		text, err := validText(s, tree)
-		return append(binary.AppendVarint(dst, int64(len(text))), text...), err
-	case data.TypeBytes:
-		b, err := typed.Bytes(s, tree)
-		return append(binary.AppendVarint(dst, int64(len(b))), b...), err
-	case data.TypeBoolean:
-		return appendBoolean(dst, s, tree)
-	}
-	return appendAvroNested(dst, s, tree)
-}
-
-func appendAvroNested(dst []byte, s *data.Schema, tree any) (_ []byte, err error) {
-	if o, ok := tree.(data.Object); ok && s.Type == data.TypeStruct {
-		for i, f := range s.Fields {
-			if dst, err = appendAvro(dst, f.Schema, typed.Member(s, o, i)); err != nil {
-				return dst, typed.In(f.Name, err)
-			}
-		}
-		return dst, nil
-	}
-	elements, entries, err := listOf(s, tree)
-	if err != nil {
-		return dst, err
-	}
-	if n := len(elements) + len(entries); n > 0 {
-		dst = binary.AppendVarint(dst, int64(n))
-	}
-	for i := 0; i < len(elements) && err == nil; i++ {
-		dst, err = appendAvro(dst, s.Element, elements[i])
-	}
-	for i := 0; i < len(entries) && err == nil; i++ {
-		if dst, err = appendAvro(dst, s.Key, entries[i].Key); err == nil {
-			dst, err = appendAvro(dst, s.Element, entries[i].Value)
-		}
-	}
-	return append(dst, 0), err
-}
-
-// listOf is the elements of an array, or the entries of a map.
-func listOf(s *data.Schema, tree any) ([]any, data.Map, error) {
-	elements, isArray := tree.([]any)
-	entries, isMap := tree.(data.Map)
-	if isArray && s.Type == data.TypeArray || isMap && s.Type == data.TypeMap {
-		return elements, entries, nil
-	}
-	return nil, nil, typed.Misfit(s, tree)
-}
-
-// Floats, booleans and text are the same in Avro and in Protobuf.
-
-func appendFloat(dst []byte, s *data.Schema, tree any) ([]byte, error) {
-	f, err := typed.Float(s, tree)
-	if s.Type == data.TypeFloat32 {
-		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(f))), err
-	}
-	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), err
-}
-
-func appendBoolean(dst []byte, s *data.Schema, tree any) ([]byte, error) {
-	switch b, ok := tree.(bool); {
-	case !ok:
-		return dst, typed.Misfit(s, tree)
-	case b:
-		return append(dst, 1), nil
-	}
-	return append(dst, 0), nil
-}
-
-var errNotUTF8 = errors.New("its text is not UTF-8, which this format needs; fix the encoding at the source, or make the field bytes")
-
-func validText(s *data.Schema, tree any) (string, error) {
-	if tree == nil {
-		return "", typed.Misfit(s, tree)
-	}
-	text, err := typed.Text(s, tree)
-	if !utf8.ValidString(text) {
-		return "", errNotUTF8
-	}
-	return text, err
 }

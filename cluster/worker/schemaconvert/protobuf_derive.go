@@ -1,15 +1,11 @@
 package schemaconvert
 
 import (
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/millstream-io/millstream/topology/connect/convert/typed"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -142,132 +138,4 @@ func scaleOption(s *data.Schema) string {
 		return ""
 	}
 	return fmt.Sprintf(` [(.confluent.field_meta) = {params: [{key: "scale", value: "%d"}]}]`, scale)
-}
-
-func writeProtobuf(dst []byte, s *data.Schema, tree any) ([]byte, error) {
-	dst = append(dst, 0) // it is the first message of its file
-	if s.Type == data.TypeStruct {
-		return appendFields(dst, s, tree)
-	}
-	return appendField(dst, 1, s, tree)
-}
-
-func appendFields(dst []byte, s *data.Schema, tree any) (_ []byte, err error) {
-	o, ok := tree.(data.Object)
-	if !ok {
-		return dst, typed.Misfit(s, tree)
-	}
-	for i, f := range s.Fields {
-		if dst, err = appendField(dst, protowire.Number(i+1), f.Schema, typed.Member(s, o, i)); err != nil {
-			return dst, typed.In(f.Name, err)
-		}
-	}
-	return dst, nil
-}
-
-func appendField(dst []byte, number protowire.Number, s *data.Schema, tree any) ([]byte, error) {
-	switch {
-	case tree == nil && s.Optional && isList(s):
-		return append(protowire.AppendTag(dst, number+nullFlags, protowire.VarintType), 1), nil
-	case tree == nil && s.Optional:
-		return dst, nil
-	case tree == nil:
-		tree = s.Default
-	}
-	if !isList(s) {
-		return appendSingle(dst, number, s, tree)
-	}
-	elements, entries, err := listOf(s, tree)
-	for i := 0; i < len(elements) && err == nil; i++ {
-		dst, err = appendElement(dst, number, s.Element, elements[i])
-	}
-	appendValue := appendField
-	if entries != nil && hasNames(s) {
-		appendValue = appendElement
-	}
-	for i := 0; i < len(entries) && err == nil; i++ {
-		var from int
-		dst, from = begin(dst, number)
-		if dst, err = appendField(dst, 1, s.Key, entries[i].Key); err == nil {
-			dst, err = appendValue(dst, 2, s.Element, entries[i].Value)
-		}
-		dst = end(dst, from)
-	}
-	return dst, err
-}
-
-func appendElement(dst []byte, number protowire.Number, s *data.Schema, tree any) ([]byte, error) {
-	if !isWrapped(s) {
-		return appendField(dst, number, s, tree)
-	}
-	dst, from := begin(dst, number)
-	dst, err := appendField(dst, 1, s, tree)
-	return end(dst, from), err
-}
-
-// begin leaves one byte for the length of a message, which end sets.
-func begin(dst []byte, number protowire.Number) (_ []byte, from int) {
-	dst = append(protowire.AppendTag(dst, number, protowire.BytesType), 0)
-	return dst, len(dst)
-}
-
-func end(dst []byte, from int) []byte {
-	var room [binary.MaxVarintLen64]byte
-	return slices.Replace(dst, from-1, from, binary.AppendUvarint(room[:0], uint64(len(dst)-from))...)
-}
-
-func appendSingle(dst []byte, number protowire.Number, s *data.Schema, tree any) (_ []byte, err error) {
-	if message := logicalMessage(s); message != "" || s.Type == data.TypeStruct {
-		dst, from := begin(dst, number)
-		if message == "" {
-			dst, err = appendFields(dst, s, tree)
-		} else {
-			dst, err = appendLogical(dst, message, s, tree)
-		}
-		return end(dst, from), err
-	}
-	switch s.Type {
-	case data.TypeFloat32:
-		return appendFloat(protowire.AppendTag(dst, number, protowire.Fixed32Type), s, tree)
-	case data.TypeFloat64:
-		return appendFloat(protowire.AppendTag(dst, number, protowire.Fixed64Type), s, tree)
-	case data.TypeBoolean:
-		return appendBoolean(protowire.AppendTag(dst, number, protowire.VarintType), s, tree)
-	case data.TypeString:
-		text, err := validText(s, tree)
-		return protowire.AppendString(protowire.AppendTag(dst, number, protowire.BytesType), text), err
-	case data.TypeBytes:
-		b, err := typed.Bytes(s, tree)
-		return protowire.AppendBytes(protowire.AppendTag(dst, number, protowire.BytesType), b), err
-	}
-	n, err := typed.Whole(s, tree)
-	return protowire.AppendVarint(protowire.AppendTag(dst, number, protowire.VarintType), uint64(n)), err
-}
-
-func appendLogical(dst []byte, message string, s *data.Schema, tree any) ([]byte, error) {
-	if message == decimalMessage {
-		digits, err := typed.Bytes(s, tree)
-		scale, _ := typed.Scale(s) // Bytes tells what is wrong with it
-		return appendNumbers(protowire.AppendBytes(protowire.AppendTag(dst, 1, protowire.BytesType), digits), 0, 0, int64(scale)), err
-	}
-	n, err := typed.Whole(s, tree)
-	switch message {
-	case timestampMessage:
-		t := time.UnixMilli(n)
-		return appendNumbers(dst, t.Unix(), int64(t.Nanosecond())), err
-	case dateMessage:
-		year, month, day := time.Unix(n*24*60*60, 0).UTC().Date()
-		return appendNumbers(dst, int64(year), int64(month), int64(day)), err
-	}
-	return appendNumbers(dst, n/3600_000, n/60_000%60, n/1000%60, n%1000*1e6), err
-}
-
-// appendNumbers writes the fields 1, 2 and so on, but for zeros.
-func appendNumbers(dst []byte, numbers ...int64) []byte {
-	for i, n := range numbers {
-		if n != 0 {
-			dst = protowire.AppendVarint(protowire.AppendTag(dst, protowire.Number(i+1), protowire.VarintType), uint64(n))
-		}
-	}
-	return dst
 }
