@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/proto/jsonscan"
 )
 
 // AppendJSON writes v on one line, for people and other systems: a decimal as a number, every date and time as ISO text, bytes in
@@ -83,31 +85,7 @@ func AppendText(dst []byte, v Value) []byte {
 }
 
 // AppendQuoted writes a string of JSON. Bytes that are no UTF-8 become U+FFFD.
-func AppendQuoted(dst []byte, s string) []byte {
-	const hex, short, letters = "0123456789ABCDEF", "\"\\\b\f\n\r\t", `"\bfnrt`
-	dst = append(dst, '"')
-	from := 0
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
-			continue
-		}
-		if _, size := utf8.DecodeRuneInString(s[i:]); size > 1 {
-			i += size - 1
-			continue
-		}
-		dst, from = append(dst, s[from:i]...), i+1
-		switch at := bytes.IndexByte([]byte(short), c); {
-		case at >= 0:
-			dst = append(dst, '\\', letters[at])
-		case c < ' ':
-			dst = append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
-		default:
-			dst = utf8.AppendRune(dst, utf8.RuneError)
-		}
-	}
-	return append(append(dst, s[from:]...), '"')
-}
+func AppendQuoted(dst []byte, s string) []byte { return jsonscan.Connect.AppendQuoted(dst, s) }
 
 // Member is the value of the member at a place of v's Object, with its schema.
 func (v Value) Member(i int) Value {

@@ -4,127 +4,72 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/proto/jsonscan"
 )
 
-// maxExponent is above that of every float64. It keeps a few bytes from standing for thousands of digits.
+// maxExponent exceeds the exponent of every float64. It keeps a few bytes from expanding to thousands of digits.
 const maxExponent = 400
 
-// ParseJSON reads one JSON value as a tree without a schema, which shares nothing with b. A byte order mark may stand before it. Of
-// members with the same name the last counts, in the place of the first. An error tells the place, and shows nothing of b.
+// ParseJSON parses one JSON value, which may follow a byte order mark, into a tree without a schema. The tree shares no memory with b.
+// If a name is repeated, the member has the last value and the first position. An error gives a byte position and never quotes b.
 func ParseJSON(b []byte) (any, error) {
-	// All strings without an escape are parts of this one copy.
-	p := parser{text: string(b)}
-	if strings.HasPrefix(p.text, "\ufeff") {
-		p.at = len("\ufeff")
+	if !utf8.Valid(b) {
+		at := 0
+		for r, size := utf8.DecodeRune(b); r != utf8.RuneError || size > 1; r, size = utf8.DecodeRune(b[at:]) {
+			at += size
+		}
+		return nil, fmt.Errorf("not JSON: byte %d is not UTF-8", at+1)
 	}
-	tree, err := p.value(0)
-	if err != nil {
+	// All strings without an escape are substrings of this one copy.
+	p := jsonscan.New(strings.TrimPrefix(string(b), "\ufeff"))
+	tree := parseValue(&p, 0)
+	if err := p.End(); err != nil {
 		return nil, err
-	}
-	if p.next(); p.at < len(p.text) {
-		return nil, p.expected("the end")
 	}
 	return tree, nil
 }
 
-type parser struct {
-	text string
-	at   int
-}
-
-func (p *parser) expected(what string) error {
-	if p.at >= len(p.text) {
-		return fmt.Errorf("not JSON: it ends where %s is expected", what)
-	}
-	return fmt.Errorf("not JSON: %s is expected at byte %d", what, p.at+1)
-}
-
-// next skips spaces, and is zero at the end.
-func (p *parser) next() byte {
-	for ; p.at < len(p.text); p.at++ {
-		if c := p.text[p.at]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
-			return c
-		}
-	}
-	return 0
-}
-
-func (p *parser) take(word string) bool {
-	if !strings.HasPrefix(p.text[p.at:], word) {
-		return false
-	}
-	p.at += len(word)
-	return true
-}
-
-func (p *parser) value(depth int) (any, error) {
-	switch c := p.next(); {
+func parseValue(p *jsonscan.Scanner, depth int) any {
+	c := p.Peek()
+	switch {
 	case c == '"':
-		return p.quoted()
-	case c == '-' || '0' <= c && c <= '9':
-		return p.number()
+		return p.Text()
 	case (c == '{' || c == '[') && depth >= MaxDepth:
-		return nil, fmt.Errorf("JSON is nested more than %d deep at byte %d", MaxDepth, p.at+1)
+		p.Abort(fmt.Errorf("JSON is nested more than %d deep at byte %d", MaxDepth, p.Offset()+1))
+		return nil
 	case c == '{':
-		return p.object(depth + 1)
+		return parseObject(p, depth+1)
 	case c == '[':
-		return p.array(depth + 1)
-	case p.take("true"):
-		return true, nil
-	case p.take("false"):
-		return false, nil
-	case p.take("null"):
-		return nil, nil
+		return parseArray(p, depth+1)
 	}
-	return nil, p.expected("a value")
+	switch text := p.Value(depth); {
+	case p.Failed() || c == 'n':
+		return nil
+	case c == 't' || c == 'f':
+		return c == 't'
+	default:
+		return parseNumber(p, text)
+	}
 }
 
-func (p *parser) array(depth int) (any, error) {
+func parseArray(p *jsonscan.Scanner, depth int) []any {
 	var room [16]any
 	elements := room[:0]
-	p.at++
-	for p.next() != ']' {
-		if len(elements) > 0 && !p.take(",") {
-			return nil, p.expected("a comma or ]")
-		}
-		element, err := p.value(depth)
-		if err != nil {
-			return nil, err
-		}
-		elements = append(elements, element)
+	for more := p.Open(']'); more; more = p.More(']') {
+		elements = append(elements, parseValue(p, depth))
 	}
-	p.at++
-	return append(make([]any, 0, len(elements)), elements...), nil
+	return append(make([]any, 0, len(elements)), elements...)
 }
 
-func (p *parser) object(depth int) (any, error) {
+func parseObject(p *jsonscan.Scanner, depth int) Object {
 	var room [16]Member
 	members := room[:0]
-	p.at++
-	for p.next() != '}' {
-		if len(members) > 0 && !p.take(",") {
-			return nil, p.expected("a comma or }")
-		}
-		if p.next() != '"' {
-			return nil, p.expected("a name in quotes")
-		}
-		name, err := p.quoted()
-		if err != nil {
-			return nil, err
-		}
-		if p.next(); !p.take(":") {
-			return nil, p.expected("a colon")
-		}
-		value, err := p.value(depth)
-		if err != nil {
-			return nil, err
-		}
-		members = append(members, Member{name, value})
+	for more := p.Open('}'); more; more = p.More('}') {
+		members = append(members, Member{p.Name(), parseValue(p, depth)})
 	}
-	p.at++
-	return Unique(members), nil
+	return Unique(members)
 }
 
 // Unique makes a new Object of members. Of those with the same name the last counts, in the place of the first.
@@ -151,109 +96,34 @@ func Unique(members []Member) Object {
 	return o
 }
 
-func (p *parser) quoted() (string, error) {
-	p.at++
-	var built []byte
-	for from := p.at; p.at < len(p.text); {
-		switch c := p.text[p.at]; {
-		case c == '"':
-			p.at++
-			if built == nil {
-				return p.text[from : p.at-1], nil
-			}
-			return string(append(built, p.text[from:p.at-1]...)), nil
-		case c == '\\':
-			built = append(built, p.text[from:p.at]...)
-			r, ok := p.escape()
-			if !ok {
-				return "", p.expected("an escape")
-			}
-			built, from = utf8.AppendRune(built, r), p.at
-		case c < ' ':
-			return "", p.expected("an escape instead of a control character")
-		case c < utf8.RuneSelf:
-			p.at++
-		default:
-			_, size := utf8.DecodeRuneInString(p.text[p.at:])
-			if size == 1 {
-				return "", p.expected("UTF-8")
-			}
-			p.at += size
+// parseNumber converts the number that p has just consumed to an int64 or a float64 if that loses no digit, and else to a Decimal.
+func parseNumber(p *jsonscan.Scanner, text string) any {
+	position, mantissa, whole := p.Offset()-len(text)+1, 0, true
+	for ; mantissa < len(text) && text[mantissa] <= '9'; mantissa++ {
+		whole = whole && text[mantissa] != '.'
+	}
+	if mantissa < len(text) {
+		whole = false
+		if e, err := strconv.Atoi(text[mantissa+1:]); err != nil || e > maxExponent || e < -maxExponent {
+			p.Abort(fmt.Errorf("the number at byte %d of the JSON has an exponent beyond %d", position, maxExponent))
+			return nil
 		}
 	}
-	return "", p.expected("a quote")
-}
-
-// escape leaves half of a surrogate pair as it is, which is written as U+FFFD.
-func (p *parser) escape() (r rune, ok bool) {
-	if p.at+1 < len(p.text) {
-		if i := strings.IndexByte(`"\/bfnrt`, p.text[p.at+1]); i >= 0 {
-			p.at += 2
-			return rune("\"\\/\b\f\n\r\t"[i]), true
-		}
-	}
-	if r, ok = p.codeUnit(); !ok {
-		return 0, false
-	}
-	p.at += 6
-	if low, more := p.codeUnit(); more && utf16.DecodeRune(r, low) != utf8.RuneError {
-		p.at += 6
-		return utf16.DecodeRune(r, low), true
-	}
-	return r, true
-}
-
-func (p *parser) codeUnit() (rune, bool) {
-	rest := p.text[p.at:]
-	if len(rest) < 6 || rest[:2] != `\u` {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(rest[2:6], 16, 16)
-	return rune(n), err == nil
-}
-
-func (p *parser) digits() bool {
-	from := p.at
-	for p.at < len(p.text) && p.text[p.at]-'0' <= 9 {
-		p.at++
-	}
-	return p.at > from
-}
-
-func (p *parser) number() (any, error) {
-	from := p.at
-	p.take("-")
-	if !p.take("0") && !p.digits() {
-		return nil, p.expected("a digit")
-	}
-	whole := p.at
-	if p.take(".") && !p.digits() {
-		return nil, p.expected("a digit")
-	}
-	mantissa := p.at
-	if p.take("e") || p.take("E") {
-		if _ = p.take("+") || p.take("-"); !p.digits() {
-			return nil, p.expected("a digit")
-		}
-		if e, err := strconv.Atoi(p.text[mantissa+1 : p.at]); err != nil || e > maxExponent || e < -maxExponent {
-			return nil, fmt.Errorf("the number at byte %d of the JSON has an exponent beyond %d", from+1, maxExponent)
-		}
-	}
-	text := p.text[from:p.at]
-	if p.at == whole {
+	if whole {
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-			return n, nil
+			return n
 		}
 	} else if f, err := strconv.ParseFloat(text, 64); err == nil {
-		// Fifteen digits always come back from a float64.
-		if p.at == mantissa && len(text) <= 16 || sameDigits(text[:mantissa-from], f) {
-			return f, nil
+		// A float64 always preserves fifteen digits.
+		if mantissa == len(text) && len(text) <= 16 || sameDigits(text[:mantissa], f) {
+			return f
 		}
 	}
-	if d, ok := ParseDecimal(text); ok {
-		return d, nil
+	d, ok := ParseDecimal(text)
+	if !ok {
+		p.Abort(fmt.Errorf("the number at byte %d of the JSON has more than %d digits", position, maxDigits))
 	}
-	return nil, fmt.Errorf("the number at byte %d of the JSON has more than %d digits", from+1, maxDigits)
+	return d
 }
 
 // sameDigits reports whether f is written with the digits of a mantissa, but for zeros at both ends.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/jsonscan"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -56,9 +57,9 @@ func objectOf(b []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p := scanner{text: text}
-	raw := p.value(0)
-	if err := p.end(); err != nil {
+	p := jsonscan.New(text)
+	raw := p.Value(0)
+	if err := endOf(&p); err != nil {
 		return "", err
 	}
 	if raw[0] != '{' {
@@ -90,12 +91,12 @@ func (g *guess) see(raw string, depth int) {
 	default:
 		g.kind = kind
 	}
-	p := scanner{text: raw}
+	p := jsonscan.New(raw)
 	switch g.kind {
 	case row.Array:
 		g.element = cmp.Or(g.element, &guess{})
-		for more := p.open(']'); more; more = p.more(']') {
-			g.element.see(p.value(0), depth+1)
+		for more := p.Open(']'); more; more = p.More(']') {
+			g.element.see(p.Value(0), depth+1)
 		}
 	case row.Struct:
 		g.seeObject(raw, depth)
@@ -107,14 +108,14 @@ func (g *guess) seeObject(raw string, depth int) {
 		g.byName = map[string][]*guess{}
 	}
 	here := map[string]bool{}
-	p := scanner{text: raw}
-	for more := p.open('}'); more; more = p.more('}') {
-		here[p.name()] = true
-		p.value(0)
+	p := jsonscan.New(raw)
+	for more := p.Open('}'); more; more = p.More('}') {
+		here[p.Name()] = true
+		p.Value(0)
 	}
-	p.at = 0
-	for more := p.open('}'); more && len(g.fields) <= maxColumns; more = p.more('}') {
-		name, value := p.name(), p.value(0)
+	p = jsonscan.New(raw)
+	for more := p.Open('}'); more && len(g.fields) <= maxColumns; more = p.More('}') {
+		name, value := p.Name(), p.Value(0)
 		if name == "" { // no statement could name it
 			continue
 		}

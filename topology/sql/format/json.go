@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/jsonscan"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
@@ -22,12 +23,12 @@ func (jsonFormat) Reader(s Spec, slots []int) (Reader, error) {
 		if err != nil {
 			return err
 		}
-		p := scanner{text: text}
-		if p.peek() != '{' {
+		p := jsonscan.New(text)
+		if p.Peek() != '{' {
 			return noObject(&p)
 		}
 		columns.find(&p, dst)
-		if err = p.end(); err == nil {
+		if err = endOf(&p); err == nil {
 			err = columns.convert(dst)
 		}
 		if err != nil {
@@ -37,9 +38,17 @@ func (jsonFormat) Reader(s Spec, slots []int) (Reader, error) {
 	}, nil
 }
 
-func noObject(p *scanner) error {
-	raw := p.value(0)
-	if err := p.end(); err != nil {
+// endOf ends a scan, and words its error like the other errors of a record.
+func endOf(p *jsonscan.Scanner) error {
+	if err := p.End(); err != nil {
+		return fmt.Errorf("it is %w", err)
+	}
+	return nil
+}
+
+func noObject(p *jsonscan.Scanner) error {
+	raw := p.Value(0)
+	if err := endOf(p); err != nil {
 		return err
 	}
 	return fmt.Errorf("it is %s, not a JSON object; one column alone is read with WRAP_SINGLE_VALUE = false", kindOf(raw))
@@ -52,9 +61,9 @@ func loneReader(c row.Column, slot int) Reader {
 		if err != nil {
 			return Misfit(c.Name, c.Type, err)
 		}
-		p := scanner{text: text}
-		raw := p.value(0)
-		if err := p.end(); err != nil {
+		p := jsonscan.New(text)
+		raw := p.Value(0)
+		if err := endOf(&p); err != nil {
 			return Misfit(c.Name, c.Type, fmt.Errorf("%w; text without quotes is the format KAFKA", err))
 		}
 		if slot >= 0 {
@@ -130,11 +139,11 @@ func bucketOf(name string) uint {
 	return (n*29 + folded(name[0])*7 + folded(name[n/2])*3 + folded(name[n-1])) % 128
 }
 
-func (o *object) find(p *scanner, dst row.Row) {
+func (o *object) find(p *jsonscan.Scanner, dst row.Row) {
 	const exactly = 1
-	for more := p.open('}'); more; more = p.more('}') {
-		name := p.name()
-		raw := p.value(1)
+	for more := p.Open('}'); more; more = p.More('}') {
+		name := p.Name()
+		raw := p.Value(1)
 		var alike *field
 		for _, f := range o.buckets[bucketOf(name)] {
 			if f.name == name {
@@ -195,7 +204,7 @@ func (s *shape) convert(raw string) (row.Value, error) {
 	case first == 'n' || kind == row.Unknown:
 		return row.Value{}, nil
 	case first == '"':
-		return fromText(&s.t, unquote(raw))
+		return fromText(&s.t, jsonscan.Unquote(raw))
 	case kind == row.Varchar:
 		return row.FromText(raw), nil
 	case first == '{' && kind == row.Struct:
@@ -248,7 +257,8 @@ func kindOf(raw string) string {
 func (s *shape) convertStruct(raw string) (row.Value, error) {
 	var room [8]row.Value
 	parts := append(room[:0], make(row.Row, len(s.t.Fields))...)
-	s.fields.find(&scanner{text: raw}, parts)
+	p := jsonscan.New(raw)
+	s.fields.find(&p, parts)
 	if err := s.fields.convert(parts); err != nil {
 		return row.Value{}, err
 	}
@@ -257,9 +267,9 @@ func (s *shape) convertStruct(raw string) (row.Value, error) {
 
 func (s *shape) convertArray(raw string) (row.Value, error) {
 	var room [128]byte
-	packed, p, n := room[:0], scanner{text: raw}, 0
-	for more := p.open(']'); more; more = p.more(']') {
-		v, err := s.element.convert(p.value(0))
+	packed, p, n := room[:0], jsonscan.New(raw), 0
+	for more := p.Open(']'); more; more = p.More(']') {
+		v, err := s.element.convert(p.Value(0))
 		if n++; err != nil {
 			return row.Value{}, Misfit(fmt.Sprintf("[%d]", n), s.element.t, err)
 		}
@@ -272,10 +282,10 @@ func (s *shape) convertArray(raw string) (row.Value, error) {
 
 func (s *shape) convertMap(raw string) (row.Value, error) {
 	var entries []row.Entry
-	p, size := scanner{text: raw}, 0
-	for more := p.open('}'); more; more = p.more('}') {
-		key := p.name()
-		v, err := s.element.convert(p.value(0))
+	p, size := jsonscan.New(raw), 0
+	for more := p.Open('}'); more; more = p.More('}') {
+		key := p.Name()
+		v, err := s.element.convert(p.Value(0))
 		if err != nil {
 			return row.Value{}, Misfit("[…]", s.element.t, err)
 		}

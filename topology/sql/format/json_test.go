@@ -52,7 +52,7 @@ func TestJSONRefusals(t *testing.T) {
 		`{"id":1`:                          "ends too early",
 		`{"x":[1,],"id":1}`:                "at byte 9 a value is missing",
 		`{"x":NaN}`:                        "NaN and Infinity",
-		`{"id":1,}`:                        "ends behind a comma",
+		`{"id":1,}`:                        "ends after a comma",
 		"// a\n{}":                         "a comment",
 		`{'id':1}`:                         "double quotes",
 		`{"id":1}{"id":2}`:                 "a record holds one",

@@ -3,7 +3,8 @@ package row
 import (
 	"math"
 	"strconv"
-	"unicode/utf8"
+
+	"github.com/millstream-io/millstream/proto/jsonscan"
 )
 
 // AppendJSON appends a value as doors show it: dates and times as ISO text, BYTES as base64, a DECIMAL as a number. The result is
@@ -77,37 +78,4 @@ func appendFields(dst []byte, fields []Column, packed string, inRecord bool) []b
 }
 
 // AppendQuoted appends s as a string of JSON. A byte that is no part of UTF-8 becomes U+FFFD.
-func AppendQuoted(dst []byte, s string) []byte {
-	const hex = "0123456789abcdef"
-	dst = append(dst, '"')
-	from := 0
-	for i := 0; i < len(s); {
-		c := s[i]
-		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
-			i++
-			continue
-		}
-		if _, size := utf8.DecodeRuneInString(s[i:]); size > 1 {
-			i += size
-			continue
-		}
-		dst = append(dst, s[from:i]...)
-		switch {
-		case c == '"' || c == '\\':
-			dst = append(dst, '\\', c)
-		case c == '\n':
-			dst = append(dst, `\n`...)
-		case c == '\r':
-			dst = append(dst, `\r`...)
-		case c == '\t':
-			dst = append(dst, `\t`...)
-		case c < ' ':
-			dst = append(dst, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
-		default:
-			dst = utf8.AppendRune(dst, utf8.RuneError)
-		}
-		i++
-		from = i
-	}
-	return append(append(dst, s[from:]...), '"')
-}
+func AppendQuoted(dst []byte, s string) []byte { return jsonscan.SQL.AppendQuoted(dst, s) }
