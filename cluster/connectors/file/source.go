@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -173,12 +174,11 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 		s.busy, s.checked = s.busy || s.checked > 0, 0
 	}
 	s.list = records
-	if s.busy = s.busy || len(records) > 0; !s.busy {
+	s.busy = s.busy || len(records) > 0
+	if !s.busy {
 		s.list = nil // an idle task keeps no room
-		select {
-		case <-time.After(lookEvery):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := backoff.Sleep(ctx, lookEvery); err != nil {
+			return nil, err
 		}
 	}
 	return records, nil

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -69,11 +70,7 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 			s.due = now // time that was lost is not made up for in a burst
 		}
 		if wait := s.due.Sub(now); wait > 0 {
-			select {
-			case <-time.After(min(max(wait, 10*time.Millisecond), longestWait)):
-			case <-ctx.Done():
-			}
-			return nil, ctx.Err()
+			return nil, backoff.Sleep(ctx, min(max(wait, 10*time.Millisecond), longestWait))
 		}
 		each := max(1, time.Second/time.Duration(rate))
 		n = min(n, uint64(now.Sub(s.due)/each)+1)

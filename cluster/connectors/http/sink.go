@@ -17,6 +17,7 @@ import (
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
 	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -234,6 +235,12 @@ func (s *sink) deliver(ctx context.Context, l *lane, items []item) error {
 	return s.deliver(ctx, l, items[len(items)/2:])
 }
 
+// The backoff after 409 Conflict, and after a status that means the server is busy.
+var (
+	conflictBackoff = backoff.Policy{Min: firstBackoff, Max: 64 * firstBackoff, Jitter: 0.2}
+	busyBackoff     = backoff.Policy{Min: firstBackoff, Max: maxRetryAfter, Jitter: 0.2}
+)
+
 // send repeats a request itself, unlike other sinks: a new life sends the whole batch again, and would never get through one at a
 // server that limits the rate.
 func (s *sink) send(ctx context.Context, items []item) (web.Answer, error) {
@@ -251,7 +258,7 @@ func (s *sink) send(ctx context.Context, items []item) (web.Answer, error) {
 			if conflicts == 0 {
 				s.task.Logger.Warn("the server answers 409 to what may be a repeat: it is tried again", "topic", items[0].place.Topic)
 			}
-			if err := wait(ctx, max(retryAfter(a, s.task.Now()), firstBackoff<<min(conflicts, 6))); err != nil {
+			if err := backoff.Sleep(ctx, max(retryAfter(a, s.task.Now()), conflictBackoff.Delay(conflicts))); err != nil {
 				return a, err
 			}
 			conflicts++
@@ -261,11 +268,11 @@ func (s *sink) send(ctx context.Context, items []item) (web.Answer, error) {
 		if !busy {
 			return a, err
 		}
-		pause, last := retryAfter(a, s.task.Now()), tries == c.Int("max.retries")
+		delay, last := retryAfter(a, s.task.Now()), tries == c.Int("max.retries")
 		if !last {
-			pause = max(pause, min(firstBackoff<<tries, maxRetryAfter))
+			delay = max(delay, busyBackoff.Delay(tries))
 		}
-		if err := wait(ctx, pause); err != nil || last {
+		if err := backoff.Sleep(ctx, delay); err != nil || last {
 			return a, err
 		}
 		tries, earlier = tries+1, s.task.Now()

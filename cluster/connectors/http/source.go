@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/connectors/web"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
@@ -106,8 +107,9 @@ func (p *poller) open() error {
 // run ends with ctx, and behind a page with an error.
 func (p *poller) run(ctx context.Context, pages chan<- page) {
 	for {
-		got, pause, err := p.ask(ctx)
-		if got.err = err; err != nil && wait(ctx, pause) != nil {
+		got, delay, err := p.ask(ctx)
+		got.err = err
+		if err != nil && backoff.Sleep(ctx, delay) != nil {
 			return
 		}
 		select {
@@ -117,7 +119,7 @@ func (p *poller) run(ctx context.Context, pages chan<- page) {
 		}
 		// Some servers always name a next page, also behind an empty one.
 		idle := got.next == got.before || len(got.documents) == 0
-		if err != nil || idle && wait(ctx, p.task.Config.Duration("poll.interval.ms")) != nil {
+		if err != nil || idle && backoff.Sleep(ctx, p.task.Config.Duration("poll.interval.ms")) != nil {
 			return
 		}
 	}

@@ -1,7 +1,6 @@
 package http
 
 import (
-	"context"
 	"fmt"
 	nethttp "net/http"
 	"net/url"
@@ -50,15 +49,4 @@ func retryAfter(a web.Answer, now time.Time) time.Duration {
 		return max(0, min(at.Sub(now), maxRetryAfter))
 	}
 	return 0
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

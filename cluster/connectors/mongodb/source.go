@@ -11,6 +11,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 	"github.com/millstream-io/millstream/topology/connect/change"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -135,11 +136,7 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 	case s.untold:
 		return []connect.Record{{Position: s.position()}}, nil
 	case s.unsafe:
-		select {
-		case <-ctx.Done():
-		case <-time.After(idleWait / 10):
-		}
-		return nil, ctx.Err()
+		return nil, backoff.Sleep(ctx, idleWait/10)
 	case s.at.Copying || len(s.books.Again) > 0:
 		if records, err = s.copy(ctx); err != nil {
 			return nil, fmt.Errorf("copy the collection %q: %w", s.at.Collection, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const (
@@ -135,22 +136,15 @@ func (d *database) query(ctx context.Context, sql string, args ...string) (answe
 
 // whenFree tries again for some seconds while the slot is in use: the server takes a moment to see that a connection has ended.
 func whenFree(ctx context.Context, try func() error) error {
-	for wait := 5 * time.Millisecond; ; wait *= 2 {
-		if err := try(); code(err) != objectInUse || wait > 5*time.Second {
+	const retries = 10 // about five seconds in all
+	policy := backoff.Policy{Min: 5 * time.Millisecond, Max: 5 * time.Second}
+	for attempt := 0; ; attempt++ {
+		if err := try(); code(err) != objectInUse || attempt == retries {
 			return err
 		}
-		if err := pause(ctx, wait); err != nil {
+		if err := policy.Wait(ctx, attempt); err != nil {
 			return err
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

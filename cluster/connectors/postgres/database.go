@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -137,7 +138,7 @@ func (d *database) Connect(ctx context.Context, from *capture.Point) error {
 		return capture.Lost("the log ends at %s, before the connector at %s, as after a restore", formatLSN(end), formatLSN(from.At))
 	}
 	d.measuring.Go(func() {
-		for d.measure(ctx); pause(ctx, measureEvery) == nil; {
+		for d.measure(ctx); backoff.Sleep(ctx, measureEvery) == nil; {
 			d.measure(ctx)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
@@ -91,7 +92,8 @@ func (d *database) reselectColumns(ctx context.Context, t *table, row capture.Ro
 	}
 	sql := "SELECT txid_current_snapshot(), r.* FROM (SELECT) one LEFT JOIN (SELECT true, " + strings.Join(names, ", ") + " FROM " +
 		qualified(t.Name) + " WHERE " + strings.Join(conditions, " AND ") + " LIMIT 1) r ON true"
-	for wait := time.Millisecond; ; wait = min(2*wait, time.Second) {
+	policy := backoff.Policy{Min: time.Millisecond, Max: time.Second}
+	for attempt := 0; ; attempt++ {
 		a, err := d.query(ctx, sql, args...)
 		if class := code(err); strings.HasPrefix(class, "42") || strings.HasPrefix(class, "22") || class == "3F000" {
 			if half := len(wanted) / 2; half > 0 { // one column must not cost the others
@@ -111,7 +113,7 @@ func (d *database) reselectColumns(ctx context.Context, t *table, row capture.Ro
 			}
 			return nil
 		}
-		if err := pause(ctx, wait); err != nil {
+		if err := policy.Wait(ctx, attempt); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -120,11 +121,7 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 	if wait <= 0 {
 		return s.plan(ctx)
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(min(wait, messages.ReadWait)):
-	}
-	return nil, ctx.Err()
+	return nil, backoff.Sleep(ctx, min(wait, messages.ReadWait))
 }
 
 // plan lists the folder. It returns records that have the positions of deleted objects forgotten.

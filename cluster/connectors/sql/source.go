@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -109,12 +110,7 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 	for _, f := range s.feeds {
 		wait = min(wait, f.due.Sub(s.task.Now()))
 	}
-	select {
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-time.After(wait):
-		return nil, nil
-	}
+	return nil, backoff.Sleep(ctx, wait)
 }
 
 func (s *source) read() (records []connect.Record, err error) {
