@@ -2,8 +2,8 @@ package schema
 
 import "slices"
 
-// DeleteVersion decides that a version is soft-deleted, or that one which is goes for good. It returns its number. Errors:
-// UnknownSubject, UnknownVersion, VersionSoftDeleted, VersionNotSoftDeleted, StillReferenced, NotPermitted.
+// DeleteVersion returns the rows that soft-delete a version, or permanently delete a soft-deleted one, and the version's number.
+// Errors: UnknownSubject, UnknownVersion, VersionSoftDeleted, VersionNotSoftDeleted, StillReferenced, NotPermitted.
 func (r *Registry) DeleteVersion(subject string, n Number, forGood bool) (Number, []Row, error) {
 	which := AlsoDeleted
 	if n == Latest && !forGood {
@@ -32,8 +32,8 @@ func (r *Registry) DeleteVersion(subject string, n Number, forGood bool) (Number
 	return v.Number, rows, nil
 }
 
-// DeleteSubject is DeleteVersion for all versions, and returns the numbers of those that it changes. Errors: UnknownSubject,
-// SubjectSoftDeleted, SubjectNotSoftDeleted, StillReferenced, NotPermitted.
+// DeleteSubject is DeleteVersion for all versions, and returns the numbers of the versions that it changes. Errors:
+// UnknownSubject, SubjectSoftDeleted, SubjectNotSoftDeleted, StillReferenced, NotPermitted.
 func (r *Registry) DeleteSubject(subject string, forGood bool) ([]Number, []Row, error) {
 	all, err := r.VersionsOf(subject, AlsoDeleted)
 	going := NotDeleted.of(r.subjects[subject])
@@ -53,7 +53,7 @@ func (r *Registry) DeleteSubject(subject string, forGood bool) ([]Number, []Row,
 	var numbers []Number
 	var rows []Row
 	for _, v := range going {
-		// Not one DELETE_SUBJECT: each version's own row tells all, in whatever order compaction leaves them.
+		// A single DELETE_SUBJECT is not used: each version's own row is complete, in whatever order compaction leaves the rows.
 		v.Deleted = true
 		numbers, rows = append(numbers, v.Number), append(rows, versionRow(v))
 	}
@@ -63,15 +63,15 @@ func (r *Registry) DeleteSubject(subject string, forGood bool) ([]Number, []Row,
 	return numbers, append(rows, r.unsetting(subject)...), nil
 }
 
-// deletable refuses unless some versions of one subject can go together. What is soft-deleted still reads records, so it keeps
-// what it refers to from going for good.
+// deletable returns an error unless some versions of one subject can be deleted together. A soft-deleted schema still decodes
+// records, so it blocks the permanent deletion of its references.
 func (r *Registry) deletable(going []Version, forGood bool) error {
 	for _, v := range going {
 		for _, by := range r.referrers[v.place()] {
 			_, goesToo := slices.BinarySearchFunc(going, *by, byPlace)
 			if !goesToo && (forGood || !by.Deleted) {
 				return Refuse(StillReferenced, "the schema with the id %d refers to version %d of %.200q; delete that first, in the same way",
-					by.ID, v.Number, v.Subject) // who deletes may have no right to know its subject
+					by.ID, v.Number, v.Subject) // the caller may lack permission to know its subject
 			}
 		}
 	}
@@ -86,7 +86,7 @@ func (r *Registry) removal(going []Version) []Row {
 	return rows
 }
 
-// unsetting takes a subject's own settings away with its last version.
+// unsetting removes a subject's own settings with its last version.
 func (r *Registry) unsetting(subject string) (rows []Row) {
 	if r.levels[subject] != "" {
 		rows = append(rows, Row{Key: subjectKey(kindLevel, subject)})

@@ -1,15 +1,16 @@
-// Package schema is all that is decided about schemas: subjects, their versions, ids, references, levels and modes.
+// Package schema is the pure core of the schema registry: subjects, versions, schema IDs, references, compatibility levels and
+// modes.
 //
 //	Register, DeleteVersion, SetLevel … → rows → log → Registry.Apply → Version, Schema, Subjects …
 //
-// The rows are those of the topic _schemas of Confluent's registry, and so are the codes of refusals. What a schema says, and
-// whether it reads what another wrote, is asked of a Language: the packages avro, protobuf and jsonschema below.
+// The rows are those of the topic _schemas of Confluent's registry, and so are the error codes. Parsing and compatibility checks
+// are delegated to a Language: the subpackages avro, protobuf and jsonschema.
 //
 // Invariants:
-//   - Only Apply changes what is answered. A decision is made for the rows applied so far, so one is under way at most.
-//   - The newest row of each key, in the order of the log, gives the same answers as all rows.
-//   - One schema has one id, and no id is given to two, also after it was deleted for good.
-//   - No decision takes away a version that another refers to.
+//   - Only Apply changes the results of queries. A decision is based on the rows applied so far, so at most one may be in flight.
+//   - The newest row of each key, in log order, gives the same results as all rows, so the log can be compacted.
+//   - One schema has one ID. An ID is never reused, even after a permanent delete.
+//   - No decision removes a version that another version references.
 //
-// It must not do I/O and reads no clock. A Registry is not safe for concurrent use.
+// The package must not do I/O or read a clock. A Registry is not safe for concurrent use.
 package schema

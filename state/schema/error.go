@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// Code is the number by which clients of a registry know a refusal.
+// Code is the error code that clients of a schema registry see.
 type Code int
 
-// The codes.
+// The error codes of the registry itself.
 const (
 	UnknownSubject        Code = 40401
 	UnknownVersion        Code = 40402
@@ -30,7 +30,7 @@ const (
 	SchemaTooLarge        Code = 42209
 )
 
-// The codes of a door, and of the log behind it.
+// The error codes of the HTTP API and of the registry's log.
 const (
 	BadRequest   Code = 400
 	UnknownPath  Code = 404
@@ -43,7 +43,7 @@ const (
 	Starting     Code = 50301
 )
 
-// Status is the status of HTTP that goes with the code.
+// Status returns the HTTP status for the code.
 func (c Code) Status() int {
 	if c < 1000 {
 		return int(c)
@@ -51,18 +51,18 @@ func (c Code) Status() int {
 	return int(c) / 100
 }
 
-// Error is a refusal. Every error of this package is one, but those of Apply.
+// Error is an error with a Code. Every error of this package is one, except those of Apply.
 type Error struct {
 	Code    Code   `json:"error_code"`
-	Message string `json:"message"` // what, why, and what to try
+	Message string `json:"message"` // what is wrong, why, and what to try
 }
 
-// Refuse makes an *Error, of at most 4,000 characters.
+// Refuse returns an *Error with a message of at most 4,000 characters.
 func Refuse(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf("%.4000s", fmt.Sprintf(format, args...))}
 }
 
-// CodeOf returns the code of the refusal in the chain of err; 0 where there is none.
+// CodeOf returns the code of the *Error that err wraps, or 0 if there is none.
 func CodeOf(err error) Code {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code

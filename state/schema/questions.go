@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Which says whether a question is about what is soft-deleted.
+// Which selects whether a query includes soft-deleted versions.
 type Which uint8
 
-// What a question is about.
+// The versions that a query includes.
 const (
 	NotDeleted Which = iota
 	AlsoDeleted
@@ -29,7 +29,7 @@ func (w Which) of(all []*Version) []Version {
 	return some
 }
 
-// ParseNumber reads a version as a path has it. Error: InvalidVersion.
+// ParseNumber parses a version as it appears in a URL path. Error: InvalidVersion.
 func ParseNumber(s string) (Number, error) {
 	if s == "-1" || strings.EqualFold(strings.TrimSpace(s), "latest") {
 		return Latest, nil
@@ -41,10 +41,10 @@ func ParseNumber(s string) (Number, error) {
 	return Number(n), nil
 }
 
-// Types returns the types of schemas that can be registered, in order.
+// Types returns the schema types that can be registered, sorted.
 func (r *Registry) Types() []Type { return slices.Sorted(maps.Keys(r.languages)) }
 
-// Subjects returns those that begin with a prefix, in order. A subject is deleted when all of its versions are.
+// Subjects returns the subjects that start with a prefix, sorted. A subject is deleted when all its versions are.
 func (r *Registry) Subjects(prefix string, w Which) []string {
 	names := []string{}
 	for name, versions := range r.subjects {
@@ -56,7 +56,7 @@ func (r *Registry) Subjects(prefix string, w Which) []string {
 	return names
 }
 
-// Versions returns those of all subjects that begin with a prefix, by subject and number.
+// Versions returns the versions of all subjects that start with a prefix, sorted by subject and number.
 func (r *Registry) Versions(prefix string, w Which) []Version {
 	all := []Version{}
 	for _, name := range r.Subjects(prefix, AlsoDeleted) {
@@ -65,7 +65,7 @@ func (r *Registry) Versions(prefix string, w Which) []Version {
 	return all
 }
 
-// VersionsOf returns those of a subject, the oldest first. Error: UnknownSubject.
+// VersionsOf returns the versions of a subject, oldest first. Error: UnknownSubject.
 func (r *Registry) VersionsOf(subject string, w Which) ([]Version, error) {
 	if err := r.known(subject, w); err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (r *Registry) known(subject string, w Which) error {
 	return nil
 }
 
-// Version returns one of a subject, by its number or as the Latest. Errors: UnknownSubject, UnknownVersion.
+// Version returns a version of a subject, by its number or Latest. Errors: UnknownSubject, UnknownVersion.
 func (r *Registry) Version(subject string, n Number, w Which) (Version, error) {
 	if err := r.known(subject, w); err != nil {
 		return Version{}, err
@@ -99,7 +99,7 @@ func (r *Registry) Version(subject string, n Number, w Which) (Version, error) {
 	return Version{}, Refuse(UnknownVersion, "the subject %.200q has no version %d; list its versions", subject, n)
 }
 
-// Schema returns that of an id, also where all versions that have it are soft-deleted. Error: UnknownSchema.
+// Schema returns the schema with an ID, even if all versions that have it are soft-deleted. Error: UnknownSchema.
 func (r *Registry) Schema(id ID) (Schema, error) {
 	versions, err := r.VersionsWith(id, AlsoDeleted)
 	if err != nil {
@@ -108,7 +108,7 @@ func (r *Registry) Schema(id ID) (Schema, error) {
 	return versions[0].Schema, nil
 }
 
-// VersionsWith returns those that have an id, by subject and number. Error: UnknownSchema.
+// VersionsWith returns the versions that have an ID, sorted by subject and number. Error: UnknownSchema.
 func (r *Registry) VersionsWith(id ID, w Which) ([]Version, error) {
 	if r.ids[id] == nil {
 		return nil, Refuse(UnknownSchema, "no schema has the id %d; it is of another registry, or was deleted for good", id)
@@ -118,7 +118,7 @@ func (r *Registry) VersionsWith(id ID, w Which) ([]Version, error) {
 	return versions, nil
 }
 
-// ReferencedBy returns the ids of the versions that refer to one and are not deleted, in order. Errors: those of Version.
+// ReferencedBy returns the sorted IDs of the versions that reference a version and are not deleted. Errors: those of Version.
 func (r *Registry) ReferencedBy(subject string, n Number) ([]ID, error) {
 	v, err := r.Version(subject, n, AlsoDeleted)
 	if err != nil {
@@ -132,8 +132,8 @@ func (r *Registry) ReferencedBy(subject string, n Number) ([]ID, error) {
 	return slices.Compact(ids), nil
 }
 
-// Find returns the newest version of a subject that is the same as s. Errors: UnknownSubject, UnknownSchema, and those of a
-// schema that is not valid.
+// Find returns the newest version of a subject whose schema equals s. Errors: UnknownSubject, UnknownSchema, and those of an
+// invalid schema.
 func (r *Registry) Find(subject string, s Schema, w Which) (Version, error) {
 	if err := r.known(subject, w); err != nil {
 		return Version{}, err

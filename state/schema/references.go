@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// offered reads a schema that a client has sent, and returns it as it is stored.
+// offered parses a schema that a client has sent, and returns its stored form.
 func (r *Registry) offered(s Schema) (Schema, Parsed, error) {
 	s.Type, s.References = Type(strings.ToUpper(string(s.language()))), slices.Clone(s.References)
 	switch {
@@ -38,7 +38,7 @@ func (r *Registry) offered(s Schema) (Schema, Parsed, error) {
 	return s, parsed, nil
 }
 
-// Parse reads a schema with all that it refers to. Error: InvalidSchema.
+// Parse parses a schema with all its references. Error: InvalidSchema.
 func (r *Registry) Parse(s Schema) (Parsed, error) {
 	language := r.languages[s.language()]
 	if language == nil {
@@ -52,7 +52,7 @@ func (r *Registry) Parse(s Schema) (Parsed, error) {
 	})
 }
 
-// Parse reads a schema of a language, and asks find for what it refers to. Errors: InvalidSchema, and those of find.
+// Parse parses a schema of a language, and calls find for its references. Errors: InvalidSchema, and those of find.
 func Parse(language Language, s Schema, find func(Reference) (Schema, error)) (Parsed, error) {
 	g := gathering{find: find, chosen: map[string]Reference{}, seen: map[string]bool{}}
 	if err := g.gather(s.References); err != nil {
@@ -65,8 +65,8 @@ func Parse(language Language, s Schema, find func(Reference) (Schema, error)) (P
 	return parsed, nil
 }
 
-// Texts is Parse for who reads the texts itself: those that s needs, each behind those that it needs, and at the end its own.
-// Those of Avro lack what its readers have to ignore, such as an invalid logical type.
+// Texts is Parse for callers that read the texts themselves. It returns the references of s in dependency order, and then s. Avro
+// texts lack the attributes that readers must ignore, such as an invalid logical type.
 func Texts(language Language, s Schema, find func(Reference) (Schema, error)) ([]Source, error) {
 	k := keeping{Language: language}
 	parsed, err := Parse(&k, s, find)
@@ -86,8 +86,8 @@ func (k *keeping) Parse(text string, referenced []Source) (Parsed, error) {
 	return k.Language.Parse(text, referenced)
 }
 
-// gathering collects what a schema needs. Where one name is referred to in several versions the nearest counts, and the first of
-// those.
+// gathering collects the references of a schema. If one name is referenced in several versions, the nearest wins, and of those
+// the first.
 type gathering struct {
 	find    func(Reference) (Schema, error)
 	seen    map[string]bool

@@ -10,9 +10,9 @@ import (
 	"unicode/utf8"
 )
 
-// Register decides on a new version of want.Subject. Where the subject has the schema, it returns that version and no rows.
-// want.ID and want.Number are 0, but in the mode Import. Errors: InvalidSubject, InvalidSchema, SchemaTooLarge, Incompatible,
-// NotPermitted.
+// Register returns a new version of want.Subject and the rows that create it. If the subject already has the schema, it returns
+// that version and no rows. want.ID and want.Number must be 0, except in the mode Import. Errors: InvalidSubject, InvalidSchema,
+// SchemaTooLarge, Incompatible, NotPermitted.
 func (r *Registry) Register(want Version) (Version, []Row, error) {
 	if err := validSubject(want.Subject); err != nil {
 		return Version{}, nil, err
@@ -24,7 +24,7 @@ func (r *Registry) Register(want Version) (Version, []Row, error) {
 	ids := r.idsOf(s)
 	for _, v := range slices.Backward(r.subjects[want.Subject]) {
 		if !v.Deleted && slices.Contains(ids, v.ID) && (want.ID <= 0 || want.ID == v.ID) && (want.Number <= 0 || want.Number == v.Number) {
-			return *v, nil, nil // also where nothing may be written: producers register whenever they start
+			return *v, nil, nil // even in a read-only mode, since producers register whenever they start
 		}
 	}
 	if err := r.writable(want.Subject); err != nil {
@@ -126,8 +126,8 @@ func (r *Registry) checkedAgainst(subject string) []Version {
 	return versions[max(0, len(versions)-1):]
 }
 
-// Check tells why s would not be taken behind a version of a subject, or with n = 0 as its next; nothing if it would. Errors:
-// UnknownVersion, InvalidSchema, SchemaTooLarge.
+// Check returns the reasons why s would be incompatible after a version of a subject or, with n = 0, as its next version. It
+// returns nothing if s is compatible. Errors: UnknownVersion, InvalidSchema, SchemaTooLarge.
 func (r *Registry) Check(subject string, n Number, s Schema) ([]string, error) {
 	against := r.checkedAgainst(subject)
 	if n != 0 {
@@ -146,10 +146,10 @@ func (r *Registry) Check(subject string, n Number, s Schema) ([]string, error) {
 	return r.differences(r.Level(subject), s.Type, parsed, against), nil
 }
 
-// mostDifferences is how many are told.
+// mostDifferences bounds the reported incompatibilities.
 const mostDifferences = 20
 
-// differences are those with the newest of some versions that has any.
+// differences returns the incompatibilities with the newest of the versions that has any.
 func (r *Registry) differences(level Level, t Type, parsed Parsed, against []Version) (found []string) {
 	if level == None {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Registry is the fold over the rows of a log.
+// Registry is the state of a schema registry, built by applying the rows of its log.
 type Registry struct {
 	languages map[Type]Language
 	subjects  map[string][]*Version // by number, never empty
@@ -19,7 +19,7 @@ type Registry struct {
 	count     int
 	bytes     int
 
-	// Identities are found when they are first needed: most replicas never do.
+	// Identities are computed when they are first needed, which on most replicas is never.
 	identified   map[identity][]ID
 	identities   map[ID]identity
 	unidentified map[ID]bool
@@ -35,7 +35,7 @@ func (r Reference) place() place { return place{r.Subject, r.Number} }
 
 type identity [sha256.Size]byte
 
-// New makes an empty registry that takes the schemas of some languages.
+// New returns an empty registry that accepts schemas of the given languages.
 func New(languages map[Type]Language) *Registry {
 	return &Registry{
 		languages: languages, subjects: map[string][]*Version{}, ids: map[ID][]*Version{}, referrers: map[place][]*Version{},
@@ -48,7 +48,7 @@ func (r *Registry) search(p place) (int, bool) {
 	return slices.BinarySearchFunc(r.subjects[p.subject], p.number, func(v *Version, n Number) int { return cmp.Compare(v.Number, n) })
 }
 
-// at returns the version at a place, deleted or not; nil where there is none.
+// at returns the version at a place, deleted or not; nil if there is none.
 func (r *Registry) at(p place) *Version {
 	if i, ok := r.search(p); ok {
 		return r.subjects[p.subject][i]
@@ -101,7 +101,7 @@ func takeOut[K, V comparable](lists map[K][]V, k K, v V) {
 	}
 }
 
-// clear removes what is soft-deleted of a subject, or of all.
+// clear removes the soft-deleted versions of a subject, or of all subjects.
 func (r *Registry) clear(subject string) {
 	for _, v := range r.Versions("", OnlyDeleted) {
 		if subject == Global || subject == v.Subject {
@@ -121,7 +121,7 @@ func (r *Registry) identityOf(s Schema) identity {
 	return sha256.Sum256(append(encode(s), text...))
 }
 
-// idsOf returns the ids that a schema has, the lowest first. Only rows from elsewhere give it several.
+// idsOf returns the IDs of a schema, lowest first. Only rows from another registry give it several.
 func (r *Registry) idsOf(s Schema) []ID {
 	for id := range r.unidentified {
 		r.identities[id] = r.identityOf(r.ids[id][0].Schema)

@@ -25,7 +25,7 @@ func replay(t testing.TB, rows ...Row) *logged {
 	return l
 }
 
-// commit returns the answer as text, or the code of the refusal.
+// commit returns the answer as text, or the code of the error.
 func (l *logged) commit(answer any, rows []Row, err error) string {
 	for _, row := range rows {
 		if err := l.Apply(row); err != nil {
@@ -90,7 +90,7 @@ func TestRegister(t *testing.T) {
 		`\"fields\":[{\"name\":\"x\",\"type\":\"int\"}]}","deleted":false}`)
 }
 
-// Goal: each level refuses what it should, and names the field. Method: behind the versions {x, z} and {x?, y?, z?}, four schemas.
+// Goal: each level rejects what it should, and names the field. Method: after the versions {x, z} and {x?, y?, z?}, four schemas.
 func TestLevels(t *testing.T) {
 	offers := []Schema{user("x", "z", "n"), user("y", "x", "z"), user("x?"), user("x", "z", "n?")}
 	for level, want := range map[Level]string{

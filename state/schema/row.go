@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Row is a record of the log. A nil Value takes the row of its key away.
+// Row is a record of the registry's log. A nil Value is a tombstone.
 type Row struct {
 	Key, Value []byte
 }
@@ -16,12 +16,12 @@ const (
 	kindSchema  = "SCHEMA"
 	kindLevel   = "CONFIG"
 	kindMode    = "MODE"
-	kindDeleted = "DELETE_SUBJECT" // only read, as the next is
+	kindDeleted = "DELETE_SUBJECT" // only read, like the next
 	kindCleared = "CLEAR_SUBJECT"  // other registries write it when an import begins
 	kindNoop    = "NOOP"
 )
 
-// key has its fields in the order of other registries, since compaction compares bytes.
+// key has its fields in the same order as other registries, since compaction compares bytes.
 type key struct {
 	Kind    string  `json:"keytype"`
 	Subject *string `json:"subject"` // nil: all subjects
@@ -29,7 +29,7 @@ type key struct {
 	Magic   int     `json:"magic"`
 }
 
-// value is that of all kinds but SCHEMA.
+// value is the value of all kinds except SCHEMA.
 type value struct {
 	Subject string `json:"subject,omitempty"`
 	Number  Number `json:"version,omitempty"`
@@ -62,18 +62,18 @@ func subjectKey(kind, subject string) []byte {
 	return encode(key{Kind: kind, Subject: &subject})
 }
 
-// highestRow keeps the highest id when its own row goes. Other registries read over it.
+// highestRow preserves the highest ID when that ID's own row is deleted. Other registries ignore it.
 func highestRow(id ID) Row {
 	return Row{[]byte(`{"keytype":"NOOP","magic":0}`), encode(value{Highest: id})}
 }
 
-// Noop is a row that changes nothing, here or in another registry.
+// Noop returns a row that changes nothing, here or in another registry.
 func Noop() Row {
 	return Row{[]byte(`{"keytype":"NOOP","subject":"millstream","magic":0}`), []byte("{}")}
 }
 
-// Apply takes the next row of the log. Kinds and fields that it does not know are read over. A row that is not what its kind
-// says changes nothing, and is named by the error.
+// Apply applies the next row of the log. It ignores unknown kinds and fields. A malformed row changes nothing, and the error
+// names it.
 func (r *Registry) Apply(row Row) error {
 	var k key
 	if err := json.Unmarshal(row.Key, &k); err != nil {

@@ -1,9 +1,10 @@
 package schema
 
-// ID names a schema in all subjects, and stands in each record that was written with it. The first is 1.
+// ID is a schema ID. It identifies a schema across all subjects, and is in each record that was written with the schema. The
+// first is 1.
 type ID int32
 
-// Number counts the versions of a subject, from 1.
+// Number is the number of a version within its subject, from 1.
 type Number int32
 
 // Latest stands for the newest version of a subject.
@@ -12,31 +13,31 @@ const Latest Number = -1
 // Type names the language of a schema.
 type Type string
 
-// The types. Where none is written it is Avro.
+// The schema types. The default is Avro.
 const (
 	Avro     Type = "AVRO"
 	Protobuf Type = "PROTOBUF"
 	JSON     Type = "JSON"
 )
 
-// The limits of a registry. Rows are applied whatever their size and number.
+// The limits of a registry. Apply does not enforce them.
 const (
 	MaxSchemaBytes     = 1 << 20
 	MaxSubjectBytes    = 1 << 10
-	MaxVersions        = 100_000   // of all subjects, with those that are soft-deleted
+	MaxVersions        = 100_000   // of all subjects, including soft-deleted versions
 	MaxBytes           = 256 << 20 // of those versions
-	MaxReferenced      = 1000      // versions that a schema needs, directly or through others
+	MaxReferenced      = 1000      // versions that a schema references, directly or indirectly
 	MaxReferencedBytes = 16 << 20
 )
 
-// Schema is a text with what it refers to.
+// Schema is a schema text with its references.
 type Schema struct {
 	Type       Type        `json:"schemaType,omitempty"`
 	References []Reference `json:"references,omitempty"`
 	Text       string      `json:"schema"`
 }
 
-// Reference says which version is meant by a name in a schema: a type in Avro, an import in Protobuf, a $ref in JSON Schema.
+// Reference maps a name in a schema to a version: a type in Avro, an import in Protobuf, a $ref in JSON Schema.
 type Reference struct {
 	Name    string `json:"name"`
 	Subject string `json:"subject"`
@@ -49,33 +50,35 @@ type Version struct {
 	Number  Number `json:"version"`
 	ID      ID     `json:"id"`
 	Schema  `yaml:",inline"`
-	Deleted bool `json:"deleted"` // softly: records that have its id can still be read
+	Deleted bool `json:"deleted"` // soft-deleted: records with its ID can still be read
 }
 
-// Source is a text that is referred to, under the name by which it is.
+// Source is the text of a referenced schema, with the name that references it.
 type Source struct {
 	Name, Text string
 }
 
-// Language reads the schemas of one Type. It reaches no file and no address, whatever a text names.
+// Language parses the schemas of one Type. It never accesses a file or a URL, whatever a text names.
 type Language interface {
-	// Parse reads a text. In referenced each stands behind those that it needs.
+	// Parse parses a text. referenced is in dependency order.
 	Parse(text string, referenced []Source) (Parsed, error)
 
-	// Identity is the same for two spellings of a schema, and differs for two schemas. It takes any text.
+	// Identity returns a value that is the same for two spellings of a schema, and differs for different schemas. It accepts any
+	// text.
 	Identity(text string) string
 }
 
 // Parsed is a valid schema.
 type Parsed interface {
-	// Text is how it is stored.
+	// Text returns the stored form.
 	Text() string
 
-	// Misreads tells where and why it cannot read what was written with a schema of the same Language; nothing if it can.
+	// Misreads returns where and why this schema cannot read data written with another schema of the same Language, or nothing if
+	// it can.
 	Misreads(writer Parsed) []string
 }
 
-// size is about what a version takes of the memory.
+// size estimates the memory of a version.
 func (v *Version) size() int {
 	n := len(v.Subject) + len(v.Text)
 	for _, ref := range v.References {

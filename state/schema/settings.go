@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// Global stands for a subject where a setting is that of all which have none of their own.
+// Global is the subject for a setting that applies to all subjects without their own.
 const Global = ""
 
-// Level says with which versions of its subject a new one must get along, and how.
+// Level is a compatibility level: which versions of its subject a new schema must be compatible with, and in which direction.
 type Level string
 
-// The levels. A transitive one holds for all versions that are not deleted, the others for the newest.
+// The compatibility levels. A transitive level checks all versions that are not deleted, the others only the latest.
 const (
 	None               Level = "NONE"
-	Backward           Level = "BACKWARD" // the new one reads what the old wrote; the default
-	Forward            Level = "FORWARD"  // the old one reads what the new writes
+	Backward           Level = "BACKWARD" // the new schema reads data of the old; the default
+	Forward            Level = "FORWARD"  // the old schema reads data of the new
 	Full               Level = "FULL"     // both
 	BackwardTransitive Level = "BACKWARD_TRANSITIVE"
 	ForwardTransitive  Level = "FORWARD_TRANSITIVE"
@@ -25,25 +25,25 @@ const (
 
 var levels = []Level{None, Backward, Forward, Full, BackwardTransitive, ForwardTransitive, FullTransitive}
 
-// Mode says what may be written.
+// Mode controls which writes are allowed.
 type Mode string
 
 // The modes.
 const (
 	ReadWrite        Mode = "READWRITE" // the default
 	ReadOnly         Mode = "READONLY"
-	ReadOnlyOverride Mode = "READONLY_OVERRIDE" // as the global one it holds for subjects with a mode of their own too
-	Import           Mode = "IMPORT"            // schemas come with their ids, and are not checked against others
+	ReadOnlyOverride Mode = "READONLY_OVERRIDE" // as the global mode, it also overrides the subjects' own modes
+	Import           Mode = "IMPORT"            // schemas come with their IDs, and are not checked for compatibility
 )
 
 var modes = []Mode{ReadWrite, ReadOnly, ReadOnlyOverride, Import}
 
-// Level returns the level that holds for a subject.
+// Level returns the effective compatibility level of a subject.
 func (r *Registry) Level(subject string) Level {
 	return cmp.Or(r.levels[subject], r.levels[Global], Backward)
 }
 
-// OwnLevel is Level where the subject has one of its own. Error: NoOwnLevel.
+// OwnLevel returns the subject's own level, without the global default. Error: NoOwnLevel.
 func (r *Registry) OwnLevel(subject string) (Level, error) {
 	if subject != Global && r.levels[subject] == "" {
 		return "", Refuse(NoOwnLevel, "the subject %.200q has no level of its own; ask with defaultToGlobal=true", subject)
@@ -51,7 +51,7 @@ func (r *Registry) OwnLevel(subject string) (Level, error) {
 	return r.Level(subject), nil
 }
 
-// SetLevel decides on a level, written in any case. Errors: InvalidLevel, InvalidSubject, NotPermitted.
+// SetLevel returns the rows that set a level, which is case-insensitive. Errors: InvalidLevel, InvalidSubject, NotPermitted.
 func (r *Registry) SetLevel(subject string, to Level) (Level, []Row, error) {
 	to = Level(strings.ToUpper(string(to)))
 	if !slices.Contains(levels, to) {
@@ -63,7 +63,7 @@ func (r *Registry) SetLevel(subject string, to Level) (Level, []Row, error) {
 	return to, []Row{{subjectKey(kindLevel, subject), encode(value{Subject: subject, Level: to})}}, nil
 }
 
-// UnsetLevel decides that the global level, or the default, holds again; it returns the one before. Errors: UnknownSubject,
+// UnsetLevel returns the previous level, and the rows that revert to the global level or the default. Errors: UnknownSubject,
 // NotPermitted.
 func (r *Registry) UnsetLevel(subject string) (Level, []Row, error) {
 	was, err := r.OwnLevel(subject)
@@ -76,7 +76,7 @@ func (r *Registry) UnsetLevel(subject string) (Level, []Row, error) {
 	return was, []Row{{Key: subjectKey(kindLevel, subject)}}, nil
 }
 
-// Mode returns the mode that holds for a subject.
+// Mode returns the effective mode of a subject.
 func (r *Registry) Mode(subject string) Mode {
 	if r.modes[Global] == ReadOnlyOverride {
 		return ReadOnlyOverride
@@ -84,7 +84,7 @@ func (r *Registry) Mode(subject string) Mode {
 	return cmp.Or(r.modes[subject], r.modes[Global], ReadWrite)
 }
 
-// OwnMode is Mode where the subject has one of its own. Error: NoOwnMode.
+// OwnMode returns the subject's own mode, without the global default. Error: NoOwnMode.
 func (r *Registry) OwnMode(subject string) (Mode, error) {
 	if subject != Global && r.modes[subject] == "" {
 		return "", Refuse(NoOwnMode, "the subject %.200q has no mode of its own; ask with defaultToGlobal=true", subject)
@@ -92,8 +92,8 @@ func (r *Registry) OwnMode(subject string) (Mode, error) {
 	return r.Mode(subject), nil
 }
 
-// SetMode decides on a mode, written in any case. An import begins only where no schemas are, unless it is forced. Errors:
-// InvalidMode, InvalidSubject, NotPermitted.
+// SetMode returns the rows that set a mode, which is case-insensitive. Unless it is forced, the mode Import requires that there
+// are no schemas. Errors: InvalidMode, InvalidSubject, NotPermitted.
 func (r *Registry) SetMode(subject string, to Mode, force bool) (Mode, []Row, error) {
 	to = Mode(strings.ToUpper(string(to)))
 	if !slices.Contains(modes, to) {
@@ -110,7 +110,7 @@ func (r *Registry) SetMode(subject string, to Mode, force bool) (Mode, []Row, er
 	return to, []Row{{subjectKey(kindMode, subject), encode(value{Subject: subject, Mode: to})}}, nil
 }
 
-// UnsetMode decides that the global mode, or the default, holds again; it returns the one before. Error: UnknownSubject.
+// UnsetMode returns the previous mode, and the rows that revert to the global mode or the default. Error: UnknownSubject.
 func (r *Registry) UnsetMode(subject string) (Mode, []Row, error) {
 	was, err := r.OwnMode(subject)
 	if err != nil {

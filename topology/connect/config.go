@@ -10,21 +10,21 @@ import (
 	"time"
 )
 
-// Config is the settings of a connector. The getters are for settings that Settle has found no problem with, and answer with the
-// zero value for one that is not set.
+// Config holds the settings of a connector. The getters expect settings that Settle has accepted, and return the zero value for a
+// setting that is not set.
 type Config map[string]string
 
-// KeyType is what a setting takes.
+// KeyType is the type of a setting's value.
 type KeyType uint8
 
 // The types of settings.
 const (
 	String   KeyType = iota
-	Int              // a whole number, not negative
+	Int              // a non-negative integer
 	Bool             // true or false, in any case
 	List             // separated by commas
 	Duration         // milliseconds, or with a unit: 1500, 1.5s
-	Secret           // never shown
+	Secret           // never displayed
 )
 
 // Key describes a setting.
@@ -34,13 +34,13 @@ type Key struct {
 	Default  string
 	Doc      string
 	Required bool
-	Choices  []string // all that it takes, in small letters; any case is read
-	Min, Max int64    // of an Int, and of a Duration in milliseconds; Max 0: no bound
-	Prefix   bool     // Name ends in a dot, and stands for all settings that begin so
+	Choices  []string // the allowed values, in lower case; they match in any case
+	Min, Max int64    // bounds of an Int, or of a Duration in milliseconds; a Max of 0 means no bound
+	Prefix   bool     // Name ends in a dot, and covers all settings with that prefix
 }
 
-// Settle returns a copy of c with defaults filled in and choices in small letters, and what is wrong with it. An empty setting counts
-// as not set. Settings that keys does not have are kept, and not looked at.
+// Settle validates and normalizes settings. It returns a copy of c with defaults filled in and choices in lower case, and the
+// problems found. An empty setting counts as not set. Settings that are not in keys are kept unchecked.
 func Settle(keys []Key, c Config) (Config, []Problem) {
 	settled := Config{}
 	maps.Copy(settled, c)
@@ -69,7 +69,7 @@ func Settle(keys []Key, c Config) (Config, []Problem) {
 	return settled, problems
 }
 
-// refusal does not show the value, which may have come from a secret.
+// refusal describes why v is invalid. It does not quote v, which may come from a secret.
 func (k Key) refusal(v string) string {
 	switch {
 	case v == "" && k.Required:
@@ -115,22 +115,22 @@ func parseDuration(v string) (time.Duration, bool) {
 	return d, err == nil
 }
 
-// Int reads a setting of that type.
+// Int returns a setting of type Int.
 func (c Config) Int(key string) int {
 	n, _ := strconv.Atoi(c[key])
 	return n
 }
 
-// Bool reads a setting of that type.
+// Bool returns a setting of type Bool.
 func (c Config) Bool(key string) bool { return c[key] == "true" }
 
-// Duration reads a setting of that type.
+// Duration returns a setting of type Duration.
 func (c Config) Duration(key string) time.Duration {
 	d, _ := parseDuration(c[key])
 	return d
 }
 
-// List reads a setting of that type, without the spaces around its parts and without empty ones.
+// List returns the items of a setting of type List. It trims spaces and drops empty items.
 func (c Config) List(key string) []string {
 	var parts []string
 	for part := range strings.SplitSeq(c[key], ",") {
@@ -141,7 +141,7 @@ func (c Config) List(key string) []string {
 	return parts
 }
 
-// Below has the settings that begin with a prefix, without it.
+// Below returns the settings that start with prefix, with the prefix removed.
 func (c Config) Below(prefix string) Config {
 	below := Config{}
 	for key, v := range c {

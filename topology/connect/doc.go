@@ -1,16 +1,16 @@
-// Package connect is the interface of connectors: what a plugin is, and what its tasks get from the member that runs them.
+// Package connect is the API for connectors. It defines plugins, single message transforms (SMTs) and converters, and what a task
+// gets from the node that runs it.
 //
 //	Source.Read → transforms → converters → topics → converters → transforms → Sink.Write
 //
-// A plugin is a value. A program links those that it names in its configuration, and no others.
+// A plugin is a value. A program links only the plugins that its configuration names.
 //
 // Invariants:
-//   - One goroutine calls the methods of a Source or a Sink, one at a time. Each call ends soon after its context.
-//   - After an error that is no refusal of records, a Source or a Sink is closed and a new one begins where the durable position is. So
-//     a plugin neither tries again nor connects again by itself.
-//   - A plugin reaches the network, files and programs through its Task only.
-//   - No error, log line or record shows the value of a secret setting, and no error or log line of a plugin shows a
-//     record's data.
+//   - One goroutine at a time calls the methods of a Source or a Sink. Each call returns soon after its context ends.
+//   - After any error other than rejected records, the Source or Sink is closed, and a new task attempt starts at the committed
+//     offsets. So a plugin does not retry or reconnect by itself.
+//   - A plugin reaches the network, files and programs only through its Task.
+//   - No error, log line or record reveals a secret setting. No error or log line of a plugin reveals a record's data.
 //
-// It must not know a member, nor any system that is connected to.
+// The package must not depend on a node or on any external system.
 package connect

@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// ErrNotLetIn is the error of Plugin.Receive for a request without the right secret.
-var ErrNotLetIn = errors.New("the request has not the secret of this webhook")
+// ErrNotLetIn is the authentication error of Plugin.Receive: the request lacks the webhook's secret.
+var ErrNotLetIn = errors.New("the request lacks the secret of this webhook")
 
-// Marks in the chain of an error.
+// Sentinels that Fatal and Unfit add to the chain of an error, for errors.Is.
 var (
-	ErrFatal = errors.New("it will not pass by itself")
-	ErrUnfit = errors.New("a record of the batch is refused")
+	ErrFatal = errors.New("retrying will not help")
+	ErrUnfit = errors.New("a record of the batch is rejected")
 )
 
 type marked struct{ err, mark error }
@@ -19,46 +19,48 @@ type marked struct{ err, mark error }
 func (m marked) Error() string   { return m.err.Error() }
 func (m marked) Unwrap() []error { return []error{m.err, m.mark} }
 
-// Fatal marks an error that only other settings or positions can mend: the task is FAILED until it is restarted. What somebody may
-// mend on the other side, such as a password or a missing table, is not fatal.
+// Fatal marks an error that only a change of settings or offsets can fix. The task is FAILED until it is restarted. An error that
+// someone can fix in the external system, such as a password or a missing table, is not fatal.
 func Fatal(err error) error { return marked{err, ErrFatal} }
 
-// Unfit marks the error of a Write that is refused for the data of a record, without knowing which. The batch is written again in
-// halves, with the same Sink, until that record is alone. So nothing of it must have been written, or writing it again does no harm.
+// Unfit marks the error of a Write that was rejected because of the data of an unknown record. The batch is then bisected and
+// written again with the same Sink until that record is isolated. So the failed Write must have written nothing, or be
+// idempotent.
 func Unfit(err error) error { return marked{err, ErrUnfit} }
 
-// Early is the error of a Write that has written nothing, since a constraint refuses these records until others are written: a row
-// whose parent is in another partition, for example. It is not empty. It counts as made by Unfit where they cannot wait.
+// Early is the error of a Write that wrote nothing because a constraint rejects the listed records until other records are
+// written, such as a row whose parent is in another partition. It must not be empty. If the records cannot be deferred, it is
+// treated like an error from Unfit.
 type Early []Refusal
 
-// Error tells of the first.
+// Error returns the error of the first record.
 func (e Early) Error() string { return e[0].Err.Error() }
 
-// Is makes it one of Unfit.
+// Is makes Early match ErrUnfit.
 func (e Early) Is(target error) bool { return target == ErrUnfit }
 
-// Refused is the error of a Write that has written all records but these. It is not empty.
+// Refused is the error of a Write that wrote all records except the listed ones. It must not be empty.
 type Refused []Refusal
 
-// Refusal is one record that the other side will never take.
+// Refusal is a record that the external system rejects permanently, with the reason.
 type Refusal struct {
 	Index int // in the batch
 	Err   error
 }
 
-// Error tells of the first.
+// Error returns the number of records and the error of the first.
 func (r Refused) Error() string { return fmt.Sprintf("%d refused: %v", len(r), r[0].Err) }
 
-// Problem is a fault of settings.
+// Problem is a validation error in a connector's settings.
 type Problem struct {
-	Key     string // the setting to look at
-	Message string // what, why, and what to try
+	Key     string // the setting to check
+	Message string // what is wrong, why, and what to try
 }
 
-// Problemf makes a list of one Problem.
+// Problemf returns a list with one Problem.
 func Problemf(key, format string, args ...any) []Problem {
 	return []Problem{{key, fmt.Sprintf(format, args...)}}
 }
 
-// Error names the setting.
+// Error returns the setting's name and the message.
 func (p Problem) Error() string { return p.Key + ": " + p.Message }

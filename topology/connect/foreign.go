@@ -5,21 +5,22 @@ import (
 	"strings"
 )
 
-// Foreign is a setting of another product's connector. With only a Name it is not needed here, and is accepted with a note.
+// Foreign is a setting of another product's connector. An entry with only a Name is not needed here, and is accepted with a note.
 type Foreign struct {
-	Name string // with a dot at its end, all settings that begin so
+	Name string // a trailing dot covers all settings with that prefix
 
-	// As is the plugin's own setting of the same meaning. Values translates those that are written differently; keys in small letters.
+	// As is the plugin's own setting with the same meaning. Values translates the values that are spelled differently; its keys
+	// are in lower case.
 	As     string
 	Values map[string]string
 
-	// Instead says what to write in the place of a setting that would shape records and is not supported. Such a setting is
-	// refused, but for the values in Only, with which it changes nothing.
+	// Instead describes what to use in place of an unsupported setting that would affect records. Such a setting is rejected
+	// unless its value is in Only, which lists the values that have no effect.
 	Instead string
 	Only    []string
 }
 
-// Unneeded lists settings that are accepted with a note.
+// Unneeded returns entries for settings that are accepted with a note.
 func Unneeded(names ...string) []Foreign {
 	all := make([]Foreign, len(names))
 	for i, name := range names {
@@ -28,7 +29,7 @@ func Unneeded(names ...string) []Foreign {
 	return all
 }
 
-// FindForeign returns the entry with the longest name that matches; nil where none does.
+// FindForeign returns the entry with the longest matching name, or nil if none matches.
 func FindForeign(all []Foreign, key string) (found *Foreign) {
 	for i, f := range all {
 		matches := f.Name == key || strings.HasSuffix(f.Name, ".") && strings.HasPrefix(key, f.Name)
@@ -39,7 +40,7 @@ func FindForeign(all []Foreign, key string) (found *Foreign) {
 	return found
 }
 
-// Refuses reports whether a value is refused.
+// Refuses reports whether the setting is rejected with this value.
 func (f *Foreign) Refuses(value string) bool {
 	value = strings.TrimSpace(value)
 	return f.Instead != "" && value != "" && !slices.ContainsFunc(f.Only, func(v string) bool { return strings.EqualFold(v, value) })

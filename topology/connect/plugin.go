@@ -6,71 +6,77 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Plugin is one way in or out. It has either Source, Receive or Sink.
+// Plugin is a type of connector. Exactly one of Source, Receive and Sink is set.
 type Plugin struct {
-	Name      string   // what connector.class says: "file-source"
-	Aliases   []string // other names that are taken, such as the class of Kafka Connect whose settings it shares
+	Name      string   // the value of connector.class, such as "file-source"
+	Aliases   []string // other accepted names, such as the Kafka Connect class whose settings it shares
 	Doc       string   // one sentence
 	Guarantee Guarantee
-	Keys      []Key // its own settings; those that all connectors have are not listed
+	Keys      []Key // its own settings, without those that all connectors have
 
-	// Foreign are settings of other products' connectors that Keys does not have.
+	// Foreign lists the settings of other products' connectors that are not in Keys.
 	Foreign []Foreign
-	// Adapt gets the settings before defaults are filled in, and may change them: defaults that depend on the class name, for
-	// example. It does no I/O. It may be nil.
+	// Adapt may change the settings before defaults are filled in, for example to add defaults that depend on the class name. It
+	// does no I/O. It may be nil.
 	Adapt func(Config)
-	// Warn tells what is valid about the settings, as they were given, and may surprise. It does no I/O. It may be nil.
+	// Warn returns warnings about settings, as the user gave them, that are valid but may surprise. It does no I/O. It may be
+	// nil.
 	Warn func(given Config) []Problem
-	// Advise is Warn for what only the other side can tell. It is called after a Check without problems. It may be nil.
+	// Advise returns the warnings that only the external system can reveal. It is called after a Check without problems. It may
+	// be nil.
 	Advise func(context.Context, Task) []Problem
 
-	// Changes says that the records of a source are changes of rows. One that fails stops the task, unless errors.tolerance=all is written.
+	// Changes marks a change data capture source, whose records are row changes. A record that fails stops the task, unless the
+	// user has set errors.tolerance=all.
 	Changes bool
-	// Snapshots says that a source follows Task.Snapshots.
+	// Snapshots marks a source that carries out the requests in Task.Snapshots.
 	Snapshots bool
-	// Tables says that a sink keeps tables. It gets captured changes in the order of their source, and the results of SQL with the
-	// types of the catalog.
+	// Tables marks a sink that maintains tables. It gets change events in the order of their source, and the results of SQL with
+	// the types of the catalog.
 	Tables bool
 
-	// GuaranteeOf is the guarantee with these settled settings, where some weaken it. It may be nil.
+	// GuaranteeOf returns the delivery guarantee for validated settings, if some settings weaken it. It may be nil.
 	GuaranteeOf func(Config) Guarantee
 
-	// KeyConverter and ValueConverter are used where the settings name none. "" is json for a source and auto for a sink.
+	// KeyConverter and ValueConverter are the defaults for the converter settings. "" means json for a source and auto for a
+	// sink.
 	KeyConverter, ValueConverter string
 
-	// Validate finds what is wrong with settings, beyond what Keys say. It does no I/O. It may be nil.
+	// Validate finds the problems in settings that Keys cannot express. It does no I/O. It may be nil.
 	Validate func(Config) []Problem
-	// Check tries the other side, and changes nothing there. It may be nil.
+	// Check tests the connection to the external system, and changes nothing there. It may be nil.
 	Check func(context.Context, Task) []Problem
-	// Tasks is how many tasks the other side can use, limit at most. It does no I/O. nil: one for a source, limit for a sink.
+	// Tasks returns how many tasks the external system can use, at most limit. It does no I/O. If it is nil, a source has one
+	// task and a sink has limit.
 	Tasks func(c Config, limit int) int
-	// Writes names the topics that are known to be written, so that rights can be checked early. It may be nil.
+	// Writes returns the topics that the connector is known to write, so that ACLs can be checked early. It may be nil.
 	Writes func(Config) []string
-	// Forget removes what a source has left on the other side, when its positions are deleted. It may be nil.
+	// Forget removes what a source has created in the external system. It is called when the source offsets are deleted. It may
+	// be nil.
 	Forget func(context.Context, Task) error
 
 	Source func(Task) Source
-	// Receive makes records of a request to the connector's webhook, at whichever member gets it. It decides who is let in, and
-	// may be called concurrently. Errors: ErrNotLetIn; any other is the sender's fault.
+	// Receive converts a request to the connector's webhook into records, on whichever node gets the request. It authenticates
+	// the request, and may be called concurrently. Errors: ErrNotLetIn; any other error means a bad request.
 	Receive func(Task, Request) ([]Record, error)
 	Sink    func(Task) Sink
 }
 
-// IsSink reports whether it reads topics.
+// IsSink reports whether the plugin is a sink, which reads topics.
 func (p *Plugin) IsSink() bool { return p.Sink != nil }
 
-// Guarantee is how often a record arrives, whatever crashes.
+// Guarantee is a delivery guarantee: how often a record arrives despite crashes.
 type Guarantee uint8
 
-// A source that is ExactlyOnce gives each record a Position, and reads the same records again behind the same one: what is in the
-// topics already is then left out.
+// The delivery guarantees. An ExactlyOnce source gives each record a Position, and reads the same records again after the same
+// Position. Records that are already in the topics are then skipped.
 const (
 	AtLeastOnce Guarantee = iota
 	ExactlyOnce
-	AtMostOnce // the other side keeps nothing
+	AtMostOnce // the external system cannot replay records
 )
 
-// String is for people.
+// String returns the guarantee in words.
 func (g Guarantee) String() string {
 	switch g {
 	case ExactlyOnce:
@@ -81,72 +87,75 @@ func (g Guarantee) String() string {
 	return "at least once"
 }
 
-// Source is one life of a task that brings records in. Close is called also when Open has failed.
+// Source is one attempt of a source task, which reads from an external system. Close is called even if Open has failed.
 type Source interface {
 	// Open connects. Its context lasts until Close.
 	Open(ctx context.Context, from Resume) error
-	// Read returns the next records, about a megabyte of them at most, which are the caller's; the next call may use their list again.
-	// When there are none it waits, but for 200 ms at most. io.EOF says that there will never be more; it comes without records.
+	// Read returns the next records, at most about a megabyte. The caller owns the records, but the next call may reuse the
+	// slice. If there are none, Read waits at most 200 ms. io.EOF, without records, means that there will never be more.
 	Read(ctx context.Context) ([]Record, error)
-	// Acked says that all up to these positions, the newest of each Where that has moved, is durable and will not be asked for again.
+	// Acked reports that all records up to these source offsets are durable and will not be requested again. up has the newest
+	// offset of each source partition that has advanced.
 	Acked(ctx context.Context, up []Position) error
 	Close() error
 }
 
-// Resume is where a source goes on.
+// Resume is the point from which a source continues.
 type Resume struct {
-	// Positions has the last acknowledged position of each Where of the connector, whichever task has read it.
+	// Positions holds the last acknowledged offset of each source partition (Where) of the connector, whichever task read it.
 	Positions map[string]Position
-	// Written are the positions, without Note, of the records behind those that are in the topics all the same; ascending for each
-	// Where. Only a source that cannot read the same records again has to look at them.
+	// Written lists the offsets, without Note, of later records that are already in the topics, ascending for each source
+	// partition. Only a source that cannot read the same records again needs them.
 	Written []Position
 }
 
-// Follower is a Source that wants to know where its records have gone.
+// Follower is a Source that needs the topic, partition and offset at which its records were stored.
 type Follower interface {
-	// Stored is called for each durable record of this life, before Acked covers it.
+	// Stored is called for each durable record of this task attempt, before Acked covers it.
 	Stored(p Position, at Place)
 }
 
-// Sink is one life of a task that takes records out. Close is called also when Open has failed.
+// Sink is one attempt of a sink task, which writes to an external system. Close is called even if Open has failed.
 type Sink interface {
-	// Open connects. The life has these partitions until its end. Its context lasts until Close.
+	// Open connects. The task attempt keeps these partitions until it ends. The context lasts until Close.
 	Open(ctx context.Context, parts []Partition) error
-	// Write returns when the records are durable on the other side. Those of a partition come in their order, and some may have
-	// been written by an earlier life. Trees may be kept, the slice may not. Errors: Refused, or one made by Unfit or Fatal; any
-	// other may pass.
+	// Write returns when the records are durable in the external system. The records of a partition are in order, and an earlier
+	// task attempt may have written some of them. The sink may retain the trees, but not the slice. Errors: Refused, or an error
+	// marked by Unfit or Fatal; any other error is retriable.
 	Write(ctx context.Context, records []Record) error
 	Close() error
 }
 
-// Holder is a Sink whose Write may return before records are durable, since it gathers them.
+// Holder is a Sink that buffers records, so its Write may return before they are durable.
 type Holder interface {
-	// Held tells, for each partition of which something is not durable yet, the first such offset. It is called several times a
-	// second, also when no records come, and may write what is due.
+	// Held returns the first offset that is not durable yet, for each partition that has one. It is called several times a
+	// second, even when no records arrive, and may flush what is due.
 	Held(ctx context.Context) (map[Partition]record.Offset, error)
 }
 
-// Bookkeeper is a Sink that keeps offsets on the other side, and leaves out the records that it has written before.
+// Bookkeeper is a Sink that stores offsets in the external system, and skips the records that it has written before.
 type Bookkeeper interface {
-	// Readings is called before Open, with a name for the reading of each partition. A name lasts over all lives, until somebody
-	// sets or deletes the position, or the topic is made anew. Offsets that were kept under another name say nothing.
+	// Readings is called before Open with an identifier for the consumption of each partition. The identifier stays the same
+	// across task attempts, until a user sets or deletes the committed offset or the topic is recreated. Offsets stored under
+	// another identifier must be ignored.
 	Readings(map[Partition]string)
 }
 
-// Measurer is a Source or a Sink that has figures of its own for the status, such as the bytes that a database keeps for it.
+// Measurer is a Source or a Sink with metrics of its own for the status, such as the bytes that a database retains for it.
 type Measurer interface {
-	// Figures does no I/O. Names are in snake case and end in their unit; "lag_records" and "lag_bytes" are shown as the lag.
+	// Figures returns the metrics, and does no I/O. Names are in snake case and end in their unit. "lag_records" and "lag_bytes"
+	// are shown as the lag.
 	Figures() map[string]int64
 }
 
-// Warner is a Source or a Sink that can tell of what it goes on without: a table whose topic lacks changes, an object that it cannot
-// read. The connector is degraded for as long as there is a warning.
+// Warner is a Source or a Sink that reports problems that do not stop it, such as a table whose topic lacks changes or an object
+// that it cannot read. The connector is degraded while there is a warning.
 type Warner interface {
-	// Warnings does no I/O. Each names its subject, what is wrong and what to do, and shows no record's data.
+	// Warnings does no I/O. Each warning names its subject, what is wrong and what to do, and reveals no record data.
 	Warnings() []string
 }
 
-// Request is what was posted to a webhook.
+// Request is an HTTP request to a webhook.
 type Request struct {
 	Headers map[string][]string // by their canonical names
 	Query   map[string][]string

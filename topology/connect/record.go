@@ -8,50 +8,54 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Record is one record on its way in or out. Its trees and Headers may be shared: change copies.
+// Record is a record that passes through a connector. Its trees and Headers may be shared, so copy them before changing them.
 type Record struct {
-	// Topic is where it goes. For a sink it begins as Place.Topic, and names the table or the index after the transforms.
+	// Topic is the destination. In a sink it starts as Place.Topic, and after the transforms it names the table or the index.
 	Topic      string
 	Key, Value data.Value
 	Headers    []record.Header
-	Time       time.Time // zero from a source: now
+	Time       time.Time // if a source leaves it zero, the current time
 
-	// Position is where a source has it from. A record with a Position and without a Topic is not written: it only moves the position.
+	// Position is the source offset. A record with a Position and no Topic is not written; it only advances the source offset.
 	Position Position
-	// Bad is why a source cannot make sense of it. It goes to the dead letters, with its raw Key and Value as text or bytes.
+	// Bad is the reason why a source could not parse the record. The record goes to the dead letter queue, with its raw Key and
+	// Value as text or bytes.
 	Bad error
 
-	// Place is where a sink has it from. A source may set Place.Number, with Pinned, to choose the partition.
+	// Place is where a sink read the record. A source may set Place.Number and Pinned to choose the partition.
 	Place  Place
 	Pinned bool
 }
 
-// Partition names a partition.
+// Partition identifies a partition of a topic.
 type Partition struct {
 	Topic  string
 	Number record.Partition
 }
 
-// Place is where a record lies.
+// Place is the topic, partition and offset of a record.
 type Place struct {
 	Partition
 	Offset record.Offset
 }
 
-// Position is a point in what a source reads.
+// Position is a source offset: a point in the data that a source reads.
 type Position struct {
-	// Where names one ordered sequence, such as a file or a partition. One task reads it at a time. "": the record has no position.
+	// Where is the source partition: one ordered sequence, such as a file or a Kafka partition. One task reads it at a time. ""
+	// means that the record has no source offset.
 	Where string
-	// At grows with each record of a Where. A record that only moves the position may repeat the one before.
+	// At increases with each record of a source partition. A record that only advances the source offset may repeat the previous
+	// value.
 	At Mark
-	// Note is what else the source needs to go on behind this record: a token, say. It is text, and no secret.
+	// Note holds anything else that the source needs to resume after this record, such as a token. It is text, and must not be a
+	// secret.
 	Note string
-	// Gone, in a record that only moves the position, has the Where forgotten.
+	// Gone deletes the source partition's offset. It is set in a record that only advances the source offset.
 	Gone bool
 }
 
-// Mark is up to three numbers, of which the first counts most.
+// Mark is an offset within a source partition: up to three numbers, the most significant first.
 type Mark [3]uint64
 
-// Compare is negative where m comes before o, and positive where it comes behind.
+// Compare returns a negative number if m is before o, zero if they are equal, and a positive number if m is after o.
 func (m Mark) Compare(o Mark) int { return slices.Compare(m[:], o[:]) }

@@ -10,68 +10,73 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// Task is all that one task of a connector has.
+// Task holds the settings and resources of one task of a connector.
 type Task struct {
 	Connector     string
-	Number, Count int    // it is task Number of Count, from 0
+	Number, Count int    // the task's index, from 0, and the number of tasks
 	Config        Config // with defaults, and with secrets resolved
-	// Preview says that only some records are looked at: nothing on the other side may be made, taken or acknowledged.
+	// Preview means that a few records are only being inspected. The task must not create, consume or acknowledge anything in the
+	// external system.
 	Preview bool
 	Logger  *slog.Logger
 	Now     func() time.Time
 
-	// Dial connects over TCP, and refuses addresses that connectors may not reach.
+	// Dial connects over TCP, and rejects addresses that connectors may not reach.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Files opens the folder below which connectors have their files. The caller closes it. Error: the member has none.
+	// Files opens the directory that holds connectors' files. The caller closes it. It fails if the node has no such directory.
 	Files func() (*os.Root, error)
-	// Program looks up a program that the member allows by its name.
+	// Program looks up, by name, a program that the node allows.
 	Program func(name string) (Program, error)
-	// ClusterID is what the Kafka door of the connector's own cluster calls it. Mirrors know by it what has been here before.
+	// ClusterID is the ID that the Kafka listener of the connector's own cluster reports. Mirrors use it to detect records that
+	// have been in this cluster before.
 	ClusterID string
 	// Cluster is nil in Check and in a preview.
 	Cluster Cluster
-	// Topic describes a topic of the connector's own cluster; false: there is none. It does not block. It may be nil in tests.
+	// Topic describes a topic of the connector's own cluster, or returns false if there is none. It does not block. It may be nil
+	// in tests.
 	Topic func(name string) (TopicInfo, bool)
 
-	// Written reports whether the user has set a setting, which Config does not tell from its default. It may be nil in tests.
+	// Written reports whether the user has set a setting; Config does not distinguish that from a default. It may be nil in
+	// tests.
 	Written func(key string) bool
-	// Legacy says that the settings were stored by release 0.2.0, so what is refused since must only be warned of.
+	// Legacy means that release 0.2.0 stored the settings, so settings that later releases reject must only cause a warning.
 	Legacy bool
-	// Snapshots has the last request for each table that was ever named, by SCHEMA.TABLE.
+	// Snapshots holds the latest snapshot request for each table that ever had one, by SCHEMA.TABLE.
 	Snapshots map[string]Snapshot
 }
 
 // Has reports whether the user has set a setting.
 func (t Task) Has(key string) bool { return t.Written != nil && t.Written(key) }
 
-// TopicInfo is what a plugin may know of a topic.
+// TopicInfo describes a topic to a plugin.
 type TopicInfo struct {
-	ID         string // another one when the topic is made again
+	ID         string // changes when the topic is recreated
 	Partitions int
 	Compacted  bool
-	Stream     bool // SQL writes a stream to it, so a key does not name a row
+	Stream     bool // SQL writes a stream to the topic, so a key does not identify a row
 }
 
-// Snapshot asks a source to read a table again.
+// Snapshot is a request to a source to read a table again.
 type Snapshot struct {
-	ID       uint64 `json:"id"`                 // another one for each request; not 0
-	Truncate bool   `json:"truncate,omitempty"` // a truncation comes first, also where no row is known to be gone
-	Dismiss  bool   `json:"dismiss,omitempty"`  // nothing is read: only the table's warning is cleared
+	ID       uint64 `json:"id"`                 // differs for each request; not 0
+	Truncate bool   `json:"truncate,omitempty"` // write a truncation first, even if no row is known to be deleted
+	Dismiss  bool   `json:"dismiss,omitempty"`  // read nothing, and only clear the table's warning
 }
 
-// Program is how to start another program. Env is all of its environment.
+// Program describes how to start an external program. Env is its entire environment.
 type Program struct {
 	Command []string
 	Env     []string
 	Dir     string
 }
 
-// Cluster is the cluster that a connector belongs to, with the rights of the connector's owner. Its calls block.
+// Cluster gives access to the connector's own cluster, with the permissions of the connector's owner. Its methods block.
 type Cluster interface {
 	// Emit writes records of a sink to topics, through the sink's converters, and returns when they are durable.
 	Emit(ctx context.Context, records []Record) error
-	// Shape makes a topic, or brings it to at least as many partitions and to these settings. Unknown settings are left out.
+	// Shape creates a topic, or gives an existing topic at least this many partitions and these settings. Unknown settings are
+	// ignored.
 	Shape(ctx context.Context, topic string, partitions int, settings map[string]string) error
-	// Advance moves positions of a group forward, never back. It leaves a group that has members as it is.
+	// Advance moves the committed offsets of a consumer group forward, never back. It does not change a group that has members.
 	Advance(ctx context.Context, group string, next map[Partition]record.Offset) error
 }

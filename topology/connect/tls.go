@@ -5,16 +5,16 @@ import (
 	"crypto/x509"
 )
 
-// TLSKeys are the settings that TLS reads, for a plugin to add to its own.
+// TLSKeys returns the settings that Config.TLS reads, for a plugin to add to its own.
 func TLSKeys() []Key {
 	return []Key{
-		{Name: "tls.ca", Doc: "certificates in PEM that the server's is checked with, instead of the system's"},
-		{Name: "tls.cert", Doc: "the connector's own certificate in PEM"},
+		{Name: "tls.ca", Doc: "PEM certificates that verify the server, instead of the system's"},
+		{Name: "tls.cert", Doc: "the connector's client certificate in PEM"},
 		{Name: "tls.key", Type: Secret, Doc: "the key of tls.cert in PEM"},
 	}
 }
 
-// TLS is what the settings of TLSKeys ask for. The caller sets ServerName where its library does not.
+// TLS builds the configuration that the settings of TLSKeys describe. The caller sets ServerName if its library does not.
 func (c Config) TLS() (*tls.Config, []Problem) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if ca := c["tls.ca"]; ca != "" {

@@ -10,10 +10,10 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// groupsStore has the state of each group, or of each group in each window.
+// groupsStore is the state store with the state of each group, or of each group in each window.
 const groupsStore = "groups"
 
-// aggregate adds the nodes of GROUP BY, HAVING and SELECT. It returns the changes of the results.
+// aggregate adds the topology nodes for GROUP BY, HAVING and SELECT. It returns the stream of result changes.
 func (p *planner) aggregate(f flow) stream {
 	g := p.grouping
 	p.at(g.by[0].Position())
@@ -41,7 +41,7 @@ func (p *planner) aggregate(f flow) stream {
 	})
 }
 
-// groups is the store of aggregates without windows.
+// groups returns the state store of aggregates without windows.
 func (p *planner) groups() topology.Store[key, row.Row] {
 	store := p.store(groupsStore, p.grouping.state.width)
 	p.kept.store = plainStore{store}
@@ -93,7 +93,7 @@ func (p *planner) windowed(grouped topology.Grouped[key, row.Row], begin func() 
 	})
 }
 
-// narrower returns what makes the arguments of a joined row.
+// narrower returns the function that extracts the aggregates' arguments from a joined row.
 func (g *grouping) narrower() func(row.Row) row.Row {
 	var columns []expr.Compiled
 	for _, name := range g.arguments.names {
@@ -102,7 +102,7 @@ func (g *grouping) narrower() func(row.Row) row.Row {
 	return func(r row.Row) row.Row { return evaluate(columns, r) }
 }
 
-// adder returns what brings arguments into a state, or takes them out. A group that has lost its last row has no state.
+// adder returns the function that adds arguments to a state, or retracts them. A group that has lost its last row has no state.
 func (g *grouping) adder(remove bool) func(_ key, arguments, state row.Row) row.Row {
 	type part struct {
 		from, to int
@@ -165,12 +165,12 @@ func (g *grouping) passes(k key, startMs int64, state row.Row) bool {
 	return err == nil && g.having.Eval(g.q.meter(frame)).True()
 }
 
-// present makes the result of a stored state; nil where HAVING does not keep it.
+// present builds the result from a stored state, or returns nil if HAVING drops it.
 func (g *grouping) present(k key, startMs int64, state row.Row) row.Row {
 	frame, err := g.frame(k, startMs, state)
 	if err != nil || g.having != nil && !g.having.Eval(g.q.meter(frame)).True() {
 		return nil
 	}
-	r, _ := g.q.project(frame) // one that is too wide was not written either
+	r, _ := g.q.project(frame) // a row that is too wide was not written either
 	return r
 }

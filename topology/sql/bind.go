@@ -11,16 +11,16 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// query is a SELECT whose names are known.
+// query is a SELECT whose names are resolved.
 type query struct {
 	*syntax.Select
 	env      Env
 	revision int // see Options
 	from     from
-	items    []item // without stars; those of the statement, then the parts of the key that it leaves out
-	shown    int    // how many are of the statement
+	items    []item // with stars expanded: the statement's items, then the key parts that it omits
+	shown    int    // the number of the statement's own items
 
-	// What the latest binding has made.
+	// The results of the latest binding.
 	errs     []error
 	failed   func(syntax.Pos, string)
 	joins    []join
@@ -39,7 +39,7 @@ type item struct {
 	aliased bool
 }
 
-// newQuery finds the sources and the items of a SELECT, and binds it for the first time.
+// newQuery resolves the sources and the items of a SELECT, and binds it for the first time.
 func newQuery(s *syntax.Select, env Env, revision int) (*query, error) {
 	f, err := readFrom(s, env)
 	if err != nil {
@@ -58,7 +58,7 @@ func newQuery(s *syntax.Select, env Env, revision int) (*query, error) {
 	return q, q.bind()
 }
 
-// settle binds the query for good.
+// settle binds the query for the last time.
 func (q *query) settle() error {
 	if err := q.bind(); err != nil { // items may have been added
 		return err
@@ -93,7 +93,7 @@ func (q *query) bind() error {
 	return inOrder(q.errs)
 }
 
-// inOrder joins errors as they stand in the text, each once.
+// inOrder joins errors in the order of the text, without duplicates.
 func inOrder(errs []error) error {
 	marked := syntax.Errors(errors.Join(errs...))
 	if len(marked) == 0 {
@@ -115,7 +115,7 @@ func (q *query) scope(resolve func(syntax.Expr) (expr.Compiled, bool, error)) ex
 	return expr.Scope{Resolve: resolve, Failed: q.failed, Functions: q.env.Functions, Builds: func() { q.builders++ }}
 }
 
-// compile notes an error and goes on, so that all of them are told together. The type is row.Unknown then.
+// compile records an error and continues, so that all errors are reported together. The type is then row.Unknown.
 func (q *query) compile(e syntax.Expr, s expr.Scope) expr.Compiled {
 	c, err := expr.Bind(e, s)
 	if err != nil {
@@ -175,7 +175,7 @@ func (q *query) readItems() error {
 	return nil
 }
 
-// nameOf is what an item without an alias is called; "": nothing of its own.
+// nameOf returns the name of an item without an alias, or "" if it has no natural name.
 func (q *query) nameOf(e syntax.Expr) string {
 	switch e := e.(type) {
 	case *syntax.ColumnRef:
@@ -199,7 +199,7 @@ func (q *query) nameOf(e syntax.Expr) string {
 	return ""
 }
 
-// twice reports whether several items without an alias are columns of a name.
+// twice reports whether several items without an alias are columns with the same name.
 func (q *query) twice(name string) bool {
 	n := 0
 	for _, it := range q.items {
@@ -211,7 +211,7 @@ func (q *query) twice(name string) bool {
 	return n > 1
 }
 
-// freeName is name, or name_2 and so on where that is taken; for "" it is col_0, col_1 and so on.
+// freeName returns name, or name_2 and so on if that is taken. For "" it returns col_0, col_1 and so on.
 func (q *query) freeName(name string) string {
 	taken := map[string]bool{}
 	for _, it := range q.items {
@@ -227,7 +227,7 @@ func (q *query) freeName(name string) string {
 	return free
 }
 
-// orItem is the item that e names by its alias, or by its number, where e has no meaning of its own; else e.
+// orItem returns the item that e refers to by alias or number, if e has no meaning of its own. Otherwise it returns e.
 func (q *query) orItem(e syntax.Expr) syntax.Expr {
 	switch e := e.(type) {
 	case *syntax.ColumnRef:

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// maxRecordBytes is how much one record may write to topics and stores: windows that overlap, and joins, multiply a row.
+// maxRecordBytes bounds what one record may write to topics and state stores. Overlapping windows and joins multiply a row.
 const maxRecordBytes = 128 << 20
 
 var errWideRow = errors.New(expr.WhyOverBudget + "; select fewer or shorter texts")
@@ -25,7 +25,7 @@ func (q *query) meter(r row.Row) row.Row {
 	return expr.Metered(r)
 }
 
-// passesWhere evaluates WHERE. A row beyond the budget is an error: nobody knows whether it would have passed.
+// passesWhere evaluates WHERE. A row that exceeds the budget is an error, since it is unknown whether it would have passed.
 func (q *query) passesWhere(r row.Row) (bool, error) {
 	if q.where == nil {
 		return true, nil

@@ -15,8 +15,8 @@ import (
 // maxColumns bounds the columns of a source and of a result.
 const maxColumns = 2000
 
-// Declare makes the source of a CREATE without AS. Where that names no columns, or those of the key only, the caller adds the others and
-// calls Check. Errors are *syntax.Error, joined.
+// Declare builds the Source of a CREATE without AS. If the statement names no columns, or only key columns, the caller adds the
+// others and calls Check. Errors are *syntax.Error, joined.
 func Declare(c *syntax.Create, env Env) (Source, error) {
 	if len(c.Columns) > maxColumns {
 		return Source{}, syntax.Errorf(c.Name.Pos, "there are %d columns, and %d are the most", len(c.Columns), maxColumns)
@@ -24,7 +24,7 @@ func Declare(c *syntax.Create, env Env) (Source, error) {
 	w, err := readWith(c)
 	s, errs, whole := w.Source, []error{err}, false
 	s.KeyFormat = cmp.Or(s.KeyFormat, kafkaFormat)
-	// Other formats than JSON are read by position or by a schema, and other producers do not put keys there.
+	// Formats other than JSON are read by position or by a schema, and other producers do not put keys into the value.
 	inValue := w.inValue(s.ValueFormat == jsonFormat && !s.Unwrapped)
 	for _, d := range c.Columns {
 		if find(s.columnNames(), d.Name) >= 0 {
@@ -53,7 +53,7 @@ func Declare(c *syntax.Create, env Env) (Source, error) {
 // fitsKafka reports whether the format KAFKA can carry the columns of a key.
 func fitsKafka(key []row.Column) bool { return len(key) == 0 || len(key) == 1 && !key[0].Type.Nested() }
 
-// with is what the WITH of a CREATE says. KeyFormat is empty where it says none.
+// with holds the properties in the WITH of a CREATE. KeyFormat is empty if it is not given.
 type with struct {
 	Source
 	keyInValue *bool
@@ -101,7 +101,7 @@ func readWith(c *syntax.Create) (with, error) {
 	return w, errors.Join(errs...)
 }
 
-// set takes one property, and reports whether its value is one that it takes.
+// set sets one property, and reports whether its value is valid.
 func (w *with) set(name, value string) bool {
 	n, notNumber := strconv.ParseInt(value, 10, 32)
 	yes, notBool := strconv.ParseBool(strings.ToLower(value))

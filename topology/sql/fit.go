@@ -10,7 +10,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// Misfit is how far a declaration fails to read the records of its topic. A nil error says that all keys, or all values, are read.
+// Misfit counts the records of a topic that a declaration cannot read. A nil error means that all keys, or all values, are
+// readable.
 type Misfit struct {
 	Keys, Values     int   // that cannot be read
 	KeyErr, ValueErr error // of the last of them
@@ -22,7 +23,7 @@ var (
 	errNoKeyField = errors.New("they have none of the key columns")
 )
 
-// Fit reads records as a query would. A format with a registry asks that, and blocks.
+// Fit reads records as a query would. A format with a schema registry calls the registry, and blocks.
 func (s Source) Fit(formats format.Formats, records []Record) (m Misfit, err error) {
 	in, err := newInput(s, formats)
 	if err != nil {

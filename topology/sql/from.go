@@ -14,7 +14,7 @@ import (
 // maxJoins bounds the joins of a query.
 const maxJoins = 16
 
-// relation is an input under the name by which a query knows it.
+// relation is an input with its name in a query.
 type relation struct {
 	*input
 	name   syntax.Name
@@ -22,7 +22,7 @@ type relation struct {
 	offset int // of its values in a joined row
 }
 
-// from is the relations whose columns an expression can name.
+// from holds the relations whose columns an expression can refer to.
 type from []*relation
 
 func readFrom(s *syntax.Select, env Env) (from, error) {
@@ -92,7 +92,7 @@ func (f from) settle() {
 	}
 }
 
-// width is how many values a joined row has.
+// width returns the number of values in a joined row.
 func (f from) width() (n int) {
 	for _, r := range f {
 		n += r.used.width
@@ -121,7 +121,7 @@ func (f from) named(n syntax.Name) (*relation, error) {
 		syntax.DidYouMean(n.Text, names))
 }
 
-// lookup finds a column, by its place among all of its relation.
+// lookup finds a column, by its index among all columns of its relation.
 func (f from) lookup(ref *syntax.ColumnRef) (found *relation, column int, err error) {
 	if ref.Of.Text != "" {
 		r, err := f.named(ref.Of)
@@ -150,7 +150,8 @@ func (f from) lookup(ref *syntax.ColumnRef) (found *relation, column int, err er
 	return nil, 0, noColumn(ref.Name, strings.Join(where, " or "), known)
 }
 
-// column finds a name among all columns, the declared ones first. ksqlDB's name of a column that had none is understood.
+// column looks up a name among all columns, the declared ones first. It also accepts ksqlDB's generated name of an unnamed
+// column.
 func (in *input) column(n syntax.Name) int {
 	if at := find(in.names[:len(in.Columns)], n); at >= 0 {
 		return at
@@ -169,7 +170,7 @@ func noColumn(n syntax.Name, where string, known []string) error {
 	return syntax.Errorf(n.Pos, "there is no column %s in %s%s", syntax.QuoteName(n.Text), where, hint)
 }
 
-// canonical is a text that is the same for expressions that differ only in how they are spelt.
+// canonical returns a text that is the same for expressions that differ only in spelling.
 func (f from) canonical(e syntax.Expr) string {
 	return syntax.Text(e, func(ref *syntax.ColumnRef) string {
 		r, column, err := f.lookup(ref)
@@ -193,7 +194,7 @@ func (r *relation) ref(column int, at syntax.Pos) syntax.Expr {
 		Name: syntax.Name{Text: r.names[column], Quoted: true, Pos: at}}
 }
 
-// resolver resolves columns in rows that begin at a place of the joined row.
+// resolver resolves columns in rows that start at an offset in the joined row.
 func (f from) resolver(begin int) func(syntax.Expr) (expr.Compiled, bool, error) {
 	return func(e syntax.Expr) (expr.Compiled, bool, error) {
 		ref, ok := e.(*syntax.ColumnRef)

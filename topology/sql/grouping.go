@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// defaultGrace is that of ksqlDB.
+	// defaultGrace is ksqlDB's default grace period.
 	defaultGrace = 24 * time.Hour
-	// maxOverlap bounds in how many hopping windows a record is.
+	// maxOverlap bounds the number of hopping windows that contain a record.
 	maxOverlap = 10_000
 	// maxGroupedText bounds a query with aggregates, each of whose expressions is compared with those of GROUP BY.
 	maxGroupedText = 256 << 10
@@ -31,7 +31,7 @@ type grouping struct {
 
 	arguments, state layout
 
-	// What the latest binding has made.
+	// The results of the latest binding.
 	keys       []expr.Compiled
 	keyTypes   keyTypes
 	columns    map[string]expr.Compiled  // the arguments, of a joined row
@@ -157,7 +157,7 @@ func (g *grouping) bind() expr.Scope {
 	return g.q.scope(g.inFrame)
 }
 
-// inFrame resolves what a frame has.
+// inFrame resolves the expressions that a frame holds.
 func (g *grouping) inFrame(e syntax.Expr) (expr.Compiled, bool, error) {
 	if _, constant := e.(*syntax.Literal); constant {
 		return expr.Compiled{}, false, nil
@@ -207,13 +207,14 @@ func (g *grouping) aggregate(call *syntax.Call, text string) (expr.Compiled, err
 	return expr.Compiled{Type: a.Type, Eval: func(r row.Row) row.Value { return a.Result(r[from : from+a.Width]) }}, nil
 }
 
-// mixesPartitions reports whether the rows of a group may come from several partitions of a stream, and are told apart by these.
+// mixesPartitions reports whether the rows of a group may come from several partitions of a stream, and are distinguished by
+// them.
 func (g *grouping) mixesPartitions() bool {
 	q, first := g.q, g.q.from[0]
 	return q.revision > 0 && !first.Table && (len(q.Joins) > 0 || len(g.texts) > 1 || !slices.Contains(first.ownKey(), g.texts[0]))
 }
 
-// origin has the partition, the offset and the time of each record among the arguments.
+// origin adds the partition, the offset and the time of each record to the arguments.
 func (g *grouping) origin() expr.Origin {
 	first := g.q.from[0]
 	read := func(name string) expr.Compiled {

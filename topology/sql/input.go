@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// The columns that rows have without a declaration. One that is declared with such a name comes first.
+// The pseudocolumns, which rows have without a declaration. A declared column with such a name has priority.
 const (
 	rowTime      = "ROWTIME"
 	rowPartition = "ROWPARTITION"
@@ -81,7 +81,7 @@ func newInput(s Source, formats format.Formats) (in *input, err error) {
 // part names a column in a layout.
 func (in *input) part(column int) string { return in.parts[column] }
 
-// slot is where rows have one of the columns that need no declaration, or -1.
+// slot returns the index of a pseudocolumn in rows, or -1.
 func (in *input) slot(name string) int {
 	if at := slices.Index(in.names[len(in.Columns):], name); at >= 0 {
 		return in.used.find(in.part(len(in.Columns) + at))
@@ -89,7 +89,7 @@ func (in *input) slot(name string) int {
 	return -1
 }
 
-// keyColumns is where the key columns are among all.
+// keyColumns returns the indexes of the key columns in all.
 func (in *input) keyColumns() (places []int) {
 	for i, c := range in.Columns {
 		if c.Key {
@@ -106,7 +106,7 @@ func (in *input) keyTypes() (types keyTypes) {
 	return types
 }
 
-// plainKey reports whether the records' keys are as a topology writes them within itself.
+// plainKey reports whether the records' keys have the topology's internal key encoding.
 func (in *input) plainKey() bool {
 	return in.KeyFormat == kafkaFormat && in.keyTypes().plain() != row.Unknown
 }
@@ -148,8 +148,9 @@ func (in *input) open(b *topology.Builder, formats format.Formats, latest bool) 
 	return s, nil
 }
 
-// timed takes event time from the TIMESTAMP column, if there is one. A record without a time there is an error: its own time would put it
-// into any window. That of a key column is found by check, which may be nil, once the key is in the row.
+// timed takes event time from the TIMESTAMP column, if there is one. A record without a time there is an error, since its own
+// timestamp would put it into an arbitrary window. For a key column that error is found by check, which may be nil, once the key
+// is in the row.
 func (in *input) timed(
 	t topology.Topic[key, row.Row], values *formatted,
 ) (_ topology.Topic[key, row.Row], check func(context.Context, record) (row.Row, error)) {
@@ -180,7 +181,7 @@ func (in *input) timed(
 		switch {
 		case r.NullValue && in.Table:
 			return time.Time{}
-		case r.NullValue: // it is passed over, and must not move the time
+		case r.NullValue: // it is skipped, and must not advance stream time
 		case c.Key && r.Key.set:
 			if _, all, _, err := in.splitKey(r.Key, len(keyColumns)); err == nil {
 				v = all[slices.Index(keyColumns, column)]
@@ -193,7 +194,8 @@ func (in *input) timed(
 	}), check
 }
 
-// filler returns what adds to a decoded value what the query uses of the rest of its record; nil where that is nothing.
+// filler returns the function that adds the other parts of the record that the query uses to a decoded value, or nil if it uses
+// none.
 func (in *input) filler() func(context.Context, record) (row.Row, error) {
 	var keySlots []int
 	for _, at := range in.keyColumns() {
@@ -234,14 +236,14 @@ func put(r row.Row, slot int, v row.Value) {
 	}
 }
 
-// splitKey reads a key of the topic, which has so many columns.
+// splitKey decodes a key of the topic with the given number of columns.
 func (in *input) splitKey(k key, columns int) (inner key, values row.Row, startMs int64, err error) {
 	if in.WindowMs > 0 {
 		if k, startMs, err = k.cutWindow(); err != nil {
 			return k, nil, 0, err
 		}
 	}
-	if in.revision == 0 && in.unwrap != nil && !in.unwrap.text && strings.HasPrefix(k.text, "{") { // later ones have done so before
+	if in.revision == 0 && in.unwrap != nil && !in.unwrap.text && strings.HasPrefix(k.text, "{") { // later revisions have unwrapped it already
 		if values, ok := in.unwrap.value([]byte(k.text)); ok {
 			return k, values, startMs, nil
 		}
@@ -255,7 +257,7 @@ func (in *input) splitKey(k key, columns int) (inner key, values row.Row, startM
 	return k, values, startMs, nil
 }
 
-// rekey returns what writes a key of the topic as one within the topology, of types that are the same or wider.
+// rekey returns the function that converts a key of the topic to an internal key with the same or wider types.
 func (in *input) rekey(to keyTypes) func(context.Context, record) (key, error) {
 	var widen []expr.Compiled
 	for i, t := range in.keyTypes() {

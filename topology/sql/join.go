@@ -10,12 +10,12 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// join is a JOIN whose ON is bound. Its left side is all that stands before it.
+// join is a JOIN whose ON is bound. Its left side is everything before it.
 type join struct {
 	*syntax.Join
 	left, right side
 	keyType     row.Type
-	// keyedBy is the expressions that equal the key in every result, canonical.
+	// keyedBy holds the canonical expressions that equal the key in every result.
 	keyedBy []string
 }
 
@@ -100,11 +100,11 @@ func (q *query) checkJoin(j *syntax.Join, right *relation) {
 	case !right.Table && j.Within == nil:
 		q.refuse(j.Pos, "a join of two streams says how far apart records may be; write WITHIN 1 HOUR, say, before ON")
 	case !right.Table && j.Kind == syntax.LeftJoin && j.Grace == nil:
-		q.refuse(j.Pos, "a record without a partner comes when the grace is over; write GRACE PERIOD 1 MINUTE, say, behind WITHIN")
+		q.refuse(j.Pos, "a record without a partner comes when the grace is over; write GRACE PERIOD 1 MINUTE, say, after WITHIN")
 	}
 }
 
-// checkTableKeys refuses a table that is not joined by its key: it has no rows by anything else.
+// checkTableKeys rejects a table that is not joined on its key, since it has no other index.
 func (q *query) checkTableKeys(i int, j join) {
 	const why = "a table is joined by its key, and this is not the key of %s; foreign-key joins are not there yet"
 	if right := q.from[i+1]; right.Table && !slices.Equal(right.keyedBy(), []string{j.right.text}) {
@@ -125,7 +125,7 @@ func (q *query) checkTableKeys(i int, j join) {
 	}
 }
 
-// keyedBy is the one key column of the relation, canonical; nothing where it has none or several.
+// keyedBy returns the relation's single key column in canonical form, or nothing if it has none or several.
 func (r *relation) keyedBy() []string {
 	if places := r.keyColumns(); len(places) == 1 && r.WindowMs == 0 {
 		return []string{r.canonical(places[0])}
@@ -133,8 +133,8 @@ func (r *relation) keyedBy() []string {
 	return nil
 }
 
-// ownKey is keyedBy for a stream. Its key column may come from the value of a record without a key, so only a column that is in the key
-// alone is known to be where it belongs.
+// ownKey is keyedBy for a stream. A stream's key column may come from the value of a record without a key, so only a column that
+// is in the key alone is known to match the partitioning.
 func (r *relation) ownKey() []string {
 	if r.plainKey() && r.Columns[r.keyColumns()[0]].OnlyInKey {
 		return r.keyedBy()
@@ -207,10 +207,10 @@ func (p *planner) joinStreams(left, out flow, i int, either func(l, r row.Row, o
 	return out, nil
 }
 
-// has reports whether the records of a stream have a side of a join for their keys.
+// has reports whether the records of a stream are keyed by a side of a join.
 func (f flow) has(s side) bool { return s.same && slices.Contains(f.keyedBy, s.text) }
 
-// keyed is a stream with the keys and the partitions that a join gives out.
+// keyed returns a stream with the keys and the partitioning that a join needs.
 func (p *planner) keyed(f flow, s side, name string, out *flow) stream {
 	if f.has(s) && f.partitions == out.partitions && !f.foreign {
 		return f.stream
@@ -219,7 +219,7 @@ func (p *planner) keyed(f flow, s side, name string, out *flow) stream {
 	return p.spread(topology.SelectKey(f.stream, keys, p.keyOf(out.keyTypes, []expr.Compiled{s.key})), name, out.partitions)
 }
 
-// keyOf returns what makes the key of a row.
+// keyOf returns the function that builds the key of a row.
 func (q *query) keyOf(types keyTypes, parts []expr.Compiled) func(key, row.Row) key {
 	return func(_ key, r row.Row) key {
 		var room [4]row.Value

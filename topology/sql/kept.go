@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// kept is the store from which the rows of a query's table can be made.
+// kept is the state store from which the rows of a query's table can be built.
 type kept struct {
 	store      keptStore
 	windowed   bool
@@ -17,23 +17,23 @@ type kept struct {
 	keyTypes   keyTypes
 	keyItems   []int // the sink's column for each value of a key
 	partitions int
-	spread     bool // keys are in the partitions of their hashes; else where some producer has put them
-	// present makes a row of the sink of a stored one; nil where the query does not keep it.
+	spread     bool // keys are partitioned by their hash; otherwise by some producer's partitioner
+	// present builds a row of the sink from a stored row, or returns nil if the query drops it.
 	present func(k key, startMs int64, stored row.Row) row.Row
 }
 
-// keptStore is a store with or without windows. No exported type may lead to a generic store or stream: each package that names
-// such a type compiles the DSL for rows again.
+// keptStore is a state store with or without windows. No exported type may refer to a generic store or stream, because each
+// package that names such a type compiles the DSL for rows again.
 type keptStore interface {
 	get(ctx context.Context, s search, k key, opts []topology.QueryOption) error
 	scan(ctx context.Context, s search) error
 }
 
-// search is where stored rows are asked for, and who gets them.
+// search holds where stored rows are queried, and the function that receives them.
 type search struct {
 	querier  topology.Querier
 	app      string
-	from, to time.Time // windows begin within these
+	from, to time.Time // bounds of the windows' starts
 	found    func(k key, startMs int64, stored row.Row, at time.Time) error
 }
 

@@ -20,7 +20,7 @@ const startBytes = 8
 
 var errKey = errors.New("the key has not the size of its type; see KEY_FORMAT and the type of the key column")
 
-// inWindow is the key with the start of a window behind it.
+// inWindow returns the key with a window's start appended.
 func (k key) inWindow(startMs int64) key {
 	var start [startBytes]byte
 	binary.BigEndian.PutUint64(start[:], uint64(startMs))
@@ -47,8 +47,8 @@ func (keySerde) Decode(b []byte, _ serde.Info) (key, error) { return key{string(
 func (keySerde) IsNull(k key) bool                          { return !k.set }
 func (keySerde) Format() string                             { return "bytes" }
 
-// keyTypes is the types of the values of a key within a topology. One value that Kafka has a serializer for is written as that does, so
-// that topics which are keyed so need no repartition. All else is packed.
+// keyTypes holds the types of the values of an internal key. A single value that Kafka has a serializer for is written like that
+// serializer does, so that topics with such keys need no repartition. All other keys are packed.
 type keyTypes []row.Type
 
 // plain is the kind of such a value, or row.Unknown.
@@ -62,7 +62,7 @@ func (t keyTypes) plain() row.Kind {
 	return row.Unknown
 }
 
-// encode makes the key of values, which it may change. It is null where one of them is.
+// encode builds the key from values, which it may modify. The key is null if any value is.
 func (t keyTypes) encode(values row.Row) key {
 	for i, v := range values {
 		if !v.Set {

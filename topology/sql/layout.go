@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// layout gives the parts of a row their places. It collects names until it is settled. Places follow the order of the names, not that of
-// their use, so that a statement which only says things in another order stores the same bytes.
+// layout assigns slots to the parts of a row. It collects names until it is settled. Slots follow the order of the names, not the
+// order of use, so that a statement that only reorders its parts stores the same bytes.
 type layout struct {
 	widths map[string]int
 	places map[string]int // nil until it is settled
@@ -14,7 +14,7 @@ type layout struct {
 	width  int
 }
 
-// place is where the width values of a part begin; 0 until the layout is settled.
+// place returns the first of a part's width slots, or 0 until the layout is settled.
 func (l *layout) place(name string, width int) int {
 	if l.places != nil {
 		return l.places[name]
@@ -26,7 +26,7 @@ func (l *layout) place(name string, width int) int {
 	return 0
 }
 
-// find is the place of a part, or -1 where nobody uses it.
+// find returns the slot of a part, or -1 if it is unused.
 func (l *layout) find(name string) int {
 	if at, ok := l.places[name]; ok {
 		return at

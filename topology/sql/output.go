@@ -18,14 +18,14 @@ import (
 type output struct {
 	sink    Source
 	encoder *encoder // nil: to Options.Emit
-	table   bool     // results replace each other, and rows that go are told
+	table   bool     // results replace each other, and deleted rows are emitted
 
-	keyItems []int    // for each value of the key within the topology, the item that has it; -1: none
+	keyItems []int    // for each value of the internal key, the item that has it; -1: none
 	keyTypes keyTypes // of that key, where results are those of a table
 	windowed bool     // it ends with the start of a window
-	keepsKey bool     // records go out with the keys that they came with
+	keepsKey bool     // records keep their input keys
 
-	fit []expr.Compiled // of an INSERT: the sink's columns, of a result
+	fit []expr.Compiled // of an INSERT: computes the sink's columns from a result
 }
 
 // keyPart is a value of a result's key, and the expressions that equal it.
@@ -34,7 +34,7 @@ type keyPart struct {
 	texts []string
 }
 
-// keyParts is what the results of a query are keyed by.
+// keyParts returns the parts of the key of a query's results.
 func (q *query) keyParts() (parts []keyPart) {
 	switch first := q.from[0]; {
 	case q.grouping != nil:
@@ -57,7 +57,7 @@ func (q *query) keyParts() (parts []keyPart) {
 	return parts
 }
 
-// newOutput takes the topic of Options, which is that of the sink's schemas too.
+// newOutput uses the topic in Options, also for the sink's schemas.
 func newOutput(q *query, st syntax.Statement, topic string) (*output, error) {
 	if q.PartitionBy != nil && q.from[0].Table {
 		return nil, syntax.Errorf(q.PartitionBy.Position(), "the rows of a table keep their keys; PARTITION BY is for streams")
@@ -144,7 +144,7 @@ func (o *output) create(q *query, c *syntax.Create) error {
 	return nil
 }
 
-// showsKey reports whether the items have the key of the source as its bytes do: all columns, in their order and under their names.
+// showsKey reports whether the items include the source's key exactly: all columns, in order and with their names.
 func (o *output) showsKey(q *query) bool {
 	first := q.from[0]
 	if slices.Contains(o.keyItems, -1) || !slices.IsSorted(o.keyItems) {
@@ -217,7 +217,7 @@ func (o *output) placesOf(q *query, i *syntax.Insert) (places []int, err error) 
 	return places, err
 }
 
-// write adds the nodes that give results out.
+// write adds the nodes that emit results.
 func (p *planner) write(results stream, o *output) {
 	p.at(p.Pos)
 	if o.encoder == nil {
@@ -243,7 +243,7 @@ func (p *planner) write(results stream, o *output) {
 		results = topology.TrySelectKey(results, keys, o.tableKey())
 	}
 	topic := topology.NewTopic[key, row.Row](o.sink.Topic, keys, o.encoder.value)
-	if c, clock, _ := o.sink.clock(); clock != nil { // queries that read the result have this time, and need its watermark
+	if c, clock, _ := o.sink.clock(); clock != nil { // queries that read the result use this time, and need its watermark
 		slot := slices.Index(o.sink.columnNames(), c.Name)
 		topic = topic.EventTime(func(r record) time.Time {
 			if r.Value == nil {
@@ -256,7 +256,7 @@ func (p *planner) write(results stream, o *output) {
 	results.To(topic)
 }
 
-// keyOrder is, for each key column of the sink, which value of the key within the topology it is.
+// keyOrder returns, for each key column of the sink, its index in the internal key.
 func (o *output) keyOrder() (order []int) {
 	for _, at := range o.encoder.keys {
 		order = append(order, slices.Index(o.keyItems, at))
@@ -264,7 +264,7 @@ func (o *output) keyOrder() (order []int) {
 	return order
 }
 
-// split reads a key within the topology.
+// split decodes an internal key.
 func (o *output) split(k key) (values row.Row, startMs int64, err error) {
 	if o.windowed {
 		if k, startMs, err = k.cutWindow(); err != nil {
@@ -275,7 +275,7 @@ func (o *output) split(k key) (values row.Row, startMs int64, err error) {
 	return values, startMs, err
 }
 
-// tableKey returns what writes the key of a row in the sink's format. A row that is gone has nothing but its key.
+// tableKey returns the function that writes a row's key in the sink's format. A deleted row has only its key.
 func (o *output) tableKey() func(context.Context, record) (key, error) {
 	order := o.keyOrder()
 	return func(_ context.Context, r record) (key, error) {

@@ -16,59 +16,61 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// Env is what statements are bound against.
+// Env is the environment that statements are bound against.
 type Env struct {
 	// Source finds a stream or a table. Its errors are *syntax.Error.
 	Source    func(n syntax.Name) (Source, error)
 	Formats   format.Formats
 	Functions []expr.Function
-	// Failed is told of expressions that fail; see expr.Scope.
+	// Failed is called for expressions that fail; see expr.Scope.
 	Failed func(at syntax.Pos, why string)
 }
 
-// Func makes a function of SQL of a function of Go; see expr.Func.
+// Func makes a Go function a user-defined function (UDF) of SQL; see expr.Func.
 func Func(name string, f any) expr.Function { return expr.Func(name, f) }
 
-// Options says how a query runs.
+// Options configures how a query runs.
 type Options struct {
 	App    string // the name of the application
-	Latest bool   // it begins at the newest record; a table that is joined or grouped is read from its start all the same
-	Topic  string // it writes here instead of the sink's topic
+	Latest bool   // start at the end of the topic; a table that is joined or grouped is still read from its start
+	Topic  string // write here instead of to the sink's topic
 
-	// Emit takes the results of a *syntax.Select, and must not keep r. key names the row where Plan.Upsert is set. An error stops the task,
-	// and is in the chain of that one's.
+	// Emit receives the results of a *syntax.Select, and must not retain r. key identifies the row if Plan.Upsert is set. An
+	// error stops the task, whose error wraps it.
 	Emit func(key string, r row.Row, deleted bool) error
-	// Unread is told of the records that a *syntax.Select passes over because they cannot be read. It may be nil.
+	// Unread is called for the records that a *syntax.Select skips because they cannot be decoded. It may be nil.
 	Unread func(e topology.RecordError)
 
-	// Revision says which stores and repartition topics the statement gets: 0 for those of 0.2.0, up to NewestRevision. A query that has
-	// run keeps its revision.
+	// Revision selects the layout of the statement's state stores and repartition topics: from 0, that of release 0.2.0, to
+	// NewestRevision. A query that has run keeps its revision.
 	Revision int
-	// AtLeastOnce writes results outside of transactions: they come sooner, and some come twice after a crash.
+	// AtLeastOnce writes results without transactions. They arrive sooner, and some are repeated after a crash.
 	AtLeastOnce bool
-	// As the options of package topology. MaxAhead is DefaultMaxAhead for 0, and has no limit below that.
+	// These match the options of package topology. A MaxAhead of 0 means DefaultMaxAhead, and a negative one means no limit.
 	MaxAhead, IdleAfter, IdleInputsAfter time.Duration
 }
 
-// NewestRevision repartitions what no query has written before it is joined, gives keys such as {"id":1} the declared format, and has
-// LATEST_BY_OFFSET and EARLIEST_BY_OFFSET tell the partitions of their source apart.
+// NewestRevision differs from revision 0 in three ways. It repartitions a topic that no query has written before joining it. It
+// converts keys such as {"id":1} to the declared format. And LATEST_BY_OFFSET and EARLIEST_BY_OFFSET distinguish the partitions
+// of their source.
 const NewestRevision = 1
 
-// DefaultMaxAhead is how far ahead of the clock a record may be and still move the time of a query. Topics refuse later ones by default.
+// DefaultMaxAhead is how far ahead of the clock a record's time may be and still advance a query's stream time. By default,
+// topics reject later records.
 const DefaultMaxAhead = time.Hour
 
-// Plan is a query that is ready to run. It never changes.
+// Plan is a query that is ready to run. It is immutable.
 type Plan struct {
-	// Topology has dead letters where the query is persistent. That of a SELECT has stores in memory, no changelogs and no sink, and an end
-	// unless it says EMIT. LIMIT is the caller's.
+	// Topology has a dead letter queue if the query is persistent. The topology of a SELECT has in-memory state stores, no
+	// changelogs and no sink, and ends unless the statement has EMIT. The caller applies LIMIT.
 	Topology *topology.Topology
 	Sources  []Source
 	Sink     Source       // of a CREATE or an INSERT
 	Columns  []row.Column // of the result
-	Upsert   bool         // results are rows of a table: a later one replaces that of the same key
-	State    string       // two plans with the same State can take over each other's stores and positions
+	Upsert   bool         // results are rows of a table: each replaces the previous one with its key
+	State    string       // plans with the same State can take over each other's state stores and offsets
 
-	kept *kept // nil: no store has the rows of the sink
+	kept *kept // nil if no state store has the rows of the sink
 }
 
 // Compile plans a *syntax.Create with AS, a *syntax.Insert with a SELECT, or a *syntax.Select. Errors are *syntax.Error, joined.
@@ -128,7 +130,7 @@ type planner struct {
 	kept      *kept
 }
 
-// flow is rows on their way: a stream or a table, as the first relation is.
+// flow is the rows between nodes: a stream or a table, like the first relation.
 type flow struct {
 	stream     stream
 	table      table
@@ -136,7 +138,7 @@ type flow struct {
 	keyedBy    []string                     // expressions that equal the key, canonical
 	keyTypes   keyTypes
 	partitions int
-	spread     bool // this topology has shared the keys out, not some producer
+	spread     bool // this topology has partitioned the keys, not an external producer
 	foreign    bool // that producer may have another partitioner
 }
 
@@ -177,7 +179,7 @@ func (p *planner) builderOptions() []topology.BuilderOption {
 	return opts
 }
 
-// at gives the nodes to come their place in the statement.
+// at labels the following nodes with their position in the statement.
 func (p *planner) at(pos syntax.Pos) { p.b.Place("statement", pos.Line) }
 
 // note adds to Plan.State.
@@ -225,7 +227,7 @@ func (p *planner) results() (_ stream, err error) {
 	keep := func(_ key, r row.Row) bool { kept, _ := p.passesWhere(r); return kept } // an error is counted as the expression's failure
 	if p.where != nil {
 		if p.at(p.Where.Position()); first.Table {
-			p.note(p.from.canonical(p.Where)) // it says which rows are taken back when they change
+			p.note(p.from.canonical(p.Where)) // it decides which rows are retracted when they change
 			f.table = f.table.Filter(keep)
 		} else {
 			f.stream = p.filtered(f.stream, keep)
@@ -243,14 +245,14 @@ func (p *planner) results() (_ stream, err error) {
 			if !keep(k, r) {
 				return nil
 			}
-			r, _ = p.project(r) // one that is too wide was not written either
+			r, _ = p.project(r) // a row that is too wide was not written either
 			return r
 		}
 	}
 	return p.projected(f.stream), nil
 }
 
-// scan reads a table once without a store: a row that WHERE does not keep is a deletion, so the caller holds only the result.
+// scan reads a table once without a state store. A row that WHERE drops becomes a delete, so the caller holds only the result.
 func (p *planner) scan(r *relation) (stream, error) {
 	s, err := p.open(r, false)
 	if err != nil {
@@ -296,12 +298,12 @@ func (p *planner) stream(r *relation) (flow, error) {
 	return f, nil
 }
 
-// foreign reports whether a join cannot rely on the partitions that the records of a relation are in.
+// foreign reports whether a join cannot rely on the partitioning of a relation's records.
 func (p *planner) foreign(r *relation) bool {
 	return p.revision > 0 && len(p.joins) > 0 && !r.Hashed && r.Partitions != 1
 }
 
-// table keeps a relation in a store, with keys of the given types in so many partitions.
+// table materializes a relation in a state store, with the given key types and partition count.
 func (p *planner) table(r *relation, types keyTypes, partitions int, mayBeLatest bool) (flow, error) {
 	same := fmt.Sprint(r.Topic, types, partitions)
 	if f, ok := p.tables[same]; ok {

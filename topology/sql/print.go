@@ -6,7 +6,8 @@ import (
 	"github.com/millstream-io/millstream/topology"
 )
 
-// Print builds the topology of PRINT: each record of a topic goes to show as it is stored. A null key or value is marked in r.
+// Print builds the topology of PRINT, which passes each record of a topic to show as it is stored. A null key or value is marked
+// in r.
 //
 // Deprecated: use topology.From with a Topic[[]byte, []byte], and topology.TryForEach.
 func Print(

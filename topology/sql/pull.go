@@ -15,10 +15,10 @@ import (
 // maxPulledKeys bounds the keys that are looked up one by one. More are found by a scan.
 const maxPulledKeys = 10_000
 
-// Pull is a SELECT that the stores of a running query answer.
+// Pull is a pull query: a SELECT that is served from the state stores of a running query.
 type Pull struct {
 	Columns []row.Column
-	ByKey   bool // else it scans the table
+	ByKey   bool // otherwise it scans the table
 
 	complete func(streamTime time.Time) bool
 	run      func(context.Context, topology.Querier, func(row.Row) error) error // not the puller: see keptStore
@@ -31,11 +31,11 @@ type puller struct {
 	app      string
 	kept     *kept
 	keys     []key
-	from, to time.Time // windows begin within these; a zero to has no bound
+	from, to time.Time // bounds of the windows' starts; a zero to has no bound
 }
 
-// CompilePull plans a SELECT without EMIT over the table that keeper writes. ok is false where its stores cannot answer that, so that
-// the topic has to be read.
+// CompilePull plans a SELECT without EMIT over the table that keeper writes. ok is false if keeper's state stores cannot serve
+// it, so that the topic has to be read.
 func CompilePull(s *syntax.Select, env Env, keeper *Plan) (_ *Pull, ok bool, err error) {
 	if keeper == nil || keeper.kept == nil || !keeper.Sink.Table || len(s.Joins) > 0 || s.Emit != syntax.EmitNone || s.PartitionBy != nil {
 		return nil, false, nil
@@ -61,8 +61,8 @@ func CompilePull(s *syntax.Select, env Env, keeper *Plan) (_ *Pull, ok bool, err
 	return &Pull{Columns: q.columns(), ByKey: p.byKey, run: p.run, complete: p.complete}, true, nil
 }
 
-// Complete reports whether the stores have all rows that the statement asks for while no task is beyond a stream time. They drop old
-// windows, which the topic still has.
+// Complete reports whether the state stores have all rows that the statement selects, given that no task is past a stream time.
+// The stores drop old windows that the topic still has.
 func (p *Pull) Complete(streamTime time.Time) bool { return p.complete(streamTime) }
 
 func (p *puller) complete(streamTime time.Time) bool {
@@ -73,12 +73,12 @@ func (p *puller) complete(streamTime time.Time) bool {
 	return !some || last < p.from.UnixMilli()
 }
 
-// Run gives the rows to emit, as they are committed. It blocks; its errors are those of topology.Querier, and of emit.
+// Run passes the committed rows to emit. It blocks. Its errors are those of topology.Querier and of emit.
 func (p *Pull) Run(ctx context.Context, q topology.Querier, emit func(row.Row) error) error {
 	return p.run(ctx, q, emit)
 }
 
-// conjuncts appends the conditions of which e is the AND.
+// conjuncts appends the conditions that e joins with AND.
 func conjuncts(dst []syntax.Expr, e syntax.Expr) []syntax.Expr {
 	if b, ok := e.(*syntax.Binary); ok && b.Op == "AND" {
 		return conjuncts(conjuncts(dst, b.X), b.Y)
@@ -86,7 +86,7 @@ func conjuncts(dst []syntax.Expr, e syntax.Expr) []syntax.Expr {
 	return append(dst, e)
 }
 
-// constant is the value of e as a t, if e is a constant that is such a one exactly.
+// constant returns e as a value of type t, if e is a constant that t holds exactly.
 func (p *puller) constant(e syntax.Expr, t row.Type) (row.Value, bool) {
 	c, err := expr.Bind(e, expr.Scope{})
 	if err != nil || !c.Constant {
@@ -99,7 +99,7 @@ func (p *puller) constant(e syntax.Expr, t row.Type) (row.Value, bool) {
 	return c.Eval(nil), true
 }
 
-// compared returns the comparison that e is of a column, with the column on its left.
+// compared returns e as a comparison of a column, with the column on the left.
 func (p *puller) compared(e syntax.Expr, column string) (op string, with []syntax.Expr) {
 	is := func(e syntax.Expr) bool {
 		ref, ok := e.(*syntax.ColumnRef)
@@ -125,7 +125,7 @@ func (p *puller) compared(e syntax.Expr, column string) (op string, with []synta
 	return "", nil
 }
 
-// allowed lists the values that a condition allows a column; nil where none of them says.
+// allowed lists the values that the conditions allow for a column, or nil if none restricts it.
 func (p *puller) allowed(conditions []syntax.Expr, column string, t row.Type) (values row.Row) {
 	for _, e := range conditions {
 		op, with := p.compared(e, column)
@@ -142,7 +142,7 @@ func (p *puller) allowed(conditions []syntax.Expr, column string, t row.Type) (v
 	return nil
 }
 
-// findKeys narrows the search only: all of WHERE is still asked about each row.
+// findKeys only narrows the search. The whole WHERE is still evaluated for each row.
 func (p *puller) findKeys(conditions []syntax.Expr) {
 	all := []row.Row{nil}
 	for i, column := range p.kept.keyItems {
@@ -218,7 +218,7 @@ func (p *puller) run(ctx context.Context, q topology.Querier, emit func(row.Row)
 	return nil
 }
 
-// give makes of a stored row what reading the table's topic would have made.
+// give converts a stored row to the row that reading the table's topic would yield.
 func (p *puller) give(k key, startMs int64, stored row.Row, at time.Time, emit func(row.Row) error) error {
 	whole, in := p.kept.present(k, startMs, stored), p.q.from[0]
 	if whole == nil {

@@ -11,14 +11,14 @@ import (
 
 // RecordReader reads the records of a source outside a query. It is safe for concurrent use.
 type RecordReader struct {
-	// Columns are those of the source. A windowed one has the key column WINDOWSTART too.
+	// Columns are the columns of the source. A windowed source also has the key column WINDOWSTART.
 	Columns []Column
 
 	key, value format.Reader
 	start      int // where the start of a window goes; -1: there is none
 }
 
-// NewRecordReader has the errors of Source.Check.
+// NewRecordReader returns a reader for a source. Its errors are those of Source.Check.
 func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err error) {
 	if err := s.Check(formats); err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err err
 	return r, err
 }
 
-// Read returns a value for each of Columns. Those of a null key or a null value stay NULL.
+// Read returns a value for each of Columns. The columns of a null key or a null value are NULL.
 func (r *RecordReader) Read(k, value []byte) (row.Row, error) {
 	values := make(row.Row, len(r.Columns))
 	if value != nil {

@@ -46,7 +46,7 @@ var refusals = map[string]string{
 	"SELECT * FROM customers a JOIN customers b ON a.id = b.id JOIN orders o ON o.id = 'x'": "name the stream first",
 }
 
-// Goal: what cannot run is refused with its place and with what to write. Method: a table of statements.
+// Goal: what cannot run is rejected with its place and with what to write. Method: a table of statements.
 func TestRefusals(t *testing.T) {
 	for text, want := range refusals {
 		_, err := declared(t).compile(text)
@@ -56,7 +56,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// Goal: no statement makes the planner panic, and every refusal has a place. Method: fuzzing, from those above and some that run.
+// Goal: no statement makes the planner panic, and every error has a place. Method: fuzzing, from those above and some that run.
 func FuzzCompile(f *testing.F) {
 	for text := range refusals {
 		f.Add(text)

@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// packed is the serde of rows in stores and repartition topics, with so many values. A nil row is null.
+// packed is the serde of rows with a fixed number of values, in state stores and repartition topics. A nil row is null.
 type packed int
 
 func (packed) Append(dst []byte, _ serde.Info, r row.Row) ([]byte, error) {
@@ -23,12 +23,13 @@ func (width packed) Decode(b []byte, _ serde.Info) (row.Row, error) {
 	return r, nil
 }
 
-// formatted is the serde of the values of a stream or a table: one that is read has no writer, one that is written no reader.
+// formatted is the serde of the values of a stream or a table. It has only a reader for an input, and only a writer for an
+// output.
 type formatted struct {
 	width int
 	read  format.Reader
 	write format.Writer
-	lone  int // where the value is that is written alone, so that the row is null with it; -1: nowhere
+	lone  int // the index of the unwrapped value, whose NULL makes the record's value null; -1: none
 }
 
 func (f *formatted) Append(dst []byte, _ serde.Info, r row.Row) ([]byte, error) {
@@ -80,7 +81,7 @@ func newEncoder(s Source, formats format.Formats) (*encoder, error) {
 	return e, err
 }
 
-// keyOf writes the values of the key columns. A key that is one NULL, or that has no columns, is null.
+// keyOf encodes the values of the key columns. A key that is a single NULL, or has no columns, is null.
 func (e *encoder) keyOf(values row.Row) (key, error) {
 	switch {
 	case len(values) == 0, len(values) == 1 && !values[0].Set:
@@ -92,7 +93,7 @@ func (e *encoder) keyOf(values row.Row) (key, error) {
 	return key{string(b), true}, err
 }
 
-// pick makes a row of some values of another.
+// pick builds a row from some values of another.
 func pick(r row.Row, places []int) row.Row {
 	picked := make(row.Row, len(places))
 	for i, at := range places {

@@ -33,8 +33,8 @@ type Source struct {
 
 	WindowMs int64 `json:"window_ms,omitempty"` // size of the windows whose start ends each key; 0: none
 
-	// Hashed says that a query writes the topic, so that each key is in the partition of its murmur2 hash. Other producers may use other
-	// partitioners, and a join repartitions their records.
+	// Hashed means that a query writes the topic, so each key is in the partition of its murmur2 hash. Other producers may use
+	// other partitioners, so a join repartitions their records.
 	Hashed bool `json:"hashed,omitempty"`
 }
 
@@ -42,7 +42,7 @@ type Source struct {
 type Column struct {
 	row.Column
 	Key       bool `json:"key,omitempty"`
-	OnlyInKey bool `json:"only_in_key,omitempty"` // else a key column is written into the value too
+	OnlyInKey bool `json:"only_in_key,omitempty"` // otherwise a key column is also written into the value
 }
 
 // The formats that the planner has to know.
@@ -52,7 +52,7 @@ const (
 	noFormat    = "NONE"
 )
 
-// KeySpec is what the keys of the topic hold, before the start of a window.
+// KeySpec describes the keys of the topic, without the window start at their end.
 func (s Source) KeySpec() format.Spec {
 	spec := format.Spec{Topic: s.Topic, IsKey: true, Delimiter: s.Delimiter}
 	for _, c := range s.Columns {
@@ -64,7 +64,7 @@ func (s Source) KeySpec() format.Spec {
 	return spec
 }
 
-// ValueSpec is what the values of the topic hold.
+// ValueSpec describes the values of the topic.
 func (s Source) ValueSpec() format.Spec {
 	spec := format.Spec{Topic: s.Topic, Unwrapped: s.Unwrapped, Delimiter: s.Delimiter}
 	for _, c := range s.Columns {
@@ -75,7 +75,7 @@ func (s Source) ValueSpec() format.Spec {
 	return spec
 }
 
-// Check says why the source cannot be read: its formats cannot carry its columns, say.
+// Check returns an error if the source cannot be read, for example because its formats cannot carry its columns.
 func (s Source) Check(formats format.Formats) error {
 	for _, name := range []string{s.KeyFormat, s.ValueFormat} {
 		if formats[name] == nil {
@@ -85,7 +85,7 @@ func (s Source) Check(formats format.Formats) error {
 	}
 	keys, values := s.KeySpec(), s.ValueSpec()
 	if s.Table && len(keys.Columns) == 0 {
-		return errors.New("a table needs a key; write PRIMARY KEY behind the type of the column that the records' keys hold")
+		return errors.New("a table needs a key; write PRIMARY KEY after the type of the column that the records' keys hold")
 	}
 	if s.Unwrapped && len(values.Columns) != 1 {
 		return fmt.Errorf("WRAP_SINGLE_VALUE = false is for one column in the value, not %d", len(values.Columns))
@@ -102,7 +102,7 @@ func (s Source) Check(formats format.Formats) error {
 	return err
 }
 
-// clock finds the column that has the event time, and what reads that. read is nil where records have their own.
+// clock finds the column with the event time, and its parser. read is nil if the records' own timestamps are used.
 func (s Source) clock() (c Column, read func(row.Value) (ms int64, ok bool), err error) {
 	if s.Timestamp == "" {
 		return c, nil, nil
@@ -142,7 +142,7 @@ func (s Source) columnNames() []string {
 	return names
 }
 
-// find is where the name is that n means, or -1. One that is spelt the same comes first.
+// find returns the index of the name that n matches, or -1. An exact spelling has priority.
 func find(names []string, n syntax.Name) int {
 	if at := slices.Index(names, n.Text); at >= 0 {
 		return at

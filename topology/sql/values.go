@@ -18,8 +18,8 @@ type Record struct {
 	Time       time.Time
 }
 
-// Values makes the records of INSERT … VALUES. Columns that it does not name are NULL. A format with a registry asks that, and blocks.
-// Errors are *syntax.Error.
+// Values builds the records of INSERT … VALUES. Columns that the statement does not name are NULL. A format with a schema
+// registry calls the registry, and blocks. Errors are *syntax.Error.
 func Values(i *syntax.Insert, env Env) (into Source, records []Record, err error) {
 	if into, err = env.Source(i.Into); err != nil {
 		return into, nil, err

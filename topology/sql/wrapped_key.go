@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// unwrapper reads keys such as {"id":1}, which change capture writes, where the declaration has the column id alone for its key.
+// unwrapper reads keys such as {"id":1}, which change data capture writes, for a declaration whose key is only the column id.
 type unwrapper struct {
 	name  string
 	text  bool          // the declared format reads any key, as its text
@@ -17,7 +17,7 @@ type unwrapper struct {
 	write format.Writer // in the declared format
 }
 
-// newUnwrapper returns nil for a source whose keys cannot be such.
+// newUnwrapper returns nil for a source whose keys cannot be wrapped.
 func newUnwrapper(s Source, formats format.Formats) *unwrapper {
 	spec := s.KeySpec()
 	if !spec.Unwrapped || spec.Columns[0].Type.Nested() || s.WindowMs > 0 || s.KeyFormat != kafkaFormat && s.KeyFormat != jsonFormat {
@@ -48,7 +48,7 @@ func (u *unwrapper) value(b []byte) (v row.Row, ok bool) {
 	return v, ok && u.read(b, v) == nil && v[0].Set
 }
 
-// unwrappingKeys is the serde of a source's keys that gives each in the declared format.
+// unwrappingKeys is the serde that converts a source's keys to the declared format.
 type unwrappingKeys struct {
 	keySerde
 	*unwrapper

@@ -7,85 +7,88 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Database is one life of the connections to a database. Durable, Figures and Warnings may be called at any time, and do not block.
+// Database holds one task attempt's connections to a database. Durable, Figures and Warnings may be called at any time, and do
+// not block.
 type Database interface {
-	// Connect makes sure that the log goes on at from, which is nil for a new connector. It changes nothing. ctx lasts until Close.
+	// Connect verifies that the log continues at from, which is nil for a new connector. It changes nothing. ctx lasts until
+	// Close.
 	Connect(ctx context.Context, from *Point) error
-	// Start has the log kept from now on, and tells where a new connector begins.
+	// Start makes the database retain its log from now on, and returns the point at which a new connector starts.
 	Start(ctx context.Context) (Point, error)
-	// Tables has the log tell of the tables that the settings name, unless this is a preview, and returns them. With each comes what
-	// changes when the log has left out some of its life. It is also called from within Follow.
+	// Tables returns the tables that the settings select and, except in a preview, makes the log include them. Each comes with an
+	// ID that changes when the log has missed part of the table's history. Tables is also called from within Follow.
 	Tables(ctx context.Context) (map[Name]string, error)
-	// Inspect reads the facts of those of these tables that exist.
+	// Inspect reads the catalog facts of the given tables that exist.
 	Inspect(ctx context.Context, tables []Name) (*Catalog, error)
-	// Compare tells what a change of facts has done to a table's rows without the log.
+	// Compare returns what a change of facts has done to a table's rows without appearing in the log.
 	Compare(ctx context.Context, n Name, was, is Facts) (Gap, error)
-	// Parents has, for each table, those that its foreign keys refer to.
+	// Parents returns, for each table, the tables that its foreign keys refer to.
 	Parents(ctx context.Context) (map[Name][]Name, error)
-	// View freezes these tables.
+	// View opens a consistent snapshot of the given tables.
 	View(ctx context.Context, tables []Name) (View, error)
-	// Follow tells the log of all transactions at or behind a point, until there is an error, which it returns.
+	// Follow passes all transactions at or after a point to the Log. It runs until there is an error, and returns it.
 	Follow(ctx context.Context, from Point, to *Log) error
-	// Durable says that nothing before this place will be asked for again.
+	// Durable reports that nothing before this log position will be requested again.
 	Durable(at uint64)
 	Figures() map[string]int64
-	// Warnings are what the last call of Tables has found: tables that are left out, for example.
+	// Warnings returns what the last call of Tables found, such as tables that are excluded.
 	Warnings() []string
-	// Close is called when the context of Connect has ended, and waits for what was started.
+	// Close is called after the context of Connect has ended, and waits for background work.
 	Close()
 }
 
-// View is a database at one moment.
+// View is a consistent snapshot of a database.
 type View interface {
-	// Point parts the transactions that the view has from those, at or behind it, that it has not.
+	// Point is the view's log position. The view has the transactions before it, and none at or after it.
 	Point() Point
 	Table(ctx context.Context, name Name) (*Table, error)
-	// Scan reads the rows behind a key in the order of Table.Order; nil: all. each does not keep the row.
+	// Scan reads the rows after a key, or all rows for nil, in the order of Table.Order. each must not retain the row.
 	Scan(ctx context.Context, t *Table, after Row, each func(Row) error) error
-	// Within reports whether Scan comes to a key no later than to last. Neither has to be in the table.
+	// Within reports whether a key sorts at or before last in the order of Scan. Neither key has to be in the table.
 	Within(ctx context.Context, t *Table, key, last Row) (bool, error)
-	// Origin is the values of Table.Origin for rows of this view.
+	// Origin returns the values of Table.Origin for rows of this view.
 	Origin(t *Table) []any
 	Close()
 }
 
-// Point is a place in the log.
+// Point is a position in the database's log.
 type Point struct {
 	At   uint64 // grows from one transaction to the next
-	Note string // what else is needed to go on there
+	Note string // anything else that is needed to resume there
 }
 
 // Name names a table within a schema or a database.
 type Name struct{ Space, Table string }
 
-// String is what settings match.
+// String returns the form that settings match.
 func (n Name) String() string { return n.Space + "." + n.Table }
 
-// Row has values as text, the same from a view as from the log; nil is null.
+// Row holds values as text, which is the same from a view as from the log. nil is null.
 type Row [][]byte
 
-// Unsent is, by its address, a value that the log has left out.
+// Unsent marks, by its address, a value that the log has omitted.
 var Unsent = []byte{0}
 
 // IsUnsent reports whether a value is Unsent.
 func IsUnsent(value []byte) bool { return len(value) == 1 && &value[0] == &Unsent[0] }
 
-// Column is a part of a table.
+// Column describes a column of a table.
 type Column struct {
 	Name   string
 	Schema *data.Schema // optional
-	// Parse makes a tree, a Special or an Array, which does not share text. Its error shows no value but a time that is out of range.
+	// Parse returns a tree, a Special or an Array that shares no memory with text. Its error reveals no value, except a time that
+	// is out of range.
 	Parse func(text []byte) (any, error)
 
-	// What settings need to know to give it another form.
+	// Properties that the settings need in order to change the column's representation.
 	Numeric bool    // its text is a decimal, whatever its schema
-	Digits  int     // of a second's fraction
+	Digits  int     // fractional digits of a second
 	Length  int     // of text, in characters; 0: any
 	Element *Column // of an array
 
 	split  Splitter
 	masked bool
-	null   any // what stands for null under a mask
+	null   any // the replacement for null under a mask
 }
 
 // Splitter reads the text of an array, with parse for its elements.
@@ -104,5 +107,5 @@ type Event struct {
 	Before, After Row
 	Time          time.Time
 	Origin        []any // the values of Table.Origin
-	Bad           error // why its rows are of no use
+	Bad           error // why its rows cannot be used
 }

@@ -8,20 +8,21 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Special is what Column.Parse makes of a value that the column's schema cannot hold, such as the decimal NaN.
+// Special is the result of Column.Parse for a value that the column's schema cannot hold, such as the decimal NaN.
 type Special struct {
 	Text string // as the database writes it; never a user's text
-	Tree any    // what stands for it under the schema; nil: null, and a note tells the rest
-	Null bool   // it is the database's way to say none, so it is null in plain JSON too
+	Tree any    // its substitute under the schema; nil means null, with a note for the real value
+	Null bool   // the database's way to write no value, so it is null in plain JSON too
 }
 
-// Array is what Column.Parse makes of an array that has Bounds or a Special. Its elements come one after the other.
+// Array is the result of Column.Parse for an array that has Bounds or a Special. Its elements are flattened.
 type Array struct {
 	Bounds   [][2]int // nil: one dimension, from 1
 	Elements []any
 }
 
-// resolve makes the tree and the note of what Parse has made. Plain JSON has no schema to obey, so there the tree says what it can.
+// resolve converts a result of Parse to a tree and a note. Plain JSON has no schema to satisfy, so its tree holds as much as it
+// can.
 func resolve(parsed any, s *data.Schema, plain bool) (tree any, note change.Note) {
 	switch v := parsed.(type) {
 	case Special:
@@ -59,7 +60,7 @@ func resolve(parsed any, s *data.Schema, plain bool) (tree any, note change.Note
 	return parsed, note
 }
 
-// jsonNote is empty where JSON that is written as itself cannot be mistaken.
+// jsonNote returns "" if the embedded JSON is unambiguous.
 func jsonNote(text string) string {
 	switch text = strings.TrimSpace(text); {
 	case text == "null":
@@ -70,7 +71,8 @@ func jsonNote(text string) string {
 	return ""
 }
 
-// nested groups elements by the inner dimensions. No schema reaches so deep, so each becomes what its JSON is read as.
+// nested groups elements by the inner dimensions. No schema is that deep, so each element gets the type that its JSON is parsed
+// as.
 func nested(elements []any, inner [][2]int, s *data.Schema) []any {
 	for i, element := range elements {
 		if tree, err := data.ParseJSON(data.AppendJSON(nil, data.Value{Schema: s, Tree: element})); err == nil {
@@ -87,7 +89,7 @@ func nested(elements []any, inner [][2]int, s *data.Schema) []any {
 	return elements
 }
 
-// unavailable stands for a value that was not sent: Debezium's mark, which an array of numbers has as its bytes.
+// unavailable returns Debezium's placeholder for a value that was not sent. An array of numbers holds the placeholder's bytes.
 func unavailable(s *data.Schema, plain bool) (tree any, note change.Note) {
 	if tree = markOf(s); tree != nil {
 		return tree, note

@@ -13,22 +13,23 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// Facts is what a catalog says about a table, as far as a change of it may alter rows without the log. Each database has its own keys.
+// Facts is the part of a table's catalog entry whose change may alter rows without appearing in the log. Each database has its
+// own keys.
 type Facts map[string]string
 
-// Catalog is the facts of the captured tables, as they are when the log has come to At.
+// Catalog holds the facts of the captured tables as of the log position At.
 type Catalog struct {
 	At     uint64
 	Tables map[Name]Facts
 }
 
-// Gap is something that has changed the rows of a table, and that its topic does not have. The zero value is none.
+// Gap is a change of a table's rows that its topic lacks. The zero value is no gap.
 type Gap struct {
 	Why     string `json:"why,omitempty"`     // a clause, such as "a partition was attached"
-	Removed bool   `json:"removed,omitempty"` // rows may be gone, which a snapshot alone does not tell
+	Removed bool   `json:"removed,omitempty"` // rows may have been deleted, which a snapshot alone does not show
 }
 
-// Plus keeps the reason that needs more to be done, and else the first.
+// Plus merges two gaps. It keeps the reason that needs more repair, or else the first.
 func (g Gap) Plus(other Gap) Gap {
 	if g.Why == "" || other.Removed && !g.Removed {
 		return other
@@ -36,23 +37,24 @@ func (g Gap) Plus(other Gap) Gap {
 	return g
 }
 
-// standing is how a topic stands to its table. It is the Note of a position.
+// standing records whether a topic is in sync with its table. It is stored as the Note of a source offset.
 type standing struct {
 	Gap
 	Facts   Facts  `json:"facts,omitempty"`
-	Stale   bool   `json:"stale,omitempty"`   // it was read again without a truncation, so the topic may have rows that are gone
-	Again   bool   `json:"again,omitempty"`   // it is being read again: the topic has all keys, so all changes are written
-	Request uint64 `json:"request,omitempty"` // the last connect.Snapshot that was followed
+	Stale   bool   `json:"stale,omitempty"`   // the table was read again without a truncation, so the topic may have deleted rows
+	Again   bool   `json:"again,omitempty"`   // the table is being read again: the topic has all keys, so all changes are written
+	Request uint64 `json:"request,omitempty"` // the last connect.Snapshot that was carried out
 
 	version uint64
 }
 
-// standingWhere names a table without a schema, which release 0.2.0 passes over.
+// standingWhere returns the source partition of a table's sync state. It looks like a table without a schema, which release 0.2.0
+// skips.
 func (n Name) standingWhere() string {
 	return Name{Table: strings.TrimPrefix(n.where(), tablePrefix)}.where()
 }
 
-// readStanding takes the position of a standingWhere, whose table has this name.
+// readStanding loads the sync state of the named table from its source offset.
 func (ps progresses) readStanding(name string, at connect.Position) bool {
 	n, pass, ok := parseWhere(tablePrefix + name)
 	if !ok || pass > 0 {
@@ -63,11 +65,11 @@ func (ps progresses) readStanding(name string, at connect.Position) bool {
 	return json.Unmarshal([]byte(at.Note), st) == nil
 }
 
-// save stores the standing of a table, ahead of all that is put into the queue later.
+// save stores the sync state of a table, ahead of everything that is queued later.
 func (s *source) save(ctx context.Context, n Name) error {
 	st := &s.tables.of(n).standing
 	st.version++
-	note, _ := json.Marshal(st) // it has no type that could fail
+	note, _ := json.Marshal(st) // no field can fail to marshal
 	s.publishWarning(n)
 	return s.queue.move(ctx, connect.Position{Where: n.standingWhere(), At: connect.Mark{st.version}, Note: string(note)})
 }
@@ -82,16 +84,16 @@ func (s *source) addGap(ctx context.Context, n Name, g Gap) error {
 	return s.save(ctx, n)
 }
 
-// inspections is how often the catalog is read while it keeps changing. Facts that are older than their place in the log may give a
-// needless warning, and hide none.
+// inspections bounds how often the catalog is read while it keeps changing. Facts that are older than their log position may
+// cause a needless warning, but hide none.
 const inspections = 4
 
 func (c *Catalog) equal(other *Catalog) bool {
 	return maps.EqualFunc(c.Tables, other.Tables, maps.Equal)
 }
 
-// inspect asks the catalog. judge compares that once the log has come as far. A reading may lack a transaction that commits during
-// it, before its At, so it counts when the next one agrees.
+// inspect reads the catalog; judge compares the result once the log has caught up. A read may miss a transaction that commits
+// during it and before its At, so a result counts only when the next read agrees.
 func (s *source) inspect(ctx context.Context) error {
 	if s.catalog != nil {
 		return nil
@@ -107,7 +109,7 @@ func (s *source) inspect(ctx context.Context) error {
 	return nil
 }
 
-// freeze takes a view, and the facts that its tables have in it: those that are the same before and after.
+// freeze opens a view and returns the facts of its tables, which are those that are the same before and after opening it.
 func (s *source) freeze(ctx context.Context, names []Name) (View, *Catalog, error) {
 	before, err := s.db.Inspect(ctx, names)
 	if err != nil {
@@ -143,7 +145,7 @@ func (s *source) judge(ctx context.Context) error {
 		} else if p.Facts != nil {
 			var err error
 			if g, err = s.db.Compare(ctx, n, p.Facts, facts); err != nil {
-				return fmt.Errorf("look at what has changed in %q: %w", n, err)
+				return fmt.Errorf("inspect what has changed in %q: %w", n, err)
 			}
 		}
 		p.Facts, p.Gap = facts, p.Plus(g)
@@ -154,13 +156,13 @@ func (s *source) judge(ctx context.Context) error {
 	return nil
 }
 
-// wanted reports whether a table that is read is to be read again.
+// wanted reports whether a table that was read must be read again.
 func (s *source) wanted(n Name, p *progress) bool {
 	r, asked := s.task.Snapshots[n.String()]
 	return asked && r.ID != p.Request && !r.Dismiss || p.Why != "" && s.settings.Config["snapshot.mode"] == "when_needed"
 }
 
-// dismiss follows the requests that only clear a warning, and shows the others.
+// dismiss carries out the requests that only clear a warning, and publishes the remaining warnings.
 func (s *source) dismiss(ctx context.Context) error {
 	for _, n := range Sorted(s.tables) {
 		p := s.tables[n]
@@ -175,7 +177,7 @@ func (s *source) dismiss(ctx context.Context) error {
 	for table, r := range s.task.Snapshots {
 		named := func(n Name) bool { return n.String() == table }
 		if !r.Dismiss && !slices.ContainsFunc(Sorted(s.ids), named) && !slices.ContainsFunc(Sorted(s.tables), named) {
-			s.warnings.Set(table, fmt.Sprintf("a snapshot of %q was asked for, which is no captured table: look at its spelling; %s --dismiss "+
+			s.warnings.Set(table, fmt.Sprintf("a snapshot of %q was asked for, which is no captured table: check its spelling; %s --dismiss "+
 				"clears this", table, s.command(table)))
 		}
 	}
@@ -213,7 +215,7 @@ func (s *source) publishWarning(n Name) {
 		n, s.settings.Topic(n), why, remedy))
 }
 
-// Gap takes what the current transaction has done to a table without rows in the log.
+// Gap records a change of a table by the current transaction that has no rows in the log.
 func (l *Log) Gap(ctx context.Context, n Name, g Gap) error {
 	if l.at.At[0] < l.s.at.At[0] {
 		return nil
@@ -221,13 +223,13 @@ func (l *Log) Gap(ctx context.Context, n Name, g Gap) error {
 	return l.s.addGap(ctx, n, g)
 }
 
-// Note adds a fact that only the log tells, unless the table has one of that key. Database.Compare gets it.
+// Note adds a fact that only the log reveals, unless the table has a fact with that key. Database.Compare receives it.
 func (l *Log) Note(ctx context.Context, n Name, key string) error {
 	p := l.s.tables[n]
 	if p == nil || p.Facts == nil || l.at.At[0] < l.s.at.At[0] {
 		return nil
 	}
-	if c := l.s.catalog; c != nil && l.view == nil && l.at.At[0] >= c.At { // it is from before this transaction
+	if c := l.s.catalog; c != nil && l.view == nil && l.at.At[0] >= c.At { // the catalog predates this transaction
 		if err := l.s.judge(ctx); err != nil {
 			return err
 		}
@@ -249,7 +251,8 @@ func (l *Log) Tables(yield func(Name, Facts) bool) {
 	}
 }
 
-// Look has the catalog asked behind the current transaction, unless it was asked well after the time of that.
+// Look schedules a read of the catalog after the current transaction, unless the catalog was read well after that transaction's
+// time.
 func (l *Log) Look(committed time.Time) {
 	l.curious = l.curious || l.looked.Sub(committed) < time.Minute
 }

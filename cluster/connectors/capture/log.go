@@ -11,21 +11,21 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// recordShift leaves the low bits of a Mark's last number to source.settle.
+// recordShift reserves the low bits of a Mark's last number for source.settle.
 const recordShift = 32
 
-// Log hears of a database's log. An error of its methods ends Follow.
+// Log receives the events of a database's log. An error from its methods ends Follow.
 type Log struct {
 	s    *source
-	view View // nil, or where it ends
+	view View // the view at which reading stops, or nil
 	at   connect.Position
 
-	looked  time.Time     // for new tables
-	unknown map[Name]bool // tables that the log has told of, and that were not read
-	curious bool          // there is a new one among them
+	looked  time.Time     // last check for new tables
+	unknown map[Name]bool // tables that appeared in the log and were not read
+	curious bool          // one of those is new
 }
 
-// follow reads the log up to a view; without one, until a table is pending.
+// follow reads the log up to a view or, without a view, until a table needs a snapshot.
 func (s *source) follow(ctx context.Context, view View) error {
 	l := &Log{s: s, view: view, looked: s.task.Now(), unknown: map[Name]bool{}}
 	if view == nil {
@@ -39,7 +39,7 @@ func (s *source) follow(ctx context.Context, view View) error {
 	return nil
 }
 
-// Begin begins the transaction at a point, from which Follow would tell of it again.
+// Begin starts a transaction. Follow would deliver it again from the given point.
 func (l *Log) Begin(p Point) error {
 	if l.view != nil && p.At >= l.view.Point().At {
 		return errEnough
@@ -48,10 +48,10 @@ func (l *Log) Begin(p Point) error {
 	return nil
 }
 
-// Skip counts changes of the transaction that are of a table which the settings do not name.
+// Skip counts changes of the transaction in tables that the settings exclude.
 func (l *Log) Skip(changes int) { l.at.At[1] += uint64(changes) }
 
-// Change takes the next change of the transaction. It does not keep the rows, and waits while nobody takes records.
+// Change takes the next change of the transaction. It does not retain the rows, and blocks while the queue is full.
 func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 	s := l.s
 	if l.at.At[1]++; l.at.At[0] < s.at.At[0] || slices.Contains(s.settings.skipped, e.Op) {
@@ -84,7 +84,7 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 	return s.queue.put(ctx, e.weight(), fresh...)
 }
 
-// lost tells what a row without its envelope cannot say.
+// lost returns the gap for a change that a row without its envelope cannot express.
 func (t *Table) lost(s *Settings, op string) Gap {
 	switch {
 	case op == change.OpCreate, !s.Bool("unwrap"):
@@ -96,9 +96,9 @@ func (t *Table) lost(s *Settings, op string) Gap {
 	return Gap{}
 }
 
-// narrow leaves of an event what concerns covered keys: the view has the rest.
+// narrow reduces an event to the covered keys. The view has the rest.
 func (l *Log) narrow(ctx context.Context, p *progress, t *Table, e *Event) (some bool, err error) {
-	if e.Op == change.OpTruncate || p.table == nil { // without a table it is dropped, and no view will have the rest
+	if e.Op == change.OpTruncate || p.table == nil { // a nil table was dropped, so no view will have the rest
 		return true, nil
 	}
 	before, after := p.keyIn(t, e.Before), p.keyIn(t, e.After)
@@ -122,7 +122,7 @@ func (l *Log) narrow(ctx context.Context, p *progress, t *Table, e *Event) (some
 	return was || is, err
 }
 
-// keyIn finds the view's key in a row of the log, whose columns may be others.
+// keyIn extracts the view's key from a row of the log, whose columns may differ.
 func (p *progress) keyIn(t *Table, row Row) (key Row) {
 	if row == nil {
 		return nil
@@ -144,7 +144,8 @@ func (l *Log) covered(ctx context.Context, p *progress, key Row) (bool, error) {
 	return l.view.Within(ctx, p.table, key, p.cursor)
 }
 
-// Passed says, between transactions, that all before a point has been told. It is to be called now and then in a quiet log, too.
+// Passed reports, between transactions, that everything before a point has been delivered. Call it periodically even if the log
+// is idle.
 func (l *Log) Passed(ctx context.Context, p Point) (err error) {
 	s := l.s
 	if l.view != nil && p.At >= l.view.Point().At {

@@ -17,10 +17,10 @@ const (
 	tablePrefix = origin.TablePrefix
 )
 
-// inherits is the first number of a pass that goes on from those before it. One that begins at 0 says that they count no more.
+// inherits is the first row number of a pass that continues earlier passes. A pass that starts at 0 invalidates them.
 const inherits = 1
 
-// hash stands for a key.
+// hash is the hash of a key.
 type hash [2]uint64
 
 func hashOf(key Row) hash {
@@ -37,13 +37,13 @@ type progress struct {
 	standing
 
 	done bool
-	id   string // of a table that is done, as Database.Tables had it
+	id   string // of a completed table, as Database.Tables returned it
 
-	pass    uint64          // the highest there has been
-	passes  map[string]bool // Wheres that are still to be forgotten
-	layout  string          // of the table that cursor and written are about
+	pass    uint64          // the highest so far
+	passes  map[string]bool // source partitions that are still to be deleted
+	layout  string          // of the table that cursor and written refer to
 	cursor  Row
-	written map[hash]bool // behind the cursor
+	written map[hash]bool // after the cursor
 	begun   bool          // rows may be in the topic
 
 	table *Table // in the current view
@@ -55,16 +55,16 @@ func (n Name) where() string {
 
 func (n Name) wherePass(pass uint64) string { return n.where() + "/" + strconv.FormatUint(pass, 10) }
 
-// parseWhere reads the Where of a table, whose pass is 0, or of a pass.
+// parseWhere parses the source partition of a pass, or of a table, whose pass is 0.
 func parseWhere(where string) (n Name, pass uint64, ok bool) {
 	parts := append(strings.Split(where, "/"), "", "", "")
-	n.Space, _ = url.QueryUnescape(parts[1]) // it is written again below, and compared
+	n.Space, _ = url.QueryUnescape(parts[1]) // the name is encoded again below, and compared
 	n.Table, _ = url.QueryUnescape(parts[2])
 	pass, _ = strconv.ParseUint(parts[3], 10, 32)
 	return n, pass, where == n.where() || pass > 0 && where == n.wherePass(pass)
 }
 
-// layoutOf changes when a cursor in the table means something else.
+// layoutOf returns a value that changes when a cursor in the table changes its meaning.
 func layoutOf(t *Table, id string) string {
 	parts := Row{[]byte(id), []byte(t.Collation)}
 	for _, i := range t.Order {
@@ -96,7 +96,7 @@ func parseCursor(note string) (layout string, key Row, ok bool) {
 	return parts[0], key, true
 }
 
-// progresses has all tables of which something is known.
+// progresses holds the progress of all known tables.
 type progresses map[Name]*progress
 
 func (ps progresses) of(n Name) *progress {
@@ -118,7 +118,7 @@ func readProgress(from connect.Resume) (progresses, error) {
 			continue
 		}
 		if !known || !legible || n.Space == "" {
-			return nil, connect.Fatal(fmt.Errorf("the offset %q is none of this connector: stop it and delete that offset", where))
+			return nil, connect.Fatal(fmt.Errorf("the offset %q does not belong to this connector: stop it and delete that offset", where))
 		}
 		p := ps.of(n)
 		if pass == 0 {
@@ -133,7 +133,7 @@ func readProgress(from connect.Resume) (progresses, error) {
 		p.begun = p.done || goesOn[n]
 	}
 	for _, at := range from.Written {
-		// Each pass is acknowledged before its first row, so what belongs to no known one is from a pass that is over.
+		// Each pass is acknowledged before its first row, so a record of an unknown pass is from a finished one.
 		if n, pass, _ := parseWhere(at.Where); ps[n] != nil && ps[n].passes[at.Where] && (goesOn[n] || pass == ps[n].pass) {
 			ps[n].begun, ps[n].written[hash{at.At[1], at.At[2]}] = true, true
 		}

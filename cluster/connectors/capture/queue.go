@@ -13,9 +13,9 @@ const (
 	readWait   = 200 * time.Millisecond
 )
 
-// queue lies between the goroutine that reads the database and Read.
+// queue passes records from the goroutine that reads the database to Read.
 type queue struct {
-	filled, moved chan struct{} // each wakes the one that waits: for records, and for room or an acknowledgement
+	filled, moved chan struct{} // wake the goroutine that waits for records, and the one that waits for capacity or an acknowledgement
 
 	sync.Mutex
 	records []connect.Record
@@ -42,7 +42,7 @@ func (q *queue) put(ctx context.Context, bytes int, records ...connect.Record) e
 	if n := len(q.records); n == 0 {
 		wake(q.filled)
 	} else if last := &q.records[n-1]; last.Topic == "" && !last.Position.Gone && last.Position.Where == records[0].Position.Where {
-		q.records = q.records[:n-1] // the later position says it all
+		q.records = q.records[:n-1] // the later source offset supersedes it
 	}
 	q.records, q.bytes = append(q.records, records...), q.bytes+bytes
 	full := q.bytes >= queueBytes
@@ -57,7 +57,7 @@ func (q *queue) move(ctx context.Context, p connect.Position) error {
 	return q.put(ctx, 0, connect.Record{Position: p})
 }
 
-// await looks at a fact under the lock.
+// await blocks until a condition holds. It evaluates the condition under the lock.
 func (q *queue) await(ctx context.Context, fact func() bool) error {
 	for {
 		q.Lock()
@@ -74,7 +74,7 @@ func (q *queue) await(ctx context.Context, fact func() bool) error {
 	}
 }
 
-// end has take return an error behind the last record.
+// end makes take return an error after the last record.
 func (q *queue) end(err error) {
 	q.Lock()
 	defer q.Unlock()

@@ -15,38 +15,38 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// Keys are the settings that all such sources have.
+// Keys returns the settings that all CDC sources have.
 func Keys(port string) []connect.Key {
 	return append([]connect.Key{
 		{Name: "database.hostname", Required: true, Doc: "the name or address of the server"},
 		{Name: "database.port", Type: connect.Int, Default: port, Min: 1, Max: 65535, Doc: "its port"},
 		{Name: "database.user", Required: true, Doc: "the user that reads"},
 		{Name: "database.password", Type: connect.Secret, Doc: "the user's password"},
-		{Name: "topic.prefix", Required: true, Doc: "what the names of the topics begin with"},
-		{Name: "table.include.list", Type: connect.List, Doc: "patterns for the whole of SCHEMA.TABLE; none: all tables"},
-		{Name: "table.exclude.list", Type: connect.List, Doc: "patterns of tables that are left out"},
-		{Name: "column.include.list", Type: connect.List, Doc: "patterns for the whole of SCHEMA.TABLE.COLUMN; none: all columns"},
-		{Name: "column.exclude.list", Type: connect.List, Doc: "patterns of columns that are left out; those of the key never are"},
+		{Name: "topic.prefix", Required: true, Doc: "the prefix of the topic names"},
+		{Name: "table.include.list", Type: connect.List, Doc: "regular expressions that match all of SCHEMA.TABLE; all tables if not set"},
+		{Name: "table.exclude.list", Type: connect.List, Doc: "regular expressions for tables to exclude"},
+		{Name: "column.include.list", Type: connect.List, Doc: "regular expressions for SCHEMA.TABLE.COLUMN; all columns if not set"},
+		{Name: "column.exclude.list", Type: connect.List, Doc: "regular expressions for columns to exclude; key columns are always included"},
 		{Name: "snapshot.mode", Default: "initial", Choices: []string{"initial", "when_needed", "no_data", "never"},
-			Doc: "initial: a table's rows come first; when_needed: again when it has changed without the log; no_data, never: changes only"},
-		{Name: "skipped.operations", Type: connect.List, Default: "none", Doc: "what gives no records, of c, u, d and t"},
-		{Name: "tombstones.on.delete", Type: connect.Bool, Default: "true", Doc: "a null value follows the envelope of a deletion"},
-		{Name: "unwrap", Type: connect.Bool, Default: "false", Doc: "rows without the envelope, and a null value for a deletion"},
+			Doc: "initial: snapshot first; when_needed: also after a change that bypassed the log; no_data, never: changes only"},
+		{Name: "skipped.operations", Type: connect.List, Default: "none", Doc: "operations that yield no records: any of c, u, d and t"},
+		{Name: "tombstones.on.delete", Type: connect.Bool, Default: "true", Doc: "write a tombstone after a delete event"},
+		{Name: "unwrap", Type: connect.Bool, Default: "false", Doc: "write rows without the envelope, and a tombstone for a delete"},
 		{Name: "table.poll.interval.ms", Type: connect.Duration, Default: "30000", Min: 10, Doc: "how often the catalog is read"},
 		{Name: "decimal.handling.mode", Default: "precise", Choices: []string{"precise", "double", "string"}, Doc: "the type of decimals"},
 		{Name: "time.precision.mode", Choices: []string{"adaptive", "adaptive_time_microseconds", "connect"},
 			Doc: "the types of dates and times, as in Debezium; without it, microseconds"},
 		{Name: "binary.handling.mode", Default: "bytes", Choices: []string{"bytes", "base64", "base64-url-safe", "hex"},
-			Doc: "bytes, or text of them"},
+			Doc: "bytes, or an encoding of them as text"},
 		{Name: "message.key.columns", Doc: "keys other than the primary one: SCHEMA.TABLE:COLUMN,COLUMN, with semicolons between tables"},
 		{Name: "column.mask.", Prefix: true, Doc: "with.N.chars, or hash.v2.HASH.with.salt.SALT: patterns of columns whose text is replaced"},
-		{Name: "column.truncate.", Prefix: true, Doc: "to.N.chars: patterns of columns whose text is cut"},
+		{Name: "column.truncate.", Prefix: true, Doc: "to.N.chars: patterns of columns whose text is truncated"},
 		{Name: "heartbeat.interval.ms", Type: connect.Duration, Default: "0", Doc: "how often a heartbeat is written; 0: never"},
-		{Name: "topic.heartbeat.prefix", Default: "__debezium-heartbeat", Doc: "stands with a dot before topic.prefix in the heartbeats' topic"},
+		{Name: "topic.heartbeat.prefix", Default: "__debezium-heartbeat", Doc: "the heartbeat topic is this, a dot, and topic.prefix"},
 	}, connect.TLSKeys()...)
 }
 
-// Settings are those of Keys, read.
+// Settings holds the parsed settings of Keys.
 type Settings struct {
 	connect.Config
 
@@ -57,14 +57,14 @@ type Settings struct {
 	plain                   bool // values are written as JSON without a schema
 }
 
-// filter takes what include matches, or all without it, but for what exclude matches.
+// filter accepts names that include matches, or all names if it is nil, unless exclude matches.
 type filter struct{ include, exclude *regexp.Regexp }
 
 func (f filter) takes(name string) bool {
 	return (f.include == nil || f.include.MatchString(name)) && (f.exclude == nil || !f.exclude.MatchString(name))
 }
 
-// ReadSettings reads settled settings. space is the word for what holds tables, as in schema.include.list.
+// ReadSettings parses validated settings. space is the database's word for a container of tables, as in schema.include.list.
 func ReadSettings(c connect.Config, space string) (s *Settings, problems []connect.Problem) {
 	patterns := func(key string, parts ...string) *regexp.Regexp {
 		all, wrong := compile(key, parts)
@@ -101,7 +101,7 @@ func ReadSettings(c connect.Config, space string) (s *Settings, problems []conne
 	return s, append(problems, wrong...)
 }
 
-// compile makes one expression of the patterns of a setting; nil where there are none.
+// compile combines the patterns of a setting into one expression. It returns nil if there are none.
 func compile(key string, patterns []string) (*regexp.Regexp, []connect.Problem) {
 	var parts []string
 	var budget pattern.Budget
@@ -136,45 +136,45 @@ func writesPlainJSON(c connect.Config) bool {
 	return name == "auto" || name == "string" || strings.HasSuffix(name, "stringconverter")
 }
 
-// Snapshots reports whether the rows that a table has are read.
+// Snapshots reports whether the existing rows of a table are read.
 func (s *Settings) Snapshots() bool {
 	return s.Config["snapshot.mode"] == "initial" || s.Config["snapshot.mode"] == "when_needed"
 }
 
-// Takes reports whether the settings name a table.
+// Takes reports whether the settings select a table.
 func (s *Settings) Takes(n Name) bool { return s.spaces.takes(n.Space) && s.tables.takes(n.String()) }
 
-// TakesColumn reports whether the settings name a column.
+// TakesColumn reports whether the settings select a column.
 func (s *Settings) TakesColumn(n Name, column string) bool {
 	return s.columns.takes(n.String() + "." + column)
 }
 
-// Needs reports whether records have a column of a table.
+// Needs reports whether records include a column of a table.
 func (s *Settings) Needs(t *Table, column int) bool {
 	t.prepare(s)
 	return slices.Contains(t.shown, column)
 }
 
-// Skips reports whether the settings leave out an operation.
+// Skips reports whether the settings exclude an operation.
 func (s *Settings) Skips(op string) bool { return slices.Contains(s.skipped, op) }
 
-// Topic is where the records of a table go.
+// Topic returns the topic of a table.
 func (s *Settings) Topic(n Name) string {
 	return change.Topic(s.Config["topic.prefix"], n.Space, n.Table)
 }
 
-// CheckTables tells what is wrong with the tables that were found for the settings.
+// CheckTables returns the problems with the tables that the settings select.
 func (s *Settings) CheckTables(found []Name) (problems []connect.Problem) {
 	const key = "table.include.list"
 	for _, part := range s.List(key) {
 		one, err := regexp.Compile("(?i:^(?:" + part + ")$)")
 		if err == nil && !slices.ContainsFunc(found, func(n Name) bool { return one.MatchString(n.String()) }) {
-			problems = append(problems, connect.Problemf(key, "no table matches %q: write it as SCHEMA.TABLE, and look at the other "+
-				"lists and at the user's rights", part)...)
+			problems = append(problems, connect.Problemf(key, "no table matches %q: write it as SCHEMA.TABLE, and check the other "+
+				"lists and the user's privileges", part)...)
 		}
 	}
 	if len(found) == 0 && len(problems) == 0 {
-		return connect.Problemf(key, "there is no table to capture: look at the name of the database and at the user's rights")
+		return connect.Problemf(key, "there is no table to capture: check the name of the database and the user's privileges")
 	}
 	topics := map[string]Name{}
 	for _, n := range found {
@@ -187,9 +187,9 @@ func (s *Settings) CheckTables(found []Name) (problems []connect.Problem) {
 	return problems
 }
 
-// Secure is the configuration of TLS that checks the certificate's chain, and its name too, or neither.
+// Secure returns a TLS configuration that verifies the certificate's chain and name, only the chain, or neither.
 func (s *Settings) Secure(chain, name bool) *tls.Config {
-	config, _ := s.TLS() // ReadSettings has told of problems
+	config, _ := s.TLS() // ReadSettings has reported the problems
 	config.ServerName = s.Config["database.hostname"]
 	config.InsecureSkipVerify = !name
 	if chain && !name {
@@ -205,12 +205,12 @@ func (s *Settings) Secure(chain, name bool) *tls.Config {
 	return config
 }
 
-// Sorted has the names of tables in their order.
+// Sorted returns the names of tables in order.
 func Sorted[T any](tables map[Name]T) []Name {
 	return slices.SortedFunc(maps.Keys(tables), func(a, b Name) int { return strings.Compare(a.where(), b.where()) })
 }
 
-// Lost is the error for a log that does not go on where the connector is.
+// Lost returns the error for a log that does not continue at the connector's source offset.
 func Lost(format string, args ...any) error {
 	return connect.Fatal(fmt.Errorf("%s, so changes may be missing from the topics: to begin again with a snapshot, stop the connector, "+
 		"delete its offsets and empty its topics", fmt.Sprintf(format, args...)))

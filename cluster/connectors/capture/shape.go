@@ -39,10 +39,10 @@ type mask struct {
 	key     string
 	columns *regexp.Regexp
 	apply   func(text string, length int) string // length is the column's; 0: any
-	hides   bool                                 // nothing of the value may show, not even that it is null
+	hides   bool                                 // nothing of the value may be revealed, not even that it is null
 }
 
-// readMasks has those that hide more first: the first that matches a column counts.
+// readMasks sorts the masks that hide more first, since the first match for a column wins.
 func readMasks(c connect.Config, patterns func(key string) *regexp.Regexp) (masks []mask, problems []connect.Problem) {
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(c))) {
 		if !strings.HasPrefix(key, "column.mask.") && !strings.HasPrefix(key, "column.truncate.") {
@@ -65,7 +65,7 @@ func maskOf(key string) (mask, error) {
 	if parts == nil {
 		return mask{}, errors.New("is none of column.mask.with.N.chars, column.truncate.to.N.chars and column.mask.hash.v2.HASH.with.salt.SALT")
 	}
-	n, _ := strconv.Atoi(parts[2]) // the pattern has made sure
+	n, _ := strconv.Atoi(parts[2]) // the pattern has validated it
 	newHash, salt := hashes[strings.ToUpper(parts[4])], parts[5]
 	switch {
 	case n > maxMask:
@@ -99,7 +99,7 @@ func firstRunes(text string, n int) string {
 	return text
 }
 
-// shaped is a column as the settings want it in records.
+// shaped returns a column with the representation that the settings select.
 func (s *Settings) shaped(table Name, c Column) Column {
 	c = s.typed(c)
 	for _, m := range s.masks {
@@ -124,7 +124,7 @@ func (s *Settings) shaped(table Name, c Column) Column {
 	return c
 }
 
-// typed follows decimal.handling.mode, time.precision.mode and binary.handling.mode.
+// typed applies decimal.handling.mode, time.precision.mode and binary.handling.mode.
 func (s *Settings) typed(c Column) Column {
 	if c.Element != nil {
 		element := s.typed(*c.Element)
@@ -166,7 +166,7 @@ func timed(c Column, mode string) Column {
 	return c
 }
 
-// withinMilliTime is a column of times that refuses those whose milliseconds are no int32. MySQL's TIME reaches 838 hours.
+// withinMilliTime returns a time column that rejects values whose milliseconds overflow an int32. MySQL's TIME reaches 838 hours.
 func withinMilliTime(c Column) Column {
 	parse := c.Parse
 	c.Parse = func(text []byte) (any, error) {
@@ -229,7 +229,7 @@ func readKeyRules(c connect.Config, patterns func(key string, parts ...string) *
 	return rules, nil
 }
 
-// keyOf has the places of the columns that make the key of a table's records.
+// keyOf returns the indexes of the columns that form the key of a table's records.
 func (s *Settings) keyOf(t *Table) (places []int, err error) {
 	ruled := false
 	for _, r := range s.keys {

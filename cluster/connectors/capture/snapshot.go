@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// pending has the tables that are still to be read.
+// pending returns the tables that still need a snapshot.
 func (s *source) pending() (names []Name) {
 	for _, n := range Sorted(s.ids) {
 		if p := s.tables[n]; p == nil || !p.done || p.id != s.ids[n] || s.wanted(n, p) {
@@ -23,7 +23,7 @@ func (s *source) pending() (names []Name) {
 	return names
 }
 
-// toRead leaves of the pending tables those whose rows are read, parents first, and finishes the others.
+// toRead returns the pending tables whose rows must be read, parents first, and marks the others as finished.
 func (s *source) toRead(ctx context.Context) (names []Name, err error) {
 	for _, n := range s.pending() {
 		if p := s.tables.of(n); s.settings.Snapshots() || p.Again || s.wanted(n, p) {
@@ -57,7 +57,7 @@ func (s *source) toRead(ctx context.Context) (names []Name, err error) {
 	return ordered, err
 }
 
-// snapshot reads what is pending.
+// snapshot reads the pending tables.
 func (s *source) snapshot(ctx context.Context) error {
 	if err := s.tidy(ctx); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (s *source) snapshot(ctx context.Context) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	s.catalog = nil // it is older than the facts that these tables begin with
+	s.catalog = nil // it is older than the initial facts of these tables
 	view, catalog, err := s.freeze(ctx, names)
 	if err != nil {
 		return err
@@ -87,7 +87,8 @@ func (s *source) snapshot(ctx context.Context) error {
 	return s.settle(ctx)
 }
 
-// tidy forgets passes that are over, and the tables that the settings name no more, so that they are read anew if they come back.
+// tidy deletes the offsets of finished passes, and of tables that the settings no longer select, so that such a table gets a new
+// snapshot if it returns.
 func (s *source) tidy(ctx context.Context) error {
 	for _, n := range Sorted(s.tables) {
 		p := s.tables[n]
@@ -108,7 +109,7 @@ func (s *source) tidy(ctx context.Context) error {
 	return nil
 }
 
-// forget drops the passes of a table but for one.
+// forget deletes all passes of a table except one.
 func (s *source) forget(ctx context.Context, p *progress, but string) error {
 	for _, where := range slices.Sorted(maps.Keys(p.passes)) {
 		if where == but {
@@ -122,7 +123,7 @@ func (s *source) forget(ctx context.Context, p *progress, but string) error {
 	return nil
 }
 
-// finish notes that a table is read.
+// finish records that a table is completely read.
 func (s *source) finish(ctx context.Context, n Name) error {
 	p := s.tables.of(n)
 	p.done, p.id, p.begun, p.cursor, p.table = true, s.ids[n], true, nil, nil
@@ -139,20 +140,20 @@ func (s *source) finish(ctx context.Context, n Name) error {
 	return s.forget(ctx, p, "")
 }
 
-// catchUp brings all that is covered to the moment of the view, begins a pass for each table, and waits until that is durable.
+// catchUp brings all covered keys up to the view's position, begins a pass for each table, and waits until that is durable.
 func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *Catalog) (err error) {
 	point := view.Point()
 	if point.At < s.at.At[0] || point.At == s.at.At[0] && s.at.At[1] > 0 {
 		return errors.New("the database shows its tables as they were before the last change in its log")
 	}
-	anew := map[Name]bool{} // what the topic has of these cannot be gone on from
+	anew := map[Name]bool{} // tables whose snapshot cannot be resumed
 	for _, n := range names {
 		p := s.tables.of(n)
 		if p.table, err = view.Table(ctx, n); err != nil {
 			return fmt.Errorf("snapshot of %q: %w", n, err)
 		}
 		layout := layoutOf(p.table, s.ids[n])
-		if p.done && p.id == s.ids[n] { // it is asked for, and stays covered up to the view
+		if p.done && p.id == s.ids[n] { // a snapshot was requested; the table stays covered up to the view
 			anew[n] = len(p.table.Order) == 0
 		} else if p.begun &&
 			(p.done || p.layout != layout || len(p.table.Order) == 0 || p.cursor != nil && len(p.cursor) != len(p.table.Order)) {
@@ -184,14 +185,14 @@ func (s *source) catchUp(ctx context.Context, view View, names []Name, catalog *
 
 func (p *progress) covers() bool { return p.done || p.Again || p.cursor != nil || len(p.written) > 0 }
 
-// restart has a table read from its first row.
+// restart makes a table be read from its first row.
 func (p *progress) restart(n Name) {
 	if p.cursor, p.written, p.begun = nil, map[hash]bool{}, false; p.done {
 		p.done, p.passes[n.where()] = false, true
 	}
 }
 
-// begin sets the standing of a table that is about to be read, and reports whether the topic may have rows that are gone.
+// begin sets the sync state of a table that is about to be read, and reports whether the topic may have deleted rows.
 func (s *source) begin(n Name, anew bool, facts Facts) (truncate, changed bool) {
 	p, r := s.tables[n], s.task.Snapshots[n.String()]
 	asked := r.ID != p.Request && r.ID != 0 && !r.Dismiss
@@ -205,20 +206,20 @@ func (s *source) begin(n Name, anew bool, facts Facts) (truncate, changed bool) 
 	if p.begun {
 		return false, false
 	}
-	// Who asks has been told to empty the copies.
+	// A user who requests a snapshot has been told to empty the copies.
 	p.Stale = !asked && (p.Stale || anew) && !s.truncates()
 	p.Gap, p.Facts, p.Request = Gap{}, facts, r.ID
 	return anew, true
 }
 
-// beginPass hands the cursor on to a new pass. The standing is stored behind the truncation that settles it.
+// beginPass passes the cursor to a new pass. The sync state is stored after the truncation that resolves it.
 func (s *source) beginPass(ctx context.Context, view View, n Name, truncate, changed bool) error {
 	p := s.tables[n]
 	p.pass++
 	at := connect.Position{Where: n.wherePass(p.pass), Note: cursorNote(p.layout, p.cursor)}
 	if truncate {
 		s.task.Logger.Warn("table is read again from its beginning", "topic", s.settings.Topic(n))
-		// The truncation has no position: it comes again, and does no harm, unless what follows it here is durable.
+		// The truncation has no source offset. It is repeated, harmlessly, unless the records that follow it here are durable.
 		if s.truncates() {
 			e := Event{Op: change.OpTruncate, Time: s.task.Now(), Origin: view.Origin(p.table)}
 			records := p.table.appendRecords(nil, s.settings, e, e.Time)
@@ -240,7 +241,7 @@ func (s *source) beginPass(ctx context.Context, view View, n Name, truncate, cha
 	return s.save(ctx, n)
 }
 
-// scan reads the rows that are not covered. rank is the place of the table in the snapshot.
+// scan reads the rows that are not covered. rank is the table's number in the snapshot.
 func (s *source) scan(ctx context.Context, view View, p *progress, rank int) error {
 	t, headers := p.table, []record.Header{origin.SnapshotHeader(view.Point().At, rank)}
 	at := connect.Position{Where: t.Name.wherePass(p.pass), At: connect.Mark{inherits}}

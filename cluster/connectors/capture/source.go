@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// previewRows is how many rows of each table a preview is offered.
+// previewRows is the number of rows of each table that a preview gets.
 const previewRows = 100
 
 // errEnough ends a Follow or a Scan that is not needed any more.
@@ -30,20 +30,20 @@ type source struct {
 	warnings warnings
 	beat     time.Time // of the last heartbeat
 
-	// The rest is that goroutine's.
+	// The remaining fields belong to that goroutine.
 	tables  progresses
 	ids     map[Name]string
-	catalog *Catalog         // that the log has not come to yet
-	at      connect.Position // of the log, behind all that was put into the queue
-	records []connect.Record // used again for each event
+	catalog *Catalog         // that the log has not reached yet
+	at      connect.Position // of the log, after everything that was queued
+	records []connect.Record // reused for each event
 }
 
-// NewSource is one life of a task that captures a database.
+// NewSource returns one attempt of a change data capture task.
 func NewSource(task connect.Task, settings *Settings, db Database) connect.Source {
 	return &source{task: task, settings: settings, db: db, queue: newQueue(), cancel: func() {}}
 }
 
-// Open connects. What may take long, such as waiting for open transactions, is done behind it.
+// Open connects. Slow steps, such as waiting for open transactions, run in the background afterwards.
 func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 	ctx, s.cancel = context.WithCancel(ctx)
 	if s.task.Preview {
@@ -69,7 +69,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 			}
 		}()
 		if err := s.run(ctx); err != nil {
-			s.queue.end(fmt.Errorf("capture: %w", err)) // never a bare io.EOF, which says that all is read
+			s.queue.end(fmt.Errorf("capture: %w", err)) // never a bare io.EOF, which means that everything was read
 		} else {
 			s.queue.end(io.EOF)
 		}
@@ -77,7 +77,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 	return nil
 }
 
-// Read takes what has gathered.
+// Read returns the queued records.
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 	records, err := s.queue.take(ctx)
 	every, now := s.settings.Duration("heartbeat.interval.ms"), s.task.Now()
@@ -104,7 +104,7 @@ var (
 // Warnings implements connect.Warner.
 func (s *source) Warnings() []string { return append(s.warnings.All(), s.db.Warnings()...) }
 
-// Acked lets the database forget.
+// Acked lets the database discard its log.
 func (s *source) Acked(_ context.Context, up []connect.Position) error {
 	for _, p := range up {
 		if p.Where == whereLog {
@@ -115,7 +115,7 @@ func (s *source) Acked(_ context.Context, up []connect.Position) error {
 	return nil
 }
 
-// Figures are the database's.
+// Figures returns the database's metrics.
 func (s *source) Figures() map[string]int64 { return s.db.Figures() }
 
 // Close waits for the goroutine.
@@ -157,8 +157,8 @@ func (s *source) run(ctx context.Context) (err error) {
 	}
 }
 
-// settle waits until all that was put into the queue is durable. The last number of a Mark, of which records need little, counts up,
-// so that the position has moved and is acknowledged.
+// settle waits until everything that was queued is durable. It increments the last number of the Mark, whose low bits records do
+// not use, so that the source offset advances and is acknowledged.
 func (s *source) settle(ctx context.Context) error {
 	s.at.At[2]++
 	if err := s.queue.move(ctx, s.at); err != nil {
@@ -191,7 +191,7 @@ func (s *source) preview(ctx context.Context) error {
 			return s.queue.put(ctx, e.weight(), t.appendRecords(nil, s.settings, e, e.Time)...)
 		})
 		if errors.Is(err, errEnough) {
-			break // a view is of no use behind a scan that was cut off
+			break // a view is unusable after an interrupted scan
 		} else if err != nil {
 			return err
 		}

@@ -13,32 +13,32 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Table is a table for as long as its columns stay the same. It does not change once it has been handed on.
+// Table describes a table until its columns change. It is immutable once it has been passed on.
 type Table struct {
 	Name    Name
 	Columns []Column
-	// Order has the places of the key's columns, in the order of its index. Records have them in the order of the table, which the
-	// log knows too. None: the table has no key.
+	// Order holds the indexes of the key's columns, in the order of the key's index. It is empty if the table has no key. Records
+	// have these columns in table order, which the log knows too.
 	Order []int
-	// Collation is what else decides the order of keys.
+	// Collation identifies anything else that determines the order of keys.
 	Collation string
-	// Connector and Origin describe "source" in the envelope: a word for the database, and the fields that are its own.
+	// Connector and Origin describe "source" in the envelope: the kind of database, and its specific fields.
 	Connector string
 	Origin    []data.Field
 
-	// KeyOnly says that the row before a change has the key and nothing else.
+	// KeyOnly means that the row before a change has only the key.
 	KeyOnly bool
 
 	records *change.Table
-	shown   []int    // places of the columns that records have
-	shaped  []Column // those, as the settings want them
+	shown   []int    // indexes of the columns that records include
+	shaped  []Column // those columns, as the settings represent them
 	keyless bool
-	// Why no change can be written, and why no update or deletion.
+	// Why no change can be written, and why no update or delete can.
 	unusable, unchangeable error
 	source                 data.Object
 }
 
-// Key is the values of Order.
+// Key returns the values of the columns in Order.
 func (t *Table) Key(row Row) Row {
 	key := make(Row, len(t.Order))
 	for i, column := range t.Order {
@@ -47,7 +47,7 @@ func (t *Table) Key(row Row) Row {
 	return key
 }
 
-// prepare makes the schemas, once.
+// prepare builds the schemas, once.
 func (t *Table) prepare(s *Settings) {
 	if t.records != nil {
 		return
@@ -72,7 +72,7 @@ func (t *Table) prepare(s *Settings) {
 		if c = s.shaped(t.Name, c); inKey {
 			shape.Key = append(shape.Key, len(shape.Columns))
 		}
-		// Only the key is sure to be there: the log does not say what may be null, and a deletion has little else.
+		// Only the key is sure to be present: the log does not say which columns are nullable, and a delete has little else.
 		schema := c.Schema
 		if slices.Contains(t.Order, i) {
 			needed := *schema
@@ -87,7 +87,7 @@ func (t *Table) prepare(s *Settings) {
 	t.records, t.keyless = change.NewTable(shape), len(key) == 0
 }
 
-// appendRecords adds the records of an event. A value that cannot be read makes it one bad record.
+// appendRecords appends the records of an event. If a value cannot be parsed, the event becomes one bad record.
 func (t *Table) appendRecords(dst []connect.Record, s *Settings, e Event, now time.Time) []connect.Record {
 	t.prepare(s)
 	c := change.Event{Op: e.Op, Time: e.Time, Seen: now, Source: slices.Clone(t.source)}
@@ -113,7 +113,7 @@ func (t *Table) appendRecords(dst []connect.Record, s *Settings, e Event, now ti
 	dst = t.records.Append(dst, c)
 	header, noted := exact.Header()
 	for i := first; i < len(dst); i++ {
-		dst[i].Pinned = dst[i].Key.Tree == nil // only one partition keeps the order of what has no key
+		dst[i].Pinned = dst[i].Key.Tree == nil // records without a key stay in order only within one partition
 		if noted {
 			dst[i].Headers = []record.Header{header}
 		}
@@ -148,7 +148,7 @@ func (t *Table) object(row Row, plain bool) (o data.Object, notes map[string]cha
 	return o, notes, nil
 }
 
-// bad leaves out the values that are masked.
+// bad returns the dead letter of an event, without the values that are masked.
 func (t *Table) bad(s *Settings, e Event, why error) connect.Record {
 	row := e.After
 	if row == nil {
@@ -168,7 +168,7 @@ func (t *Table) bad(s *Settings, e Event, why error) connect.Record {
 	return connect.Record{Topic: s.Topic(t.Name), Key: joined(key), Value: joined(shown), Time: e.Time, Bad: why}
 }
 
-// weight is about the memory of an event's records.
+// weight estimates the memory of an event's records.
 func (e Event) weight() int {
 	n := 200
 	for _, row := range []Row{e.Before, e.After} {

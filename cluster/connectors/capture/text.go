@@ -10,10 +10,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// ErrIllegible is the error of a value that is not written as its type is.
+// ErrIllegible is the error of a value whose text does not have the format of its type.
 var ErrIllegible = errors.New("the value is not written as its type is")
 
-// Typed is a column without a name.
+// Typed returns a column without a name.
 func Typed(t data.Type, logical string, parse func([]byte) (any, error)) Column {
 	s := &data.Schema{Type: t, Optional: true, Name: logical}
 	if logical != "" {
@@ -22,12 +22,12 @@ func Typed(t data.Type, logical string, parse func([]byte) (any, error)) Column 
 	return Column{Schema: s, Parse: parse}
 }
 
-// Text is a column of text with a logical name, which may be "".
+// Text returns a text column with a logical name, which may be "".
 func Text(logical string) Column {
 	return Typed(data.TypeString, logical, func(text []byte) (any, error) { return string(text), nil })
 }
 
-// Integer is a column of whole numbers that T holds.
+// Integer returns a column of integers that fit T.
 func Integer[T int16 | int32 | int64](t data.Type) Column {
 	return Typed(t, "", func(text []byte) (any, error) {
 		n, err := strconv.ParseInt(string(text), 10, 64)
@@ -38,7 +38,7 @@ func Integer[T int16 | int32 | int64](t data.Type) Column {
 	})
 }
 
-// Float is a column of floating point numbers, with infinities and NaN.
+// Float returns a column of floating-point numbers, including infinities and NaN.
 func Float[T float32 | float64](t data.Type, bits int) Column {
 	return Typed(t, "", func(text []byte) (any, error) {
 		f, err := strconv.ParseFloat(string(text), bits)
@@ -49,7 +49,7 @@ func Float[T float32 | float64](t data.Type, bits int) Column {
 	})
 }
 
-// Decimal is a column of decimals.
+// Decimal returns a column of decimals.
 func Decimal(precision, scale int) Column {
 	s := data.DecimalSchema(scale, true)
 	s.Parameters[data.ParameterPrecision] = strconv.Itoa(precision)
@@ -84,7 +84,7 @@ func Clock(text []byte) (micros int64, ok bool) {
 	return micros, true
 }
 
-// Moment reads Y-MM-DD[ H:MM:SS[.FFFFFF]] in UTC; bc counts the year backwards. A day that no calendar has is not ok.
+// Moment parses Y-MM-DD[ H:MM:SS[.FFFFFF]] in UTC; bc counts the year backwards. It returns false for a day that does not exist.
 func Moment(text []byte, bc bool) (t time.Time, ok bool) {
 	day, clock, timed := bytes.Cut(text, []byte(" "))
 	y, m, d, ok := three(day, '-')
@@ -102,10 +102,10 @@ func Moment(text []byte, bc bool) (t time.Time, ok bool) {
 	return t.Add(time.Duration(micros) * time.Microsecond), ok && micros >= 0 && micros < 24*60*60*1e6
 }
 
-// Days counts from 1970 to a midnight.
+// Days returns the days from 1970 to a midnight.
 func Days(t time.Time) int32 { return int32(t.Unix() / (24 * 60 * 60)) }
 
-// Zoned writes a time in UTC as data.NameZonedTimestamp has it.
+// Zoned formats a time in UTC for data.NameZonedTimestamp.
 func Zoned(t time.Time) string {
 	if t.Year() > 9999 {
 		return "+" + t.Format(time.RFC3339Nano)
@@ -113,10 +113,10 @@ func Zoned(t time.Time) string {
 	return t.Format(time.RFC3339Nano)
 }
 
-// Quote makes an identifier of any name, with the quotation mark of a dialect.
+// Quote quotes any name as an identifier, with the quotation mark of a dialect.
 func Quote(name, mark string) string { return mark + strings.ReplaceAll(name, mark, mark+mark) + mark }
 
-// CompareIntegers compares whole numbers of any size that are written without leading zeros.
+// CompareIntegers compares integers of any size that are written without leading zeros.
 func CompareIntegers(a, b []byte) int {
 	order := len(a) - len(b)
 	if order == 0 {

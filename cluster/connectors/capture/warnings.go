@@ -14,7 +14,7 @@ type warnings struct {
 	bySubject map[string]string
 }
 
-// Set removes the subject's warning where text is empty.
+// Set sets the subject's warning, or removes it if text is empty.
 func (w *warnings) Set(subject, text string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -26,7 +26,7 @@ func (w *warnings) Set(subject, text string) {
 	}
 }
 
-// Messages makes what Database.Warnings returns.
+// Messages builds the result of Database.Warnings.
 func Messages(problems []connect.Problem) *[]string {
 	var all []string
 	for _, p := range problems {
@@ -35,7 +35,7 @@ func Messages(problems []connect.Problem) *[]string {
 	return &all
 }
 
-// All returns the texts in their order.
+// All returns the texts, sorted.
 func (w *warnings) All() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -1,11 +1,13 @@
-// Package exec has the connectors exec-source, exec-sink and exec-task: a program in any language, spoken to in lines of JSON through
-// its standard input and output.
+// Package exec has the connectors exec-source, exec-sink and exec-task. Each runs a program in any language, and exchanges JSON
+// lines with it through standard input and output.
 //
 // Invariants:
-//   - Only programs that the member names are started, with the words that it gives. Settings reach them as data.
-//   - A program of a sink or a task answers each line with one line, so a crash is known to be at one record.
-//   - A record is refused for crashes only when the program has dealt with a later one since: else the fault may not be the record's.
+//   - Only programs in the node's configuration are started, with the arguments given there. Connector settings reach them as
+//     data.
+//   - The program of a sink or a task responds to each line with one line, so a crash can be attributed to one record.
+//   - A record is rejected for causing crashes only if the program has since processed a later record. Otherwise the record may
+//     not be the cause.
 //   - No program outlives its task.
 //
-// It must not use a shell.
+// The package must not use a shell.
 package exec

@@ -86,8 +86,9 @@ func shown(records []connect.Record) (all []string) {
 	return all
 }
 
-// Goal: what a program prints becomes records, a bad line costs itself, and the program gets its position and hears what is durable.
-// Method: a program that prints a text, and then the first line that it is told.
+// Goal: what a program prints becomes records, a bad line costs itself, and the program gets its source offset and hears what is
+// durable.
+// Method: a program that prints a text, and then the first line that it is reported.
 func TestSource(t *testing.T) {
 	task := taskOf(t, Source(), connect.Config{"settings.then": "listen", "secrets.print": "\ufeff" + `{"value":"FROM","key":1}` + "\r\n\n" +
 		`oops` + "\n" + `{"vlaue":1}` + "\n" + `[{"value":null,"topic":"x"},{"value":2,"position":"p2"}]` + "\n"})
@@ -131,10 +132,10 @@ func write(t *testing.T, c connect.Config, values ...string) (got []string, err 
 	return shown(cluster.records), errors.Join(err, s.Close())
 }
 
-// Goal: answers are written, and a record that the program refuses, crashes at or garbles costs itself only.
+// Goal: answers are written, and a record that the program rejects, crashes at or garbles costs itself only.
 // Method: a program that prints the value that it gets.
 func TestTask(t *testing.T) {
-	got, err := write(t, connect.Config{}, `{"value":1}`, "null", "crash", `{"error":"no"}`, "no JSON", `[{"value":2,"key":3}]`, "echo")
+	got, err := write(t, connect.Config{}, `{"value":1}`, "null", "crash", `{"error":"no"}`, "not JSON", `[{"value":2,"key":3}]`, "echo")
 	var refused connect.Refused
 	var indexes []int
 	errors.As(err, &refused)
@@ -146,8 +147,8 @@ func TestTask(t *testing.T) {
 	}
 }
 
-// Goal: a line of a log among the answers gives no record the answer of another. Method: lines of JSON that are no answers, each
-// before the answer to one record.
+// Goal: a line of a log among the responses gives no record the answer of another. Method: lines of JSON that are no answers,
+// each before the answer to one record.
 func TestStrayLine(t *testing.T) {
 	for _, stray := range []string{`{"level":"info"}`, `{"error":"none","level":"info"}`, `12`} {
 		got, err := write(t, connect.Config{}, `{"value":2}`, "after "+stray, `{"value":3}`)
@@ -168,7 +169,7 @@ func TestCrashAtTheEndOfABatch(t *testing.T) {
 	}
 }
 
-// Goal: a program that fails at every record, or hangs, refuses none: the fault may pass.
+// Goal: a program that fails at every record, or hangs, rejects none: the fault may pass.
 // Method: batches in which nothing succeeds after the first failure.
 func TestProgramAtFault(t *testing.T) {
 	for want, values := range map[string][]string{"exit status 1": {"crash", "crash", "crash", "crash", "null"}, "not answered": {"hang"}} {

@@ -7,10 +7,10 @@ import (
 	"syscall"
 )
 
-// ownGroup keeps a terminal's interrupt from the program: the member ends it in good order.
+// ownGroup shields the program from a terminal's interrupt, so that the node can stop it gracefully.
 func ownGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	endWithMember(cmd.SysProcAttr)
 }
 
-func killGroup(cmd *exec.Cmd) { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // nobody may be left
+func killGroup(cmd *exec.Cmd) { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // the group may be empty

@@ -4,5 +4,5 @@ package exec
 
 import "syscall"
 
-// endWithMember can do nothing here: the program sees its input end.
+// endWithMember does nothing on this platform. The program sees the end of its input.
 func endWithMember(*syscall.SysProcAttr) {}

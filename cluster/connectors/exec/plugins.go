@@ -10,46 +10,46 @@ import (
 
 func keys(own ...connect.Key) []connect.Key {
 	return append([]connect.Key{
-		{Name: "program", Required: true, Doc: "the name of one of the member's connect.programs"},
-		{Name: "settings.", Prefix: true, Doc: "handed to the program in MILLSTREAM_SETTINGS"},
-		{Name: "secrets.", Prefix: true, Type: connect.Secret, Doc: "handed to it likewise, and never shown"},
+		{Name: "program", Required: true, Doc: "the name of one of the node's connect.programs"},
+		{Name: "settings.", Prefix: true, Doc: "passed to the program in MILLSTREAM_SETTINGS"},
+		{Name: "secrets.", Prefix: true, Type: connect.Secret, Doc: "passed to the program likewise, and never displayed"},
 	}, own...)
 }
 
 var (
-	topicKey   = connect.Key{Name: "topic", Required: true, Doc: "the topic to write, where a record names none"}
+	topicKey   = connect.Key{Name: "topic", Required: true, Doc: "the topic for records that name none"}
 	timeoutKey = connect.Key{
-		Name: "timeout.ms", Type: connect.Duration, Default: "60000", Min: 1, Doc: "a program that does not answer for so long is started again",
+		Name: "timeout.ms", Type: connect.Duration, Default: "60000", Min: 1, Doc: "restart a program that does not respond for this long",
 	}
 )
 
-// Source takes records from what a program prints.
+// Source returns the plugin exec-source, which reads records from a program's output.
 func Source() connect.Plugin {
 	return connect.Plugin{
-		Name: "exec-source", Doc: "Takes records from what a program prints.", KeyConverter: "string", ValueConverter: "string",
+		Name: "exec-source", Doc: "Reads records from a program's output.", KeyConverter: "string", ValueConverter: "string",
 		Keys: keys(topicKey, connect.Key{
-			Name: "format", Default: "records", Choices: []string{"records", "lines"}, Doc: "lines takes each line as a value, as it is",
+			Name: "format", Default: "records", Choices: []string{"records", "lines"}, Doc: "lines uses each line unchanged as a value",
 		}),
 		Check: check, Writes: writes,
 		Source: func(t connect.Task) connect.Source { return &source{task: t} },
 	}
 }
 
-// Sink hands records to a program.
+// Sink returns the plugin exec-sink, which passes records to a program.
 func Sink() connect.Plugin {
 	return connect.Plugin{
-		Name: "exec-sink", Doc: "Hands records to a program.", Keys: keys(timeoutKey), Check: check,
+		Name: "exec-sink", Doc: "Passes records to a program.", Keys: keys(timeoutKey), Check: check,
 		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
 	}
 }
 
-// Task hands records to a program, and writes its answers to a topic.
+// Task returns the plugin exec-task, which passes records to a program and writes its responses to a topic.
 func Task() connect.Plugin {
 	return connect.Plugin{
 		Name: "exec-task", Doc: "Runs a program between two topics.", Keys: keys(topicKey, timeoutKey), Check: check, Writes: writes,
 		Validate: func(c connect.Config) []connect.Problem {
 			if slices.Contains(c.List("topics"), c["topic"]) {
-				return connect.Problemf("topic", "is one of those that are read, so the answers would go round for ever: name another")
+				return connect.Problemf("topic", "is one of the input topics, so the responses would loop forever: name another")
 			}
 			return nil
 		},

@@ -21,7 +21,7 @@ import (
 
 const (
 	maxLineBytes = 16 << 20
-	grace        = 2 * time.Second // for a program to end, once its input has
+	grace        = 2 * time.Second // for a program to exit after its input ends
 	logsASecond  = 100
 	lastWords    = 5 // lines of its standard error that an error shows
 )
@@ -31,8 +31,8 @@ type process struct {
 	name  string
 	cmd   *exec.Cmd
 	in    *os.File
-	pipes []*os.File // the ends that are read
-	// lines are those of its standard output, as many at a time as are there. It is closed at the end of that.
+	pipes []*os.File // the read ends
+	// lines delivers the standard output, in batches of the lines that are available. It is closed at the end of the output.
 	lines chan [][]byte
 
 	stopping, exited chan struct{}
@@ -58,7 +58,7 @@ func start(t connect.Task, env ...string) (_ *process, err error) {
 		"MILLSTREAM_PREVIEW=" + strconv.FormatBool(t.Preview), "MILLSTREAM_SETTINGS=" + string(text),
 	})
 	ownGroup(p.cmd)
-	// Pipes of our own: those of Cmd are closed by Wait, with what is still in them.
+	// Cmd's own pipes are not used, because Wait closes them and discards unread output.
 	stdin, in, errIn := os.Pipe()
 	out, stdout, errOut := os.Pipe()
 	log, stderr, errLog := os.Pipe()
@@ -82,7 +82,7 @@ func start(t connect.Task, env ...string) (_ *process, err error) {
 
 func closeAll(files ...*os.File) {
 	for _, f := range files {
-		_ = f.Close() // a pipe has nothing to tell then
+		_ = f.Close() // closing a pipe has no useful error
 	}
 }
 
@@ -99,7 +99,7 @@ func (p *process) read(out io.Reader) {
 		if errors.Is(err, bufio.ErrBufferFull) {
 			continue
 		}
-		// Half a line is none, unless the program has ended well.
+		// A partial line is dropped, unless the program exited successfully.
 		if end = err != nil; !end || len(line) > 0 && p.endsWell() {
 			lines = append(lines, bytes.TrimPrefix(bytes.TrimRight(line, "\r\n"), []byte("\ufeff")))
 		}
@@ -142,7 +142,7 @@ func (p *process) log(t connect.Task, from io.Reader) {
 	}
 }
 
-// stop ends its input, kills it if it has not ended after a time, and tells how it has ended: nil for the code 0.
+// stop closes the program's input, kills the program if it has not exited in time, and returns its exit status: nil for code 0.
 func (p *process) stop(after time.Duration) error {
 	close(p.stopping)
 	closeAll(p.in)
@@ -163,10 +163,10 @@ func (p *process) stop(after time.Duration) error {
 	return p.exit
 }
 
-// failure tells of a program that was stopped.
+// failure returns the error of a program that was stopped.
 func (p *process) failure(why error) error {
 	if len(p.said) == 0 {
 		return fmt.Errorf("the program %s: %w", p.name, why)
 	}
-	return fmt.Errorf("the program %s: %w; its last words:\n%s", p.name, why, strings.Join(p.said, "\n"))
+	return fmt.Errorf("the program %s: %w; its last output:\n%s", p.name, why, strings.Join(p.said, "\n"))
 }

@@ -14,7 +14,7 @@ import (
 
 const maxPositionBytes = 16 << 10
 
-// appendRecord adds the line that a program gets. Of headers with one name it gets the last.
+// appendRecord appends the input line for a record. Of headers with the same name, the line has the last.
 func appendRecord(dst []byte, r *connect.Record) []byte {
 	dst = data.AppendJSON(append(dst, `{"topic":`...), data.Text(r.Topic))
 	dst = fmt.Appendf(dst, `,"partition":%d,"offset":%d,"timestamp":%d,"headers":`, r.Place.Number, r.Place.Offset, r.Time.UnixMilli())
@@ -31,7 +31,7 @@ func appendRecord(dst []byte, r *connect.Record) []byte {
 	return append(dst, "}\n"...)
 }
 
-// printed is one object of a program.
+// printed is one object in a program's output.
 type printed struct {
 	connect.Record
 
@@ -39,10 +39,11 @@ type printed struct {
 	position string
 }
 
-// errStray is about a line that may be no answer at all, such as one of a log. The lines after it cannot be matched with their records.
+// errStray is the error of a line that may not be a response at all, such as a log line. Later lines cannot be matched with their
+// records.
 var errStray = errors.New("print anything else to standard error")
 
-// fields are those that an object of a program may have. It may hand back the partition and the offset that it has got.
+// fields lists the fields that an output object may have. A program may echo the partition and the offset of its input.
 var fields = []string{"value", "key", "headers", "timestamp", "topic", "position", "error", "partition", "offset"}
 
 // parseLine reads null, an object, or an array of objects. An object with "error" is an error.
@@ -52,7 +53,7 @@ func parseLine(line []byte) (all []printed, err error) {
 	}
 	tree, err := data.ParseJSON(line)
 	if err != nil {
-		return nil, fmt.Errorf("it has printed a line that is no JSON: %w", errStray)
+		return nil, fmt.Errorf("it has printed a line that is not JSON: %w", errStray)
 	}
 	objects, several := tree.([]any)
 	if !several && tree != nil {
@@ -86,7 +87,7 @@ func (p *printed) take(m data.Member) error {
 		p.Key.Tree = m.Value
 	case m.Value == nil:
 	case m.Name == "error":
-		return fmt.Errorf("the program refuses it: %.1000s", data.AppendText(nil, data.Value{Tree: m.Value}))
+		return fmt.Errorf("the program rejects it: %.1000s", data.AppendText(nil, data.Value{Tree: m.Value}))
 	case m.Name == "topic":
 		p.Topic, ok = m.Value.(string)
 	case m.Name == "position":

@@ -13,12 +13,12 @@ import (
 
 const (
 	strikes  = 3 // crashes at one record before it is suspected
-	suspects = 3 // in a row: then the program is at fault, not they
+	suspects = 3 // in a row: then the program is at fault, not the records
 )
 
 type sink struct {
 	task    connect.Task
-	topic   string // "" where answers are not written
+	topic   string // "" if responses are not written
 	process *process
 	crashes int64
 }
@@ -28,7 +28,7 @@ func (s *sink) Open(context.Context, []connect.Partition) (err error) {
 	return err
 }
 
-// outcome is what has become of the records of one Write.
+// outcome is the result of the records of one Write.
 type outcome struct {
 	answers []connect.Record
 	refused connect.Refused
@@ -54,7 +54,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 			return ctx.Err()
 		}
 		s.crashes++
-		s.task.Logger.Warn("a program has failed, and is started again", "error", err)
+		s.task.Logger.Warn("a program has failed, and is restarted", "error", err)
 		if crashes++; crashes == strikes {
 			suspected, next, crashes = append(suspected, connect.Refusal{Index: next, Err: err}), next+1, 0
 			if len(suspected) > suspects || next == len(records) && !s.works(ctx, records[:suspected[0].Index]) {
@@ -65,7 +65,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	o.refused = append(o.refused, suspected...)
 	if len(o.answers) > 0 {
 		if err := s.task.Cluster.Emit(ctx, o.answers); err != nil {
-			return fmt.Errorf("writing the program's answers: %w", err)
+			return fmt.Errorf("writing the program's responses: %w", err)
 		}
 	}
 	if o.refused != nil {
@@ -75,8 +75,8 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return nil
 }
 
-// works gives a new program the last of the records that were answered once more. That is for suspects at the end of a batch, behind
-// which no record can show that the fault is theirs.
+// works replays the last successful record to a new program. It is for suspects at the end of a batch, where no later record can
+// show that they are at fault.
 func (s *sink) works(ctx context.Context, answered []connect.Record) bool {
 	if len(answered) == 0 || s.Open(ctx, nil) != nil {
 		return false
@@ -85,14 +85,15 @@ func (s *sink) works(ctx context.Context, answered []connect.Record) bool {
 	return err == nil
 }
 
-// exchange gives the program the records from one on, and tells how many it has answered. After an error the program is gone.
+// exchange sends the program the records from an index on, and returns how many it has responded to. After an error the program
+// has ended.
 func (s *sink) exchange(ctx context.Context, records []connect.Record, from int, o *outcome) (answered int, err error) {
 	p, patience := s.process, s.task.Config.Duration("timeout.ms")
 	var text []byte
 	for i := from; i < len(records); i++ {
 		text = appendRecord(text, &records[i])
 	}
-	p.work.Go(func() { _, _ = p.in.Write(text) }) // what goes wrong shows in the answers
+	p.work.Go(func() { _, _ = p.in.Write(text) }) // a write error shows in the responses
 	var wait time.Duration
 	before := *o
 	for err == nil && from+answered < len(records) {
@@ -103,7 +104,7 @@ func (s *sink) exchange(ctx context.Context, records []connect.Record, from int,
 			}
 			for i := 0; i < len(lines) && err == nil; i++ {
 				if from+answered == len(records) {
-					*o = before // nobody knows which line is too many
+					*o = before // the surplus line cannot be identified
 					return 0, s.end(0, errors.New("it has printed more lines than it got: print one for each, and anything else to standard error"))
 				}
 				if err = s.take(lines[i], &records[from+answered], from+answered, o); err == nil {
@@ -122,7 +123,7 @@ func (s *sink) exchange(ctx context.Context, records []connect.Record, from int,
 	return answered, err
 }
 
-// end stops the program. How it has ended is the reason where it was given the time to end by itself.
+// end stops the program. If it was given time to exit by itself, its exit status is the reason.
 func (s *sink) end(wait time.Duration, why error) error {
 	p := s.process
 	s.process = nil
@@ -143,7 +144,7 @@ func (s *sink) take(line []byte, in *connect.Record, index int, o *outcome) erro
 		if !p.isRecord || s.topic == "" {
 			continue
 		}
-		if p.Topic == "" || p.Topic == in.Topic { // a record that is handed back must not go round
+		if p.Topic == "" || p.Topic == in.Topic { // an echoed record must not loop
 			p.Topic = s.topic
 		}
 		if p.Key.Tree == nil {
@@ -159,7 +160,7 @@ func (s *sink) Figures() map[string]int64 { return map[string]int64{"program_cra
 
 func (s *sink) Close() error {
 	if s.process != nil {
-		_ = s.process.stop(grace) // it has answered all that counts
+		_ = s.process.stop(grace) // all responses that matter have arrived
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ type source struct {
 	task    connect.Task
 	process *process
 	last    connect.Position // counts the program's positions, and has the newest as its note
-	acked   chan string      // the newest position that the program has not been told
+	acked   chan string      // the newest position that is not yet acknowledged to the program
 }
 
 func (s *source) Open(_ context.Context, from connect.Resume) (err error) {

@@ -23,7 +23,7 @@ type history struct {
 	now       time.Time
 }
 
-// inBothWays runs a history in one life, and with a new life for each look.
+// inBothWays runs a history in one task attempt, and with a new task attempt for each look.
 func inBothWays(t *testing.T, more string, run func(h *history)) {
 	for name, restarts := range map[string]bool{"one life": false, "restarts": true} {
 		t.Run(name, func(t *testing.T) {
@@ -156,7 +156,7 @@ func TestRowGrows(t *testing.T) {
 }
 
 // Goal: a row that was read without its line end is not read again after a crash, and is a dead letter if it has grown.
-// Method: a life that is told of that record as written, behind the stored position.
+// Method: a task attempt that is told of that record as written, after the stored source offset.
 func TestRowGrowsOverACrash(t *testing.T) {
 	for rest, want := range map[string][]string{"\nd\n": {"d"}, "c\nd\n": {"bad: has grown", "d"}} {
 		f, positions := newFolder(t, Source(), settings("format=lines")), map[string]connect.Position{}
@@ -245,8 +245,8 @@ func TestUnchangedFile(t *testing.T) {
 	})
 }
 
-// Goal: a file waits before a row that no topic takes, other files go on, and so does it when the row is gone. Method: rows above the
-// limit of topics and above that of the reader; then the file is rotated, and corrected.
+// Goal: a file waits before a row that no topic takes, other files continue, and so does it when the row is gone. Method: rows
+// above the limit of topics and above that of the reader; then the file is rotated, and corrected.
 func TestLongRowHoldsItsFile(t *testing.T) {
 	for _, size := range []int{11 << 20, maxRowBytes + 1} {
 		inBothWays(t, "format=lines file=i?", func(h *history) {
@@ -265,7 +265,7 @@ func TestLongRowHoldsItsFile(t *testing.T) {
 	}
 }
 
-// Goal: a refused file is one dead letter, and is read once the settings fit it. Method: it grows; then a setting changes.
+// Goal: a rejected file is one dead letter, and is read once the settings fit it. Method: it grows; then a setting changes.
 func TestRefusedFile(t *testing.T) {
 	inBothWays(t, "", func(h *history) {
 		h.grow("1,a\n2,b\n")
@@ -289,7 +289,7 @@ func TestLayoutStays(t *testing.T) {
 	})
 }
 
-// Goal: offsets of release 0.2.0 go on, and that release can read ours. Method: notes cut down to its four numbers.
+// Goal: offsets of release 0.2.0 continue, and that release can read ours. Method: notes cut down to its four numbers.
 func TestFormerOffsets(t *testing.T) {
 	downgrade := func(h *history) {
 		h.stop()

@@ -10,25 +10,26 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// noDelimiter is a byte that UTF-8 does not have.
+// noDelimiter is a byte that never occurs in UTF-8.
 const noDelimiter = "\xff"
 
-// table is the shape of a CSV file. encoding/csv can neither go on behind a broken quote nor tell a row that is half written.
+// table is the dialect and shape of a CSV file. encoding/csv is not used, because it can neither continue after a broken quote
+// nor detect a half-written row.
 type table struct {
 	delimiter string // one byte
 	quote     string // one byte, or none
 	escape    string // one byte, or none
 	comment   string
 	newline   byte
-	lenient   bool // a cell that is not well quoted is text with quotes in it, as in most tab-separated files
+	lenient   bool // a badly quoted cell is text with quotes in it, as in most tab-separated files
 
 	width  int  // the cells of a full row; 0: not known yet
 	even   bool // no row at the top is shorter
-	spaced bool // the header has a space behind each delimiter, so cells have one too
+	spaced bool // the header has a space after each delimiter, so cells have one too
 	schema *data.Schema
 }
 
-// dialectOf is a table with what the settings say about quotes and comments.
+// dialectOf returns a table with the configured quotes and comments.
 func dialectOf(c connect.Config, newline byte) table {
 	t := table{quote: c["csv.quote"], escape: c["csv.escape"], comment: c["csv.comment"], newline: newline}
 	switch t.quote {
@@ -45,7 +46,7 @@ func dialectOf(c connect.Config, newline byte) table {
 
 func begins(text, sign string) bool { return sign != "" && strings.HasPrefix(text, sign) }
 
-// next cuts off a row, whose quoted cells may span lines. A quote counts at the beginning of a cell only.
+// next splits off a row, whose quoted cells may span lines. A quote counts only at the start of a cell.
 func (t *table) next(text string, last bool) (row string, taken int) {
 	if begins(text, t.comment) {
 		return nextLine(text, t.newline, last)
@@ -59,7 +60,7 @@ func (t *table) next(text string, last bool) (row string, taken int) {
 			case end < 0:
 				return "", 0
 			case !t.endsCell(rest[end+1:]) && (t.newline == '\n' || t.lenient):
-				return nextLine(text, t.newline, last) // that quote is another row's
+				return nextLine(text, t.newline, last) // that quote belongs to another row
 			}
 			at = len(text) - len(rest) + end + 1
 		}
@@ -116,7 +117,7 @@ func (t *table) unquotedEnd(text string, stop byte) int {
 	return len(text)
 }
 
-// closingQuote is the index of the quote that ends the cell that text begins with; -1 where there is none.
+// closingQuote is the index of the quote that ends the cell that text begins with; -1 if there is none.
 func (t *table) closingQuote(text string) int {
 	signs := t.quote + t.escape
 	for at := 1; at < len(text); at += 2 {
@@ -131,7 +132,7 @@ func (t *table) closingQuote(text string) int {
 	return -1
 }
 
-// unescaped drops the escape before a character that has a meaning. Before any other it stays, as in a path of Windows.
+// unescaped drops the escape before a special character. Before any other character it stays, as in a Windows path.
 func (t *table) unescaped(cell string, quoted bool) string {
 	if t.escape == "" || !strings.Contains(cell, t.escape) {
 		if quoted && strings.Contains(cell, t.quote) {
@@ -208,7 +209,7 @@ func (t *table) short(row string) bool {
 	return t.even && err == nil && !begins(row, t.comment) && strings.TrimSpace(row) != "" && len(cells) < len(t.schema.Fields)
 }
 
-// value has null for an empty cell, and for those that a short row lacks.
+// value converts a row. Empty cells, and cells that a short row lacks, are null.
 func (t *table) value(row string) (data.Value, error) {
 	if begins(row, t.comment) {
 		return data.Value{}, errEmpty
@@ -219,7 +220,7 @@ func (t *table) value(row string) (data.Value, error) {
 	case err != nil:
 		return data.Value{}, err
 	case filled(cells) == 0, slices.EqualFunc(cells, fields, func(cell string, f data.Field) bool { return cell == f.Name }):
-		return data.Value{}, errEmpty // or the header again, where files were joined
+		return data.Value{}, errEmpty // or a repeated header in concatenated files
 	case len(cells) > len(fields) && filled(cells[len(fields):]) > 0:
 		return data.Value{}, fmt.Errorf("it has %d cells and the header %d: quote cells with %q in them, or set csv.delimiter",
 			len(cells), len(fields), t.delimiter[0])

@@ -112,7 +112,7 @@ func TestDialects(t *testing.T) {
 	})
 }
 
-// Goal: signs that cannot be told apart are refused. Method: a table.
+// Goal: signs that cannot be told apart are rejected. Method: a table.
 func TestDialectSettings(t *testing.T) {
 	for more, key := range map[string]string{
 		"csv.quote=ab": "csv.quote", "csv.quote=; csv.delimiter=;": "csv.delimiter", "csv.escape=; csv.delimiter=;": "csv.escape",

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// cursor is how far the file of one name has been read. Its Mark is the generation, then the next byte.
+// cursor is the read position in the file of one name. Its Mark is the generation, then the next byte.
 type cursor struct {
 	name       string
 	generation uint64 // grows when another file takes the name; 0: none was seen yet
@@ -24,12 +24,12 @@ type cursor struct {
 	announced  bool // the generation is not durable yet
 	identity
 
-	open       int64 // the bytes of the last row, if it had no line end
-	head       int64 // the bytes that the layout was told from; 0: any
+	open       int64 // the length of the last row, if it had no line ending
+	head       int64 // the bytes that the layout was detected from; 0: any
 	headClosed bool  // and their last row needed no line end
 	refused    bool  // the file is a dead letter
 
-	written []int64 // where the records end that are in the topic although the stored position is before them
+	written []int64 // the ends of records that are in the topic although they follow the stored source offset
 	layout  *layout
 	passed  int64       // the bytes before the first row
 	seen    fs.FileInfo // at the last turn
@@ -38,16 +38,17 @@ type cursor struct {
 	shorter time.Time   // since when the file lacks bytes that were read
 	rotated string      // the name that the file of this generation was last found under
 
-	held      string    // why the file is not read on
+	held      string    // why reading is suspended
 	doubted   string    // a warning about the rows that are read
 	retry     time.Time // until then a row that is too long is not read again,
-	retrySize int64     // unless the file has less than this
+	retrySize int64     // unless the file shrinks below this size
 }
 
-// noteFormat is all that release 0.2.0 writes and reads. It ignores the words after it, and so does resume with those it does not know.
+// noteFormat is the part of the note that release 0.2.0 writes and reads. That release ignores further words, and resume ignores
+// words that it does not know.
 const noteFormat = "%d %08x %08x %d"
 
-// resume takes a position without a note, as people write it, to mean the file that has the name.
+// resume treats a source offset without a note, as a user writes it, as referring to the file that now has the name.
 func resume(p connect.Position) (*cursor, error) {
 	c := &cursor{name: p.Where, generation: max(1, p.At[0]), at: int64(p.At[1])}
 	var err error
@@ -71,7 +72,7 @@ func resume(p connect.Position) (*cursor, error) {
 		err = errors.Join(err, bad)
 	}
 	if err != nil || c.at < 0 || c.probes.end < 0 || c.open < 0 {
-		return nil, fmt.Errorf("the position of %s is none of this connector: stop it and delete its offsets", p.Where)
+		return nil, fmt.Errorf("the source offset of %s does not belong to this connector: stop it and delete its offsets", p.Where)
 	}
 	return c, nil
 }
@@ -96,13 +97,13 @@ func (c *cursor) position() connect.Position {
 	return p
 }
 
-// turn adds what is new in one file.
+// turn appends the new records of one file.
 func (s *source) turn(c *cursor, records []connect.Record) ([]connect.Record, error) {
 	info, err := s.root.Stat(c.name)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
 		return s.absent(c, records)
 	} else if err != nil && c.generation == 0 && c.name != s.pattern {
-		return records, nil // a link that leads outside is none of the pattern's files
+		return records, nil // a link that leads outside the directory does not count as a match
 	} else if err != nil {
 		return nil, err
 	}
@@ -121,7 +122,7 @@ func (s *source) turn(c *cursor, records []connect.Record) ([]connect.Record, er
 				return more, err
 			}
 		}
-		// A writer goes on with the old file until it has opened the new one.
+		// A writer continues with the old file until it has opened the new one.
 		before := len(records)
 		records, err = s.readRotated(c, info.Size() > 0, records)
 		if err != nil || len(records) > before || c.rotated != "" && (c.check != nil || c.held != "") {
@@ -134,7 +135,8 @@ func (s *source) turn(c *cursor, records []connect.Record) ([]connect.Record, er
 	return s.announce(c, records)
 }
 
-// absent finishes a file that has lost its name. Only what this life has seen go is forgotten: the folder may be the wrong one.
+// absent finishes a file whose name has disappeared. An offset is deleted only if this task attempt saw the file disappear, since
+// the directory may be the wrong one.
 func (s *source) absent(c *cursor, records []connect.Record) ([]connect.Record, error) {
 	if c.generation == 0 {
 		delete(s.cursors, c.name)
@@ -166,7 +168,7 @@ func (s *source) logUnread(c *cursor) {
 	}
 }
 
-// announce turns to the file that has the name now.
+// announce switches to the file that now has the name.
 func (s *source) announce(c *cursor, records []connect.Record) ([]connect.Record, error) {
 	f, err := s.root.Open(c.name)
 	if err != nil {
@@ -191,7 +193,8 @@ func (s *source) announce(c *cursor, records []connect.Record) ([]connect.Record
 	return records, unlessGone(err)
 }
 
-// begin begins a generation. Its number is the time, so that it lies above those of a name that was forgotten.
+// begin starts a generation. Its number is the current time, so that it exceeds the generations of a name whose offset was
+// deleted.
 func (s *source) begin(c *cursor, f *os.File, info fs.FileInfo, records []connect.Record) (_ []connect.Record, err error) {
 	id := identity{summed: true}
 	if id.probes, err = probe(f, min(info.Size(), probeBytes)); err != nil {
@@ -208,7 +211,7 @@ func (s *source) begin(c *cursor, f *os.File, info fs.FileInfo, records []connec
 	return append(records, connect.Record{Position: c.position()}), nil
 }
 
-// unlessGone drops the error of a file that was removed or cut while it was looked at: the next turn sees what has become of it.
+// unlessGone drops the error of a file that was removed or truncated during the check. The next turn handles that.
 func unlessGone(err error) error {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.EOF) {
 		return nil
@@ -216,8 +219,8 @@ func unlessGone(err error) error {
 	return err
 }
 
-// siblings are the files that the cursor's may have become: app.log.1, app-2026-01-02.log. The likeliest is first. One that the
-// pattern has is none, since it is read under its own name.
+// siblings returns the names that the cursor's file may have been rotated to, such as app.log.1 or app-2026-01-02.log, the
+// likeliest first. Names that match the pattern are excluded, since they are read on their own.
 func (s *source) siblings(c *cursor) (alike []fs.FileInfo) {
 	dir, base := path.Split(c.name)
 	entries, _ := fs.ReadDir(s.root.FS(), path.Clean(dir)) // the folder may be gone too
@@ -236,7 +239,8 @@ func (s *source) siblings(c *cursor) (alike []fs.FileInfo) {
 	return alike
 }
 
-// renamed asks the inode where so little was read that the probes may fit the next file too: all begin with one header, say.
+// renamed compares inodes if so little was read that the probes could match the next file too, as when all files start with the
+// same header.
 func (s *source) renamed(c *cursor, named fs.FileInfo) bool {
 	if c.probes.end > probeBytes || c.inode == 0 || inodeOf(named) == c.inode {
 		return false
@@ -245,7 +249,7 @@ func (s *source) renamed(c *cursor, named fs.FileInfo) bool {
 	return len(alike) > 0 && inodeOf(alike[0]) == c.inode && (alike[0].Size() > c.at || c.rotated != "")
 }
 
-// readRotated reads on in the file under its new name.
+// readRotated continues reading the file under its new name.
 func (s *source) readRotated(c *cursor, closed bool, records []connect.Record) ([]connect.Record, error) {
 	if c.rotated != "" {
 		name := c.rotated
@@ -267,8 +271,8 @@ func (s *source) readRotated(c *cursor, closed bool, records []connect.Record) (
 	return records, nil
 }
 
-// readIfSame reads on where name is the file of the cursor. It counts as found while it is checked. final says that nothing will be
-// added to it.
+// readIfSame continues reading if name is the cursor's file. The file counts as found while it is being checked. final means that
+// nothing will be appended to it.
 func (s *source) readIfSame(c *cursor, name string, final bool, records []connect.Record) (_ []connect.Record, found bool, err error) {
 	f, err := s.root.Open(name)
 	if err != nil {

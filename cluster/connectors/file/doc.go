@@ -1,14 +1,16 @@
 // Package file has the connectors file-source and file-sink.
 //
 //	source: names that match → a cursor for each → bytes → text → rows → records
-//	sink:   records → lines → a file, and beside it a ledger of what it has
+//	sink:   records → lines → a file, and next to it a ledger of its contents
 //
 // Invariants:
-//   - A file is known by what it holds: a position has a checksum of the bytes that were read, and two probes for a quick look.
-//     The inode only breaks ties.
-//   - A position passes a row only if all of it is in a record or a dead letter. Otherwise the file waits there, with a warning.
-//   - No record of a file is given out before the position that names the file is durable, so a position never stands for other bytes.
-//   - The ledger of a file never tells of more than is on the disk.
+//   - A file is identified by its contents: a source offset has a checksum of the bytes that were read, and two probes for a
+//     quick check. The inode only breaks ties.
+//   - A source offset passes a row only if the whole row is in a record or a dead letter. Otherwise reading stops there, with a
+//     warning.
+//   - No record of a file is returned before the source offset that identifies the file is durable, so an offset never refers to
+//     other bytes.
+//   - A file's ledger never claims more than is on the disk.
 //
-// It must not touch anything outside of the task's folder.
+// The package must not touch anything outside the task's directory.
 package file

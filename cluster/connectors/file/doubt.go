@@ -9,14 +9,15 @@ import (
 	"unicode"
 )
 
-// doubt is why the row that was taken for the header may be another thing. It shows no cell.
+// doubt is a reason why the presumed header row may not be the header. It reveals no cell.
 type doubt struct {
 	why string
-	// first: the row is the first of the file, so a file that has been read with it can go on as it began.
+	// first means that the row is the file's first, so a file that was already read with this header can continue with it.
 	first bool
 }
 
-// doubtOf wants evidence for each row that is left out: the header must not look like its columns, and what is above it must be a title.
+// doubtOf requires evidence for each row that is skipped: the header must not look like the data in its columns, and the rows
+// above it must be a title.
 func doubtOf(rows []topRow, at int) *doubt {
 	header, below := rows[at], rows[at+1:]
 	names := header.cells[:extent(header.cells)]
@@ -54,7 +55,7 @@ func belowTitle(rows []topRow, at int) bool {
 	return likeNames(header.cells, below)
 }
 
-// likeData is the number of a cell that is like the cells below it; 0 where there is none.
+// likeData is the number of a cell that is like the cells below it; 0 if there is none.
 func likeData(cells []string, below []topRow) int {
 	years := areYears(cells)
 	for i, cell := range cells {
@@ -90,7 +91,7 @@ func likeNames(cells []string, below []topRow) bool {
 	return false
 }
 
-// columnOf has the cells of a column that have a value. It leaves out the header where that is repeated.
+// columnOf returns the non-empty cells of a column, without repetitions of the header.
 func columnOf(rows []topRow, i int, header []string) (cells []string) {
 	for _, r := range rows {
 		again := slices.EqualFunc(r.cells[:extent(r.cells)], header[:extent(header)], func(a, b string) bool {
@@ -130,7 +131,7 @@ func isYear(cell string) bool {
 	return err == nil && 1800 <= year && year <= 2200
 }
 
-// The kinds of cells. A code such as A-17 has its letters for a kind, with one 0 for each number.
+// The kinds of cells. The kind of a code such as A-17 is its letters, with one 0 for each number.
 const (
 	kindEmpty   = ""
 	kindWord    = "word"

@@ -13,10 +13,10 @@ import (
 	"github.com/millstream-io/millstream/proto/bom"
 )
 
-// encoding turns bytes into UTF-8 so that the way back can be measured. The zero value is UTF-8.
+// encoding decodes bytes to UTF-8 such that a length in the text can be mapped back to the file. The zero value is UTF-8.
 type encoding struct {
 	order binary.ByteOrder // of UTF-16
-	table *charmap.Charmap // of one byte for a character
+	table *charmap.Charmap // of a single-byte encoding
 }
 
 var encodings = map[string]encoding{
@@ -27,7 +27,7 @@ var encodings = map[string]encoding{
 
 func encodingNames() []string { return slices.Sorted(maps.Keys(encodings)) }
 
-// encodingOf lets a byte order mark overrule the setting, and tells its length. It is not asked for UTF-32.
+// encodingOf lets a byte order mark override the setting, and returns the mark's length. It is not called for UTF-32.
 func encodingOf(name string, head []byte) (e encoding, mark int) {
 	if m, ok := bom.Of(head); ok {
 		return encoding{order: m.Order}, len(m.Bytes)

@@ -9,13 +9,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// topRows are looked at for the header, which may stand below a title.
+// topRows is the number of rows that are searched for the header, which may be below a title.
 const topRows = 20
 
 // top is the first rows of a file, without empty rows and comments.
 type top struct {
 	rows   []topRow
-	broken int // rows whose cells cannot be told apart
+	broken int // rows that cannot be split into cells
 	end    int
 }
 
@@ -26,7 +26,7 @@ type topRow struct {
 	afterBroken bool // a broken row is anywhere above
 }
 
-// heading is what the top of a CSV file tells.
+// heading is what was detected from the top of a CSV file.
 type heading struct {
 	table table
 	skip  int // the bytes of text up to the first row of data
@@ -34,7 +34,7 @@ type heading struct {
 	ample bool // more rows would not change it
 }
 
-// headingOf finds delimiter and header. It is false while the header is not whole.
+// headingOf detects the delimiter and the header. It returns false while the header is incomplete.
 func headingOf(c connect.Config, text string, newline byte, last bool) (h heading, ok bool) {
 	delimiters := strings.NewReplacer("tab", "\t", "none", noDelimiter).Replace(c["csv.delimiter"])
 	if line, taken := nextLine(text, newline, last); len(line) == len("sep=;") && strings.HasPrefix(line, "sep=") {
@@ -90,8 +90,8 @@ func spaced(cells []string) bool {
 	return len(cells) > 1 && !slices.ContainsFunc(cells[1:], func(cell string) bool { return !strings.HasPrefix(cell, " ") })
 }
 
-// chooseQuoting is for tab-separated files. Spreadsheets quote their cells, and most other programs do not: a file shows which it is
-// by a cell that needs its quotes, or by one that they do not enclose.
+// chooseQuoting is for tab-separated files. Spreadsheets quote their cells, and most other programs do not. A cell that needs its
+// quotes shows the first case, and a cell that its quotes do not enclose shows the second.
 func (t *table) chooseQuoting(text string, last bool) {
 	t.lenient = true
 	probe, needed, stray := *t, false, false
@@ -152,8 +152,9 @@ func usualWidth(rows []topRow) (width, count int) {
 	return max(width, 1), count
 }
 
-// fitOf tells how well a delimiter has cut rows; the first number counts most. That is how many rows in a run have it: a sign within
-// cells, such as a decimal comma, may be more frequent than the delimiter, but the header lacks it.
+// fitOf scores how well a delimiter splits rows; the first number is the most significant. It counts the consecutive rows that
+// have the delimiter. A character within cells, such as a decimal comma, may be more frequent than the delimiter, but the header
+// lacks it.
 func fitOf(rows []topRow) []int {
 	width, count := usualWidth(rows)
 	longest, run := 0, 0
@@ -166,7 +167,7 @@ func fitOf(rows []topRow) []int {
 	return []int{longest, (width - 1) * count * count}
 }
 
-// headerOf passes titles: rows of one cell above a table that has more, and rows that are too short to name its columns.
+// headerOf skips titles: rows of one cell above a wider table, and rows that are too short to name its columns.
 func headerOf(rows []topRow) int {
 	width, _ := usualWidth(rows)
 	used := 0 // less than width where rows end in a delimiter
@@ -202,7 +203,7 @@ func filled(cells []string) (n int) {
 	return n
 }
 
-// schemaOf drops empty columns at the end, and gives a name to others that have none or that of another.
+// schemaOf drops trailing empty columns, and generates names for other columns whose name is missing or repeated.
 func schemaOf(names []string) *data.Schema {
 	names = names[:max(1, extent(names))]
 	s, taken := &data.Schema{Type: data.TypeStruct, Name: "row"}, map[string]bool{"": true}

@@ -9,27 +9,27 @@ import (
 
 const (
 	probeBytes = 1024
-	// smallBytes are checked at every change of a file. More are checked once in a second for each smallBytes, or a log that grows
-	// would be read again for each line.
+	// A file of up to smallBytes is verified at every change. A larger file is verified at most once per second for each
+	// smallBytes; otherwise a growing log would be reread for each line.
 	smallBytes = 1 << 20
 	checkBytes = 8 << 20 // of one turn, while the file waits for the result
 
-	tickTime  = 2 * time.Second  // of the coarsest file systems: two changes within it may have one time
-	quietTime = 5 * time.Second  // without a change, after which a file is taken to be all there
-	copyTime  = 10 * time.Minute // that a file may take to be written again
+	tickTime  = 2 * time.Second  // the timestamp resolution of the coarsest file systems: two changes within it may have the same time
+	quietTime = 5 * time.Second  // without a change, after which a file is assumed to be complete
+	copyTime  = 10 * time.Minute // that rewriting a file may take
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// identity tells the file of a cursor from others by the bytes up to probes.end. Times and inodes only say when to look.
+// identity distinguishes a cursor's file from others by the bytes up to probes.end. Times and inodes only decide when to check.
 type identity struct {
 	probes probes
 	sum    uint32 // of all those bytes
-	summed bool   // false: sum is still to be taken from the file that fits the probes
+	summed bool   // false: sum is still to be computed from the file that matches the probes
 
-	known  fs.FileInfo // the file when it was last taken to have those bytes
+	known  fs.FileInfo // the file's state when it was last assumed to have those bytes
 	stale  bool        // without a check
-	fresh  bool        // so soon after a change that another one may not show
+	fresh  bool        // so soon after a change that a second change may not be visible
 	due    time.Time   // when a large file may be checked again
 	check  *check
 	others map[string]bool // names whose files have failed the check
@@ -79,7 +79,7 @@ func (s *source) quiet(info fs.FileInfo) bool {
 	return s.age(info) >= min(quietTime, s.task.Config.Duration("last.line.after.ms"))
 }
 
-// trust notes that a file has the bytes of a cursor.
+// trust records that a file has the bytes of a cursor.
 func (s *source) trust(c *cursor, info fs.FileInfo) {
 	c.known, c.stale, c.fresh = info, false, info.Size() <= smallBytes && s.age(info) < tickTime
 }
@@ -101,7 +101,7 @@ func (s *source) compare(c *cursor, name string, f *os.File, info fs.FileInfo) (
 		}
 		return differs, unlessGone(err)
 	}
-	if c.probes.end < c.at { // a position that somebody has written
+	if c.probes.end < c.at { // a source offset that a user has set
 		if now, err = probe(f, c.at); err != nil {
 			return undecided, unlessGone(err)
 		}
@@ -121,7 +121,7 @@ func (s *source) compare(c *cursor, name string, f *os.File, info fs.FileInfo) (
 	return s.checkOn(c, f, info, same)
 }
 
-// checkOn takes one step of the cursor's check. same: the file has the inode that was trusted before.
+// checkOn advances the cursor's check by one step. same means that the file has the inode that was trusted before.
 func (s *source) checkOn(c *cursor, f *os.File, info fs.FileInfo, same bool) (_ verdict, err error) {
 	k := c.check
 	to := min(k.end, k.at+checkBytes)
@@ -169,11 +169,12 @@ func (s *source) sumOf(f *os.File, sum uint32, from, to int64) (uint32, error) {
 	return sum, nil
 }
 
-// advance moves a cursor past bytes that were read at from. The sum has those very bytes, whatever the file has by now.
+// advance moves a cursor past bytes that were read at from. The sum covers exactly those bytes, even if the file has changed
+// since.
 func (s *source) advance(c *cursor, f *os.File, from int64, read []byte) (err error) {
 	c.at = from + int64(len(read))
 	end := c.probes.end
-	if c.at < end && end > probeBytes { // the position was that of a record in the middle of a Read
+	if c.at < end && end > probeBytes { // the source offset was that of a record in the middle of a Read
 		return nil
 	} else if c.at < end {
 		end, c.sum = 0, 0

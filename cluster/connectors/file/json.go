@@ -9,7 +9,7 @@ import (
 
 const spaces = " \t\r\n"
 
-// jsonLayout tells values with a line each from one array, whose bracket it skips, and from objects that are spread over lines.
+// jsonLayout distinguishes JSON lines, one array (whose bracket it skips), and objects that span lines.
 func jsonLayout(text, newline string) (spread bool, skip int) {
 	trimmed := strings.TrimLeft(text, spaces)
 	line, rest, _ := strings.Cut(trimmed, newline)
@@ -26,7 +26,7 @@ func jsonLayout(text, newline string) (spread bool, skip int) {
 	return spansLines(trimmed, newline), 0
 }
 
-// spansLines reports whether an object goes on in a second line, before anything in text is broken.
+// spansLines reports whether an object continues in a second line, before anything in text is broken.
 func spansLines(text, newline string) bool {
 	for d := json.NewDecoder(strings.NewReader(text)); ; {
 		rest := strings.TrimLeft(text[d.InputOffset():], spaces)
@@ -35,7 +35,7 @@ func spansLines(text, newline string) bool {
 		case !strings.HasPrefix(rest, "{"):
 			return false
 		case errors.Is(err, io.ErrUnexpectedEOF):
-			// A line that was cut off may be followed by a value of its own, so that tells nothing.
+			// A truncated line may be followed by a separate value, so that proves nothing.
 			_, more, ended := strings.Cut(rest, newline)
 			if strings.Trim(more, spaces) == "" {
 				return ended && len(rest) == len(text)
@@ -49,7 +49,7 @@ func spansLines(text, newline string) bool {
 	}
 }
 
-// nextJSON cuts off one value, or what stands between two. It only counts brackets: the parser judges.
+// nextJSON splits off one value, or the text between two values. It only counts brackets; the parser validates.
 func nextJSON(text string) (row string, taken int) {
 	if between := len(text) - len(strings.TrimLeft(text, spaces+",]")); between > 0 {
 		return "", between

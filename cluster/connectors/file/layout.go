@@ -12,13 +12,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// headBytes are what the layout of a file is told from.
+// headBytes is the size of the prefix from which a file's layout is detected.
 const headBytes = 64 << 10
 
 // errEmpty is about a row that makes no record.
 var errEmpty = errors.New("the row is empty")
 
-// layout is how a file is written.
+// layout is the detected format of a file.
 type layout struct {
 	format   string
 	encoding encoding
@@ -43,7 +43,7 @@ type ending struct {
 	final  bool // nothing will be added, or it will not be read
 }
 
-// layoutOf is nil while the head does not tell yet. full: no more will be looked at.
+// layoutOf returns nil while the head is inconclusive. full means that no more bytes will be examined.
 func layoutOf(c connect.Config, head []byte, end ending, full bool) *layout {
 	l := &layout{format: c["format"], newline: "\n"}
 	for magic, what := range packed {
@@ -71,7 +71,7 @@ func layoutOf(c connect.Config, head []byte, end ending, full bool) *layout {
 	case "csv":
 		h, told := headingOf(c, text, l.newline[0], end.closed)
 		switch {
-		case !told && !full && !end.final, h.doubt != nil && !h.ample && !full && !end.quiet: // more rows may tell
+		case !told && !full && !end.final, h.doubt != nil && !h.ample && !full && !end.quiet: // more rows may decide it
 			return nil
 		case !told, full && h.table.width == 0:
 			l.refusal = fmt.Errorf("its first %d bytes have no header: %s", len(head), noHeaderRemedy)
@@ -86,12 +86,13 @@ func layoutOf(c connect.Config, head []byte, end ending, full bool) *layout {
 
 const noHeaderRemedy = "name the columns in csv.columns, or check csv.header.row, csv.quote and the quotes of its first row"
 
-// endsInReturns reports whether lines end as on the old Macintosh. One return at the end may be half of a CRLF.
+// endsInReturns reports whether lines end in a carriage return alone, as on classic Mac OS. One at the end may be half of a CRLF.
 func endsInReturns(text string) bool {
 	return !strings.Contains(text, "\n") && strings.Contains(strings.TrimSuffix(text, "\r"), "\r")
 }
 
-// next cuts the first row off text, and tells how much that takes; 0 where it is not whole. last: a row needs no line end.
+// next splits the first row off text and returns its length, or 0 if it is incomplete. last means that a row needs no line
+// ending.
 func (l *layout) next(text string, last bool) (row string, taken int) {
 	switch {
 	case l.spread:
@@ -102,7 +103,7 @@ func (l *layout) next(text string, last bool) (row string, taken int) {
 	return nextLine(text, l.newline[0], last)
 }
 
-// unfinished tells what shows that the last row of a file, as next has cut it, is not whole; nil where nothing does.
+// unfinished returns the evidence that a file's last row, as next has split it, is incomplete, or nil if there is none.
 func (l *layout) unfinished(row string, taken int) error {
 	switch {
 	case l.format == "csv" && taken == 0:
@@ -136,7 +137,7 @@ func (l *layout) value(row string) (data.Value, error) {
 	case strings.TrimSpace(row) == "":
 		return data.Value{}, errEmpty
 	case l.format == "csv":
-		return l.table.value(strings.TrimPrefix(row, "\ufeff")) // where files with marks were joined
+		return l.table.value(strings.TrimPrefix(row, "\ufeff")) // concatenated files may have byte order marks within
 	}
 	tree, err := data.ParseJSON([]byte(row))
 	return data.Value{Tree: tree}, err

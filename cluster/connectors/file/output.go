@@ -18,21 +18,21 @@ import (
 type ledger struct {
 	Bytes      int64      `json:"bytes"`
 	Head       uint32     `json:"head"`    // the checksum of its first bytes
-	Writing    bool       `json:"writing"` // what lies behind Bytes is of a life that has crashed
+	Writing    bool       `json:"writing"` // the bytes after Bytes are from a task attempt that crashed
 	Rolling    bool       `json:"rolling"` // the file may have its number already
 	Rolled     int        `json:"rolled"`
 	Partitions []*written `json:"partitions"`
 }
 
-// written is what the file, and those rolled before it, have of a partition.
+// written records how much of a partition is in the file and in the files rolled before it.
 type written struct {
 	Topic     string           `json:"topic"`
 	Partition record.Partition `json:"partition"`
 	Next      record.Offset    `json:"next"`
-	Reading   string           `json:"reading"` // in which Next counts; "": in any
+	Reading   string           `json:"reading"` // the identifier from Readings that Next is valid for; "": any
 }
 
-// take is false for a record that is there.
+// take returns false for a record that is already written.
 func (w *written) take(r *connect.Record, reading string) bool {
 	if r.Place.Offset < w.Next && (w.Reading == reading || w.Reading == "") {
 		return false
@@ -49,7 +49,7 @@ type output struct {
 	buffer *bufio.Writer
 	ledger ledger // as it will be stored next
 	dirty  bool
-	broken error // nothing is stored after it: a sync that has failed once proves nothing later
+	broken error // nothing is stored after this error: once fsync has failed, a later success proves nothing
 }
 
 func openOutput(root *os.Root, name string) (*output, error) {
@@ -82,7 +82,7 @@ func (o *output) ledgerName() string {
 	return path.Join(path.Dir(o.name), "."+path.Base(o.name)+".ledger")
 }
 
-// recover cuts off what a crash has left. A file that the ledger does not tell of is added to as it is.
+// recover truncates what a crash has left. A file that the ledger does not describe is appended to unchanged.
 func (o *output) recover() error {
 	text, err := o.root.ReadFile(o.ledgerName())
 	if err == nil {
@@ -124,7 +124,7 @@ func (o *output) partition(p connect.Partition) *written {
 }
 
 func (o *output) add(line []byte) error {
-	_, err := o.buffer.Write(line) // its error stays, so store meets it
+	_, err := o.buffer.Write(line) // the buffer keeps its error, so store returns it
 	o.ledger.Bytes, o.dirty = o.ledger.Bytes+int64(len(line)), true
 	return err
 }
@@ -153,7 +153,7 @@ func (o *output) storeLedger() error {
 	if err != nil {
 		return err
 	}
-	o.ledger.Bytes = info.Size() // somebody may have emptied it
+	o.ledger.Bytes = info.Size() // someone may have emptied it
 	head, err := probe(o.file, min(o.ledger.Bytes, probeBytes))
 	if err != nil {
 		return err
@@ -176,7 +176,7 @@ func (o *output) storeLedger() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// roll makes out.txt out.000001.txt.
+// roll renames out.txt to out.000001.txt.
 func (o *output) roll() error {
 	var to string
 	for taken := true; taken; {
@@ -200,7 +200,7 @@ func (o *output) roll() error {
 	return errors.Join(o.store(), full.Close())
 }
 
-// moved reports whether somebody has taken the file away.
+// moved reports whether the file was renamed or removed.
 func (o *output) moved() bool {
 	mine, err := o.file.Stat()
 	named, other := o.root.Stat(o.name)

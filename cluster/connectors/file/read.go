@@ -19,7 +19,7 @@ const (
 	retryAfter  = 5 * time.Second // a row that is too long, in a file that only grows
 )
 
-// readOn adds the rows of the next bytes. At an error nothing has moved.
+// readOn appends the rows in the next bytes. After an error the cursor is unchanged.
 func (s *source) readOn(c *cursor, f *os.File, info fs.FileInfo, end ending, records []connect.Record) (_ []connect.Record, err error) {
 	size := info.Size()
 	if s.task.Now().Before(c.retry) && size >= c.retrySize {
@@ -53,7 +53,7 @@ func (s *source) readOn(c *cursor, f *os.File, info fs.FileInfo, end ending, rec
 		return records[:first], err
 	}
 	if moved.at == c.at {
-		// Until a row has been read, more of the file may tell another layout.
+		// Until a row has been read, more of the file may show another layout.
 		c.held, c.retry, c.retrySize, c.passed = moved.held, moved.retry, size, moved.layout.start
 		return records, nil
 	}
@@ -69,7 +69,8 @@ func (s *source) readOn(c *cursor, f *os.File, info fs.FileInfo, end ending, rec
 	return records, nil
 }
 
-// findLayout looks at the bytes that an earlier life has looked at, if they tell: the rest of a file is read as its first rows were.
+// findLayout examines the same bytes as an earlier task attempt, if they suffice, so that the rest of a file is read like its
+// first rows.
 func (s *source) findLayout(c *cursor, f *os.File, size int64, end ending) error {
 	head, err := s.bytesAt(f, 0, min(size, headBytes))
 	if err != nil {
@@ -93,7 +94,7 @@ func (s *source) findLayout(c *cursor, f *os.File, size int64, end ending) error
 	return nil
 }
 
-// refuse makes the one dead letter of a file that is not read.
+// refuse returns the single dead letter of a file that is not read.
 func (s *source) refuse(c *cursor, f *os.File, size int64, why error, records []connect.Record) ([]connect.Record, error) {
 	all, err := probe(f, size)
 	if err != nil {
@@ -139,7 +140,7 @@ func (s *source) nextRows(c *cursor, f *os.File, size int64, end ending, records
 	return records, err
 }
 
-// endsInRow reports whether the last row was read without a line end. The file tells, so it holds for every stored offset.
+// endsInRow reports whether the last row was read without a line ending. It checks the file, so it works for every stored offset.
 func (s *source) endsInRow(c *cursor, f *os.File) (bool, error) {
 	l := c.layout
 	one := l.encoding.width(l.newline)
@@ -161,7 +162,7 @@ func (s *source) bytesAt(f *os.File, at, n int64) ([]byte, error) {
 	return b[:n], err
 }
 
-// rows adds the whole rows of raw, which lies at a byte of the file, and tells the byte behind them.
+// rows appends the complete rows of raw, which starts at a byte of the file, and returns the byte after them.
 func (s *source) rows(c *cursor, raw []byte, at int64, end ending, records []connect.Record) ([]connect.Record, int64) {
 	const most = 4096 // of one Read, since a record is larger than a short line
 	l, topic := c.layout, s.task.Config["topic"]
@@ -213,8 +214,8 @@ func (s *source) rows(c *cursor, raw []byte, at int64, end ending, records []con
 	return records, at
 }
 
-// writtenWithin is the byte between from and to at which a record of a former life ends; 0 where none does. That life has read the
-// row without its line end, and has crashed before the position was stored.
+// writtenWithin returns the byte between from and to at which a record of an earlier task attempt ends, or 0 if there is none.
+// That attempt read the row without its line ending, and crashed before the source offset was stored.
 func (c *cursor) writtenWithin(from, to int64) int64 {
 	for len(c.written) > 0 && c.written[0] < to {
 		at := c.written[0]
@@ -225,7 +226,8 @@ func (c *cursor) writtenWithin(from, to int64) int64 {
 	return 0
 }
 
-// mayFit is about a row that is larger than any topic takes. Its record may be smaller: JSON loses its spaces, and transforms drop fields.
+// mayFit reports whether the record of an oversized row could still fit into a topic: JSON loses its spaces, and transforms drop
+// fields.
 func (s *source) mayFit(v data.Value, err error) bool {
 	if err != nil {
 		return errors.Is(err, errEmpty)
@@ -233,8 +235,8 @@ func (s *source) mayFit(v data.Value, err error) bool {
 	return s.task.Config["transforms"] != "" || len(data.AppendText(nil, v)) <= config.MaxMaxMessageBytes
 }
 
-// restOfRow is rows for bytes that begin with a row that was read up to the cursor. If more than its line end has come since, all of
-// the row is a dead letter.
+// restOfRow is like rows, for bytes that start with a row that was read up to the cursor. If more than a line ending was appended
+// since, the whole row becomes a dead letter.
 func (s *source) restOfRow(c *cursor, raw []byte, from int64, end ending, records []connect.Record) ([]connect.Record, int64) {
 	l := c.layout
 	text, read := l.encoding.decode(raw), l.encoding.decode(raw[:c.at-from])
@@ -274,7 +276,7 @@ func (s *source) restOfRow(c *cursor, raw []byte, from int64, end ending, record
 	return append(records, s.bad(c, at, row, why)), at
 }
 
-// hold stops a file before a byte, with a warning.
+// hold suspends reading a file before a byte, with a warning.
 func (c *cursor) hold(at int64, why error) {
 	c.held = fmt.Sprintf("is not read from byte %d on: %v", at, why)
 }

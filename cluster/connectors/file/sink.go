@@ -16,18 +16,18 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// openFiles is how many a task keeps open.
+// openFiles is the number of files that a task keeps open.
 const openFiles = 256
 
-// Sink adds a line for each record to a file.
+// Sink returns the plugin file-sink, which appends a line to a file for each record.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "file-sink", Aliases: []string{"org.apache.kafka.connect.file.FileStreamSinkConnector", "FileStreamSink"},
-		Doc: "Adds a line for each record to a file.", Guarantee: connect.ExactlyOnce,
+		Doc: "Appends a line to a file for each record.", Guarantee: connect.ExactlyOnce,
 		Keys: []connect.Key{
-			{Name: "file", Required: true, Doc: "a file below the member's connect.files; ${topic} and ${partition} are filled in"},
+			{Name: "file", Required: true, Doc: "a file below the node's connect.files; ${topic} and ${partition} are filled in"},
 			{Name: "format", Default: "lines", Choices: []string{"lines", "json"}, Doc: "lines writes text as it is, json quotes it"},
-			{Name: "roll.bytes", Type: connect.Int, Doc: "a file of this size gets a number in its name, and a new one begins"},
+			{Name: "roll.bytes", Type: connect.Int, Doc: "roll a file at this size: it gets a number in its name, and a new file begins"},
 		},
 		Validate: validateSink, Check: checkSink,
 		Tasks: func(c connect.Config, limit int) int {
@@ -63,13 +63,13 @@ func checkSink(_ context.Context, t connect.Task) []connect.Problem {
 	return nil
 }
 
-// plainOrMissing keeps a task from a pipe, which it would wait at for ever.
+// plainOrMissing keeps a task from opening a pipe, which would block forever.
 func plainOrMissing(root *os.Root, name string) error {
 	info, err := root.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is no plain file: name one, such as %s/${topic}.txt", name, name)
+		return fmt.Errorf("%s is not a regular file: name one, such as %s/${topic}.txt", name, name)
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func (s *sink) closeFile(name string) error {
 	return out.close()
 }
 
-// Held makes all of it durable: a few times a second is cheaper than for each batch.
+// Held syncs all files. Doing that a few times a second is cheaper than for each batch.
 func (s *sink) Held(context.Context) (map[connect.Partition]record.Offset, error) {
 	for name, out := range s.files {
 		err := out.settle()

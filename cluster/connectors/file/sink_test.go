@@ -32,7 +32,8 @@ func (f *folder) sink() *sink {
 	return s
 }
 
-// crashes writes 0 to 999 in lives that end without Close, each from an earlier offset, and returns all files in their order.
+// crashes writes 0 to 999 in task attempts that end without Close, each from an earlier offset, and returns all files in their
+// order.
 func (f *folder) crashes(seed uint64, between func()) (text string) {
 	random := rand.New(rand.NewPCG(seed, 3))
 	for durable := 0; durable < 1000; between() {
@@ -54,7 +55,7 @@ func (f *folder) crashes(seed uint64, between func()) (text string) {
 	return text
 }
 
-// Goal: the files have each record once, whenever a life crashes.
+// Goal: the files have each record once, whenever a task attempt crashes.
 // Method: seeded crashes, with rolling. The control loses its ledger, and must repeat.
 func TestSinkOverCrashes(t *testing.T) {
 	var want strings.Builder
@@ -74,7 +75,7 @@ func TestSinkOverCrashes(t *testing.T) {
 }
 
 // Goal: what others have written stays, a new reading of the topic is written, and a removed file is written again.
-// Method: lives that end well, with those changes between them.
+// Method: task attempts that end well, with those changes between them.
 func TestSinkAndOthers(t *testing.T) {
 	f := newFolder(t, Sink(), connect.Config{"file": "out.txt"})
 	life := func(reading, want string) {

@@ -20,35 +20,36 @@ import (
 
 const (
 	lookEvery   = 100 * time.Millisecond
-	forgetAfter = time.Minute // a file that is gone; in the meantime it may come back as it was
+	forgetAfter = time.Minute // a missing file, which may come back unchanged until then
 	enough      = 256 << 10   // bytes for one Read
 
-	// csvLastLineMs outlasts a stalled upload: a row that is cut within its last cell looks whole.
+	// csvLastLineMs outlasts a stalled upload, since a row that is cut off in its last cell looks complete.
 	csvLastLineMs = "30000"
 )
 
-// Source reads the lines, JSON values or rows of files, and follows them as they grow and are rotated.
+// Source returns the plugin file-source, which reads lines, JSON values or CSV rows from files, and follows the files as they
+// grow and are rotated.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "file-source", Aliases: []string{"org.apache.kafka.connect.file.FileStreamSourceConnector", "FileStreamSource"},
 		Doc: "Reads lines, JSON or CSV from files, and follows them as they grow.", Guarantee: connect.ExactlyOnce,
 		KeyConverter: "string", ValueConverter: "string",
 		Keys: []connect.Key{
-			{Name: "file", Required: true, Doc: "a file below the member's connect.files, or a pattern such as logs/*.log"},
+			{Name: "file", Required: true, Doc: "a file below the node's connect.files, or a pattern such as logs/*.log"},
 			{Name: "topic", Required: true, Doc: "the topic to write"},
 			{Name: "format", Default: "lines", Choices: []string{"lines", "json", "csv"}, Doc: "what one record is"},
 			{Name: "encoding", Default: "auto", Choices: encodingNames(), Doc: "auto reads UTF-8 and UTF-16"},
-			{Name: "csv.delimiter", Doc: "one character, tab, or none for one column; found out where it is not set"},
+			{Name: "csv.delimiter", Doc: "one character, tab, or none for one column; detected if not set"},
 			{Name: "csv.quote", Doc: `one character, or none; where it is not set ", which a tab-separated file may do without`},
 			{Name: "csv.escape", Doc: `one character, such as \, that makes text of a quote, a delimiter or a line end after it`},
-			{Name: "csv.comment", Doc: "what the lines that are left out begin with, such as #"},
+			{Name: "csv.comment", Doc: "the prefix of lines to skip, such as #"},
 			{Name: "csv.header.row", Type: connect.Int, Min: 1, Max: topRows, Doc: "which row is the header; empty rows do not count"},
 			{Name: "csv.columns", Type: connect.List, Doc: "the names of the columns; the file has no header, unless csv.header.row is set"},
 			{
 				Name: "last.line.after.ms", Type: connect.Duration, Default: "5000",
-				Doc: "a line without an end counts in a file this old; with format=csv the default is " + csvLastLineMs,
+				Doc: "read a last line without a line ending once the file is this old; with format=csv the default is " + csvLastLineMs,
 			},
-			{Name: "batch.size", Type: connect.Int, Doc: "taken for Kafka Connect's sake, and not used"},
+			{Name: "batch.size", Type: connect.Int, Doc: "accepted for compatibility with Kafka Connect, and ignored"},
 		},
 		Adapt: adaptSource, Validate: validateSource, Check: checkSource,
 		Tasks: func(c connect.Config, limit int) int {
@@ -94,7 +95,7 @@ func checkSource(_ context.Context, t connect.Task) []connect.Problem {
 	}
 	defer func() { _ = root.Close() }()
 	if info, err := root.Stat(pattern); err == nil && !info.Mode().IsRegular() {
-		return connect.Problemf("file", "is no plain file: for the files of a folder, write %s/*", pattern)
+		return connect.Problemf("file", "is not a regular file: for the files of a folder, write %s/*", pattern)
 	} else if err != nil && !errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(pattern, "*?[") {
 		return connect.Problemf("file", "%v", err)
 	}
@@ -115,7 +116,7 @@ func openRoot(t connect.Task) (*os.Root, string, error) {
 	}
 	if !filepath.IsLocal(name) {
 		_ = root.Close()
-		return nil, "", connect.Fatal(fmt.Errorf("%q is not below the member's connect.files: name a file in that folder", t.Config["file"]))
+		return nil, "", connect.Fatal(fmt.Errorf("%q is not below the node's connect.files: name a file in that folder", t.Config["file"]))
 	}
 	return root, path.Clean(filepath.ToSlash(name)), nil
 }
@@ -127,10 +128,10 @@ type source struct {
 	cursors map[string]*cursor
 	round   []*cursor // whose turn is still to come
 	busy    bool      // something was read in this round
-	checked int64     // the bytes that this turn has read only to tell which file it is
+	checked int64     // the bytes that this turn has read only to identify the file
 	buffer  []byte
 	scratch []byte           // for checksums
-	list    []connect.Record // of the last Read, for its room
+	list    []connect.Record // of the last Read, for reuse
 }
 
 func (s *source) Open(_ context.Context, from connect.Resume) (err error) {
@@ -176,7 +177,7 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 	s.list = records
 	s.busy = s.busy || len(records) > 0
 	if !s.busy {
-		s.list = nil // an idle task keeps no room
+		s.list = nil // an idle task keeps no buffer
 		if err := backoff.Sleep(ctx, lookEvery); err != nil {
 			return nil, err
 		}
@@ -225,7 +226,7 @@ func (s *source) Figures() map[string]int64 {
 	return map[string]int64{"found_files": files, "lag_bytes": lag}
 }
 
-// Warnings names the files that are not read on, and those whose header is in doubt.
+// Warnings names the files whose reading is suspended, and those whose header is in doubt.
 func (s *source) Warnings() (all []string) {
 	for _, c := range s.cursors {
 		if c.held != "" {

@@ -24,7 +24,7 @@ type folder struct {
 	task connect.Task
 	dir  string
 
-	reading string // that its sinks are told of
+	reading string // that its sinks are reported of
 }
 
 func newFolder(t *testing.T, p connect.Plugin, c connect.Config) *folder {
@@ -53,7 +53,7 @@ func (f *folder) add(name, text string) {
 	f.must(file.Close())
 }
 
-// drain is one life that reads until nothing comes, and moves positions. It shows a bad record as "bad: why".
+// drain is one task attempt that reads until nothing comes, and moves source offsets. It shows a bad record as "bad: why".
 func (f *folder) drain(positions map[string]connect.Position) (shown []string, all []connect.Record) {
 	f.t.Helper()
 	s := f.open(positions)
@@ -67,7 +67,7 @@ func (f *folder) open(positions map[string]connect.Position) *source {
 	return s
 }
 
-// readAll is drain in a life that goes on. After the records it shows each warning as "warning: why".
+// readAll is drain in a task attempt that continues. After the records it shows each warning as "warning: why".
 func (f *folder) readAll(s *source, positions map[string]connect.Position) (shown []string, all []connect.Record) {
 	f.t.Helper()
 	for moved := true; moved; {
@@ -110,7 +110,7 @@ func (f *folder) expect(got []string, want ...string) {
 	}
 }
 
-// readsAs reads a file whole, and again from each position.
+// readsAs reads a file whole, and again from each source offset.
 func (f *folder) readsAs(text string, want ...string) {
 	f.t.Helper()
 	f.add("in", text)
@@ -128,8 +128,8 @@ func utf16Of(text string, order unicode.Endianness, mark unicode.BOMPolicy) stri
 	return out
 }
 
-// Goal: files as people save them are read right, or refused with the cause, and the same rest comes behind every record.
-// Method: a table; each file is read whole, and again from each position.
+// Goal: files as people save them are read right, or rejected with the cause, and the same rest comes after every record.
+// Method: a table; each file is read whole, and again from each source offset.
 func TestFormats(t *testing.T) {
 	const table = "id,name\n1,Zoë 😀\n2,\"a, \"\"b\"\"\nc\"\n"
 	rows := []string{`{"id":"1","name":"Zoë 😀"}`, `{"id":"2","name":"a, \"b\"\nc"}`}
@@ -186,8 +186,8 @@ func TestFormats(t *testing.T) {
 	}
 }
 
-// Goal: the end of a line that was counted without it is no empty line. Method: a program that begins each line with the end of the
-// one before, and a life after each write.
+// Goal: the end of a line that was counted without it is no empty line. Method: a program that begins each line with the end of
+// the one before, and a task attempt after each write.
 func TestLateEndOfALine(t *testing.T) {
 	f := newFolder(t, Source(), connect.Config{"file": "in", "topic": "t", "last.line.after.ms": "0"})
 	positions := map[string]connect.Position{}
@@ -202,8 +202,8 @@ func TestLateEndOfALine(t *testing.T) {
 	}
 }
 
-// Goal: a file that grows by any pieces, and is rotated in either way between lives, gives each line once and in order.
-// Method: seeded histories; a life after each step.
+// Goal: a file that grows by any pieces, and is rotated in either way between task attempts, gives each line once and in order.
+// Method: seeded histories; a task attempt after each step.
 func TestGrowthAndRotation(t *testing.T) {
 	for seed := range uint64(30) {
 		random, positions := rand.New(rand.NewPCG(seed, 1)), map[string]connect.Position{}
@@ -271,8 +271,8 @@ func (f *folder) text(name string) string {
 	return string(text)
 }
 
-// Goal: no record of a file comes before its position is durable, and a file that is gone is forgotten after a while.
-// Method: one life, with a clock of the test's.
+// Goal: no record of a file comes before its source offset is durable, and a file that is gone is forgotten after a while.
+// Method: one task attempt, with a clock of the test's.
 func TestAnnouncedAndForgotten(t *testing.T) {
 	f, now := newFolder(t, Source(), connect.Config{"file": "*.txt", "topic": "t"}), time.Now()
 	f.task.Now = func() time.Time { return now }

@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/state/interrupt"
 )
 
-// lock keeps other tasks from a file until it is closed. It does not wait.
+// lock excludes other tasks from a file until it is closed. It does not block.
 func lock(f *os.File) error {
 	return interrupt.Repeat(func() error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) })
 }

@@ -1,6 +1,6 @@
-// Package generator has the connector generator, which makes up records: for trying things out, and for load.
+// Package generator has the connector generator, which generates records for experiments and load tests.
 //
-// Invariant: but for times, a record depends on the seed and its number alone.
+// Invariant: except for timestamps, a record depends only on the seed and its number.
 //
-// It must not do I/O.
+// The package must not do I/O.
 package generator

@@ -18,7 +18,7 @@ const (
 	maxRecordBytes = 1 << 20
 )
 
-// draw is what one record is made from.
+// draw is the input from which one record is generated.
 type draw struct {
 	*rand.Rand
 
@@ -97,7 +97,7 @@ func makerOf(kind, arguments string) (*data.Schema, func(draw) any, error) {
 	return nil, nil, errors.New("the kinds are " + kindNames)
 }
 
-// numbers lie between two bounds, both included. A decimal has as many digits behind the point as they have.
+// numbers generates numbers between two inclusive bounds. A decimal has as many digits after the point as the bounds.
 func numbers(whole bool, bounds []string) (*data.Schema, func(draw) any, error) {
 	wrong := errors.New("it needs the least and the greatest number, of at most 18 digits: int 1 100, decimal 0.00 9.99")
 	if len(bounds) != 2 {

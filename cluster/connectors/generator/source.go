@@ -17,17 +17,17 @@ const (
 	longestWait = 200 * time.Millisecond
 )
 
-// Source makes records of the fields that its settings describe.
+// Source returns the plugin generator, which generates records with the fields that its settings describe.
 func Source() connect.Plugin {
 	return connect.Plugin{
-		Name: "generator", Doc: "Makes up records, at a given rate.", Guarantee: connect.ExactlyOnce, KeyConverter: "string",
+		Name: "generator", Doc: "Generates records at a given rate.", Guarantee: connect.ExactlyOnce, KeyConverter: "string",
 		Keys: []connect.Key{
 			{Name: "topic", Required: true, Doc: "the topic to write"},
 			{Name: "fields", Type: connect.List, Doc: "NAME:KIND for each field; the kinds are " + kindNames,
 				Default: "id:sequence, customer:int 1 100, item:choice tea|coffee|cocoa, price:decimal 1.00 20.00, at:time"},
 			{Name: "key.field", Doc: "the field that is the key; without it there is none"},
-			{Name: "rate", Type: connect.Int, Default: "10", Doc: "records a second; 0 is as fast as it goes"},
-			{Name: "count", Type: connect.Int, Default: "0", Doc: "it ends after this many; 0 is never"},
+			{Name: "rate", Type: connect.Int, Default: "10", Doc: "records per second; 0 is unlimited"},
+			{Name: "count", Type: connect.Int, Default: "0", Doc: "stop after this many records; 0 is never"},
 			{Name: "seed", Type: connect.Int, Default: "1", Doc: "the same seed gives the same records"},
 		},
 		Validate: func(c connect.Config) []connect.Problem {
@@ -67,7 +67,7 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 	now := s.task.Now()
 	if rate := c.Int("rate"); rate > 0 && !s.task.Preview {
 		if s.due.Sub(now).Abs() > time.Second+longestWait {
-			s.due = now // time that was lost is not made up for in a burst
+			s.due = now // lost time is not caught up in a burst
 		}
 		if wait := s.due.Sub(now); wait > 0 {
 			return nil, backoff.Sleep(ctx, min(max(wait, 10*time.Millisecond), longestWait))
@@ -85,7 +85,7 @@ func (s *source) generate(n uint64, now time.Time) []connect.Record {
 	d := draw{Rand: rand.New(pcg), now: now.UTC().Truncate(time.Millisecond)}
 	for i := range records {
 		d.number = s.next
-		pcg.Seed(seed, d.number*0x9e3779b97f4a7c15) // neighbours get states that are far apart
+		pcg.Seed(seed, d.number*0x9e3779b97f4a7c15) // consecutive numbers get distant states
 		s.next++
 		o := make(data.Object, len(s.shape.makers))
 		for f, value := range s.shape.makers {

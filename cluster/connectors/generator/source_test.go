@@ -19,7 +19,8 @@ func texts(records []connect.Record) (all []string) {
 	return all
 }
 
-// Goal: records have the fields that were asked for, and a new life makes the same ones behind its position, up to the count.
+// Goal: records have the fields that were asked for, and a new task attempt makes the same ones after its source offset, up to
+// the count.
 // Method: all kinds but time, read whole and from the middle.
 func TestSameBehindAPosition(t *testing.T) {
 	task := connecttest.Task(t, Source(), connect.Config{
@@ -58,7 +59,7 @@ func TestRate(t *testing.T) {
 	}
 }
 
-// Goal: wrong fields are refused.
+// Goal: wrong fields are rejected.
 // Method: a table.
 func TestWrongFields(t *testing.T) {
 	for _, fields := range []string{

@@ -1,11 +1,12 @@
 // Package graphite is the sink that writes the numbers of records to Graphite's Carbon, in its plaintext protocol over TCP.
 //
-// The protocol has no acknowledgement. But a server closes its side of a connection when it has read to the end, so the sink ends
-// its connection every now and then, and counts records as written only when that has happened.
+// The protocol has no acknowledgements, but a server closes its side of a connection when it has read to the end. So the sink
+// half-closes its connection periodically, and counts records as written only once the server has closed its side.
 //
 // Invariants:
-//   - No position moves over a record before the server has read it. Whether it has stored it, nobody is told.
-//   - A number is one line, whatever the text around it.
+//   - No offset is committed past a record before the server has read it. The server never reports whether it has stored the
+//     record.
+//   - Each number is exactly one line, whatever characters the record's text has.
 //
-// It must not decide what of a record is a tag, a field or its time: package series does.
+// The package must not decide which parts of a record are tags, fields or the timestamp. Package series does that.
 package graphite

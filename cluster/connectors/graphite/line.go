@@ -16,7 +16,7 @@ import (
 
 const (
 	maxLineBytes   = 16_000 // Carbon drops the connection at 16,384
-	maxNodeBytes   = 250    // a node is the name of a file there, with ".wsp"
+	maxNodeBytes   = 250    // Carbon uses each path component as a file name, with ".wsp"
 	maxRecordBytes = 16 << 20
 )
 
@@ -27,7 +27,7 @@ var (
 		maxNodeBytes, maxLineBytes, maxRecordBytes>>20)
 )
 
-// appendLines writes one for each number. It leaves a part of them behind where it fails.
+// appendLines appends one line for each number. After an error, dst may have some of the lines.
 func appendLines(dst []byte, p series.Point) ([]byte, error) {
 	if p.Time.Unix() <= 0 || p.Time.Unix() > math.MaxUint32 {
 		return dst, errTime
@@ -67,7 +67,7 @@ func tagName(name string) string {
 	return name
 }
 
-// numberOf is nil for what is none, or not finite.
+// numberOf returns nil for a value that is not a finite number.
 func numberOf(v data.Value) any {
 	if _, isTime := v.Time(); isTime {
 		return nil
@@ -92,7 +92,7 @@ func numberOf(v data.Value) any {
 	return nil
 }
 
-// appendPath has no empty node.
+// appendPath appends a path without empty components.
 func appendPath(dst []byte, path string) []byte {
 	for node := range strings.SplitSeq(path, ".") {
 		if dst = appendPlain(dst, node, "-:"); node == "" {
@@ -103,7 +103,8 @@ func appendPath(dst []byte, path string) []byte {
 	return dst[:len(dst)-1]
 }
 
-// appendPlain keeps letters, digits and signs. The rest has a meaning in a line, in a query or in the name of a file, and becomes _.
+// appendPlain keeps letters, digits and the allowed signs. Other characters are special in a line, a query or a file name, and
+// become _.
 func appendPlain(dst []byte, text, signs string) []byte {
 	for _, r := range text {
 		if !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune(signs, r) {

@@ -17,20 +17,20 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// sendBytes is where lines are sent off.
+// sendBytes is the buffer size at which lines are sent.
 const sendBytes = 1 << 20
 
-// Sink is graphite-sink.
+// Sink returns the plugin graphite-sink, which writes the numbers in records to Graphite.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "graphite-sink", Guarantee: connect.AtLeastOnce,
-		Doc: "Writes the numbers of records to Graphite, which tells that it has read them but not that it has stored them.",
+		Doc: "Writes the numbers in records to Graphite, which confirms reading them but not storing them.",
 		Keys: append([]connect.Key{
-			{Name: "graphite.host", Required: true, Doc: "where Carbon or a relay runs"},
-			{Name: "graphite.port", Type: connect.Int, Default: "2003", Min: 1, Max: 65535, Doc: "that of its plaintext protocol"},
+			{Name: "graphite.host", Required: true, Doc: "the host of Carbon or a relay"},
+			{Name: "graphite.port", Type: connect.Int, Default: "2003", Min: 1, Max: 65535, Doc: "the port of its plaintext protocol"},
 			{
 				Name: "confirm.interval", Type: connect.Duration, Default: "5s", Max: 3_600_000,
-				Doc: "how often the connection is ended, to learn that the server has read all",
+				Doc: "how often the connection is closed, to confirm that the server has read everything",
 			},
 			{Name: "timeout", Type: connect.Duration, Default: "30s", Min: 1, Max: 3_600_000, Doc: "how long the server may keep the task waiting"},
 		}, series.Keys()...),
@@ -57,7 +57,7 @@ type sink struct {
 
 	conn  halfCloser // nil while there is nothing to confirm
 	since time.Time
-	held  map[connect.Partition]record.Offset // the first that went over conn
+	held  map[connect.Partition]record.Offset // the first offsets sent over conn
 }
 
 type halfCloser interface {
@@ -65,7 +65,7 @@ type halfCloser interface {
 	CloseWrite() error
 }
 
-// Open only tries the server. A connection is made when there is something to send, so an idle one is never found dead.
+// Open only tests the server. The sink connects when it has something to send, so it never finds an idle connection dead.
 func (s *sink) Open(ctx context.Context, _ []connect.Partition) error {
 	return errors.Join(s.dial(ctx), s.Close())
 }
@@ -80,13 +80,13 @@ func (s *sink) dial(ctx context.Context) error {
 	}
 	half, ok := conn.(halfCloser)
 	if !ok {
-		return connect.Fatal(errors.Join(errors.New("the member's connections cannot be closed on one side"), conn.Close()))
+		return connect.Fatal(errors.Join(errors.New("the node's connections cannot be closed on one side"), conn.Close()))
 	}
 	s.conn, s.since = half, s.task.Now()
 	return nil
 }
 
-// add holds the record of the lines that it appends.
+// add appends the lines of a record, and marks its offset as not yet confirmed.
 func (s *sink) add(dst []byte, p series.Point, r *connect.Record) ([]byte, error) {
 	dst, err := appendLines(dst, p)
 	if _, ok := s.held[r.Place.Partition]; !ok && err == nil {
@@ -121,7 +121,7 @@ func (s *sink) send(ctx context.Context, lines []byte) error {
 	return nil
 }
 
-// Held is that of connect.Holder.
+// Held implements connect.Holder.
 func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, error) {
 	if s.conn == nil || s.task.Now().Sub(s.since) < s.task.Config.Duration("confirm.interval") {
 		return maps.Clone(s.held), nil
@@ -137,7 +137,7 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 	return nil, nil
 }
 
-// stillOpen looks whether the server has closed its side unasked, which says nothing of what it has read.
+// stillOpen checks whether the server has closed its side early, which would not confirm that it has read everything.
 func stillOpen(conn halfCloser) error {
 	err := conn.SetReadDeadline(time.Now().Add(time.Millisecond))
 	if err == nil {
@@ -149,7 +149,7 @@ func stillOpen(conn halfCloser) error {
 	return cmp.Or(err, errors.New("the server has closed the connection"))
 }
 
-// confirm waits for the server to close its side. One that goes away with bytes unread resets the connection instead.
+// confirm waits for the server to close its side. A server that exits with unread bytes resets the connection instead.
 func confirm(conn halfCloser) error {
 	if err := conn.CloseWrite(); err != nil {
 		return err
@@ -162,7 +162,7 @@ func awaitEnd(conn halfCloser) error {
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	return cmp.Or(err, errors.New("the server answers, which Carbon never does: look at graphite.port"))
+	return cmp.Or(err, errors.New("the server answers, which Carbon never does: check graphite.port"))
 }
 
 func (s *sink) Close() error {

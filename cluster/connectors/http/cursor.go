@@ -20,14 +20,14 @@ const (
 	fromLink   = "link"
 )
 
-// maxURLBytes is about what servers take in a URL.
+// maxURLBytes is roughly the longest URL that servers accept.
 const maxURLBytes = 8 << 10
 
 func pairs(query string) []string {
 	return strings.FieldsFunc(query, func(r rune) bool { return r == '&' })
 }
 
-// pairOf is the first parameter of a name as it is written, name=value, or empty.
+// pairOf returns the first parameter with a name in its raw form, name=value, or "".
 func pairOf(u *url.URL, name string) string {
 	for _, pair := range pairs(u.RawQuery) {
 		if strings.HasPrefix(pair, name+"=") {
@@ -51,12 +51,12 @@ func withParameter(base *url.URL, name, value string) string {
 }
 
 var (
-	// link is one of a Link header (RFC 8288), with its parameters.
+	// link matches one link of a Link header (RFC 8288), with its parameters.
 	link    = regexp.MustCompile(`<([^>]*)>((?:[^"<]|"[^"]*")*)`)
 	relNext = regexp.MustCompile(`(?i);\s*rel\s*=\s*(next\s*([;,]|$)|"([^"]*\s)?next[\s"])`)
 )
 
-// nextLink is empty where there is none.
+// nextLink returns "" if there is no next link.
 func nextLink(a web.Answer) string {
 	for _, found := range link.FindAllStringSubmatch(strings.Join(a.Header.Values("Link"), ","), -1) {
 		if relNext.MatchString(found[2]) {
@@ -66,15 +66,15 @@ func nextLink(a web.Answer) string {
 	return ""
 }
 
-// linkCursor is a link that was found at asked, without what it has in common with base: the path is relative, and a parameter that is
-// as in base has only its name.
+// linkCursor converts a link in the response from asked to a cursor that repeats nothing of base: the path is relative, and a
+// parameter with the same value as in base has only its name.
 func linkCursor(base *url.URL, asked, link string) (string, error) {
 	u, err := url.Parse(asked)
 	if err == nil {
 		u, err = u.Parse(link)
 	}
 	if err != nil {
-		return "", errors.New("its link to the next page is no URL")
+		return "", errors.New("its link to the next page is not a URL")
 	}
 	if web.Origin(u) != web.Origin(base) {
 		return "", fmt.Errorf("its next page is at %q, which is another origin than that of url", web.Origin(u))
@@ -104,7 +104,7 @@ func relative(from, to string) string {
 	return "./" + strings.Repeat("../", len(a)-1-n) + strings.Join(b[n:], "/")
 }
 
-// linkAddress is the way back from linkCursor. A cursor that was set by hand may be any link of the same origin.
+// linkAddress is the inverse of linkCursor. A cursor that a user has set may be any link of the same origin.
 func linkAddress(base *url.URL, cursor string) (string, error) {
 	u, err := base.Parse(cursor)
 	if err != nil || web.Origin(u) != web.Origin(base) {

@@ -21,12 +21,12 @@ const maxDocuments = 1_000_000
 
 var errTooMany = fmt.Errorf("it has more than %d records", maxDocuments)
 
-// documentKeys are the settings of all that makes records of bodies.
+// documentKeys returns the settings of the connectors that convert bodies to records.
 func documentKeys() []connect.Key {
 	return []connect.Key{
 		{Name: "topic", Required: true, Doc: "the topic that the records go to"},
-		{Name: "records.pointer", Doc: "where in a JSON body the records are, such as /data/items; each element of an array is one"},
-		{Name: "key.pointer", Doc: "where in a record its key is, such as /id"},
+		{Name: "records.pointer", Doc: "a JSON pointer to the records in a body, such as /data/items; each element of an array is a record"},
+		{Name: "key.pointer", Doc: "a JSON pointer to the key in a record, such as /id"},
 	}
 }
 
@@ -67,7 +67,7 @@ func find(tree any, pointer string) (_ any, ok bool) {
 	return tree, true
 }
 
-// textAt is empty where a pointer leads to nothing, or to null.
+// textAt returns "" if a pointer leads to nothing or to null.
 func textAt(tree any, pointer string) string {
 	if found, _ := find(tree, pointer); found != nil {
 		return string(data.AppendText(nil, data.Value{Tree: found}))
@@ -75,7 +75,7 @@ func textAt(tree any, pointer string) string {
 	return ""
 }
 
-// document is what becomes one record. With bad, its tree is the bytes that are no JSON.
+// document becomes one record. If bad is set, the tree holds the bytes that are not JSON.
 type document struct {
 	tree any
 	bad  error
@@ -97,7 +97,7 @@ func (d document) record(c connect.Config) connect.Record {
 	return r
 }
 
-// documentsIn are the elements of the array at a pointer, or the one value there.
+// documentsIn returns the elements of the array at a pointer, or the single value there.
 func documentsIn(tree any, pointer string) ([]document, error) {
 	found, ok := find(tree, pointer)
 	list, isList := found.([]any)
@@ -129,7 +129,7 @@ func documentLines(body []byte) (all []document, err error) {
 		}
 		tree, err := data.ParseJSON(line)
 		if err != nil {
-			tree, err = bytes.Clone(line), fmt.Errorf("line %d is no JSON: %w", number, err)
+			tree, err = bytes.Clone(line), fmt.Errorf("line %d is not JSON: %w", number, err)
 		}
 		all = append(all, document{tree, err})
 	}
@@ -144,13 +144,13 @@ func inUTF8(body []byte, contentType string) ([]byte, error) {
 		}
 		return m.Encoding.NewDecoder().Bytes(body)
 	}
-	_, parameters, _ := mime.ParseMediaType(contentType) // one that cannot be read names no charset
+	_, parameters, _ := mime.ParseMediaType(contentType) // an invalid type names no charset
 	charset := cmp.Or(parameters["charset"], "utf-8")
 	e, err := htmlindex.Get(charset)
 	if err != nil {
 		return nil, fmt.Errorf("its charset %.40q is not known", charset)
 	}
-	if name, _ := htmlindex.Name(e); name == "utf-8" { // the decoder would hide bytes that are none
+	if name, _ := htmlindex.Name(e); name == "utf-8" { // the decoder would hide invalid bytes
 		return body, nil
 	}
 	return e.NewDecoder().Bytes(body)

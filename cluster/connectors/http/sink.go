@@ -23,33 +23,33 @@ import (
 )
 
 const (
-	// batchBytes is where a request of several records ends.
+	// batchBytes bounds a request with several records.
 	batchBytes   = 1 << 20
 	firstBackoff = 100 * time.Millisecond
 )
 
 var contentTypes = map[string]string{"json": "application/json", "lines": "application/x-ndjson", "text": "text/plain; charset=utf-8"}
 
-// notOfData are the statuses from 400 to 499 that tell of the login, the settings or the server: every record would get them.
+// notOfData lists the 4xx statuses that concern authentication, settings or the server, so that every record would get them.
 var notOfData = []int{401, 402, 403, 404, 405, 406, 407, 408, 415, 421, 423, 425, 426, 429}
 
-// Sink sends records to a URL.
+// Sink returns the plugin http-sink, which sends records to a URL.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "http-sink", Doc: "Sends records to a URL, one or several in a request, in order by key.",
 		Keys: append([]connect.Key{
-			{Name: "url", Required: true, Doc: "where to; path and query may have ${topic}, ${partition}, ${offset}, ${key} and ${value.FIELD}"},
+			{Name: "url", Required: true, Doc: "the URL; path and query may have ${topic}, ${partition}, ${offset}, ${key} and ${value.FIELD}"},
 			{Name: "method", Default: "post", Choices: []string{"post", "put", "patch"}, Doc: "the method of the requests"},
 			{Name: "format", Default: "json", Choices: []string{"json", "lines", "text"},
 				Doc: "a body is JSON, an array if batch.size is above 1; JSON lines; or the values as they are"},
-			{Name: "batch.size", Type: connect.Int, Default: "1", Min: 1, Max: 100_000, Doc: "records in one request, at most"},
-			{Name: "max.in.flight.requests", Type: connect.Int, Default: "4", Min: 1, Max: 64, Doc: "requests of one task at a time"},
+			{Name: "batch.size", Type: connect.Int, Default: "1", Min: 1, Max: 100_000, Doc: "the maximum number of records in a request"},
+			{Name: "max.in.flight.requests", Type: connect.Int, Default: "4", Min: 1, Max: 64, Doc: "concurrent requests of each task"},
 			{Name: "behavior.on.null.values", Default: "ignore", Choices: []string{"ignore", "delete", "fail"},
-				Doc: "a tombstone is left out, sent as DELETE, or refused"},
+				Doc: "a tombstone is skipped, sent as DELETE, or rejected"},
 			{Name: "max.retries", Type: connect.Int, Default: "5", Max: 20,
-				Doc: "how often a request is repeated after 408, 429 or 5xx, before the task begins anew"},
+				Doc: "how often a request is retried after 408, 429 or 5xx before the task restarts"},
 			{Name: "conflict.wait.ms", Type: connect.Duration, Default: "300000", Max: 24 * 3_600_000,
-				Doc: "how long the server may still work on an earlier try of a request, and so answer its repeat with 409"},
+				Doc: "how long the server may still process an earlier attempt of a request, and so respond to a retry with 409"},
 		}, web.Keys()...),
 		Validate: validateSink, Check: checkSink,
 		Sink: func(t connect.Task) connect.Sink { return &sink{task: t} },
@@ -77,9 +77,9 @@ func checkSink(ctx context.Context, t connect.Task) []connect.Problem {
 	port := cmp.Or(to.origin.Port(), map[string]string{"http": "80", "https": "443"}[to.origin.Scheme])
 	conn, err := t.Dial(ctx, "tcp", net.JoinHostPort(to.origin.Hostname(), port))
 	if err != nil {
-		return connect.Problemf("url", "nobody is reached at %s: %v", web.Origin(to.origin), err)
+		return connect.Problemf("url", "cannot connect to %s: %v", web.Origin(to.origin), err)
 	}
-	_ = conn.Close() // nothing was said
+	_ = conn.Close() // nothing was sent
 	return nil
 }
 
@@ -88,7 +88,7 @@ type sink struct {
 	client *web.Client
 	to     template
 	opened time.Time
-	// topicIDs are those of this life. The cluster may have the next topic of a name while records of the last are still sent.
+	// topicIDs caches IDs for this task attempt. A topic may be recreated while records of the old one are still being sent.
 	topicIDs map[string]string
 }
 
@@ -101,7 +101,7 @@ type item struct {
 	topicID     string
 }
 
-// lane is records that are sent one request after the other, and those of them that were refused.
+// lane holds records that are sent in sequential requests, and those of them that were rejected.
 type lane struct {
 	items   []item
 	refused connect.Refused
@@ -154,7 +154,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return messages.Refusals(refused)
 }
 
-// spread gives all records of a key one lane. Those without a key have no order, and fill request after request.
+// spread puts all records of a key into one lane. Records without a key have no order, and fill one request after another.
 func (s *sink) spread(records []connect.Record) (lanes []lane, refused connect.Refused) {
 	c := s.task.Config
 	lanes = make([]lane, c.Int("max.in.flight.requests"))
@@ -216,7 +216,7 @@ func (s *sink) drain(ctx context.Context, l *lane) error {
 	return nil
 }
 
-// deliver sends a request that is refused again in halves, until the records at fault are alone.
+// deliver bisects a rejected request until the records at fault are isolated.
 func (s *sink) deliver(ctx context.Context, l *lane, items []item) error {
 	a, err := s.send(ctx, items)
 	gone := a.Status == nethttp.StatusNotFound || a.Status == nethttp.StatusGone
@@ -241,8 +241,8 @@ var (
 	busyBackoff     = backoff.Policy{Min: firstBackoff, Max: maxRetryAfter, Jitter: 0.2}
 )
 
-// send repeats a request itself, unlike other sinks: a new life sends the whole batch again, and would never get through one at a
-// server that limits the rate.
+// send retries a request itself, unlike other sinks. A new task attempt would send the whole batch again, and would never finish
+// it against a rate limit.
 func (s *sink) send(ctx context.Context, items []item) (web.Answer, error) {
 	c := s.task.Config
 	header := nethttp.Header{"Idempotency-Key": {idempotencyKey(items)}}
@@ -256,7 +256,7 @@ func (s *sink) send(ctx context.Context, items []item) (web.Answer, error) {
 		a, err := s.client.Do(ctx, items[0].method, items[0].url, header, body)
 		if a.Status == nethttp.StatusConflict && s.task.Now().Sub(earlier) < c.Duration("conflict.wait.ms") {
 			if conflicts == 0 {
-				s.task.Logger.Warn("the server answers 409 to what may be a repeat: it is tried again", "topic", items[0].place.Topic)
+				s.task.Logger.Warn("the server responds with 409 to a possible duplicate, which is retried", "topic", items[0].place.Topic)
 			}
 			if err := backoff.Sleep(ctx, max(retryAfter(a, s.task.Now()), conflictBackoff.Delay(conflicts))); err != nil {
 				return a, err
@@ -293,7 +293,8 @@ func joined(items []item, format string, batch bool) []byte {
 	return parts[0]
 }
 
-// idempotencyKey is topic/partition/offset@ID with the topic's ID, and for several records that of the first with a digest of all.
+// idempotencyKey returns topic/partition/offset@ID, with the topic's ID. For several records it is the key of the first, with a
+// digest of all.
 func idempotencyKey(items []item) string {
 	place := func(it item) string {
 		return strings.TrimSuffix(fmt.Sprintf("%s/%d/%d@%s", it.place.Topic, it.place.Number, it.place.Offset, it.topicID), "@")

@@ -150,7 +150,7 @@ func TestStatuses(t *testing.T) {
 }
 
 // Goal: a busy server gets the same request again, under the same key, and no other; what is gone already counts as deleted.
-// Method: a server that refuses one request once.
+// Method: a server that rejects one request once.
 func TestRepeatsOneRequest(t *testing.T) {
 	keys := make(chan string, 9)
 	c := connect.Config{"url": "/${key}", "behavior.on.null.values": "delete"}
@@ -163,7 +163,8 @@ func TestRepeatsOneRequest(t *testing.T) {
 	}
 }
 
-// Goal: whatever a key is, it stays one step of the path and one value of the query, or is refused. Method: random keys from a seed.
+// Goal: whatever a key is, it stays one step of the path and one value of the query, or is rejected. Method: random keys from a
+// seed.
 func TestPlaceholdersStayText(t *testing.T) {
 	to, problems := parseTemplate("https://h/a/${key}/b?q=${key}&z=1")
 	random := rand.New(rand.NewPCG(3, 4))
@@ -194,8 +195,9 @@ func TestURLAsPeopleWriteIt(t *testing.T) {
 	}
 }
 
-// Goal: a record has the same key in each life, and another after its topic was made again, but not before the next life.
-// Method: three lives send one place; the topic's ID changes within the second.
+// Goal: a record has the same key in each task attempt, and another after its topic was recreated, but not before the next task
+// attempt.
+// Method: three task attempts send one place; the topic's ID changes within the second.
 func TestKeyNamesTheTopic(t *testing.T) {
 	keys := make(chan string, 9)
 	address := serve(t, func(_ nethttp.ResponseWriter, r *nethttp.Request) { keys <- r.Header.Get("Idempotency-Key") })
@@ -214,8 +216,8 @@ func TestKeyNamesTheTopic(t *testing.T) {
 	}
 }
 
-// Goal: a 409 is waited out where the request may be a repeat, and refuses the record where it cannot be.
-// Method: a server with a list of statuses, for a life that has just begun and for an old one.
+// Goal: a 409 is waited out where the request may be a repeat, and rejects the record where it cannot be.
+// Method: a server with a list of statuses, for a task attempt that has just begun and for an old one.
 func TestConflicts(t *testing.T) {
 	for _, c := range []struct {
 		age      time.Duration

@@ -26,18 +26,18 @@ const (
 	readWait    = 200 * time.Millisecond
 )
 
-// Source asks a URL again and again, and makes records of its answers.
+// Source returns the plugin http-source, which polls a URL and converts its responses to records.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "http-source", Doc: "Polls a URL for JSON, page by page.", KeyConverter: "string",
-		Keys: slices.Concat([]connect.Key{{Name: "url", Required: true, Doc: "what is asked for, with GET"}}, documentKeys(), []connect.Key{
-			{Name: "format", Default: "json", Choices: []string{"json", "lines"}, Doc: "an answer is one JSON value, or has one a line"},
+		Keys: slices.Concat([]connect.Key{{Name: "url", Required: true, Doc: "the URL to poll with GET"}}, documentKeys(), []connect.Key{
+			{Name: "format", Default: "json", Choices: []string{"json", "lines"}, Doc: "a response is one JSON value, or one value per line"},
 			{Name: "poll.interval.ms", Type: connect.Duration, Default: "1m", Min: 1, Doc: "the wait when there is no next page"},
 			{Name: "cursor.mode", Default: noCursor, Choices: []string{noCursor, fromRecord, fromAnswer, fromLink},
-				Doc: "where the next page is named: in the last record, in the answer, or as a link"},
-			{Name: "cursor.pointer", Doc: "where in the record or the answer the cursor is; without it a link is that of the Link header"},
+				Doc: "where the next page is named: in the last record, in the response, or as a link"},
+			{Name: "cursor.pointer", Doc: "a JSON pointer to the cursor in the record or response; if not set, links come from the Link header"},
 			{Name: "cursor.parameter", Doc: "the parameter of the query that the cursor is sent in"},
-			{Name: "skip.unchanged", Type: connect.Bool, Default: "false", Doc: "without a cursor, leave out what the last answer had too"},
+			{Name: "skip.unchanged", Type: connect.Bool, Default: "false", Doc: "without a cursor, skip records that the previous response had"},
 		}, web.Keys()),
 		Validate: validateSource, Check: checkSource, Writes: writesTopic,
 		Source: func(t connect.Task) connect.Source { return &source{poller: poller{task: t}} },
@@ -76,21 +76,21 @@ func checkSource(ctx context.Context, t connect.Task) []connect.Problem {
 	return nil
 }
 
-// page is what was new in one answer.
+// page holds the new records of one response.
 type page struct {
 	documents    []document
 	sizes        []int  // of each, in bytes
-	before, next string // the cursor that was sent, and the one behind all of it
+	before, next string // the cursor that was sent, and the one after all of it
 	err          error
 }
 
-// poller asks for one page after the other.
+// poller requests one page after another.
 type poller struct {
 	task   connect.Task
 	client *web.Client
 	base   *url.URL
 	cursor string
-	known  map[[sha256.Size]byte]int // how often the last answer had each record that may come again
+	known  map[[sha256.Size]byte]int // how often the last response had each record that may be repeated
 }
 
 func (p *poller) open() error {
@@ -104,7 +104,7 @@ func (p *poller) open() error {
 	return nil
 }
 
-// run ends with ctx, and behind a page with an error.
+// run returns when ctx ends, or after a page with an error.
 func (p *poller) run(ctx context.Context, pages chan<- page) {
 	for {
 		got, delay, err := p.ask(ctx)
@@ -117,7 +117,7 @@ func (p *poller) run(ctx context.Context, pages chan<- page) {
 		case <-ctx.Done():
 			return
 		}
-		// Some servers always name a next page, also behind an empty one.
+		// Some servers always name a next page, also after an empty one.
 		idle := got.next == got.before || len(got.documents) == 0
 		if err != nil || idle && backoff.Sleep(ctx, p.task.Config.Duration("poll.interval.ms")) != nil {
 			return
@@ -125,7 +125,7 @@ func (p *poller) run(ctx context.Context, pages chan<- page) {
 	}
 }
 
-// ask gets the page at the cursor. pause is how long a server that refuses wants to be left alone.
+// ask requests the page at the cursor. If the server rejects the request, it also returns the delay that the server asks for.
 func (p *poller) ask(ctx context.Context) (_ page, pause time.Duration, err error) {
 	c, at := p.task.Config, p.base.String()
 	switch mode := c["cursor.mode"]; {
@@ -153,7 +153,7 @@ func (p *poller) ask(ctx context.Context) (_ page, pause time.Duration, err erro
 		err = fmt.Errorf("its cursor has more than %d bytes", maxURLBytes)
 	}
 	if err != nil {
-		return page{}, 0, fmt.Errorf("the answer is not taken: %w", err)
+		return page{}, 0, fmt.Errorf("the response is rejected: %w", err)
 	}
 	return p.advance(all, cmp.Or(next, p.cursor)), 0, nil
 }
@@ -166,14 +166,14 @@ func parseAnswer(c connect.Config, a web.Answer) (whole any, all []document, err
 		all, err = documentLines(body)
 	default:
 		if whole, err = data.ParseJSON(body); err != nil {
-			return nil, nil, fmt.Errorf("it is no JSON (format lines takes one value a line): %w", err)
+			return nil, nil, fmt.Errorf("it is not JSON (format lines takes one value a line): %w", err)
 		}
 		all, err = documentsIn(whole, c["records.pointer"])
 	}
 	return whole, all, err
 }
 
-// nextCursor is empty where the answer names none.
+// nextCursor returns "" if the response has no cursor.
 func (p *poller) nextCursor(asked string, a web.Answer, whole any, all []document) (string, error) {
 	switch pointer := p.task.Config["cursor.pointer"]; p.task.Config["cursor.mode"] {
 	case fromAnswer:
@@ -199,8 +199,8 @@ func (p *poller) nextCursor(asked string, a web.Answer, whole any, all []documen
 	return "", nil
 }
 
-// advance moves the cursor, and leaves out what has come before: the last page is asked for again and again, and a server may answer
-// from the cursor on instead of behind it.
+// advance moves the cursor and drops duplicates. The last page is requested repeatedly, and a server may include the record at
+// the cursor.
 func (p *poller) advance(all []document, next string) page {
 	c := p.task.Config
 	got, known := page{before: p.cursor, next: next}, map[[sha256.Size]byte]int{}
@@ -223,14 +223,14 @@ func (p *poller) advance(all []document, next string) page {
 	return got
 }
 
-// source hands on the pages of a poller, which has a goroutine since an answer may take longer than a Read.
+// source passes on the pages of a poller, which has its own goroutine because a response may take longer than a Read may block.
 type source struct {
 	poller  poller
 	pages   chan page
 	stop    context.CancelFunc
 	polling sync.WaitGroup
 
-	rest page // what of the last one is not read yet
+	rest page // the unread part of the last page
 	at   connect.Mark
 }
 
@@ -275,7 +275,7 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 	return records, nil
 }
 
-// position is the next one. Its cursor is that of the page, until all of that is read.
+// position returns the next source offset. It keeps the page's own cursor until the whole page is read.
 func (s *source) position() connect.Position {
 	s.at[0]++
 	if len(s.rest.documents) > 0 {
@@ -284,7 +284,7 @@ func (s *source) position() connect.Position {
 	return connect.Position{Where: cursorWhere, At: s.at, Note: s.rest.next}
 }
 
-// Acked implements connect.Source. The server is told nothing.
+// Acked implements connect.Source. Nothing is sent to the server.
 func (s *source) Acked(context.Context, []connect.Position) error { return nil }
 
 // Close implements connect.Source.

@@ -62,8 +62,8 @@ func paged(t *testing.T, bound *atomic.Int64) string {
 	})
 }
 
-// Goal: each kind of cursor reads all once while the task lives, loses nothing when it ends within a page, and stores no secret.
-// Method: a list that grows, of which the last page is asked for again and again; then a new life behind every record.
+// Goal: each kind of cursor reads all once while the task runs, loses nothing when it ends within a page, and stores no secret.
+// Method: a list that grows, of which the last page is asked for again and again; then a new task attempt after every record.
 func TestCursors(t *testing.T) {
 	for name, c := range map[string]connect.Config{
 		"record":       {"cursor.mode": "record", "cursor.pointer": "/id", "cursor.parameter": "from"},
@@ -99,7 +99,8 @@ func TestCursors(t *testing.T) {
 	}
 }
 
-// Goal: without a cursor all of each answer is a record, or only what is new. Method: two answers in turn, one with a bad line.
+// Goal: without a cursor all of each response is a record, or only what is new. Method: two responses in turn, one with a bad
+// line.
 func TestPollsWithoutCursor(t *testing.T) {
 	for skip, want := range map[string]string{"false": "1 1 bad 1 2 1", "true": "1 1 bad 2 1 bad"} {
 		var asked atomic.Int64
@@ -113,10 +114,10 @@ func TestPollsWithoutCursor(t *testing.T) {
 	}
 }
 
-// Goal: an answer that is of no use is told, by Check and by Read, without its body. Method: a table of answers.
+// Goal: a response that is of no use is reported, by Check and by Read, without its body. Method: a table of responses.
 func TestUselessAnswers(t *testing.T) {
 	for _, tt := range []struct{ body, mode, want string }{
-		{"", "link", "401 Unauthorized: look at"}, {"<html>hush", "link", "is no JSON"}, {`{"hush":1}`, "link", "nothing at records.pointer"},
+		{"", "link", "401 Unauthorized: look at"}, {"<html>hush", "link", "is not JSON"}, {`{"hush":1}`, "link", "nothing at records.pointer"},
 		{`{"items":[{"hush":1}]}`, "record", "none of its records"},
 		{`{"items":[],"next":"http://elsewhere.test/hush"}`, "link", "another origin"},
 		{`{"items":[],"next":"` + strings.Repeat("hush", 9000) + `"}`, "answer", "its cursor has more"},
@@ -187,7 +188,7 @@ func TestRetryAfter(t *testing.T) {
 	}
 }
 
-// Goal: the plugins are described, and settings that do not go together are refused by name. Method: a table.
+// Goal: the plugins are described, and settings that do not go together are rejected by name. Method: a table.
 func TestSettings(t *testing.T) {
 	for _, p := range []connect.Plugin{Source(), Sink(), Webhook()} {
 		if p.Doc == "" || slices.ContainsFunc(p.Keys, func(k connect.Key) bool { return k.Doc == "" }) {

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxRetryAfter bounds how long a server may have a task wait at a time.
+// maxRetryAfter bounds one wait that a server can impose on a task.
 const maxRetryAfter = time.Minute
 
 // address reads the setting url.
@@ -22,24 +22,24 @@ func address(text string) (*url.URL, []connect.Problem) {
 	case err != nil:
 		return nil, connect.Problemf("url", "%v", err)
 	case u.User != nil:
-		return nil, connect.Problemf("url", "has a login in it: give that as username and password")
+		return nil, connect.Problemf("url", "has credentials in it: give them as username and password")
 	}
 	return u, nil
 }
 
-// statusError tells of an answer that is no success.
+// statusError returns the error for an unsuccessful response.
 func statusError(a web.Answer) error {
 	advice := ""
 	switch a.Status {
 	case nethttp.StatusUnauthorized, nethttp.StatusForbidden:
-		advice = ": look at username and password, token or headers"
+		advice = ": check username and password, token or headers"
 	case nethttp.StatusNotFound, nethttp.StatusMethodNotAllowed:
 		advice = ": look at url"
 	}
 	return fmt.Errorf("the server answers %s%s", strings.TrimSpace(fmt.Sprint(a.Status, " ", nethttp.StatusText(a.Status))), advice)
 }
 
-// retryAfter is how long an answer asks to wait, within bounds; 0 where it does not.
+// retryAfter returns the bounded delay in a response's Retry-After header, or 0 if there is none.
 func retryAfter(a web.Answer, now time.Time) time.Duration {
 	text := a.Header.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(text, 10, 64); err == nil {

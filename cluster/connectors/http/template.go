@@ -35,7 +35,7 @@ func parseTemplate(text string) (t template, problems []connect.Problem) {
 	return t, problems
 }
 
-// fill is the URL for a record. What the record gives stays one step of the path, or one value of the query.
+// fill returns the URL for a record. Text from the record stays within one path segment or one query value.
 func (t template) fill(r *connect.Record) (string, error) {
 	return t.FillWith(r, func(before, _, text string) (string, error) {
 		switch {

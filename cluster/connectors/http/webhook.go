@@ -25,24 +25,24 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// The bounds of one request, whose records are all in hand at once.
+// The limits of one request, whose records are all in memory at once.
 const (
 	maxUnpackedBytes = 32 << 20
 	maxPosted        = 100_000
 )
 
-// Webhook makes records of what is posted to a connector.
+// Webhook returns the plugin webhook, which converts HTTP requests to records.
 func Webhook() connect.Plugin {
 	return connect.Plugin{
-		Name: "webhook", Doc: "Takes what is posted to /connectors/NAME/webhook.", KeyConverter: "string",
+		Name: "webhook", Doc: "Receives the requests that are posted to /connectors/NAME/webhook.", KeyConverter: "string",
 		Keys: append(documentKeys(), []connect.Key{
-			{Name: "secret", Type: connect.Secret, Required: true, Doc: "what a sender has to know; there is no other login"},
+			{Name: "secret", Type: connect.Secret, Required: true, Doc: "the secret that a sender needs; there is no other authentication"},
 			{Name: "auth", Default: "bearer", Choices: []string{"bearer", "hmac"},
 				Doc: "a request has the secret itself, or the HMAC-SHA256 of its body"},
-			{Name: "auth.header", Doc: "the header with that, if it is not Authorization for bearer or X-Hub-Signature-256 for hmac"},
+			{Name: "auth.header", Doc: "the header with the secret or HMAC; by default Authorization for bearer and X-Hub-Signature-256 for hmac"},
 			{Name: "format", Default: "auto", Choices: []string{"auto", "json", "lines", "form", "text", "bytes"},
-				Doc: "what a body is; auto goes by its Content-Type"},
-			{Name: "copy.headers", Type: connect.List, Doc: "headers of the request that its records get"},
+				Doc: "the format of a body; auto uses its Content-Type"},
+			{Name: "copy.headers", Type: connect.List, Doc: "headers of the request to copy to its records"},
 		}...),
 		Validate: validateWebhook, Writes: writesTopic, Receive: receive,
 	}
@@ -58,7 +58,7 @@ func validateWebhook(c connect.Config) []connect.Problem {
 		problems = append(problems, connect.Problem{Key: "secret", Message: "has nothing but spaces"})
 	}
 	if !web.IsHeaderName(authHeader(c)) {
-		problems = append(problems, connect.Problem{Key: "auth.header", Message: "is no name of a header, such as X-Gitlab-Token"})
+		problems = append(problems, connect.Problem{Key: "auth.header", Message: "is not a valid name of a header, such as X-Gitlab-Token"})
 	}
 	for _, name := range c.List("copy.headers") {
 		if !web.IsHeaderName(name) || strings.EqualFold(name, authHeader(c)) || strings.EqualFold(name, "Authorization") {
@@ -82,7 +82,7 @@ func receive(t connect.Task, r connect.Request) ([]connect.Record, error) {
 		err = fmt.Errorf("it has more than %d records", maxPosted)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the body is not taken: %w", err)
+		return nil, fmt.Errorf("the body is rejected: %w", err)
 	}
 	var copied []record.Header
 	for _, name := range c.List("copy.headers") {
@@ -92,8 +92,8 @@ func receive(t connect.Task, r connect.Request) ([]connect.Record, error) {
 	}
 	records := make([]connect.Record, len(all))
 	for i, d := range all {
-		if d.bad != nil { // the sender is there to be told
-			return nil, fmt.Errorf("the body is not taken: %w", d.bad)
+		if d.bad != nil { // the sender can be told directly
+			return nil, fmt.Errorf("the body is rejected: %w", d.bad)
 		}
 		records[i] = d.record(c)
 		records[i].Headers = slices.Clip(copied)
@@ -101,9 +101,9 @@ func receive(t connect.Task, r connect.Request) ([]connect.Record, error) {
 	return records, nil
 }
 
-// letIn takes the same time however much of what is shown is right.
+// letIn authenticates a request. It compares in constant time.
 func letIn(c connect.Config, shown string, body []byte) bool {
-	secret := strings.TrimSpace(c["secret"]) // one from a file ends in a newline
+	secret := strings.TrimSpace(c["secret"]) // a secret from a file ends in a newline
 	if secret == "" {
 		return false
 	}
@@ -111,11 +111,11 @@ func letIn(c connect.Config, shown string, body []byte) bool {
 		if scheme, token, ok := strings.Cut(shown, " "); ok && strings.EqualFold(scheme, "Bearer") {
 			shown = strings.TrimSpace(token)
 		}
-		got, want := sha256.Sum256([]byte(shown)), sha256.Sum256([]byte(secret)) // equally long
+		got, want := sha256.Sum256([]byte(shown)), sha256.Sum256([]byte(secret)) // hashing gives both the same length
 		return hmac.Equal(got[:], want[:])
 	}
 	mac := hmac.New(sha256.New, []byte(secret))
-	_, _ = mac.Write(body) // a hash takes all
+	_, _ = mac.Write(body) // a hash's Write never fails
 	shown = strings.TrimPrefix(shown, "sha256=")
 	got, err := hex.DecodeString(shown)
 	if err != nil {
@@ -142,15 +142,15 @@ func unpacked(body []byte, encoding string) ([]byte, error) {
 	return body, err
 }
 
-// formatOf goes by the type of a body.
+// formatOf chooses the format by a body's Content-Type.
 func formatOf(contentType string, body []byte) string {
-	kind, _, _ := mime.ParseMediaType(contentType) // one that cannot be read is none
+	kind, _, _ := mime.ParseMediaType(contentType) // an invalid type counts as none
 	start := bytes.TrimLeft(body, " \t\r\n\ufeff\xff\xfe\x00")
 	likeJSON := len(start) > 0 && (start[0] == '{' || start[0] == '[')
 	switch {
 	case strings.Contains(kind, "ndjson") || strings.Contains(kind, "jsonl"):
 		return "lines"
-	// curl calls a form whatever it is given.
+	// curl sends any data as a form by default.
 	case strings.HasSuffix(kind, "json"), likeJSON && (kind == "" || kind == "application/x-www-form-urlencoded"):
 		return "json"
 	case kind == "application/x-www-form-urlencoded":
@@ -193,7 +193,7 @@ func posted(c connect.Config, body []byte, contentType string) (_ []document, er
 	if err == nil {
 		return documentsIn(tree, c["records.pointer"])
 	}
-	// Many send lines as application/json.
+	// Many senders label JSON lines as application/json.
 	first, _, _ := bytes.Cut(bytes.TrimSpace(body), []byte("\n"))
 	if _, notALine := data.ParseJSON(first); notALine == nil && c["format"] == "auto" && c["records.pointer"] == "" {
 		return documentLines(body)
@@ -201,7 +201,7 @@ func posted(c connect.Config, body []byte, contentType string) (_ []document, er
 	return nil, fmt.Errorf("it is no JSON: %w", err)
 }
 
-// form is one object. A field that is repeated is an array.
+// form converts a form to one object. A repeated field becomes an array.
 func form(body string) ([]document, error) {
 	fields, err := url.ParseQuery(strings.TrimRight(body, "\r\n"))
 	if err != nil {

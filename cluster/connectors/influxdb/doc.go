@@ -1,9 +1,9 @@
 // Package influxdb is the sink that writes records to InfluxDB as points, in its line protocol and by version 1 or 2 of its write API.
 //
 // Invariants:
-//   - A record is one line, whatever its text. A name that the protocol cannot hold has the record refused, and is never changed.
-//   - Only an answer that speaks of points is a refusal of records. All others may pass.
-//   - The server's words about a line are not shown: they quote it.
+//   - Each record is exactly one line. A record with a name that the protocol cannot hold is rejected; names are never changed.
+//   - Only a response about points rejects records. All other errors are retriable.
+//   - The server's message about a line is not shown, since it quotes the line.
 //
-// It must not decide what of a record is a tag, a field or its time: package series does.
+// The package must not decide which parts of a record are tags, fields or the timestamp. Package series does that.
 package influxdb

@@ -25,7 +25,7 @@ func unfit(what string) error {
 	return fmt.Errorf("%s is empty, has a control character, or a backslash at its end or before a sign; line protocol cannot hold that", what)
 }
 
-// appendLine leaves a part of the line behind where it fails. numbers is the setting whole.numbers.
+// appendLine may leave part of the line in dst after an error. numbers is the setting whole.numbers.
 func appendLine(dst []byte, p series.Point, numbers string) ([]byte, error) {
 	if p.Time.Before(firstTime) || p.Time.After(lastTime) {
 		return dst, errTime
@@ -62,14 +62,15 @@ func appendLine(dst []byte, p series.Point, numbers string) ([]byte, error) {
 }
 
 func appendKey(dst []byte, name string) ([]byte, bool) {
-	if name == "time" { // InfluxDB leaves a field of that name out in silence
+	if name == "time" { // InfluxDB silently drops a field of that name
 		name = "time_"
 	}
 	dst, ok := appendName(dst, name, ",= ")
 	return append(dst, '='), ok
 }
 
-// appendName escapes signs. The protocol has no escape for a backslash there: one stands for itself, but not before these signs.
+// appendName escapes the given characters. The protocol has no escape for a backslash in a name: it is literal, except before
+// those characters.
 func appendName(dst []byte, name, signs string) ([]byte, bool) {
 	for i := range len(name) {
 		c := name[i]
@@ -98,7 +99,7 @@ func appendValue(dst []byte, v data.Value, numbers string) []byte {
 	if _, isTime := v.Time(); !isTime {
 		switch tree := v.Tree.(type) {
 		case int8, int16, int32, int64:
-			// In JSON 20 is followed by 20.5, and a field keeps its first type.
+			// In JSON a field may be 20 and later 20.5, but InfluxDB keeps a field's first type.
 			if dst = data.AppendJSON(dst, v); numbers == "integer" || numbers == "auto" && v.Schema != nil {
 				dst = append(dst, 'i')
 			}

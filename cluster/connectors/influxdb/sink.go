@@ -17,22 +17,22 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// requestBytes is where a request is sent off. Servers take 25 MB unless they are told otherwise.
+// requestBytes is the size at which a request is sent. Servers accept 25 MB by default.
 const requestBytes = 4 << 20
 
-// Sink is influxdb-sink.
+// Sink returns the plugin influxdb-sink, which writes records to InfluxDB as points.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "influxdb-sink", Doc: "Writes records to InfluxDB as points.", Guarantee: connect.AtLeastOnce,
 		Keys: slices.Concat([]connect.Key{
 			{Name: "influxdb.url", Required: true, Doc: "the server, such as http://localhost:8086"},
 			{Name: "influxdb.db", Doc: "the database, for version 1 of the API"},
-			{Name: "influxdb.retention.policy", Doc: "of influxdb.db, instead of its default"},
+			{Name: "influxdb.retention.policy", Doc: "the retention policy of influxdb.db, instead of its default"},
 			{Name: "influxdb.bucket", Doc: "the bucket, for version 2 of the API"},
 			{Name: "influxdb.org", Doc: "the organization of influxdb.bucket"},
 			{
 				Name: "whole.numbers", Default: "auto", Choices: []string{"auto", "integer", "float"},
-				Doc: "their type in InfluxDB; auto is integer with a schema, and float without",
+				Doc: "the InfluxDB type of integers; auto is integer with a schema, and float without",
 			},
 		}, series.Keys(), web.Keys()),
 		Validate: validate, Check: check,
@@ -59,7 +59,7 @@ func validate(c connect.Config) []connect.Problem {
 	return problems
 }
 
-// check writes no points, which needs the same rights as writing some.
+// check sends a write without points, which needs the same permissions as a real write.
 func check(ctx context.Context, t connect.Task) []connect.Problem {
 	s := &sink{task: t}
 	defer func() { _ = s.Close() }()
@@ -111,7 +111,8 @@ func (s *sink) Open(context.Context, []connect.Partition) error {
 
 func (s *sink) add(dst []byte, p series.Point, r *connect.Record) ([]byte, error) {
 	if s.task.Config["time.field"] == "" {
-		// A point replaces another of its series and time, and many records share a millisecond. Their places tell them apart.
+		// A point replaces another with the same series and time, and many records share a millisecond. Their partitions and
+		// offsets make the times distinct.
 		const spread = 65_537
 		p.Time = p.Time.Add(time.Duration((int64(r.Place.Offset) + spread*int64(r.Place.Number)) % int64(time.Millisecond)))
 	}
@@ -124,11 +125,11 @@ func (s *sink) send(ctx context.Context, lines []byte) error {
 		return err
 	}
 	var said struct{ Error, Message string }
-	_ = json.Unmarshal(a.Body, &said) // a proxy answers otherwise
+	_ = json.Unmarshal(a.Body, &said) // a proxy responds in another format
 	return s.failure(a.Status, said.Error+said.Message)
 }
 
-// aboutPoints are words of the servers that put the fault on a point, the most telling first.
+// aboutPoints lists phrases in the servers' errors that blame a point, the most specific first.
 var aboutPoints = []string{
 	"field type conflict", "invalid column type", "beyond retention policy", "max-values-per-tag", "max-series-per-database",
 	"unable to parse", "parsing failed", "partial write", "requires points", "incoming write was empty",
@@ -144,9 +145,9 @@ func (s *sink) failure(status int, said string) error {
 	case at >= 0 && (status == http.StatusBadRequest || status == http.StatusUnprocessableEntity):
 		// The other points are written, and writing them again does no harm.
 		if found := conflict.FindString(said); found != "" {
-			return connect.Unfit(fmt.Errorf("InfluxDB refuses it: %q; look at whole.numbers, or cast the field", found))
+			return connect.Unfit(fmt.Errorf("InfluxDB rejects it: %q; look at whole.numbers, or cast the field", found))
 		}
-		return connect.Unfit(fmt.Errorf("InfluxDB refuses it: %s", aboutPoints[at]))
+		return connect.Unfit(fmt.Errorf("InfluxDB rejects it: %s", aboutPoints[at]))
 	case at >= 0:
 		said = aboutPoints[at]
 	case status/100 == 2:

@@ -101,8 +101,8 @@ func TestWrite(t *testing.T) {
 	}
 }
 
-// Goal: text is stored as it is, or its record is refused; it never becomes syntax. Method: random texts of the protocol's signs as
-// measurement, tag, field and value, read back from the real server.
+// Goal: text is stored as it is, or its record is rejected; it never becomes syntax. Method: random texts of the protocol's signs
+// as measurement, tag, field and value, read back from the real server.
 func TestTextStaysText(t *testing.T) {
 	c, ask := database(t)
 	c["tag.fields"], c["measurement.field"] = "tags", "m"
@@ -158,7 +158,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// Goal: version 2 of the API gets its request, and only answers about points give records up. Method: a server that answers by a table.
+// Goal: version 2 of the API gets its request, and only responses about points give records up. Method: a server that answers by
+// a table.
 func TestVersion2(t *testing.T) {
 	for _, c := range []struct {
 		status        int
@@ -190,7 +191,7 @@ func TestVersion2(t *testing.T) {
 	}
 }
 
-// Goal: settings that do not go together are refused by name. Method: a table.
+// Goal: settings that do not go together are rejected by name. Method: a table.
 func TestValidate(t *testing.T) {
 	for key, c := range map[string]connect.Config{
 		"influxdb.url":              {"influxdb.url": "http://me:hush@localhost", "influxdb.db": "d"},

@@ -21,20 +21,20 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// viaHeader is added with the id of each cluster that a record is copied out of.
+// viaHeader is added with the ID of each cluster that a record is copied from.
 const viaHeader = "ms-via"
 
-// retryTime covers the change of a leader. What lasts longer ends the life, so that the status tells of it.
+// retryTime covers a leader change. A longer outage ends the task attempt, so that the status shows it.
 const retryTime = 5 * time.Second
 
 func keys(own ...connect.Key) []connect.Key {
 	return slices.Concat([]connect.Key{
-		{Name: "bootstrap.servers", Type: connect.List, Required: true, Doc: "members of the other cluster, each as host:port"},
+		{Name: "bootstrap.servers", Type: connect.List, Required: true, Doc: "brokers of the other cluster, each as host:port"},
 	}, own, []connect.Key{
-		{Name: "drop.returning", Type: connect.Bool, Default: "true", Doc: "leaves out records that have been in the cluster they would go to"},
+		{Name: "drop.returning", Type: connect.Bool, Default: "true", Doc: "skip records that have already been in the destination cluster"},
 		{
 			Name: "security.protocol", Default: "plaintext", Choices: []string{"plaintext", "ssl", "sasl_plaintext", "sasl_ssl"},
-			Doc: "whether there is TLS, and a login with a password",
+			Doc: "whether to use TLS, and password authentication",
 		},
 		{Name: "sasl.mechanism", Default: "plain", Choices: []string{"plain", "scram-sha-256", "scram-sha-512"}, Doc: "how to log in"},
 	}, messages.LoginKeys())
@@ -54,11 +54,11 @@ func validateConnection(c connect.Config) []connect.Problem {
 	logsIn := strings.HasPrefix(c["security.protocol"], "sasl_")
 	switch {
 	case len(seeds) == 0 || slices.ContainsFunc(seeds, bad):
-		return connect.Problemf("bootstrap.servers", "takes host:port, and more of them behind commas")
+		return connect.Problemf("bootstrap.servers", "takes host:port, or several separated by commas")
 	case logsIn && (c["username"] == "" || c["password"] == ""):
 		return connect.Problemf("password", "is needed, with username, for security.protocol %s", c["security.protocol"])
 	case !logsIn && (c["username"] != "" || c["password"] != ""):
-		return connect.Problemf("security.protocol", "has to be sasl_ssl or sasl_plaintext for a login with a password")
+		return connect.Problemf("security.protocol", "has to be sasl_ssl or sasl_plaintext for password authentication")
 	}
 	_, problems := server(c, seeds[0])
 	return problems
@@ -71,7 +71,7 @@ type connection struct {
 	end       context.CancelFunc
 }
 
-// open returns when the other cluster has answered. The error is a connect.Problem.
+// open returns when the other cluster has responded. The error is a connect.Problem.
 func (c *connection) open(ctx context.Context, t connect.Task, more ...kgo.Opt) (err error) {
 	var life context.Context
 	life, c.end = context.WithCancel(ctx)
@@ -102,7 +102,7 @@ func (c *connection) open(ctx context.Context, t connect.Task, more ...kgo.Opt) 
 	}
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return connect.Problem{Key: "password", Message: "the other cluster does not take this login"}
+		return connect.Problem{Key: "password", Message: "the other cluster rejects these credentials"}
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return connect.Problem{Key: "sasl.mechanism", Message: "the other cluster does not have it"}
 	case err != nil:
@@ -123,7 +123,7 @@ func (c *connection) greet(ctx context.Context) error {
 	return err
 }
 
-// Close gives up what is under way.
+// Close abandons requests in flight.
 func (c *connection) Close() error {
 	if c.end != nil {
 		c.end()
@@ -134,12 +134,12 @@ func (c *connection) Close() error {
 	return nil
 }
 
-// isOwn is true where the other cluster is the connector's.
+// isOwn reports whether the other cluster is the connector's own.
 func (c *connection) isOwn(t connect.Task) bool {
 	return c.clusterID != "" && c.clusterID == t.ClusterID
 }
 
-// check connects, and has more look further.
+// check connects, and then runs the further checks in more.
 func check(ctx context.Context, t connect.Task, more func(*connection) []connect.Problem) []connect.Problem {
 	var c connection
 	defer func() { _ = c.Close() }()
@@ -149,7 +149,7 @@ func check(ctx context.Context, t connect.Task, more func(*connection) []connect
 	return more(&c)
 }
 
-// hasLeft reports whether a record has been copied out of a cluster before.
+// hasLeft reports whether a record has been copied from a cluster before.
 func hasLeft(headers []record.Header, clusterID string) bool {
 	return clusterID != "" && slices.ContainsFunc(headers, func(h record.Header) bool {
 		return h.Key == viaHeader && string(h.Value) == clusterID

@@ -20,13 +20,14 @@ import (
 )
 
 const (
-	// allowedAfter is how long a topic without records is fetched without a denial before its warning ends.
+	// allowedAfter is how long an idle topic must be fetched without an authorization error before its warning ends.
 	allowedAfter = 5 * time.Second
 	// probeInterval is how often a sink tries a denied topic.
 	probeInterval = 10 * time.Second
 )
 
-// listTopics tells a denial as the error of its topic. The client fails the whole call for it, so each topic is then asked for alone.
+// listTopics returns an authorization failure as the error of its topic. The client fails the whole call for one, so each topic
+// is then requested separately.
 func listTopics(ctx context.Context, admin *kadm.Client, names []string) (kadm.TopicDetails, error) {
 	found, err := admin.ListTopics(ctx, names...)
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) || len(names) == 0 {
@@ -46,7 +47,7 @@ func listTopics(ctx context.Context, admin *kadm.Client, names []string) (kadm.T
 	return found, nil
 }
 
-// describe leaves out the topics whose settings are denied, and warns of them. It finds them by halves.
+// describe omits the topics whose settings are denied, and warns about them. It finds them by bisection.
 func (s *source) describe(ctx context.Context, topics []string) (kadm.ResourceConfigs, error) {
 	described, err := s.admin.DescribeTopicConfigs(ctx, topics...)
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -61,32 +62,32 @@ func (s *source) describe(ctx context.Context, topics []string) (kadm.ResourceCo
 	return append(first, second...), errors.Join(err, other)
 }
 
-// warn gives a warning until the next survey, and logs it when it is new.
+// warn sets a warning until the next metadata refresh, and logs it if it is new.
 func (s *source) warn(what, name string, err error) {
 	if s.stood[what+name] == "" {
 		s.task.Logger.Warn(what, "identity", name, "err", err)
 	}
 	advice := "it is tried again"
 	if _, denied := errors.AsType[*kadm.AuthError](err); denied || errors.Is(err, kerr.TopicAuthorizationFailed) {
-		advice = "give the login the right to it"
+		advice = "grant the user an ACL for it"
 	}
 	s.standing[what+name] = strings.TrimPrefix(fmt.Sprintf("%s: %s: %s (%v)", name, what, advice, err), ": ")
 }
 
-// warnOfUnlisted tells of mirrored topics that a pattern finds no more. A listing of all topics leaves out those that are denied.
+// warnOfUnlisted warns about mirrored topics that a pattern no longer finds. A listing of all topics omits those that are denied.
 func (s *source) warnOfUnlisted(found kadm.TopicDetails) {
 	for where := range s.from.Positions {
 		name, number, _ := strings.Cut(where, "/")
 		if n, err := strconv.ParseInt(number, 10, 32); err == nil && s.chosen.hasTopic(name) && s.owns(name, int32(n)) {
 			if _, listed := found[name]; !listed {
 				s.losses.Add(s.task.Now(), "unlisted "+name, fmt.Sprintf("topic %s was mirrored, and the other cluster lists it no more: "+
-					"give the login the right to describe it, or add it to source.topics.exclude if it is deleted", name))
+					"grant the user an ACL to describe it, or add it to source.topics.exclude if it is deleted", name))
 			}
 		}
 	}
 }
 
-// deny pauses a topic until the next survey: the other cluster would deny each fetch at once.
+// deny pauses a topic until the next metadata refresh, since the other cluster would deny each fetch at once.
 func (s *source) deny(name string) {
 	if _, known := s.denied[name]; !known {
 		s.task.Logger.Warn("the other cluster denies reading a topic", "topic", name)
@@ -109,20 +110,21 @@ func (s *source) retryDenied() {
 func (s *source) Warnings() []string {
 	warnings := slices.AppendSeq(s.losses.Warnings(s.task.Now()), maps.Values(s.standing))
 	for name := range s.denied {
-		warnings = append(warnings, name+": the other cluster denies reading the topic, so it is not mirrored: give the login the right to it")
+		warnings = append(warnings, name+": the other cluster denies reading the topic, so it is not mirrored: grant the user an ACL for it")
 	}
 	slices.Sort(warnings)
 	return warnings
 }
 
-// denial is a topic that a sink may not write. Its records are not kept: their offsets stay, and the next life reads them again.
+// denial is a topic that a sink may not write. Its records are not buffered: their offsets stay uncommitted, and the next task
+// attempt reads them again.
 type denial struct {
 	first kgo.Record
 	tried time.Time
 	held  map[connect.Partition]record.Offset
 }
 
-// hold leaves a record to the next life.
+// hold leaves a record to the next task attempt.
 func (s *sink) hold(r *connect.Record) {
 	name := s.task.Config["topic.prefix"] + r.Topic
 	d := s.denied[name]
@@ -143,7 +145,7 @@ func keepLowest(offsets map[connect.Partition]record.Offset, p connect.Partition
 	}
 }
 
-// Held ends the life when a denied topic takes a record again.
+// Held ends the task attempt when a denied topic accepts a record again.
 func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, error) {
 	held := map[connect.Partition]record.Offset{}
 	for name, d := range s.denied {
@@ -165,7 +167,7 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 
 func (s *sink) Warnings() (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.denied)) {
-		warnings = append(warnings, name+": the other cluster denies writing the topic, so its records wait: give the login the right to it")
+		warnings = append(warnings, name+": the other cluster denies writing the topic, so its records wait: grant the user an ACL for it")
 	}
 	return warnings
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
 )
 
-// newGuardedWorld has the topics "open", to which the user ada has all rights, and "shut", to which she has none.
+// newGuardedWorld has the topics "open", to which the user ada has all permissions, and "shut", to which she has none.
 func newGuardedWorld(t *testing.T) *world {
 	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.EnableACLs(), kfake.SeedTopics(1, "open", "shut"),
 		kfake.Superuser("PLAIN", "root", "root-one"), kfake.User("PLAIN", "ada", "right-one"))
@@ -46,7 +46,7 @@ func asAda(c connect.Config) connect.Config {
 func warnings(plugin any) string { return strings.Join(plugin.(connect.Warner).Warnings(), "\n") }
 
 // Goal: a denied topic holds up only itself, is named, and is mirrored whole once it is allowed.
-// Method: the right to describe, to see the settings or to read is missing, and is then given.
+// Method: the permission to describe, to see the settings or to read is missing, and is then given.
 func TestSourcePassesDeniedTopic(t *testing.T) {
 	for missing, rights := range map[string][]kadm.ACLOperation{
 		"describe": nil, "settings": {kadm.OpRead}, "read": {kadm.OpDescribe, kadm.OpDescribeConfigs},
@@ -66,8 +66,8 @@ func TestSourcePassesDeniedTopic(t *testing.T) {
 	}
 }
 
-// Goal: a sink goes on beside a denied topic, keeps that topic's offsets, and restarts when it is allowed.
-// Method: batches with both topics, without any right to one and with that to describe it; a clock that the test moves.
+// Goal: a sink continues beside a denied topic, keeps that topic's offsets, and restarts when it is allowed.
+// Method: batches with both topics, without any permission for one and with that to describe it; a clock that the test moves.
 func TestSinkPassesDeniedTopic(t *testing.T) {
 	for _, rights := range [][]kadm.ACLOperation{nil, {kadm.OpDescribe}} {
 		w := newGuardedWorld(t)

@@ -50,9 +50,9 @@ func TestRecordsAsTheyAre(t *testing.T) {
 	}
 }
 
-// Goal: the records of a batch that the other cluster refuses are not overtaken by those behind them.
-// Method: many small batches, of which the first has a record that is too large, so that its answer may come before the last is made.
-// The client's sender is kept awake, as it is by chance for a moment after each flush.
+// Goal: the records of a batch that the other cluster rejects are not overtaken by those after them.
+// Method: many small batches, of which the first has a record that is too large, so that its response may come before the last is
+// made. The client's sender is kept awake, as it is by chance for a moment after each flush.
 func TestOrderBehindARefusal(t *testing.T) {
 	w := newWorld(t)
 	w.create("t", 1, map[string]*string{"max.message.bytes": new("60000")})
@@ -153,8 +153,9 @@ func TestTasksFindTheirPartitions(t *testing.T) {
 	}
 }
 
-// Goal: a life goes on behind its position; records that retention took are counted; a topic made again is read whole.
-// Method: lives around each event. The new topic is longer than the old one.
+// Goal: a task attempt continues after its source offset; records that retention took are counted; a topic recreated is read
+// whole.
+// Method: task attempts around each event. The new topic is longer than the old one.
 func TestTheOtherLogChanges(t *testing.T) {
 	w := newWorld(t)
 	w.create("t", 1, nil)
@@ -182,7 +183,7 @@ func TestTheOtherLogChanges(t *testing.T) {
 	connecttest.Pairs(t, connecttest.Read(t, Source(), task, positions).Next(6), "=a", "=b", "=c", "=d", "=e", "=f")
 }
 
-// Goal: a group's position is translated, also by a later life that has mirrored nothing itself.
+// Goal: a group's offset is translated, also by a later task attempt that has mirrored nothing itself.
 // Method: records are said to lie at other offsets here; the group commits before and after a restart.
 func TestGroupsFollow(t *testing.T) {
 	w := newWorld(t)
@@ -210,7 +211,7 @@ func TestGroupsFollow(t *testing.T) {
 func TestTranslationIsNeverAhead(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 6))
 	var moved translation
-	var exact []int64 // by the next offset there: behind the last record here that has been read; 0: none
+	var exact []int64 // by the next offset there: after the last record here that has been read; 0: none
 	for there, here := int64(0), int64(0); there < 20_000; there++ {
 		if exact = append(exact, here); random.IntN(4) > 0 {
 			here += int64(random.IntN(10) / 9)
@@ -230,7 +231,7 @@ func TestTranslationIsNeverAhead(t *testing.T) {
 	}
 }
 
-// Goal: Check names the setting to look at, over TLS and with a login.
+// Goal: Check names the setting to look at, over TLS and with authentication.
 // Method: one fault at a time.
 func TestCheck(t *testing.T) {
 	authority, err := certs.NewAuthority("of a test")

@@ -14,7 +14,7 @@ var (
 	prefixForm = regexp.MustCompile(`^[a-zA-Z0-9._-]{0,99}[._-]$`)
 )
 
-// selection is which topics and groups are mirrored.
+// selection holds the topics and groups to mirror.
 type selection struct {
 	listed                 []string
 	topics, exclude        *regexp.Regexp // nil matches nothing
@@ -46,7 +46,7 @@ func newSelection(c connect.Config) (selection, []connect.Problem) {
 	for _, topic := range s.listed {
 		if !topicName.MatchString(s.prefix + topic) {
 			return s, append(problems, connect.Problemf("source.topics",
-				"%.100q is no name of a topic, or too long with the prefix; a pattern belongs into source.topics.regex", topic)...)
+				"%.100q is not a valid name of a topic, or too long with the prefix; a pattern belongs into source.topics.regex", topic)...)
 		}
 	}
 	return s, problems
@@ -54,7 +54,8 @@ func newSelection(c connect.Config) (selection, []connect.Problem) {
 
 func matches(re *regexp.Regexp, name string) bool { return re != nil && re.MatchString(name) }
 
-// hasTopic leaves out of a pattern what has the prefix in it already: two mirrors would make longer and longer names of each other's.
+// hasTopic excludes from a pattern the topics that already contain the prefix. Otherwise two mirrors would copy each other's
+// topics under ever longer names.
 func (s selection) hasTopic(name string) bool {
 	if s.topics == nil {
 		return slices.Contains(s.listed, name)

@@ -16,20 +16,20 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Sink is the plugin kafka-sink.
+// Sink returns the plugin kafka-sink, which writes records to another cluster that speaks Kafka's protocol.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "kafka-sink", Doc: "Writes records to another cluster that speaks Kafka's protocol.",
 		KeyConverter: "bytes", ValueConverter: "bytes",
 		Keys: keys(
-			connect.Key{Name: "topic.prefix", Doc: "put before the names there"},
-			connect.Key{Name: "keep.partitions", Type: connect.Bool, Default: "false", Doc: "the partition's number stays; else the key decides"},
+			connect.Key{Name: "topic.prefix", Doc: "the prefix of topic names in the other cluster"},
+			connect.Key{Name: "keep.partitions", Type: connect.Bool, Default: "false", Doc: "keep the partition number; otherwise partition by key"},
 			connect.Key{
-				Name: "compression.type", Default: "lz4", Choices: []string{"none", "gzip", "snappy", "lz4", "zstd"}, Doc: "how batches are packed",
+				Name: "compression.type", Default: "lz4", Choices: []string{"none", "gzip", "snappy", "lz4", "zstd"}, Doc: "the compression of batches",
 			},
 			connect.Key{
 				Name: "max.request.size", Type: connect.Int, Default: "1000012", Min: 1024, Max: 64 << 20,
-				Doc: "bytes of a batch, and so of a record, at most",
+				Doc: "the maximum bytes of a batch, and so of a record",
 			},
 		),
 		Validate: func(c connect.Config) []connect.Problem {
@@ -50,17 +50,17 @@ func Sink() connect.Plugin {
 type sink struct {
 	connection
 	task     connect.Task
-	known    map[string]bool    // topics of which the client has the partitions
-	denied   map[string]*denial // by their names there
+	known    map[string]bool    // topics whose partitions the client knows
+	denied   map[string]*denial // by their names in the other cluster
 	returned int64
 	queueing answerGate
 }
 
-// answerGate keeps the client from looking at answers while it is locked. To flush by hand is not enough for that: the client's sender
-// may be awake from the flush before.
+// answerGate keeps the client from handling responses while it is locked. Manual flushing is not enough for that, since the
+// client's sender may still be awake from the previous flush.
 type answerGate struct{ sync.Mutex }
 
-// OnBrokerRead is called between the reading of an answer and what follows from it.
+// OnBrokerRead is called after a response is read and before it is handled.
 func (g *answerGate) OnBrokerRead(kgo.BrokerMetadata, int16, int, time.Duration, time.Duration, error) {
 	g.Lock()
 	defer g.Unlock()
@@ -95,7 +95,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 			refused = append(refused, connect.Refusal{Index: i, Err: kerr.InvalidTopicException})
 		case s.denied[s.task.Config["topic.prefix"]+r.Topic] != nil:
 			s.hold(r)
-		case !s.known[r.Topic]: // it goes ahead: the client would queue the records of a new topic one by one while it sends
+		case !s.known[r.Topic]: // this record goes first: the client would queue the records of a new topic one by one while it sends
 			s.known[r.Topic], firsts = true, append(firsts, i)
 		default:
 			others = append(others, i)
@@ -109,7 +109,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return messages.Refusals(refused)
 }
 
-// send halves by itself what a cluster has refused as a batch: to have the whole Write halved would repeat the other partitions.
+// send itself bisects what the cluster has rejected as a batch. Bisecting the whole Write would repeat the other partitions.
 func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int, refused *connect.Refused) error {
 	indexes = slices.DeleteFunc(indexes, func(i int) bool { // denied since the Write began
 		denied := len(s.denied) > 0 && s.denied[s.task.Config["topic.prefix"]+records[i].Topic] != nil
@@ -151,12 +151,13 @@ func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int
 	return nil
 }
 
-// produce queues all records before it takes an answer. A refusal fails what is queued for its partition, and a record that came later
-// would overtake those. It keeps the time itself: the client's own limit counts from a record's time, so it would refuse every old record.
+// produce queues all records before it handles any response. An error fails everything queued for its partition, and a record
+// queued later would overtake those. produce has its own timeout, because the client's counts from a record's timestamp and would
+// fail every old record.
 func (s *sink) produce(ctx context.Context, batch []*kgo.Record) ([]error, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*messages.Patience, errors.New("it has not taken the records within a minute"))
 	defer cancel()
-	defer context.AfterFunc(ctx, s.end)() // the client waits for a request that is under way, whatever the context says
+	defer context.AfterFunc(ctx, s.end)() // the client waits for a request in flight regardless of the context
 	failures := make([]error, len(batch))
 	var answers sync.WaitGroup
 	answers.Add(len(batch))
@@ -174,7 +175,7 @@ func (s *sink) produce(ctx context.Context, batch []*kgo.Record) ([]error, error
 	return failures, context.Cause(ctx)
 }
 
-// ofRecords are the refusals that a record is the cause of.
+// ofRecords lists the errors that a record causes.
 var ofRecords = []error{kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp}
 
 func (s *sink) record(r *connect.Record) *kgo.Record {

@@ -16,22 +16,22 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Source is the plugin kafka-source.
+// Source returns the plugin kafka-source, which mirrors topics of another cluster that speaks Kafka's protocol.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "kafka-source", Doc: "Mirrors topics of another cluster that speaks Kafka's protocol.", Guarantee: connect.ExactlyOnce,
 		KeyConverter: "bytes", ValueConverter: "bytes",
 		Keys: keys(
 			connect.Key{Name: "source.topics", Type: connect.List, Doc: "the topics there"},
-			connect.Key{Name: "source.topics.regex", Doc: "a pattern for the whole names of the topics there"},
-			connect.Key{Name: "source.topics.exclude", Default: `_.*|connect-.*-positions|.*[.-]internal`, Doc: "what that pattern leaves out"},
-			connect.Key{Name: "topic.prefix", Doc: "put before the names here"},
-			connect.Key{Name: "sync.topic.configs.enabled", Type: connect.Bool, Default: "true", Doc: "copies retention and compaction"},
-			connect.Key{Name: "groups.regex", Doc: "a pattern for the groups whose positions are copied; none if not set"},
-			connect.Key{Name: "groups.exclude", Default: `connect-.*|console-consumer-.*|_.*`, Doc: "what that pattern leaves out"},
+			connect.Key{Name: "source.topics.regex", Doc: "a regular expression for entire topic names in the other cluster"},
+			connect.Key{Name: "source.topics.exclude", Default: `_.*|connect-.*-positions|.*[.-]internal`, Doc: "topics to exclude"},
+			connect.Key{Name: "topic.prefix", Doc: "the prefix of topic names in this cluster"},
+			connect.Key{Name: "sync.topic.configs.enabled", Type: connect.Bool, Default: "true", Doc: "copy retention and compaction settings"},
+			connect.Key{Name: "groups.regex", Doc: "a regular expression for the consumer groups whose offsets are copied; none if not set"},
+			connect.Key{Name: "groups.exclude", Default: `connect-.*|console-consumer-.*|_.*`, Doc: "groups to exclude from that expression"},
 			connect.Key{
 				Name: "refresh.interval.ms", Type: connect.Duration, Default: "10000", Min: 50,
-				Doc: "how often topics, partitions, settings and groups are looked at",
+				Doc: "how often topics, partitions, settings and groups are refreshed",
 			},
 		),
 		Validate: func(c connect.Config) []connect.Problem {
@@ -61,7 +61,7 @@ func checkSource(ctx context.Context, t connect.Task) []connect.Problem {
 		listed := t.Config.List("source.topics")
 		found, err := listTopics(ctx, kadm.NewClient(c.client), listed)
 		if err != nil {
-			return connect.Problemf("source.topics", "the other cluster does not tell of them: %v", err)
+			return connect.Problemf("source.topics", "the other cluster does not describe them: %v", err)
 		}
 		for _, name := range listed {
 			if err := found[name].Err; err != nil {
@@ -88,12 +88,12 @@ type source struct {
 	logs   messages.Logs
 	via    record.Header
 
-	topics     map[string]*topic     // by their names there: those of which this task has a partition
-	partitions map[string]*partition // by Where
+	topics     map[string]*topic     // the topics of which this task has a partition, by their names in the other cluster
+	partitions map[string]*partition // by source partition
 	surveyed   time.Time
 
-	standing, stood map[string]string    // warnings of the last survey and of the one before, by their subjects
-	denied          map[string]time.Time // topics whose fetch was denied, and since when they are tried again; zero: they are paused
+	standing, stood map[string]string    // warnings of the last metadata refresh and of the one before, by subject
+	denied          map[string]time.Time // topics whose fetch was denied, and since when they are retried; zero: they are paused
 	losses          messages.Losses
 
 	fetched          []*kgo.Record
@@ -101,17 +101,18 @@ type source struct {
 }
 
 type topic struct {
-	here       string // its name
+	here       string // its name in this cluster
 	id         kadm.TopicID
 	settings   string // as they were last copied
 	partitions map[int32]*partition
 }
 
-// partition is one that is read. Its position is {generation, offset, hash of the topic's id}, with some of moved as the note.
+// partition is a partition that is being read. Its source offset is {generation, offset, hash of the topic's ID}, with part of
+// moved as the note.
 type partition struct {
 	here      connect.Partition
 	position  connect.Position
-	begun     bool // position is that of a record
+	begun     bool // source offset is that of a record
 	next, end int64
 	moved     translation
 }
@@ -121,7 +122,8 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	if s.chosen, problems = newSelection(s.task.Config); problems != nil {
 		return connect.Fatal(problems[0])
 	}
-	// Markers of transactions are kept because they move the position. What to do about an offset that is gone is decided here.
+	// Transaction markers are kept because they advance the source offset. An out-of-range offset is handled here, not by the
+	// client.
 	err := s.open(ctx, s.task, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchMaxBytes(8<<20), kgo.FetchMaxWait(500*time.Millisecond))
 	if err != nil {
@@ -182,7 +184,7 @@ func (s *source) fetch(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// miss goes on at start, if that lies behind what has been read.
+// miss continues at start, if that is after what has been read.
 func (s *source) miss(p *partition, start int64) {
 	if start > p.next {
 		s.task.Logger.Warn("the other cluster has deleted records before they were mirrored",
@@ -217,14 +219,14 @@ func (s *source) record(r *kgo.Record) connect.Record {
 	return out
 }
 
-// Stored does not follow a record that a transform has sent elsewhere: there it may lie among those of other partitions.
+// Stored ignores a record that a transform has routed elsewhere, where it may be mixed with records of other partitions.
 func (s *source) Stored(at connect.Position, place connect.Place) {
 	if p := s.partitions[at.Where]; p != nil && place.Partition == p.here {
 		p.moved.add(int64(at.At[1]), int64(place.Offset))
 	}
 }
 
-// notes has the positions take what has been learned of where records are, for the next life.
+// notes stores the offset translation in the source offsets, for the next task attempt.
 func (s *source) notes() []connect.Record {
 	var records []connect.Record
 	for _, p := range s.partitions {

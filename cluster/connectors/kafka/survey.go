@@ -18,14 +18,15 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// copied are the settings that say which records a topic keeps; true for those that are copied also where they are Kafka's default.
-// Those of replicas and of the kind of time belong to each cluster.
+// copied lists the settings that decide which records a topic keeps. Those marked true are copied even if they have Kafka's
+// default. Settings for replication and the timestamp type belong to each cluster.
 var copied = map[string]bool{
 	"cleanup.policy": true, "retention.ms": true, "retention.bytes": true, "delete.retention.ms": false, "max.message.bytes": false,
 	"min.compaction.lag.ms": false, "max.compaction.lag.ms": false, "min.cleanable.dirty.ratio": false,
 }
 
-// survey looks at the other cluster. A topic that is another than before ends the life: the next one begins with what is there.
+// survey refreshes the metadata of the other cluster. A recreated topic ends the task attempt, and the next attempt starts from
+// the new state.
 func (s *source) survey(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*messages.Patience)
 	defer cancel()
@@ -40,7 +41,7 @@ func (s *source) survey(ctx context.Context) error {
 		if now, ok := found[name]; !ok || errors.Is(now.Err, kerr.UnknownTopicOrPartition) {
 			return fmt.Errorf("topic %s has been deleted in the other cluster; its copy stays", name)
 		} else if now.Err == nil && now.ID != t.id {
-			return fmt.Errorf("topic %s has been made again in the other cluster, and will be read from its beginning", name)
+			return fmt.Errorf("topic %s has been recreated in the other cluster, and will be read from its beginning", name)
 		}
 	}
 	if s.surveyed.IsZero() {
@@ -73,8 +74,8 @@ func (s *source) owns(topic string, n int32) bool {
 	return (messages.Hash(topic)+uint64(n))%uint64(s.task.Count) == uint64(s.task.Number)
 }
 
-// shape gives the topics here the partitions and settings of those there, before records come for them. It takes out of
-// found the topics whose settings are denied.
+// shape gives the local topics the partitions and settings of the remote ones, before their records arrive. It removes from found
+// the topics whose settings are denied.
 func (s *source) shape(ctx context.Context, found kadm.TopicDetails) error {
 	all, err := s.settings(ctx, found.Names())
 	if err != nil {
@@ -93,7 +94,7 @@ func (s *source) shape(ctx context.Context, found kadm.TopicDetails) error {
 		if s.task.Cluster == nil {
 			continue
 		}
-		// Settings are copied when they change there, or two mirrors of each other would undo every change.
+		// Settings are copied only when they change in the other cluster; otherwise two mutual mirrors would undo every change.
 		changed, settings := all[name], fmt.Sprint(all[name])
 		if t.settings == settings {
 			changed = nil
@@ -106,7 +107,7 @@ func (s *source) shape(ctx context.Context, found kadm.TopicDetails) error {
 	return nil
 }
 
-// settings fails rather than have a copy keep its records for a shorter time than was meant.
+// settings fails rather than let a copy have a shorter retention than intended.
 func (s *source) settings(ctx context.Context, topics []string) (map[string]map[string]string, error) {
 	if s.task.Cluster == nil || !s.task.Config.Bool("sync.topic.configs.enabled") {
 		return nil, nil
@@ -127,7 +128,7 @@ func (s *source) settings(ctx context.Context, topics []string) (map[string]map[
 	return all, nil
 }
 
-// follow begins to read the partitions that are new. One without a leader waits for the next survey, and holds up no other.
+// follow starts reading new partitions. A partition without a leader waits for the next metadata refresh, and delays no other.
 func (s *source) follow(ctx context.Context, found kadm.TopicDetails) error {
 	starts, err := s.admin.ListStartOffsets(ctx, found.Names()...)
 	ends, errOfEnds := s.admin.ListEndOffsets(ctx, found.Names()...)
@@ -159,8 +160,8 @@ func (s *source) follow(ctx context.Context, found kadm.TopicDetails) error {
 	return nil
 }
 
-// begin returns the first offset to read. A log that ends before what has been read of it is another one too: older clusters give
-// their topics no ids, and one that has lost records uses their offsets again.
+// begin returns the first offset to read. A log that ends before the offset already read also counts as a new log: older clusters
+// have no topic IDs, and a cluster that has lost records reuses their offsets.
 func (s *source) begin(name string, n int32, start, end int64) int64 {
 	t, where := s.topics[name], fmt.Sprint(name, "/", n)
 	id := messages.Hash(string(t.id[:]))
@@ -174,9 +175,9 @@ func (s *source) begin(name string, n int32, start, end int64) int64 {
 	}
 	t.partitions[n], s.partitions[where] = p, p
 	if from.Anew {
-		s.task.Logger.Warn("a partition of the other cluster has been made again or has lost records, and is read from its beginning",
+		s.task.Logger.Warn("a partition of the other cluster has been recreated or has lost records, and is read from its beginning",
 			"topic", name, "partition", n)
-		s.losses.Add(s.task.Now(), "anew "+where, fmt.Sprintf("%s of the other cluster has been made again or has lost records, "+
+		s.losses.Add(s.task.Now(), "anew "+where, fmt.Sprintf("%s of the other cluster has been recreated or has lost records, "+
 			"and is appended to %s from its beginning: look there for records that are missing or double", where, t.here))
 	}
 	if from.Next > 0 {
@@ -197,7 +198,7 @@ func (s *source) copyGroups(ctx context.Context) {
 	for name, group := range s.admin.FetchManyOffsets(ctx, names...) {
 		next := map[connect.Partition]record.Offset{}
 		group.Fetched.Each(func(o kadm.OffsetResponse) {
-			// An offset behind the end is left over from a topic of the same name.
+			// An offset after the end is left over from a topic of the same name.
 			if p := s.partitions[fmt.Sprint(o.Topic, "/", o.Partition)]; p != nil && o.Err == nil && o.At <= p.end {
 				if here, ok := p.moved.next(o.At); ok {
 					next[p.here] = record.Offset(here)
@@ -208,7 +209,7 @@ func (s *source) copyGroups(ctx context.Context) {
 			err = s.task.Cluster.Advance(ctx, name, next)
 		}
 		if err != nil {
-			s.warn("the positions of a group cannot be copied", name, err)
+			s.warn("the offsets of a group cannot be copied", name, err)
 		}
 	}
 }

@@ -7,16 +7,17 @@ import (
 	"strings"
 )
 
-// Runs that a translation has in memory, and in the note of a position.
+// The number of runs that a translation keeps in memory, and in the note of a source offset.
 const (
 	maxRuns   = 512
 	notedRuns = 8
 )
 
-// run is records that follow each other without a gap, there and here.
+// run is a range of records with consecutive offsets in both clusters.
 type run struct{ there, here, count int64 }
 
-// translation knows where some records of a partition have gone. What it forgets makes a group read again, never skip.
+// translation maps some offsets of a remote partition to local offsets. Where it has dropped a mapping, a group rereads records;
+// it never skips any.
 type translation []run
 
 func (t *translation) add(there, here int64) {
@@ -26,7 +27,7 @@ func (t *translation) add(there, here int64) {
 		case there == last.there+last.count && here == last.here+last.count:
 			last.count++
 			return
-		case there < last.there+last.count || here < last.here+last.count: // the topic here has been made again
+		case there < last.there+last.count || here < last.here+last.count: // the topic here has been recreated
 			*t = nil
 		case n >= maxRuns:
 			*t = t.thinned(maxRuns / 2)
@@ -35,7 +36,7 @@ func (t *translation) add(there, here int64) {
 	*t = append(*t, run{there, here, 1})
 }
 
-// thinned has n runs at most: the newest, where most groups are, and some of the older ones.
+// thinned keeps at most n runs: the newest, where most groups are, and some older ones.
 func (t translation) thinned(n int) translation {
 	if len(t) <= n {
 		return t
@@ -48,7 +49,7 @@ func (t translation) thinned(n int) translation {
 	return slices.Concat(kept, newest)
 }
 
-// next is the offset here behind the last known record that lies before next there.
+// next returns the local offset after the last known record before the remote offset next.
 func (t translation) next(there int64) (here int64, ok bool) {
 	i := sort.Search(len(t), func(i int) bool { return t[i].there >= there })
 	if i == 0 {
@@ -66,7 +67,7 @@ func (t translation) note() string {
 	return strings.Join(parts, " ")
 }
 
-// parseNote knows nothing from a note that somebody has changed.
+// parseNote returns an empty translation for a note that was tampered with.
 func parseNote(note string) translation {
 	var t translation
 	var end run

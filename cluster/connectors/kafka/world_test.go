@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/connecttest"
 )
 
-// world is the other cluster, "there", and what a source asks of its own, "here". tests/connect has real members for both.
+// world is the other cluster, "there", and what a source asks of its own, "here". tests/connect has real nodes for both.
 type world struct {
 	connect.Cluster
 	t       *testing.T
@@ -94,7 +94,7 @@ func (w *world) send(c *kgo.Client, topic string, partition int32, values string
 	must(w.t, c.ProduceSync(w.t.Context(), batch...).FirstErr())
 }
 
-// until reads, and keeps the positions, until a fact holds or the source fails.
+// until reads, and keeps the source offsets, until a fact holds or the source fails.
 func until(t *testing.T, r *connecttest.Reading, fact func() bool) error {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !fact(); {

@@ -1,8 +1,8 @@
-// Package messages is what the connectors of systems that carry bytes have in common: the server's address, names made of records,
-// payloads, and where a source goes on in a log that may have been made again. Other connectors make their names with it too,
-// keep their warnings, and read the settings of other products.
+// Package messages is the common part of the connectors for messaging systems: server addresses, name templates, payloads, and
+// resuming in a log that may have been recreated. Other connectors also use its templates, warnings and helpers for other
+// products' settings.
 //
-// Invariant: what a record says stays one part of a name, whatever it has in it.
+// Invariant: text from a record stays within one component of a name, whatever characters it has.
 //
-// It must not know any one system, nor import its client.
+// The package must not depend on any particular system, or import its client.
 package messages

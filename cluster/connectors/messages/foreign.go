@@ -8,25 +8,25 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// HasClass reports whether connector.class names a class of Java, in any of the forms that a worker takes for it.
+// HasClass reports whether connector.class names a Java class, in any form that a Kafka Connect worker accepts.
 func HasClass(c connect.Config, class string) bool {
 	name, short := strings.TrimSpace(c["connector.class"]), class[strings.LastIndex(class, ".")+1:]
 	return name == class || name == short || name+"Connector" == short
 }
 
-// SetDefault gives a setting a value where it has none, for a plugin's Adapt.
+// SetDefault sets a setting that has no value, for a plugin's Adapt.
 func SetDefault(c connect.Config, key, value string) {
 	if strings.TrimSpace(c[key]) == "" {
 		c[key] = value
 	}
 }
 
-// Says reports whether a setting that is not settled yet has a value, in any case.
+// Says reports whether a raw setting has a given value, ignoring case.
 func Says(c connect.Config, key, value string) bool {
 	return strings.EqualFold(strings.TrimSpace(c[key]), value)
 }
 
-// TimesAsNumbers is a copy without a schema, in which dates and times are the numbers that Kafka Connect writes for them in JSON.
+// TimesAsNumbers returns a copy without a schema, in which dates and times are the numbers that Kafka Connect writes in JSON.
 func TimesAsNumbers(v data.Value) data.Value {
 	switch tree := v.Tree.(type) {
 	case time.Time:

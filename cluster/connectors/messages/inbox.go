@@ -7,28 +7,28 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// What one Read of a source may take.
+// The limits of one Read of a source.
 const (
 	ReadWait  = 200 * time.Millisecond
 	ReadBytes = 1 << 20
 )
 
-// Inbox carries what a client's goroutines receive to the one that calls Read, and why they have stopped.
+// Inbox passes the items that a client's goroutines receive, and the error that stops them, to the goroutine that calls Read.
 type Inbox[T any] struct {
 	items  chan T
 	failed context.Context
-	// Fail ends it. The first error counts. It does not block.
+	// Fail ends the inbox. The first error wins. It does not block.
 	Fail context.CancelCauseFunc
 }
 
-// NewInbox holds so many items.
+// NewInbox returns an Inbox with the given capacity.
 func NewInbox[T any](items int) *Inbox[T] {
 	b := &Inbox[T]{items: make(chan T, items)}
 	b.failed, b.Fail = context.WithCancelCause(context.Background())
 	return b
 }
 
-// Put waits for room, unless the inbox has failed.
+// Put waits for capacity, unless the inbox has failed.
 func (b *Inbox[T]) Put(item T) {
 	if b.failed.Err() != nil {
 		return // or a later item might follow one that was dropped
@@ -39,12 +39,12 @@ func (b *Inbox[T]) Put(item T) {
 	}
 }
 
-// Read is that of a source. It has convert make a record of each item and tell its bytes.
+// Read implements a source's Read. convert returns the record of an item and its size in bytes.
 func (b *Inbox[T]) Read(ctx context.Context, convert func(T) (connect.Record, int)) ([]connect.Record, error) {
 	return b.ReadWithin(ctx, ReadWait, convert)
 }
 
-// ReadWithin is Read with another limit of the wait for the first item.
+// ReadWithin is Read with another timeout for the first item.
 func (b *Inbox[T]) ReadWithin(ctx context.Context, wait time.Duration, convert func(T) (connect.Record, int)) ([]connect.Record, error) {
 	var item T
 	select {

@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	// LossTime is how long a past event is warned of.
+	// LossTime is how long the warning about a past event lasts.
 	LossTime = time.Hour
 	// maxLosses is more than a status shows.
 	maxLosses = 2000
 )
 
-// Losses are the warnings about past events, for a connect.Warner. The zero value is empty. It is for one goroutine at a time.
+// Losses holds warnings about past events, for a connect.Warner. The zero value is empty. It is not safe for concurrent use.
 type Losses struct{ bySubject map[string]loss }
 
 type loss struct {
@@ -21,7 +21,7 @@ type loss struct {
 	at      time.Time
 }
 
-// Add replaces the warning that a subject has had.
+// Add sets or replaces the warning of a subject.
 func (l *Losses) Add(now time.Time, subject, warning string) {
 	if l.bySubject == nil {
 		l.bySubject = map[string]loss{}
@@ -31,7 +31,7 @@ func (l *Losses) Add(now time.Time, subject, warning string) {
 	}
 }
 
-// Warnings are those of the last LossTime, sorted. The slice is the caller's.
+// Warnings returns the warnings of the last LossTime, sorted. The caller owns the slice.
 func (l *Losses) Warnings(now time.Time) (warnings []string) {
 	maps.DeleteFunc(l.bySubject, func(_ string, one loss) bool { return now.Sub(one.at) >= LossTime })
 	for _, one := range l.bySubject {

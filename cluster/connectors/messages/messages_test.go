@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Goal: a template has what the record says, and refuses what it has not.
+// Goal: a template has what the record says, and rejects what it has not.
 // Method: a table, with bytes that are JSON as key and value.
 func TestTemplates(t *testing.T) {
 	r := &connect.Record{
@@ -56,7 +56,7 @@ func TestEscapeAnyBytes(t *testing.T) {
 	}
 }
 
-// Goal: URLs are read, and a wrong one is refused without being shown.
+// Goal: URLs are read, and a wrong one is rejected without being shown.
 // Method: a table.
 func TestServers(t *testing.T) {
 	schemes := []Scheme{{"x", "1", false}, {"xs", "2", true}}
@@ -74,7 +74,8 @@ func TestServers(t *testing.T) {
 	}
 }
 
-// Goal: positions grow over logs that are made again, also when a life dies before it has acknowledged anything of a new one.
+// Goal: source offsets grow over logs that are recreated, also when a task attempt dies before it has acknowledged anything of a
+// new one.
 // Method: each order of acknowledged, written and present log.
 func TestStartInLogs(t *testing.T) {
 	acked := map[string]connect.Position{"w": {Where: "w", At: connect.Mark{3, 9, 'a'}}}

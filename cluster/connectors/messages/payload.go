@@ -12,11 +12,11 @@ import (
 func PayloadKey() connect.Key {
 	return connect.Key{
 		Name: "payload.format", Default: "bytes", Choices: []string{"bytes", "json"},
-		Doc: "json reads each payload, so that transforms see its fields; value.converter then says how it is written",
+		Doc: "json parses each payload, so that transforms see its fields; value.converter then decides how it is written",
 	}
 }
 
-// SetPayload makes the value of a source's record. What is not in the format of PayloadKey makes it a bad one.
+// SetPayload sets the value of a source's record. A payload that is not in the format of PayloadKey makes the record Bad.
 func SetPayload(r *connect.Record, c connect.Config, payload []byte) {
 	r.Value = data.Bytes(payload)
 	if payload == nil || c["payload.format"] != "json" {
@@ -29,7 +29,8 @@ func SetPayload(r *connect.Record, c connect.Config, payload []byte) {
 	}
 }
 
-// Bytes is a key or a value for a system that takes bytes: these and text as they are, the rest as JSON. Only null is nil.
+// Bytes encodes a key or a value for a system that takes bytes: bytes and text unchanged, everything else as JSON. Only null is
+// nil.
 func Bytes(v data.Value) []byte {
 	if b, ok := v.Tree.([]byte); ok && b != nil || v.Tree == nil {
 		return b
@@ -37,7 +38,7 @@ func Bytes(v data.Value) []byte {
 	return data.AppendText([]byte{}, v)
 }
 
-// Tree reads bytes or text that are JSON, and leaves every other value as it is.
+// Tree parses bytes or text that are JSON, and leaves every other value unchanged.
 func Tree(v data.Value) data.Value {
 	switch v.Tree.(type) {
 	case []byte, string:
@@ -48,7 +49,7 @@ func Tree(v data.Value) data.Value {
 	return v
 }
 
-// Refusals is the error of a Write that has written all but these; nil if there are none.
+// Refusals returns the error of a Write that wrote all records but these, or nil if there are none.
 func Refusals(refused connect.Refused) error {
 	if len(refused) == 0 {
 		return nil

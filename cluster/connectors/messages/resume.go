@@ -7,14 +7,16 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Logs is what earlier lives have read of logs that can be deleted and made again under their names. A Mark of such a log is
-// {generation, number of the record, something to know the log by}. The generation lets positions grow when the numbers begin anew.
+// Logs records what earlier task attempts have read from logs that can be deleted and recreated under the same name. A Mark in
+// such a log is {generation, record number, fingerprint of the log}. The generation keeps source offsets increasing when the
+// numbers restart.
 type Logs struct {
 	acked  map[string]connect.Position
 	newest map[string]connect.Mark
 }
 
-// NewLogs looks at all that is in the topics: a life may have begun a generation, and died before any of it was acknowledged.
+// NewLogs considers everything that is in the topics, since a task attempt may have begun a generation and crashed before any of
+// it was acknowledged.
 func NewLogs(from connect.Resume) Logs {
 	l := Logs{maps.Clone(from.Positions), map[string]connect.Mark{}}
 	for where, p := range from.Positions {
@@ -26,14 +28,14 @@ func NewLogs(from connect.Resume) Logs {
 	return l
 }
 
-// Start is where to go on in a log.
+// Start is where to resume in a log.
 type Start struct {
 	Generation uint64
-	Next       uint64 // the number behind the last acknowledged one; 0: from the beginning
+	Next       uint64 // the number after the last acknowledged one; 0: from the beginning
 	Anew       bool   // it is not the log that was read before
 }
 
-// Start asks another whether the log that is there now is not the one in which the newest mark was made.
+// Start returns where to resume. It calls another to learn whether the current log differs from the log of the newest mark.
 func (l Logs) Start(where string, another func(newest connect.Mark) bool) Start {
 	newest, known := l.newest[where]
 	acked, ok := l.acked[where]
@@ -46,16 +48,16 @@ func (l Logs) Start(where string, another func(newest connect.Mark) bool) Start 
 	return Start{Generation: newest[0]}
 }
 
-// Forget has where begin as one that was never read.
+// Forget makes the source partition where start as if it had never been read.
 func (l Logs) Forget(where string) {
 	delete(l.acked, where)
 	delete(l.newest, where)
 }
 
-// Life is a generation above all that where has had, for a source that numbers what it gets in each life from 1.
+// Life returns a generation above all that where has had, for a source that numbers its records from 1 in each task attempt.
 func (l Logs) Life(where string) uint64 { return l.newest[where][0] + 1 }
 
-// Hash is the same in every process and every release: positions hold it, and tasks share out their work by it.
+// Hash is stable across processes and releases, since source offsets store it and tasks divide their work by it.
 func Hash(s string) uint64 {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(s))

@@ -12,23 +12,23 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Patience is how long the other side may take for one answer.
+// Patience is the timeout for one response of the external system.
 const Patience = 30 * time.Second
 
-// Scheme is a way that the URL of a server may begin.
+// Scheme is a URL scheme of a server.
 type Scheme struct {
 	Name string
-	Port string // where the URL has none
+	Port string // the default
 	TLS  bool
 }
 
-// Server is where to connect to.
+// Server is the address and TLS configuration of a server.
 type Server struct {
 	Address string      // host:port
 	TLS     *tls.Config // nil: none
 }
 
-// ParseServer reads a URL that is the setting key of c, or a part of it. Problems do not show it.
+// ParseServer parses a URL that is the setting key of c, or part of it. Problems do not reveal the URL.
 func ParseServer(c connect.Config, key, text string, schemes ...Scheme) (Server, []connect.Problem) {
 	u, err := url.Parse(strings.TrimSpace(text))
 	var forms []string
@@ -37,9 +37,9 @@ func ParseServer(c connect.Config, key, text string, schemes ...Scheme) (Server,
 		switch {
 		case err != nil || u.Scheme != scheme.Name || u.Hostname() == "":
 		case u.User != nil:
-			return Server{}, connect.Problemf(key, "has a login in it, which everybody would see: give that in its own settings")
+			return Server{}, connect.Problemf(key, "has credentials in it, which everybody would see: give them in their own settings")
 		case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-			return Server{}, connect.Problemf(key, "takes nothing behind the port")
+			return Server{}, connect.Problemf(key, "takes nothing after the port")
 		default:
 			if u.Port() != "" {
 				scheme.Port = u.Port()
@@ -50,7 +50,8 @@ func ParseServer(c connect.Config, key, text string, schemes ...Scheme) (Server,
 	return Server{}, connect.Problemf(key, "takes %s", strings.Join(forms, " or "))
 }
 
-// NewServer is the server at host:port. Certificates without TLS are a problem: who gives them believes the connection to be safe.
+// NewServer returns the server at host:port. Certificates without TLS are a problem, because the user believes that the
+// connection is secure.
 func NewServer(c connect.Config, address string, secure bool) (Server, []connect.Problem) {
 	if !secure {
 		for _, k := range connect.TLSKeys() {
@@ -68,7 +69,7 @@ func NewServer(c connect.Config, address string, secure bool) (Server, []connect
 	return Server{address, config}, nil
 }
 
-// Dial connects through the task, and shakes hands where TLS is asked for.
+// Dial connects through the task, and performs the TLS handshake if TLS is configured.
 func (s Server) Dial(ctx context.Context, t connect.Task) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
@@ -90,10 +91,10 @@ func Interrupt(ctx context.Context, conn net.Conn) func() {
 	return func() { stop() }
 }
 
-// LoginKeys are the settings of a login with a password, and those of TLS.
+// LoginKeys returns the settings for password authentication and TLS.
 func LoginKeys() []connect.Key {
 	return append([]connect.Key{
-		{Name: "username", Doc: "who logs in"},
+		{Name: "username", Doc: "the user to authenticate as"},
 		{Name: "password", Type: connect.Secret, Doc: "the password of username"},
 	}, connect.TLSKeys()...)
 }

@@ -12,19 +12,20 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Placeholders is for the description of a setting that is a Template.
+// Placeholders is the help text for a setting that is a Template.
 const Placeholders = "${topic}, ${partition}, ${key}, ${key.FIELD}, ${value.FIELD} and ${header.NAME} stand for those of the record"
 
-// Template makes a name of a record.
+// Template builds a name from a record.
 type Template struct {
 	parts  []part
 	escape func(string) string
 }
 
-// part is text, and a placeholder behind it unless of is empty.
+// part is literal text, followed by a placeholder unless of is empty.
 type part struct{ text, of, below string }
 
-// ParseTemplate reads text with Placeholders. What they stand for goes through escape, a topic piece by piece between its dots.
+// ParseTemplate parses text with Placeholders. Their values are passed through escape; a topic is escaped between its dots, piece
+// by piece.
 func ParseTemplate(text string, escape func(string) string) (Template, error) {
 	parts, ok := parse(text, []string{"topic", "partition", "key", "key.FIELD", "value.FIELD", "header.NAME"})
 	if !ok {
@@ -33,8 +34,9 @@ func ParseTemplate(text string, escape func(string) string) (Template, error) {
 	return Template{parts, escape}, nil
 }
 
-// ParseTemplateOf reads text that has only the known placeholders, written as in Placeholders, such as "key.FIELD", or "offset". It
-// takes no other braces, since those are a placeholder without its dollar. The error reads well behind the name of a setting.
+// ParseTemplateOf parses text that may have only the known placeholders, written as in Placeholders, such as "key.FIELD" or
+// "offset". It rejects other braces, which are probably a placeholder without its dollar sign. The error is worded to follow the
+// name of a setting.
 func ParseTemplateOf(text string, known ...string) (Template, error) {
 	parts, ok := parse(text, known)
 	if t := (Template{parts, func(s string) string { return s }}); ok && !strings.ContainsAny(t.Sample(), "{}") {
@@ -60,12 +62,12 @@ func parse(text string, known []string) (parts []part, ok bool) {
 	return parts, true
 }
 
-// Has reports whether it has a placeholder of this, such as "key" for ${key} and ${key.id}.
+// Has reports whether the template has a placeholder of a kind, such as "key" for ${key} and ${key.id}.
 func (t Template) Has(of string) bool {
 	return slices.ContainsFunc(t.parts, func(p part) bool { return p.of == of })
 }
 
-// Sample is a name with a letter for each placeholder, to check the text around them.
+// Sample returns a name with a letter for each placeholder, to validate the literal text.
 func (t Template) Sample() string {
 	var name strings.Builder
 	for _, p := range t.parts {
@@ -76,7 +78,7 @@ func (t Template) Sample() string {
 	return name.String()
 }
 
-// Fill makes the name. Error: something that the template asks for is missing or empty in the record.
+// Fill builds the name. It fails if the value of a placeholder is missing or empty in the record.
 func (t Template) Fill(r *connect.Record) (string, error) {
 	return t.FillWith(r, func(_, of, text string) (string, error) {
 		switch {
@@ -95,8 +97,8 @@ func (t Template) Fill(r *connect.Record) (string, error) {
 
 var errNothing = errors.New("the record has nothing")
 
-// FillWith makes a name whose escapes depend on the place. escape gets the name so far, what the placeholder is of, and its text, which
-// may be empty. Errors: the record has nothing for a placeholder, or that of escape with "for ${…}" behind it.
+// FillWith builds a name whose escaping depends on the context. escape gets the name so far, the placeholder's kind, and its
+// text, which may be empty. Errors: the record has no value for a placeholder, or the error of escape followed by "for ${…}".
 func (t Template) FillWith(r *connect.Record, escape func(before, of, text string) (string, error)) (string, error) {
 	var name strings.Builder
 	for _, p := range t.parts {
@@ -144,7 +146,7 @@ func (p part) lookUp(r *connect.Record) (text string, ok bool) {
 	return string(Bytes(v)), v.Tree != nil
 }
 
-// Escape writes as %XX the bytes of the characters in special, and of all that is not printable text.
+// Escape percent-encodes the characters in special, and everything that is not printable text.
 func Escape(s, special string) string {
 	var out []byte
 	done := 0
@@ -165,7 +167,7 @@ func Escape(s, special string) string {
 	return string(out) + s[done:]
 }
 
-// Place is topic/partition/offset, which is the same each time that a record is written.
+// Place returns topic/partition/offset, which is the same each time that a record is written.
 func Place(r *connect.Record) string {
 	return r.Place.Topic + "/" + strconv.Itoa(int(r.Place.Number)) + "/" + strconv.FormatInt(int64(r.Place.Offset), 10)
 }

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// everything stands for all collections, none of which can have this name.
+	// everything stands for all collections. No collection can have this name.
 	everything = "$"
 	// maxStale bounds the note. Further collections share the entry everything.
 	maxStale = 200
 )
 
-// Why a topic differs from its collection. Notes hold these.
+// The reasons why a topic differs from its collection. These texts are stored in notes.
 const (
 	wasDropped  = "dropped"
 	wasRenamed  = "renamed"
@@ -34,16 +34,18 @@ var staleness = map[string]string{
 	wasUnnamed:  "was left out of the setting collection for a time, and its topic lacks the changes of that time",
 }
 
-// temporary are the collections that the server fills and then renames, for $out, convertToCapped and a rename between databases.
+// temporary matches the collections that the server fills and then renames, for $out, convertToCapped and a rename between
+// databases.
 var temporary = regexp.MustCompile(`^(tmp\.agg_out\.[0-9a-f-]+$|tmp\w{5}\.(convertToCapped\.|renameCollection$))`)
 
-// books is what a position says of whole collections. Release 0.2.0 ignores it.
+// books is the state of whole collections that a source offset stores. Release 0.2.0 ignores it.
 type books struct {
 	Named   string            `json:"named,omitempty"`   // the setting collection, or everything
 	Stale   map[string]string `json:"stale,omitempty"`   // why a topic differs from its collection
-	Handled map[string]uint64 `json:"handled,omitempty"` // the last request for a snapshot of each
-	Again   []recopy          `json:"again,omitempty"`   // are copied after the first copy and before the stream goes on
-	// ByTime is a token whose event the stream may have no more, since a collection was left out. The server would refuse it.
+	Handled map[string]uint64 `json:"handled,omitempty"` // the last snapshot request for each
+	Again   []recopy          `json:"again,omitempty"`   // are copied after the first copy and before the stream continues
+	// ByTime is a token whose event may no longer be in the stream, because a collection was excluded. The server would reject
+	// it.
 	ByTime []byte `json:"by_time,omitempty"`
 }
 
@@ -57,7 +59,7 @@ func takes(named, collection string) bool {
 		(named == everything || slices.Contains(strings.Split(named, ","), collection))
 }
 
-// changed has the next position tell of the books.
+// changed makes the next source offset include the books.
 func (s *source) changed() { s.untold, s.noted = true, nil }
 
 func (s *source) markStale(collection, why string) {
@@ -71,7 +73,8 @@ func (s *source) markStale(collection, why string) {
 	s.changed()
 }
 
-// notice takes an event that changes a collection without events for its documents. A database is dropped collection by collection.
+// notice handles an event that changes a collection without events for its documents. A dropped database has an event for each
+// collection.
 func (s *source) notice(kind string, e bson.Raw) {
 	for side, why := range map[string]string{"ns": map[string]string{"drop": wasDropped, "rename": wasRenamed}[kind], "to": wasReplaced} {
 		database, _ := e.Lookup(side, "db").StringValueOK()
@@ -82,7 +85,7 @@ func (s *source) notice(kind string, e bson.Raw) {
 	}
 }
 
-// compareNames copies the collections that the settings have gained, and remembers those that they have lost.
+// compareNames schedules a copy of the collections that were added to the settings, and records those that were removed.
 func (s *source) compareNames(ctx context.Context) error {
 	before, now := s.books.Named, everything
 	if names := s.task.Config.List("collection"); names != nil {
@@ -116,7 +119,7 @@ func (s *source) compareNames(ctx context.Context) error {
 	return err
 }
 
-// takeRequests follows the requests for snapshots that are new. A first copy answers them all.
+// takeRequests carries out new snapshot requests. The initial copy satisfies all of them.
 func (s *source) takeRequests(answered bool) {
 	for _, key := range slices.Sorted(maps.Keys(s.task.Snapshots)) {
 		request := s.task.Snapshots[key]
@@ -147,7 +150,7 @@ func (s *source) copyAgain(collection string, truncate bool) {
 	s.books.Again = append(s.books.Again, recopy{collection, truncate})
 }
 
-// cancelCopy forgets a copy that comes after the first, and how far it has got.
+// cancelCopy discards a repeated copy and its progress.
 func (s *source) cancelCopy(collection string) {
 	s.books.Again = slices.DeleteFunc(s.books.Again, func(r recopy) bool { return r.Collection == collection })
 	if !s.at.Copying && s.at.Collection == collection {

@@ -24,7 +24,7 @@ func (d database) warns(r *connecttest.Reading, want ...string) {
 	}
 }
 
-// restart begins the next life, with requests for snapshots by collection.
+// restart begins the next task attempt, with requests for snapshots by collection.
 func (d database) restart(r *connecttest.Reading, c connect.Config, requests map[string]connect.Snapshot) *connecttest.Reading {
 	d.t.Helper()
 	d.must(nil, r.Close())
@@ -43,7 +43,7 @@ func (d database) rename(from, to string) {
 	}).Err())
 }
 
-// Goal: what changes a collection without events for its documents is warned of, also in the next life.
+// Goal: what changes a collection without events for its documents is warned of, also in the next task attempt.
 // Method: each such command, with a stream of one collection, of some and of all. An insertion marks the end.
 func TestChangesWithoutEvents(t *testing.T) {
 	for _, c := range []struct {
@@ -77,8 +77,9 @@ func TestChangesWithoutEvents(t *testing.T) {
 	}
 }
 
-// Goal: a request copies a collection again after a truncation, once, across lives, and ends its warning; Dismiss only ends it.
-// Method: two collections are replaced; a life ends within the copy, and another after it.
+// Goal: a request copies a collection again after a truncation, once, across task attempts, and ends its warning; Dismiss only
+// ends it.
+// Method: two collections are replaced; a task attempt ends within the copy, and another after it.
 func TestSnapshots(t *testing.T) {
 	d, c := newDatabase(t), connect.Config{"collection": "a,b"}
 	d.insert("a", `{"_id":0}`)
@@ -110,7 +111,7 @@ func TestSnapshots(t *testing.T) {
 }
 
 // Goal: a collection that is named later is copied, and one that was left out for a time is warned of.
-// Method: the setting changes from life to life.
+// Method: the setting changes from task attempt to task attempt.
 func TestCollectionsNamedLater(t *testing.T) {
 	d := newDatabase(t)
 	d.insert("b", `{"_id":1}`)

@@ -30,17 +30,17 @@ func connectionKeys() []connect.Key {
 		{Name: "connection.user", Doc: "the user, instead of the one in the URI"},
 		{Name: "connection.password", Type: connect.Secret, Doc: "the password of connection.user"},
 		{Name: "database", Required: true, Doc: "the name of the database"},
-		{Name: "timeout.ms", Type: connect.Duration, Default: "120000", Min: 1000, Doc: "how long the server may take over one batch"},
+		{Name: "timeout.ms", Type: connect.Duration, Default: "120000", Min: 1000, Doc: "the timeout for one batch"},
 	}, connect.TLSKeys()...)
 }
 
 var (
-	// uriForm leaves the driver only one way to find the hosts and the options.
+	// uriForm restricts URIs so that the driver can parse the hosts and the options in only one way.
 	uriForm = regexp.MustCompile(`^mongodb(\+srv)?://(?:[^@/?]*@)?[\w.:,\[\]-]+(?:/[\w%.-]*)?(?:\?([^@?]*))?$`)
-	errURI  = errors.New("is no URI such as mongodb://USER:PASSWORD@HOST:27017/?replicaSet=NAME; " +
+	errURI  = errors.New("is not a URI such as mongodb://USER:PASSWORD@HOST:27017/?replicaSet=NAME; " +
 		"a password with / ? : @ or % in it goes into connection.password")
 
-	// taken has the options of a URI, each with the values that it may have; none: any.
+	// taken lists the accepted options of a URI, each with its allowed values; an empty list allows any.
 	taken = map[string][]string{
 		"replicaset": nil, "authsource": nil, "directconnection": nil, "loadbalanced": nil, "appname": nil, "compressors": nil,
 		"tls": nil, "ssl": nil, "tlsinsecure": nil, "retrywrites": nil, "retryreads": nil, "srvservicename": nil,
@@ -57,12 +57,12 @@ func checkURI(uri string) error {
 	for option := range strings.FieldsFuncSeq(parts[2], func(r rune) bool { return r == '&' || r == ';' }) {
 		name, value, _ := strings.Cut(option, "=")
 		if values, ok := taken[strings.ToLower(name)]; !ok {
-			return fmt.Errorf("has the option %.40q, which is not taken; certificates go into tls.ca, tls.cert and tls.key", name)
+			return fmt.Errorf("has the option %.40q, which is not supported; certificates go into tls.ca, tls.cert and tls.key", name)
 		} else if values != nil && !slices.Contains(values, strings.ToLower(value)) {
 			return fmt.Errorf("takes the option %s only as %s", name, strings.Join(values, ", "))
 		}
 	}
-	// The driver's words may show the password. It would look up the name behind +srv.
+	// The driver's error may reveal the password, and the driver would resolve a +srv name.
 	if parts[1] == "" && options.Client().ApplyURI(uri).Validate() != nil {
 		return errURI
 	}
@@ -83,20 +83,20 @@ func validateConnection(c connect.Config) []connect.Problem {
 	return problems
 }
 
-// dialer keeps to TCP: the driver takes every address that ends in "sock" for a file.
+// dialer always uses TCP, since the driver treats every address that ends in "sock" as a file.
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 func (d dialer) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
 	return d(ctx, "tcp", address)
 }
 
-// silence takes the driver's log, which the environment could turn on, and which shows documents.
+// silence discards the driver's log, which the environment could enable and which reveals documents.
 type silence struct{}
 
 func (silence) Info(int, string, ...any)    {}
 func (silence) Error(error, string, ...any) {}
 
-// connection is the client of one life.
+// connection is the client of one task attempt.
 type connection struct {
 	*mongo.Database
 
@@ -111,7 +111,7 @@ func (c *connection) open(ctx context.Context, t connect.Task) error {
 	if o.Validate() != nil {
 		return errors.New("the name in connection.uri has no SRV record that can be used, or an option has a wrong value")
 	}
-	// OCSP would fetch what a certificate names, past Dial.
+	// OCSP would fetch the URLs in a certificate, bypassing Dial.
 	o.SetDialer(dialer(t.Dial)).SetDisableOCSPEndpointCheck(true).SetLoggerOptions(options.Logger().SetSink(silence{}))
 	o.SetWriteConcern(writeconcern.Majority()).SetServerMonitoringMode(options.ServerMonitoringModePoll).SetMaxPoolSize(2)
 	if secure, _ := t.Config.TLS(); secure.RootCAs != nil || secure.Certificates != nil {
@@ -141,7 +141,7 @@ func (c *connection) open(ctx context.Context, t connect.Task) error {
 
 var authSourceOption = regexp.MustCompile(`(?i)[?&;]authSource=([^&;\s]+)`)
 
-// authSource is what the driver forgets of a URI without a user.
+// authSource returns the option that the driver drops from a URI without a user.
 func authSource(uri string) string {
 	if m := authSourceOption.FindStringSubmatch(uri); m != nil {
 		return m[1]
@@ -149,7 +149,7 @@ func authSource(uri string) string {
 	return ""
 }
 
-// latest is a collection that is read with all that the primary has applied.
+// latest returns a collection whose reads see everything that the primary has applied.
 func (c *connection) latest(name string) *mongo.Collection {
 	return c.Collection(name, options.Collection().SetReadConcern(readconcern.Local()))
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// collections are sorted. Views and time series have no changes, and are left out.
+// collections returns the collections, sorted. Views and time series have no change events, and are omitted.
 func (s *source) collections(ctx context.Context) ([]string, error) {
 	names, err := s.db.ListCollectionNames(ctx, bson.M{"type": "collection"}, options.ListCollections().SetAuthorizedCollections(true))
 	if err != nil {
@@ -23,7 +23,7 @@ func (s *source) collections(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// list finds the collections that the first copy has not had yet.
+// list finds the collections that the initial copy has not covered yet.
 func (s *source) list(ctx context.Context) error {
 	names, err := s.collections(ctx)
 	s.waiting = slices.DeleteFunc(names, func(name string) bool { return name < s.at.Collection || !takes(s.books.Named, name) })
@@ -65,7 +65,7 @@ func (s *source) endAgain() {
 	}
 }
 
-// copy reads on in the order of _id.
+// copy continues copying in the order of _id.
 func (s *source) copy(ctx context.Context) (records []connect.Record, err error) {
 	if len(s.waiting) == 0 && !s.at.Copying {
 		return s.beginAgain(ctx)

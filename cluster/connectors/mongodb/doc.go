@@ -1,10 +1,13 @@
-// Package mongodb has the connectors mongodb-source, which copies collections and then follows their change stream, and mongodb-sink,
-// which replaces and deletes documents by _id.
+// Package mongodb has the connectors mongodb-source, which copies collections and then follows their change stream (change data
+// capture), and mongodb-sink, which replaces and deletes documents by _id.
 //
 // Invariants:
-//   - The source copies nothing before the place where its stream begins is durable, so every change of a copied document follows.
-//   - What changes a collection without events for its documents is in the position before the stream is past it.
-//   - Whatever the sink does for a record, it can do again with the same outcome.
+//   - The source copies nothing until the start of its change stream is durable, so every change of a copied document follows the
+//     copy.
+//   - An event that changes a collection without events for its documents is stored in the source offset before the stream passes
+//     it.
+//   - The sink's writes are idempotent.
 //
-// It must not let a URI name a file, a socket or a way to log in that asks the environment or another service.
+// The package must not let a URI name a file, a socket, or an authentication mechanism that uses the environment or another
+// service.
 package mongodb

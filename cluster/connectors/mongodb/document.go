@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// treeOf makes a tree of a document, in the form that output.json names.
+// treeOf converts a document to a tree, in the form that output.json selects.
 func treeOf(document bson.Raw, form string) (any, error) {
 	text, err := bson.MarshalExtJSON(document, form == "canonical", false)
 	if err != nil {
@@ -26,7 +26,7 @@ func treeOf(document bson.Raw, form string) (any, error) {
 	return tree, err
 }
 
-// plain takes ids, dates, decimals and bytes out of the objects that Extended JSON has for them. It changes tree.
+// plain unwraps IDs, dates, decimals and bytes from their Extended JSON objects. It modifies tree.
 func plain(tree any) any {
 	switch tree := tree.(type) {
 	case []any:
@@ -74,7 +74,7 @@ func unwrapped(m data.Member) (any, bool) {
 	return nil, false
 }
 
-// bsonOf makes what the driver writes. Its errors do not show the value.
+// bsonOf converts a value for the driver. Its errors do not reveal the value.
 func bsonOf(v data.Value) (any, error) {
 	if t, ok := v.Time(); ok {
 		if v.Schema != nil && (v.Schema.Name == data.NameTime || v.Schema.Name == data.NameMicroTime) {
@@ -116,14 +116,14 @@ func bsonOf(v data.Value) (any, error) {
 	return v.Tree, nil
 }
 
-// wrappers are the first names of the objects of Extended JSON that stand for one value.
+// wrappers lists the first member names of the Extended JSON objects that represent one value.
 var wrappers = map[string]bool{
 	"$oid": true, "$date": true, "$numberInt": true, "$numberLong": true, "$numberDouble": true, "$numberDecimal": true, "$binary": true,
 	"$uuid": true, "$timestamp": true, "$regularExpression": true, "$minKey": true, "$maxKey": true, "$code": true, "$symbol": true,
 	"$undefined": true, "$dbPointer": true,
 }
 
-// documentOf takes an Object or a Map. It gives a bson.D, or the value that an object of Extended JSON stands for.
+// documentOf converts an Object or a Map to a bson.D, or to the value that an Extended JSON object represents.
 func documentOf(v data.Value) (any, error) {
 	d := bson.D{}
 	add := func(name string, member data.Value) error {

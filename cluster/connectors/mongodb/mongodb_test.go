@@ -80,7 +80,7 @@ func (d database) documents(collection string, canonical bool) (all string) {
 	return all
 }
 
-// begin opens a source without a position, and acknowledges its first, before which it must give nothing.
+// begin opens a source without a source offset, and acknowledges its first, before which it must give nothing.
 func (d database) begin(c connect.Config) *connecttest.Reading {
 	d.t.Helper()
 	r := connecttest.Read(d.t, source, d.task(source, c), nil)
@@ -121,8 +121,10 @@ func comes(t *testing.T, r *connecttest.Reading, want ...string) {
 	equal(t, strings.Join(got, "\n"), strings.Join(want, "\n"))
 }
 
-// Goal: the copy goes on where a life has ended, also among ids of several types, and all that has changed meanwhile follows it.
-// Method: a new life within the copy, with changes between the two; another within the stream; a collection that is not named.
+// Goal: the copy continues where a task attempt has ended, also among ids of several types, and all that has changed meanwhile
+// follows it.
+// Method: a new task attempt within the copy, with changes between the two; another within the stream; a collection that is not
+// named.
 func TestSourceCopiesAndFollows(t *testing.T) {
 	d := newDatabase(t)
 	d.insert("a", `{"_id":1}`, `{"_id":2}`, `{"_id":"x"}`)
@@ -143,9 +145,9 @@ func TestSourceCopiesAndFollows(t *testing.T) {
 	comes(t, r, `b c{"_id":3}{"_id":3}`)
 }
 
-// Goal: latest copies nothing, a stream outlives its collection, and a position before the oplog is fatal.
-// Method: a collection that is dropped and made again; the time in the token of an event is set back by years. The source's own token
-// will not do: it may name a mere time, and a server whose oplog is whole rightly goes on from any.
+// Goal: latest copies nothing, a stream outlives its collection, and a source offset before the oplog is fatal.
+// Method: a collection that is dropped and recreated; the time in the token of an event is set back by years. The source's own
+// token will not do: it may name a mere time, and a server whose oplog is whole rightly continues from any.
 func TestSourceAtTheEdgesOfItsStream(t *testing.T) {
 	d := newDatabase(t)
 	d.insert("a", `{"_id":1}`)
@@ -246,7 +248,7 @@ func TestSinkWritesByID(t *testing.T) {
 	equal(t, d.documents("t2", false), `{"_id":"t-0-0","day":{"$date":"1970-01-02T00:00:00Z"},"doc":[1]}`)
 }
 
-// Goal: a document that is refused costs only itself, and the error does not show it.
+// Goal: a document that is rejected costs only itself, and the error does not show it.
 // Method: faults that the sink finds and faults that the server finds, between good records.
 func TestSinkRefusesSingleDocuments(t *testing.T) {
 	d := newDatabase(t)
@@ -270,7 +272,7 @@ func TestSinkRefusesSingleDocuments(t *testing.T) {
 	equal(t, d.documents("t", false), `{"_id":0,"u":"private"}{"_id":3}{"_id":12}`)
 }
 
-// Goal: a URI names servers and nothing else, and no refusal shows its password.
+// Goal: a URI names servers and nothing else, and no error shows its password.
 // Method: a table.
 func TestURIs(t *testing.T) {
 	for uri, want := range map[string]string{
@@ -278,14 +280,14 @@ func TestURIs(t *testing.T) {
 		"mongodb+srv://u:hush@a.invalid/?retryWrites=true&w=majority": "[]",
 		"mongodb://u:hush@a/?tlsCAFile=f":                             "tlsCAFile",
 		"mongodb://u:hush@a/?tls=true;tlsCertificateKeyFile=f":        "tlsCertificateKeyFile",
-		"mongodb://a/?tlsCA%46ile=f":                                  "not taken",
+		"mongodb://a/?tlsCA%46ile=f":                                  "not supported",
 		"mongodb://a/?authMechanism=MONGODB-AWS":                      "only as",
-		"mongodb://a/?authMechanismProperties=ENVIRONMENT:k8s":        "not taken",
+		"mongodb://a/?authMechanismProperties=ENVIRONMENT:k8s":        "not supported",
 		"mongodb://a/?w=0":                        "only as",
-		"mongodb://u?appName=hush@a/?tlsCAFile=f": "is no URI",
-		"mongodb://%2Frun%2Fm.sock":               "is no URI",
-		"mongodb://u:hush%zz@a":                   "is no URI",
-		"http://u:hush@a":                         "is no URI",
+		"mongodb://u?appName=hush@a/?tlsCAFile=f": "is not a URI",
+		"mongodb://%2Frun%2Fm.sock":               "is not a URI",
+		"mongodb://u:hush%zz@a":                   "is not a URI",
+		"http://u:hush@a":                         "is not a URI",
 	} {
 		c, _ := connect.Settle(sink.Keys, connect.Config{"connection.uri": uri, "database": "d"})
 		if got := fmt.Sprint(sink.Validate(c)); !strings.Contains(got, want) || strings.Contains(got, "hush") {

@@ -17,7 +17,7 @@ import (
 
 const documentBytes = 16 << 20
 
-// Sink is mongodb-sink.
+// Sink returns the plugin mongodb-sink, which replaces and deletes documents by their _id.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "mongodb-sink", Doc: "Replaces and deletes documents of MongoDB by their _id.",
@@ -25,8 +25,8 @@ func Sink() connect.Plugin {
 		Keys: append(connectionKeys(),
 			connect.Key{Name: "collection", Default: "${topic}", Doc: "the name of the collection, in which ${topic} is the topic"},
 			connect.Key{Name: "document.id", Default: "auto", Choices: []string{"auto", "key", "offset"},
-				Doc: "what _id is made of; auto: the value's _id, else a key with fields, else topic, partition and offset"},
-			connect.Key{Name: "delete.enabled", Type: connect.Bool, Default: "true", Doc: "false leaves out deletions, tombstones and truncations"},
+				Doc: "the source of _id; auto: the value's _id, else a key with fields, else topic, partition and offset"},
+			connect.Key{Name: "delete.enabled", Type: connect.Bool, Default: "true", Doc: "false skips deletes, tombstones and truncations"},
 		),
 		Validate: func(c connect.Config) []connect.Problem {
 			problems := validateConnection(c)
@@ -56,7 +56,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) error { return s
 
 func (s *sink) Close() error { return s.db.close() }
 
-// bulk is the writes of a batch for one collection.
+// bulk holds the writes of a batch for one collection.
 type bulk struct {
 	collection string
 	models     []mongo.WriteModel
@@ -100,7 +100,7 @@ const (
 	badIndex = "an index cannot take it"
 )
 
-// refusals has the codes that are about a document, in own words: the server's show its values.
+// refusals maps the error codes that concern a document to texts of our own, since the server's messages reveal its values.
 var refusals = map[int]string{
 	2: misfit, 9: misfit, 14: misfit, 22: misfit, 52: misfit, 55: misfit, 56: misfit, 57: misfit, 53: badID, 54: badID,
 	15: tooLarge, 10334: tooLarge, 17419: tooLarge, 17420: tooLarge, 171: badIndex, 16746: badIndex, 16755: badIndex, 16766: badIndex,
@@ -108,7 +108,7 @@ var refusals = map[int]string{
 	121: "it fails the validator of the collection", 11000: "another document has the same value in a unique index",
 }
 
-// send writes in order. The server stops at a document that it refuses, so the rest is sent again.
+// send writes in order. The server stops at the first rejected document, so the rest is sent again.
 func (s *sink) send(ctx context.Context, b *bulk) (refused connect.Refused, err error) {
 	for from := 0; from < len(b.models); {
 		bounded, cancel := context.WithTimeout(ctx, s.db.timeout)
@@ -127,14 +127,14 @@ func (s *sink) send(ctx context.Context, b *bulk) (refused connect.Refused, err 
 		default:
 			from += first.Index + 1
 			refused = append(refused, connect.Refusal{
-				Index: b.indexes[from-1], Err: fmt.Errorf("the collection %q refuses the document: %s (error %d)", b.collection, why, first.Code),
+				Index: b.indexes[from-1], Err: fmt.Errorf("the collection %q rejects the document: %s (error %d)", b.collection, why, first.Code),
 			})
 		}
 	}
 	return refused, nil
 }
 
-// modelOf is nil for a record that changes nothing.
+// modelOf returns nil for a record that changes nothing.
 func (s *sink) modelOf(r *connect.Record) (mongo.WriteModel, error) {
 	c, _ := change.Of(r.Value)
 	row, deleted := change.Row(r.Value)
@@ -153,7 +153,7 @@ func (s *sink) modelOf(r *connect.Record) (mongo.WriteModel, error) {
 	if err != nil {
 		return nil, err
 	} else if !ok && !deleted {
-		return nil, errors.New("the value has no fields: look at value.converter, or give it a name with the transform HoistField")
+		return nil, errors.New("the value has no fields: check value.converter, or give it a name with the transform HoistField")
 	}
 	id, err := s.idOf(r, document, deleted || c.Op == change.OpUpdate)
 	if err != nil {
@@ -191,7 +191,7 @@ func (s *sink) idOf(r *connect.Record, document bson.D, existing bool) (any, err
 	case mode == "offset", mode == "auto" && !structured && !existing:
 		return fmt.Sprintf("%s-%d-%d", r.Place.Topic, r.Place.Number, r.Place.Offset), nil
 	case r.Key.Tree == nil, mode == "auto" && !structured && r.Value.Tree != nil:
-		return nil, errors.New("the record has no key to find a document by: look at document.id and key.converter")
+		return nil, errors.New("the record has no key to find a document by: check document.id and key.converter")
 	case len(fields) == 1 && !wrappers[fields[0].Name]:
 		return bsonOf(r.Key.Member(0))
 	}

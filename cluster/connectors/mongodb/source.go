@@ -22,18 +22,18 @@ const (
 	idleWait   = 200 * time.Millisecond
 )
 
-// Source is mongodb-source.
+// Source returns the plugin mongodb-source, which copies collections into topics and then captures their changes.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "mongodb-source", Doc: "Copies collections of MongoDB into topics, and then follows their changes.",
 		Guarantee: connect.AtLeastOnce, Changes: true, Snapshots: true,
 		Keys: append(connectionKeys(),
-			connect.Key{Name: "collection", Type: connect.List, Doc: "the collections; without it, all of the database"},
-			connect.Key{Name: "topic.prefix", Doc: "stands with a dot before DATABASE.COLLECTION in the name of a topic"},
+			connect.Key{Name: "collection", Type: connect.List, Doc: "the collections; all of the database if not set"},
+			connect.Key{Name: "topic.prefix", Doc: "topics are named by this, a dot, and DATABASE.COLLECTION"},
 			connect.Key{Name: "startup.mode", Default: "copy_existing", Choices: []string{"copy_existing", "latest"},
-				Doc: "whether the documents that are there at the beginning are copied"},
+				Doc: "whether existing documents are copied first"},
 			connect.Key{Name: "publish.full.document.only", Type: connect.Bool, Default: "false",
-				Doc: "the document alone instead of an envelope, and a tombstone alone for a deletion"},
+				Doc: "write the document instead of an envelope, and only a tombstone for a delete"},
 			connect.Key{Name: "output.json", Default: "relaxed", Choices: []string{"relaxed", "canonical", "plain"},
 				Doc: "the two forms of Extended JSON, or plain ids, dates, decimals and bytes"},
 		),
@@ -71,7 +71,7 @@ func topicOf(c connect.Config, collection string) string {
 	return change.Topic(c["database"], collection)
 }
 
-// note is the Note of a position.
+// note is the Note of a source offset.
 type note struct {
 	progress
 	Books books `json:"books"`
@@ -81,7 +81,7 @@ type note struct {
 type progress struct {
 	Token      []byte `json:"token"`                // of the stream, in BSON
 	Copying    bool   `json:"copying,omitempty"`    // the stream waits at Token
-	Collection string `json:"collection,omitempty"` // is being copied; with Copying, those before it in the alphabet have been
+	Collection string `json:"collection,omitempty"` // being copied; with Copying, those that sort before it are done
 	Last       []byte `json:"last,omitempty"`       // {_id: …} of its last copied document
 }
 
@@ -94,9 +94,9 @@ type source struct {
 	noted  []byte // books as JSON; nil after a change
 	losses messages.Losses
 
-	untold  bool      // at has moved without a record
-	told    time.Time // when a position was last given
-	unsafe  bool      // the first position is not durable yet
+	untold  bool      // at has advanced without a record
+	told    time.Time // when a source offset was last returned
+	unsafe  bool      // the first source offset is not durable yet
 	stream  *mongo.ChangeStream
 	cursor  *mongo.Cursor
 	waiting []string // the collections that are still to be copied, the first by cursor
@@ -116,7 +116,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 		}
 	} else if json.Unmarshal([]byte(p.Note), &n) != nil || bson.Raw(n.Token).Validate() != nil ||
 		n.Last != nil && bson.Raw(n.Last).Validate() != nil {
-		return connect.Fatal(errors.New("the position is none of mongodb-source: delete the connector's offsets to begin anew"))
+		return connect.Fatal(errors.New("the source offset does not belong to mongodb-source: delete the connector's offsets to start over"))
 	} else {
 		s.count, s.at, s.books = p.At[0], n.progress, n.Books
 	}
@@ -153,27 +153,27 @@ func (s *source) Acked(_ context.Context, up []connect.Position) error {
 
 func (s *source) position() connect.Position {
 	if s.noted == nil {
-		s.noted, _ = json.Marshal(s.books) // neither has a type that could fail
+		s.noted, _ = json.Marshal(s.books) // no field can fail to marshal
 	}
 	at, _ := json.Marshal(s.at)
 	s.count, s.untold, s.told = s.count+1, false, s.task.Now()
 	return connect.Position{Where: s.db.Name(), At: connect.Mark{s.count}, Note: string(at[:len(at)-1]) + `,"books":` + string(s.noted) + "}"}
 }
 
-// happening is what has become of one document, or in a truncation of all.
+// happening is a change of one document or, for a truncation, of all.
 type happening struct {
 	op, collection string
 	key, document  bson.Raw
 	time           time.Time
 }
 
-// add adds the records of a happening. Only the last has the position behind it, to.
+// add appends the records of a change. Only the last record has the source offset after it, to.
 func (s *source) add(records []connect.Record, h happening, to progress) []connect.Record {
 	form := s.task.Config["output.json"]
 	r := connect.Record{Topic: topicOf(s.task.Config, h.collection), Time: h.time}
 	var before, after any
 	if h.op == change.OpTruncate {
-		r.Pinned = true // to partition 0, as that of a table
+		r.Pinned = true // to partition 0, like the truncation of a table
 	} else if r.Key.Tree, r.Bad = treeOf(h.key, form); h.op == change.OpDelete {
 		before = r.Key.Tree
 	} else if r.Bad == nil {
@@ -206,7 +206,7 @@ func (s *source) add(records []connect.Record, h happening, to progress) []conne
 func (s *source) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()
-	// The server forgets by itself the cursors that it is not told of.
+	// The server times out the cursors that fail to close.
 	if s.stream != nil {
 		_ = s.stream.Close(ctx)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// heartbeat is how often the position of a quiet stream moves, so that it stays within the oplog.
+// heartbeat is how often the source offset of an idle stream advances, so that it stays within the oplog.
 const heartbeat = 5 * time.Second
 
 // Codes of the server.
@@ -39,11 +39,11 @@ func (s *source) watch(ctx context.Context) (err error) {
 	if at, ok := timeOf(s.at.Token); ok && bytes.Equal(s.at.Token, s.books.ByTime) {
 		o.SetStartAtOperationTime(&at)
 	} else if s.at.Token != nil {
-		o.SetStartAfter(bson.Raw(s.at.Token)) // unlike resumeAfter, also behind the end of a stream
+		o.SetStartAfter(bson.Raw(s.at.Token)) // unlike resumeAfter, also after the end of a stream
 	}
 	pipeline := bson.A{bson.M{"$unset": "updateDescription"}} // with it, an event may be larger than a document can be
 	watch, wanted := s.db.Watch, s.task.Config.List("collection")
-	if len(wanted) == 1 { // takes no right to the whole database
+	if len(wanted) == 1 { // needs no privilege on the whole database
 		watch = s.db.Collection(wanted[0]).Watch
 	} else if wanted != nil {
 		named := bson.M{"$in": wanted}
@@ -67,7 +67,7 @@ func explain(err error) error {
 	case err == nil:
 		return nil
 	case ok && (e.HasErrorCode(historyLost) || e.HasErrorCode(streamFatal) || e.HasErrorCode(invalidResumeToken)):
-		return connect.Fatal(fmt.Errorf("the oplog does not have the connector's position, so changes would be missing: "+
+		return connect.Fatal(fmt.Errorf("the oplog does not have the connector's source offset, so changes would be missing: "+
 			"delete the connector's offsets to copy all again (error %v)", e.ErrorCodes()))
 	case ok && e.HasErrorCode(noReplicaSet):
 		return errors.New("the server is no replica set, so it has no change stream: start it with --replSet, and run rs.initiate()")
@@ -75,19 +75,19 @@ func explain(err error) error {
 	return fmt.Errorf("follow the changes: %w", err)
 }
 
-// begin finds the present place of the stream.
+// begin finds the current position of the stream.
 func (s *source) begin(ctx context.Context) error {
 	if err := s.watch(ctx); err != nil {
 		return err
 	}
-	if s.stream.ResumeToken() == nil { // an event has come at once, and is taken as before the beginning
+	if s.stream.ResumeToken() == nil { // an event arrived at once, and counts as preceding the start
 		s.stream.TryNext(ctx)
 	}
 	if s.at.Token = bytes.Clone(s.stream.ResumeToken()); s.at.Token == nil {
 		return explain(cmp.Or(s.stream.Err(), errors.New("the server does not tell the place of the stream")))
 	}
 	s.at.Copying, s.untold, s.unsafe = s.task.Config["startup.mode"] != "latest", true, !s.task.Preview
-	s.endStream(ctx) // the server would forget it during a long copy
+	s.endStream(ctx) // the server would time it out during a long copy
 	return nil
 }
 
@@ -134,7 +134,7 @@ func (s *source) event(records []connect.Record, e bson.Raw) []connect.Record {
 		return records
 	case strings.HasPrefix(h.collection, "tmp") && temporary.MatchString(h.collection): // its rename is warned of
 		return records
-	case h.op == "" || h.op != change.OpDelete && h.document == nil: // it is deleted by now, which an event behind this one tells
+	case h.op == "" || h.op != change.OpDelete && h.document == nil: // it has been deleted since, which a later event reports
 		return records
 	}
 	// The key of a sharded collection has more than _id, and that of a copied document has not.

@@ -18,13 +18,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxText is the most bytes of a topic or a property.
+// maxText bounds the bytes of a topic or a property.
 const maxText = 65535
 
 func keys(own ...connect.Key) []connect.Key {
 	all := append([]connect.Key{
 		{Name: "url", Required: true, Doc: "the broker: mqtt://host:1883, or mqtts://host:8883 with TLS"},
-		{Name: "client.id", Doc: "the client's name, to which the number of the task is added; millstream-NAME if not set"},
+		{Name: "client.id", Doc: "the client ID, to which the task's number is added; millstream-NAME if not set"},
 	}, own...)
 	return append(all, messages.LoginKeys()...)
 }
@@ -44,10 +44,10 @@ func clientName(t connect.Task) string {
 
 func clientID(t connect.Task, n int) string { return fmt.Sprintf("%s-%d", clientName(t), n) }
 
-// passingID is for a look that must not take over the session of a task.
+// passingID returns a client ID for a check or preview, which must not take over a task's session.
 func passingID(t connect.Task) string { return clientName(t) + "-" + rand.Text()[:8] }
 
-// connection is one to a broker.
+// connection is a connection to a broker.
 type connection struct {
 	client  *paho.Client
 	socket  *socket
@@ -55,7 +55,7 @@ type connection struct {
 	welcome *paho.Connack
 }
 
-// dial connects as hello says. receive and lost are called by other goroutines. The error is a connect.Problem.
+// dial connects with the packet hello. Other goroutines call receive and lost. The error is a connect.Problem.
 func dial(ctx context.Context, t connect.Task, hello paho.Connect, receive func(*paho.Publish), lost func(error)) (*connection, error) {
 	s, problems := server(t.Config)
 	if problems != nil {
@@ -96,12 +96,13 @@ func dial(ctx context.Context, t connect.Task, hello paho.Connect, receive func(
 	return nil, connect.Problem{Key: key, Message: "the broker refuses: " + (&packets.Connack{ReasonCode: c.welcome.ReasonCode}).Reason()}
 }
 
-// visit connects without reading, and leaves no session behind.
+// visit connects without reading, and leaves no session.
 func visit(ctx context.Context, t connect.Task, id string) (*connection, error) {
 	return dial(ctx, t, paho.Connect{ClientID: id}, func(*paho.Publish) {}, func(error) {})
 }
 
-// close lets the broker hang up, which has then seen all acknowledgements. It waits for the client's goroutines. c may be nil.
+// close lets the broker close the connection, so that it has seen all acknowledgements. It waits for the client's goroutines. c
+// may be nil.
 func (c *connection) close() {
 	if c == nil {
 		return
@@ -129,13 +130,13 @@ func (c *connection) lacksQoS() []connect.Problem {
 	return nil
 }
 
-// unacknowledged is a session that does not acknowledge by itself. Paho's own way to do that by hand keeps each payload, searches all
-// open messages for each, and sends at a tick that a clean stop would miss.
+// unacknowledged is a session without automatic acknowledgements. Paho's manual mode is not used: it retains each payload,
+// searches all open messages for each acknowledgement, and sends on a timer that a clean shutdown would miss.
 type unacknowledged struct{ *state.State }
 
 func (unacknowledged) Ack(*packets.Publish) error { return nil }
 
-// noExchange stands in for the enhanced login, which Paho calls unasked when a broker begins it.
+// noExchange is a stub for enhanced authentication, which Paho calls whenever a broker starts it.
 type noExchange struct{}
 
 func (noExchange) Authenticate(*paho.Auth) *paho.Auth {
@@ -143,7 +144,7 @@ func (noExchange) Authenticate(*paho.Auth) *paho.Auth {
 }
 func (noExchange) Authenticated() {}
 
-// socket makes one write of each packet, which Paho writes in pieces between Lock and Unlock.
+// socket combines each packet into one write. Paho writes a packet in pieces between Lock and Unlock.
 type socket struct {
 	net.Conn
 	in  *bufio.Reader
@@ -156,12 +157,12 @@ func (s *socket) Write(p []byte) (int, error) { return s.out.Write(p) }
 
 func (s *socket) Lock() {
 	s.mu.Lock()
-	_ = s.SetWriteDeadline(time.Now().Add(messages.Patience)) // if it is closed, the write says so
+	_ = s.SetWriteDeadline(time.Now().Add(messages.Patience)) // if it is closed, the write fails
 }
 
 func (s *socket) Unlock() {
 	defer s.mu.Unlock()
 	if s.out.Flush() != nil {
-		_ = s.Close() // the reader tells of it
+		_ = s.Close() // the reader reports it
 	}
 }

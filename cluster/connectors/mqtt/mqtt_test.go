@@ -48,7 +48,7 @@ func withoutKeys(records []connect.Record) []connect.Record {
 
 // Goal: all that is not acknowledged comes again, in order, with what was published meanwhile; far more than mosquitto's twenty
 // messages may wait; a preview takes nothing; Forget ends the session.
-// Method: lives that end at each of these points.
+// Method: task attempts that end at each of these points.
 func TestSessionLasts(t *testing.T) {
 	out, task := ends(t, "x")
 	first := connecttest.Read(t, Source(), task, nil)
@@ -81,8 +81,9 @@ func TestSessionLasts(t *testing.T) {
 	}
 }
 
-// Goal: a narrow window opens when appends are durable, without a saved position, and nothing else is acknowledged.
-// Method: a window of 32, and Stored without Acked, newest first as partitions may tell it. The next life gets what was not stored.
+// Goal: a narrow window opens when appends are durable, without a saved source offset, and nothing else is acknowledged.
+// Method: a window of 32, and Stored without Acked, newest first as partitions may tell it. The next task attempt gets what was
+// not stored.
 func TestNarrowWindow(t *testing.T) {
 	out, task := ends(t, "x")
 	task.Config["receive.maximum"] = "32"
@@ -146,7 +147,7 @@ func TestManyRetained(t *testing.T) {
 	for i := range count {
 		m := &paho.Publish{Topic: fmt.Sprint(t.Name(), "/", i), Retain: true, Payload: []byte("on")}
 		if i == count-1 {
-			m.QoS = 1 // its answer says that the broker has all
+			m.QoS = 1 // its response says that the broker has all
 		}
 		if _, err := c.client.Publish(t.Context(), m); err != nil {
 			t.Fatal(err)
@@ -172,7 +173,7 @@ func TestRecordsStayText(t *testing.T) {
 	}
 }
 
-// Goal: Check names the setting to look at, over TLS and with a login.
+// Goal: Check names the setting to look at, over TLS and with authentication.
 // Method: one fault at a time.
 func TestCheck(t *testing.T) {
 	door := servers.SharedMosquitto(t).Secured

@@ -18,7 +18,7 @@ import (
 // maxPacketBytes is what the protocol can carry.
 const maxPacketBytes = 1<<28 - 1
 
-// Sink is the plugin mqtt-sink.
+// Sink returns the plugin mqtt-sink, which publishes records to an MQTT broker.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "mqtt-sink", Doc: "Publishes records to an MQTT broker.", KeyConverter: "bytes", ValueConverter: "bytes",
@@ -50,7 +50,7 @@ type sink struct {
 	*connection
 	task  connect.Task
 	topic messages.Template
-	life  context.Context // ends with the connection, and knows why
+	life  context.Context // ends with the connection, whose error is its cause
 	end   context.CancelCauseFunc
 }
 
@@ -72,8 +72,8 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
 	return nil
 }
 
-// Write goes to the session itself, since the client's Publish either waits for each answer or tells none. The session lets as many
-// be under way as the broker takes.
+// Write uses the session directly, since the client's Publish either waits for each acknowledgement or reports none. The session
+// allows as many messages in flight as the broker accepts.
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	defer messages.Interrupt(ctx, s.socket)()
 	silence := time.AfterFunc(messages.Patience, func() { s.end(errors.New("the broker does not acknowledge")) })
@@ -108,18 +108,18 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		switch {
 		case ack == nil:
 			return fmt.Errorf("publish: %w", cmp.Or(context.Cause(s.life), paho.ErrConnectionLost))
-		case ack.ReasonCode == packets.DisconnectPacketTooLarge: // mosquitto's answer to a payload above its limit
+		case ack.ReasonCode == packets.DisconnectPacketTooLarge: // mosquitto's response to a payload above its limit
 			refused = append(refused, connect.Refusal{Index: i, Err: errors.New("the message is larger than the broker takes")})
 		case ack.ReasonCode == packets.PubackTopicNameInvalid || ack.ReasonCode == packets.PubackPayloadFormatInvalid:
 			refused = append(refused, connect.Refusal{Index: i, Err: errors.New(ack.Reason())})
 		case ack.ReasonCode >= packets.PubackUnspecifiedError:
-			return fmt.Errorf("the broker refuses a message with code %#x: %s", ack.ReasonCode, ack.Reason())
+			return fmt.Errorf("the broker rejects a message with code %#x: %s", ack.ReasonCode, ack.Reason())
 		}
 	}
 	return messages.Refusals(refused)
 }
 
-// packet refuses what a broker would end the connection for.
+// packet rejects a message that would make a broker disconnect.
 func (s *sink) packet(r *connect.Record) (*packets.Publish, error) {
 	topic, err := s.topic.Fill(r)
 	if err != nil {

@@ -20,25 +20,25 @@ import (
 )
 
 const (
-	sessionPrefix = "session-" // and its number is a Where
+	sessionPrefix = "session-" // followed by a number, it is a source partition
 	maxSessions   = 1024
 	maxEarlyBytes = 64 << 20
 )
 
-// Source is the plugin mqtt-source.
+// Source returns the plugin mqtt-source, which subscribes to topics of an MQTT broker.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "mqtt-source", Doc: "Subscribes to topics of an MQTT broker.", KeyConverter: "bytes", ValueConverter: "bytes",
 		Keys: keys(
 			connect.Key{Name: "mqtt.topics", Type: connect.List, Required: true, Doc: "the filters that are subscribed to, with + and #"},
-			connect.Key{Name: "topic", Required: true, Doc: "the topic that is written"},
+			connect.Key{Name: "topic", Required: true, Doc: "the destination topic"},
 			connect.Key{
 				Name: "session.expiry.ms", Type: connect.Duration, Default: "168h", Min: 1000, Max: 1 << 41,
-				Doc: "how long the broker keeps messages while the connector is away",
+				Doc: "how long the broker keeps messages while the connector is disconnected",
 			},
 			connect.Key{
 				Name: "receive.maximum", Type: connect.Int, Default: "10000", Min: 1, Max: 65535,
-				Doc: "messages that may wait for their acknowledgement",
+				Doc: "the maximum number of unacknowledged messages",
 			},
 			messages.PayloadKey(),
 		),
@@ -75,7 +75,7 @@ func validateSource(c connect.Config) []connect.Problem {
 	return problems
 }
 
-// forget ends sessions until the broker knows no more, since there may have been more tasks than now.
+// forget ends sessions until the broker has no more, since there may have been more tasks earlier.
 func forget(ctx context.Context, t connect.Task) error {
 	for n := range maxSessions {
 		c, err := visit(ctx, t, clientID(t, n))
@@ -93,19 +93,19 @@ type source struct {
 	task     connect.Task
 	inbox    *messages.Inbox[arrival]
 	sessions map[string]*session
-	first    []connect.Record // tell which sessions there are, before any message has come
+	first    []connect.Record // record which sessions exist, before any message arrives
 	early    early
 	arrived  time.Time // when Read last had messages
 	lost     int64
 	losses   messages.Losses
 }
 
-// session is a lasting one. Its position is {life, messages read in it}, with its filters as the note.
+// session is a persistent MQTT session. Its source offset is {task attempt, messages read in it}, with its filters as the note.
 type session struct {
 	*connection
 	position connect.Position
-	unacked  []uint16 // packets of the last so many messages; 0 for QoS 0
-	durable  uint64   // so many messages of this life are
+	unacked  []uint16 // packet IDs of the newest messages; 0 for QoS 0
+	durable  uint64   // the number of durable messages of this task attempt
 }
 
 type arrival struct {
@@ -113,7 +113,7 @@ type arrival struct {
 	message *paho.Publish
 }
 
-// early has what comes while the source opens, when nobody reads: in a full inbox it would hold up the answers to subscriptions.
+// early buffers the messages that arrive while the source opens. In a full inbox they would block the responses to subscriptions.
 type early struct {
 	mu       sync.Mutex
 	arrivals []arrival
@@ -131,7 +131,7 @@ func (e *early) keep(a arrival) bool {
 	return true
 }
 
-// take returns about a megabyte of them. Nothing is kept from then on.
+// take returns about a megabyte of messages. From then on nothing more is buffered.
 func (e *early) take() []arrival {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -179,7 +179,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	return nil
 }
 
-// join opens a session, and brings it from the filters that it had before to these.
+// join opens a session, and changes its subscriptions from the previous filters to these.
 func (s *source) join(ctx context.Context, hello paho.Connect, at connect.Position, filters []string, before string) (err error) {
 	one := &session{position: at}
 	receive := func(m *paho.Publish) {
@@ -238,8 +238,8 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 	return records, err
 }
 
-// wait is short while acknowledgements are due: a broker whose window is full sends nothing, and Stored comes only between two Reads.
-// It grows while the topic takes nothing.
+// wait returns a short timeout while acknowledgements are due: a broker with a full window sends nothing, and Stored is called
+// only between two Reads. The timeout grows while the topic accepts nothing.
 func (s *source) wait() time.Duration {
 	if s.task.Preview || s.unacknowledged() == 0 {
 		return messages.ReadWait
@@ -280,8 +280,8 @@ func (s *source) Acked(ctx context.Context, up []connect.Position) error {
 	return s.acknowledge(ctx)
 }
 
-// Stored covers the messages before p too, since appends become durable in the order of reading. The position need not be durable: the
-// broker's session says where to go on.
+// Stored also covers the messages before p, since appends become durable in the order of reading. The source offset need not be
+// durable, because the broker's session decides where to resume.
 func (s *source) Stored(p connect.Position, _ connect.Place) {
 	if one := s.sessions[p.Where]; one != nil && p.At[0] == one.position.At[0] {
 		one.durable = max(one.durable, p.At[1])
@@ -297,7 +297,7 @@ func (s *source) acknowledge(ctx context.Context) error {
 	return nil
 }
 
-// acknowledge does so for the oldest n messages, in one write.
+// acknowledge acknowledges the oldest n messages in one write.
 func (s *session) acknowledge(ctx context.Context, n int) error {
 	if n <= 0 {
 		return nil

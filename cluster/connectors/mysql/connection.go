@@ -19,17 +19,17 @@ import (
 )
 
 const (
-	answerLimit    = 2 * time.Minute // for all but scans, which take as long as they take
+	answerLimit    = 2 * time.Minute // for everything but scans, which have no timeout
 	maxPacketBytes = 1<<30 + 1<<20   // the server's own limit, and a header
 	maxAnswerBytes = 256 << 20
 )
 
-// session has values written the same way whatever the server's defaults are, and lets the topics be slow for a day.
+// session makes the format of values independent of the server's defaults, and tolerates backpressure from the topics for a day.
 const session = "SET NAMES utf8mb4, character_set_results = NULL, time_zone = '+00:00', sql_mode = '', autocommit = 1, " +
 	"sql_select_limit = 18446744073709551615, sql_big_selects = 1, max_sort_length = 8192, lock_wait_timeout = 10, " +
 	"net_write_timeout = 86400, wait_timeout = 2000000"
 
-// connection ends with the context that it was made with, since the library heeds none.
+// connection is closed when its context ends, since the library takes no context.
 type connection struct {
 	*client.Conn
 
@@ -74,13 +74,13 @@ func (d *database) connectWith(ctx context.Context, secure *tls.Config) (c *conn
 	return c, nil
 }
 
-// within bounds what follows; 0 takes the bound away.
+// within sets the timeout of the following calls; 0 removes it.
 func (c *connection) within(limit time.Duration) {
 	var deadline time.Time
 	if limit > 0 {
 		deadline = time.Now().Add(limit)
 	}
-	_ = c.raw.SetDeadline(deadline) // it fails on a closed connection, as what follows will
+	_ = c.raw.SetDeadline(deadline) // it fails only on a closed connection, and so will the next call
 }
 
 func (c *connection) close() {
@@ -88,7 +88,7 @@ func (c *connection) close() {
 	_ = c.raw.Close() // nothing is written that could be lost
 }
 
-// each runs a statement, and hands on its rows as they come. Behind an error of use the connection is of no use.
+// each runs a statement and passes its rows to use as they arrive. After an error from use, the connection is unusable.
 func (c *connection) each(sql string, use func(capture.Row) error) error {
 	var row capture.Row
 	var text []byte
@@ -122,7 +122,7 @@ func (c *connection) each(sql string, use func(capture.Row) error) error {
 	return err
 }
 
-// present is not nil, which is null.
+// present returns a non-nil value, since nil means null.
 func present(b []byte) []byte {
 	if b == nil {
 		return []byte{}
@@ -130,7 +130,7 @@ func present(b []byte) []byte {
 	return b
 }
 
-// answer is rows of text; null is "".
+// answer is a result set as text; null is "".
 type answer [][]string
 
 func (a answer) text(row, column int) string {
@@ -157,7 +157,7 @@ func (c *connection) ask(statements ...string) (rows answer, err error) {
 				texts[i], size = string(v), size+16+len(v)
 			}
 			if rows, size = append(rows, texts), size+24; size > maxAnswerBytes {
-				return fmt.Errorf("an answer has more than %d bytes", maxAnswerBytes)
+				return fmt.Errorf("a result set has more than %d bytes", maxAnswerBytes)
 			}
 			return nil
 		})
@@ -168,7 +168,7 @@ func (c *connection) ask(statements ...string) (rows answer, err error) {
 	return rows, nil
 }
 
-// event reads the next one of a dump. A server that is there sends at least heartbeats.
+// event reads the next event of a binlog dump. A live server sends at least heartbeats.
 func (c *connection) event() ([]byte, error) {
 	c.within(answerLimit)
 	packet, err := c.ReadPacket()
@@ -187,7 +187,7 @@ func quote(name string) string { return capture.Quote(name, "`") }
 
 func qualified(n capture.Name) string { return quote(n.Space) + "." + quote(n.Table) }
 
-// literal is any text as SQL, with nothing to escape.
+// literal encodes any text as an SQL literal that needs no escaping.
 func literal(charset string, text []byte) string {
 	return "_" + charset + " X'" + hex.EncodeToString(text) + "'"
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// ownDatabases are the server's.
+// ownDatabases lists the server's system databases.
 var ownDatabases = []string{"mysql", "sys", "information_schema", "performance_schema"}
 
-// needed are the settings that a server must have.
+// needed lists the settings that a server must have.
 var needed = [][2]string{{"log_bin", "ON"}, {"binlog_format", "ROW"}, {"binlog_row_image", "FULL"}, {"binlog_row_metadata", "FULL"}}
 
-// database is capture.Database.
+// database implements capture.Database.
 type database struct {
 	task     connect.Task
 	settings *capture.Settings
@@ -28,7 +28,7 @@ type database struct {
 
 	variables map[string]string // the server's
 	mariadb   bool
-	kind      string            // of the places of this connector
+	kind      string            // of this connector's log positions
 	charsets  map[uint64]string // by the number of a collation
 	told      map[connect.Problem]bool
 
@@ -40,7 +40,7 @@ type database struct {
 
 func newDatabase(t connect.Task) *database {
 	d := &database{task: t, variables: map[string]string{}, charsets: map[uint64]string{}, told: map[connect.Problem]bool{}}
-	d.settings, _ = capture.ReadSettings(t.Config, "database") // Validate has told of problems
+	d.settings, _ = capture.ReadSettings(t.Config, "database") // Validate has reported the problems
 	return d
 }
 
@@ -55,7 +55,7 @@ func (d *database) serverID() uint32 {
 	return crc32.ChecksumIEEE([]byte(d.task.ClusterID+"/"+d.task.Connector))>>2 | 1<<30
 }
 
-// Connect finds out whether this is the log that from is of. Whether it has been purged, the server says to Follow.
+// Connect checks that from belongs to this server's log. Follow learns from the server whether it has been purged.
 func (d *database) Connect(ctx context.Context, from *capture.Point) (err error) {
 	if d.control, err = d.connect(ctx); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (d *database) Connect(ctx context.Context, from *capture.Point) (err error)
 	}
 	at, err := parsePlace(*from)
 	if err != nil {
-		return connect.Fatal(fmt.Errorf("the offset of the log is none of this connector: %w", err))
+		return connect.Fatal(fmt.Errorf("the offset of the log does not belong to this connector: %w", err))
 	}
 	if (at.kind == byDomains) != d.mariadb {
 		return capture.Lost("the offsets are of another kind of server")
@@ -116,7 +116,7 @@ func (d *database) learnServer() error {
 	return err
 }
 
-// end is the place behind the last transaction.
+// end returns the log position after the last transaction.
 func (d *database) end(c *connection) (*place, error) {
 	if d.kind == byDomains {
 		a, err := c.ask("SELECT @@gtid_binlog_pos")
@@ -138,7 +138,7 @@ func (d *database) end(c *connection) (*place, error) {
 	return parsePlace(capture.Point{At: uint64(a.number(0, 1)), Note: byFile + " " + d.variables["server_uuid"] + " " + a.text(0, 0)})
 }
 
-// Start is the end of the log. The server keeps it for a time of its own, whoever reads.
+// Start returns the end of the log. The server's retention of the log does not depend on readers.
 func (d *database) Start(context.Context) (capture.Point, error) {
 	end, err := d.end(d.control)
 	if err != nil {
@@ -147,7 +147,7 @@ func (d *database) Start(context.Context) (capture.Point, error) {
 	return end.point(), nil
 }
 
-// survey has all tables that the settings name, with whether they can be captured, and why the others cannot.
+// survey returns the tables that the settings select, whether each can be captured, and if not, why.
 func (d *database) survey() (all map[capture.Name]bool, problems []connect.Problem, err error) {
 	a, err := d.control.ask("SELECT table_schema, table_name, table_type, engine FROM information_schema.tables WHERE table_type IN " +
 		"('BASE TABLE', 'SYSTEM VERSIONED') AND table_schema NOT IN ('" + strings.Join(ownDatabases, "', '") + "') ORDER BY 1, 2")
@@ -170,7 +170,7 @@ func (d *database) survey() (all map[capture.Name]bool, problems []connect.Probl
 	return all, problems, err
 }
 
-// Tables has nothing to publish: the log tells of all.
+// Tables has nothing to publish, since the log includes all tables.
 func (d *database) Tables(context.Context) (map[capture.Name]string, error) {
 	all, problems, err := d.survey()
 	if err == nil {
@@ -193,15 +193,15 @@ func (d *database) Tables(context.Context) (map[capture.Name]string, error) {
 	return tables, err
 }
 
-// Durable has nobody to tell.
+// Durable does nothing, since the server does not track its readers.
 func (d *database) Durable(uint64) {}
 
-// Figures has the lag by the clocks of the server and of the member.
+// Figures returns the lag, measured between the clocks of the server and the node.
 func (d *database) Figures() map[string]int64 {
 	return map[string]int64{"lag_seconds": d.lag.Load(), "left_out_tables": d.leftOut.Load(), "unread_statements": d.unread.Load()}
 }
 
-// Warnings tell of tables that are left out.
+// Warnings names the tables that are excluded.
 func (d *database) Warnings() []string {
 	if all := d.warnings.Load(); all != nil {
 		return *all
@@ -209,7 +209,7 @@ func (d *database) Warnings() []string {
 	return nil
 }
 
-// Close ends the connection that asks the catalog.
+// Close closes the connection for catalog queries.
 func (d *database) Close() {
 	if d.control != nil {
 		d.control.close()

@@ -8,14 +8,15 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
 )
 
-// effect is what a statement does to the rows of a table without logging them. A table without a name stands for all of its database.
+// effect is a change that a statement makes to the rows of a table without logging them. A table without a name means all tables
+// of its database.
 type effect struct {
 	capture.Gap
 	table  capture.Name
-	column string // if only that is concerned
+	column string // if only that column is affected
 }
 
-// words is the tokens of a statement that are still to be read.
+// words holds the remaining tokens of a statement.
 type words []string
 
 func (w *words) next() (word string) {
@@ -29,7 +30,7 @@ func (w *words) is(keywords ...string) bool {
 	return len(*w) > 0 && slices.ContainsFunc(keywords, func(one string) bool { return strings.EqualFold(one, (*w)[0]) })
 }
 
-// skip passes over these keywords, and reports whether there was one.
+// skip skips these keywords, and reports whether there was one.
 func (w *words) skip(keywords ...string) (found bool) {
 	for ; w.is(keywords...); found = true {
 		w.next()
@@ -45,7 +46,7 @@ func (w *words) table(database string) capture.Name {
 	return capture.Name{Space: database, Table: name}
 }
 
-// split cuts at the commas that stand in no bracket.
+// split splits at the commas outside brackets.
 func (w words) split() (parts []words) {
 	depth, from := 0, 0
 	for i, word := range w {
@@ -61,7 +62,7 @@ func (w words) split() (parts []words) {
 	return append(parts, w[from:])
 }
 
-// effectsOf reads as much of a statement of DDL as it takes to know which rows it changes.
+// effectsOf parses just enough of a DDL statement to know which rows it changes.
 func effectsOf(sql, database string) (all []effect) {
 	w := words(tokens(sql))
 	gone := func(n capture.Name, why string) {
@@ -149,7 +150,7 @@ func alteration(w words, n capture.Name, database string) (all []effect) {
 	return all
 }
 
-// fills reports whether the definition of a new column gives values to the rows that are there.
+// fills reports whether the definition of a new column gives values to existing rows.
 func fills(w words) bool {
 	for len(w) > 0 {
 		word := strings.ToUpper(w.next())

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Inspect has the type of each column, by its name. All else that changes a table is a statement in the log.
+// Inspect returns the type of each column, by name. Every other change of a table is a statement in the log.
 func (d *database) Inspect(_ context.Context, tables []capture.Name) (*capture.Catalog, error) {
 	c := &capture.Catalog{Tables: map[capture.Name]capture.Facts{}}
 	var spaces []string
@@ -51,7 +51,7 @@ var (
 	blobs     = regexp.MustCompile(`^(varbinary|(tiny|medium|long)?blob)$`)
 )
 
-// keepsValues knows that a strict server refuses to cut a value off, but rounds it.
+// keepsValues reports whether a change of type preserves values. A strict server rejects truncating a value, but rounds it.
 func keepsValues(from, to string) bool {
 	a, b := typeParts.FindStringSubmatch(from), typeParts.FindStringSubmatch(to)
 	if a == nil || b == nil {
@@ -74,14 +74,14 @@ func keepsValues(from, to string) bool {
 	return a[1] == b[1] && digits(b) >= digits(a) && slices.Contains([]string{"decimal", "datetime", "timestamp", "time"}, a[1])
 }
 
-// foreignKey is a column of one, with what the child's rows undergo when the parent's change.
+// foreignKey is one column of a foreign key, with its actions on the child's rows.
 type foreignKey struct {
 	child, parent      capture.Name
 	column             string // of the parent
 	onDelete, onUpdate string // "": nothing
 }
 
-// foreignKeys has no actions on a server that logs the rows which they change, as MySQL does from 9.6 on.
+// foreignKeys returns no actions for a server that logs the rows that they change, as MySQL does from 9.6 on.
 func (d *database) foreignKeys() (all []foreignKey, err error) {
 	a, err := d.control.ask(`SELECT k.table_schema, k.table_name, k.referenced_table_schema, k.referenced_table_name, k.referenced_column_name,
 		r.delete_rule, r.update_rule FROM information_schema.key_column_usage k LEFT JOIN information_schema.referential_constraints r
@@ -112,7 +112,7 @@ func (d *database) foreignKeys() (all []foreignKey, err error) {
 
 var actions = regexp.MustCompile(` ON (DELETE|UPDATE) (CASCADE|SET NULL)`)
 
-// rulesOf reads the actions of a child's foreign keys to a parent off its definition.
+// rulesOf reads the actions of a child's foreign keys to a parent from the child's definition.
 func (d *database) rulesOf(child, parent capture.Name) (map[string]string, error) {
 	a, err := d.control.ask("SHOW CREATE TABLE " + qualified(child))
 	if code(err) != 0 { // it is gone, or the user may read only some columns
@@ -138,7 +138,7 @@ func (d *database) Parents(context.Context) (map[capture.Name][]capture.Name, er
 	return parents, nil
 }
 
-// advise tells of the foreign keys that change captured tables without the log.
+// advise warns about foreign keys that change captured tables without appearing in the log.
 func advise(ctx context.Context, t connect.Task) (problems []connect.Problem) {
 	d := newDatabase(t)
 	defer d.Close()

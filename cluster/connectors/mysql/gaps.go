@@ -18,7 +18,7 @@ import (
 // maxPrepared bounds the XA transactions that are remembered.
 const maxPrepared = 10_000
 
-// named is a table as the log's rows name it.
+// named returns a table's name as it appears in the log's row events.
 func (s *stream) named(n capture.Name) capture.Name {
 	if s.d.variables["lower_case_table_names"] == "1" {
 		return capture.Name{Space: strings.ToLower(n.Space), Table: strings.ToLower(n.Table)}
@@ -26,7 +26,7 @@ func (s *stream) named(n capture.Name) capture.Name {
 	return n
 }
 
-// definition finds what a statement of DDL does to rows.
+// definition handles the effects of a DDL statement on rows.
 func (s *stream) definition(ctx context.Context, h *replication.EventHeader, e *replication.QueryEvent) error {
 	s.log.Look(time.Unix(int64(h.Timestamp), 0))
 	for _, effect := range effectsOf(string(e.Query), string(e.Schema)) {
@@ -52,7 +52,7 @@ func (s *stream) gapWhere(ctx context.Context, g capture.Gap, concerns func(capt
 	return nil
 }
 
-// unread takes a statement that stands in the log instead of its rows. Any table that it names may have changed.
+// unread handles a statement that is logged instead of its rows. Any table that it names may have changed.
 func (s *stream) unread(ctx context.Context, sql string) error {
 	s.d.unread.Add(1)
 	names := map[string]bool{}
@@ -63,13 +63,13 @@ func (s *stream) unread(ctx context.Context, sql string) error {
 	return s.gapWhere(ctx, g, func(n capture.Name) bool { return sql == "" || names[strings.ToLower(n.Table)] })
 }
 
-// rolledBack tells of tables whose changes are in the log, and were undone. nil stands for all.
+// rolledBack records a gap for tables whose logged changes were undone. nil means all tables.
 func (s *stream) rolledBack(ctx context.Context, tables map[capture.Name]bool) error {
 	g := capture.Gap{Why: "the log has changes of it that were rolled back", Removed: true}
 	return s.gapWhere(ctx, g, func(n capture.Name) bool { return tables == nil || tables[n] })
 }
 
-// xa follows the transactions whose changes come when they are prepared.
+// xa tracks XA transactions, whose changes are logged when they are prepared.
 func (s *stream) xa(ctx context.Context, verb, sql string) error {
 	all := tokens(sql)
 	id := strings.Join(all[min(2, len(all)):], "")
@@ -91,7 +91,7 @@ func (s *stream) xa(ctx context.Context, verb, sql string) error {
 // noForeignKeyChecks is the flag of rows whose session has turned the checks, and so the cascades, off.
 const noForeignKeyChecks = 0x02
 
-// cascades tells of the tables that foreign keys change when these rows of a parent change.
+// cascades records a gap for the tables that foreign keys change when these rows of a parent change.
 func (s *stream) cascades(ctx context.Context, e *replication.RowsEvent, op string) error {
 	if op == change.OpCreate || e.Flags&noForeignKeyChecks != 0 {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
 )
 
-// The kinds of places: the first word of a Note.
+// The kinds of log positions. The kind is the first word of a Note.
 const (
 	byDomains = "mariadb" // the last GTID of each domain
 	bySet     = "gtids"   // MySQL's set of all GTIDs
@@ -24,7 +24,7 @@ const (
 // offsetBits of a Point are the offset in a file, and the others are the file's number.
 const offsetBits = 36
 
-// place lies between two transactions.
+// place is a log position between two transactions.
 type place struct {
 	kind         string
 	domains      map[uint32]protocol.MariadbGTID
@@ -54,12 +54,12 @@ func parsePlace(point capture.Point) (*place, error) {
 		p.server, p.file, _ = strings.Cut(text, " ")
 		p.offset = point.At & (1<<offsetBits - 1)
 	default:
-		return nil, fmt.Errorf("%.40q is no place in a log", point.Note)
+		return nil, fmt.Errorf("%.40q is not a log position", point.Note)
 	}
 	return p, nil
 }
 
-// String is as the server writes it.
+// String returns the server's notation.
 func (p *place) String() string {
 	switch p.kind {
 	case bySet:
@@ -97,7 +97,7 @@ func (p *place) point() capture.Point {
 	return point
 }
 
-// reaches reports whether a log that ends here can have another place.
+// reaches reports whether a log that ends here can contain another position.
 func (p *place) reaches(o *place) bool {
 	for domain, gtid := range o.domains {
 		if p.domains[domain].SequenceNumber < gtid.SequenceNumber {
@@ -107,18 +107,18 @@ func (p *place) reaches(o *place) bool {
 	return p.server == o.server && p.point().At >= o.point().At && (p.set == nil || p.set.Contain(o.set))
 }
 
-// dump asks for the log behind a place.
+// dump requests the log after a position.
 func (d *database) dump(ctx context.Context, from *place, replica uint32) (*connection, error) {
 	c, err := d.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// Without a word about checksums the dump is refused. Events have those of their file all the same.
+	// The server rejects a dump unless the client declares checksums. Events still have the checksums of their file.
 	beat := min(d.task.Config.Duration("table.poll.interval.ms").Nanoseconds(), 1e9)
 	sql := fmt.Sprintf("SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', @master_heartbeat_period = %d, "+
 		"@source_heartbeat_period = %[1]d", beat)
 	le := binary.LittleEndian
-	packet := []byte{0, 0, 0, 0, protocol.COM_BINLOG_DUMP} // behind room for the header
+	packet := []byte{0, 0, 0, 0, protocol.COM_BINLOG_DUMP} // after space for the header
 	if from.kind == bySet {
 		set := from.set.Encode()
 		packet[4] = protocol.COM_BINLOG_DUMP_GTID

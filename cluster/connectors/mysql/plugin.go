@@ -11,20 +11,20 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Source is the plugin mysql-cdc.
+// Source returns the plugin mysql-cdc, a change data capture source for MySQL and MariaDB.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name:      "mysql-cdc",
 		Aliases:   []string{"io.debezium.connector.mysql.MySqlConnector", "io.debezium.connector.mariadb.MariaDbConnector"},
-		Doc:       "Reads the tables of MySQL or MariaDB, and then each of their changes.",
+		Doc:       "Change data capture: reads the tables of MySQL or MariaDB, and then each of their changes.",
 		Guarantee: connect.ExactlyOnce,
 		Keys: append(capture.Keys("3306"), []connect.Key{
 			{Name: "database.ssl.mode", Default: "preferred", Choices: []string{"disabled", "preferred", "required", "verify_ca", "verify_identity"},
-				Doc: "whether TLS is used, and what is checked of the certificate"},
+				Doc: "whether to use TLS, and how to verify the certificate"},
 			{Name: "database.server.id", Type: connect.Int, Min: 1, Max: math.MaxUint32,
-				Doc: "a number that no other replica of the server has; made of the connector's name where it is not set"},
-			{Name: "database.include.list", Type: connect.List, Doc: "patterns of databases; none: all but the server's own"},
-			{Name: "database.exclude.list", Type: connect.List, Doc: "patterns of databases that are left out"},
+				Doc: "a number that no other replica of the server has; derived from the connector's name if not set"},
+			{Name: "database.include.list", Type: connect.List, Doc: "regular expressions for databases; all but the system databases if not set"},
+			{Name: "database.exclude.list", Type: connect.List, Doc: "regular expressions for databases to exclude"},
 		}...),
 		Validate: func(c connect.Config) []connect.Problem {
 			_, problems := capture.ReadSettings(c, "database")
@@ -39,13 +39,13 @@ func Source() connect.Plugin {
 	}
 }
 
-// foreign are Debezium's settings for MySQL and MariaDB alone.
+// foreign lists Debezium's settings that are specific to MySQL and MariaDB.
 var foreign = append([]connect.Foreign{
 	{Name: "bigint.unsigned.handling.mode", Only: []string{"precise"}, Instead: "leave it out, or use the transform Cast: it is a decimal"},
 	{Name: "include.query", Only: []string{"false"}, Instead: "set it to false: statements are not written"},
 	{Name: "enable.time.adjuster", Only: []string{"false"}, Instead: "set it to false: years are written as they are stored"},
-	{Name: "gtid.source.includes", Instead: "leave it out: all transactions of the server are read"},
-	{Name: "gtid.source.excludes", Instead: "leave it out: all transactions of the server are read"},
+	{Name: "gtid.source.includes", Instead: "remove this setting: all transactions of the server are read"},
+	{Name: "gtid.source.excludes", Instead: "remove this setting: all transactions of the server are read"},
 	{Name: "database.ssl.truststore", Instead: "put the certificate, in PEM, into tls.ca"},
 	{Name: "database.ssl.keystore", Instead: "put certificate and key, in PEM, into tls.cert and tls.key"},
 }, connect.Unneeded("gtid.new.channel.position", "database.allowPublicKeyRetrieval", "database.connectionTimeZone",
@@ -88,7 +88,7 @@ func (d *database) check(ctx context.Context) ([]connect.Problem, error) {
 	if err != nil {
 		return problems, err
 	}
-	// As replica 0, which leaves a running task's connection alone.
+	// Server ID 0 does not disconnect a running task.
 	c, err := d.dump(ctx, end, 0)
 	if err != nil {
 		return problems, err
@@ -105,7 +105,7 @@ func (d *database) checkGrants(tables map[capture.Name]bool) (problems []connect
 	for _, n := range capture.Sorted(tables) {
 		_, err := d.control.ask("SELECT * FROM " + qualified(n) + " LIMIT 0")
 		denied := code(err) == protocol.ER_TABLEACCESS_DENIED_ERROR || code(err) == protocol.ER_COLUMNACCESS_DENIED_ERROR
-		columns, _, _ := d.catalog(d.control, n) // without an answer the task says why
+		columns, _, _ := d.catalog(d.control, n) // if this fails, the task reports why
 		if denied && (len(columns) == 0 || d.task.Config["column.include.list"]+d.task.Config["column.exclude.list"] == "") {
 			problems = append(problems, connect.Problemf("database.user", "may not read all columns of %q: grant SELECT on it, or name "+
 				"those that it may read in column.include.list", n)...)

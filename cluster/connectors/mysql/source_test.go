@@ -78,7 +78,7 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-// Goal: crashes within the snapshot, and behind it, lose and repeat nothing while writers are busy.
+// Goal: crashes within the snapshot, and after it, lose and repeat nothing while writers are busy.
 // Method: capturing.Storm, with keys that are compared here and with keys that only the server can compare.
 func TestCrashes(t *testing.T) {
 	for kind, key := range map[string]func(int) string{"bigint": capturing.NumberKey, "varchar(20) CHARACTER SET latin1": capturing.TextKey} {
@@ -127,7 +127,7 @@ var typeCases = []typeCase{
 const lenient = "SET sql_mode = '', time_zone = '+02:00';"
 
 // Goal: each type has its logical type and its value, the same from a snapshot as from the log.
-// Method: one row of all is there before the connector, and is inserted again behind it.
+// Method: one row of all is there before the connector, and is inserted again after it.
 func TestTypes(t *testing.T) {
 	db, k := captured(t, "SELECT 1", connect.Config{"unwrap": "true"})
 	cases, columns, values := typesOf(t, db), "", ""
@@ -158,8 +158,8 @@ func TestTypes(t *testing.T) {
 	}
 }
 
-// Goal: for a key of each type, a scan goes on behind a row, and Within agrees with its order.
-// Method: two rows; each key is compared with each, and a scan behind the first has the second alone.
+// Goal: for a key of each type, a scan continues after a row, and Within agrees with its order.
+// Method: two rows; each key is compared with each, and a scan after the first has the second alone.
 func TestKeysOfEachType(t *testing.T) {
 	db, k := captured(t, "SELECT 1", nil)
 	s := db.Session(t)
@@ -201,7 +201,7 @@ func TestKeysOfEachType(t *testing.T) {
 }
 
 // Goal: where changes may be missing the task fails and says what to do.
-// Method: offsets of another server; then the log is purged behind the connector.
+// Method: offsets of another server; then the log is purged after the connector.
 func TestLossIsFatal(t *testing.T) {
 	db, k := captured(t, orders, connect.Config{"snapshot.mode": "no_data"})
 	k.Must(func() bool { return len(k.Positions) > 0 })
@@ -229,8 +229,8 @@ func TestLossIsFatal(t *testing.T) {
 	fatal("purged")
 }
 
-// Goal: Check blames the right setting, the rights that the page names are enough, and a preview shows rows.
-// Method: a user gets rights one by one; a setting of the server and a table that will not do.
+// Goal: Check blames the right setting, the privileges that the page names are enough, and a preview shows rows.
+// Method: a user gets privileges one by one; a setting of the server and a table that will not do.
 func TestCheckAndPreview(t *testing.T) {
 	db, k := captured(t, orders+"CREATE USER guest IDENTIFIED BY '"+servers.DatabasePassword+"'; GRANT SELECT, LOCK TABLES ON * TO guest",
 		connect.Config{"database.user": "guest"})

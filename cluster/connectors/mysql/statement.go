@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
 )
 
-// firstWords has the first tokens of a statement, as they are written; "" for those that it has not.
+// firstWords returns the first tokens of a statement as written, padded with "".
 func firstWords(sql string) (words [5]string) {
 	for i := range words {
 		sql = skipSpace(sql)
@@ -17,7 +17,7 @@ func firstWords(sql string) (words [5]string) {
 	return words
 }
 
-// tokens has all of a statement. What stands in a comment with a version, /*!50100 like this */, counts.
+// tokens returns all tokens of a statement, including those in a version comment, /*!50100 like this */.
 func tokens(sql string) (all []string) {
 	sql = versioned.ReplaceAllString(sql, " $1 ")
 	for sql = skipSpace(sql); sql != ""; sql = skipSpace(sql) {
@@ -64,7 +64,7 @@ func tokenLength(sql string) int {
 	return len(sql)
 }
 
-// truncated is the table of TRUNCATE [TABLE] [DATABASE.]NAME.
+// truncated returns the table of TRUNCATE [TABLE] [DATABASE.]NAME.
 func truncated(sql, database string) capture.Name {
 	all := firstWords(sql)
 	words := all[1:]

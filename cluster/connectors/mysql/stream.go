@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// tableIDBytes, with flags, begin the body of a table's description.
+// tableIDBytes is the size of the table ID and flags that start the body of a table map event.
 const tableIDBytes = 8
 
 var errPartial = errors.New("the log has only a part of the row: its session did not have binlog_row_image=FULL, or logs parts of JSON")
@@ -31,14 +31,14 @@ type stream struct {
 	tables   map[capture.Name]*table
 	checksum int // bytes at the end of each event
 
-	next   *place        // behind the current transaction
+	next   *place        // after the current transaction
 	point  capture.Point // before it
 	file   string
 	gtid   any  // of the transaction, for origin
-	within bool // a transaction
-	open   bool // which ends with a commit, not with its only statement
+	within bool // inside a transaction
+	open   bool // the transaction ends with a commit, not with its only statement
 
-	taken    map[capture.Name]bool            // the tables that it has changed, of those that the settings name
+	taken    map[capture.Name]bool            // the selected tables that it has changed
 	prepared map[string]map[capture.Name]bool // the same of XA transactions that have not ended
 }
 
@@ -58,15 +58,15 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 	for {
 		raw, err := c.event()
 		if code(err) == protocol.ER_MASTER_FATAL_ERROR_READING_BINLOG && !strings.Contains(err.Error(), "same server") {
-			return capture.Lost("the server has not the log behind %.200q, most likely since it is purged (%v)", s.point.Note, err)
+			return capture.Lost("the server has not the log after %.200q, most likely since it is purged (%v)", s.point.Note, err)
 		} else if err != nil {
 			return fmt.Errorf("read the log: %w", err)
 		}
 		e, err := parser.Parse(raw)
-		if err != nil { // which shows the rows
-			return fmt.Errorf("an event behind %.200q cannot be read: it is damaged, or its table has a type that is not known", s.point.Note)
+		if err != nil { // the library's error would reveal the rows
+			return fmt.Errorf("an event after %.200q cannot be read: it is damaged, or its table has a type that is not known", s.point.Note)
 		}
-		if s.next.kind == byFile && e.Header.LogPos != 0 && e.Header.Timestamp != 0 { // others are made up for this connection
+		if s.next.kind == byFile && e.Header.LogPos != 0 && e.Header.Timestamp != 0 { // other events are synthesized for this connection
 			s.next.offset += uint64(e.Header.LogPos - uint32(s.next.offset))
 		}
 		if err := s.handle(ctx, e, s.checksum); err != nil {
@@ -84,7 +84,8 @@ func (d *database) parser() *replication.BinlogParser {
 	p.SetRenderJSONAsMySQLText(true)
 	p.SetVerifyChecksum(true)
 	p.SetPayloadDecoderConcurrency(1)
-	// Rows of all tables are counted, so that their numbers do not depend on settings. But one that is not named stops nothing.
+	// Rows of all tables are counted, so that their numbers do not depend on settings. But an error in an excluded table stops
+	// nothing.
 	p.SetRowsEventDecodeFunc(func(e *replication.RowsEvent, body []byte) error {
 		err := e.Decode(body)
 		if err != nil && e.Table != nil && !d.takes(nameOf(e.Table)) {
@@ -139,7 +140,7 @@ func (s *stream) handle(ctx context.Context, event *replication.BinlogEvent, che
 	}
 	switch kind := event.Header.EventType; {
 	case kind == replication.INCIDENT_EVENT:
-		return capture.Lost("the server says that its log lacks changes behind %.200q", s.point.Note)
+		return capture.Lost("the server says that its log lacks changes after %.200q", s.point.Note)
 	case kind == replication.XID_EVENT, kind == replication.XA_PREPARE_LOG_EVENT, !s.within:
 		return s.pass(ctx)
 	}
@@ -160,9 +161,9 @@ func (s *stream) beginMySQL(ctx context.Context, h *replication.EventHeader, e *
 	})
 }
 
-// begin begins a transaction, which count adds to the place behind it.
+// begin starts a transaction. count adds it to the following log position.
 func (s *stream) begin(ctx context.Context, h *replication.EventHeader, gtid any, open bool, count func() error) error {
-	if s.within && s.next.kind != byFile { // the one before has ended in a way that is not known here
+	if s.within && s.next.kind != byFile { // the previous transaction ended in an unknown way
 		if err := s.pass(ctx); err != nil {
 			return err
 		}
@@ -180,13 +181,13 @@ func (s *stream) begin(ctx context.Context, h *replication.EventHeader, gtid any
 func (s *stream) pass(ctx context.Context) error {
 	point := s.next.point()
 	if s.within && point.At <= s.point.At {
-		return capture.Lost("the GTID behind %.200q does not count up: each writer needs a domain of its own", s.point.Note)
+		return capture.Lost("the GTID after %.200q does not count up: each writer needs a domain of its own", s.point.Note)
 	}
 	s.point, s.within = point, false
 	return s.log.Passed(ctx, point)
 }
 
-// learn keeps the schemas of a table while its description, which comes with each statement, stays the same.
+// learn caches the schemas of a table while its table map, which comes with each statement, stays the same.
 func (s *stream) learn(e *replication.TableMapEvent, mapped []byte) error {
 	n := nameOf(e)
 	if t, known := s.tables[n]; known && (t == nil || t.mapped == string(mapped)) {
@@ -261,7 +262,7 @@ func (s *stream) statement(ctx context.Context, h *replication.EventHeader, e *r
 		err = s.xa(ctx, second, string(e.Query))
 	case "COMMIT", "ROLLBACK":
 		s.open = s.open && second == "TO"
-		if verb == "ROLLBACK" { // the server keeps undone rows in its log where it cannot undo all of a transaction
+		if verb == "ROLLBACK" { // the server keeps rolled-back rows in its log if it cannot undo the whole transaction
 			err = s.rolledBack(ctx, s.taken)
 		}
 	case "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH":

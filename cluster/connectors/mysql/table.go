@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// origin is what "source" has of MySQL.
+// origin lists MySQL's fields in the envelope's "source".
 var origin = []data.Field{
 	{Name: "db", Schema: &data.Schema{Type: data.TypeString}},
 	{Name: "server_id", Schema: &data.Schema{Type: data.TypeInt64}},
@@ -25,7 +25,7 @@ var origin = []data.Field{
 	{Name: "row", Schema: &data.Schema{Type: data.TypeInt32}},
 }
 
-// kinds are the log's types that say all by themselves.
+// kinds maps the log's types that need no further information.
 var kinds = map[byte]string{
 	protocol.MYSQL_TYPE_TINY: "tinyint", protocol.MYSQL_TYPE_SHORT: "smallint", protocol.MYSQL_TYPE_INT24: "mediumint",
 	protocol.MYSQL_TYPE_LONG: "int", protocol.MYSQL_TYPE_LONGLONG: "bigint", protocol.MYSQL_TYPE_YEAR: "year",
@@ -43,7 +43,7 @@ type table struct {
 	capture.Table
 
 	columns []column
-	mapped  string // the event that has described it, without what differs each time
+	mapped  string // the table map event, without the parts that vary
 }
 
 func newTable(n capture.Name, columns []column, order []int) *table {
@@ -54,7 +54,7 @@ func newTable(n capture.Name, columns []column, order []int) *table {
 	return t
 }
 
-// catalog has the columns of a table as they are now, none where it is gone, and the places of its key.
+// catalog returns the current columns of a table, or none if it is gone, and the indexes of its key.
 func (d *database) catalog(c *connection, n capture.Name) (columns []column, order []int, err error) {
 	of := func(schema string) string {
 		return fmt.Sprintf("%s = %s AND table_name = %s", schema, literal("utf8", []byte(n.Space)), literal("utf8", []byte(n.Table)))
@@ -88,7 +88,8 @@ func (d *database) catalog(c *connection, n capture.Name) (columns []column, ord
 	return columns, order, err
 }
 
-// describe makes a table of what the log says. The catalog adds lengths, and what MariaDB's log does not tell apart from text and bytes.
+// describe builds a table from the log's metadata. The catalog adds lengths, and the types that MariaDB's log does not
+// distinguish from text and bytes.
 func (d *database) describe(n capture.Name, e *replication.TableMapEvent) (*table, error) {
 	if len(e.ColumnName) != len(e.ColumnType) {
 		return nil, capture.Lost("the log has a change of %q from a time without binlog_row_metadata=FULL", n)
@@ -155,7 +156,7 @@ func decodeAll(raw []string, charset string) (labels []string) {
 	return labels
 }
 
-// text writes a value of the log as a view has it. It is false for a part of a value.
+// text formats a value from the log like a value from a view. It returns false for a partial value.
 func (c *column) text(value any) (text []byte, whole bool) {
 	switch v := value.(type) {
 	case nil:

@@ -23,14 +23,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// column is what the log and the catalog both know of one.
+// column holds what both the log and the catalog know about a column.
 type column struct {
 	name string
-	// kind is the catalog's name of the type, but "text" for all that have characters and "bytes" for all others without a meaning.
+	// kind is the catalog's name of the type, except "text" for all character types and "bytes" for all other opaque types.
 	kind               string
 	unsigned           bool
 	precision, scale   int // precision is the bits of a bit field too
-	digits, length     int // of a second's fraction; of text
+	digits, length     int // fractional digits of a second; length of text
 	charset, collation string
 	json               bool     // MariaDB's: text that is checked to be JSON
 	width              int      // in the log, which leaves out zeros at the end of fixed bytes
@@ -48,7 +48,7 @@ var encodings = map[string]encoding.Encoding{
 	"utf16le": unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), "utf32": utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM),
 }
 
-// decoder makes UTF-8 of a character set; nil for one that is not known.
+// decoder returns the conversion of a character set to UTF-8, or nil if the set is unknown.
 func decoder(charset string) func([]byte) string {
 	switch e := encodings[charset]; {
 	case strings.HasPrefix(charset, "utf8"), charset == "ascii":
@@ -64,7 +64,7 @@ func decoder(charset string) func([]byte) string {
 	return nil
 }
 
-// latin1 is Windows' code page 1252, whose five gaps stand for themselves.
+// latin1 decodes Windows code page 1252, whose five undefined bytes map to themselves.
 func latin1(b []byte) string {
 	text := make([]byte, 0, len(b))
 	for _, c := range b {
@@ -87,7 +87,7 @@ func (c column) captured() capture.Column {
 	return captured
 }
 
-// number is the smallest type that holds all values.
+// number returns a column of the smallest type that holds all values.
 func (c column) number() (capture.Column, bool) {
 	switch kind := c.kind; {
 	case kind == "tinyint", kind == "smallint" && !c.unsigned:
@@ -159,7 +159,7 @@ func bits(n int) capture.Column {
 	})
 }
 
-// moment is special for a day that no calendar has, such as 0000-00-00.
+// moment returns a capture.Special for a day that does not exist, such as 0000-00-00.
 func moment(kind string) capture.Column {
 	parse := func(text []byte) (any, error) {
 		t, ok := capture.Moment(text, false)
@@ -182,7 +182,7 @@ func moment(kind string) capture.Column {
 	return capture.Typed(data.TypeString, data.NameZonedTimestamp, parse)
 }
 
-// compactJSON takes out the spaces that the server writes and the library does not. An empty document is the server's null.
+// compactJSON removes the spaces that the server writes and the library does not. The server uses an empty document for null.
 func compactJSON(text []byte) (any, error) {
 	if len(text) == 0 {
 		return "null", nil

@@ -12,7 +12,7 @@ import (
 
 const beginView = "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
 
-// view is capture.View: a transaction of InnoDB.
+// view implements capture.View with an InnoDB transaction.
 type view struct {
 	d      *database
 	conn   *connection
@@ -20,7 +20,7 @@ type view struct {
 	tables map[capture.Name]*table
 }
 
-// View takes no lock on MariaDB, which tells the place of a transaction.
+// View takes no lock on MariaDB, which reports the log position of a transaction.
 func (d *database) View(ctx context.Context, tables []capture.Name) (capture.View, error) {
 	conn, err := d.connect(ctx)
 	if err != nil {
@@ -56,7 +56,7 @@ func (v *view) freeze() error {
 	if err != nil {
 		return err
 	} else if a.text(0, 0) != "0" {
-		return errors.New("the server does not tell the place of a snapshot in its log")
+		return errors.New("the server does not report the log position of a snapshot")
 	}
 	at, err := parsePlace(capture.Point{Note: byDomains + " " + a.text(0, 1)})
 	if err == nil {
@@ -65,7 +65,7 @@ func (v *view) freeze() error {
 	return err
 }
 
-// freezeLocked keeps writers off these tables, and no others, from the beginning of the view until it knows the end of the log.
+// freezeLocked blocks writers of these tables, and of no others, from the start of the view until it knows the end of the log.
 func (v *view) freezeLocked(ctx context.Context, tables []capture.Name) error {
 	locker, err := v.d.connect(ctx)
 	if err != nil {
@@ -77,19 +77,19 @@ func (v *view) freezeLocked(ctx context.Context, tables []capture.Name) error {
 		locks = append(locks, qualified(n)+" READ")
 	}
 	if _, err := locker.ask("LOCK TABLES " + strings.Join(locks, ", ")); err != nil {
-		return fmt.Errorf("lock the tables for a moment, which takes the right LOCK TABLES and waits for their writers: %w", err)
+		return fmt.Errorf("lock the tables for a moment, which needs the privilege LOCK TABLES and waits for their writers: %w", err)
 	}
 	if _, err := v.conn.ask(beginView); err != nil {
 		return err
 	}
-	at, err := v.d.end(locker) // an answer also shows that the locks have held
+	at, err := v.d.end(locker) // a response also proves that the locks were held
 	if err == nil {
 		v.point = at.point()
 	}
 	return err
 }
 
-// Point is behind the last transaction that the view has.
+// Point is the position after the view's last transaction.
 func (v *view) Point() capture.Point { return v.point }
 
 // Origin has no event.
@@ -116,7 +116,7 @@ func (v *view) Table(_ context.Context, name capture.Name) (*capture.Table, erro
 	return &t.Table, nil
 }
 
-// selected gives a value as the log has it.
+// selected returns the SQL expression that gives a value the format of the log.
 func (c column) selected() string {
 	switch name := quote(c.name); c.kind {
 	case "decimal", "bit": // without the zeros of ZEROFILL, and as a number
@@ -132,7 +132,8 @@ func (c column) selected() string {
 	}
 }
 
-// sorted is what rows are sorted by: the column itself, so that its index serves, wherever a literal compares as the index does.
+// sorted returns the expression to sort rows by. It is the column itself, so that its index is used, whenever a literal compares
+// like the index.
 func (c column) sorted() string {
 	switch c.kind {
 	case "enum", "set", "time":
@@ -169,7 +170,7 @@ func (c column) whole() bool {
 	return slices.Contains([]string{"tinyint", "smallint", "mediumint", "int", "bigint", "year"}, c.kind)
 }
 
-// Scan is one statement, whose rows are taken as they come.
+// Scan runs one statement and streams its rows.
 func (v *view) Scan(_ context.Context, t *capture.Table, after capture.Row, each func(capture.Row) error) error {
 	columns := v.tables[t.Name].columns
 	var selected, sorted, behind []string
@@ -196,7 +197,7 @@ func (v *view) Scan(_ context.Context, t *capture.Table, after capture.Row, each
 	return v.conn.each(sql, each)
 }
 
-// Within asks the server, which alone knows its collations, unless whole numbers decide.
+// Within queries the server, which alone knows its collations, unless integers decide the order.
 func (v *view) Within(_ context.Context, t *capture.Table, key, last capture.Row) (bool, error) {
 	columns := v.tables[t.Name].columns
 	var left, right []string

@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxSubjectBytes leaves room in the line that a server reads, which ends the connection for a longer one.
+// maxSubjectBytes keeps a protocol line below the server's limit, above which it disconnects.
 const maxSubjectBytes = 3900
 
 func keys(own ...connect.Key) []connect.Key {
@@ -23,8 +23,8 @@ func keys(own ...connect.Key) []connect.Key {
 		{Name: "url", Type: connect.List, Required: true, Doc: "the servers: nats://host:4222, or tls://host:4222 with TLS"},
 	}, own...)
 	all = append(all,
-		connect.Key{Name: "token", Type: connect.Secret, Doc: "a token to log in with"},
-		connect.Key{Name: "credentials", Type: connect.Secret, Doc: "the text of a .creds file to log in with"},
+		connect.Key{Name: "token", Type: connect.Secret, Doc: "an authentication token"},
+		connect.Key{Name: "credentials", Type: connect.Secret, Doc: "the text of a .creds file to authenticate with"},
 	)
 	return append(all, messages.LoginKeys()...)
 }
@@ -45,7 +45,7 @@ func servers(c connect.Config) ([]messages.Server, []connect.Problem) {
 	return all, nil
 }
 
-// validSubject is false for what a server would take for another subject, or for none.
+// validSubject returns false for text that a server would parse as another subject, or reject.
 func validSubject(subject string, wildcards bool) bool {
 	tokens := strings.Split(subject, ".")
 	for i, token := range tokens {
@@ -57,7 +57,7 @@ func validSubject(subject string, wildcards bool) bool {
 	return len(subject) <= maxSubjectBytes && messages.Escape(subject, " ") == subject
 }
 
-// connection is one to a server. The zero value can be closed.
+// connection is a connection to a server. The zero value can be closed.
 type connection struct {
 	client  *natsgo.Conn
 	socket  net.Conn
@@ -69,7 +69,7 @@ type dialed struct{ net.Conn }
 
 func (d dialed) Dial(_, _ string) (net.Conn, error) { return d.Conn, nil }
 
-// open connects for as long as ctx lasts. failed is called by another goroutine. The error is a connect.Problem.
+// open connects until ctx ends. Another goroutine calls failed. The error is a connect.Problem.
 func (c *connection) open(ctx context.Context, t connect.Task, failed func(error)) error {
 	all, problems := servers(t.Config)
 	if problems != nil {
@@ -77,7 +77,7 @@ func (c *connection) open(ctx context.Context, t connect.Task, failed func(error
 	}
 	var err error
 	for _, s := range slices.Concat(all[t.Number%len(all):], all[:t.Number%len(all)]) {
-		if c.socket, err = (messages.Server{Address: s.Address}).Dial(ctx, t); err != nil { // TLS begins behind the server's greeting
+		if c.socket, err = (messages.Server{Address: s.Address}).Dial(ctx, t); err != nil { // TLS begins after the server's greeting
 			continue
 		}
 		c.release = messages.Interrupt(ctx, c.socket)
@@ -124,7 +124,7 @@ func options(t connect.Task, s messages.Server, socket net.Conn, failed func(err
 	return all
 }
 
-// flush returns when the server has seen all that was sent, and has had nothing against it.
+// flush returns when the server has processed everything that was sent, without an error.
 func (c *connection) flush(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, messages.Patience)
 	defer cancel()
@@ -146,7 +146,7 @@ func (c *connection) close() {
 	}
 }
 
-// check connects, and has more look further.
+// check connects, and then runs the further checks in more.
 func check(ctx context.Context, t connect.Task, more func(*connection) error) []connect.Problem {
 	var c connection
 	defer c.close()

@@ -1,7 +1,7 @@
 // Package nats has the connectors nats-source, which reads a stream of JetStream or core subjects, and nats-sink.
 //
-// Invariants: the position in a stream is kept here, not by the server: the consumer there is a passing one and acknowledges
-// nothing. No record decides more than one token of a subject, nor a header that the server obeys.
+// Invariants: the offset in a stream is stored by the connector, not by the server, whose consumer is ephemeral and acknowledges
+// nothing. A placeholder fills only one token of a subject, and no record can set a header that the server acts on.
 //
-// It must not know a member.
+// The package must not depend on a node.
 package nats

@@ -19,15 +19,16 @@ const (
 	pullTime     = 30 * time.Second
 )
 
-// puller asks a consumer for messages, one pull after the other. The client's own would take each message that has a header Status and
-// no payload for a word of the server, and never get past it. If the end of a pull gets lost, the idle consumer ends, and so does the life.
+// puller fetches messages from a consumer, one pull request after another. The client's own puller would treat each message with
+// a Status header and no payload as a status from the server, and never get past it. If the end of a pull is lost, the idle
+// consumer expires, which ends the task attempt.
 type puller struct {
 	client       *natsgo.Conn
 	inbox        *messages.Inbox[stored]
 	ask, answers string // subjects
 	bytes        int    // of a pull
 
-	left      int // bytes of this pull
+	left      int // bytes remaining in this pull
 	delivered uint64
 }
 
@@ -53,7 +54,7 @@ func (p *puller) pull() error {
 	return p.client.PublishRequest(p.ask, p.answers, request)
 }
 
-// receive knows a message of the stream by the subject for its acknowledgement, which the server's own lack.
+// receive recognizes a stream's message by its acknowledgement subject, which the server's status messages lack.
 func (p *puller) receive(m *natsgo.Msg) error {
 	if m.Reply == "" {
 		status, why := m.Header.Get("Status"), m.Header.Get("Description")
@@ -69,7 +70,7 @@ func (p *puller) receive(m *natsgo.Msg) error {
 	p.inbox.Put(stored{jetstream.RawStreamMsg{
 		Subject: m.Subject, Sequence: meta.Sequence.Stream, Header: m.Header, Data: m.Data, Time: meta.Timestamp,
 	}, meta.NumPending})
-	if p.left -= m.Size(); p.left <= 0 { // a pull that is used up to its last byte ends without a word
+	if p.left -= m.Size(); p.left <= 0 { // the server sends no status for a pull that is used up exactly
 		return p.pull()
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// A server drops what a stream cannot take at once, so only so much is under way.
+	// A server drops what a stream cannot accept at once, so the messages in flight are bounded.
 	windowMessages = 1000
 	windowBytes    = 8 << 20
 
@@ -22,7 +22,7 @@ const (
 	codeHeaderTooLarge  jetstream.ErrorCode = 10097
 )
 
-// Sink is the plugin nats-sink.
+// Sink returns the plugin nats-sink, which publishes records to JetStream or core NATS.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "nats-sink", Doc: "Publishes records to JetStream, or to core NATS.", KeyConverter: "bytes", ValueConverter: "bytes",
@@ -34,7 +34,7 @@ func Sink() connect.Plugin {
 		},
 		Keys: keys(
 			connect.Key{Name: "subject", Default: "${topic}", Doc: "the subject. " + messages.Placeholders},
-			connect.Key{Name: "jetstream", Type: connect.Bool, Default: "true", Doc: "waits until a stream has each message"},
+			connect.Key{Name: "jetstream", Type: connect.Bool, Default: "true", Doc: "wait until a stream has stored each message"},
 			connect.Key{Name: "key.header", Doc: "the header that carries the record's key"},
 		),
 		Validate: func(c connect.Config) []connect.Problem {
@@ -70,14 +70,14 @@ func checkJetStream(ctx context.Context, c *connection, config connect.Config) e
 	if err == nil {
 		_, err = js.AccountInfo(ctx)
 	}
-	// Who may only publish gets no answer, which says nothing against the settings.
+	// A user who may only publish gets no response, which does not mean that the settings are wrong.
 	if errors.Is(err, jetstream.ErrJetStreamNotEnabled) || errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount) {
 		return connect.Problem{Key: "jetstream", Message: "the server has no JetStream: turn it on there, or set this to false"}
 	}
 	return nil
 }
 
-// obeyed is true for headers such as Nats-Rollup, which empties a stream.
+// obeyed reports whether the server acts on a header, such as Nats-Rollup, which empties a stream.
 func obeyed(header string) bool { return strings.HasPrefix(strings.ToLower(header), "nats-") }
 
 type sink struct {
@@ -85,7 +85,7 @@ type sink struct {
 	task    connect.Task
 	subject messages.Template
 	js      jetstream.JetStream // nil for core NATS
-	life    context.Context     // ends with the connection, and knows why
+	life    context.Context     // ends with the connection, whose error is its cause
 	end     context.CancelCauseFunc
 
 	readings map[connect.Partition]string
@@ -93,7 +93,8 @@ type sink struct {
 
 func (s *sink) Readings(names map[connect.Partition]string) { s.readings = names }
 
-// id has the reading, or a stream would take for repeats what another connector, or a topic made again, has at the same offsets.
+// id returns the message ID, which includes the identifier from Readings. Otherwise a stream would drop, as duplicates, the
+// records that another connector or a recreated topic has at the same offsets.
 func (s *sink) id(r *connect.Record) string {
 	if reading := s.readings[r.Place.Partition]; reading != "" {
 		return messages.Place(r) + "/" + reading
@@ -201,7 +202,7 @@ func (s *sink) message(r *connect.Record) (*natsgo.Msg, error) {
 	return m, nil
 }
 
-// headerName writes what a name cannot have as %XX.
+// headerName percent-encodes the characters that a name cannot have.
 func headerName(name string) string {
 	var out []byte
 	for _, b := range []byte(name) {

@@ -19,10 +19,10 @@ import (
 // inboxMessages is small, since the client has a buffer that is bounded in bytes.
 const inboxMessages = 256
 
-// Source is the plugin nats-source.
+// Source returns the plugin nats-source, which reads a JetStream stream or subscribes to core NATS subjects.
 func Source() connect.Plugin {
 	return connect.Plugin{
-		Name: "nats-source", Doc: "Reads a stream of JetStream, or listens to subjects of core NATS.", Guarantee: connect.ExactlyOnce,
+		Name: "nats-source", Doc: "Reads a JetStream stream, or subscribes to core NATS subjects.", Guarantee: connect.ExactlyOnce,
 		GuaranteeOf: func(c connect.Config) connect.Guarantee {
 			if c["stream"] == "" {
 				return connect.AtMostOnce
@@ -31,9 +31,9 @@ func Source() connect.Plugin {
 		},
 		KeyConverter: "bytes", ValueConverter: "bytes",
 		Keys: keys(
-			connect.Key{Name: "stream", Doc: "the stream of JetStream; without one, subjects are listened to, at most once"},
-			connect.Key{Name: "subjects", Type: connect.List, Doc: "the subjects, with * and >; of a stream all if not set"},
-			connect.Key{Name: "topic", Required: true, Doc: "the topic that is written"},
+			connect.Key{Name: "stream", Doc: "the JetStream stream; without one, the connector subscribes to subjects, at most once"},
+			connect.Key{Name: "subjects", Type: connect.List, Doc: "the subjects, with * and >; with a stream, all subjects if not set"},
+			connect.Key{Name: "topic", Required: true, Doc: "the destination topic"},
 			messages.PayloadKey(),
 		),
 		Validate: validateSource,
@@ -67,7 +67,7 @@ func validateSource(c connect.Config) []connect.Problem {
 		return connect.Problemf("stream", "is needed, or subjects: what is to be read")
 	}
 	if messages.Escape(stream, ` .*>/\`) != stream || len(stream) > 255 {
-		return connect.Problemf("stream", "is no name of a stream, which has no spaces, dots, slashes or wildcards")
+		return connect.Problemf("stream", "is not a valid name of a stream, which has no spaces, dots, slashes or wildcards")
 	}
 	for _, subject := range subjects {
 		if !validSubject(subject, true) {
@@ -92,7 +92,7 @@ func newRecord(c connect.Config, subject string, header natsgo.Header, payload [
 	return r, len(subject) + len(payload)
 }
 
-// coreSource listens. The tasks of a connector are one queue group.
+// coreSource subscribes to core NATS. The tasks of a connector form one queue group.
 type coreSource struct {
 	connection
 	task          connect.Task

@@ -14,10 +14,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// After quietLimit the server is asked whether the consumer is still there.
+// After quietLimit without a message, the source checks that the consumer still exists.
 const quietLimit = 5 * time.Second
 
-// streamSource reads a stream in its order. A position is {generation, sequence, time of the message in nanoseconds}.
+// streamSource reads a stream in its order. A source offset is {generation, sequence, time of the message in nanoseconds}.
 type streamSource struct {
 	connection
 	task  connect.Task
@@ -28,7 +28,7 @@ type streamSource struct {
 
 	start       messages.Start
 	heard       time.Time
-	read, sent  uint64 // messages: so far, and by the server when it was last asked
+	read, sent  uint64 // messages read so far, and sent by the server as of the last check
 	lag, missed int64
 	expected    uint64 // the next sequence; 0 before the first message
 	dense       bool   // a gap in the sequences is a loss
@@ -51,7 +51,7 @@ func findStream(ctx context.Context, c *connection, name string) (jetstream.Stre
 	case errors.Is(err, jetstream.ErrStreamNotFound):
 		return nil, connect.Problem{Key: "stream", Message: fmt.Sprintf("the server has no stream %s", name)}
 	case err != nil:
-		return nil, connect.Problem{Key: "stream", Message: fmt.Sprintf("JetStream does not tell of %s: is it turned on? %v", name, err)}
+		return nil, connect.Problem{Key: "stream", Message: fmt.Sprintf("JetStream does not describe %s: is it turned on? %v", name, err)}
 	case stream.CachedInfo().Config.Retention != jetstream.LimitsPolicy:
 		return nil, connect.Problem{Key: "stream", Message: name + " deletes what has been read, so nothing could be read again " +
 			"after a crash: name a stream with the retention limits, which may have this one as its source"}
@@ -59,8 +59,8 @@ func findStream(ctx context.Context, c *connection, name string) (jetstream.Stre
 	return stream, nil
 }
 
-// another says whether a stream is not the one that had the message at m. The time of its making is not enough: a stream that is
-// restored from a copy has a new one.
+// another reports whether a stream differs from the one that had the message at m. The creation time is not enough, since a
+// stream that is restored from a backup has a new one.
 func another(info *jetstream.StreamInfo, m connect.Mark) bool {
 	then := time.Unix(0, int64(m[2]))
 	if info.State.LastSeq < m[1] {
@@ -81,8 +81,8 @@ func (s *streamSource) Open(ctx context.Context, from connect.Resume) (err error
 	s.start = messages.NewLogs(from).Start(name, func(m connect.Mark) bool { return another(info, m) })
 	switch first := info.State.FirstSeq; {
 	case s.start.Anew:
-		s.task.Logger.Warn("the stream has been made again, and is read from its beginning", "stream", name)
-		s.losses.Add(s.task.Now(), "anew", fmt.Sprintf("stream %s has been made again, and is read from its beginning: "+
+		s.task.Logger.Warn("the stream has been recreated, and is read from its beginning", "stream", name)
+		s.losses.Add(s.task.Now(), "anew", fmt.Sprintf("stream %s has been recreated, and is read from its beginning: "+
 			"what the old one had after the last message that was read is lost", name))
 	case s.start.Next > info.State.LastSeq+1:
 		return fmt.Errorf("stream %s ends at %d, but has been read up to %d: if it has lost messages for good, delete the connector's offsets",
@@ -101,7 +101,7 @@ func (s *streamSource) Open(ctx context.Context, from connect.Resume) (err error
 	return nil
 }
 
-// miss counts the messages of all subjects: the server does not tell which they had.
+// miss counts the lost messages of all subjects, since the server does not report their subjects.
 func (s *streamSource) miss(count uint64) {
 	name := s.task.Config["stream"]
 	s.missed += int64(count)
@@ -110,7 +110,7 @@ func (s *streamSource) miss(count uint64) {
 		s.missed, name))
 }
 
-// consume does not take the client's ordered consumer, which would go on unasked in a stream that has been made again.
+// consume does not use the client's ordered consumer, which would silently continue in a recreated stream.
 func (s *streamSource) consume(ctx context.Context, created time.Time) (err error) {
 	config := jetstream.ConsumerConfig{
 		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: s.start.Next, AckPolicy: jetstream.AckNonePolicy,
@@ -126,7 +126,7 @@ func (s *streamSource) consume(ctx context.Context, created time.Time) (err erro
 	if info, err := s.stream.Info(ctx); err != nil {
 		return err
 	} else if !info.Created.Equal(created) {
-		return errors.New("it has just been made again")
+		return errors.New("it has just been recreated")
 	}
 	return startPulling(s.client, s.consumer.CachedInfo(), s.inbox)
 }
@@ -144,7 +144,8 @@ func (s *streamSource) Read(ctx context.Context) ([]connect.Record, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read stream %s: %w", s.task.Config["stream"], err)
 		}
-		// Only a later message shows that one got lost on its way. Where none follows, the count does, if it is still ahead next time.
+		// Only a later message shows that one was lost in transit. If none follows, the server's count shows it by still being
+		// ahead at the next check.
 		if s.read < s.sent {
 			return nil, errors.New("the last messages of the stream got lost on their way, and have to be asked for again")
 		}
@@ -153,7 +154,7 @@ func (s *streamSource) Read(ctx context.Context) ([]connect.Record, error) {
 	return records, err
 }
 
-// peek asks for the next message without a consumer.
+// peek requests the next message without a consumer.
 func (s *streamSource) peek(ctx context.Context) ([]connect.Record, error) {
 	subjects := s.task.Config.List("subjects")
 	if len(subjects) == 0 {
@@ -197,7 +198,7 @@ func (s *streamSource) Figures() map[string]int64 {
 
 func (s *streamSource) Warnings() []string { return s.losses.Warnings(s.task.Now()) }
 
-// Close asks for the consumer to be deleted, since a stream may allow few, but does not wait long: it ends by itself too.
+// Close deletes the consumer, since a stream may allow only a few. It does not wait long, because the consumer also expires.
 func (s *streamSource) Close() error {
 	s.inbox.Fail(net.ErrClosed)
 	if s.consumer != nil {

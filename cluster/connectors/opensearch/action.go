@@ -21,22 +21,22 @@ import (
 const maxIDBytes, maxIndexBytes = 512, 255
 
 var (
-	errNoObject = errors.New("its value is no object, as a document is: look at value.converter, or put it into one with HoistField")
+	errNoObject = errors.New("its value is no object, as a document is: check value.converter, or put it into one with HoistField")
 	errDeletion = errors.New("it is a deletion, and behavior.on.null.values is fail")
 )
 
-// errTruncation is no refusal: the record is passed over.
+// errTruncation does not reject the record; the record is skipped.
 var errTruncation = errors.New("it is a truncation")
 
 const noVersion = -1
 
-// action is what a record asks of the server.
+// action is the bulk operation for a record.
 type action struct {
 	target
 	verb     string
 	version  int64
 	document []byte // nil for a deletion
-	byPlace  bool   // its id is its place
+	byPlace  bool   // its ID is its topic, partition and offset
 	keyed    bool   // other records may have its id
 	place    connect.Place
 	number   int // in the batch
@@ -48,7 +48,7 @@ type actions struct {
 	ignoreKeys, unwrap, timeNumbers bool
 	keyless                         []string // topics
 
-	topic, index string // the last that was asked for
+	topic, index string // the last lookup
 	documents    []byte // of one batch
 }
 
@@ -63,7 +63,7 @@ func newActions(c connect.Config) actions {
 	return a
 }
 
-// of has no verb for a record that asks for nothing.
+// of returns an action without a verb for a record that needs no operation.
 func (a *actions) of(r *connect.Record) (action, error) {
 	if a.index == "" || a.topic != r.Topic {
 		a.topic, a.index = r.Topic, indexName(strings.ReplaceAll(a.format, "${topic}", r.Topic))
@@ -126,7 +126,7 @@ func (a *action) appendTo(dst []byte) []byte {
 	return append(append(dst, a.document...), '\n')
 }
 
-// idOf is "" without a key. A key with one field, as most tables have, is that field.
+// idOf returns "" for a record without a key. A key with one field, as most tables have, gives that field.
 func idOf(key data.Value) string {
 	if o, _ := key.Tree.(data.Object); len(o) == 1 {
 		key = key.Member(0)
@@ -141,7 +141,7 @@ func idOf(key data.Value) string {
 	return string(text)
 }
 
-// withoutID leaves out a member _id that repeats the id, as in documents of MongoDB: the servers refuse that name.
+// withoutID omits a member _id that repeats the ID, as in MongoDB's documents, since the servers reject that name.
 func withoutID(document data.Value, id string) data.Value {
 	o, _ := document.Tree.(data.Object)
 	i := slices.IndexFunc(o, func(m data.Member) bool { return m.Name == "_id" })
@@ -154,7 +154,8 @@ func withoutID(document data.Value, id string) data.Value {
 	return document
 }
 
-// indexName is a name that the servers take as just that: no date math, no other cluster, and none of their own, which begin with a dot.
+// indexName returns a name that the servers take literally: no date math, no remote cluster, and no system index, which starts
+// with a dot.
 func indexName(name string) string {
 	name = strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) || strings.ContainsRune(`\/*?"<>| ,#:`, r) {
@@ -168,7 +169,7 @@ func indexName(name string) string {
 	return shortened(name, maxIndexBytes)
 }
 
-// shortened ends what is too long in a hash of all of it, so that two stay two.
+// shortened replaces the end of an overlong text by a hash of all of it, so that different texts stay different.
 func shortened(text string, most int) string {
 	if len(text) <= most {
 		return text

@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// wanted keeps an answer small.
+// wanted is the filter that keeps a response small.
 const wanted = "filter_path=items.*.status,items.*.error.type,items.*.error.reason,error.type,error.reason"
 
 var errForeign = connect.Problem{Key: "connection.url", Message: "the server does not answer as OpenSearch and Elasticsearch do"}
@@ -29,10 +29,10 @@ type item struct {
 	Error  cause
 }
 
-// items reads the answer to a request with so many actions.
+// items parses the response to a request with the given number of actions.
 func items(a web.Answer, count int) ([]item, error) {
 	if a.Status == http.StatusRequestEntityTooLarge {
-		return nil, connect.Unfit(errors.New("the server takes no request of this size: look at its http.max_content_length"))
+		return nil, connect.Unfit(errors.New("the server takes no request of this size: check its http.max_content_length"))
 	}
 	if !a.OK() {
 		return nil, failure(a)
@@ -53,7 +53,7 @@ func items(a web.Answer, count int) ([]item, error) {
 
 func failure(a web.Answer) connect.Problem {
 	var answer struct{ Error cause }
-	_ = json.Unmarshal(a.Body, &answer) // a proxy answers otherwise
+	_ = json.Unmarshal(a.Body, &answer) // a proxy responds in another format
 	p := connect.Problem{Key: "connection.url", Message: fmt.Sprintf("the server answers with status %d", a.Status)}
 	if a.Status == http.StatusUnauthorized || a.Status == http.StatusForbidden {
 		p.Key = "username"
@@ -66,7 +66,7 @@ func failure(a web.Answer) connect.Problem {
 
 func (c cause) String() string { return fmt.Sprintf("%.300q", c.Type+": "+c.Reason) }
 
-// With the status 400, these types speak of an index or a cluster, and so do these words in a reason.
+// With status 400, these error types, and these words in a reason, concern an index or the cluster.
 var (
 	indexTypes = []string{"index_closed_exception", "validation_exception", "invalid_index_name_exception", "cluster_block_exception"}
 	indexWords = regexp.MustCompile(`^(no write index is defined|` + onlyCreate + `|pipeline with id|Validation Failed)`)
@@ -76,7 +76,8 @@ func (c cause) isDocuments() bool {
 	return c.Type != "" && !slices.Contains(indexTypes, c.Type) && !indexWords.MatchString(c.Reason)
 }
 
-// shown has the reason only where that is of the index or the login. A server that is busy or lacks a shard quotes the request.
+// shown includes the reason only if it concerns the index or authentication. A server that is busy or lacks a shard quotes the
+// request.
 func (c cause) shown() string {
 	if c.isDocuments() && c.Type != "index_not_found_exception" && c.Type != "security_exception" {
 		return fmt.Sprintf("%.300q", c.Type)
@@ -84,11 +85,11 @@ func (c cause) shown() string {
 	return c.String()
 }
 
-// harmless are the parts of a reason that say where the fault is, and have no value in them.
+// harmless matches the parts of a reason that locate the error and contain no value.
 var harmless = regexp.MustCompile(`(?i)limit of [a-z ]+ \[\d+\]|` +
 	`(?:field|mapper|mapping for|introduction of) \[[^\]]{1,200}\](?: of type \[\w+\]| is a metadata field)?`)
 
 func (c cause) refusal() error {
 	reason, _, _ := strings.Cut(c.Reason, "Preview of")
-	return fmt.Errorf("the server refuses the document: %.300q", strings.TrimSpace(c.Type+" "+harmless.FindString(reason)))
+	return fmt.Errorf("the server rejects the document: %.300q", strings.TrimSpace(c.Type+" "+harmless.FindString(reason)))
 }

@@ -12,21 +12,23 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// A record meets a higher version where it is written again, and then the record of that version follows it. Or the version is an
-// offset of another partition or of an earlier topic, and nothing follows. So the last such record of an id waits, and is then written
-// with the version that is there. If that was too early, the record of that version still replaces it: equal versions are taken.
+// A record conflicts with a higher version in two cases. If the record is a replay, the record with that version follows. If the
+// version is an offset of another partition or of an earlier topic, nothing follows. So the last conflicting record of an ID
+// waits, and is then written with the stored version. If that was too early, the record with that version still replaces it,
+// since equal versions are accepted.
 const (
-	// waitCalls is how many calls of Held a record waits. Commits lie between them, which end a life that has been replaced.
+	// waitCalls is how many calls of Held a record waits. Offset commits happen between the calls, and end a task attempt that
+	// has been replaced.
 	waitCalls = 20
-	// maxWaitingBytes is where records wait no longer.
+	// maxWaitingBytes is the total size at which records stop waiting.
 	maxWaitingBytes = 32 << 20
-	// maxRecent is how many ids are remembered at least, and half as many as at most.
+	// maxRecent bounds the remembered IDs: at least this many are kept, and at most twice as many.
 	maxRecent = 200_000
 )
 
 type target struct{ index, id string }
 
-// waiting is the last record of an id, which the server has refused for its version.
+// waiting is the last record of an id, which the server has rejected for its version.
 type waiting struct {
 	action
 	since int // calls of Held
@@ -36,7 +38,7 @@ func (a *action) size() int { return len(a.document) + len(a.id) + 200 }
 
 var currentVersion = regexp.MustCompile(`version conflict, current version \[(\d{1,19})\]`)
 
-// postpone has an action wait with the version that the server names; without one where it names none.
+// postpone defers an action with the version that the server reports, or without a version if it reports none.
 func (s *sink) postpone(a action, reason string) {
 	a.version, a.document = noVersion, bytes.Clone(a.document)
 	if all := currentVersion.FindAllStringSubmatch(reason, -1); all != nil { // the id, which may be any text, comes first
@@ -51,7 +53,7 @@ func (s *sink) postpone(a action, reason string) {
 	s.waiting[a.target], s.waitingBytes = waiting{a, since}, s.waitingBytes+a.size()
 }
 
-// supersede drops what waits for an id that has been written.
+// supersede drops the deferred action of an ID that has been written.
 func (s *sink) supersede(t target) {
 	if before, ok := s.waiting[t]; ok {
 		s.waitingBytes -= before.size()
@@ -69,10 +71,10 @@ func (s *sink) overwrite(ctx context.Context, calls int) error {
 	}
 	refused, err := s.sendAll(ctx, due)
 	if err == nil && refused != nil {
-		err = refused[0].Err // the next life meets the record in a Write
+		err = refused[0].Err // the next task attempt gets the record in a Write
 	}
 	if err != nil {
-		return fmt.Errorf("write over a document with a higher version: %s", err.Error()) // without the marks that are for a Write
+		return fmt.Errorf("write over a document with a higher version: %s", err.Error()) // without the sentinels that apply to a Write
 	}
 	s.overwritten += int64(len(due))
 	return nil
@@ -93,7 +95,7 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 	return held, nil
 }
 
-// recent orders the records of an id that come from several partitions, as after partitions were added, by their times.
+// recent orders by timestamp the records of an ID that come from several partitions, as after partitions were added.
 type recent struct {
 	seed       maphash.Seed
 	young, old map[uint64]sighting

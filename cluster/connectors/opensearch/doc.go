@@ -1,10 +1,10 @@
-// Package opensearch is the sink that keeps records as documents in OpenSearch or Elasticsearch, by their API _bulk.
+// Package opensearch is the sink that stores records as documents in OpenSearch or Elasticsearch, through the _bulk API.
 //
 // Invariants:
-//   - A record always has the same id, and its offset as its version, so the server refuses what it has had.
-//   - No record is left out for its version alone: a later one of its id replaces it, or it is written over the document.
-//   - Only what the server says of a document is a refusal of its record. What it says of an index or of itself may pass.
-//   - The server's words about a document are not shown: they quote it.
+//   - A record always has the same document ID, and its offset as the version, so the server rejects replays.
+//   - No record is dropped only because of its version: a later record of its ID replaces it, or it overwrites the document.
+//   - Only an error about a document rejects its record. Errors about an index or the server are retriable.
+//   - The server's message about a document is not shown, since it quotes the document.
 //
-// It must not make mappings or templates: those are the server's.
+// The package must not create mappings or templates. They belong to the server.
 package opensearch

@@ -14,8 +14,8 @@ import (
 // searchIDs is far below the hits that a server gives at once.
 const searchIDs = 1000
 
-// notRepeats takes actions whose ids are places, and are taken. It returns those for which the server has another document, as it does
-// after the topic was made again, with the topic's ID added to theirs.
+// notRepeats checks actions whose IDs, made of topic, partition and offset, already exist. It returns those for which the server
+// has a different document, as after the topic was recreated, with the topic's ID added to their IDs.
 func (s *sink) notRepeats(ctx context.Context, taken []action) (others []action, err error) {
 	byIndex := map[string][]action{}
 	for _, a := range taken {
@@ -40,7 +40,7 @@ func (s *sink) notRepeats(ctx context.Context, taken []action) (others []action,
 	return others, nil
 }
 
-// holds allows for fields that a pipeline has added.
+// holds ignores the fields that an ingest pipeline has added.
 func holds(stored map[string]any, document []byte) bool {
 	var sent map[string]any
 	_ = json.Unmarshal(document, &sent) // it is an object; a number that is too large is left out
@@ -52,7 +52,8 @@ func holds(stored map[string]any, document []byte) bool {
 	return true
 }
 
-// search returns the documents of ids; an alias may have several for one. Where the server does not show them it warns, and has none.
+// search returns the documents with the given IDs; an alias may have several for one ID. If the server does not show them, search
+// warns and returns none.
 func (s *sink) search(ctx context.Context, index string, actions []action) (map[string][]map[string]any, error) {
 	ids := make([]string, len(actions))
 	for i, a := range actions {
@@ -91,12 +92,12 @@ func (s *sink) search(ctx context.Context, index string, actions []action) (map[
 	}
 	if hidden {
 		s.losses.Add(s.task.Now(), "hidden "+index, fmt.Sprintf("index %s has the ids of some records already and does not show their "+
-			"documents, so they are left out as repeats, which is wrong if the topic was made again: let the login read _source", index))
+			"documents, so they are left out as repeats, which is wrong if the topic was recreated: let the user read _source", index))
 	}
 	return found, nil
 }
 
-// topicID is that of this life.
+// topicID returns the ID that the topic has for this task attempt.
 func (s *sink) topicID(topic string) string {
 	if _, known := s.topicIDs[topic]; !known && s.task.Topic != nil {
 		info, _ := s.task.Topic(topic)

@@ -14,10 +14,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// requestBytes is where a request is sent off. Small hosted servers take 10 MiB.
+// requestBytes is the size at which a request is sent. Small hosted servers accept 10 MiB.
 const requestBytes = 5 << 20
 
-// Sink is opensearch-sink.
+// Sink returns the plugin opensearch-sink, which stores records as documents in OpenSearch or Elasticsearch.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "opensearch-sink", Aliases: []string{"elasticsearch-sink", confluentClass},
@@ -34,20 +34,20 @@ func Sink() connect.Plugin {
 			{Name: "index.name.format", Default: "${topic}", Doc: "an index, an alias or a data stream; ${topic} stands for the topic"},
 			{Name: "key.ignore", Type: connect.Bool, Default: "false", Doc: "each record is a document of its own, whatever its key"},
 			{Name: "topic.key.ignore", Type: connect.List, Doc: "topics for which key.ignore is true"},
-			{Name: "unwrap", Type: connect.Bool, Default: "true", Doc: "of a change of a table the new row is the document, not the envelope"},
+			{Name: "unwrap", Type: connect.Bool, Default: "true", Doc: "for a change event, the document is the new row, not the envelope"},
 			{Name: "schema.ignore", Type: connect.Bool, Default: "false", Doc: "dates and times are numbers, not ISO text"},
 			{
 				Name: "behavior.on.malformed.documents", Choices: []string{"fail", "warn", "ignore"},
-				Doc: "fail makes none the default of errors.tolerance; with the others a record that is refused is a dead letter",
+				Doc: "fail makes none the default of errors.tolerance; with the others a record that is rejected is a dead letter",
 			},
 			{Name: "drop.invalid.message", Type: connect.Bool, Doc: "true makes warn the default of behavior.on.malformed.documents"},
 			{
 				Name: "behavior.on.null.values", Default: "delete", Choices: []string{"delete", "ignore", "fail"},
-				Doc: "what a tombstone or a deleted row does",
+				Doc: "how to handle a tombstone or a deleted row",
 			},
 			{
 				Name: "write.method", Default: "versioned", Choices: []string{"versioned", "index", "create", "insert", "upsert"},
-				Doc: "of the records of an id, which counts: the newest (also insert), the last that is written, the first, or all, merged",
+				Doc: "which record of an ID wins: the newest (also insert), the last written, the first, or all, merged",
 			},
 		}, web.Keys()...),
 		Validate: func(c connect.Config) []connect.Problem {
@@ -108,7 +108,7 @@ type sink struct {
 	losses       messages.Losses
 }
 
-// Open takes the first server that answers. Tasks begin with different ones.
+// Open uses the first server that responds. Each task starts with a different one.
 func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) {
 	c := s.task.Config
 	s.actions, s.waiting, s.topicIDs = newActions(c), map[target]waiting{}, map[string]string{}
@@ -138,7 +138,7 @@ func (s *sink) greet(ctx context.Context, u *url.URL) error {
 	switch {
 	case err != nil:
 		return err
-	case a.Status == http.StatusForbidden: // who may write need not be allowed to ask about the cluster
+	case a.Status == http.StatusForbidden: // a user who may write need not be allowed to query the cluster
 	case !a.OK():
 		return failure(a)
 	case json.Unmarshal(a.Body, &said) != nil || said.Version.Number == "":

@@ -92,8 +92,8 @@ func TestActions(t *testing.T) {
 	}
 }
 
-// Goal: only a fault of a document gives its record up, and no error shows a value. Method: a table of answers, to a batch whose first
-// record asks for nothing.
+// Goal: only a fault of a document gives its record up, and no error shows a value. Method: a table of responses, to a batch
+// whose first record asks for nothing.
 func TestAnswers(t *testing.T) {
 	item := func(status int, kind, reason string) string {
 		return fmt.Sprintf(`{"items":[{"index":{"status":%d,"error":{"type":%q,"reason":%q}}}]}`, status, kind, reason)
@@ -104,7 +104,7 @@ func TestAnswers(t *testing.T) {
 	}{
 		{200, item(409, "version_conflict_engine_exception", ""), "done"},
 		{200, item(400, "mapper_parsing_exception", "failed to parse field [a] of type [long] in document with id 'private'"),
-			`refused 1 the server refuses the document: "mapper_parsing_exception field [a] of type [long]"`},
+			`refused 1 the server rejects the document: "mapper_parsing_exception field [a] of type [long]"`},
 		{200, item(400, "illegal_argument_exception", "For input string: private"), "refused 1"},
 		{200, item(400, "illegal_argument_exception", "no write index is defined for alias [t]"),
 			`passes the server cannot take a document now: status 400, "illegal_argument_exception: no write index`},
@@ -145,7 +145,7 @@ func TestDataStream(t *testing.T) {
 	}
 }
 
-// Goal: a large batch goes in several requests, and refusals keep their places. Method: two large records that are both refused.
+// Goal: a large batch goes in several requests, and errors keep their places. Method: two large records that are both rejected.
 func TestLargeBatch(t *testing.T) {
 	large := rec("t", `1`, `{"a":"`+strings.Repeat("x", 5<<20)+`"}`)
 	const answer = `{"items":[{"index":{"status":400,"error":{"type":"document_parsing_exception"}}}]}`
@@ -156,7 +156,7 @@ func TestLargeBatch(t *testing.T) {
 	}
 }
 
-// Goal: an address that is none, or would show a secret, is refused. Method: a table.
+// Goal: an address that is none, or would show a secret, is rejected. Method: a table.
 func TestValidate(t *testing.T) {
 	for _, address := range []string{",", "localhost:9200", "http://localhost,http://me:hush@localhost"} {
 		problems := opensearch.Sink().Validate(connect.Config{"connection.url": address})

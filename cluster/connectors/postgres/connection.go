@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	answerLimit     = 2 * time.Minute // for all but scans and the making of slots, which take as long as they take
+	answerLimit     = 2 * time.Minute // for everything but scans and slot creation, which have no timeout
 	closeLimit      = time.Second
 	maxMessageBytes = 512 << 20
 	maxAnswerBytes  = maxMessageBytes
 )
 
-// blank gives pgconn, which has no other way to make a configuration, a value for all that it would take from PG* or from files.
+// blank sets everything that pgconn would otherwise take from PG* variables or files. pgconn has no other way to build a
+// configuration.
 const blank = "host=localhost port=5432 dbname=- user=- password=- passfile='' connect_timeout=0 sslmode=disable sslkey='' sslcert='' " +
 	"sslrootcert='' sslpassword='' sslcertmode=allow sslsni=1 sslnegotiation=postgres target_session_attrs=any " +
 	"min_protocol_version=3.0 max_protocol_version=3.0 channel_binding=prefer require_auth=''"
@@ -31,7 +32,7 @@ const blank = "host=localhost port=5432 dbname=- user=- password=- passfile='' c
 func (d *database) connect(ctx context.Context, replication bool) (*pgconn.PgConn, error) {
 	c, err := pgconn.ParseConfig(blank)
 	if err != nil {
-		return nil, errors.New("the client of PostgreSQL cannot start: take PGSERVICE out of the member's environment")
+		return nil, errors.New("the client of PostgreSQL cannot start: take PGSERVICE out of the node's environment")
 	}
 	s := d.task.Config
 	c.Host, c.Port, c.Database = s["database.hostname"], uint16(s.Int("database.port")), s["database.dbname"]
@@ -59,7 +60,7 @@ func (d *database) connect(ctx context.Context, replication bool) (*pgconn.PgCon
 	return pgconn.ConnectConfig(ctx, c)
 }
 
-// hangUp also waits for the cancellation of a statement that was under way.
+// hangUp closes a connection, and waits for the cancellation of a running statement.
 func hangUp(conn *pgconn.PgConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()
@@ -70,10 +71,10 @@ func hangUp(conn *pgconn.PgConn) {
 	}
 }
 
-// answer is rows of text.
+// answer is a result set as text.
 type answer []capture.Row
 
-// text is "" for null, and for what is not there.
+// text returns "" for null and for a missing cell.
 func (a answer) text(row, column int) string {
 	if row >= len(a) || column >= len(a[row]) {
 		return ""
@@ -119,7 +120,7 @@ func gather(r *pgconn.ResultReader) (rows answer, err error) {
 			}
 		}
 		if size += 24; size > maxAnswerBytes {
-			return nil, fmt.Errorf("an answer has more than %d bytes", maxAnswerBytes)
+			return nil, fmt.Errorf("a result set has more than %d bytes", maxAnswerBytes)
 		}
 		rows = append(rows, row)
 	}
@@ -127,14 +128,15 @@ func gather(r *pgconn.ResultReader) (rows answer, err error) {
 	return rows, err
 }
 
-// query asks on the connection that all goroutines share.
+// query runs a statement on the connection that all goroutines share.
 func (d *database) query(ctx context.Context, sql string, args ...string) (answer, error) {
 	d.asking.Lock()
 	defer d.asking.Unlock()
 	return ask(ctx, d.control, sql, args...)
 }
 
-// whenFree tries again for some seconds while the slot is in use: the server takes a moment to see that a connection has ended.
+// whenFree retries for some seconds while the slot is in use, since the server takes a moment to notice that a connection has
+// ended.
 func whenFree(ctx context.Context, try func() error) error {
 	const retries = 10 // about five seconds in all
 	policy := backoff.Policy{Min: 5 * time.Millisecond, Max: 5 * time.Second}

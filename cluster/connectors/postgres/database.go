@@ -20,13 +20,13 @@ const (
 	measureEvery  = 5 * time.Second
 )
 
-// database is capture.Database.
+// database implements capture.Database.
 type database struct {
 	task              connect.Task
 	settings          *capture.Settings
 	slot, publication string
 	system            string // the identifier of the server's cluster: the Note of every point
-	begun             bool   // there is a position, so a publication cannot be made anew
+	begun             bool   // a source offset exists, so the publication cannot be recreated
 	types             map[int64]*pgType
 	told              map[connect.Problem]bool
 
@@ -42,13 +42,13 @@ type database struct {
 
 func newDatabase(t connect.Task) *database {
 	d := &database{task: t, types: map[int64]*pgType{}, told: map[connect.Problem]bool{}, report: make(chan struct{}, 1)}
-	d.settings, _ = capture.ReadSettings(t.Config, "schema") // Validate has told of problems
+	d.settings, _ = capture.ReadSettings(t.Config, "schema") // Validate has reported the problems
 	d.slot = cmp.Or(t.Config["slot.name"], slotOf(t.Connector))
 	d.publication = cmp.Or(t.Config["publication.name"], d.slot)
 	return d
 }
 
-// open connects, and looks whether the server can do what is needed.
+// open connects, and checks that the server supports logical replication.
 func (d *database) open(ctx context.Context) (err error) {
 	if d.control, err = d.connect(ctx, false); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (d *database) open(ctx context.Context) (err error) {
 	return connect.Problem{Key: "database.hostname", Message: why}
 }
 
-// identify learns the system, and returns the end of its log.
+// identify reads the system identifier, and returns the end of the log.
 func (d *database) identify(ctx context.Context) (end uint64, err error) {
 	conn, err := d.connect(ctx, true)
 	if code(err) == insufficientPrivilege {
@@ -91,11 +91,11 @@ func (d *database) identify(ctx context.Context) (end uint64, err error) {
 }
 
 type slotState struct {
-	confirmed uint64 // 0 while it is being made
+	confirmed uint64 // 0 while the slot is being created
 	lost      bool
 }
 
-// findSlot is nil where there is none.
+// findSlot returns nil if there is no slot.
 func (d *database) findSlot(ctx context.Context) (*slotState, error) {
 	a, err := d.query(ctx, `SELECT database = current_database() AND plugin = 'pgoutput' AND NOT temporary,
 		coalesce(confirmed_flush_lsn, '0/0'), wal_status = 'lost' OR to_jsonb(s)->>'invalidation_reason' IS NOT NULL
@@ -111,7 +111,7 @@ func (d *database) findSlot(ctx context.Context) (*slotState, error) {
 	return &slotState{confirmed, a.yes(0, 2)}, err
 }
 
-// Connect finds out whether the slot still has all behind from.
+// Connect checks that the slot still has everything after from.
 func (d *database) Connect(ctx context.Context, from *capture.Point) error {
 	if err := d.open(ctx); err != nil || d.task.Preview {
 		return err
@@ -145,7 +145,7 @@ func (d *database) Connect(ctx context.Context, from *capture.Point) error {
 	return nil
 }
 
-// Start makes the slot, or takes one that is there.
+// Start creates the slot, or uses an existing one.
 func (d *database) Start(ctx context.Context) (capture.Point, error) {
 	d.begun = true
 	slot, err := d.findSlot(ctx)
@@ -164,7 +164,7 @@ func (d *database) Start(ctx context.Context) (capture.Point, error) {
 	return point, err
 }
 
-// makeSlot waits until the transactions that are writing have ended.
+// makeSlot creates the slot, which waits for open write transactions to end.
 func (d *database) makeSlot(ctx context.Context, conn *pgconn.PgConn, words string) (at capture.Point, snapshot string, err error) {
 	d.task.Logger.Info("slot is being made, which waits for open transactions")
 	a, err := command(ctx, conn, "CREATE_REPLICATION_SLOT "+words)
@@ -176,7 +176,7 @@ func (d *database) makeSlot(ctx context.Context, conn *pgconn.PgConn, words stri
 	return at, a.text(0, 2), err
 }
 
-// Durable has the slot confirmed.
+// Durable confirms the position to the slot.
 func (d *database) Durable(at uint64) {
 	d.durable.Store(at)
 	d.askForStatus()
@@ -189,7 +189,7 @@ func (d *database) askForStatus() {
 	}
 }
 
-// measure leaves the figures as they are when it fails: the task learns of a server that is away by itself.
+// measure leaves the metrics unchanged if it fails. The task notices an unreachable server by itself.
 func (d *database) measure(ctx context.Context) {
 	a, err := d.query(ctx, "SELECT pg_current_wal_lsn() - confirmed_flush_lsn, pg_current_wal_lsn() - restart_lsn "+
 		"FROM pg_replication_slots WHERE slot_name = $1", d.slot)
@@ -199,12 +199,12 @@ func (d *database) measure(ctx context.Context) {
 	}
 }
 
-// Figures are a few seconds old.
+// Figures returns metrics that are a few seconds old.
 func (d *database) Figures() map[string]int64 {
 	return map[string]int64{"lag_bytes": d.lag.Load(), "kept_bytes": d.kept.Load(), "left_out_tables": d.leftOut.Load()}
 }
 
-// Warnings tell of tables that are left out, and of a publication that lacks changes.
+// Warnings names the tables that are excluded, and a publication that omits changes.
 func (d *database) Warnings() []string {
 	if all := d.warnings.Load(); all != nil {
 		return *all

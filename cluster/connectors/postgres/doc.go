@@ -1,10 +1,12 @@
-// Package postgres is the source postgres-cdc: the tables of PostgreSQL, and then each of their changes, by logical replication with
-// pgoutput. Package capture decides what becomes a record; this one speaks to the server.
+// Package postgres is the change data capture (CDC) source postgres-cdc. It takes a snapshot of PostgreSQL's tables, and then
+// reads their changes by logical replication with pgoutput. Package capture decides which records are written; this package talks
+// to the server.
 //
-// A place in the log is the position of a transaction's commit, never that of a change: only commits are sent in their order.
+// A log position is the LSN of a transaction's commit, never of a change, because only commits are sent in LSN order.
 //
 // Invariants:
-//   - The slot is confirmed up to what is acknowledged, and no further. A slot that is further, gone or invalid is fatal.
+//   - The replication slot is confirmed up to what is acknowledged, and no further. A slot that is ahead of that, missing or
+//     invalid is fatal.
 //   - No table is added to a publication unless its updates and deletions keep working.
-//   - Only a publication that the connector has made is changed or dropped.
+//   - Only a publication that the connector has created is changed or dropped.
 package postgres

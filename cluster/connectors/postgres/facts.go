@@ -13,18 +13,19 @@ import (
 
 // The keys of capture.Facts, and what their values are.
 const (
-	factTable     = "oid"       // of the table
-	factLeaf      = "leaf "     // and the oid of a partition, or of a table without any: its file
-	factColumn    = "column "   // and its number: the transaction that last altered it, and its name
-	factLabel     = "label "    // and the oid of a label of an enum: the label
-	factTruncated = "truncated" // the log has told of a truncation since
+	factTable     = "oid"       // the table's OID
+	factLeaf      = "leaf "     // plus the OID of a partition, or of an unpartitioned table: its file
+	factColumn    = "column "   // plus its number: the transaction that last altered it, and its name
+	factLabel     = "label "    // plus the OID of an enum label: the label
+	factTruncated = "truncated" // the log has had a truncation since
 )
 
-// withPartitions is the oids of the table c and of all its partitions. pg_partition_tree would lock them, and wait for a truncation.
+// withPartitions selects the OIDs of the table c and all its partitions. pg_partition_tree would lock them, and wait for a
+// truncation.
 const withPartitions = `ARRAY(WITH RECURSIVE tree(oid) AS (SELECT c.oid
 	UNION ALL SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid WHERE c.relkind = 'p') SELECT oid FROM tree)`
 
-// allFacts has schema, name, key and value.
+// allFacts selects schema, name, key and value.
 const allFacts = `WITH t AS MATERIALIZED (SELECT c.oid, c.relkind, n.nspname, c.relname FROM pg_class c
 	JOIN pg_namespace n ON n.oid = c.relnamespace
 	JOIN pg_publication_tables p ON p.pubname = $1 AND p.schemaname = n.nspname AND p.tablename = c.relname)
@@ -38,7 +39,7 @@ UNION ALL SELECT t.nspname, t.relname, '` + factLabel + `' || e.oid, e.enumlabel
 	JOIN pg_enum e ON e.enumtypid IN (y.oid, y.typelem, y.typbasetype)
 UNION ALL SELECT '', '', '', pg_current_wal_lsn()::text`
 
-// Inspect is one statement.
+// Inspect runs one statement.
 func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture.Catalog, error) {
 	a, err := d.query(ctx, allFacts, d.publication)
 	if err != nil {
@@ -59,7 +60,7 @@ func (d *database) Inspect(ctx context.Context, tables []capture.Name) (*capture
 	return c, err
 }
 
-// Compare looks at rows where the catalog alone cannot tell a harmless change from another.
+// Compare inspects rows if the catalog alone cannot show that a change is harmless.
 func (d *database) Compare(ctx context.Context, n capture.Name, was, is capture.Facts) (g capture.Gap, err error) {
 	if was[factTable] != is[factTable] {
 		return g, nil // another table has the name, and gets a snapshot
@@ -126,12 +127,12 @@ func (d *database) compareColumns(ctx context.Context, n capture.Name, was, is c
 	return capture.Gap{}, nil
 }
 
-// leafFacts has the name of a partition, the transaction that last changed its file or another property, the transaction and the
+// leafFacts selects a partition's name, the transaction that last changed its file or another property, the transaction and
 // command that attached it, and whether the user may read it.
 const leafFacts = `SELECT c.oid::regclass, c.xmin, i.xmin, i.cmin, has_table_privilege(c.oid, 'SELECT')
 	AND has_schema_privilege(c.relnamespace, 'USAGE') FROM pg_class c JOIN pg_inherits i ON i.inhrelid = c.oid WHERE c.oid = $1`
 
-// compareLeaves finds partitions that came with rows, and those that were truncated by themselves.
+// compareLeaves finds partitions that were attached with rows, and partitions that were truncated individually.
 func (d *database) compareLeaves(ctx context.Context, was, is capture.Facts, leaves []string) (g capture.Gap, err error) {
 	together, err := d.truncatedTogether(ctx, was, leaves)
 	if err != nil {
@@ -143,7 +144,7 @@ func (d *database) compareLeaves(ctx context.Context, was, is capture.Facts, lea
 			continue
 		}
 		a, err := d.query(ctx, leafFacts, oid)
-		if err != nil || len(a) == 0 { // it is gone again, which the next comparison tells
+		if err != nil || len(a) == 0 { // it is gone again, which the next comparison finds
 			return g, err
 		}
 		name := a.text(0, 0)
@@ -163,7 +164,8 @@ func (d *database) compareLeaves(ctx context.Context, was, is capture.Facts, lea
 	return g, nil
 }
 
-// truncatedTogether reports whether the files of all partitions are from a truncation of the whole table, which the log has told of.
+// truncatedTogether reports whether the files of all partitions come from one truncation of the whole table, which the log has
+// reported.
 func (d *database) truncatedTogether(ctx context.Context, was capture.Facts, leaves []string) (bool, error) {
 	if _, told := was[factTruncated]; !told {
 		return false, nil
@@ -174,7 +176,7 @@ func (d *database) truncatedTogether(ctx context.Context, was capture.Facts, lea
 
 func array(oids []string) string { return "{" + strings.Join(oids, ",") + "}" }
 
-// hasRow looks at the first rows of a table, where its oldest lie. A table that cannot be read gives inDoubt.
+// hasRow checks the first rows of a table, which include its oldest. For a table that cannot be read it returns inDoubt.
 func (d *database) hasRow(ctx context.Context, table, condition string, inDoubt bool) bool {
 	a, err := d.query(ctx, "SELECT FROM (SELECT xmin, cmin FROM ONLY "+table+" LIMIT 1000000) r WHERE "+condition+" LIMIT 1")
 	return err != nil && inDoubt || len(a) > 0

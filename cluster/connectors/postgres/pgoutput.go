@@ -8,10 +8,10 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
 )
 
-// epochMicros is when PostgreSQL's clock begins, 2000-01-01, since 1970.
+// epochMicros is PostgreSQL's epoch, 2000-01-01, in microseconds since 1970.
 const epochMicros = 946_684_800_000_000
 
-// wire reads a message of the replication protocol or of pgoutput, version 1. Behind its end it gives zeros, and is broken.
+// wire reads a message of the replication protocol or of pgoutput, version 1. Past the end it returns zeros, and sets broken.
 type wire struct {
 	rest   []byte
 	broken bool
@@ -62,7 +62,7 @@ func (w *wire) relation() relation {
 	return r
 }
 
-// tuple reads into row, and shares the message. It is not nil, also without columns.
+// tuple reads into row. The result aliases the message, and is not nil even without columns.
 func (w *wire) tuple(row capture.Row, columns int) capture.Row {
 	if row = row[:0]; row == nil {
 		row = capture.Row{}
@@ -83,7 +83,8 @@ func (w *wire) tuple(row capture.Row, columns int) capture.Row {
 	return row
 }
 
-// rows reads the old row, the new one, or both, into room. What the new one leaves out is taken from the old where that has it.
+// rows reads the old row, the new row, or both, into room. Values that the new row omits are taken from the old row if it has
+// them.
 func (w *wire) rows(room *[2]capture.Row, columns int) (before, after capture.Row) {
 	kind := w.byte()
 	if kind == 'K' || kind == 'O' {
@@ -103,7 +104,7 @@ func (w *wire) rows(room *[2]capture.Row, columns int) (before, after capture.Ro
 	return before, room[1]
 }
 
-// standbyStatus confirms all before a position.
+// standbyStatus confirms everything before an LSN.
 func standbyStatus(at uint64, now time.Time, wantsReply bool) []byte {
 	b := []byte{'r'}
 	for range 3 { // written, flushed, applied

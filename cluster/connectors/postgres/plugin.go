@@ -16,30 +16,30 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// maxName is the longest name that PostgreSQL keeps whole, in bytes.
+// maxName is the longest name that PostgreSQL does not truncate, in bytes.
 const maxName = 63
 
 var unfitForSlot = regexp.MustCompile(`[^a-z0-9_]`)
 
-// Source is the plugin postgres-cdc.
+// Source returns the plugin postgres-cdc, a change data capture source for PostgreSQL.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "postgres-cdc", Aliases: []string{"io.debezium.connector.postgresql.PostgresConnector"},
-		Doc:       "Reads the tables of PostgreSQL, and then each of their changes.",
+		Doc:       "Change data capture: reads the tables of PostgreSQL, and then each of their changes.",
 		Guarantee: connect.ExactlyOnce,
 		Keys: append(capture.Keys("5432"), []connect.Key{
 			{Name: "database.dbname", Required: true, Doc: "the database"},
 			{Name: "database.sslmode", Default: "prefer", Choices: []string{"disable", "prefer", "require", "verify-ca", "verify-full"},
-				Doc: "whether TLS is used, and what is checked of the certificate"},
-			{Name: "schema.include.list", Type: connect.List, Doc: "patterns of schemas; none: all"},
-			{Name: "schema.exclude.list", Type: connect.List, Doc: "patterns of schemas that are left out"},
-			{Name: "plugin.name", Default: "pgoutput", Choices: []string{"pgoutput"}, Doc: "the decoder in the server"},
-			{Name: "slot.name", Doc: "the replication slot; millstream_ and the connector's name where it is not set"},
-			{Name: "publication.name", Doc: "the publication; called as the slot where it is not set"},
+				Doc: "whether to use TLS, and how to verify the certificate"},
+			{Name: "schema.include.list", Type: connect.List, Doc: "regular expressions for schemas; all schemas if not set"},
+			{Name: "schema.exclude.list", Type: connect.List, Doc: "regular expressions for schemas to exclude"},
+			{Name: "plugin.name", Default: "pgoutput", Choices: []string{"pgoutput"}, Doc: "the logical decoding plugin of the server"},
+			{Name: "slot.name", Doc: "the replication slot; millstream_ and the connector's name if not set"},
+			{Name: "publication.name", Doc: "the publication; named like the slot if not set"},
 			{Name: "publication.autocreate.mode", Default: "filtered", Choices: []string{"filtered", "disabled"},
-				Doc: "filtered: a missing publication is made, of the tables that the settings name"},
+				Doc: "filtered: create a missing publication for the tables that the settings select"},
 			{Name: "reselect.unavailable.values", Type: connect.Bool, Default: "true",
-				Doc: "a long value that an update has not changed, and that the log lacks, is read from the table"},
+				Doc: "read an unchanged large (TOAST) value, which the log omits, from the table"},
 		}...),
 		Foreign: slices.Concat(capture.Foreign("schema"), foreign), Adapt: capture.Adapt, Warn: warn, Changes: true, Snapshots: true,
 		Validate: validate, Check: check, Forget: forget,
@@ -50,14 +50,14 @@ func Source() connect.Plugin {
 	}
 }
 
-// foreign are Debezium's settings for PostgreSQL alone.
+// foreign lists Debezium's settings that are specific to PostgreSQL.
 var foreign = append([]connect.Foreign{
-	{Name: "interval.handling.mode", Only: []string{"string"}, Instead: "leave it out: an interval is text of ISO 8601"},
-	{Name: "hstore.handling.mode", Instead: "leave it out: an hstore is its text"},
-	{Name: "include.unknown.datatypes", Only: []string{"true", "false"}, Instead: "leave it out: such columns are text"},
+	{Name: "interval.handling.mode", Only: []string{"string"}, Instead: "remove this setting: an interval is text of ISO 8601"},
+	{Name: "hstore.handling.mode", Instead: "remove this setting: an hstore is its text"},
+	{Name: "include.unknown.datatypes", Only: []string{"true", "false"}, Instead: "remove this setting: such columns are text"},
 	{Name: "unavailable.value.placeholder", Only: []string{change.Unavailable}, Instead: "leave it out"},
 	{Name: "replica.identity.autoset.values", Instead: "run ALTER TABLE … REPLICA IDENTITY yourself"},
-	{Name: "slot.drop.on.stop", Only: []string{"false"}, Instead: "leave it out: deleting the connector drops its slot"},
+	{Name: "slot.drop.on.stop", Only: []string{"false"}, Instead: "remove this setting: deleting the connector drops its slot"},
 	{Name: "database.sslrootcert", Instead: "put the certificate, in PEM, into tls.ca"},
 	{Name: "database.sslcert", Instead: "put the certificate, in PEM, into tls.cert"},
 	{Name: "database.sslkey", Instead: "put the key, in PEM, into tls.key"},
@@ -76,7 +76,7 @@ func warn(given connect.Config) []connect.Problem {
 func validate(c connect.Config) []connect.Problem {
 	_, problems := capture.ReadSettings(c, "schema")
 	if slot := c["slot.name"]; len(slot) > maxName || unfitForSlot.MatchString(slot) {
-		problems = append(problems, connect.Problemf("slot.name", "takes up to %d small letters, digits and '_'", maxName)...)
+		problems = append(problems, connect.Problemf("slot.name", "takes up to %d lower-case letters, digits and '_'", maxName)...)
 	}
 	for _, key := range []string{"publication.name", "database.dbname"} {
 		if len(c[key]) > maxName || strings.Contains(c[key], "\x00") {
@@ -86,7 +86,7 @@ func validate(c connect.Config) []connect.Problem {
 	return problems
 }
 
-// slotOf is another one for each name of a connector.
+// slotOf returns a slot name that differs for each connector name.
 func slotOf(connector string) string {
 	name := "millstream_" + connector
 	plain := unfitForSlot.ReplaceAllString(strings.ToLower(name), "_")
@@ -142,7 +142,7 @@ func (d *database) check(ctx context.Context) (problems []connect.Problem, err e
 	return problems, err
 }
 
-// forget drops the slot, and the publication if the connector has made it.
+// forget drops the slot, and the publication if the connector has created it.
 func forget(ctx context.Context, t connect.Task) (err error) {
 	d := newDatabase(t)
 	defer d.Close()

@@ -13,13 +13,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// keyIndex is the condition for i to be the index by whose columns the log names the rows of the table l.
+// keyIndex is the condition that i is the replica identity index of the table l.
 const keyIndex = `i.indrelid = l.oid AND i.indimmediate AND i.indisvalid
 	AND CASE l.relreplident WHEN 'i' THEN i.indisreplident WHEN 'n' THEN false ELSE i.indisprimary END
 	AND NOT EXISTS (SELECT FROM pg_attribute g WHERE g.attrelid = l.oid AND g.attnum = ANY (i.indkey) AND g.attgenerated <> '')`
 
-// allTables tells of each table: schema, name, what changes when it is made or published anew, and whether it is in the publication,
-// may be read, is the user's own, and can be published together with all its partitions; and the columns that may not be read.
+// allTables selects for each table: its schema and name; an ID that changes when it is recreated or published again; whether it
+// is in the publication, may be read, is owned by the user, and can be published with all its partitions; and the columns that
+// may not be read.
 const allTables = `WITH published AS MATERIALIZED (SELECT schemaname, tablename, nullif(to_jsonb(p)->'attnames', 'null') AS columns
 	FROM pg_publication_tables p WHERE pubname = $1)
 SELECT n.nspname, c.relname, concat_ws('.', c.oid, r.oid), p.tablename IS NOT NULL,
@@ -36,17 +37,17 @@ LEFT JOIN pg_publication_rel r ON r.prrelid = c.oid AND r.prpubid = (SELECT oid 
 WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND c.oid >= 16384 AND (NOT c.relispartition OR p.tablename IS NOT NULL)
 ORDER BY 1, 2`
 
-// findings is what the catalog has for the settings.
+// findings holds what the catalog has for the settings.
 type findings struct {
 	exists    bool
-	names     []capture.Name          // all that the settings name
+	names     []capture.Name          // all tables that the settings select
 	ids       map[capture.Name]string // those of them that are captured, or will be when they are added
 	add, drop []string
 	problems  []connect.Problem // why the others are left out
 	lacking   []connect.Problem // operations that the publication leaves out
 }
 
-// signature is the comment by which the connector knows its own publication.
+// signature returns the comment by which the connector recognizes its own publication.
 func (d *database) signature() string { return "made by Millstream for the slot " + d.slot }
 
 func (d *database) findPublication(ctx context.Context) (exists, own bool, err error) {
@@ -54,7 +55,7 @@ func (d *database) findPublication(ctx context.Context) (exists, own bool, err e
 	return len(a) > 0, a.text(0, 0) == d.signature(), err
 }
 
-// survey changes nothing.
+// survey reads the catalog, and changes nothing.
 func (d *database) survey(ctx context.Context) (f findings, err error) {
 	var own bool
 	if f.exists, own, err = d.findPublication(ctx); err != nil {
@@ -103,7 +104,7 @@ func (d *database) survey(ctx context.Context) (f findings, err error) {
 	return f, err
 }
 
-// unreadable says why a snapshot of the table in a row of allTables would fail; "": it would not.
+// unreadable returns why a snapshot of the table in a row of allTables would fail, or "" if it would not.
 func (d *database) unreadable(n capture.Name, a answer, row int) string {
 	var denied []string
 	_ = json.Unmarshal([]byte(a.text(row, 7)), &denied) // null: none
@@ -119,7 +120,7 @@ func (d *database) unreadable(n capture.Name, a answer, row int) string {
 	return ""
 }
 
-// lacking finds the operations that the publication leaves out, and the settings do not.
+// lacking finds the operations that the publication omits although the settings include them.
 func (d *database) lacking(ctx context.Context) (problems []connect.Problem, err error) {
 	a, err := d.query(ctx, "SELECT pubinsert, pubupdate, pubdelete, pubtruncate FROM pg_publication WHERE pubname = $1", d.publication)
 	var words, ops []string
@@ -152,7 +153,7 @@ func (d *database) mayPublish(ctx context.Context) error {
 	return err
 }
 
-// Tables keeps the connector's own publication as the settings want it. A table that cannot be captured stops no other.
+// Tables keeps the connector's own publication in line with the settings. A table that cannot be captured stops no other.
 func (d *database) Tables(ctx context.Context) (map[capture.Name]string, error) {
 	f, err := d.survey(ctx)
 	if err != nil {
@@ -176,7 +177,7 @@ func (d *database) Tables(ctx context.Context) (map[capture.Name]string, error) 
 		return nil, fmt.Errorf("publication %q: %w", d.publication, err)
 	}
 	f, err = d.survey(ctx)
-	// One that was made this very moment waits for the next time: no view may have a table before the log has.
+	// A table that was created just now waits for the next call, since no view may have a table before the log does.
 	maps.DeleteFunc(f.ids, func(n capture.Name, _ string) bool { return slices.Contains(f.add, "ONLY "+qualified(n)) })
 	return f.ids, err
 }

@@ -77,7 +77,7 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-// Goal: crashes within the snapshot, and behind it, lose and repeat nothing while writers are busy.
+// Goal: crashes within the snapshot, and after it, lose and repeat nothing while writers are busy.
 // Method: capturing.Storm, with keys that are compared here and with keys that only the server can compare.
 func TestCrashes(t *testing.T) {
 	for kind, key := range map[string]func(int) string{"bigint": capturing.NumberKey, "text COLLATE people": capturing.TextKey} {
@@ -91,7 +91,7 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// Goal: a table without a key is captured with REPLICA IDENTITY FULL, and a snapshot of it that is cut off begins again behind a
+// Goal: a table without a key is captured with REPLICA IDENTITY FULL, and a snapshot of it that is cut off restarts after a
 // truncation. One without that is left as it is.
 // Method: a crash after the first of two equal rows; an update of the other table.
 func TestTablesWithoutAKey(t *testing.T) {
@@ -110,7 +110,7 @@ func TestTablesWithoutAKey(t *testing.T) {
 }
 
 // Goal: tables that come later, or anew, get a snapshot of their own; partitions are one table; any name stays a name.
-// Method: a table is made while the connector runs, another is dropped and made again, and one leaves the settings.
+// Method: a table is made while the connector runs, another is dropped and recreated, and one leaves the settings.
 func TestTablesComeAndGo(t *testing.T) {
 	db, k := captured(t, orders, connect.Config{"table.poll.interval.ms": "10", "publication.name": `it's "ours"`, "unwrap": "true"})
 	k.Expect(`orders {"id":1} {"id":1,"note":"a"}`)
@@ -124,13 +124,14 @@ func TestTablesComeAndGo(t *testing.T) {
 	k.Task.Config["unwrap"], k.Task.Config["table.include.list"] = "false", `public\.ORDERS`
 	db.Exec(t, "DROP TABLE orders;"+orders)
 	k.Expect("orders null t null", firstOrder)
-	k.Must(func() bool { return len(k.Positions) == 3 }) // the log's and the table's two; that of its snapshot goes behind the last row
+	k.Must(func() bool { return len(k.Positions) == 3 }) // the log's and the table's two; that of its snapshot goes after the last row
 	if got := db.Rows(t, "SELECT tablename FROM pg_publication_tables"); len(got) != 1 {
 		t.Errorf("published are %v", got)
 	}
 }
 
-// Goal: a publication that somebody else has made is read as it is, by a user with the least rights, and outlives the connector.
+// Goal: a publication that someone else has made is read as it is, by a user with the least privileges, and outlives the
+// connector.
 // Method: it names columns and rows; the settings leave out another column and deletions.
 func TestAnothersPublication(t *testing.T) {
 	db, k := captured(t, orders+`INSERT INTO orders VALUES (-1, 'b'); ALTER TABLE orders ADD secret text, ADD pin int;
@@ -178,8 +179,8 @@ func TestUnchangedLongValues(t *testing.T) {
 	update(3, strings.Repeat("x", 9000))
 }
 
-// Goal: the slot follows the log while its tables are quiet, but never passes what is acknowledged; the connector outlives a crash
-// of the server; a large transaction comes in parts, and goes on in its middle.
+// Goal: the slot follows the log while its tables are quiet, but never passes what is acknowledged; the connector outlives a
+// crash of the server; a large transaction comes in parts, and continues in its middle.
 // Method: writes to another table; then 20,000 rows in one transaction, with the server killed after the first 6,000.
 func TestSlotAndServer(t *testing.T) {
 	db, k := captured(t, orders+"CREATE TABLE other (n int)", connect.Config{"table.include.list": "public.orders"})
@@ -287,7 +288,7 @@ func TestCheckPreviewAndForget(t *testing.T) {
 	}
 }
 
-// Goal: settings that cannot work are refused by name, and each connector has a slot of its own.
+// Goal: settings that cannot work are rejected by name, and each connector has a slot of its own.
 // Method: one wrong setting at a time; names that differ only in what a slot cannot have.
 func TestSettings(t *testing.T) {
 	for key, wrong := range map[string]string{

@@ -18,14 +18,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// statusEvery is far below wal_sender_timeout. Each such status asks for a keep-alive, so a silent server is gone.
+// statusEvery is far below wal_sender_timeout. Each status requests a keep-alive, so a silent server is dead.
 const statusEvery = 10 * time.Second
 
 var errBroken = errors.New("the server has sent a message that is not of pgoutput")
 
 func buffered(r io.Reader) io.Reader { return bufio.NewReaderSize(r, 64<<10) }
 
-// impatient is a connection whose reads and writes do not wait for ever.
+// impatient is a connection with deadlines on its reads and writes.
 type impatient struct{ net.Conn }
 
 func (c impatient) Read(b []byte) (int, error) {
@@ -50,19 +50,19 @@ func (c impatient) send(m pgproto3.FrontendMessage) error {
 type stream struct {
 	d      *database
 	log    *capture.Log
-	tables map[uint32]*table // nil: the settings do not name it
+	tables map[uint32]*table // nil for a table that the settings exclude
 
 	renamed map[uint32]capture.Name // captured tables that the log has under another name
-	leaf    uint32                  // the relation that was described last; a partition is, behind its table and before its first change
+	leaf    uint32                  // the last relation described; a partition comes after its table and before its first change
 
-	within bool // a transaction
+	within bool // inside a transaction
 	xid    uint32
 	time   time.Time
 	room   [2]capture.Row
 	origin [4]any
 }
 
-// Follow reads the slot. The server has put each transaction together, on its disk if need be, and sends it change by change.
+// Follow reads the slot. The server assembles each transaction, on disk if necessary, and sends it change by change.
 func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.Log) error {
 	return whenFree(ctx, func() error {
 		conn, err := d.connect(ctx, true)
@@ -87,7 +87,7 @@ func (s *stream) read(ctx context.Context, conn impatient, from uint64) error {
 	defer cancel()
 	helpers.Go(func() {
 		<-ctx.Done()
-		_ = conn.Close() // ends a read or a write that waits
+		_ = conn.Close() // interrupts a blocked read or write
 	})
 	err := conn.send(&pgproto3.Query{String: fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names %s)",
 		quote(s.d.slot), formatLSN(from), capture.Quote(quote(s.d.publication), "'"))})
@@ -115,7 +115,7 @@ func (s *stream) read(ctx context.Context, conn impatient, from uint64) error {
 	return err
 }
 
-// sendStatuses goes on while the reader waits for room, or the server would end the connection.
+// sendStatuses keeps running while backpressure blocks the reader. Otherwise the server would close the connection.
 func (d *database) sendStatuses(ctx context.Context, conn impatient) {
 	tick := time.NewTicker(min(statusEvery, d.task.Config.Duration("table.poll.interval.ms")))
 	defer tick.Stop()
@@ -146,7 +146,7 @@ func (s *stream) handle(ctx context.Context, w *wire) error {
 		if s.within {
 			return nil
 		}
-		// This moves the slot while only other tables and databases are written.
+		// This advances the slot while only other tables and databases are written.
 		return s.log.Passed(ctx, capture.Point{At: at, Note: s.d.system})
 	case kind != 'w':
 		return errBroken
@@ -182,7 +182,7 @@ func (s *stream) handle(ctx context.Context, w *wire) error {
 			}
 		}
 		return nil
-	case 'Y', 'O', 'M': // names of types, where a transaction is from, and messages
+	case 'Y', 'O', 'M': // type names, origins and logical messages
 		return nil
 	}
 	return errBroken
@@ -239,7 +239,7 @@ func (s *stream) change(ctx context.Context, w *wire, op string) error {
 	return s.log.Change(ctx, &t.Table, e)
 }
 
-// noteFacts keeps what the catalog may not show any more when it is asked.
+// noteFacts records facts that the catalog may no longer show when it is read.
 func (s *stream) noteFacts(ctx context.Context, oid uint32, t *table, op string) error {
 	leaf := s.leaf
 	s.leaf = 0

@@ -16,7 +16,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// origin is what "source" has of PostgreSQL.
+// origin lists PostgreSQL's fields in the envelope's "source".
 var origin = []data.Field{
 	{Name: "db", Schema: &data.Schema{Type: data.TypeString}},
 	{Name: "schema", Schema: &data.Schema{Type: data.TypeString}},
@@ -24,11 +24,11 @@ var origin = []data.Field{
 	{Name: "lsn", Schema: &data.Schema{Type: data.TypeInt64, Optional: true}},
 }
 
-// keyColumns has the names of a table's key, in the order of its index.
+// keyColumns selects the names of a table's key columns, in index order.
 const keyColumns = `SELECT a.attname FROM pg_class l, pg_index i, unnest(i.indkey::int2[]) WITH ORDINALITY k (number, place), pg_attribute a
 	WHERE l.oid = $1 AND ` + keyIndex + ` AND k.place <= i.indnkeyatts AND a.attrelid = l.oid AND a.attnum = k.number ORDER BY k.place`
 
-// table is a table with what it takes to ask for its rows.
+// table is a table with the information needed to query its rows.
 type table struct {
 	capture.Table
 
@@ -36,7 +36,7 @@ type table struct {
 	db, schema any // for origin, made into trees once
 }
 
-// describe makes a table of what the log or the catalog has told. Its key is that which the columns are marked with.
+// describe builds a table from the log's or the catalog's description. Its key consists of the columns that are marked as key.
 func (d *database) describe(ctx context.Context, r relation) (*table, error) {
 	t := &table{Table: capture.Table{Name: r.name, Connector: "postgresql", Origin: origin}}
 	t.db, t.schema = d.task.Config["database.dbname"], r.name.Space
@@ -54,7 +54,7 @@ func (d *database) describe(ctx context.Context, r relation) (*table, error) {
 	return t, nil
 }
 
-// takeKey sets the key to an answer of keyColumns, or to none if one of them is not published.
+// takeKey sets the key from a result of keyColumns, or to none if one of the columns is not published.
 func (t *table) takeKey(names answer) {
 	t.Order = nil
 	for i := range names {
@@ -65,8 +65,8 @@ func (t *table) takeKey(names answer) {
 	}
 }
 
-// reselect fills in the values that the log has left out, as the table has them now. If they have changed since, a later record says
-// so too. They stay unsent where the row, the column or the right to read is gone.
+// reselect fills in the values that the log has omitted with the table's current values. If those have changed since, a later
+// record has the change too. They stay unsent if the row, the column or the privilege to read it is gone.
 func (d *database) reselect(ctx context.Context, t *table, row capture.Row, xid uint32) error {
 	var wanted []int
 	for i, v := range row {
@@ -96,14 +96,14 @@ func (d *database) reselectColumns(ctx context.Context, t *table, row capture.Ro
 	for attempt := 0; ; attempt++ {
 		a, err := d.query(ctx, sql, args...)
 		if class := code(err); strings.HasPrefix(class, "42") || strings.HasPrefix(class, "22") || class == "3F000" {
-			if half := len(wanted) / 2; half > 0 { // one column must not cost the others
+			if half := len(wanted) / 2; half > 0 { // an error in one column must not lose the others
 				return cmp.Or(d.reselectColumns(ctx, t, row, xid, wanted[:half]), d.reselectColumns(ctx, t, row, xid, wanted[half:]))
 			}
 			return nil
 		} else if err != nil {
 			return err
 		}
-		// A commit is in the log before others see it, for long where it waits for a synchronous standby.
+		// A commit is in the log before it is visible, and much earlier if it waits for a synchronous standby.
 		if visible(a.text(0, 0), xid) {
 			for n := 0; a.yes(0, 1) && n < len(wanted); n++ {
 				// The type may have been altered since.
@@ -124,7 +124,8 @@ func readable(c capture.Column, text []byte) bool {
 	return err == nil
 }
 
-// visible reports whether a snapshot, written xmin:xmax:running,running, has a transaction. The log has the low half of its number.
+// visible reports whether a snapshot, written xmin:xmax:running,running, sees a transaction. The log has the low 32 bits of its
+// ID.
 func visible(snapshot string, xid uint32) bool {
 	for i, text := range strings.FieldsFunc(snapshot, func(r rune) bool { return r == ':' || r == ',' }) {
 		n, _ := strconv.ParseUint(text, 10, 64) // the server has written it
@@ -135,9 +136,10 @@ func visible(snapshot string, xid uint32) bool {
 	return true
 }
 
-// lock keeps a table as it is. A view finds nothing in a table that was written anew after it was taken, so that is an error.
+// lock keeps a table from being altered. A view sees no rows in a table that was rewritten after the view began, so that is an
+// error.
 func lock(ctx context.Context, conn *pgconn.PgConn, from string) error {
-	// Unlike LOCK, this needs no more than a right to one column.
+	// Unlike LOCK, this needs only a privilege on one column.
 	if _, err := ask(ctx, conn, "SELECT FROM "+from+" LIMIT 0"); err != nil {
 		return err
 	}

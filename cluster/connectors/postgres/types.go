@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// The types that are more than text, by the numbers that they have in every server.
+// The OIDs of the built-in types that are not treated as text.
 const (
 	typeBool, typeBytea, typeInt8, typeInt2, typeInt4, typeOID = 16, 17, 20, 21, 23, 26
 	typeJSON, typeFloat4, typeFloat8, typeDate, typeTime       = 114, 700, 701, 1082, 1083
@@ -29,7 +29,7 @@ const (
 // maxTypeDepth bounds domains of arrays of domains.
 const maxTypeDepth = 32
 
-// pgType is a type, or for a domain the type below it.
+// pgType is a type, or the base type of a domain.
 type pgType struct {
 	oid      int64
 	name     string // as SQL
@@ -38,7 +38,7 @@ type pgType struct {
 	element  *pgType
 }
 
-// typeOf asks the catalog once for each type. One that has been dropped since is text.
+// typeOf queries the catalog once for each type. A type that has been dropped since is text.
 func (d *database) typeOf(ctx context.Context, oid int64, depth int) (*pgType, error) {
 	if t := d.types[oid]; t != nil {
 		return t, nil
@@ -69,7 +69,7 @@ func (d *database) typeOf(ctx context.Context, oid int64, depth int) (*pgType, e
 	return &t, nil
 }
 
-// column has no name yet.
+// column returns a column without a name.
 func (t *pgType) column(modifier int64) capture.Column {
 	if modifier = max(modifier, t.modifier); t.element != nil {
 		return capture.ArrayOf(t.element.column(modifier), parseArray)
@@ -170,7 +170,8 @@ func parseZoned(text []byte) (any, error) {
 	return legible(capture.Zoned(t), ok)
 }
 
-// parseArray reads {1,"a \"b\"",NULL}. One with several dimensions is a capture.Array, since no column says how many it has.
+// parseArray parses {1,"a \"b\"",NULL}. An array with several dimensions becomes a capture.Array, since a column does not declare
+// its dimensions.
 func parseArray(text []byte, parse func([]byte) (any, error)) (any, error) {
 	var written []byte
 	if bytes.HasPrefix(text, []byte("[")) { // bounds other than from 1
@@ -240,7 +241,7 @@ func boundsOf(written []byte, sizes []int) (bounds [][2]int, ok bool) {
 	return bounds, true
 }
 
-// unquote reads up to the closing mark; nil where there is none.
+// unquote reads up to the closing mark; nil if there is none.
 func unquote(text []byte) (raw, rest []byte) {
 	raw = []byte{}
 	for i := 0; i < len(text); i++ {

@@ -15,7 +15,7 @@ import (
 )
 
 // Goal: each type has its logical type and its value, the same from a snapshot as from the log, whatever the database's defaults.
-// Method: one row of all is there before the connector, and is inserted again behind it.
+// Method: one row of all is there before the connector, and is inserted again after it.
 func TestTypes(t *testing.T) {
 	cases := []struct{ kind, value, want string }{
 		{"bool", "true", "boolean true"}, {"int2", "-32768", "int16 -32768"}, {"int8", "9223372036854775807", "int64 9223372036854775807"},
@@ -104,7 +104,7 @@ func TestVisible(t *testing.T) {
 	}
 }
 
-// Goal: no bytes from a server make a decoder panic, and rows that are not refused have all their columns.
+// Goal: no bytes from a server make a decoder panic, and rows that are not rejected have all their columns.
 // Method: fuzzing of messages, and of values of each type.
 func FuzzMessages(f *testing.F) {
 	for _, seed := range []string{"N\x00\x02t\x00\x00\x00\x011u", "K\x00\x02nnN\x00\x02uu", "\x00\x00\x00\x01s\x00t\x00d\x00\x01\x01k\x00",

@@ -14,18 +14,18 @@ import (
 
 var errChanged = errors.New("the table has been written anew or dropped since the snapshot began, which will go on from a newer one")
 
-// viewTable has a table's number, whether it is partitioned, and the condition for its rows that a publication may have.
+// viewTable selects a table's OID, whether it is partitioned, and the publication's row filter, if any.
 const viewTable = `SELECT c.oid, c.relkind = 'p', to_jsonb(p)->>'rowfilter', to_jsonb(p)->'attnames'
 	FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 	LEFT JOIN pg_publication_tables p ON p.pubname = $3 AND p.schemaname = $1 AND p.tablename = $2
 	WHERE n.nspname = $1 AND c.relname = $2 AND c.oid = to_regclass(format('%I.%I', $1, $2))`
 
-// viewColumns has those that the log tells of: a publication may name some, and generated ones are not sent.
+// viewColumns selects the columns that the log includes. A publication may list columns, and generated columns are not sent.
 const viewColumns = `SELECT attname, atttypid, atttypmod, nullif(attcollation, 0)::regcollation FROM pg_attribute
 	WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
 	AND coalesce(nullif(nullif($2, ''), 'null')::jsonb ? attname::text, true) ORDER BY attnum`
 
-// view is capture.View: a transaction that sees what was committed before a temporary slot began.
+// view implements capture.View with a transaction that sees what was committed before a temporary slot began.
 type view struct {
 	d      *database
 	conn   *pgconn.PgConn
@@ -38,11 +38,11 @@ type scan struct {
 	*table
 
 	from, filter string
-	order        []string // for each column of the key, what is sorted by
-	casts        []string // and what makes the same of a parameter
+	order        []string // the sort expression for each key column
+	casts        []string // the cast that makes a parameter comparable with it
 }
 
-// View needs a second slot for a moment. A preview needs no point, and makes none.
+// View briefly needs a second slot. A preview needs no log position, and creates no slot.
 func (d *database) View(ctx context.Context, _ []capture.Name) (capture.View, error) {
 	conn, err := d.connect(ctx, false)
 	if err != nil {
@@ -115,7 +115,8 @@ func (v *view) Table(ctx context.Context, name capture.Name) (*capture.Table, er
 	for _, i := range s.Order {
 		column, cast := quote(s.Columns[i].Name), "::"+s.types[i].name
 		if collation := columns.text(i, 3); s.types[i].space != "pg_catalog" {
-			// The operators of an extension's type are not found, or others than its index has. Its text can always be sorted.
+			// The operators of an extension's type may not be found, or may differ from those of its index. Its text can always
+			// be sorted.
 			column, cast = "concat("+column+")", `::text COLLATE "C"`
 		} else if collation != "" {
 			cast += " COLLATE " + collation
@@ -126,7 +127,7 @@ func (v *view) Table(ctx context.Context, name capture.Name) (*capture.Table, er
 	return &s.Table, nil
 }
 
-// parameters is a key as a row of parameters, behind so many others.
+// parameters returns a key as a row of parameters, numbered after a given count of others.
 func (s *scan) parameters(others int) string {
 	var parts []string
 	for i, cast := range s.casts {
@@ -135,7 +136,7 @@ func (s *scan) parameters(others int) string {
 	return "(" + strings.Join(parts, ", ") + ")"
 }
 
-// Scan is one statement, whose rows are taken as they come.
+// Scan runs one statement and streams its rows.
 func (v *view) Scan(ctx context.Context, t *capture.Table, after capture.Row, each func(capture.Row) error) error {
 	s := v.tables[t.Name]
 	if err := lock(ctx, v.conn, s.from); err != nil {
@@ -144,7 +145,7 @@ func (v *view) Scan(ctx context.Context, t *capture.Table, after capture.Row, ea
 	var names []string
 	for i, c := range t.Columns {
 		if names = append(names, quote(c.Name)); !v.d.settings.Needs(t, i) {
-			names[i] = "NULL" // the user may not have the right to read it
+			names[i] = "NULL" // the user may lack the privilege to read it
 		}
 	}
 	sql, order := "SELECT "+strings.Join(names, ", ")+" FROM "+s.from+" WHERE true", strings.Join(s.order, ", ")
@@ -167,7 +168,7 @@ func (v *view) Scan(ctx context.Context, t *capture.Table, after capture.Row, ea
 	return err
 }
 
-// Within asks the server, which alone knows its collations, unless the key is of numbers and UUIDs.
+// Within queries the server, which alone knows its collations, unless the key consists of numbers and UUIDs.
 func (v *view) Within(ctx context.Context, t *capture.Table, key, last capture.Row) (bool, error) {
 	s := v.tables[t.Name]
 	for n, i := range t.Order {

@@ -26,7 +26,7 @@ func server(c connect.Config) (messages.Server, []connect.Problem) {
 		messages.Scheme{Name: "redis", Port: "6379"}, messages.Scheme{Name: "rediss", Port: "6379", TLS: true})
 }
 
-// connection is one that is logged in. The zero value can be closed.
+// connection is an authenticated connection. The zero value can be closed.
 type connection struct {
 	socket *guarded
 	client redigo.Conn
@@ -56,12 +56,12 @@ func (c *connection) open(ctx context.Context, t connect.Task) error {
 		if user != "" {
 			login = cmd("AUTH", user, password)
 		}
-		if _, err := c.do(ctx, login); code(err) != "" { // a server may repeat the arguments in its answer
-			return connect.Problem{Key: "password", Message: "the server does not take this login (" + code(err) + ")"}
+		if _, err := c.do(ctx, login); code(err) != "" { // a server may echo the arguments in its reply
+			return connect.Problem{Key: "password", Message: "the server rejects these credentials (" + code(err) + ")"}
 		}
 	}
 	if _, err := c.do(ctx, cmd("PING")); code(err) == "NOAUTH" {
-		return connect.Problem{Key: "password", Message: "is needed: the server asks for a login"}
+		return connect.Problem{Key: "password", Message: "is needed: the server requires authentication"}
 	} else if err != nil && code(err) != "NOPERM" {
 		return connect.Problem{Key: "url", Message: fmt.Sprintf("%s does not answer as Redis does: %v", s.Address, err)}
 	}
@@ -84,7 +84,7 @@ func (c *connection) Close() error {
 	return nil
 }
 
-// pipeline sends all before it reads the replies, among which are the server's refusals as redigo.Error.
+// pipeline sends all commands before it reads the replies. The server's errors are among the replies, as redigo.Error.
 func (c *connection) pipeline(ctx context.Context, commands []command) ([]any, error) {
 	if len(commands) == 0 {
 		return nil, nil
@@ -114,18 +114,18 @@ func explained(name string, refusal redigo.Error) error {
 	if c := code(refusal); c == "MOVED" || c == "ASK" || c == "CROSSSLOT" {
 		return fmt.Errorf("%s: %w: Redis Cluster is not supported, name one server or a proxy", name, refusal)
 	}
-	text, _, _ := strings.Cut(string(refusal), ", with args") // which are a record's
+	text, _, _ := strings.Cut(string(refusal), ", with args") // the arguments are a record's data
 	return fmt.Errorf("%s: %w", name, redigo.Error(text))
 }
 
-// code is the first word of a refusal; "" for other errors.
+// code returns the first word of a server's error, and "" for other errors.
 func code(err error) string {
 	refusal, _ := errors.AsType[redigo.Error](err)
 	word, _, _ := strings.Cut(string(refusal), " ")
 	return word
 }
 
-// check connects, and has more look further.
+// check connects, and then runs the further checks in more.
 func check(ctx context.Context, t connect.Task, more func(*connection) []connect.Problem) []connect.Problem {
 	var c connection
 	defer func() { _ = c.Close() }()

@@ -14,16 +14,16 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// headerPrefix keeps the fields that the sink makes of headers apart from its others.
+// headerPrefix distinguishes the fields that the sink makes from headers from its other fields.
 const headerPrefix = "header."
 
-// entry is one of a stream.
+// entry is an entry of a stream.
 type entry struct {
 	id     string
 	fields []record.Header // nil: it has been deleted
 }
 
-// list is the elements of a reply; none if it is no array.
+// list returns the elements of a reply, or none if it is not an array.
 func list(reply any) []any {
 	elements, _ := reply.([]any)
 	return elements
@@ -58,7 +58,7 @@ func (e entry) record(c connect.Config, stream string) connect.Record {
 	r := connect.Record{Topic: c["topic"], Headers: []record.Header{
 		{Key: "redis.stream", Value: []byte(stream)}, {Key: "redis.id", Value: []byte(e.id)},
 	}}
-	// An id is the time of the entry, unless its writer has chosen it. Retention would take a record of 1970 away at once.
+	// An ID is the entry's time, unless its writer chose it. Retention would at once delete a record dated 1970.
 	first, _, _ := strings.Cut(e.id, "-")
 	if ms, err := strconv.ParseInt(first, 10, 64); err == nil && ms >= 1e12 && ms < 1e13 {
 		r.Time = time.UnixMilli(ms)
@@ -85,7 +85,7 @@ func (e entry) record(c connect.Config, stream string) connect.Record {
 	return r
 }
 
-// object has the last of fields with one name.
+// object converts the fields. Of fields with the same name it keeps the last.
 func (e entry) object() (v data.Value, err error) {
 	var all data.Object
 	places := map[string]int{}

@@ -16,11 +16,11 @@ const (
 
 var errEndless = errors.New("the reply is larger than 512 MiB or nested without end: if this is Redis, try a smaller batch.size")
 
-// guarded looks at replies before the client does, which believes every length and follows every nesting.
+// guarded validates replies before the client reads them, since the client trusts every length and any depth of nesting.
 type guarded struct {
 	net.Conn
-	total int    // bytes that the replies have asked for
-	line  []byte // the beginning of one
+	total int    // bytes that the replies have declared
+	line  []byte // the start of the current line
 	skip  int    // the rest of a bulk string
 	open  []int  // for each array that is not complete, the elements that have not begun
 }
@@ -49,7 +49,7 @@ func (g *guarded) scan(b []byte) bool {
 	return true
 }
 
-// element takes the line that begins one.
+// element handles the line that starts an element.
 func (g *guarded) element() bool {
 	line := g.line
 	g.line, g.total = g.line[:0], g.total+len(line)

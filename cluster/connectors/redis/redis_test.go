@@ -107,8 +107,9 @@ func TestPendingEntriesComeFirst(t *testing.T) {
 	w.says("[]", "XINFO", "GROUPS", "s")
 }
 
-// Goal: an entry that a replaced life takes late is not left pending for ever; fields become JSON, and binary ones a bad record.
-// Method: the test is that life.
+// Goal: an entry that a replaced task attempt takes late is not left pending for ever; fields become JSON, and binary ones a bad
+// record.
+// Method: the test is that task attempt.
 func TestIdleEntriesAreClaimed(t *testing.T) {
 	w := newWorld(t)
 	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "key.field": "id", "claim.idle.ms": "100"})
@@ -123,8 +124,8 @@ func TestIdleEntriesAreClaimed(t *testing.T) {
 	}
 }
 
-// Goal: latest counts once for a stream, so a group that Redis has lost skips nothing. Method: Redis forgets all between two lives,
-// and the second has one more stream.
+// Goal: latest counts once for a stream, so a group that Redis has lost skips nothing. Method: Redis forgets all between two task
+// attempts, and the second has one more stream.
 func TestLostGroupSkipsNothing(t *testing.T) {
 	w := newWorld(t)
 	c := connect.Config{"streams": "s", "topic": "t", "value.field": "n", "start": "latest"}
@@ -181,7 +182,7 @@ func TestTablesFollowChanges(t *testing.T) {
 	w.says("1", "PERSIST", "s/1")
 }
 
-// Goal: Check names the setting to look at, over TLS and with a login.
+// Goal: Check names the setting to look at, over TLS and with authentication.
 // Method: one fault at a time.
 func TestCheck(t *testing.T) {
 	w := newWorld(t)
@@ -234,7 +235,7 @@ func TestGuard(t *testing.T) {
 }
 
 // Goal: entries that are trimmed before they are read are a warning, and those that were read are none.
-// Method: a life after each of three trims.
+// Method: a task attempt after each of three trims.
 func TestTrimmedEntries(t *testing.T) {
 	w := newWorld(t)
 	task := w.task(Source(), connect.Config{"streams": "s", "topic": "t", "value.field": "v"})

@@ -15,7 +15,7 @@ import (
 
 var errTruncation = errors.New("a truncation is not carried out in Redis: delete the keys by hand")
 
-// Sink is the plugin redis-sink.
+// Sink returns the plugin redis-sink, which writes records to Redis streams, strings or hashes.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "redis-sink", Doc: "Writes records to Redis streams, or keeps the last of each key as a string or a hash.",
@@ -23,8 +23,8 @@ func Sink() connect.Plugin {
 		Keys: keys(
 			connect.Key{Name: "redis.type", Default: "stream", Choices: []string{"stream", "string", "hash"}, Doc: "what is written"},
 			connect.Key{Name: "redis.key", Doc: "the key in Redis; ${topic} for a stream, else ${topic}:${key}. " + messages.Placeholders},
-			connect.Key{Name: "stream.maxlen", Type: connect.Int, Min: 1, Doc: "a stream is trimmed to about so many entries"},
-			connect.Key{Name: "ttl.ms", Type: connect.Duration, Min: 1, Doc: "a key expires so long after it was last written"},
+			connect.Key{Name: "stream.maxlen", Type: connect.Int, Min: 1, Doc: "trim a stream to about this many entries"},
+			connect.Key{Name: "ttl.ms", Type: connect.Duration, Min: 1, Doc: "a key expires this long after its last write"},
 		),
 		Validate: func(c connect.Config) []connect.Problem {
 			_, problems := server(c)
@@ -52,7 +52,7 @@ func template(c connect.Config) (messages.Template, error) {
 	default:
 		text = "${topic}:${key}"
 	}
-	return messages.ParseTemplate(text, func(s string) string { return s }) // no byte of a key means anything to Redis
+	return messages.ParseTemplate(text, func(s string) string { return s }) // no byte of a key is special to Redis
 }
 
 type sink struct {
@@ -85,7 +85,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	if err != nil {
 		return err
 	}
-	var expiries []command // come afterwards, or a key of another type would get one
+	var expiries []command // sent afterwards, or a key of another type would get an expiry
 	ttl, last := s.task.Config.Duration("ttl.ms").Milliseconds(), -1
 	for i, reply := range replies {
 		switch refusal, is := reply.(redigo.Error); {
@@ -110,7 +110,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return messages.Refusals(refused)
 }
 
-// commands all have the key as their first argument.
+// commands returns the commands for a record. Each has the key as its first argument.
 func (s *sink) commands(r *connect.Record) ([]command, error) {
 	key, err := s.key.Fill(r)
 	if err != nil {
@@ -143,7 +143,7 @@ func addEntry(key string, r *connect.Record, maxLen int) command {
 	return cmd("XADD", args...)
 }
 
-// setString writes bytes that are no envelope as they are.
+// setString writes bytes unchanged, unless they are an envelope.
 func setString(key string, v data.Value) ([]command, error) {
 	if b, raw := v.Tree.([]byte); raw && bytes.Contains(b, []byte(`"op"`)) {
 		tree := messages.Tree(v)

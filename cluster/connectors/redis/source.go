@@ -14,16 +14,16 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// consumerPrefix and a task's number are its name in the group.
+// consumerPrefix followed by a task's number is the task's consumer name.
 const consumerPrefix = "task-"
 
-// Source is the plugin redis-source.
+// Source returns the plugin redis-source, which reads Redis streams as a consumer group.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "redis-source", Doc: "Reads Redis streams as a consumer group.", KeyConverter: "bytes", ValueConverter: "bytes",
 		Keys: keys(
 			connect.Key{Name: "streams", Type: connect.List, Required: true, Doc: "the keys of the streams"},
-			connect.Key{Name: "topic", Required: true, Doc: "the topic that is written"},
+			connect.Key{Name: "topic", Required: true, Doc: "the destination topic"},
 			connect.Key{Name: "group", Doc: "the consumer group; connect-NAME if not set"},
 			connect.Key{Name: "start", Default: "earliest", Choices: []string{"earliest", "latest"}, Doc: "where a new group begins"},
 			connect.Key{Name: "key.field", Doc: "the field that is the key"},
@@ -31,7 +31,7 @@ func Source() connect.Plugin {
 			connect.Key{Name: "batch.size", Type: connect.Int, Default: "500", Min: 1, Max: 100_000, Doc: "entries of a stream in one reply"},
 			connect.Key{
 				Name: "claim.idle.ms", Type: connect.Duration, Default: "60000", Min: 100,
-				Doc: "an entry that has been given out and not acknowledged for so long is read again",
+				Doc: "read an entry again that was delivered and not acknowledged for this long",
 			},
 			messages.PayloadKey(),
 		),
@@ -70,7 +70,7 @@ func checkStreams(ctx context.Context, t connect.Task) []connect.Problem {
 	})
 }
 
-// forget leaves a group that the settings name: others may belong to it.
+// forget keeps a group that the settings name, since other consumers may belong to it.
 func forget(ctx context.Context, t connect.Task) error {
 	if t.Config["group"] != "" {
 		return nil
@@ -95,17 +95,18 @@ type source struct {
 	group, name string
 	streams     []string
 
-	joined  []connect.Record // positions to be given first
-	scans   []scan           // come before new entries
+	joined  []connect.Record // source offsets to return first
+	scans   []scan           // run before new entries are read
 	claimed time.Time
 
-	at      connect.Mark // {life, entries read in it}
-	unacked []entryID    // the last so many of these
+	at      connect.Mark // {task attempt, entries read in it}
+	unacked []entryID    // the newest of those entries
 	missed  int64
 	losses  messages.Losses
 }
 
-// scan is a walk through old entries: those pending for a consumer, the idle ones of all (no consumer), or all in a preview.
+// scan iterates over old entries: those pending for a consumer, the idle entries of all consumers (no consumer), or all entries
+// in a preview.
 type scan struct{ stream, consumer, cursor string }
 
 type entryID struct{ stream, id string }
@@ -126,8 +127,8 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	return nil
 }
 
-// start is where the group begins if it is not there. Only the first one may begin at the end: Redis can lose a group, and what has
-// been added since is new. So a position says that there has been one.
+// start returns where the group starts if it does not exist. Only the first group may start at the end: Redis can lose a group,
+// and the entries added since are unread. So a source offset records that the group has existed.
 func (s *source) start(from connect.Resume, stream string) string {
 	where := "joined:" + stream
 	if s.task.Config["start"] != "latest" || from.Positions[where].Note == s.group {
@@ -139,7 +140,7 @@ func (s *source) start(from connect.Resume, stream string) string {
 	return "$"
 }
 
-// join plans to read what is pending for this task, and for its share of the tasks that are no more.
+// join schedules reading the pending entries of this task, and its share of those of removed tasks.
 func (s *source) join(ctx context.Context, stream, start string) error {
 	if _, err := s.do(ctx, cmd("XGROUP", "CREATE", stream, s.group, start, "MKSTREAM")); err != nil && code(err) != "BUSYGROUP" {
 		return err
@@ -158,8 +159,8 @@ func (s *source) join(ctx context.Context, stream, start string) error {
 	return err
 }
 
-// trimmedUnread is how many entries left the stream before the group was given them. It is 0 where the server does not tell: before
-// Redis 7, without the right to ask, or for a group that has read nothing.
+// trimmedUnread returns how many entries were trimmed before they were delivered to the group. It is 0 if the server does not
+// report that: before Redis 7, without the permission, or for a group that has read nothing.
 func (s *source) trimmedUnread(ctx context.Context, stream string) int {
 	about, _ := s.do(ctx, cmd("XINFO", "STREAM", stream))
 	groups, _ := s.do(ctx, cmd("XINFO", "GROUPS", stream))
@@ -168,7 +169,7 @@ func (s *source) trimmedUnread(ctx context.Context, stream string) int {
 	for _, g := range list(groups) {
 		name, _ := redigo.String(field(g, "name"), nil)
 		if read, told := field(g, "entries-read").(int64); told && name == s.group {
-			// Redis 7.0 keeps its count too low after a loss. Nothing new is lost while an entry that was read is there.
+			// Redis 7.0 keeps its count too low after a loss. Nothing new is lost while an entry that was read still exists.
 			if kept, _ := s.do(ctx, cmd("XRANGE", stream, "-", field(g, "last-delivered-id"), "COUNT", 1)); len(list(kept)) == 0 {
 				return int(max(0, added-length-read))
 			}
@@ -177,7 +178,7 @@ func (s *source) trimmedUnread(ctx context.Context, stream string) int {
 	return 0
 }
 
-// field reads a reply of names and values in turn; nil where it has no such name.
+// field looks up a name in a reply of alternating names and values. It returns nil if the name is missing.
 func field(reply any, name string) any {
 	for i := 0; i < len(list(reply)); i += 2 {
 		if text, _ := redigo.String(element(reply, i), nil); text == name {
@@ -195,7 +196,7 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 		s.joined = nil
 		return joined, nil
 	}
-	// A life that has been replaced may take entries after this one has looked for them.
+	// A replaced task attempt may take entries after this attempt has scanned for them.
 	if now := s.task.Now(); len(s.scans) == 0 && now.Sub(s.claimed) >= s.task.Config.Duration("claim.idle.ms") {
 		s.claimed = now
 		for _, stream := range s.streams {
@@ -267,7 +268,7 @@ func (s *source) records(stream string, found []entry) []connect.Record {
 	deleted := 0
 	for i, e := range found {
 		if e.fields == nil {
-			deleted++ // its record only moves the position, so that it is acknowledged with the others
+			deleted++ // its record only advances the source offset, so that it is acknowledged with the others
 		} else {
 			records[i] = e.record(s.task.Config, stream)
 		}

@@ -23,18 +23,18 @@ import (
 
 const (
 	maxNameBytes   = 1024
-	maxAnswerBytes = 32 << 20         // of all but an object
-	callLimit      = 15 * time.Minute // of a whole listing or upload; silence is noticed sooner
+	maxAnswerBytes = 32 << 20         // of every response but an object
+	callLimit      = 15 * time.Minute // of a whole listing or upload; a stalled connection fails sooner
 )
 
 func keys(own ...connect.Key) []connect.Key {
 	return slices.Concat([]connect.Key{
-		{Name: "store.url", Required: true, Doc: "the store, such as https://s3.eu-central-1.amazonaws.com"},
-		{Name: "s3.bucket.name", Required: true, Doc: "the bucket, which has to be there"},
+		{Name: "store.url", Required: true, Doc: "the object store, such as https://s3.eu-central-1.amazonaws.com"},
+		{Name: "s3.bucket.name", Required: true, Doc: "the bucket, which must exist"},
 		{Name: "s3.region", Default: "us-east-1", Doc: "the region of the bucket"},
 		{Name: "topics.dir", Default: "topics", Doc: "the folder in the bucket; / for all of it"},
 	}, own, []connect.Key{
-		{Name: "aws.access.key.id", Doc: "who logs in; nobody if not set"},
+		{Name: "aws.access.key.id", Doc: "the access key; anonymous if not set"},
 		{Name: "aws.secret.access.key", Type: connect.Secret, Doc: "the secret of that key"},
 		{Name: "aws.session.token", Type: connect.Secret, Doc: "the token of a temporary key"},
 	}, connect.TLSKeys())
@@ -45,7 +45,7 @@ func server(c connect.Config) (messages.Server, []connect.Problem) {
 		messages.Scheme{Name: "https", Port: "443", TLS: true}, messages.Scheme{Name: "http", Port: "80"})
 }
 
-// folder is "" or ends in a slash.
+// folder returns "" or a prefix that ends in a slash.
 func folder(c connect.Config) string {
 	return strings.TrimPrefix(strings.Trim(c["topics.dir"], "/")+"/", "/")
 }
@@ -71,14 +71,14 @@ func validateBucket(c connect.Config) []connect.Problem {
 	return problems
 }
 
-// bucket is a client of one. The zero value can be closed.
+// bucket is a client for one bucket. The zero value can be closed.
 type bucket struct {
 	client    minio.Core
 	name      string
 	transport *http.Transport
 }
 
-// open sends nothing. With a transport, credentials and a region of our own the client looks for none in the environment.
+// open sends nothing. Given an explicit transport, credentials and region, the client reads none of them from the environment.
 func (b *bucket) open(t connect.Task) error {
 	c := t.Config
 	s, problems := server(c)
@@ -106,7 +106,7 @@ func (b *bucket) open(t connect.Task) error {
 	if err != nil {
 		return connect.Fatal(connect.Problem{Key: "store.url", Message: err.Error()})
 	}
-	client.SetS3EnableDualstack(false) // or it would go to another host than the settings name
+	client.SetS3EnableDualstack(false) // otherwise it would connect to another host than the configured one
 	b.client = minio.Core{Client: client}
 	return nil
 }
@@ -119,7 +119,7 @@ func (b *bucket) Close() error {
 	return nil
 }
 
-// list has the objects in the order of their names. It ends with an error unless it has had all.
+// list yields the objects in order of their names. If the listing is incomplete, it ends with an error.
 func (b *bucket) list(ctx context.Context, options minio.ListObjectsOptions) iter.Seq2[minio.ObjectInfo, error] {
 	return func(yield func(minio.ObjectInfo, error) bool) {
 		ctx, cancel := context.WithTimeout(ctx, callLimit)
@@ -164,11 +164,11 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 	return []connect.Problem{{Key: cmp.Or(key, "store.url"), Message: err.Error()}}
 }
 
-// lively is a connection that fails when nothing has gone either way for a minute.
+// lively is a connection that fails after a minute without traffic in either direction.
 type lively struct{ net.Conn }
 
 func (c lively) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(2 * messages.Patience)) // if it is closed, the call says so
+	_ = c.SetDeadline(time.Now().Add(2 * messages.Patience)) // if it is closed, the call fails
 	return c.Conn.Read(p)
 }
 
@@ -177,7 +177,7 @@ func (c lively) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// bounded limits the answers that the client reads into memory, which are all but those to a plain GET.
+// bounded limits the responses that the client reads into memory: all except those to a plain GET.
 type bounded struct{ *http.Transport }
 
 func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {

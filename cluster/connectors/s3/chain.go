@@ -20,14 +20,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// What an object of the sink says of itself.
+// The metadata of the sink's objects.
 const (
 	metaLast   = "X-Amz-Meta-Last-Offset"
 	metaNewest = "X-Amz-Meta-Newest-Time" // in milliseconds, of this object and all before it
-	metaTopic  = "X-Amz-Meta-Topic"       // that the offsets are of, where the name does not say it
+	metaTopic  = "X-Amz-Meta-Topic"       // the topic that the offsets belong to, if the name does not show it
 )
 
-// The ends of the sink's names.
+// The suffixes of the sink's object names.
 const (
 	suffixRecords = ".records.jsonl"
 	suffixValues  = ".values.txt"
@@ -36,7 +36,7 @@ const (
 
 var linkName = regexp.MustCompile(`^((?s).*/)([0-9]{20})\.(records\.jsonl|values\.txt)(\.gz)?$`)
 
-// parseLink takes apart the name of an object that the sink has written.
+// parseLink parses the name of an object that the sink has written.
 func parseLink(name string) (folder string, first record.Offset, ok bool) {
 	m := linkName.FindStringSubmatch(name)
 	if m == nil {
@@ -46,21 +46,21 @@ func parseLink(name string) (folder string, first record.Offset, ok bool) {
 	return m[1], record.Offset(n), err == nil
 }
 
-// chain is the objects of one folder, and the next one as far as it has been gathered.
+// chain is the sequence of objects in one folder, with the buffer of the next object.
 type chain struct {
 	folder    string
-	stem      string // what stands before the offset in a name of format.class; else ""
+	stem      string // the prefix before the offset in a name for format.class; otherwise ""
 	partition connect.Partition
-	last      record.Offset // of the last record that it has, also in lines; -1: none
+	last      record.Offset // of the last record, including those buffered in lines; -1: none
 	newest    int64         // the highest time of all its records
 
 	lines        []byte
 	count        int
 	first        record.Offset
-	begun, since time.Time // the first record's time, and the clock's then
+	begun, since time.Time // the first record's timestamp, and the wall-clock time when it was added
 }
 
-// name is that of the object which begins at an offset, without its suffix.
+// name returns the name of the object that starts at an offset, without its suffix.
 func (c *chain) name(first record.Offset) string {
 	if c.stem != "" {
 		return fmt.Sprintf("%s%s%010d", c.folder, c.stem, first)
@@ -83,7 +83,7 @@ func (c *chain) firstOf(name string) (record.Offset, bool) {
 	return record.Offset(n), err == nil
 }
 
-// findEnd looks for the last object. It is near from, unless the group has been set back, so the listing begins there.
+// findEnd finds the last object. It is near from unless the group's offset was reset, so the listing starts there.
 func (b *bucket) findEnd(ctx context.Context, c *chain, from record.Offset) error {
 	c.last = -1
 	name, last := "", record.Offset(-1)
@@ -120,7 +120,7 @@ func (b *bucket) readEnd(ctx context.Context, c *chain, name string, from record
 			"route the two to different names, or use format in place of format.class", name, topic, c.partition.Topic))
 	}
 	if first, _ := c.firstOf(name); c.stem != "" && info.Metadata.Get(metaLast) == "" {
-		if c.last = first; from > first { // Confluent's sink has written it, and this one goes on at the group's offset
+		if c.last = first; from > first { // Confluent's sink wrote it, and this sink continues at the group's committed offset
 			return nil
 		}
 		return fmt.Errorf("%q is not of this sink, and does not begin before offset %d: "+
@@ -137,8 +137,8 @@ func (b *bucket) readEnd(ctx context.Context, c *chain, name string, from record
 	return nil
 }
 
-// put writes what has been gathered. A life that has been replaced may still have an upload under way: it is to the name that the new
-// life writes next, so only one of them gets it.
+// put uploads the buffer. A replaced task attempt may still have an upload in flight. That upload has the name that the new
+// attempt writes next, so only one of them succeeds.
 func (b *bucket) put(ctx context.Context, c *chain, config connect.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
@@ -157,7 +157,7 @@ func (b *bucket) put(ctx context.Context, c *chain, config connect.Config) error
 	if config["s3.compression.type"] == "gzip" {
 		var packed bytes.Buffer
 		w := gzip.NewWriter(&packed)
-		_, _ = w.Write(body) // a buffer takes all
+		_, _ = w.Write(body) // writing to a buffer never fails
 		_ = w.Close()
 		body, suffix, options.ContentType = packed.Bytes(), suffix+suffixGzip, "application/gzip"
 	}
@@ -165,12 +165,12 @@ func (b *bucket) put(ctx context.Context, c *chain, config connect.Config) error
 		options.SetMatchETagExcept("*")
 	}
 	name := c.name(c.first) + suffix
-	weak, strong := md5.Sum(body), sha256.Sum256(body) // a bucket with locks asks for the first, the signature covers the second
+	weak, strong := md5.Sum(body), sha256.Sum256(body) // a bucket with object locks requires the first; the signature covers the second
 	_, err := b.client.PutObject(ctx, b.name, name, bytes.NewReader(body), int64(len(body)),
 		base64.StdEncoding.EncodeToString(weak[:]), hex.EncodeToString(strong[:]), options)
 	switch {
 	case code(err) == "PreconditionFailed":
-		return fmt.Errorf("%q has been written meanwhile, by an earlier life of the task or by another connector: %w", name, err)
+		return fmt.Errorf("%q has been written meanwhile, by an earlier attempt of the task or by another connector: %w", name, err)
 	case code(err) == "NotImplemented":
 		return fmt.Errorf("write %q: %w: try s3.conditional.writes false", name, err)
 	case err != nil:

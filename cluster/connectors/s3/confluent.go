@@ -22,29 +22,29 @@ const (
 
 func foreign() []connect.Foreign {
 	const (
-		names      = "leave it out: objects are named TOPIC/partition=P/TOPIC+P+OFFSET"
-		encryption = "leave it out, and set the default encryption of the bucket"
+		names      = "remove this setting: objects are named TOPIC/partition=P/TOPIC+P+OFFSET"
+		encryption = "remove this setting, and set the default encryption of the bucket"
 		whole      = "use connector.class=s3-sink with format=records, whose lines have key and headers"
 	)
 	return slices.Concat([]connect.Foreign{
-		{Name: "storage.class", Only: []string{"io.confluent.connect.s3.storage.S3Storage"}, Instead: "leave it out, and set store.url"},
-		{Name: "partitioner.class", Instead: "leave it out; for folders by time, put the time into the topic's name with TimestampRouter",
+		{Name: "storage.class", Only: []string{"io.confluent.connect.s3.storage.S3Storage"}, Instead: "remove this setting, and set store.url"},
+		{Name: "partitioner.class", Instead: "remove this setting; for folders by time, put the time into the topic's name with TimestampRouter",
 			Only: []string{"io.confluent.connect.storage.partitioner.DefaultPartitioner"}},
 		{Name: "schema.compatibility", Only: []string{"none"}, Instead: "write NONE: each record keeps the fields that it has"},
 		{Name: "directory.delim", Only: []string{"/"}, Instead: names},
 		{Name: "file.delim", Only: []string{"+"}, Instead: names},
 		{Name: "filename.offset.zero.pad.width", Only: []string{"10"}, Instead: names},
 		{Name: "s3.schema.partition.affix.type", Only: []string{"none"}, Instead: names},
-		{Name: "format.bytearray.extension", Only: []string{".bin"}, Instead: "leave it out: the names end in .bin"},
-		{Name: "format.bytearray.separator", Only: []string{`\n`}, Instead: "leave it out: a line feed follows each value"},
+		{Name: "format.bytearray.extension", Only: []string{".bin"}, Instead: "remove this setting: the names end in .bin"},
+		{Name: "format.bytearray.separator", Only: []string{`\n`}, Instead: "remove this setting: a line feed follows each value"},
 		{Name: "json.decimal.format", Only: []string{"numeric"}, Instead: "write NUMERIC: decimals are numbers"},
 		{Name: "store.kafka.keys", Only: []string{"false"}, Instead: whole},
 		{Name: "store.kafka.headers", Only: []string{"false"}, Instead: whole},
 		{Name: "s3.ssea.name", Instead: encryption},
 		{Name: "s3.sse.", Instead: encryption},
-		{Name: "s3.acl.canned", Only: []string{"private"}, Instead: "leave it out, and give the rights in the policy of the bucket"},
-		{Name: "s3.object.tagging", Only: []string{"false"}, Instead: "leave it out: the last offset is in the metadata of each object"},
-		{Name: "s3.proxy.", Instead: "leave it out, and name in store.url an address that the node reaches"},
+		{Name: "s3.acl.canned", Only: []string{"private"}, Instead: "remove this setting, and give the permissions in the policy of the bucket"},
+		{Name: "s3.object.tagging", Only: []string{"false"}, Instead: "remove this setting: the last offset is in the metadata of each object"},
+		{Name: "s3.proxy.", Instead: "remove this setting, and name in store.url an address that the node reaches"},
 		{Name: "s3.credentials.provider.", Instead: "set aws.access.key.id and aws.secret.access.key",
 			Only: []string{"com.amazonaws.auth.DefaultAWSCredentialsProviderChain"}},
 	}, connect.Unneeded(
@@ -52,7 +52,7 @@ func foreign() []connect.Foreign {
 		"s3.compression.level", "s3.http.send.expect.continue", "s3.path.style.access.enabled", "s3.elastic.buffer.", "schema.cache.size",
 		"schemas.cache.config", "schema.generator.class", "enhanced.avro.schema.support", "connect.meta.data", "avro.codec", "parquet.codec",
 		"keys.format.class", "headers.format.class", "s3.object.behavior.on.tagging.error", "tombstone.encoded.partition",
-		// Only the partitioners that are refused read these.
+		// Only the rejected partitioners read these.
 		"path.format", "partition.duration.ms", "partition.field.name", "locale", "timezone", "timestamp.extractor", "timestamp.field",
 	))
 }

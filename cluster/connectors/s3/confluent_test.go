@@ -16,7 +16,7 @@ func confluent(format, flush string) connect.Config {
 }
 
 // Goal: under Confluent's class name objects have its names and lines, end by flush.size alone, and have each record once.
-// Method: two lives with JSON, a tombstone among their records.
+// Method: two task attempts with JSON, a tombstone among their records.
 func TestConfluentObjects(t *testing.T) {
 	w := newWorld(t)
 	batch := connecttest.Batch("t", 0, "=", "=", "gone", "=", "=")
@@ -31,9 +31,9 @@ func TestConfluentObjects(t *testing.T) {
 	w.has(`t/partition=0/t+0+0000000000.json:{"at":5}"text" t/partition=0/t+0+0000000003.json:34`)
 }
 
-// Goal: the sink goes on after objects of Confluent's, finds its end where offsets outgrow their ten digits, and passes over no record
-// for an object that is another's.
-// Method: lives in a folder that has an object without metadata; then another topic is routed into it.
+// Goal: the sink continues after objects of Confluent's, finds its end where offsets outgrow their ten digits, and skips no
+// record for an object that is another's.
+// Method: task attempts in a folder that has an object without metadata; then another topic is routed into it.
 func TestConfluentFolders(t *testing.T) {
 	w := newWorld(t)
 	w.put("t/partition=0/t+0+0000000007.bin", "theirs\n")
@@ -52,7 +52,7 @@ func TestConfluentFolders(t *testing.T) {
 	}
 }
 
-// Goal: a file of Confluent's sink gets its defaults, and what would give other objects is refused or warned of.
+// Goal: a file of Confluent's sink gets its defaults, and what would give other objects is rejected or warned of.
 // Method: settings alone, without a request.
 func TestConfluentSettings(t *testing.T) {
 	given := confluent(jsonFormat, "3")

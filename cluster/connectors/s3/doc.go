@@ -1,9 +1,10 @@
 // Package s3 has the connectors s3-sink and s3-source, for object stores that speak S3's protocol.
 //
-// The sink's objects of a partition are a chain: each is named for its first offset, and says what its last one is. A life goes on
-// behind the last object that is there, whatever has been committed, so objects may end anywhere, also by the clock.
+// The sink's objects of a partition form a chain: each is named for its first offset, and stores its last offset in its metadata.
+// A task attempt continues after the last existing object, regardless of the committed offset. So an object may end anywhere,
+// also on a timer.
 //
-// Invariants: an object is written once, and only if its name is free. Credentials come from the settings and from nowhere else.
+// Invariants: an object is written once, and only if its name is free. Credentials come only from the settings.
 //
-// It must not know a member.
+// The package must not depend on a member.
 package s3

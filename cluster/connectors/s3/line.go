@@ -18,7 +18,7 @@ import (
 // maxBrackets keeps a line below the nesting that readers of JSON take.
 const maxBrackets = 9000
 
-// appendRecord adds a line from which parseRecord has every byte back.
+// appendRecord appends a line from which parseRecord restores every byte.
 func appendRecord(dst []byte, r *connect.Record) []byte {
 	dst = data.AppendJSON(append(dst, `{"topic":`...), data.Text(r.Topic))
 	dst = strconv.AppendInt(append(dst, `,"partition":`...), int64(r.Place.Number), 10)
@@ -39,7 +39,7 @@ func appendRecord(dst []byte, r *connect.Record) []byte {
 	return append(dst, "]}\n"...)
 }
 
-// appendField writes an object or an array of JSON as it is, so that those who query the bucket see its fields.
+// appendField embeds a JSON object or array unchanged, so that queries on the bucket see its fields.
 func appendField(dst []byte, name string, b []byte) []byte {
 	dst = append(append(dst, '"'), name...)
 	switch {
@@ -63,7 +63,7 @@ func embeds(b []byte) bool {
 		bytes.Count(b, []byte("{"))+bytes.Count(b, []byte("[")) < maxBrackets && json.Valid(b)
 }
 
-// appendValue adds a line with the value alone; none for null and for an empty one.
+// appendValue appends a line with only the value, and nothing for a null or empty value.
 func appendValue(dst []byte, r *connect.Record) ([]byte, error) {
 	b := messages.Bytes(r.Value)
 	if bytes.ContainsAny(b, "\r\n") {
@@ -101,7 +101,7 @@ func fieldBytes(raw json.RawMessage, binary []byte) []byte {
 	return raw
 }
 
-// parseRecord returns the value apart, as bytes. Nothing shares line.
+// parseRecord returns the value separately, as bytes. No result shares memory with line.
 func parseRecord(line []byte) (r connect.Record, value []byte, err error) {
 	var l struct {
 		pair

@@ -16,15 +16,15 @@ import (
 // maxLineBytes is above a record of 16 MiB in base64, and bounds the memory for an object without lines.
 const maxLineBytes = 32 << 20
 
-// unreadable is the error of a line, or of the rest of an object, that will never be read.
+// unreadable is the error of a line, or of the rest of an object, that can never be read.
 type unreadable string
 
 func (u unreadable) Error() string { return string(u) }
 
-// errLongLine is the error of a line above maxLineBytes. The next call goes on after it.
+// errLongLine is the error of a line above maxLineBytes. The next call continues after it.
 var errLongLine = errors.New("the line is too long")
 
-// packings are the bytes by which formats without lines are known.
+// packings lists the magic bytes of formats that have no lines.
 var packings = []struct {
 	at          int
 	magic, what string
@@ -39,27 +39,27 @@ var packings = []struct {
 // headBytes covers all packings.
 const headBytes = 265
 
-// object is the lines of one, as they arrive.
+// object streams the lines of an object.
 type object struct {
 	open   func() (io.ReadCloser, error)
 	cancel context.CancelFunc
 	body   io.ReadCloser
-	broken error // of the connection, which a fault of the packing must not be taken for
+	broken error // of the connection; a decompression error must not be mistaken for it
 	text   *bufio.Reader
 
 	line     uint64 // the number of the last one, from 1
-	bytes    int64  // so far, after unpacking
+	bytes    int64  // so far, after decompression
 	skipping bool   // the rest of a line that is too long
 	ended    bool
 }
 
-// newObject asks for nothing yet. Only the version with this ETag is read.
+// newObject sends no request yet. Only the version with this ETag is read.
 func (b *bucket) newObject(ctx context.Context, name, etag string) *object {
 	ctx, cancel := context.WithCancel(ctx)
 	return &object{cancel: cancel, open: func() (io.ReadCloser, error) {
 		var options minio.GetObjectOptions
 		if etag != "" {
-			_ = options.SetMatchETag(etag) // it refuses only an empty one
+			_ = options.SetMatchETag(etag) // it rejects only an empty one
 		}
 		body, _, _, err := b.client.GetObject(ctx, b.name, name, options)
 		return body, err
@@ -74,7 +74,7 @@ func (o *object) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// begin knows gzip by its first bytes, whatever the name says.
+// begin recognizes gzip by its first bytes, regardless of the name.
 func (o *object) begin() (err error) {
 	if o.body, err = o.open(); err != nil {
 		o.broken = err
@@ -89,7 +89,7 @@ func (o *object) begin() (err error) {
 		o.text = bufio.NewReaderSize(unpacked, 64<<10)
 	}
 	first, err := o.text.Peek(headBytes)
-	if err != nil && err != io.EOF && len(first) < 4 { // else it comes again, after the lines before it
+	if err != nil && err != io.EOF && len(first) < 4 { // otherwise the error recurs after the preceding lines
 		return err
 	}
 	for _, p := range packings {
@@ -105,8 +105,8 @@ func (o *object) begin() (err error) {
 	return nil
 }
 
-// next returns a line without its end, which is the caller's. It may be empty. Errors: io.EOF, errLongLine, unreadable, and the
-// connection's.
+// next returns a line without its ending. The line may be empty, and the caller owns it. Errors: io.EOF, errLongLine, unreadable,
+// and those of the connection.
 func (o *object) next() (line []byte, err error) {
 	if o.ended {
 		return nil, io.EOF
@@ -137,7 +137,7 @@ func (o *object) next() (line []byte, err error) {
 	why, said := errors.AsType[unreadable](err)
 	switch {
 	case o.broken != nil:
-		return nil, errors.New(o.broken.Error()) // io.EOF in its chain would pass for the object's end
+		return nil, errors.New(o.broken.Error()) // a wrapped io.EOF would be mistaken for the object's end
 	case err == nil || err == io.EOF:
 		return bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")), nil
 	case !said:

@@ -141,8 +141,8 @@ func TestObjectsEnd(t *testing.T) {
 	}
 }
 
-// Goal: every record is in the bucket once, wherever lives die and however far back the next one begins.
-// Method: seeded lives with their own limits and clocks; each begins at or before what was held.
+// Goal: every record is in the bucket once, wherever task attempts die and however far back the next one begins.
+// Method: seeded task attempts with their own limits and clocks; each begins at or before what was held.
 func TestEachRecordOnce(t *testing.T) {
 	w, random := newWorld(t), rand.New(rand.NewPCG(7, 8))
 	const base = 5_000_000
@@ -170,8 +170,8 @@ func TestEachRecordOnce(t *testing.T) {
 	}
 }
 
-// Goal: a replaced life cannot overwrite the new one's object, and a topic made again is not taken for the old one.
-// Method: two lives gather from one offset; a third gets newer records at old offsets.
+// Goal: a replaced task attempt cannot overwrite the new one's object, and a topic recreated is not taken for the old one.
+// Method: two task attempts gather from one offset; a third gets newer records at old offsets.
 func TestOtherWriters(t *testing.T) {
 	w := newWorld(t)
 	old, heir := w.sink(connect.Config{"format": "values", "flush.size": "2"}), w.sink(connect.Config{"format": "values", "flush.size": "3"})
@@ -247,8 +247,8 @@ func TestShortLines(t *testing.T) {
 	}
 }
 
-// Goal: a folder of the sink that has been emptied and written again is not passed over in silence.
-// Method: its objects end before the position; another folder, whose old objects have expired, is the control.
+// Goal: a folder of the sink that has been emptied and written again is not skipped in silence.
+// Method: its objects end before the source offset; another folder, whose old objects have expired, is the control.
 func TestChainBeginsAgain(t *testing.T) {
 	w := newWorld(t)
 	w.put(fmt.Sprintf("again/0/%020d%s", 0, suffixValues), "new\n")
@@ -310,7 +310,7 @@ func TestOtherObjects(t *testing.T) {
 	}
 }
 
-// Goal: what cannot be read is one bad record, and the source goes on.
+// Goal: what cannot be read is one bad record, and the source continues.
 // Method: damaged gzip, UTF-16, and a line that is no record.
 func TestBadObjects(t *testing.T) {
 	w := newWorld(t)

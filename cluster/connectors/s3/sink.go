@@ -11,33 +11,33 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxChains bounds what is remembered of folders, of which a transform may make one after the other.
+// maxChains bounds the folders that are remembered, since a transform may keep creating new ones.
 const maxChains = 50_000
 
-// Sink is the plugin s3-sink.
+// Sink returns the plugin s3-sink, which writes records as lines in the objects of an S3-compatible store.
 func Sink() connect.Plugin {
 	return connect.Plugin{
 		Name: "s3-sink", Doc: "Writes records as objects of lines to a store that speaks S3's protocol.", Guarantee: connect.ExactlyOnce,
 		KeyConverter: "bytes", ValueConverter: "bytes",
 		Aliases: []string{confluentClass}, Foreign: foreign(), Adapt: adapt, Warn: warn,
 		Keys: keys(
-			connect.Key{Name: "format", Default: "records", Choices: []string{"records", "values"}, Doc: "a line has all as JSON, or the value"},
+			connect.Key{Name: "format", Default: "records", Choices: []string{"records", "values"}, Doc: "a line is a JSON record, or the value"},
 			connect.Key{Name: keyFormatClass, Doc: "instead of format: JsonFormat or ByteArrayFormat of Confluent's sink, with its names"},
-			connect.Key{Name: "behavior.on.null.values", Choices: []string{"ignore", "fail"}, Doc: "a tombstone is left out, or refused"},
-			connect.Key{Name: "s3.compression.type", Default: "none", Choices: []string{"none", "gzip"}, Doc: "how objects are packed"},
-			connect.Key{Name: "flush.size", Type: connect.Int, Default: "100000", Min: 1, Doc: "an object ends with so many records"},
+			connect.Key{Name: "behavior.on.null.values", Choices: []string{"ignore", "fail"}, Doc: "a tombstone is skipped, or rejected"},
+			connect.Key{Name: "s3.compression.type", Default: "none", Choices: []string{"none", "gzip"}, Doc: "the compression of objects"},
+			connect.Key{Name: "flush.size", Type: connect.Int, Default: "100000", Min: 1, Doc: "an object ends at this many records"},
 			connect.Key{
-				Name: "flush.bytes", Type: connect.Int, Default: "16777216", Min: 1, Max: 1 << 30, Doc: "or with so many bytes, before packing",
+				Name: "flush.bytes", Type: connect.Int, Default: "16777216", Min: 1, Max: 1 << 30, Doc: "or at this many bytes, before compression",
 			},
-			connect.Key{Name: "rotate.interval.ms", Type: connect.Duration, Min: 1, Doc: "or before a record so much newer than its first"},
+			connect.Key{Name: "rotate.interval.ms", Type: connect.Duration, Min: 1, Doc: "or before a record this much newer than its first"},
 			connect.Key{
-				Name: "rotate.schedule.interval.ms", Type: connect.Duration, Default: "60000", Min: 1, Doc: "or when it has waited so long",
+				Name: "rotate.schedule.interval.ms", Type: connect.Duration, Default: "60000", Min: 1, Doc: "or when it has been open this long",
 			},
 			connect.Key{
 				Name: "buffer.bytes", Type: connect.Int, Default: "67108864", Min: 1, Max: 1<<31 - 1,
-				Doc: "what a task gathers for all its partitions; above it the largest object ends",
+				Doc: "the buffer of a task for all its partitions; above it the largest object ends",
 			},
-			connect.Key{Name: "s3.conditional.writes", Type: connect.Bool, Default: "true", Doc: "writes only where the name is free"},
+			connect.Key{Name: "s3.conditional.writes", Type: connect.Bool, Default: "true", Doc: "write an object only if its name is free"},
 		),
 		Validate: validateSink,
 		Check:    check,
@@ -60,7 +60,8 @@ type route struct {
 	to   string
 }
 
-// folder has the partition's topic in it too where that is another, since offsets of two topics would meet in one name.
+// folder includes the partition's own topic if it differs from the routed topic, since offsets of two topics would collide in one
+// name.
 func (r route) folder() string {
 	if r.to == r.from.Topic {
 		return fmt.Sprintf("%s/%d/", namePart(r.to), r.from.Number)
@@ -70,7 +71,7 @@ func (r route) folder() string {
 
 func namePart(s string) string {
 	if strings.Trim(s, ".") == "" {
-		return messages.Escape(s, ".") // a path would take dots for steps
+		return messages.Escape(s, ".") // dots could be taken for path segments
 	}
 	return messages.Escape(s, `/\%`)
 }
@@ -108,7 +109,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 
 var errNameTooLong = errors.New("the name of its topic is too long for that of an object")
 
-// add puts s.line into its chain, unless that has it.
+// add appends s.line to its chain, unless the chain has the record already.
 func (s *sink) add(ctx context.Context, r *connect.Record) error {
 	if len(s.line) == 0 {
 		return nil
@@ -121,7 +122,7 @@ func (s *sink) add(ctx context.Context, r *connect.Record) error {
 	if r.Place.Offset <= c.last {
 		if ms > c.newest {
 			return connect.Fatal(fmt.Errorf("%q has objects up to offset %d, but not this topic's %d, which is newer than all in them: "+
-				"the topic has been made again, or the folder is another's; set another topics.dir", c.folder, c.last, r.Place.Offset))
+				"the topic has been recreated, or the folder is another's; set another topics.dir", c.folder, c.last, r.Place.Offset))
 		}
 		return nil
 	}

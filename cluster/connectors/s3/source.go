@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// whole stands for the line in the position behind an object.
+	// whole is the line number in the source offset after a completely read object.
 	whole = 1 << 62
 	// maxPlanned bounds the objects that one listing plans to read.
 	maxPlanned = 50_000
@@ -30,13 +30,13 @@ const (
 	topicPlaceholder = "${topic}"
 )
 
-// Source is the plugin s3-source.
+// Source returns the plugin s3-source, which reads the objects of s3-sink, and other objects of lines.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "s3-source", Doc: "Reads what s3-sink has written, and other objects of lines.", Guarantee: connect.ExactlyOnce,
 		KeyConverter: "bytes", ValueConverter: "bytes",
 		Keys: keys(
-			connect.Key{Name: "topic", Required: true, Doc: "the topic that is written; ${topic} in it stands for the one that a record names"},
+			connect.Key{Name: "topic", Required: true, Doc: "the destination topic; ${topic} in it stands for the topic that a record names"},
 			connect.Key{Name: "objects.regex", Doc: "only objects with this pattern somewhere in their names"},
 			connect.Key{
 				Name: "format", Default: "auto", Choices: []string{"auto", "records", "values"},
@@ -64,8 +64,9 @@ func Source() connect.Plugin {
 	}
 }
 
-// source has one Where for each chain of the sink, with {first offset of the object, line}, and one for each other object, with
-// {generation, line, hash of its ETag}. So an archive of any size has few positions, and other objects may come in any order.
+// source has one source partition for each chain of the sink, with {first offset of the object, line}, and one for each other
+// object, with {generation, line, hash of its ETag}. So an archive of any size has few source offsets, and other objects may
+// arrive in any order.
 type source struct {
 	bucket
 	task    connect.Task
@@ -73,20 +74,20 @@ type source struct {
 	pattern *regexp.Regexp
 
 	logs    messages.Logs
-	known   map[string]connect.Mark // the last positions that were returned or acknowledged
-	touched map[string]bool         // those of this life
-	short   map[string]bool         // chains that ended before their positions in the last listing
+	known   map[string]connect.Mark // the last source offsets that were returned or acknowledged
+	touched map[string]bool         // those of this task attempt
+	short   map[string]bool         // chains that ended before their source offsets in the last listing
 	listed  time.Time
 	planned []planned
 	object  *object // of planned[0]
 
-	standing map[string]standing // by Where
-	round    uint64              // counts listings; one that maxPlanned has cut goes on in the same round
+	standing map[string]standing // by source partition
+	round    uint64              // counts listings; one that maxPlanned has cut continues in the same round
 	cut      bool
 	losses   messages.Losses
 }
 
-// planned is an object that has lines behind position.
+// planned is an object that has lines after source offset.
 type planned struct {
 	name, etag string
 	size       int64
@@ -124,10 +125,10 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 	return nil, backoff.Sleep(ctx, min(wait, messages.ReadWait))
 }
 
-// plan lists the folder. It returns records that have the positions of deleted objects forgotten.
+// plan lists the folder. It returns records that delete the source offsets of deleted objects.
 func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 	unseen, limit := maps.Clone(s.known), maxPlanned
-	short := map[string]bool{} // chains whose last object so far lies before their position
+	short := map[string]bool{} // chains whose last object so far lies before their source offset
 	if s.task.Preview {
 		limit = 100
 	}
@@ -169,7 +170,7 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 	s.warnOfShort(short)
 	var gone []connect.Record
 	for where, at := range unseen {
-		if !strings.HasSuffix(where, "/") { // a chain goes on behind objects that have expired
+		if !strings.HasSuffix(where, "/") { // a chain continues after objects that have expired
 			gone = append(gone, connect.Record{Position: connect.Position{Where: where, At: at, Gone: true}})
 			delete(s.known, where)
 			delete(s.touched, where)
@@ -179,7 +180,8 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 	return gone, nil
 }
 
-// warnOfShort tells of chains that may have been written again. Their marks cannot begin anew, so they are not read again unasked.
+// warnOfShort warns about chains that may have been rewritten. Their source offsets cannot restart, so they are read again only
+// on request.
 func (s *source) warnOfShort(short map[string]bool) {
 	for where, is := range short {
 		if is && !s.short[where] {

@@ -7,26 +7,26 @@ import (
 	"strings"
 )
 
-// standing is an object that cannot be read. It holds up its Where, and no other.
+// standing is an object that cannot be read. It blocks its own source partition, and no other.
 type standing struct {
 	name, etag string
 	warning    string
-	lasting    bool   // this version is not tried again
-	round      uint64 // of the listing in which it last stood
+	lasting    bool   // this version is not retried
+	round      uint64 // of the listing in which it was last blocked
 }
 
-// refusal says why the store does not give out one object; "" for an error that is not of the object.
+// refusal returns why the store does not serve an object, or "" if the error is not about the object.
 func refusal(err error) string {
 	switch c := code(err); {
 	case c == "InvalidObjectState":
 		return "is archived: restore it"
 	case c == "AccessDenied", c == "InvalidRequest", strings.HasPrefix(c, "KMS."):
-		return fmt.Sprintf("is denied (%.40s): let the login read and decrypt it", c)
+		return fmt.Sprintf("is denied (%.40s): let the user read and decrypt it", c)
 	}
 	return ""
 }
 
-// stand gives up the first planned object until the next listing.
+// stand sets the first planned object aside until the next listing.
 func (s *source) stand(why string, lasting bool) {
 	p, waiting := s.planned[0], ""
 	if p.position.Where != p.name {
@@ -41,13 +41,13 @@ func (s *source) stand(why string, lasting bool) {
 	s.object, s.planned = nil, s.planned[1:]
 }
 
-// stands reports whether a Where is held up for the rest of this listing.
+// stands reports whether a source partition is blocked for the rest of this listing.
 func (s *source) stands(where string) bool {
 	st, ok := s.standing[where]
 	return ok && st.round == s.round
 }
 
-// passOver is stands for an object that a listing has come to.
+// passOver is like stands, for an object that a listing has reached.
 func (s *source) passOver(where, name, etag string) bool {
 	if st, ok := s.standing[where]; ok && st.lasting && st.name == name && st.etag == etag {
 		st.round = s.round
@@ -56,7 +56,7 @@ func (s *source) passOver(where, name, etag string) bool {
 	return s.stands(where)
 }
 
-// forgetStanding drops the objects that a whole listing has not had.
+// forgetStanding drops the blocked objects that were missing from a complete listing.
 func (s *source) forgetStanding(listed map[string]bool) {
 	maps.DeleteFunc(s.standing, func(where string, st standing) bool {
 		if !listed[where] {

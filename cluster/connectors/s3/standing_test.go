@@ -24,7 +24,7 @@ func warns(t *testing.T, r *connecttest.Reading, parts ...string) {
 }
 
 // Goal: an archived or denied object holds up only itself or its chain, is named, and is read once and in order when it can be.
-// Method: a store that refuses three objects. Two are given out later, and one is deleted.
+// Method: a store that rejects three objects. Two are given out later, and one is deleted.
 func TestRefusedObjectsStand(t *testing.T) {
 	w := newWorld(t)
 	link := func(first int) string { return fmt.Sprintf("t/0/%020d%s", first, suffixValues) }
@@ -48,8 +48,8 @@ func TestRefusedObjectsStand(t *testing.T) {
 	warns(t, r, `"topics/d" was deleted`)
 }
 
-// Goal: a line above the limit stops its object before it, also in the next life, until the object is replaced; a position that an
-// older release has left after such a line goes on.
+// Goal: a line above the limit stops its object before it, also in the next task attempt, until the object is replaced; a source
+// offset that an older release has left after such a line continues.
 // Method: a line that is too long between two short ones.
 func TestLongLineStands(t *testing.T) {
 	w := newWorld(t)

@@ -1,9 +1,9 @@
-// Package series is what the sinks for time series share: how a record becomes a point with a name, tags, fields and a time, and
-// how the lines of points are gathered and sent off.
+// Package series is the common part of the time series sinks. It converts a record to a point with a name, tags, fields and a
+// time, and buffers and sends the lines of points.
 //
 // Invariants:
-//   - A record always gives the same point, so writing it again changes nothing.
+//   - A record always yields the same point, so writing it again changes nothing.
 //   - No error shows a value.
 //
-// It must not know a protocol.
+// The package must not depend on a protocol.
 package series

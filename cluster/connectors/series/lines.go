@@ -7,14 +7,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Lines is the Write of a sink that sends points as lines of text. It is for one goroutine.
+// Lines implements Write for a sink that sends points as lines of text. It is not safe for concurrent use.
 type Lines struct {
 	Points *Reader
-	// Append adds the lines of the point of a record. An error is the record's, and what was added with it is dropped.
+	// Append appends the lines for a record's point. An error rejects that record, and what the call appended is dropped.
 	Append func(dst []byte, p Point, r *connect.Record) ([]byte, error)
-	// Send gets the lines of whole records, and must not keep them.
+	// Send gets the lines of whole records, and must not retain them.
 	Send func(ctx context.Context, lines []byte) error
-	// SendBytes is where lines are sent off before the batch ends.
+	// SendBytes is the size at which lines are sent before the batch ends.
 	SendBytes int
 
 	lines []byte

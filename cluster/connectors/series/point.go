@@ -20,19 +20,19 @@ const maxFields, maxNameBytes = 10_000, 1024
 
 var errTooLarge = fmt.Errorf("it has more than %d fields, or one whose name has more than %d bytes", maxFields, maxNameBytes)
 
-// Keys are the settings that New reads, for a plugin to add to its own.
+// Keys returns the settings that New reads, for a plugin to add to its own.
 func Keys() []connect.Key {
 	return []connect.Key{
-		{Name: "measurement.name.format", Default: "${topic}", Doc: "the name of what is measured; ${topic} stands for the topic"},
-		{Name: "measurement.field", Doc: "a field that has that name, in the records that have it"},
+		{Name: "measurement.name.format", Default: "${topic}", Doc: "the name of the measurement; ${topic} stands for the topic"},
+		{Name: "measurement.field", Doc: "a field with the measurement's name, for the records that have it"},
 		{Name: "tag.fields", Type: connect.List, Doc: "fields that are tags; of an object, all its members"},
 		{Name: "tag.key", Doc: "the name of a tag that has the record's key"},
-		{Name: "time.field", Doc: "the field with the time of the point; without it, the record's time counts"},
-		{Name: "time.unit", Default: "ms", Choices: []string{"s", "ms", "us", "ns"}, Doc: "of a time.field that is a plain number"},
+		{Name: "time.field", Doc: "the field with the time of the point; the record's timestamp if not set"},
+		{Name: "time.unit", Default: "ms", Choices: []string{"s", "ms", "us", "ns"}, Doc: "the unit of a time.field that is a plain number"},
 	}
 }
 
-// Point is a record as a time series has it. Its slices last until the next call of its Reader.
+// Point is a record as a time series point. Its slices are valid until the next call of its Reader.
 type Point struct {
 	Name   string
 	Tags   []Tag   // sorted by name; none is empty
@@ -40,21 +40,21 @@ type Point struct {
 	Time   time.Time
 }
 
-// Tag is a part of what names a series.
+// Tag is a name and a value that are part of a series' identity.
 type Tag struct{ Name, Value string }
 
-// Field is something that was measured. Those of an object within the record are named with dots.
+// Field is a measured value. The fields of a nested object have dotted names.
 type Field struct {
 	Name string
 	data.Value
 }
 
-// Reader makes points. It is for one goroutine.
+// Reader converts records to points. It is not safe for concurrent use.
 type Reader struct {
 	name                         messages.Template
 	nameField, keyTag, timeField string
 	tagFields                    []string
-	nanoDigits                   int // that a number of time.unit lacks
+	nanoDigits                   int // the digits to add to a number of time.unit to get nanoseconds
 
 	point Point
 }
@@ -71,7 +71,7 @@ func nameTemplate(c connect.Config) (messages.Template, error) {
 	return messages.ParseTemplateOf(c["measurement.name.format"], "topic")
 }
 
-// New takes settled settings that Validate has no problem with.
+// New takes settings that Settle and Validate have accepted.
 func New(c connect.Config) *Reader {
 	name, _ := nameTemplate(c)
 	return &Reader{
@@ -80,8 +80,8 @@ func New(c connect.Config) *Reader {
 	}
 }
 
-// Point is false for what stands for no measurement: a tombstone, and a change that removes rows. A value that is no object is the
-// one field "value". An error is the record's.
+// Point returns false for a record without a measurement: a tombstone, or a change event that removes rows. A value that is not
+// an object becomes the single field "value". An error applies to that record only.
 func (r *Reader) Point(record *connect.Record) (p Point, ok bool, err error) {
 	row, deleted := change.Row(record.Value)
 	if deleted || row.Tree == nil {
@@ -180,7 +180,7 @@ func (r *Reader) timeOf(v data.Value) (time.Time, error) {
 		if n, ok := new(big.Int).SetString(nanos, 10); ok && n.IsInt64() {
 			return time.Unix(0, n.Int64()), nil
 		}
-		return time.Time{}, errors.New("its time.field lies beyond the year 2262: look at time.unit")
+		return time.Time{}, errors.New("its time.field lies beyond the year 2262: check time.unit")
 	}
 	if t, err := row.ParseTime(row.Timestamp, text); err == nil {
 		return t, nil

@@ -32,7 +32,7 @@ func TestPoint(t *testing.T) {
 		{connect.Config{"time.field": "at", "time.unit": "s"}, `{"at":1709211845.123456789,"v":1}`, "t [] v=1 1709211845123456789"},
 		{at, `{"at":"1970-01-01T01:00:01.5+01:00","v":1}`, "t [] v=1 1500000000"},
 		{at, `{"at":"1970-01-01 00:00:02","v":1}`, "t [] v=1 2000000000"},
-		{at, `{"at":1709211845123456,"v":1}`, "look at time.unit"},
+		{at, `{"at":1709211845123456,"v":1}`, "check time.unit"},
 		{at, `{"at":"01/02/2024","v":1}`, "neither a time"},
 		{at, `{"v":1}`, `no field "at"`},
 		{nil, `{"` + strings.Repeat("n", 1024) + `":{"a":1}}`, "more than 1024 bytes"},

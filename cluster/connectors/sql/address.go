@@ -20,16 +20,16 @@ import (
 
 const keyURL = "connection.url"
 
-// Address is where a database is, and how to be let in.
+// Address holds the location of a database, and the credentials for it.
 type Address struct {
-	File string // below the folder of connectors; the other fields are empty then
+	File string // relative to the connectors' directory; the other fields are then empty
 
 	Server         string // host:port
 	User, Password string
 	Database       string
 	Schema         string      // PostgreSQL's search path; "": the user's
 	TLS            *tls.Config // nil: none
-	Plain          bool        // a server without TLS will do
+	Plain          bool        // fall back to a connection without TLS
 }
 
 func connectionKeys() []connect.Key {
@@ -38,11 +38,11 @@ func connectionKeys() []connect.Key {
 			Doc: "postgres://HOST/DATABASE, mysql://HOST/DATABASE or sqlite:FILE, also with jdbc: before it"},
 		{Name: "connection.user", Doc: "the user, instead of the one in the URL"},
 		{Name: "connection.password", Type: connect.Secret, Doc: "the password, instead of the one in the URL"},
-		{Name: "query.timeout.ms", Type: connect.Duration, Default: "300000", Min: 1, Doc: "how long the database may take over one batch"},
+		{Name: "query.timeout.ms", Type: connect.Duration, Default: "300000", Min: 1, Doc: "the timeout for one batch"},
 	}, connect.TLSKeys()...)
 }
 
-// locate reads the settings of connectionKeys. Its problems do not show the URL, which may hold a password.
+// locate parses the settings of connectionKeys. Its problems do not reveal the URL, which may hold a password.
 func locate(dialects []Dialect, c connect.Config) (*Dialect, Address, []connect.Problem) {
 	scheme, rest, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(c[keyURL]), "jdbc:"), ":")
 	i := slices.IndexFunc(dialects, func(d Dialect) bool { return slices.Contains(d.Schemes, strings.ToLower(scheme)) })
@@ -78,7 +78,7 @@ func fileAddress(rest string) (Address, error) {
 	case strings.Contains(file, "?") || strings.HasPrefix(file, "file:") || strings.HasPrefix(file, ":"):
 		return Address{}, errors.New("takes the name of a file and no options: sqlite:shop.db")
 	case !filepath.IsLocal(file) || strings.ContainsRune(file, 0):
-		return Address{}, errors.New("names no file below the member's folder for connectors: give a relative path, as in sqlite:shop.db")
+		return Address{}, errors.New("names no file below the node's folder for connectors: give a relative path, as in sqlite:shop.db")
 	}
 	return Address{File: filepath.Clean(file)}, nil
 }
@@ -86,7 +86,7 @@ func fileAddress(rest string) (Address, error) {
 var (
 	hostName   = regexp.MustCompile(`^[\w.:-]+$`)
 	optionName = regexp.MustCompile(`^[\w.-]{1,64}$`)
-	errURL     = errors.New("is no URL with one host, such as postgres://USER@HOST:5432/DATABASE; " +
+	errURL     = errors.New("is not a URL with one host, such as postgres://USER@HOST:5432/DATABASE; " +
 		"a password with / ? # @ or % in it goes into connection.password")
 )
 
@@ -113,7 +113,7 @@ func serverAddress(rest, port string, c connect.Config, secure *tls.Config) (Add
 	case a.User == "":
 		return Address{}, errors.New("names no user: set connection.user")
 	case a.Database == "":
-		return Address{}, errors.New("names no database: add /DATABASE behind the host")
+		return Address{}, errors.New("names no database: add /DATABASE after the host")
 	case strings.ContainsRune(a.User+a.Password+a.Database+a.Schema, 0):
 		return Address{}, errors.New("has a zero byte in a name or in the password")
 	}
@@ -121,7 +121,7 @@ func serverAddress(rest, port string, c connect.Config, secure *tls.Config) (Add
 	return a, a.protect(mode, secure)
 }
 
-// take reads the options of a URL. Drivers have many more, and some of those name files and sockets.
+// take parses the options of a URL. Drivers have many more, which are rejected because some name files and sockets.
 func (a *Address) take(options url.Values) (sslMode string, err error) {
 	var ssl string
 	for _, name := range slices.Sorted(maps.Keys(options)) {
@@ -140,19 +140,19 @@ func (a *Address) take(options url.Values) (sslMode string, err error) {
 			if !optionName.MatchString(name) {
 				return "", errURL
 			}
-			return "", fmt.Errorf("has the option %s, which is not taken: there are user, password, sslmode and currentSchema, "+
+			return "", fmt.Errorf("has the option %s, which is not supported: there are user, password, sslmode and currentSchema, "+
 				"and certificates go into tls.ca, tls.cert and tls.key", name)
 		}
 	}
 	return strings.ToLower(cmp.Or(sslMode, ssl)), nil
 }
 
-// protect knows the modes of TLS by the names that PostgreSQL and MySQL have for them.
+// protect configures TLS. It accepts the mode names of PostgreSQL and MySQL.
 func (a *Address) protect(mode string, secure *tls.Config) error {
 	if mode == "" && secure.RootCAs != nil {
 		mode = "verify-full"
 	} else if (mode == "prefer" || mode == "preferred") && secure.RootCAs != nil {
-		mode = "require" // who names an authority wants it asked, as in change capture
+		mode = "require" // a user who names a CA wants it checked, as in change data capture
 	}
 	switch mode {
 	case "disable", "disabled", "false":
@@ -173,7 +173,7 @@ func (a *Address) protect(mode string, secure *tls.Config) error {
 	return nil
 }
 
-// signedBy checks a server's certificate, but not its name.
+// signedBy verifies a server's certificate chain, but not its name.
 func signedBy(roots *x509.CertPool) func(tls.ConnectionState) error {
 	return func(s tls.ConnectionState) error {
 		options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}

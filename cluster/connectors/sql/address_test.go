@@ -20,7 +20,7 @@ func problemsOf(p connect.Plugin, c connect.Config) []connect.Problem {
 	return append(problems, p.Validate(c)...)
 }
 
-// Goal: a URL names a server or a file and nothing else, and no refusal shows its password.
+// Goal: a URL names a server or a file and nothing else, and no error shows its password.
 // Method: a table of URLs; then seeded mutations of one.
 func TestURLs(t *testing.T) {
 	for url, want := range map[string]string{
@@ -64,7 +64,7 @@ func TestURLs(t *testing.T) {
 	}
 }
 
-// Goal: settings that contradict each other are refused by name.
+// Goal: settings that contradict each other are rejected by name.
 // Method: a table.
 func TestSettings(t *testing.T) {
 	for _, c := range []struct {

@@ -20,7 +20,7 @@ const (
 	lastSecond      = 253402300799 // of the year 9999
 )
 
-// schemas has the schema of each kind but Decimal and Any, as change capture has it.
+// schemas has the schema of each kind except Decimal and Any. They are the same as in change data capture.
 var schemas = map[Kind]data.Schema{
 	Text: {Type: data.TypeString}, Bool: {Type: data.TypeBoolean}, Bytes: {Type: data.TypeBytes},
 	Int16: {Type: data.TypeInt16}, Int32: {Type: data.TypeInt32}, Int64: {Type: data.TypeInt64},
@@ -33,7 +33,7 @@ var schemas = map[Kind]data.Schema{
 	UUID:      {Type: data.TypeString, Name: data.NameUUID, Version: 1},
 }
 
-// read is the kind that a column is read as. Arrays, and decimals without a fixed scale, stay the text that the database makes.
+// read returns the kind that a column is read as. Arrays, and decimals without a fixed scale, stay in the database's text format.
 func (c Column) read() Kind {
 	if c.Array || c.Kind == Decimal && c.Precision == 0 {
 		return Text
@@ -66,7 +66,7 @@ func cellText(cell any) string {
 	return fmt.Sprint(cell)
 }
 
-// tree makes the value of a cell that is not null, as the column's schema has it.
+// tree converts a cell that is not null to the type of the column's schema.
 func (c Column) tree(cell any) (tree any, ok bool) {
 	text, kind := cellText(cell), c.read()
 	switch kind {
@@ -111,7 +111,7 @@ func momentTree(cell any, kind Kind) (tree any, ok bool) {
 		}
 	}
 	switch t = t.UTC(); {
-	case !ok && strings.HasPrefix(cellText(cell), "0000-00-00"): // MySQL's way to say none
+	case !ok && strings.HasPrefix(cellText(cell), "0000-00-00"): // MySQL's zero date means null
 		return nil, true
 	case kind == Date:
 		return int32(math.Floor(float64(t.Unix()) / secondsPerDay)), ok
@@ -139,10 +139,10 @@ func parseClock(text string) (int64, bool) {
 	return d.Microseconds(), err == nil
 }
 
-// shape makes the keys and values of rows that have the same columns.
+// shape builds the keys and values of rows that have the same columns.
 type shape struct {
-	declared   []Column // as the database says
-	columns    []Column // with a kind for those that are Any: that of their last value
+	declared   []Column // as the database reports them
+	columns    []Column // a column of kind Any has the kind of its last value
 	keys       []int
 	key, value *data.Schema
 }
@@ -157,7 +157,7 @@ func (s *shape) build() {
 	}
 }
 
-// adapt follows the values of columns without a type, which SQLite has.
+// adapt tracks the kinds of the values in SQLite's untyped columns.
 func (s *shape) adapt(row []any) {
 	changed := s.value == nil
 	for i, declared := range s.declared {
@@ -186,7 +186,7 @@ func (s *shape) adapt(row []any) {
 	}
 }
 
-// values makes key and value of a row. With an error, the value is the row as text of JSON.
+// values returns the key and the value of a row. After an error, the value is the row as JSON text.
 func (s *shape) values(row []any) (key, value data.Value, err error) {
 	s.adapt(row)
 	o := make(data.Object, len(s.columns))

@@ -31,7 +31,8 @@ var (
 	}
 )
 
-// columnFor is the column that a field gets; false for a null without a schema. Any stands for the numbers of JSON that are not whole.
+// columnFor returns the column for a field, or false for a null without a schema. JSON numbers that are not integers get the kind
+// Any.
 func columnFor(f field) (c Column, known bool) {
 	c.Name = f.name
 	if s := f.value.Schema; s != nil {
@@ -68,7 +69,7 @@ func columnFor(f field) (c Column, known bool) {
 	return c, true
 }
 
-// joined is a new column that takes the values of both where they are numbers, or one is JSON. Else the first decides.
+// joined returns a new column that holds the values of both, if both are numbers or one is JSON. Otherwise the first column wins.
 func (c Column) joined(o Column) Column {
 	numbers := (c.Kind.number() || c.Kind == Any) && (o.Kind.number() || o.Kind == Any)
 	switch {
@@ -83,7 +84,7 @@ func (c Column) joined(o Column) Column {
 	return c
 }
 
-// coerce makes of a value the argument for a column. Its errors continue a sentence about the value, and do not show it.
+// coerce converts a value to the argument for a column. Its errors continue a sentence about the value, and do not reveal it.
 func (d *Dialect) coerce(v data.Value, c Column) (any, error) {
 	if v.Tree == nil {
 		return nil, nil
@@ -122,7 +123,7 @@ func (d *Dialect) coerce(v data.Value, c Column) (any, error) {
 	case kind == Bytes:
 		return binary(v)
 	case kind == JSON:
-		// Text of an object or an array is taken for it: Kafka's converters write a column of JSON as a string.
+		// The text of an object or an array counts as that JSON, since Kafka's converters write a JSON column as a string.
 		if text, _ := v.Tree.(string); strings.ContainsAny(text, "{[") && json.Valid([]byte(text)) {
 			return text, nil
 		}
@@ -145,7 +146,8 @@ func textOf(v data.Value) string {
 	return string(data.AppendText(nil, v))
 }
 
-// number gives all keys of a column one type: MariaDB compares a list of text and numbers as floats, and would delete their neighbours.
+// number gives all keys of a column one type. MariaDB compares a mixed list of text and numbers as floats, and would delete
+// neighbouring rows.
 func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
 	whole := func(n int64) (any, error) {
 		if kind == Decimal {
@@ -158,7 +160,7 @@ func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
 		return whole(tree)
 	case int32:
 		return whole(int64(tree))
-	case time.Time: // as SQL's JSON has it, for which such a column may have been made
+	case time.Time: // as in SQL's JSON format, for which such a column may have been created
 		if v.Schema != nil && v.Schema.Name == data.NameDate {
 			return whole(tree.Unix() / secondsPerDay)
 		}
@@ -194,14 +196,14 @@ func (d *Dialect) number(v data.Value, kind Kind) (any, error) {
 	return n.String(), nil
 }
 
-// infinities has, in seconds, the dates and timestamps that change capture writes for those of PostgreSQL.
+// infinities has, in seconds, the dates and timestamps that change data capture writes for PostgreSQL's infinities.
 var infinities = map[int64]string{
 	math.MaxInt32 * secondsPerDay: "infinity", math.MinInt32 * secondsPerDay: "-infinity",
 	9223372036825: "infinity", -9223372036833: "-infinity",
 }
 
 var (
-	// farTime is ISO text as this project writes it, with a year that the parser of dates does not take.
+	// farTime matches this project's ISO text with a year that the date parser rejects.
 	farTime  = regexp.MustCompile(`^(\+?\d{5,7}|-\d{4,7}|0000)-(\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:\.\d+)?)?)Z?$`)
 	zeroDate = regexp.MustCompile(`^(0000-00-\d\d|\d{4}-00-\d\d|\d{4}-\d\d-00)( [\d:.]+)?$`)
 )
@@ -226,7 +228,7 @@ func parseTime(text string, kind Kind) (time.Time, error) {
 		return t, nil
 	}
 	if far := farTime.FindStringSubmatch(text); far != nil {
-		year, _ := strconv.Atoi(far[1]) // the pattern has made sure
+		year, _ := strconv.Atoi(far[1]) // the pattern has validated it
 		if t, err := row.ParseTime(row.Timestamp, "2000-"+far[2]); err == nil {
 			return t.AddDate(year-2000, 0, 0), nil
 		}
@@ -238,7 +240,7 @@ func parseTime(text string, kind Kind) (time.Time, error) {
 	return t, err
 }
 
-// moment leaves no text to the database, which would guess between day and month.
+// moment parses dates and times itself, since the database would guess between day and month.
 func (d *Dialect) moment(v data.Value, kind Kind) (any, error) {
 	t, ok := v.Time()
 	text, isText := v.Tree.(string)
@@ -303,7 +305,7 @@ func binary(v data.Value) (any, error) {
 
 var arrayEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-// appendArray writes an array as PostgreSQL reads it.
+// appendArray appends an array in PostgreSQL's text format.
 func (d *Dialect) appendArray(dst []byte, v data.Value, element Column) ([]byte, error) {
 	dst = append(dst, '{')
 	for i, tree := range v.Tree.([]any) {

@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Logical names of Debezium that no source of ours writes.
+// Logical names of Debezium that Millstream's sources do not write.
 const (
 	nameVariableDecimal = "io.debezium.data.VariableScaleDecimal"
 	nameBits            = "io.debezium.data.Bits"
@@ -22,7 +22,7 @@ const (
 // maxDimensions is PostgreSQL's.
 const maxDimensions = 6
 
-// noted is coerce for a field that may have a note of change capture. A note counts only while its field is as capture has written it.
+// noted is coerce for a field that may have a change.Note. A note applies only while no transform has changed its field.
 func (d *Dialect) noted(f field, c Column) (any, error) {
 	if _, ok := f.value.Tree.([]any); ok && c.Array && (f.note.Bounds != nil || f.note.Elements != nil) {
 		if text, ok, err := d.notedArray(f, Column{Kind: c.Kind}); ok {
@@ -46,7 +46,7 @@ func (d *Dialect) notedScalar(v data.Value, note string, c Column) (any, error) 
 	return d.coerce(v, c)
 }
 
-// notedArray is false where the elements are not as many as the bounds say.
+// notedArray returns false if the number of elements does not match the bounds.
 func (d *Dialect) notedArray(f field, element Column) (text string, ok bool, err error) {
 	elements, bounds := f.value.Tree.([]any), f.note.Bounds
 	if element.Kind != JSON {
@@ -67,7 +67,7 @@ func (d *Dialect) notedArray(f field, element Column) (text string, ok bool, err
 		return "", false, nil
 	}
 	out = append(out, '=')
-	// braces counts the dimensions that begin at a place.
+	// braces counts the dimensions that start at an element's index.
 	braces := func(at int) (n int) {
 		for size := 1; n < len(bounds); n++ {
 			b := bounds[len(bounds)-1-n]
@@ -99,7 +99,7 @@ func flattened(dst, elements []any) []any {
 	return dst
 }
 
-// plainOf is a value of one of Debezium's other logical types as a column takes it.
+// plainOf converts a value of one of Debezium's other logical types to a value for a column.
 func plainOf(v data.Value, c Column) (data.Value, error) {
 	raw, isBytes := v.Tree.([]byte)
 	micros, isNumber := v.Tree.(int64)

@@ -81,7 +81,7 @@ func (d *database) pick(postgres, mariadb, sqlite string) string {
 	return map[string]string{"postgres": postgres, "mariadb": mariadb, "sqlite": sqlite}[d.kind]
 }
 
-// has compares an answer, as cells with commas and rows with semicolons between them.
+// has compares a response, as cells with commas and rows with semicolons between them.
 func (d *database) has(query, want string) {
 	d.t.Helper()
 	var rows []string

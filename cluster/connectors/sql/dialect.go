@@ -9,85 +9,88 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// ErrNoTable is in the chain of a Conn's error about a table that does not exist.
+// ErrNoTable is wrapped by a Conn's error for a table that does not exist.
 var ErrNoTable = errors.New("there is no such table")
 
-// ErrConstraint is in the chain of a Conn's error about a row that a foreign key or a unique index refuses, and may take after other
-// rows are written. Constraint makes one.
+// ErrConstraint is wrapped by a Conn's error for a row that a foreign key or a unique index rejects, and might accept after other
+// rows are written. Constraint creates such an error.
 var ErrConstraint = errors.New("a constraint between rows is broken")
 
 type constraint struct{ error }
 
 func (c constraint) Unwrap() []error { return []error{c.error, ErrConstraint} }
 
-// Constraint is connect.Unfit for an ErrConstraint.
+// Constraint marks an error as ErrConstraint and as connect.Unfit.
 func Constraint(err error) error { return connect.Unfit(constraint{err}) }
 
-// OwnTable is the comment of the tables that the sink makes. Only in those does it widen columns.
+// OwnTable is the comment on the tables that the sink creates. The sink widens columns only in those tables.
 const OwnTable = "made by Millstream"
 
-// Dialect is one kind of database: its driver, and where its SQL differs.
+// Dialect describes one kind of database: its driver, and the differences in its SQL.
 type Dialect struct {
 	Schemes []string // of its URLs; the first is its name
-	Port    string   // where a URL has none. "": a database is a file
-	// Open connects, with UTC as the zone of the session. Unless it is for writing, nothing can be changed through the Conn.
+	Port    string   // the default; "" means that a database is a file
+	// Open connects, with UTC as the session's time zone. Unless it is opened for writing, the Conn is read-only.
 	Open func(ctx context.Context, t connect.Task, a Address, writing bool) (Conn, error)
 
-	Quote     string // stands around a name
+	Quote     string // the quote for identifiers
 	Numbered  bool   // parameters are $1, $2; else ?
-	Fold      bool   // the case of a column's name does not count
+	Fold      bool   // column names are case-insensitive
 	NameBytes int    // the longest name
 	NaN       bool   // numbers may be NaN and infinite
 
-	Tables       string // selects schema and name of the tables that a connector may mean
-	Key          string // selects the columns of a primary key in their order, given the schema ("": the usual one) and the name
-	Generated    string // likewise, the columns that the table computes
-	Now          string // the present in UTC, as a timestamp
-	Instant      string // makes of the column {} what compares as its points in time do
-	Begin        string // begins a transaction that writes
-	Values       string // stands between the columns and the rows of an INSERT
+	Tables       string // selects schema and name of the tables that a connector may use
+	Key          string // selects the columns of a primary key in order, given the schema ("" for the default) and the name
+	Generated    string // likewise, the generated columns
+	Now          string // the current time in UTC, as a timestamp
+	Instant      string // an expression for the column {} that sorts chronologically
+	Begin        string // begins a write transaction
+	Values       string // goes between the columns and the rows of an INSERT
 	Excluded     string // in an upsert, the new value of the column {}
-	Conflict     string // begins the end of an upsert whose key is {}
-	Keep         string // if it is set, ends an upsert of nothing but the key {}, where that may not be assigned to
+	Conflict     string // starts the conflict clause of an upsert whose key is {}
+	Keep         string // if set, the conflict clause of an upsert of only the key {}, for databases that cannot assign to the key
 	TableOptions string // ends a CREATE TABLE
 
-	// What follows may be empty.
+	// The remaining fields may be empty.
 
-	// Declared selects, likewise for each column: its name, its type as SQL, its length, the digits of its seconds, and "json" or
-	// "array" where the driver does not tell that.
+	// Declared has the parameters of Key, and selects for each column: its name, its SQL type, its length, its fractional digits
+	// of a second, and "json" or "array" if the driver does not report that.
 	Declared string
-	// Traits selects, likewise, words about a table: "own" for OwnTable; "linked" where it has or is named by a foreign key; "cascades"
-	// where a deletion changes another table; "no upsert" where the statement for that would fail, or find a row by another index.
+	// Traits has the parameters of Key, and selects words that describe a table: "own" if it has the comment OwnTable; "linked"
+	// if it has a foreign key or is the target of one; "cascades" if a delete changes another table; "no upsert" if an upsert
+	// would fail, or match a row by another index.
 	Traits    string
-	Mark      string // gives the table {} the comment OwnTable, unless TableOptions has
-	Widen     string // in ALTER TABLE, stands before the new type of the column {}
-	RowID     string // the columns that tell equal rows apart; "": DELETE takes LIMIT
-	ZeroDates bool   // 0000-00-00 is a date
-	// Same has what stands around a parameter so that it is compared with a quoted column exactly, and null equals null.
+	Mark      string // gives the table {} the comment OwnTable, unless TableOptions does
+	Widen     string // in ALTER TABLE, precedes the new type of the column {}
+	RowID     string // the columns that distinguish identical rows; "" if DELETE takes LIMIT
+	ZeroDates bool   // 0000-00-00 is a valid date
+	// Same returns the SQL before and after a parameter that compares it exactly with a quoted column, with null equal to null.
 	Same func(column, typeName string, kind Column) (before, after string)
 }
 
-// Conn is one connection. Arguments are nil, bool, int64, float64, string and []byte. Errors that are about the data of a row are made
-// by connect.Unfit, and do not show that data.
+// Conn is one connection. Arguments are nil, bool, int64, float64, string and []byte. Errors about a row's data are marked by
+// connect.Unfit, and do not reveal the data.
 type Conn interface {
 	// Exec returns how many rows the statement has matched.
 	Exec(ctx context.Context, statement string, args ...any) (int64, error)
-	// Query has the connection to itself until its Rows are closed.
+	// Query occupies the connection until its Rows are closed.
 	Query(ctx context.Context, statement string, args ...any) (Rows, error)
-	// Type is what a new column is declared as. keys is the number of columns in the primary key if it is one of them, else 0.
+	// Type returns the SQL type for a new column. keys is the number of primary key columns if the column is one of them, and
+	// otherwise 0.
 	Type(c Column, keys int) string
 	Close() error
 }
 
-// Rows is an answer that is read row by row.
+// Rows is a result set that is read row by row.
 type Rows interface {
 	Columns() []Column
-	// Next returns nil behind the last row. Cells are nil, int64, float32, float64, time.Time, string and []byte, and the caller's.
+	// Next returns nil after the last row. Cells are nil, int64, float32, float64, time.Time, string and []byte. The caller owns
+	// them.
 	Next() ([]any, error)
 	Close()
 }
 
-// Column is a column of a table or of an answer.
+// Column is a column of a table or of a result set.
 type Column struct {
 	Name             string
 	Kind             Kind
@@ -95,10 +98,10 @@ type Column struct {
 	Precision, Scale int  // of a Decimal; Precision 0: any number of digits
 }
 
-// Kind is the type of a column, as far as databases agree.
+// Kind is the type of a column, in terms that all databases share.
 type Kind uint8
 
-// The kinds of columns. What has none of its own is Text.
+// The kinds of columns. A type without a kind of its own is Text.
 const (
 	Text Kind = iota
 	Bool
@@ -124,7 +127,7 @@ func (k Kind) number() bool { return k >= Int16 && k <= Decimal }
 
 func (k Kind) temporal() bool { return k >= Date && k <= Zoned }
 
-// tableName names a table. An empty schema is the usual one of the connection.
+// tableName identifies a table. An empty schema is the connection's default schema.
 type tableName struct{ schema, name string }
 
 func parseTableName(s string) tableName {
@@ -160,7 +163,7 @@ func (d *Dialect) table(n tableName) string {
 	return d.quote(n.schema) + "." + d.quote(n.name)
 }
 
-// folded is the same for names that mean the same column.
+// folded normalizes a name, so that names of the same column are equal.
 func (d *Dialect) folded(name string) string {
 	if d.Fold {
 		return strings.ToLower(name)
@@ -206,7 +209,7 @@ func (s *statement) list(values []any) *statement {
 	return s.add(")")
 }
 
-// between is what stands before part i of a list.
+// between returns the separator before item i of a list.
 func between(i int, separator string) string {
 	if i == 0 {
 		return ""

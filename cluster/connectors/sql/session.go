@@ -11,16 +11,16 @@ import (
 
 const (
 	connectLimit = 30 * time.Second
-	maxListed    = 1_000_000 // rows of an answer that is read whole
+	maxListed    = 1_000_000 // rows of a result set that is read into memory
 )
 
-// session is the connection of one life.
+// session is the connection of one task attempt.
 type session struct {
 	*Dialect
 
 	conn    Conn
 	timeout time.Duration
-	// life is the context of all statements, since an answer may be read over several calls.
+	// life is the context of all statements, since a result set may be read over several calls.
 	life context.Context
 	end  context.CancelCauseFunc
 }
@@ -42,7 +42,7 @@ func (s *session) open(ctx context.Context, dialects []Dialect, t connect.Task, 
 	return nil
 }
 
-// bounded does work, and ends the session where ctx ends or the database is silent for too long meanwhile.
+// bounded runs work, and ends the session if ctx ends or the database does not respond in time.
 func (s *session) bounded(ctx context.Context, work func() error) error {
 	defer context.AfterFunc(ctx, func() { s.end(ctx.Err()) })()
 	defer time.AfterFunc(s.timeout, func() {
@@ -70,7 +70,7 @@ func (s *session) exec(st *statement) (int64, error) {
 	return s.conn.Exec(s.life, string(st.text), st.args...)
 }
 
-// all reads a short answer whole.
+// all reads a short result set into memory.
 func (s *session) all(text string, args ...any) (columns []Column, all [][]any, err error) {
 	rows, err := s.conn.Query(s.life, text, args...)
 	if err != nil {
@@ -88,7 +88,7 @@ func (s *session) all(text string, args ...any) (columns []Column, all [][]any, 
 	return nil, nil, context.Cause(s.life)
 }
 
-// transaction does work in one. After an error of connect.Unfit the session can go on.
+// transaction runs work in a transaction. The session stays usable after an error marked by connect.Unfit.
 func (s *session) transaction(work func() error) error {
 	if _, err := s.conn.Exec(s.life, s.Begin); err != nil {
 		return err
@@ -103,14 +103,14 @@ func (s *session) transaction(work func() error) error {
 	return err
 }
 
-// describe tells the columns and the primary key of a table. Error: ErrNoTable.
+// describe returns the columns and the primary key of a table. Error: ErrNoTable.
 func (s *session) describe(n tableName) (columns []Column, key []string, err error) {
 	var rows [][]any
 	if columns, _, err = s.all("SELECT * FROM " + s.table(n) + " WHERE 1 = 0"); err == nil {
 		_, rows, err = s.all(s.Key, n.schema, n.name)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("look at the table %q: %w", n, err)
+		return nil, nil, fmt.Errorf("inspect the table %q: %w", n, err)
 	}
 	for _, row := range rows {
 		key = append(key, cellText(row[0]))

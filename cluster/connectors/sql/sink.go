@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Sink is sql-sink, for the databases of these dialects.
+// Sink returns the plugin sql-sink, which writes records to tables in the databases of the given dialects.
 func Sink(dialects ...Dialect) connect.Plugin {
 	return connect.Plugin{
 		Name: "sql-sink", Tables: true,
@@ -28,7 +28,7 @@ func Sink(dialects ...Dialect) connect.Plugin {
 		Check: func(ctx context.Context, t connect.Task) []connect.Problem {
 			var db session
 			defer func() { _ = db.close() }()
-			if err := db.open(ctx, dialects, t, false); err != nil && !errors.Is(err, fs.ErrNotExist) { // a file would be made
+			if err := db.open(ctx, dialects, t, false); err != nil && !errors.Is(err, fs.ErrNotExist) { // opening would create the file
 				return connect.Problemf(keyURL, "%v", err)
 			}
 			return nil
@@ -46,18 +46,18 @@ func Sink(dialects ...Dialect) connect.Plugin {
 func sinkKeys() []connect.Key {
 	return []connect.Key{
 		{Name: "table.name.format", Default: "${topic}", Doc: "NAME or SCHEMA.NAME; ${topic} is the topic, with _ for its dots"},
-		{Name: "insert.mode", Choices: []string{"insert", "upsert", "update"}, Doc: "without it, upsert for a row with a key, else insert"},
+		{Name: "insert.mode", Choices: []string{"insert", "upsert", "update"}, Doc: "if not set, upsert for a row with a key, else insert"},
 		{Name: "pk.mode", Choices: []string{"none", "kafka", "record_key", "record_value"},
-			Doc: "where a row's key is; without it, the table's primary key or the fields of the record's key"},
+			Doc: "where a row's key comes from; if not set, the table's primary key or the fields of the record's key"},
 		{Name: "pk.fields", Type: connect.List, Doc: "the columns of the key"},
 		{Name: "fields.whitelist", Type: connect.List, Doc: "the only fields of a row that are written, besides its key"},
-		{Name: "auto.create", Type: connect.Bool, Default: "true", Doc: "makes a table that is missing"},
-		{Name: "auto.evolve", Type: connect.Bool, Default: "true", Doc: "adds missing columns, and widens those of tables that it has made"},
-		{Name: "delete.enabled", Type: connect.Bool, Default: "true", Doc: "false leaves out deletions, tombstones and truncations"},
+		{Name: "auto.create", Type: connect.Bool, Default: "true", Doc: "create a missing table"},
+		{Name: "auto.evolve", Type: connect.Bool, Default: "true", Doc: "add missing columns, and widen columns in the sink's own tables"},
+		{Name: "delete.enabled", Type: connect.Bool, Default: "true", Doc: "false skips deletes, tombstones and truncations"},
 		{Name: "truncate.enabled", Type: connect.Bool, Default: "false",
-			Doc: "a truncation empties the table; false leaves it out; without this setting the task waits at one"},
-		{Name: "quote.identifiers", Type: connect.Bool, Default: "true", Doc: "false writes names in small letters, as PostgreSQL folds them"},
-		{Name: "defaults", Default: "millstream", Choices: []string{"millstream", "confluent"}, Doc: "whose defaults unset settings take"},
+			Doc: "true: a truncation empties the table; false: it is skipped; if not set, the task waits at a truncation"},
+		{Name: "quote.identifiers", Type: connect.Bool, Default: "true", Doc: "false writes names in lower case, as PostgreSQL folds them"},
+		{Name: "defaults", Default: "millstream", Choices: []string{"millstream", "confluent"}, Doc: "whose defaults apply to unset settings"},
 		{Name: "offsets.table", Default: offsetsTable, Doc: "the table that the offsets are kept in"},
 	}
 }
@@ -93,7 +93,7 @@ type sink struct {
 	warnings  map[string]string // by subject
 }
 
-// warn keeps a warning for the rest of the life.
+// warn sets a warning for the rest of the task attempt.
 func (s *sink) warn(subject, format string, args ...any) {
 	if _, known := s.warnings[subject]; !known && len(s.warnings) < maxTables {
 		s.warnings[subject] = fmt.Sprintf(format, args...)
@@ -121,7 +121,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	return s.db.bounded(ctx, func() error { return s.book.open(s.task.Connector, parts) })
 }
 
-// name is that of a table or a column in the database.
+// name converts the name of a table or a column for the database.
 func (s *sink) name(name string) string {
 	if s.lower {
 		return strings.ToLower(name)
@@ -129,11 +129,11 @@ func (s *sink) name(name string) string {
 	return name
 }
 
-// Write refuses with Unfit and Early only. With Refused, the offset would move past a record that is to be tried again.
+// Write rejects records only with Unfit and Early. With Refused, the offset would move past a record that may be retried.
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return s.db.bounded(ctx, func() error {
 		err := s.write(records, false)
-		if len(records) == 1 && errors.Is(err, connect.ErrUnfit) { // somebody may have altered the table to take it
+		if len(records) == 1 && errors.Is(err, connect.ErrUnfit) { // someone may have altered the table to take it
 			clear(s.tables)
 			err = s.write(records, true)
 		}
@@ -151,7 +151,7 @@ func (s *sink) write(records []connect.Record, again bool) error {
 		if err := s.prepare(t); err != nil {
 			return fmt.Errorf("table %q: %w", t.name, err)
 		}
-		// An upsert is refused for a missing column that may not be null, also where the row is there and has a value in it.
+		// An upsert that lacks a NOT NULL column is rejected, even if the row exists and has a value in that column.
 		if e := &t.edits[len(t.edits)-1]; again && e.verb == upsert && e.keys < len(e.columns) && len(e.columns) < len(s.tables[t.name].columns) {
 			e.verb = patch
 		}

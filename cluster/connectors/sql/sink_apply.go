@@ -13,16 +13,17 @@ const (
 	statementBytes = 1 << 20
 )
 
-// run is edits that follow each other and can be done together: first all deletions, then the last write of each row that stays.
-// Where that breaks a constraint which single steps would keep, the batch comes again in smaller parts.
+// run is a sequence of edits that can be applied together: first all deletes, then the last write of each remaining row. If that
+// violates a constraint that single steps would satisfy, the batch is retried in smaller parts.
 type run struct {
 	deletions []*edit
-	writes    []*edit // nil where a later edit has replaced it
+	writes    []*edit // nil if a later edit has replaced it
 	last      *edit   // that was put into writes
 	at        map[string]int
 }
 
-// takes reports whether an edit has the same key columns as the run, and a write the same verb and columns as those before.
+// takes reports whether an edit has the same key columns as the run and, for a write, the same verb and columns as the earlier
+// writes.
 func (r *run) takes(e *edit) bool {
 	sameKey := func(o *edit) bool { return slices.Equal(o.columns[:o.keys], e.columns[:e.keys]) }
 	switch {
@@ -61,8 +62,8 @@ func (e *edit) rowID() string {
 	return string(id)
 }
 
-// unwritten lists the edits that are still to be applied. Those of tables that foreign keys join stay in the order of the batch, and
-// the others come table by table.
+// unwritten lists the edits that are still to be applied. Edits of tables that are linked by foreign keys stay in batch order;
+// the others are grouped by table.
 func (s *sink) unwritten(targets []*target) (edits []*edit) {
 	var linked []*edit
 	for _, to := range targets {
@@ -132,7 +133,7 @@ func (s *sink) flush(table string, r *run) error {
 	return nil
 }
 
-// fitting is how many of the first edits go into one statement.
+// fitting returns how many of the first edits fit into one statement.
 func fitting(edits []*edit) int {
 	args, bytes := 0, 0
 	for i, e := range edits {
@@ -166,7 +167,7 @@ func (s *sink) single(table string, e *edit) error {
 	return err
 }
 
-// removeOne deletes one row that has all values of an edit, and else the row of its key.
+// removeOne deletes one row that has all values of an edit, or else the row with its key.
 func (s *sink) removeOne(table string, e *edit) error {
 	st, end := s.db.statement("DELETE FROM ", table, " WHERE "), " LIMIT 1"
 	if s.db.RowID != "" {
@@ -192,7 +193,8 @@ func (s *sink) removeOne(table string, e *edit) error {
 	return err
 }
 
-// firstSet is the first column that an update sets. Of a row that is only a key it sets the key's last, since it has to set something.
+// firstSet returns the first column that an update sets. If a row is only a key, the update sets the last key column, since it
+// must set something.
 func (e *edit) firstSet() int { return min(e.keys, len(e.columns)-1) }
 
 func (d *Dialect) matching(st *statement, e *edit) *statement {

@@ -18,10 +18,10 @@ const offsetsTable = "millstream_offsets"
 var errTakenOver = errors.New("another task has taken over a partition: a newer one of this connector, " +
 	"or that of another cluster's connector with the same name, which needs an offsets.table of its own")
 
-// book is the table of offsets, with one row for each partition of each connector.
+// book is the offsets table, with one row for each partition of each connector.
 //
-// Invariant: a row is changed only by the life whose name is in it. Taking it waits for the transaction of the life before, so the
-// offset that a life reads at its beginning stays true for as long as its writes succeed.
+// Invariant: only the task attempt whose name is in a row changes that row. Taking over a row waits for the previous attempt's
+// transaction, so the offset that an attempt reads at its start stays valid while its writes succeed.
 type book struct {
 	db       *session
 	name     tableName
@@ -37,7 +37,7 @@ func (b *book) open(connector string, parts []connect.Partition) error {
 	byID := map[string]connect.Partition{}
 	var ids []string
 	for _, p := range parts {
-		// One short key serves all databases, whichever way they compare text.
+		// One short key works for all databases, however they compare text.
 		id := fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %q %d", connector, p.Topic, p.Number)))
 		b.ids[p], byID[id], ids = id, p, append(ids, id)
 	}
@@ -54,7 +54,7 @@ func (b *book) open(connector string, parts []connect.Partition) error {
 	return nil
 }
 
-// create looks first, so that a user without the right to create tables can work with one that was made by hand.
+// create first checks for the table, so that a user who may not create tables can use one that was created by hand.
 func (b *book) create() error {
 	_, _, err := b.db.describe(b.name)
 	if !errors.Is(err, ErrNoTable) {
@@ -71,7 +71,7 @@ func (b *book) create() error {
 	return err
 }
 
-// take puts this life's name into rows, and forgets the offsets of another reading.
+// take writes this task attempt's name into the rows, and resets offsets that were stored under another identifier from Readings.
 func (b *book) take(connector string, ids []string, byID map[string]connect.Partition) error {
 	table, fresh := b.db.table(b.name), func(column string) string { return fill(b.db.Excluded, column) }
 	st := b.db.statement("INSERT INTO ", table, " (id, connector, topic, topic_partition, reading, life, next_offset) VALUES ")
@@ -102,13 +102,13 @@ func (b *book) take(connector string, ids []string, byID map[string]connect.Part
 	return nil
 }
 
-// literals is for ids, which have only digits of hexadecimal.
+// literals quotes IDs, which consist only of hex digits.
 func literals(ids []string) string { return "('" + strings.Join(ids, "', '") + "')" }
 
 // has reports whether a record is written already.
 func (b *book) has(at connect.Place) bool { return at.Offset < b.next[at.Partition] }
 
-// write has rows written in the transaction that moves the offsets behind records.
+// write runs the writes of rows in the transaction that moves the offsets past the records.
 func (b *book) write(records []connect.Record, rows func() error) error {
 	next := map[connect.Partition]record.Offset{}
 	for _, r := range records {

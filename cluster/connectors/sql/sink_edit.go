@@ -13,7 +13,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/origin"
 )
 
-// verb is what is done with a row.
+// verb is the operation on a row.
 type verb uint8
 
 const (
@@ -21,9 +21,9 @@ const (
 	insert
 	upsert
 	update
-	patch // an update, and an insert where that finds no row: it needs neither all columns nor a constraint on the key
+	patch // an update, then an insert if no row matched; it needs neither all columns nor a constraint on the key
 	remove
-	removeOne // of the rows that have all its values
+	removeOne // one of the rows that have all its values
 	truncate
 )
 
@@ -42,20 +42,20 @@ type edit struct {
 	op      string // of an envelope
 	row     []field
 	deleted bool
-	partial bool // row lacks a value that has not changed
+	partial bool // row lacks an unchanged value
 
 	sequence origin.Sequence
 	captured bool
-	isChange bool // a copy differs from its source unless it arrives as it is
-	// half says that it is the row before or after an update without a key. Those are a deletion and an insertion where the table has
-	// no key either, or where its key changes: another row may have that key until later in the transaction.
+	isChange bool // a change event, which must be applied exactly, or the copy differs from its source
+	// half marks the row before or after an update without a key. The two become a delete and an insert if the table has no key
+	// either, or if its key changes, since another row may have that key until later in the transaction.
 	half  bool
 	other []field
 
-	// What follows depends on the table.
+	// The remaining fields depend on the table.
 	verb    verb
 	fields  []field  // those of the key come first
-	keys    int      // how many they are
+	keys    int      // the number of key fields
 	columns []string // of cells
 	cells   []any
 }
@@ -64,13 +64,14 @@ type edit struct {
 type target struct {
 	name  tableName
 	edits []edit
-	table *table // nil where there is none, and nothing to write
+	table *table // nil if the table does not exist and there is nothing to write
 }
 
 // sourceField stands in table.name.format for a field of an envelope's source.
 var sourceField = regexp.MustCompile(`\$\{source\.(\w+)\}`)
 
-// sort also takes the records that are written already: one of them may be a refused one whose dead letter was lost in a crash.
+// sort also includes records that are already written, since one of them may be a rejected record whose dead letter was lost in a
+// crash.
 func (s *sink) sort(records []connect.Record) (targets []*target, err error) {
 	byTopic, bySource := map[string]*target{}, sourceField.MatchString(s.task.Config["table.name.format"])
 	for i := range records {
@@ -132,7 +133,7 @@ func (s *sink) addEdits(t *target, r *connect.Record, index int) error {
 	}
 	var ok bool
 	if e.row, e.partial, ok = s.rowOf(row, notes); !ok && row.Tree != nil {
-		return unfit("the value has no fields to make columns of: look at value.converter, or give it a name with the transform HoistField")
+		return unfit("the value has no fields to make columns of: check value.converter, or give it a name with the transform HoistField")
 	}
 	if c.Op == change.OpUpdate && r.Key.Tree == nil && c.Before.Tree != nil {
 		gone := e
@@ -144,7 +145,7 @@ func (s *sink) addEdits(t *target, r *connect.Record, index int) error {
 	return nil
 }
 
-// rowOf leaves out the values that were not sent.
+// rowOf omits the values that were not sent.
 func (s *sink) rowOf(row data.Value, notes map[string]change.Note) (fields []field, partial, ok bool) {
 	row, partial = change.Available(row)
 	fields, ok = fieldsOf(row)
@@ -183,7 +184,7 @@ func fieldsOf(v data.Value) (fields []field, ok bool) {
 	return nil, false
 }
 
-// decide sets verb, fields and keys of an edit. t is nil where there is no table yet.
+// decide sets verb, fields and keys of an edit. t is nil if there is no table yet.
 func (s *sink) decide(e *edit, t *table) error {
 	c := s.task.Config
 	e.verb, e.fields, e.keys = leave, nil, 0
@@ -229,7 +230,7 @@ func (s *sink) decideTruncation(e *edit, t *table) error {
 	return nil
 }
 
-// topic is asked once for each run of records.
+// topic is looked up once for each run of records.
 func (s *sink) topic(e *edit) connect.TopicInfo {
 	if name := e.record.Place.Topic; s.lastTopic != name && s.task.Topic != nil {
 		s.lastTopic = name
@@ -241,7 +242,7 @@ func (s *sink) topic(e *edit) connect.TopicInfo {
 func (s *sink) verbOf(e *edit, t *table) (verb, error) {
 	mode, keyMode := s.task.Config["insert.mode"], s.task.Config["pk.mode"]
 	keyed := e.keys > 0
-	// Without a key in the record, only all its values name a row.
+	// Without a key in the record, a row is identified only by all its values.
 	byValues := e.op != "" && e.record.Key.Tree == nil && len(e.row) > 0 && s.db.Same != nil && keyMode != "kafka" && keyMode != "none" &&
 		mode != "insert" && mode != "update" && s.task.Config.Bool("delete.enabled")
 	switch splits := e.half && byValues && (!keyed || !s.sameKey(e)); {
@@ -254,7 +255,7 @@ func (s *sink) verbOf(e *edit, t *table) (verb, error) {
 	case e.deleted && keyed && keyMode != "kafka":
 		return remove, nil
 	case e.deleted && e.op == "" && (len(t.key) == 0 || keyMode == "none" || keyMode == "kafka"):
-		return leave, s.checkAppending(e) // a tombstone means nothing to a table that only collects
+		return leave, s.checkAppending(e) // a tombstone means nothing to an append-only table
 	case e.deleted:
 		return leave, unfit("the deletion names no row of the table: set pk.fields, or delete.enabled to false")
 	case mode == "insert", mode == "" && !keyed && e.op != change.OpUpdate:
@@ -277,7 +278,7 @@ func (s *sink) sameKey(e *edit) bool {
 	})
 }
 
-// checkAppending is about records that stand for rows with keys, and would be added to a table instead of replacing those.
+// checkAppending detects records that represent keyed rows, but would be appended to a table instead of replacing those rows.
 func (s *sink) checkAppending(e *edit) error {
 	if s.task.Config["insert.mode"] != "" || s.task.Config["pk.mode"] != "" {
 		return nil
@@ -308,7 +309,7 @@ func (s *sink) find(fields []field, name string) (field, bool) {
 	return field{}, false
 }
 
-// keyOf is nil where a row has no key, and needs none.
+// keyOf returns nil if a row has no key and needs none.
 func (s *sink) keyOf(e *edit, t *table) ([]field, error) {
 	mode, names := s.task.Config["pk.mode"], s.keyFields
 	own, structured := fieldsOf(e.record.Key)
@@ -338,14 +339,14 @@ func (s *sink) keyOf(e *edit, t *table) ([]field, error) {
 	case asked && names == nil:
 		return nil, unfit("neither the record nor the table names the columns of the key: set pk.fields")
 	case asked:
-		return nil, unfit("the record has no value for %q, which is part of the key: look at pk.mode, pk.fields and key.converter", missing)
+		return nil, unfit("the record has no value for %q, which is part of the key: check pk.mode, pk.fields and key.converter", missing)
 	case structured && !topic.Stream && (t == nil || e.op != "" || topic.Compacted && !s.task.Legacy):
 		return wholeKey(own)
 	}
 	return nil, nil
 }
 
-// gather takes each name from the first place that has a value for it; nil, and a name, where none has.
+// gather takes each name from the first source that has a value for it. If none has, it returns nil and that name.
 func (s *sink) gather(names []string, places [][]field) (key []field, missing string) {
 	for _, name := range names {
 		var f field

@@ -9,7 +9,8 @@ import (
 
 const debeziumSink = "io.debezium.connector.jdbc.JdbcSinkConnector"
 
-// confluentDefaults are those of Confluent's JDBC sink that differ from ours, with what ours do.
+// confluentDefaults lists the defaults of Confluent's JDBC sink that differ from this sink's, with the effect of this sink's
+// default.
 var confluentDefaults = []struct{ key, theirs, ours string }{
 	{"auto.create", "false", "makes missing tables"},
 	{"auto.evolve", "false", "adds columns to tables"},
@@ -30,9 +31,9 @@ var foreignSink = slices.Concat(foreignConnection, []connect.Foreign{
 	{Name: "schema.evolution", As: "auto.evolve", Values: map[string]string{"none": "false", "basic": "true"}},
 	{Name: "quote.sql.identifiers", As: "quote.identifiers", Values: map[string]string{"always": "true", "never": "false"}},
 	{Name: "field.exclude.list", Instead: "drop fields with the transform ReplaceField"},
-	{Name: "db.timezone", Only: []string{"UTC"}, Instead: "leave it out: times are written in UTC"},
-	{Name: "use.time.zone", Only: []string{"UTC"}, Instead: "leave it out: times are written in UTC"},
-	{Name: "database.time_zone", Only: []string{"UTC"}, Instead: "leave it out: times are written in UTC"},
+	{Name: "db.timezone", Only: []string{"UTC"}, Instead: "remove this setting: times are written in UTC"},
+	{Name: "use.time.zone", Only: []string{"UTC"}, Instead: "remove this setting: times are written in UTC"},
+	{Name: "database.time_zone", Only: []string{"UTC"}, Instead: "remove this setting: times are written in UTC"},
 	{Name: "timestamp.fields.list", Instead: "make timestamps with the transform TimestampConverter"},
 	{Name: "collection.naming.strategy", Instead: "name tables with table.name.format and the transform RegexRouter"},
 	{Name: "table.naming.strategy", Instead: "name tables with table.name.format and the transform RegexRouter"},
@@ -69,7 +70,7 @@ func adaptSink(c connect.Config) {
 	}
 }
 
-// warnOfDefaults is for Confluent's class name, under which people expect Confluent's defaults.
+// warnOfDefaults warns under Confluent's class name, where users expect Confluent's defaults.
 func warnOfDefaults(given connect.Config) (problems []connect.Problem) {
 	class := strings.TrimSpace(given["connector.class"])
 	if !strings.Contains(class, "JdbcSink") || class == debeziumSink || given["defaults"] != "" {

@@ -9,17 +9,18 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxPasses bounds how often refused edits are tried again within one batch.
+// maxPasses bounds how often rejected edits are retried within one batch.
 const maxPasses = 8
 
-// chain is edits of one row, or a truncation and all of its table behind it, of which a constraint has refused the first.
+// chain is a sequence of edits whose first was rejected by a constraint: the edits of one row, or a truncation and all later
+// edits of its table.
 type chain struct {
 	edits []*edit
 	err   error
 }
 
-// patient applies edits one at a time, and tries those that a constraint refuses again after the others. A source's order does not
-// always do: it may have deferred its constraints, or checked them at the end of a statement.
+// patient applies edits one at a time, and retries those that a constraint rejects after the others. The source's order does not
+// always work: the source may have deferred its constraints, or checked them at the end of a statement.
 type patient struct {
 	*sink
 	chains     []*chain
@@ -32,7 +33,7 @@ type rowName struct {
 	key   string
 }
 
-// applyPatiently returns a connect.Early if some edits are still refused, so that the transaction is rolled back.
+// applyPatiently returns a connect.Early if some edits are still rejected, so that the transaction is rolled back.
 func (s *sink) applyPatiently(edits []*edit) error {
 	p := patient{sink: s, byRow: map[rowName]*chain{}, truncation: map[*target]*chain{}}
 	for _, e := range edits {
@@ -77,7 +78,7 @@ func (p *patient) offer(e *edit) error {
 			c.edits = slices.DeleteFunc(c.edits, func(o *edit) bool { return o.target == e.target })
 		}
 	case earlier == nil || len(earlier.edits) == 0:
-	case e.verb == removeOne && !reflect.DeepEqual(e.cells, earlier.edits[0].cells): // the row that had the key before makes room
+	case e.verb == removeOne && !reflect.DeepEqual(e.cells, earlier.edits[0].cells): // the row that had the key before is deleted first
 	case e.verb == removeOne:
 		earlier.edits = nil
 		return nil
@@ -99,7 +100,7 @@ func (p *patient) offer(e *edit) error {
 	return nil
 }
 
-// retry goes through the chains, each time in the other direction: rows often wait for the next one, or for the one before.
+// retry passes over the chains in alternating directions, since rows often depend on the next row or on the previous one.
 func (p *patient) retry() (progress bool, err error) {
 	slices.Reverse(p.chains)
 	for _, c := range p.chains {
@@ -113,7 +114,7 @@ func (p *patient) retry() (progress bool, err error) {
 	return progress, nil
 }
 
-// try takes the edits that succeed off a chain. Its error is any but that of a constraint.
+// try removes the edits that succeed from a chain. It returns any error other than a constraint violation.
 func (p *patient) try(c *chain) error {
 	for ; len(c.edits) > 0; c.edits = c.edits[1:] {
 		if _, err := p.db.conn.Exec(p.db.life, "SAVEPOINT edit"); err != nil {
@@ -124,7 +125,7 @@ func (p *patient) try(c *chain) error {
 				return c.err
 			}
 			if _, err := p.db.conn.Exec(p.db.life, "ROLLBACK TO SAVEPOINT edit"); err != nil {
-				return fmt.Errorf("undo a refused row: %w", err)
+				return fmt.Errorf("undo a rejected row: %w", err)
 			}
 		}
 		if _, err := p.db.conn.Exec(p.db.life, "RELEASE SAVEPOINT edit"); err != nil || c.err != nil {

@@ -24,7 +24,7 @@ type table struct {
 	own, linked, cascades, noUpsert bool // see Dialect.Traits
 }
 
-// look is nil where there is no such table.
+// look returns nil if the table does not exist.
 func (s *sink) look(n tableName) (*table, error) {
 	columns, key, err := s.db.describe(n)
 	if errors.Is(err, ErrNoTable) {
@@ -34,7 +34,7 @@ func (s *sink) look(n tableName) (*table, error) {
 	}
 	_, generated, err := s.db.all(s.db.Generated, n.schema, n.name)
 	if err != nil {
-		return nil, fmt.Errorf("look at the table %q: %w", n, err)
+		return nil, fmt.Errorf("inspect the table %q: %w", n, err)
 	}
 	t := &table{columns: map[string]declared{}, key: key, generated: map[string]bool{}}
 	for _, row := range generated {
@@ -44,7 +44,7 @@ func (s *sink) look(n tableName) (*table, error) {
 		t.columns[s.db.folded(c.Name)] = declared{Column: c, digits: -1}
 	}
 	if err := s.lookCloser(n, t); err != nil {
-		return nil, fmt.Errorf("look at the table %q: %w", n, err)
+		return nil, fmt.Errorf("inspect the table %q: %w", n, err)
 	}
 	if len(s.tables) >= maxTables {
 		clear(s.tables)
@@ -53,7 +53,7 @@ func (s *sink) look(n tableName) (*table, error) {
 	return t, nil
 }
 
-// lookCloser adds what Dialect.Declared and Dialect.Traits say.
+// lookCloser adds the results of Dialect.Declared and Dialect.Traits.
 func (s *sink) lookCloser(n tableName, t *table) error {
 	if s.db.Declared != "" {
 		_, rows, err := s.db.all(s.db.Declared, n.schema, n.name)
@@ -89,7 +89,8 @@ func (s *sink) lookCloser(n tableName, t *table) error {
 	return err
 }
 
-// prepare makes a table fit its edits, and the edits fit the table. It is outside the transaction, which MySQL would end for it.
+// prepare adapts a table to its edits, and the edits to the table. It runs outside the transaction, since DDL would end that in
+// MySQL.
 func (s *sink) prepare(to *target) (err error) {
 	t := s.tables[to.name]
 	if t == nil {
@@ -118,7 +119,7 @@ func (s *sink) prepare(to *target) (err error) {
 	return s.fitAll(to, t)
 }
 
-// fitAll makes the cells of all edits, and begins again after it has widened a column.
+// fitAll builds the cells of all edits, and starts over after widening a column.
 func (s *sink) fitAll(to *target, t *table) error {
 	for i := 0; i < len(to.edits); i++ {
 		err := s.fit(&to.edits[i], t)
@@ -144,7 +145,7 @@ func (s *sink) checkName(name string) error {
 	return nil
 }
 
-// missing decides on all edits, and tells the columns that they need and t, which may be nil, does not have.
+// missing decides the operation of each edit, and returns the columns that they need and that t, which may be nil, lacks.
 func (s *sink) missing(to *target, t *table) (columns []Column, err error) {
 	var has map[string]declared
 	if t != nil {
@@ -177,7 +178,7 @@ func (s *sink) missing(to *target, t *table) (columns []Column, err error) {
 	return columns, nil
 }
 
-// create makes a table, with the key of its first row. It is nil where there are only deletions.
+// create creates a table with the key of its first row. It returns nil if there are only deletes.
 func (s *sink) create(to *target) (*table, error) {
 	columns, err := s.missing(to, nil)
 	first := slices.IndexFunc(to.edits, func(e edit) bool { return e.verb != leave })
@@ -233,7 +234,7 @@ func (s *sink) evolve(n tableName, c Column) (*table, error) {
 	}, has)
 }
 
-// alter goes by the outcome, not by the statement's error: another task may do the same at the same time.
+// alter checks the outcome rather than the statement's error, since another task may make the same change concurrently.
 func (s *sink) alter(n tableName, do func() error, done func(*table) bool) (*table, error) {
 	failed := do()
 	t, err := s.look(n)
@@ -245,12 +246,12 @@ func (s *sink) alter(n tableName, do func() error, done func(*table) bool) (*tab
 	case err != nil:
 		return nil, err
 	}
-	return nil, unfit("the database has not made it as it was asked to: look at the names of the fields")
+	return nil, unfit("the database has not made it as it was asked to: check the names of the fields")
 }
 
 var errNoFields = unfit("the record has no field with a value")
 
-// fit makes the cells of an edit.
+// fit builds the cells of an edit.
 func (s *sink) fit(e *edit, t *table) error {
 	if e.verb == leave || e.verb == truncate {
 		return nil
@@ -264,7 +265,7 @@ func (s *sink) fit(e *edit, t *table) error {
 		case !ok:
 			return unfit("it has no column %q to find the row by", f.name)
 		case s.db.Fold && slices.Contains(e.columns, c.Name):
-			return unfit("two fields mean the column %q, since this database does not tell capitals from small letters", c.Name)
+			return unfit("two fields mean the column %q, since names in this database are case-insensitive", c.Name)
 		}
 		cell, err := s.cell(e, f, c, t)
 		if _, ok := errors.AsType[narrow](err); ok {

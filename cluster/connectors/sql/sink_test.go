@@ -17,7 +17,7 @@ import (
 
 var partition = connect.Partition{Topic: "t"}
 
-// writer is a life of a sink, which gives records their offsets.
+// writer is a task attempt of a sink, which gives records their offsets.
 type writer struct {
 	connect.Sink
 
@@ -97,8 +97,9 @@ func TestSinkNeedsOnlyAURL(t *testing.T) {
 	})
 }
 
-// Goal: a row without a key is written once over lives, an old life writes nothing, and a new reading leaves nothing out.
-// Method: lives that begin before the end of the one before, with the same and with another name of the reading.
+// Goal: a row without a key is written once over task attempts, an old task attempt writes nothing, and a new reading leaves
+// nothing out.
+// Method: task attempts that begin before the end of the one before, with the same and with another name of the reading.
 func TestSinkWritesOnce(t *testing.T) {
 	onEach(t, func(t *testing.T, d *database) {
 		old := d.writer("first", nil)

@@ -8,7 +8,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Goal: a date means the same day in every database, or is refused. Method: forms that each database would guess at in its own way.
+// Goal: a date means the same day in every database, or is rejected. Method: forms that each database would guess at in its own
+// way.
 func TestSinkNeverGuessesADate(t *testing.T) {
 	onEach(t, func(t *testing.T, d *database) {
 		d.query("CREATE TABLE t (id INT PRIMARY KEY, day DATE)")

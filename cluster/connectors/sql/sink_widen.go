@@ -19,7 +19,7 @@ type declared struct {
 	digits   int    // of a second's fraction; -1: not known
 }
 
-// narrow is the error about a value that only a wider column takes as it is.
+// narrow is the error for a value that only a wider column holds exactly.
 type narrow struct {
 	column declared
 	wider  Column
@@ -30,7 +30,7 @@ func (n narrow) Error() string {
 	return fmt.Sprintf("the value for the column %q %v", n.column.Name, n.why)
 }
 
-// cell makes the argument for a column. A change has to arrive as it is, and other records may be rounded as the database does it.
+// cell returns the argument for a column. A change event must be stored exactly; the database may round other records.
 func (s *sink) cell(e *edit, f field, c declared, t *table) (any, error) {
 	cell, err := s.db.noted(f, c.Column)
 	if f.value.Tree == nil || !e.isChange && !t.own {
@@ -49,7 +49,7 @@ func (s *sink) cell(e *edit, f field, c declared, t *table) (any, error) {
 		return cell, err
 	}
 	wider, why, rounds := s.db.loss(cell, f.value, c)
-	if why != nil && rounds && !t.own { // people choose such columns to round
+	if why != nil && rounds && !t.own { // users choose such columns in order to round
 		s.warn(e.target.name.String()+"."+c.Name, "table %q: a value for the column %q %v, and was rounded: run %s, and write the rows again",
 			e.target.name, c.Name, why, s.widening(e.target.name, wider))
 	} else if why != nil {
@@ -66,7 +66,8 @@ func anyNumber(c declared, value Column) Column {
 	return Column{Name: c.Name, Kind: Decimal}
 }
 
-// loss tells why a column does not hold a cell exactly, and what would. rounds: only its last digits would change.
+// loss returns why a column cannot hold a cell exactly, and a column that could. rounds means that only the last digits would
+// change.
 func (d *Dialect) loss(cell any, v data.Value, c declared) (wider Column, why error, rounds bool) {
 	own, _ := columnFor(field{value: v})
 	wider = Column{Name: c.Name, Kind: c.Kind}
@@ -105,7 +106,7 @@ func (d *Dialect) loss(cell any, v data.Value, c declared) (wider Column, why er
 	return wider, why, rounds
 }
 
-// floatHolds reports whether a number is written with the same digits after it has been a float.
+// floatHolds reports whether a number keeps its digits in a round trip through a float.
 func floatHolds(v data.Value, kind Kind) bool {
 	bits := 64
 	if kind == Float32 {
@@ -137,7 +138,7 @@ func (s *sink) widening(n tableName, c Column) string {
 	return "ALTER TABLE " + s.db.table(n) + " " + fill(s.db.Widen, s.db.quote(c.Name)) + " " + s.db.conn.Type(c, 0)
 }
 
-// widen alters a table that the sink has made, and else says how.
+// widen alters a table that the sink has created. For other tables it returns an error with the statement to run.
 func (s *sink) widen(n tableName, t *table, why narrow) (*table, error) {
 	statement := s.widening(n, why.wider)
 	if !t.own || s.db.Widen == "" || !s.task.Config.Bool("auto.evolve") {

@@ -45,7 +45,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	return s.db.bounded(ctx, s.list)
 }
 
-// list brings the feeds up to date with the tables that are this task's.
+// list updates the feeds to the tables that belong to this task.
 func (s *source) list() error {
 	names, err := s.names()
 	if err != nil {
@@ -74,7 +74,7 @@ func (s *source) list() error {
 	return nil
 }
 
-// names has one empty name for a query.
+// names returns the table names, or one empty name for a query.
 func (s *source) names() (names []tableName, err error) {
 	if s.query != "" {
 		return []tableName{{}}, nil
@@ -163,7 +163,7 @@ func (s *source) Acked(context.Context, []connect.Position) error { return nil }
 
 func (s *source) Close() error {
 	if s.page != nil {
-		s.db.end(nil) // or the rest of the answer would be read
+		s.db.end(nil) // otherwise the rest of the result set would be read
 		s.page.rows.Close()
 		s.page = nil
 	}

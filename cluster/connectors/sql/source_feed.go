@@ -12,22 +12,22 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// feed is one table, or the query.
+// feed is one table, or the query, that the source polls.
 type feed struct {
 	name         tableName
 	where, topic string
 	from         string   // what follows FROM
 	key          []string // the primary key
-	order        []step   // what rows are read by: the timestamp, then the number; empty in the mode bulk
+	order        []step   // the sort order of rows: the timestamp, then the number; empty in bulk mode
 
 	cursor  []string // the values of order up to which all rows are read; nil: none are
-	note    string   // cursor in a position
+	note    string   // the cursor, encoded for a source offset
 	count   uint64   // of the rows that were read
 	due     time.Time
-	ceiling any // the highest number that was there a delay ago
+	ceiling any // the highest number that existed one delay ago
 	shape   shape
 
-	probed time.Time // for rows of the future
+	probed time.Time // last check for rows with future timestamps
 	future bool
 }
 
@@ -109,7 +109,7 @@ func (f *feed) resume(p connect.Position) error {
 	for _, by := range f.order {
 		v, ok := values[by.name]
 		if err != nil || !ok {
-			return connect.Fatal(fmt.Errorf("the position in %s is not one of the column %q: "+
+			return connect.Fatal(fmt.Errorf("the source offset in %s is not one of the column %q: "+
 				"go back to the former mode and columns, or delete the connector's offsets", f.where, by.name))
 		}
 		f.cursor = append(f.cursor, v)
@@ -128,7 +128,8 @@ func (f *feed) advance(cursor []string) {
 	f.cursor, f.note = cursor, string(append(note, '}'))
 }
 
-// compare adds the condition that a row lies behind a cursor (">", ">") or not behind it ("<", "<="), in a form that an index serves.
+// compare adds the condition that a row is after a cursor (">", ">") or not after it ("<", "<="), in a form that can use an
+// index.
 func (f *feed) compare(st *statement, strictly, last string, cursor []string) {
 	arg := func(i int) any {
 		if n, err := strconv.ParseInt(cursor[i], 10, 64); err == nil {
@@ -145,8 +146,8 @@ func (f *feed) compare(st *statement, strictly, last string, cursor []string) {
 	st.add(" OR ", f.order[1].expression, last).arg(arg(1)).add(")")
 }
 
-// ask begins the next page; nil where the feed has to wait. It first looks where the page ends: a LIMIT could part rows with the same
-// timestamp, and the cursor could not tell which of them are read.
+// ask starts the next page, or returns nil if the feed has to wait. It first queries where the page ends, since a LIMIT could
+// split rows with the same timestamp, and the cursor could not show which of them were read.
 func (s *source) ask(f *feed) (*page, error) {
 	if f.order == nil {
 		return s.begin(f, s.db.statement("SELECT * FROM ", f.from), true)
@@ -192,10 +193,10 @@ func (s *source) ask(f *feed) (*page, error) {
 	return s.begin(f, st.add(" ORDER BY ", order), end == nil)
 }
 
-// futureTime is less than any zone is ahead of another, and more than clocks are.
+// futureTime is less than any difference between time zones, and more than the skew of clocks.
 const futureTime = 10 * time.Minute
 
-// probeFuture looks now and then for rows whose timestamps lie ahead, as they do where db.timezone is west of the column's zone.
+// probeFuture periodically checks for rows with future timestamps, which appear if db.timezone is west of the column's zone.
 func (s *source) probeFuture(f *feed) error {
 	if now := s.task.Now(); !s.timestamp || now.Sub(f.probed) < 10*s.pause {
 		return nil
@@ -210,7 +211,7 @@ func (s *source) probeFuture(f *feed) error {
 	return err
 }
 
-// horizon is the present by the clock of the database, moved by some time, as the feed's timestamps have it.
+// horizon returns the database's current time plus an offset, in the form of the feed's timestamps.
 func (s *source) horizon(f *feed, by time.Duration) (string, error) {
 	if !s.timestamp {
 		return "", nil
@@ -241,13 +242,13 @@ func cellTexts(cells []any) []string {
 	return texts
 }
 
-// page is the answer to one query: the rows of a feed, each with the values of its order behind it.
+// page is the result of one query: the rows of a feed, each followed by the values of its sort order.
 type page struct {
 	*feed
 
 	rows    Rows
 	last    bool  // no rows are known to follow
-	next    []any // is looked at before its turn, to know whether it has the same cursor as the row before
+	next    []any // read ahead, to learn whether it has the same cursor as the previous row
 	started bool
 }
 

@@ -21,11 +21,11 @@ const (
 	keyTimestamp    = "timestamp.column.name"
 )
 
-// Source is sql-source, for the databases of these dialects.
+// Source returns the plugin sql-source, which polls tables or a query in the databases of the given dialects.
 func Source(dialects ...Dialect) connect.Plugin {
 	return connect.Plugin{
 		Name: "sql-source", Aliases: []string{"io.confluent.connect.jdbc.JdbcSourceConnector", "io.aiven.connect.jdbc.JdbcSourceConnector"},
-		Doc:       "Asks tables or a query of PostgreSQL, MySQL, MariaDB or SQLite for their new rows.",
+		Doc:       "Polls tables or a query of PostgreSQL, MySQL, MariaDB or SQLite for new rows.",
 		Guarantee: connect.AtLeastOnce,
 		Keys:      append(connectionKeys(), sourceKeys()...),
 		Foreign:   foreignSource,
@@ -57,22 +57,22 @@ func Source(dialects ...Dialect) connect.Plugin {
 func sourceKeys() []connect.Key {
 	return []connect.Key{
 		{Name: keyNames, Type: connect.List, Doc: "tables and views, each as NAME or SCHEMA.NAME"},
-		{Name: keyInclude, Type: connect.List, Doc: "regular expressions for NAME or SCHEMA.NAME of tables, also of those that come later"},
-		{Name: keyExclude, Type: connect.List, Doc: "regular expressions for tables that table.include.list shall not mean"},
+		{Name: keyInclude, Type: connect.List, Doc: "regular expressions for NAME or SCHEMA.NAME of tables, including tables created later"},
+		{Name: keyExclude, Type: connect.List, Doc: "regular expressions for tables to exclude from table.include.list"},
 		{Name: "query", Doc: "a SELECT, instead of tables"},
-		{Name: "topic.prefix", Doc: "stands before the name of a table in that of its topic; the whole name for a query"},
+		{Name: "topic.prefix", Doc: "the prefix of each table's topic; for a query, the whole topic name"},
 		{Name: "mode", Choices: []string{"incrementing", "timestamp", "timestamp+incrementing", "bulk"},
-			Doc: "how new rows are found; without it, by the columns that are named"},
-		{Name: keyIncrementing, Doc: "a column of whole numbers that grow; without it, the primary key"},
+			Doc: "how new rows are detected; if not set, by the columns that are named"},
+		{Name: keyIncrementing, Doc: "a column of increasing integers; the primary key if not set"},
 		{Name: keyTimestamp, Type: connect.List, Doc: "the column with the time of a row's last change; of several, the first that is not null"},
 		{Name: "timestamp.delay.interval.ms", Type: connect.Duration, Default: "2000",
-			Doc: "how old a timestamp is before its row is read: longer than the longest transaction"},
+			Doc: "how old a timestamp must be before its row is read: longer than the longest transaction"},
 		{Name: "incrementing.delay.interval.ms", Type: connect.Duration, Default: "0",
 			Doc: "in the mode incrementing, how long ago a number was seen before the rows up to it are read"},
-		{Name: "db.timezone", Default: "UTC", Doc: "the zone that the clock of a timestamp column without a zone runs in"},
-		{Name: "poll.interval.ms", Type: connect.Duration, Min: 1, Doc: "the pause after all rows are read: 1s, in the mode bulk 1h"},
-		{Name: "table.poll.interval.ms", Type: connect.Duration, Default: "60000", Min: 1, Doc: "how often new tables are looked for"},
-		{Name: "batch.max.rows", Type: connect.Int, Default: "2000", Min: 1, Max: 1_000_000, Doc: "the rows that one query asks for"},
+		{Name: "db.timezone", Default: "UTC", Doc: "the time zone of timestamp columns that have no zone"},
+		{Name: "poll.interval.ms", Type: connect.Duration, Min: 1, Doc: "the delay after all rows are read: 1s, or 1h in bulk mode"},
+		{Name: "table.poll.interval.ms", Type: connect.Duration, Default: "60000", Min: 1, Doc: "how often to check for new tables"},
+		{Name: "batch.max.rows", Type: connect.Int, Default: "2000", Min: 1, Max: 1_000_000, Doc: "the number of rows that one query requests"},
 	}
 }
 

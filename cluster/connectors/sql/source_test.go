@@ -38,7 +38,7 @@ func comes(t *testing.T, r *connecttest.Reading, want ...int) {
 
 func asJSON(v data.Value) string { return string(data.AppendJSON(nil, v)) }
 
-// Goal: a table is read by its primary key, in pages, with new columns, and on from a position.
+// Goal: a table is read by its primary key, in pages, with new columns, and on from a source offset.
 // Method: pages of two rows; numbers that a float cannot tell apart.
 func TestSourceFollowsAGrowingColumn(t *testing.T) {
 	onEach(t, func(t *testing.T, d *database) {
@@ -62,8 +62,9 @@ func TestSourceFollowsAGrowingColumn(t *testing.T) {
 	})
 }
 
-// Goal: rows with the same timestamp are not lost at the end of a page or of a life, and young ones wait.
-// Method: five rows of one second, pages of two, a life that ends among them; a row within the delay, and one that is changed.
+// Goal: rows with the same timestamp are not lost at the end of a page or of a task attempt, and young ones wait.
+// Method: five rows of one second, pages of two, a task attempt that ends among them; a row within the delay, and one that is
+// changed.
 func TestSourceFollowsTimestamps(t *testing.T) {
 	onEach(t, func(t *testing.T, d *database) {
 		d.query(`CREATE TABLE t (id INT PRIMARY KEY, made TIMESTAMP NULL, changed TIMESTAMP NULL);
@@ -90,7 +91,7 @@ func TestSourceFollowsTimestamps(t *testing.T) {
 	})
 }
 
-// Goal: with a delay, a lower number that is committed late is not passed over.
+// Goal: with a delay, a lower number that is committed late is not skipped.
 // Method: the clock of the task is the test's; row 1 comes after the source has seen row 2.
 func TestSourceWaitsForLateNumbers(t *testing.T) {
 	onEach(t, func(t *testing.T, d *database) {
@@ -200,7 +201,7 @@ func TestSourceIsConfined(t *testing.T) {
 	})
 }
 
-// Goal: a table that was away goes on where it was, so its position does not go back.
+// Goal: a table that was away continues where it was, so its source offset does not go back.
 // Method: it has another name while tables are looked for, by the test's clock.
 func TestSourceRemembersATableThatWasAway(t *testing.T) {
 	t.Parallel()

@@ -7,7 +7,7 @@ import (
 	"errors"
 )
 
-// Standard is a Conn, but for its method Type, over a driver of database/sql.
+// Standard implements Conn, except for its method Type, over a database/sql driver.
 type Standard struct {
 	Conn *standard.Conn
 
@@ -16,7 +16,8 @@ type Standard struct {
 	explain func(error) error
 }
 
-// OpenStandard connects. column tells the kind of a column, and explain makes an error of the driver, never nil, one of a Conn.
+// OpenStandard connects. column returns the kind of a column, and explain converts a driver's error, which is never nil, to a
+// Conn's error.
 func OpenStandard(
 	ctx context.Context, c driver.Connector, column func(*standard.ColumnType) Column, explain func(error) error,
 ) (*Standard, error) {
@@ -28,7 +29,7 @@ func OpenStandard(
 	return &Standard{conn, db, column, explain}, nil
 }
 
-// Exec is that of Conn.
+// Exec implements Conn.
 func (s *Standard) Exec(ctx context.Context, statement string, args ...any) (int64, error) {
 	result, err := s.Conn.ExecContext(ctx, statement, args...)
 	if err != nil {
@@ -37,7 +38,7 @@ func (s *Standard) Exec(ctx context.Context, statement string, args ...any) (int
 	return result.RowsAffected()
 }
 
-// Query is that of Conn. It prepares every statement: else MySQL answers in text, and rounds numbers for that.
+// Query implements Conn. It prepares every statement, since MySQL otherwise responds in text and rounds numbers.
 func (s *Standard) Query(ctx context.Context, statement string, args ...any) (Rows, error) {
 	prepared, err := s.Conn.PrepareContext(ctx, statement)
 	if err != nil {
@@ -59,7 +60,7 @@ func (s *Standard) Query(ctx context.Context, statement string, args ...any) (Ro
 	return r, nil
 }
 
-// Close is that of Conn.
+// Close implements Conn.
 func (s *Standard) Close() error {
 	_ = s.Conn.Close() // a broken one is closed already
 	return s.db.Close()

@@ -18,7 +18,7 @@ const (
 	maxAnswerBytes = 64 << 20
 	maxHeaderBytes = 1 << 20
 	maxRedirects   = 5
-	idleEach       = 64 // connections that are kept to one host
+	idleEach       = 64 // idle connections per host
 )
 
 // Client makes the requests of one task. It may be used concurrently.
@@ -28,14 +28,14 @@ type Client struct {
 	timeout time.Duration
 }
 
-// Answer is a whole answer, of any status.
+// Answer is a complete HTTP response, with any status.
 type Answer struct {
 	Status int
 	Header http.Header
-	Body   []byte // the caller's
+	Body   []byte // owned by the caller
 }
 
-// OK reports whether the status is one of success.
+// OK reports whether the status is 2xx.
 func (a Answer) OK() bool { return a.Status/100 == 2 }
 
 // New reads the settings of Keys. It does no I/O.
@@ -54,8 +54,8 @@ func New(t connect.Task) (*Client, []connect.Problem) {
 	return &Client{client: http.Client{Transport: transport, CheckRedirect: redirect}, header: header, timeout: c.Duration("timeout")}, nil
 }
 
-// Do makes a request, and blocks until the whole answer is there. The headers of the settings replace those in header, which may be
-// nil. A status that tells of a failure is no error.
+// Do sends a request, and blocks until the whole response has arrived. Headers from the settings replace those in header, which
+// may be nil. A failure status is not an error.
 func (c *Client) Do(ctx context.Context, method, address string, header http.Header, body []byte) (Answer, error) {
 	u, err := ParseURL(address)
 	if err != nil {
@@ -71,13 +71,13 @@ func (c *Client) Do(ctx context.Context, method, address string, header http.Hea
 		err = withURL.Err
 	}
 	if ctx.Err() == nil && limited.Err() != nil {
-		err = fmt.Errorf("no whole answer within %v, which is the setting timeout", c.timeout)
+		err = fmt.Errorf("no complete response within %v, which is the setting timeout", c.timeout)
 	}
 	return Answer{}, fmt.Errorf("%s %s: %w", method, Origin(u), err)
 }
 
 func (c *Client) exchange(ctx context.Context, method string, u *url.URL, header http.Header, body []byte) (Answer, error) {
-	// The transport may go on reading a body after an early answer, when the caller uses it again.
+	// After an early response the transport may still read the body while the caller reuses it.
 	r, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(bytes.Clone(body)))
 	if err != nil {
 		return Answer{}, err
@@ -97,15 +97,15 @@ func (c *Client) exchange(ctx context.Context, method string, u *url.URL, header
 	defer func() { _ = response.Body.Close() }()
 	got, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
 	if err != nil {
-		return Answer{}, fmt.Errorf("read the answer: %w", err)
+		return Answer{}, fmt.Errorf("read the response: %w", err)
 	}
 	if len(got) > maxAnswerBytes {
-		return Answer{}, fmt.Errorf("the answer has more than %d MiB: ask for less at a time", maxAnswerBytes>>20)
+		return Answer{}, fmt.Errorf("the response has more than %d MiB: ask for less at a time", maxAnswerBytes>>20)
 	}
 	return Answer{Status: response.StatusCode, Header: response.Header, Body: got}, nil
 }
 
-// Close closes the connections that are kept. It does nothing for a nil Client.
+// Close closes the idle connections. It does nothing for a nil Client.
 func (c *Client) Close() {
 	if c != nil {
 		c.client.CloseIdleConnections()
@@ -117,7 +117,7 @@ func redirect(r *http.Request, before []*http.Request) error {
 	case Origin(r.URL) != Origin(first.URL):
 		return fmt.Errorf("it redirects to %q, which is another origin: if that is right, name it in the settings", Origin(r.URL))
 	case r.Method != first.Method:
-		// The GET would succeed, and what was to be written would count as written.
+		// The GET would succeed, and the unsent data would count as written.
 		return fmt.Errorf("it redirects with status %d, which drops the body: name the final URL in the settings", r.Response.StatusCode)
 	case len(before) > maxRedirects:
 		return fmt.Errorf("it redirects more than %d times", maxRedirects)
@@ -125,7 +125,7 @@ func redirect(r *http.Request, before []*http.Request) error {
 	return nil
 }
 
-// Origin is the scheme, the host and the port of u, spelled one way. It may be shown.
+// Origin returns the scheme, host and port of u, normalized. It is safe to display.
 func Origin(u *url.URL) string {
 	usual := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
 	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), usual)

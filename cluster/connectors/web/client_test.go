@@ -80,7 +80,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	}
 }
 
-// Goal: settings that cannot be sent are refused by their name. Method: a table.
+// Goal: settings that cannot be sent are rejected by their name. Method: a table.
 func TestWrongSettingsAreNamed(t *testing.T) {
 	for key, c := range map[string]connect.Config{
 		"token": {"token": "t", "username": "u"}, "username": {"password": "p"}, "headers.a b": {"headers.a b": "c"},

@@ -13,36 +13,36 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Keys are the settings that New reads, for a plugin to add to its own.
+// Keys returns the settings that New reads, for a plugin to add to its own.
 func Keys() []connect.Key {
 	return append([]connect.Key{
 		{Name: "username", Doc: "the user of basic authentication"},
 		{Name: "password", Type: connect.Secret, Doc: "the password of username"},
 		{Name: "token", Type: connect.Secret, Doc: "a bearer token, instead of username and password"},
 		{Name: "headers.", Prefix: true, Type: connect.Secret, Doc: "headers of each request, such as headers.X-Api-Key"},
-		{Name: "timeout", Type: connect.Duration, Default: "30s", Min: 1, Max: 3_600_000, Doc: "how long a request and its answer may take"},
+		{Name: "timeout", Type: connect.Duration, Default: "30s", Min: 1, Max: 3_600_000, Doc: "how long a request and its response may take"},
 	}, connect.TLSKeys()...)
 }
 
-// Validate finds what New would, for a plugin's Validate.
+// Validate returns the problems that New would find, for a plugin's Validate.
 func Validate(c connect.Config) []connect.Problem {
 	_, problems := headers(c)
 	_, more := c.TLS()
 	return append(problems, more...)
 }
 
-// ParseURL reads an absolute URL of HTTP. The error does not show it, and reads well behind the name of a setting.
+// ParseURL parses an absolute HTTP URL. The error does not reveal the URL, and is worded to follow the name of a setting.
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return nil, errors.New("takes a URL such as https://host:port/path, with %XX for the signs that a URL does not allow")
 	}
-	// net/url sends a query as it is, and forgets all escapes of a path that lacks one: %2F would become a slash.
+	// net/url sends a query unchanged, and drops all escapes of a path that has an unescaped byte: %2F would become a slash.
 	u.RawPath, u.RawQuery = escapeStrays(u.RawPath), escapeStrays(u.RawQuery)
 	return u, nil
 }
 
-// escapeStrays writes as %XX the bytes that no URL may have.
+// escapeStrays percent-encodes the bytes that no URL may have.
 func escapeStrays(text string) string {
 	var out []byte
 	for _, b := range []byte(text) {
@@ -55,7 +55,7 @@ func escapeStrays(text string) string {
 	return string(out)
 }
 
-// headers are those that each request has.
+// headers returns the headers of every request.
 func headers(c connect.Config) (http.Header, []connect.Problem) {
 	h := http.Header{"User-Agent": {"millstream-connect"}}
 	var problems []connect.Problem
@@ -82,7 +82,7 @@ func headers(c connect.Config) (http.Header, []connect.Problem) {
 	given := c.Below("headers.")
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if !IsHeaderName(name) {
-			problems = append(problems, connect.Problem{Key: "headers." + name, Message: "is no name of a header, such as X-Api-Key"})
+			problems = append(problems, connect.Problem{Key: "headers." + name, Message: "is not a valid name of a header, such as X-Api-Key"})
 		} else if given[name] != "" {
 			set("headers."+name, name, given[name])
 		}

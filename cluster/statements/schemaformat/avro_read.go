@@ -11,7 +11,7 @@ import (
 
 var (
 	errNoRecord = errors.New("its schema is no record, so it has no fields for the columns; declare one column")
-	errLeftOver = errors.New("bytes are left behind its last field: it was not written with its schema")
+	errLeftOver = errors.New("bytes are left behind after its last field: it was not written with its schema")
 )
 
 // isBare reports whether the schema is "bytes", which serializers write without their length.
@@ -34,7 +34,7 @@ func (l *avroLayout) reader(s format.Spec, slots []int) (format.Reader, error) {
 	}, err
 }
 
-// avroCompiler follows the types of the columns, so it ends also where a schema holds itself.
+// avroCompiler follows the types of the columns, so it terminates for a recursive schema too.
 type avroCompiler struct{ budget }
 
 func (a *avroCompiler) top(n *node, s format.Spec, slots []int) (rowDecoder, error) {
@@ -128,7 +128,7 @@ func (a *avroCompiler) decoder(n *node, t row.Type) (decoder, error) {
 	}, inElement(t, err)
 }
 
-// union refuses only the records that take a branch which the column cannot hold, unless there is no other.
+// union rejects only the records that use a branch that the column cannot hold, unless the column can hold no branch.
 func (a *avroCompiler) union(n *node, t row.Type) (decoder, error) {
 	branches, usable := make([]decoder, len(n.branches)), false
 	var refusal error
@@ -157,7 +157,7 @@ func (c *cursor) branch(union *node) (i int64, ok bool) {
 	return i, c.err == nil
 }
 
-// nextItem reports whether an array or a map goes on. left is what remains of its block.
+// nextItem reports whether an array or a map continues. left is what remains of its block.
 func (c *cursor) nextItem(left *int64) bool {
 	if *left == 0 {
 		if *left = c.zigzag(); *left < 0 { // the size of the block follows
@@ -178,7 +178,7 @@ func skipAvro(c *cursor, n *node, depth int) {
 	}
 	switch {
 	case !c.step() || n.isNull():
-	case n.base == "bytes": // not worked out, as a decimal would be
+	case n.base == "bytes": // not converted, as a decimal would be
 		readAvroBytes(c)
 	case n.base == "fixed":
 		c.take(uint64(n.size))

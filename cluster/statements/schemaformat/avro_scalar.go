@@ -45,7 +45,7 @@ func avroPrimitive(base string) *node {
 	return n
 }
 
-// counts makes n an int or a long of Avro that has per units in one of SQL's.
+// counts makes n an Avro int or long with per units for each unit of SQL.
 func (n *node) counts(k row.Kind, per int64) {
 	most := int64(math.MaxInt64)
 	if n.base == "int" {
@@ -128,7 +128,8 @@ func avroEnum(symbols []any) *node {
 	}
 }
 
-// withLogicalType changes n. As the specification wants, one that is unknown or does not go with the type does not count.
+// withLogicalType modifies n. As the specification requires, it ignores a logical type that is unknown or does not match the
+// type.
 func withLogicalType(n *node, tree map[string]any) *node {
 	logical, _ := tree["logicalType"].(string)
 	read, write := n.read, n.write

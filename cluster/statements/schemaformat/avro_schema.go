@@ -137,7 +137,7 @@ func deriveAvro(s format.Spec, _ row.Type) (string, error) {
 	return avroType(t, "Row"), checkNames(t)
 }
 
-// avroType names a record after the way to it, which stays the same when columns are added.
+// avroType names a record after its path, which stays the same when columns are added.
 func avroType(t row.Type, name string) string {
 	switch t.Kind {
 	case row.Boolean, row.Int, row.Double, row.Bytes:

@@ -103,7 +103,8 @@ func TestAvroReferences(t *testing.T) {
 	}
 }
 
-// Goal: a schema that holds itself is read as deep as the columns go, and false lengths and counts are refused at once. Method: bytes.
+// Goal: a schema that holds itself is read as deep as the columns go, and false lengths and counts are rejected at once. Method:
+// bytes.
 func TestAvroWithoutAnEnd(t *testing.T) {
 	w := newWorld(t)
 	header, huge := w.given(schema.Avro, avroTree), string(binary.AppendVarint(nil, 1<<60))

@@ -54,7 +54,7 @@ func (a *avroCompiler) recordEncoder(n *node, columns []row.Column, arrow string
 	if err != nil {
 		return nil, err
 	}
-	// A field's default is written where it has no column, and for a NULL that it does not take.
+	// A field's default is written if the field has no column, and for a NULL that it does not accept.
 	encoders, defaults := make([]encoder, len(n.fields)), make([][]byte, len(n.fields))
 	for i, f := range n.fields {
 		if found[i] >= 0 {
@@ -81,7 +81,7 @@ func (a *avroCompiler) recordEncoder(n *node, columns []row.Column, arrow string
 	}, nil
 }
 
-// encoder takes NULL too.
+// encoder also accepts NULL.
 func (a *avroCompiler) encoder(n *node, t row.Type) (encoder, error) {
 	null, chosen := slices.IndexFunc(n.branches, (*node).isNull), -1
 	write, err := a.valueEncoder(n, t)

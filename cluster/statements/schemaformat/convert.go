@@ -22,7 +22,8 @@ func isNumber(k row.Kind) bool { return isWhole(k) || k == row.Double || k == ro
 func isMoment(k row.Kind) bool { return k == row.Date || k == row.Time || k == row.Timestamp }
 func isText(k row.Kind) bool   { return k == row.Varchar || k == row.Bytes }
 
-// convert turns what is not NULL into another type, where that has one meaning. A value that the type does not hold is an error.
+// convert converts a value that is not NULL to another type, if the conversion is unambiguous. A value that the type cannot hold
+// is an error.
 func convert(from, to row.Type) (conversion, bool) {
 	a, b := from.Kind, to.Kind
 	switch {
@@ -77,7 +78,7 @@ func scalarDecoder(n *node, t row.Type) (decoder, error) {
 	}, nil
 }
 
-// asText reads what is nested into a VARCHAR, as its JSON.
+// asText reads a nested value into a VARCHAR, as its JSON.
 func asText(n *node, b *budget, compile func(*node, row.Type) (decoder, error)) (decoder, error) {
 	t, err := b.natural(n, nil)
 	if err != nil {
@@ -93,7 +94,7 @@ func asText(n *node, b *budget, compile func(*node, row.Type) (decoder, error)) 
 	}, err
 }
 
-// scalarEncoder writes values of type t, which are not NULL. It refuses types that would lose their fraction or their meaning.
+// scalarEncoder writes values of type t, which are not NULL. It rejects types that would lose their fraction or their meaning.
 func scalarEncoder(n *node, t row.Type) (encoder, error) {
 	a, b := t.Kind, n.t.Kind
 	fits := a == b || isWhole(a) && (isNumber(b) || isMoment(b)) || isNumber(a) && b == row.Double || a == row.Timestamp && b == row.BigInt
@@ -104,7 +105,7 @@ func scalarEncoder(n *node, t row.Type) (encoder, error) {
 	case n.write == nil || !fits:
 		return nil, cannotBe(n)
 	case b == row.Decimal && t.Scale > n.t.Scale:
-		return nil, fmt.Errorf("the schema has only %d digits behind its point", n.t.Scale)
+		return nil, fmt.Errorf("the schema has only %d digits after its point", n.t.Scale)
 	case t.Equal(n.t):
 		return n.write, nil
 	}
@@ -145,7 +146,7 @@ func (write rowEncoder) ofSpec(s format.Spec) format.Writer {
 	}
 }
 
-// alone writes the one column of a row as all of a record.
+// alone writes the single column of a row as the whole record.
 func (write encoder) alone(c row.Column) rowEncoder {
 	return func(dst []byte, r row.Row) ([]byte, error) {
 		dst, err := write(dst, r[0])
@@ -167,7 +168,7 @@ func (read rowDecoder) ofStruct(n int) decoder {
 	}
 }
 
-// alone reads all of a record as one column.
+// alone reads the whole record as one column.
 func (read decoder) alone(column row.Column, slot int) rowDecoder {
 	return func(c *cursor, dst row.Row) (err error) {
 		dst[slot], err = read(c)
@@ -190,7 +191,7 @@ func inElement(t row.Type, err error) error {
 
 var errDigits = errors.New("it has more digits than a DECIMAL holds")
 
-// numeral reads the two's complement of a number that has scale digits behind its point.
+// numeral reads the two's complement of a number that has scale digits after its point.
 func numeral(c *cursor, b string, scale int64) row.Value {
 	for len(b) > 1 && (b[0] == 0 && b[1] < 0x80 || b[0] == 0xff && b[1] >= 0x80) {
 		b = b[1:]
@@ -220,7 +221,7 @@ func twosComplement(v row.Value, size int) []byte {
 	return b
 }
 
-// decimalOf is the nearest DECIMAL that SQL has. A value that it does not hold is refused when it comes.
+// decimalOf returns the closest DECIMAL type of SQL. A value that does not fit is rejected when it is read.
 func decimalOf(precision, scale int) row.Type {
 	precision = min(max(precision, 1), row.MaxPrecision)
 	return row.Type{Kind: row.Decimal, Precision: precision, Scale: min(max(scale, 0), precision)}

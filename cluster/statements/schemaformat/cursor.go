@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// maxDepth bounds what is passed over, which no column's type bounds.
+// maxDepth bounds the nesting of skipped values, which no column's type bounds.
 const maxDepth = 1000
 
 var (
@@ -20,10 +20,10 @@ var (
 	errRange   = errors.New("it is beyond what the schema's type holds")
 )
 
-// cursor takes bytes off a payload. After a fault it is empty and gives zeros.
+// cursor consumes the bytes of a payload. After an error it is empty and returns zeros.
 type cursor struct {
 	rest  string
-	steps int // that are left: in Avro a null or an empty record takes no bytes, so the end of the bytes does not end a loop
+	steps int // remaining; in Avro a null or an empty record takes no bytes, so the end of the bytes does not end a loop
 	err   error
 }
 
@@ -94,7 +94,7 @@ func floorDiv(n, by int64) int64 {
 	return n / by
 }
 
-// validText is a VARCHAR as other readers of Avro and Protobuf accept it.
+// validText returns a VARCHAR as valid UTF-8, which other Avro and Protobuf readers require.
 func validText(v row.Value) string { return strings.ToValidUTF8(v.Text, "\ufffd") }
 
 // collection is an ARRAY or a MAP while it is read.

@@ -1,12 +1,13 @@
-// Package schemaformat is SQL's formats with a schema registry: AVRO, PROTOBUF and JSON_SR, in the bytes of Confluent's serializers.
+// Package schemaformat has SQL's formats that use the schema registry: AVRO, PROTOBUF and JSON_SR, in the wire format of
+// Confluent's serializers.
 //
-//	text of a schema → nodes → with the columns: closures that read or write rows, with no value in between
+//	text of a schema → nodes → with the columns: closures that read or write rows, without intermediate values
 //
 // Invariants:
-//   - A reader asks the registry once for each id, and a writer before its first record. After that nobody is asked.
-//   - Fields and columns meet by name: exactly, or else in any case. A column that a schema lacks is read as NULL.
-//   - What a record costs is bounded by its size, whatever lengths and counts it claims.
-//   - A subject whose newest schema is somebody else's is written with that schema, if the columns fit it.
+//   - A reader calls the registry once for each ID, and a writer before its first record. Later records need no call.
+//   - Fields match columns by name: exactly, or else case-insensitively. A column that a schema lacks is read as NULL.
+//   - The cost of decoding a record is bounded by its size, whatever lengths and counts it declares.
+//   - If a subject's latest schema is another producer's and the columns fit it, records are written with that schema.
 //
-// It must not know statements, nor how a registry is reached.
+// The package must not depend on statements, or on how a registry is reached.
 package schemaformat

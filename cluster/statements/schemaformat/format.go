@@ -15,8 +15,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// All returns AVRO, PROTOBUF and JSON_SR, each a format.Registered, in a map that is the caller's. If r has the method Check of
-// *schemas.Client, Register with checkOnly asks it; otherwise that only checks the columns.
+// All returns AVRO, PROTOBUF and JSON_SR, each a format.Registered. The caller owns the map. If r has the method Check of
+// *schemas.Client, Register with checkOnly calls it; otherwise it only checks the columns.
 func All(r registered.Registry) format.Formats {
 	return format.Formats{
 		"AVRO":     withRegistry{r, language{"AVRO", schema.Avro, deriveAvro, parseAvro}},
@@ -38,7 +38,7 @@ type language struct {
 
 type finder = func(schema.Reference) (schema.Schema, error)
 
-// layout is a schema that was read. Its readers and writers deal with what follows the id.
+// layout is a parsed schema. Its readers and writers handle the bytes after the schema ID.
 type layout interface {
 	root() *node
 	derived() bool
@@ -69,7 +69,8 @@ func (f withRegistry) Reader(s format.Spec, slots []int) (format.Reader, error) 
 	}, nil
 }
 
-// orRefusing makes a reader of an error too, so that it is remembered and the next record asks nobody.
+// orRefusing turns an error into a reader that returns it, so that the error is cached and the next record needs no registry
+// call.
 func orRefusing(read format.Reader, err error) format.Reader {
 	if err != nil {
 		return func([]byte, row.Row) error { return err }
@@ -107,7 +108,7 @@ func (f withRegistry) Register(ctx context.Context, s format.Spec, checkOnly boo
 	return err
 }
 
-// choice is a schema with what writes it.
+// choice is a schema with its writer.
 type choice struct {
 	schema.Version
 	write format.Writer
@@ -129,11 +130,12 @@ func (f withRegistry) own(s format.Spec, earlier row.Type) (c choice, err error)
 	return c, nil
 }
 
-// settle finds the schema to write: the subject's newest if that is somebody else's and the columns fit it, else one of their own.
+// settle chooses the schema to write: the subject's latest if that is another producer's and the columns fit it, and otherwise
+// one derived from the columns.
 func (f withRegistry) settle(ctx context.Context, s format.Spec, checkOnly bool) (choice, error) {
 	subject := registered.Subject(serde.Info{Topic: s.Topic, IsKey: s.IsKey})
 	newest, l, err := f.newest(ctx, subject)
-	if err != nil && schema.CodeOf(err) != schema.Denied { // who may not read a subject may still be allowed to write it
+	if err != nil && schema.CodeOf(err) != schema.Denied { // a principal that may not read a subject may still be allowed to write it
 		return choice{}, err
 	}
 	var earlier row.Type
@@ -156,7 +158,7 @@ func (f withRegistry) settle(ctx context.Context, s format.Spec, checkOnly bool)
 		c.Version, err = f.registry.Register(ctx, subject, c.Schema)
 	}
 	if misfit != nil && schema.CodeOf(err) == schema.Incompatible {
-		err = fmt.Errorf("the columns do not fit version %d of %q: %w. Their own schema is refused: %w", newest.Number, subject, misfit, err)
+		err = fmt.Errorf("the columns do not fit version %d of %q: %w. Their own schema is rejected: %w", newest.Number, subject, misfit, err)
 	}
 	return c, err
 }

@@ -26,7 +26,7 @@ var (
 	topic = serde.Info{Topic: "t"}
 )
 
-// world is a registry that counts its questions and can refuse them, with the formats that ask it.
+// world is a registry that counts its requests and can reject them, with the formats that ask it.
 type world struct {
 	testing.TB
 	core  *schema.Registry
@@ -81,7 +81,7 @@ func (w *world) format(name string) format.Registered {
 	return schemaformat.All(w)[name].(format.Registered)
 }
 
-// given registers somebody else's schema for the topic, and returns how its records begin.
+// given registers someone else's schema for the topic, and returns how its records begin.
 func (w *world) given(kind schema.Type, text string, references ...schema.Reference) string {
 	w.Helper()
 	v, err := w.Register(w.Context(), "t-value", schema.Schema{Type: kind, Text: text, References: references})
@@ -205,7 +205,7 @@ func randomValue(r *rand.Rand, t row.Type, mayBeNull bool) row.Value {
 	return row.Pack(parts...)
 }
 
-// Goal: every type is written, looked up and read back the same, with no question after the first record, and no cut of a record
+// Goal: every type is written, looked up and read back the same, with no request after the first record, and no cut of a record
 // makes a reader panic. Method: seeded rows, read whole and with one column.
 func TestRoundTrips(t *testing.T) {
 	for _, name := range names {
@@ -233,8 +233,8 @@ func TestRoundTrips(t *testing.T) {
 	}
 }
 
-// Goal: a column may come anywhere, or go, and old and new records are read by old and new columns; another type is refused, also
-// where that is only checked. Method: versions of one subject.
+// Goal: a column may come anywhere, or go, and old and new records are read by old and new columns; another type is rejected,
+// also where that is only checked. Method: versions of one subject.
 func TestEvolution(t *testing.T) {
 	const first, second = "a VARCHAR, o STRUCT<x INT>", "b VARCHAR, o STRUCT<w INT, x INT>, a VARCHAR"
 	for _, name := range names {
@@ -280,7 +280,7 @@ func TestLoneColumns(t *testing.T) {
 	}
 }
 
-// Goal: what a language cannot carry is refused with what to write, before anybody is asked. Method: ask for writers.
+// Goal: what a language cannot carry is rejected with what to write, before anybody is asked. Method: ask for writers.
 func TestWhatIsNotCarried(t *testing.T) {
 	w := newWorld(t)
 	w.miswrites("AVRO", "`unit price` INT", "{}", "AS unit_price")
@@ -321,7 +321,7 @@ func TestWhoIsAtFault(t *testing.T) {
 	}
 }
 
-// Goal: no payload makes a reader panic, and what it reads is whole. Method: fuzzing behind the ids of own and foreign schemas.
+// Goal: no payload makes a reader panic, and what it reads is whole. Method: fuzzing after the ids of own and foreign schemas.
 func FuzzPayloads(f *testing.F) {
 	type target struct {
 		header string

@@ -17,7 +17,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// connectTitle begins the titles by which Kafka Connect and ksqlDB know dates and times that are numbers.
+// connectTitle is the prefix of the titles by which Kafka Connect and ksqlDB recognize numeric dates and times.
 const connectTitle = "org.apache.kafka.connect.data."
 
 var connectNames = map[row.Kind]string{row.Date: "Date", row.Time: "Time", row.Timestamp: "Timestamp"}
@@ -152,7 +152,7 @@ func (l *jsonLayout) typed(n *node, s *js.Schema, name string) *node {
 	return n
 }
 
-// object takes in the properties of allOf too. Without any it is a map.
+// object includes the properties of allOf. An object without properties is a map.
 func (l *jsonLayout) object(n *node, s *js.Schema) {
 	n.t, n.open = row.Of(row.Struct), s.AdditionalProperties != false
 	properties, parts := map[string]*js.Schema{}, []*js.Schema{s}

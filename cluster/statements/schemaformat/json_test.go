@@ -18,7 +18,7 @@ const jsonOrder = `{"type":"object","required":["orderId"],"properties":{
 	"parent":{"$ref":"#"}},
 	"definitions":{"address":{"allOf":[{"properties":{"zip":{"type":"string"}}},{"properties":{"city":{"type":"string"}}}]}}}`
 
-// Goal: rows and the typed serde read each other, and somebody else's schema is kept to the letter. Method: one schema, both ways.
+// Goal: rows and the typed serde read each other, and someone else's schema is kept to the letter. Method: one schema, both ways.
 func TestJSONOfSomebodyElse(t *testing.T) {
 	w := newWorld(t)
 	typed := jsonschema.Of[json.RawMessage](w, jsonOrder)

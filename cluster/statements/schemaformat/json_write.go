@@ -17,7 +17,7 @@ import (
 
 var errNotFinite = errors.New("it is NaN or infinite, and so no number of JSON")
 
-// reader is that of JSON: the payload says all, and is not checked against the schema.
+// reader returns the reader of the format JSON. The payload is self-describing, and is not validated against the schema.
 func (l *jsonLayout) reader(s format.Spec, slots []int) (format.Reader, error) {
 	if !l.top.open || l.top.t.Nested() {
 		s.Unwrapped = standsAlone(l.top, s)
@@ -39,7 +39,8 @@ func (l *jsonLayout) writer(s format.Spec) (format.Writer, error) {
 	}).ofSpec(s), err
 }
 
-// validate keeps the bounds, patterns and enums of somebody else's schema. The library's words quote the value, and are left out.
+// validate enforces the bounds, patterns and enums of another producer's schema. It omits the library's message, which quotes the
+// value.
 func (l *jsonLayout) validate(text []byte) error {
 	tree, err := js.UnmarshalJSON(bytes.NewReader(text))
 	if err != nil {
@@ -128,7 +129,7 @@ func (j *jsonCompiler) object(n *node, columns []row.Column, arrow string) (rowE
 	}, nil
 }
 
-// encoder takes NULL too.
+// encoder also accepts NULL.
 func (j *jsonCompiler) encoder(n *node, t row.Type) (encoder, error) {
 	write, err := j.valueEncoder(n, t, 0)
 	return func(dst []byte, v row.Value) ([]byte, error) {

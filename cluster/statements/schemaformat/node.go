@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// node is a type of a schema in any of the languages. Nodes may hold themselves.
+// node is a type of a schema in any of the languages. Nodes may be recursive.
 type node struct {
 	t        row.Type // of an ARRAY, MAP or STRUCT only the Kind; Unknown for null, a union, and what is not supported
 	fields   []member
@@ -27,7 +27,7 @@ type node struct {
 	size   int            // Avro: of a fixed
 	key    *node          // Protobuf: of a map
 	wire   protowire.Type // Protobuf
-	absent row.Value      // Protobuf: what a field without presence is when it is not written
+	absent row.Value      // Protobuf: the value of an absent field without presence
 	open   bool           // JSON Schema: an object that takes other properties, or with VARCHAR a place that takes anything
 	null   bool           // JSON Schema: it takes null
 }
@@ -49,10 +49,10 @@ type (
 	encoder func(dst []byte, v row.Value) ([]byte, error)
 )
 
-// Names that refer to each other can double what is compiled with every line of a schema.
+// With named types that refer to each other, the compiled size can double with every line of a schema.
 const (
 	maxNodes  = 20_000
-	maxLevels = 16 // of the type that a schema gives by itself
+	maxLevels = 16 // of the type that is inferred from a schema
 )
 
 var (
@@ -71,7 +71,7 @@ func (b *budget) spend() error {
 	return nil
 }
 
-// natural is the type that SQL gives a node by itself. Fields that have none, as those that hold their own record, are left out.
+// natural returns the SQL type that is inferred from a node. Fields without one, such as recursive fields, are omitted.
 func (n *node) natural() (row.Type, error) { return new(budget).natural(n, nil) }
 
 func (b *budget) natural(n *node, within []*node) (row.Type, error) {
@@ -103,7 +103,7 @@ func (b *budget) natural(n *node, within []*node) (row.Type, error) {
 	return t, nil
 }
 
-// naturalUnion is the widest of numbers, and text for anything else that is of several types.
+// naturalUnion returns the widest type for a union of numbers, and VARCHAR for any other mix of types.
 func (b *budget) naturalUnion(n *node, within []*node) (t row.Type, err error) {
 	numbers := []row.Kind{row.Int, row.BigInt, row.Double}
 	for _, branch := range n.alternatives() {
@@ -127,12 +127,12 @@ func (b *budget) naturalUnion(n *node, within []*node) (t row.Type, err error) {
 
 func (n *node) isNull() bool { return n.base == "null" }
 
-// alternatives is the branches that are not null.
+// alternatives returns the branches that are not null.
 func (n *node) alternatives() []*node {
 	return slices.DeleteFunc(slices.Clone(n.branches), (*node).isNull)
 }
 
-// preferred is the alternatives in the order in which a value of type t tries them.
+// preferred returns the alternatives in the order in which a value of type t tries them.
 func (n *node) preferred(t row.Type) []*node {
 	var same, others []*node
 	for _, branch := range n.alternatives() {
@@ -145,7 +145,7 @@ func (n *node) preferred(t row.Type) []*node {
 	return append(same, others...)
 }
 
-// columnsOf tells for each field its column, or -1. Exact names go first, and no column has two fields.
+// columnsOf returns the column of each field, or -1. Exact names have priority, and no column has two fields.
 func columnsOf(fields []member, columns []row.Column) []int {
 	found, taken := slices.Repeat([]int{-1}, len(fields)), make([]bool, len(columns))
 	for _, spell := range []func(string) string{strings.Clone, strings.ToLower} {
@@ -180,8 +180,8 @@ func fitted(fields []member, columns []row.Column) ([]int, error) {
 	return found, nil
 }
 
-// standsAlone reports whether the one column of s is all that root describes, and not a field of it. The schema knows better than
-// the declaration: the key of one producer is a long, that of another a record with a long in it.
+// standsAlone reports whether the single column of s is the whole of root, rather than a field of it. The schema overrides the
+// declaration: one producer's key is a long, and another's is a record that contains a long.
 func standsAlone(root *node, s format.Spec) bool {
 	if len(s.Columns) != 1 {
 		return false
@@ -199,8 +199,8 @@ func standsAlone(root *node, s format.Spec) bool {
 	return s.Unwrapped || !slices.ContainsFunc(root.branches, func(n *node) bool { return n.t.Kind == row.Struct })
 }
 
-// extended is t with the fields of earlier in their places, and its new fields behind them. A field that keeps its place keeps its
-// number in Protobuf, and a closed object of JSON Schema must go on naming what was written.
+// extended returns t with the fields of earlier in their positions, followed by its new fields. A field that keeps its position
+// keeps its Protobuf number, and a closed JSON Schema object must still name everything that was written.
 func extended(earlier, t row.Type) row.Type {
 	switch {
 	case earlier.Kind != t.Kind || !t.Nested():
@@ -223,7 +223,7 @@ func extended(earlier, t row.Type) row.Type {
 	return row.Type{Kind: row.Struct, Fields: fields}
 }
 
-// typeOf is the type of all that a record of s holds.
+// typeOf returns the type of a whole record of s.
 func typeOf(s format.Spec) row.Type {
 	if s.Lone() {
 		return s.Columns[0].Type
@@ -231,7 +231,7 @@ func typeOf(s format.Spec) row.Type {
 	return row.Type{Kind: row.Struct, Fields: s.Columns}
 }
 
-// checkNames refuses what is no identifier, as Avro and Protobuf do.
+// checkNames rejects names that are not identifiers, as Avro and Protobuf do.
 func checkNames(t row.Type) error {
 	if t.Element != nil {
 		return checkNames(*t.Element)

@@ -33,7 +33,7 @@ func (l *protobufLayout) reader(s format.Spec, slots []int) (format.Reader, erro
 	}, nil
 }
 
-// named reads how many indexes follow, and those: the way to a message. A single 0 is the first of the file.
+// named reads the message indexes: their count, then the indexes. A single 0 is the first message of the file.
 func (l *protobufLayout) named(b []byte) (n *node, payload []byte) {
 	count, size := binary.Varint(b)
 	if size <= 0 || count < 0 || l.file.Messages().Len() == 0 {
@@ -68,10 +68,10 @@ func messageReader(n *node, s format.Spec, slots []int) (format.Reader, error) {
 	return func(payload []byte, dst row.Row) error { return read(newCursor(payload), dst) }, err
 }
 
-// protobufCompiler follows the types of the columns, so it ends also where a message holds itself.
+// protobufCompiler follows the types of the columns, so it terminates for a recursive message too.
 type protobufCompiler struct{ budget }
 
-// wantedField reads from a cursor that runs from where its field first stands in a message to where it last does.
+// wantedField reads from a cursor that spans a field's first to last occurrence in a message.
 type wantedField struct {
 	number protowire.Number
 	slot   int
@@ -96,7 +96,7 @@ func (p *protobufCompiler) message(n *node, columns []row.Column, slots []int, a
 		numbers[i] = f.number
 	}
 	return func(c *cursor, dst row.Row) (err error) {
-		// Fields come in any order and any number of times. Until it is read, a slot keeps where its field stands.
+		// Fields come in any order and any number of times. Until a field is decoded, its slot holds its byte range.
 		for all := c.rest; c.rest != ""; {
 			from := len(all) - len(c.rest)
 			number, _, _ := c.field(0)
@@ -138,7 +138,7 @@ func (p *protobufCompiler) field(m member, t row.Type) (decoder, error) {
 	if change, ok := convert(m.t, t); m.implicit && m.absent.Set && ok {
 		absent = func() (row.Value, error) { return change(m.absent) }
 	}
-	merges := m.wire == protowire.BytesType && !m.absent.Set // the parts of a message add up; of a scalar the last counts
+	merges := m.wire == protowire.BytesType && !m.absent.Set // the occurrences of a message are merged; for a scalar the last wins
 	return func(c *cursor) (row.Value, error) {
 		payload, found := c.gather(m.number, m.wire, merges)
 		if c.err != nil {
@@ -152,7 +152,7 @@ func (p *protobufCompiler) field(m member, t row.Type) (decoder, error) {
 	}, nil
 }
 
-// gather takes all fields off the cursor, and returns the payload of that with a number.
+// gather consumes all fields, and returns the payload of the field with a number.
 func (c *cursor) gather(wanted protowire.Number, as protowire.Type, merges bool) (last string, found bool) {
 	var merged strings.Builder
 	for c.rest != "" {
@@ -234,7 +234,7 @@ func (p *protobufCompiler) entries(m member, t row.Type) (decoder, error) {
 	}, inElement(t, cmp.Or(keyErr, err))
 }
 
-// field takes one field. Its number is 0 after a fault, and for the end of a group that lies depth deep.
+// field consumes one field. Its number is 0 after an error, and for the end of a group at the given depth.
 func (c *cursor) field(depth int) (number protowire.Number, wire protowire.Type, payload string) {
 	number, wire = protowire.DecodeTag(c.uvarint())
 	before := c.rest
@@ -267,7 +267,7 @@ func (c *cursor) field(depth int) (number protowire.Number, wire protowire.Type,
 	return number, wire, payload
 }
 
-// fieldsOf gives the payloads that a message which was checked has under a number.
+// fieldsOf yields the payloads that a validated message has under a field number.
 func fieldsOf(message string, wanted protowire.Number) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for c := (cursor{rest: message}); c.rest != ""; {

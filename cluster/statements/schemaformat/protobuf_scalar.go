@@ -40,7 +40,7 @@ func protobufScalar(k protoreflect.Kind) *node {
 	return n
 }
 
-// whole makes n a bool or one of the ten kinds of whole numbers, whose names say how they are written.
+// whole makes n a bool or one of the ten integer kinds, whose names determine their encoding.
 func (n *node) whole(k protoreflect.Kind) {
 	name := k.String()
 	short, unsigned, zigzag := strings.HasSuffix(name, "32"), name[0] == 'u' || name[0] == 'f', strings.HasPrefix(name, "sint")
@@ -196,7 +196,7 @@ func (c *cursor) small() (numbers [5]int64, first string) {
 	return numbers, first
 }
 
-// appendSmall writes the fields 1, 2 and so on, but for zeros.
+// appendSmall writes the fields 1, 2 and so on, and omits zeros.
 func appendSmall(dst []byte, numbers ...int64) []byte {
 	for i, x := range numbers {
 		if x != 0 {

@@ -78,7 +78,7 @@ func (l *protobufLayout) message(d protoreflect.MessageDescriptor) *node {
 	return n
 }
 
-// value is the node of one value of f. The options are those of declared, which differs for what a map holds.
+// value returns the node of one value of f. The options come from declared, which differs from f for a map's key and value.
 func (l *protobufLayout) value(f, declared protoreflect.FieldDescriptor) *node {
 	switch f.Kind() {
 	case protoreflect.GroupKind:
@@ -94,7 +94,7 @@ func (l *protobufLayout) value(f, declared protoreflect.FieldDescriptor) *node {
 	return protobufScalar(f.Kind())
 }
 
-// protobufText is a file while it is derived.
+// protobufText is the state of deriving a Protobuf file.
 type protobufText struct {
 	messages []string
 	imports  map[string]bool

@@ -48,7 +48,7 @@ func (w *world) means(record, want string) {
 	}
 }
 
-// Goal: what Protobuf's library writes is read, and it reads what is written with somebody else's schema. Method: many types.
+// Goal: what Protobuf's library writes is read, and it reads what is written with someone else's schema. Method: many types.
 func TestProtobufOfSomebodyElse(t *testing.T) {
 	w := newWorld(t)
 	header := w.given(schema.Protobuf, protobufOrder)
@@ -62,7 +62,7 @@ func TestProtobufOfSomebodyElse(t *testing.T) {
 	w.misreads("PROTOBUF", "hash BIGINT", header+"\x00"+string(b), "column hash (BIGINT): it is too large")
 	w.reads("PROTOBUF", "id INT, state VARCHAR, note VARCHAR, sizes ARRAY<INT>, card VARCHAR", header+"\x00",
 		`{"id":0,"state":"NEW","note":null,"sizes":[],"card":null}`)
-	// The last scalar counts, messages merge, packed and single elements add up, and a group is passed over.
+	// The last scalar counts, messages merge, packed and single elements add up, and a group is skipped.
 	w.reads("PROTOBUF", "id INT, parent STRUCT<id INT, state VARCHAR>, sizes ARRAY<INT>",
 		header+"\x00"+"\x08\x01\x72\x02\x08\x05\x50\x02\x7b\x08\x09\x7c\x52\x02\x04\x06\x72\x02\x10\x09\x08\x02",
 		`{"id":2,"parent":{"id":5,"state":"9"},"sizes":[1,2,3]}`)

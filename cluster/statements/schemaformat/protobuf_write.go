@@ -85,7 +85,7 @@ func (p *protobufCompiler) fieldEncoder(m member, t row.Type) (encoder, error) {
 		return func(dst []byte, v row.Value) ([]byte, error) {
 			from := len(dst)
 			dst, err := appendField(dst, m.number, m.wire, write, v)
-			if m.implicit && err == nil && isZero(dst[from+protowire.SizeTag(m.number):]) { // as others write it: it may be a key
+			if m.implicit && err == nil && isZero(dst[from+protowire.SizeTag(m.number):]) { // as other writers do: it may be a key
 				dst = dst[:from]
 			}
 			return dst, err

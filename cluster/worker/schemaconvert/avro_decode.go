@@ -12,7 +12,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-var errLeftOver = errors.New("bytes are left behind its last field")
+var errLeftOver = errors.New("bytes are left behind after its last field")
 
 func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value, error) {
 	// A writer also parses schemas, and never decodes with them.

@@ -20,12 +20,12 @@ var avroLogicalTypes = map[string]string{
 	data.NameMicroTime: "time-micros", data.NameMilliTimestamp: "local-timestamp-millis", data.NameMicroTimestamp: "local-timestamp-micros",
 }
 
-// usualPrecision is what Confluent's converter says of a decimal that has none.
+// usualPrecision is the precision that Confluent's converter writes for a decimal without one.
 const usualPrecision = 64
 
 func usualPrecisionAt(scale int) int { return usualPrecision + scale/usualPrecision*scale }
 
-// precisionOf is the usual one, and false, where s has none.
+// precisionOf returns the precision of s, or the default and false if s has none.
 func precisionOf(s *data.Schema, scale int) (int, bool) {
 	if precision, err := strconv.Atoi(s.Parameters[data.ParameterPrecision]); err == nil && precision >= max(1, scale) {
 		return precision, true
@@ -33,7 +33,7 @@ func precisionOf(s *data.Schema, scale int) (int, bool) {
 	return usualPrecisionAt(scale), false
 }
 
-// avroText is a schema while it is derived.
+// avroText is the state of deriving an Avro schema.
 type avroText struct {
 	records map[string]*data.Schema // by their full names
 	names   names
@@ -44,7 +44,7 @@ func deriveAvro(s *data.Schema) (string, error) {
 	return textOf(a.nullable(s, "Record")), nil
 }
 
-// nullable names a record that has no name after the way to it, which stays the same when fields are added.
+// nullable names an unnamed record after its path, which stays the same when fields are added.
 func (a *avroText) nullable(s *data.Schema, way string) any {
 	if s.Optional {
 		return []any{"null", a.required(withOptional(s, false), way)}
@@ -73,7 +73,7 @@ func (a *avroText) required(s *data.Schema, way string) any {
 	return o
 }
 
-// hasNames reports whether the keys of a map are plain text, as the maps of all three languages want them.
+// hasNames reports whether the keys of a map are plain strings, as the native maps of all three languages require.
 func hasNames(s *data.Schema) bool {
 	k := s.Key
 	return k.Type == data.TypeString && !k.Optional && k.Name == "" && k.Doc == "" && k.Version == 0 && k.Parameters == nil && k.Default == nil
@@ -101,7 +101,7 @@ func avroScalar(s *data.Schema) data.Object {
 	return o
 }
 
-// avroDefault is that of a scalar; nil where there is none that Avro can say.
+// avroDefault returns the default of a scalar, or nil if there is none that Avro can express.
 func avroDefault(s *data.Schema) any {
 	if s.Default == nil || s.Type >= data.TypeArray {
 		return nil
@@ -120,7 +120,7 @@ func avroDefault(s *data.Schema) any {
 	return string(letters)
 }
 
-// record defines each once, and names it where it comes again, as the row before and after a change does.
+// record defines each record once, and refers to it by name when it recurs, like the rows before and after a change.
 func (a *avroText) record(s *data.Schema, way string) any {
 	name := ownName + "." + way
 	if s.Name != "" {

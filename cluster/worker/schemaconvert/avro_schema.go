@@ -11,10 +11,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// unionName is that of the struct that stands for a union of several types, as in Confluent's converter.
+// unionName is the name of the struct that represents a union of several types, as in Confluent's converter.
 const unionName = "io.confluent.connect.avro.Union"
 
-// avroPrimitives has text for null, which needs some type.
+// avroPrimitives maps null to string, since it needs some type.
 var avroPrimitives = map[string]data.Type{
 	"null": data.TypeString, "boolean": data.TypeBoolean, "int": data.TypeInt32, "long": data.TypeInt64, "float": data.TypeFloat32,
 	"double": data.TypeFloat64, "bytes": data.TypeBytes, "string": data.TypeString,
@@ -26,10 +26,10 @@ var avroLogicalNames = map[string]string{
 	"long local-timestamp-micros": data.NameMicroTimestamp, "string uuid": data.NameUUID,
 }
 
-// avroInstants are the units in a second of the times that only text holds.
+// avroInstants has the units per second of the timestamps that are converted to text, which alone holds their precision.
 var avroInstants = map[string]int64{"timestamp-micros": 1e6, "timestamp-nanos": 1e9, "local-timestamp-nanos": 1e9}
 
-// avroNode is a type of Avro. Nodes may hold themselves.
+// avroNode is a type of Avro. Nodes may be recursive.
 type avroNode struct {
 	base  string // a primitive, record, enum, fixed, array, map or union
 	name  string // in full
@@ -109,7 +109,7 @@ func qualified(name, namespace string) string {
 	return namespace + "." + name
 }
 
-// declare is also for a name that is used before it is defined.
+// declare also handles a name that is used before it is defined.
 func (named avroNames) declare(name string) *avroNode {
 	if named[name] == nil {
 		named[name] = &avroNode{name: name}
@@ -131,8 +131,8 @@ func (named avroNames) define(base string, o data.Object, namespace string) *avr
 	return n
 }
 
-// describe makes the schema of a node once. That of a record is whole but for the types of its fields before those are asked for,
-// since they may lead back to it.
+// describe builds the schema of a node once. A record's schema is stored before the types of its fields are described, since they
+// may refer back to it.
 func (n *avroNode) describe() *data.Schema {
 	if n.schema != nil {
 		return n.schema
@@ -242,7 +242,7 @@ func (n *avroNode) describeUnion() *data.Schema {
 	return s
 }
 
-// fromAvroDefault is the way back of avroDefault; nil for one that is no scalar, or does not fit.
+// fromAvroDefault is the inverse of avroDefault. It returns nil for a default that is not a scalar, or does not fit.
 func fromAvroDefault(s *data.Schema, tree any) any {
 	text, isText := tree.(string)
 	if s.Type != data.TypeBytes || !isText {

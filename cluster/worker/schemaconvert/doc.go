@@ -1,14 +1,14 @@
-// Package schemaconvert is the converters with a schema registry: avro, protobuf and json-schema, in the bytes of Confluent's
-// serializers, and an auto that reads them.
+// Package schemaconvert has the converters that use the schema registry: avro, protobuf and json-schema, in the wire format of
+// Confluent's serializers, and an auto converter that reads all three. The Avro and Protobuf libraries do the binary encoding.
 //
-//	schema of a value → what the subject can take → text → registry → id, and the tree as that schema has it
-//	id → registry → text → schema of a value, and what decodes it
+//	schema of a value → a version that the subject accepts → text → registry → ID, and the encoder for that version
+//	ID → registry → text → schema of a value, and its decoder
 //
 // Invariants:
-//   - A schema is registered before its first record. After that nobody is asked.
-//   - What a language has no word for stands in connect.* properties, so a schema comes back as it was written.
-//   - A schema that is handed on is finite. Values of one that holds itself come without a schema.
-//   - What a record costs is bounded by its size, whatever lengths and counts it claims.
+//   - A schema is registered before its first record. Later records need no call to the registry.
+//   - What a language cannot express is stored in connect.* properties, so a schema is read back as it was written.
+//   - A schema that is passed on is finite. Values of a recursive schema are passed on without a schema.
+//   - The cost of decoding a record is bounded by its size, whatever lengths and counts it declares.
 //
-// It must not know a connector, nor how a registry is reached.
+// The package must not depend on a connector, or on how a registry is reached.
 package schemaconvert

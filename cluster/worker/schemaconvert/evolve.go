@@ -15,7 +15,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// withOptional is s, or a copy that shares its parts.
+// withOptional returns s, or a shallow copy with Optional changed.
 func withOptional(s *data.Schema, optional bool) *data.Schema {
 	if s.Optional == optional {
 		return s
@@ -25,8 +25,9 @@ func withOptional(s *data.Schema, optional bool) *data.Schema {
 	return &other
 }
 
-// merged holds the values of s, and reads what was written with earlier where that can be. Fields keep their places, and those that
-// only one of the two has are optional. Where types do not agree that of s stands, and the registry decides.
+// merged returns a schema that holds the values of s and, if possible, reads data written with earlier. Fields keep their
+// positions, and fields that only one of the two has are optional. If types conflict, the type of s wins, and the registry
+// decides.
 func (l language) merged(earlier, s *data.Schema) *data.Schema {
 	if earlier == nil {
 		return s
@@ -71,7 +72,7 @@ func isWider(earlier, s *data.Schema) bool {
 func (l language) widerDecimal(earlier, s *data.Schema) *data.Schema {
 	was, wasErr := typed.Scale(earlier)
 	is, err := typed.Scale(s)
-	if wasErr != nil || err != nil { // a value tells what is wrong with it
+	if wasErr != nil || err != nil { // encoding a value reports the error
 		return s
 	}
 	wider, scale := *s, max(was, is)
@@ -88,7 +89,7 @@ func (l language) widerDecimal(earlier, s *data.Schema) *data.Schema {
 }
 
 const (
-	// maxInferredFields keeps objects whose names are data, such as ids, from making versions without end.
+	// maxInferredFields keeps objects whose names are data, such as IDs, from creating endless versions.
 	maxInferredFields = 1000
 	// maxInferredValues bounds a record with all the fields that it lacks.
 	maxInferredValues = 8 << 20
@@ -98,11 +99,11 @@ var (
 	errManyFields = fmt.Errorf("with the records before it an object has more than %d names: if those are data, take json", maxInferredFields)
 
 	anyJSON = &data.Schema{Type: data.TypeString, Name: data.NameJSON, Version: 1}
-	// floatDigits is the least number with more digits than programs print of a float.
+	// floatDigits is the smallest number with more digits than programs print for a float.
 	floatDigits = big.NewInt(1e17)
 )
 
-// infer is earlier if that holds a tree without a schema, and else earlier made wider. earlier may be nil.
+// infer returns earlier if that holds a tree without a schema, and otherwise a widened schema. earlier may be nil.
 func infer(earlier *data.Schema, tree any) (*data.Schema, error) {
 	s, err := widened(earlier, tree, new(typed.Budget(maxInferredValues)))
 	if s = cmp.Or(s, anyJSON); err == nil && s != earlier {
@@ -111,7 +112,7 @@ func infer(earlier *data.Schema, tree any) (*data.Schema, error) {
 	return s, err
 }
 
-// widened is nil while nothing has shown a type: of a null, and of an empty array.
+// widened returns nil while no type is known, as for a null or an empty array.
 func widened(s *data.Schema, tree any, budget *typed.Budget) (*data.Schema, error) {
 	switch {
 	case tree == nil && s != nil:
@@ -272,7 +273,7 @@ func scalarType(tree any) data.Type {
 	return data.TypeBytes
 }
 
-// scalarSchema has the widest type of its kind, so that the next records fit too.
+// scalarSchema returns the widest type of the tree's kind, so that later records fit too.
 func scalarSchema(tree any) *data.Schema {
 	t := scalarType(tree)
 	if d, ok := tree.(data.Decimal); ok && t == data.TypeBytes {

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// ownName is the package, and the namespace, of what has none of its own.
+// ownName is the Protobuf package, and the Avro namespace, of types without their own.
 const ownName = "millstream.connect"
 
 type finder = func(schema.Reference) (schema.Schema, error)
@@ -22,7 +22,7 @@ type finder = func(schema.Reference) (schema.Schema, error)
 type language struct {
 	name, class, doc string
 	kind             schema.Type
-	// numbered says that fields are known by their places, so a schema must go on from the one before.
+	// numbered means that fields are identified by position, so a schema must extend the previous version.
 	numbered bool
 
 	derive     func(s *data.Schema) (string, error)
@@ -33,9 +33,9 @@ type language struct {
 // encoder appends the payload of a tree: the bytes that follow the schema ID.
 type encoder func(dst []byte, tree any) ([]byte, error)
 
-// layout is a schema of the registry that was read.
+// layout is a parsed schema from the registry.
 type layout struct {
-	root   *data.Schema // what the next version may go on from; nil: nothing
+	root   *data.Schema // the schema that the next version may extend; nil: none
 	decode func(payload []byte) (data.Value, error)
 }
 
@@ -54,7 +54,7 @@ var languages = []language{
 	},
 }
 
-// All returns avro, protobuf, json-schema, and an auto that knows them. r is asked at the first record, and not before.
+// All returns the formats avro, protobuf and json-schema, and an auto that reads them. r is not called before the first record.
 func All(r registered.Registry) []connect.Format {
 	var all []connect.Format
 	for _, l := range languages {
@@ -72,7 +72,8 @@ func All(r registered.Registry) []connect.Format {
 	return append(all, convert.Auto(func(isKey bool) convert.Decoder { return newReader(r, "", isKey).Decode }))
 }
 
-// notBuilt refuses the settings of Confluent's converters with which people would get something else than they ask for.
+// notBuilt rejects the unsupported settings of Confluent's converters, with which users would get something else than they ask
+// for.
 func notBuilt(c connect.Config) (problems []connect.Problem) {
 	const strategy = "io.confluent.kafka.serializers.subject.TopicNameStrategy"
 	for _, s := range []struct{ key, usual, why string }{
@@ -120,7 +121,7 @@ func newReader(registry registered.Registry, kind schema.Type, isKey bool) *read
 	return r
 }
 
-// refusing makes a layout of an error, so that it is remembered and the next record asks nobody.
+// refusing returns a layout that fails with err, so that the error is cached and the next record needs no registry call.
 func refusing(err error) layout {
 	return layout{decode: func([]byte) (data.Value, error) { return data.Value{}, err }}
 }
@@ -144,7 +145,8 @@ func (r *reader) Decode(_ string, b []byte) (data.Value, error) {
 	return l.decode(payload)
 }
 
-// The bounds of a schema that is handed on with its values, and of one that is written, whose text is up to four times as deep.
+// The bounds of a schema that is passed on with its values, and of a schema that is written, whose text is up to four times as
+// deep.
 const (
 	maxReadDepth, maxReadParts   = data.MaxDepth / 2, 100_000
 	maxWriteDepth, maxWriteParts = 30, 10_000
@@ -155,7 +157,7 @@ var (
 	errDamaged = errors.New("the bytes are not what the schema says")
 )
 
-// within reports whether s is whole, and within bounds when it is written out. It takes from parts.
+// within reports whether s is complete, and within bounds when it is expanded. It decrements parts.
 func within(s *data.Schema, depth int, parts *int) bool {
 	if *parts--; s == nil || depth < 0 || *parts < 0 || s.Type < data.TypeInt8 || s.Type > data.TypeStruct {
 		return false
@@ -171,7 +173,7 @@ func within(s *data.Schema, depth int, parts *int) bool {
 
 func isFinite(s *data.Schema) bool { return within(s, maxReadDepth, new(maxReadParts)) }
 
-// withoutSchema changes a tree that was just decoded into one that says the same without its schema.
+// withoutSchema converts a freshly decoded tree, in place, to one that means the same without its schema.
 func withoutSchema(v data.Value) any {
 	switch tree := v.Tree.(type) {
 	case data.Object:
@@ -194,7 +196,7 @@ func withoutSchema(v data.Value) any {
 	return v.Tree
 }
 
-// handedOn is a value that was just decoded, with its schema if that is finite.
+// handedOn returns a freshly decoded value, with its schema if that is finite.
 func handedOn(s *data.Schema, finite bool, tree any, err error) (data.Value, error) {
 	switch v := (data.Value{Schema: s, Tree: tree}); {
 	case err != nil:

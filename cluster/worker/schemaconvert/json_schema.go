@@ -24,7 +24,7 @@ func newJSONEncoder(s *data.Schema, _ string) (encoder, error) {
 
 func writeJSON(dst []byte, s *data.Schema, tree any) ([]byte, error) {
 	b, err := jsonPayload.Append(dst, s, tree)
-	if err == nil && bytes.Contains(b[len(dst):], []byte("\ufffd")) { // it may stand for other bytes
+	if err == nil && bytes.Contains(b[len(dst):], []byte("\ufffd")) { // it may have replaced invalid bytes
 		err = checkUTF8(tree)
 	}
 	return b, err
@@ -54,7 +54,7 @@ func checkUTF8(tree any) (err error) {
 	return err
 }
 
-// jsonType has closed objects: only then is a new property compatible.
+// jsonType builds closed objects, since only then is a new property compatible.
 func jsonType(s *data.Schema) data.Object {
 	name, o := "string", data.Object{}
 	switch {
@@ -89,7 +89,7 @@ func jsonType(s *data.Schema) data.Object {
 		head = object("type", []any{name, "null"})
 	}
 	if s.Name != "" {
-		head = with(head, "title", s.Name) // by which others know dates and decimals
+		head = with(head, "title", s.Name) // other tools recognize dates and decimals by it
 	}
 	if fallback := jsonDefault(s); fallback != nil {
 		head = with(head, "default", fallback)
@@ -97,7 +97,7 @@ func jsonType(s *data.Schema) data.Object {
 	return withMarks(append(head, o...), s)
 }
 
-// jsonDefault is that of a scalar; nil where there is none that JSON can say.
+// jsonDefault returns the default of a scalar, or nil if there is none that JSON can express.
 func jsonDefault(s *data.Schema) any {
 	if s.Default == nil || s.Type >= data.TypeArray {
 		return nil
@@ -127,7 +127,7 @@ func parseJSON(s schema.Schema, find finder) (layout, error) {
 	}
 	j := jsonTexts{parts: maxReadParts}
 	for _, source := range texts {
-		tree, _ := data.ParseJSON([]byte(source.Text)) // of one that is too deep the values come without a schema
+		tree, _ := data.ParseJSON([]byte(source.Text)) // if it is too deep, the values have no schema
 		j.all = with(j.all, source.Name, tree)
 	}
 	own := j.all[len(j.all)-1].Value
@@ -140,7 +140,7 @@ func parseJSON(s schema.Schema, find finder) (layout, error) {
 		if tree, err = jsonPayload.Read(root, tree, new(typed.BudgetOf(len(payload)))); err == nil {
 			return data.Value{Schema: root, Tree: tree}, nil
 		}
-		// An open object may have more than its schema names, and nothing of that is to be lost.
+		// An open object may have more properties than its schema names, and none of them may be lost.
 		tree, err = data.ParseJSON(payload)
 		return data.Value{Tree: tree}, err
 	}}, nil
@@ -152,7 +152,8 @@ type jsonTexts struct {
 	parts int // that may still be described
 }
 
-// describe is nil for what has not one type, or holds such a thing or itself. document is the text that tree is a part of.
+// describe returns nil for a schema that does not have exactly one type, contains such a schema, or is recursive. document is the
+// text that contains tree.
 func (j *jsonTexts) describe(document, tree any, depth int) *data.Schema {
 	o, _ := tree.(data.Object)
 	if j.parts--; j.parts < 0 || depth > maxReadDepth || o == nil {
@@ -189,7 +190,7 @@ func (j *jsonTexts) describe(document, tree any, depth int) *data.Schema {
 	return s
 }
 
-// follow finds what a $ref names by the name of a reference and a pointer; nil for all else.
+// follow resolves a $ref that consists of a reference's name and a JSON pointer. It returns nil for other forms.
 func (j *jsonTexts) follow(document any, ref string) (_, tree any) {
 	address, pointer, _ := strings.Cut(ref, "#")
 	if address != "" {

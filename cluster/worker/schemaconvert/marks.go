@@ -9,7 +9,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// The properties in which Avro and JSON Schema keep what they have no word for. All but markField are those of Confluent's converters.
+// The properties in which Avro and JSON Schema store what they cannot express. All except markField are those of Confluent's
+// converters.
 const (
 	markName       = "connect.name"
 	markVersion    = "connect.version"
@@ -18,10 +19,10 @@ const (
 	markType       = "connect.type"
 	markDefault    = "connect.default"
 	markIndex      = "connect.index"
-	markField      = "connect.field" // the name of a field that had to be changed
+	markField      = "connect.field" // the original name of a renamed field
 )
 
-// object makes one of names and values in turn.
+// object builds an Object from alternating names and values.
 func object(pairs ...any) data.Object { return with(nil, pairs...) }
 
 func with(o data.Object, pairs ...any) data.Object {
@@ -33,7 +34,7 @@ func with(o data.Object, pairs ...any) data.Object {
 
 func textOf(tree any) string { return string(data.AppendJSON(nil, data.Value{Tree: tree})) }
 
-// withMarks adds what all types may have.
+// withMarks adds the properties that all types may have.
 func withMarks(o data.Object, s *data.Schema) data.Object {
 	if s.Name != "" {
 		o = with(o, markName, s.Name)
@@ -50,7 +51,7 @@ func withMarks(o data.Object, s *data.Schema) data.Object {
 	return o
 }
 
-// readMarks is the way back. What s has already stays where there is no mark.
+// readMarks is the inverse of withMarks. A missing property leaves s unchanged.
 func readMarks(s *data.Schema, o data.Object) {
 	s.Name, s.Doc = cmp.Or(typed.Get[string](o, markName), s.Name), cmp.Or(typed.Get[string](o, markDoc), s.Doc)
 	s.Version = cmp.Or(int(typed.Get[int64](o, markVersion)), s.Version)
@@ -62,7 +63,7 @@ func readMarks(s *data.Schema, o data.Object) {
 	}
 }
 
-// identifier is a name as Avro and Protobuf take it.
+// identifier converts a name to one that Avro and Protobuf accept.
 func identifier(name string) string {
 	plain := strings.Map(func(r rune) rune {
 		if 'a' <= r|0x20 && r|0x20 <= 'z' || '0' <= r && r <= '9' {
@@ -76,9 +77,9 @@ func identifier(name string) string {
 	return plain
 }
 
-// names gives out names that differ from each other. The first keeps its own, so a new field changes the name of no other.
+// names makes names unique. The first use keeps its name, so a new field renames no other.
 type names struct {
-	fold  func(string) string // makes equal what counts as equal; nil: nothing
+	fold  func(string) string // normalizes names that count as equal; may be nil
 	taken map[string]int
 }
 

@@ -20,7 +20,8 @@ var (
 	errNoDay        = errors.New("a date lacks its month or day, or the calendar has no such day")
 )
 
-// protobufReader makes trees of messages. Anybody may have written the schema in an option, so it is checked against each value.
+// protobufReader converts the messages that dynamicpb has decoded to trees. The schema in an option is untrusted, so it is
+// checked against each value.
 type protobufReader struct {
 	own    bool // the file was derived here
 	budget typed.Budget
@@ -90,7 +91,7 @@ func (r *protobufReader) field(s *data.Schema, m protoreflect.Message, f protore
 	}
 }
 
-// entries are sorted by the text of their keys, since a map of Protobuf has no order.
+// entries sorts by the text of the keys, since a Protobuf map has no order.
 func (r *protobufReader) entries(s *data.Schema, f protoreflect.FieldDescriptor, m protoreflect.Map, depth int) (any, error) {
 	var keys []protoreflect.MapKey
 	for key := range m.Range {
@@ -149,7 +150,8 @@ func (r *protobufReader) single(s *data.Schema, f protoreflect.FieldDescriptor, 
 	return tree, r.budget.Leaf(tree)
 }
 
-// part is a field of a message that is one value. A reference may have given its name to another message, so all is checked.
+// part returns a field of a well-known message. A reference may have given that name to another message, so field and type are
+// checked.
 func part[T any](m protoreflect.Message, number protoreflect.FieldNumber) (value T) {
 	if f := m.Descriptor().Fields().ByNumber(number); f != nil {
 		value, _ = m.Get(f).Interface().(T)

@@ -11,11 +11,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// The field at place i of a struct has the number i+1. What Protobuf cannot say directly is said so:
-//   - An element that may be null or is a list itself, and a value that is no struct, lie in a message …Value with one field.
+// Field i of a struct has the number i+1. What Protobuf cannot express directly is represented as follows:
+//   - A nullable or list element, and a top-level value that is not a struct, are wrapped in a message …Value with one field.
 //   - A map whose keys are not plain text is a list of messages with key and value.
 //   - A list that is null, and not just empty, has a flag with its number + nullFlags.
-//   - The first message has the whole schema in its option, as Kafka's JSON has it.
+//   - The first message has the whole schema in its option, in the JSON of Kafka's JsonConverter.
 const (
 	nullFlags     = 20_000
 	wrapperSuffix = "Value"
@@ -27,7 +27,7 @@ var protobufScalars = map[data.Type]string{
 	data.TypeFloat64: "double", data.TypeBoolean: "bool", data.TypeString: "string", data.TypeBytes: "bytes",
 }
 
-// The messages that are one value.
+// The well-known messages that represent one value.
 const (
 	timestampMessage = "google.protobuf.Timestamp"
 	dateMessage      = "google.type.Date"
@@ -35,7 +35,7 @@ const (
 	decimalMessage   = "confluent.type.Decimal"
 )
 
-// logicalMessage is "" where s is written as its type.
+// logicalMessage returns "" if s is written as its plain type.
 func logicalMessage(s *data.Schema) string {
 	switch {
 	case s.Name == data.NameTimestamp && s.Type == data.TypeInt64:
@@ -53,7 +53,7 @@ func logicalMessage(s *data.Schema) string {
 func isList(s *data.Schema) bool    { return s.Type == data.TypeArray || s.Type == data.TypeMap }
 func isWrapped(s *data.Schema) bool { return s.Optional || isList(s) }
 
-// protobufText is a file while it is derived.
+// protobufText is the state of deriving a Protobuf file.
 type protobufText struct {
 	messages []string
 	imports  map[string]bool
@@ -75,11 +75,11 @@ func deriveProtobuf(s *data.Schema) (string, error) {
 	return text + strings.Join(p.messages, ""), err
 }
 
-// message names those within it by their numbers, which stay the same when fields are added. It returns its full name.
+// message names nested messages by their field numbers, which stay the same when fields are added. It returns its full name.
 func (p *protobufText) message(name string, fields []data.Field, option string) string {
 	at := len(p.messages)
 	p.messages = append(p.messages, "")
-	// Protobuf refuses two fields whose names in JSON are the same.
+	// Protobuf rejects two fields whose names in JSON are the same.
 	taken := names{fold: func(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }}
 	var lines, flags []string
 	for i, f := range fields {

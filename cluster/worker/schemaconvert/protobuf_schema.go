@@ -58,7 +58,7 @@ func (f protobufFile) decode(payload []byte) (data.Value, error) {
 	return handedOn(top.schema, top.finite, tree, err)
 }
 
-// named reads how many indexes follow, and those. A single 0 is the first message.
+// named reads the message indexes: their count, then the indexes. A single 0 is the first message.
 func (f protobufFile) named(b []byte) (d protoreflect.MessageDescriptor, rest []byte) {
 	count, size := binary.Varint(b)
 	if size <= 0 || count < 0 {
@@ -98,7 +98,7 @@ func (f protobufFile) top(d protoreflect.MessageDescriptor) protobufTop {
 	return top
 }
 
-// protobufSchemas describes the messages of others. The members of a oneof are fields beside the rest.
+// protobufSchemas describes the messages of other producers. The members of a oneof become ordinary fields.
 type protobufSchemas struct {
 	structs  map[protoreflect.FullName]*data.Schema
 	anyScale bool // a decimal does not declare its scale, so no schema describes it

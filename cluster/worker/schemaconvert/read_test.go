@@ -12,10 +12,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// foreign is a schema of somebody else, perhaps with one that it refers to as "other", and a payload written by hand.
+// foreign is a schema of someone else, perhaps with one that it refers to as "other", and a payload written by hand.
 type foreign struct {
 	text, other, payload string
-	want                 string // the value as JSON, behind "bare" where it has no schema; or a part of the error
+	want                 string // the value as JSON, after "bare" where it has no schema; or a part of the error
 }
 
 func (f foreign) record(t *testing.T, r *registry, kind schema.Type) []byte {
@@ -138,7 +138,7 @@ func TestForeignJSON(t *testing.T) {
 	})
 }
 
-// Goal: bytes for another converter are refused with the setting that fits, and as the record's fault. Method: a table, twice.
+// Goal: bytes for another converter are rejected with the setting that fits, and as the record's fault. Method: a table, twice.
 func TestWrongConverter(t *testing.T) {
 	r := newRegistry()
 	c := r.converter(t, "avro")

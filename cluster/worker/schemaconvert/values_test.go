@@ -85,8 +85,8 @@ func extremeValues() []extremes {
 	}
 }
 
-// Goal: extreme values come back as they were, and null never becomes zero or empty; only JSON Schema refuses some, as an error of the
-// record. Method: each as a column, in arrays beside null, in an array of arrays, and alone.
+// Goal: extreme values come back as they were, and null never becomes zero or empty; only JSON Schema rejects some, as an error
+// of the record. Method: each as a column, in arrays beside null, in an array of arrays, and alone.
 func TestValuesArriveUnchanged(t *testing.T) {
 	eachLanguage(t, func(t *testing.T, r *registry, name string) {
 		c := r.converter(t, name)
@@ -117,7 +117,7 @@ func TestValuesArriveUnchanged(t *testing.T) {
 	})
 }
 
-// Goal: what a format cannot hold is an error of the record that names the field. Method: a table; then -0 after a whole number.
+// Goal: what a format cannot hold is an error of the record that names the field. Method: a table; then -0 after an integer.
 func TestValuesAreNotBent(t *testing.T) {
 	eachLanguage(t, func(t *testing.T, r *registry, name string) {
 		c, text := r.converter(t, name), &data.Schema{Type: data.TypeString}

@@ -120,7 +120,7 @@ func through(c connect.Converter, v data.Value) (string, error) {
 	return fmt.Sprintf("%d %s", binary.BigEndian.Uint32(b[1:]), data.AppendJSON(nil, data.Value{Tree: o})), nil
 }
 
-// Goal: columns that come and go are new versions which the registry takes, and a change of type is refused by name. Method: the
+// Goal: columns that come and go are new versions which the registry takes, and a change of type is rejected by name. Method: the
 // rows of a table that is altered, each by a new converter as after a restart, at the registry's usual level.
 func TestColumnsChange(t *testing.T) {
 	eachLanguage(t, func(t *testing.T, r *registry, name string) {
@@ -177,8 +177,8 @@ func TestWithoutSchema(t *testing.T) {
 	})
 }
 
-// Goal: the registry is asked once for a schema, and its absence is told as what may pass. Method: count, with equal schemas at
-// several addresses; take it away.
+// Goal: the registry is asked once for a schema, and its absence is reported as what may pass. Method: count, with equal schemas
+// at several addresses; take it away.
 func TestAsking(t *testing.T) {
 	eachLanguage(t, func(t *testing.T, r *registry, name string) {
 		c := r.converter(t, name)
@@ -202,7 +202,7 @@ func TestAsking(t *testing.T) {
 	})
 }
 
-// Goal: a setting of Confluent's converters that would have no effect is refused. Method: the address of another registry.
+// Goal: a setting of Confluent's converters that would have no effect is rejected. Method: the address of another registry.
 func TestSettingsNotBuilt(t *testing.T) {
 	c := connect.Config{"schema.registry.url": "http://localhost", "use.latest.version": "false"}
 	_, problems := schemaconvert.All(nil)[0].New(c, true)

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// maxTargets bounds what a writer remembers. Then it forgets all.
+	// maxTargets bounds a writer's cache. The cache is cleared when it is full.
 	maxTargets = 4096
-	// maxAttempts bounds how often a writer begins again because another has registered a version meanwhile.
+	// maxAttempts bounds the retries after another writer has registered a version concurrently.
 	maxAttempts = 4
 )
 
@@ -29,14 +29,15 @@ type writer struct {
 	targets  map[origin]target
 }
 
-// origin is a topic with a schema by its address or, since equal ones may have many, by its text; with neither for values without.
+// origin is a cache key: a topic with a schema's address or, since equal schemas may have many addresses, its text. It has
+// neither for values without a schema.
 type origin struct {
 	topic  string
 	schema *data.Schema
 	text   string
 }
 
-// target is a version of a subject, and what stands before its payloads.
+// target is a version of a subject, with the header and the encoder of its records.
 type target struct {
 	schema *data.Schema
 	header []byte
@@ -70,7 +71,8 @@ var errTooLarge = fmt.Errorf("its schema lacks a part, or has more than %d field
 
 func isWritable(s *data.Schema) bool { return within(s, maxWriteDepth, new(maxWriteParts)) }
 
-// declared finds the target of values with a schema: that schema if the subject takes it, and else one that also holds the newest.
+// declared finds the target for values with a schema: that schema if the subject accepts it, and otherwise one merged with the
+// latest version.
 func (w *writer) declared(topic string, s *data.Schema) (target, error) {
 	if !isWritable(s) {
 		return target{}, errTooLarge
@@ -92,7 +94,8 @@ func (w *writer) declared(topic string, s *data.Schema) (target, error) {
 	return t, nil
 }
 
-// inferred finds the target of a value without a schema: the last one if that holds it, and else the subject's newest made wider.
+// inferred finds the target for a value without a schema: the last target if it holds the value, and otherwise the subject's
+// latest version, widened.
 func (w *writer) inferred(topic string, last target, tree any) (target, error) {
 	if last.schema != nil {
 		if s, err := infer(last.schema, tree); err != nil || s == last.schema {
@@ -101,7 +104,7 @@ func (w *writer) inferred(topic string, last target, tree any) (target, error) {
 	}
 	t, err := w.settle(topic, nil, func(earlier *data.Schema) (*data.Schema, error) { return infer(earlier, tree) })
 	if schema.CodeOf(err) == schema.Incompatible {
-		// The next record may be as those before, so this one alone is at fault.
+		// The next record may be like the earlier ones, so only this record is at fault.
 		refusal, _ := errors.AsType[*schema.Error](err)
 		return t, fmt.Errorf("it needs another schema than the records before it: %s", refusal.Message)
 	}
@@ -111,7 +114,8 @@ func (w *writer) inferred(topic string, last target, tree any) (target, error) {
 	return t, err
 }
 
-// settle registers own, which may be nil, or else what next makes of the newest schema. The errors of next are the record's.
+// settle registers own, which may be nil, or else the schema that next derives from the latest version. Errors of next count as
+// errors of the record.
 func (w *writer) settle(topic string, own *data.Schema, next func(earlier *data.Schema) (*data.Schema, error)) (t target, err error) {
 	var misfit error
 	header := registered.Writer{Register: func(ctx context.Context, subject string) (v schema.Version, refusal error) {
@@ -162,10 +166,10 @@ func (w *writer) register(ctx context.Context, subject string, t *target) (schem
 	return v, nil
 }
 
-// newest has no schema where the subject has none that a version could go on from.
+// newest returns no schema if the subject has none that a new version could extend.
 func (w *writer) newest(ctx context.Context, subject string) (schema.ID, *data.Schema, error) {
 	v, err := w.registry.Version(ctx, subject, schema.Latest, schema.NotDeleted)
-	// Who may not read a subject may still be allowed to write it.
+	// A principal that may not read a subject may still be allowed to write it.
 	if code := schema.CodeOf(err); code.Status() == http.StatusNotFound || code == schema.Denied {
 		return 0, nil, nil
 	}

@@ -16,17 +16,17 @@ import (
 // Language reads Avro schemas as *Schema.
 type Language struct{}
 
-// Schema is a valid one.
+// Schema is a valid Avro schema.
 type Schema struct {
 	Compiled *avro.Schema
 	text     string
 	sources  []schema.Source // as they were compiled
 	bare     bool            // the schema is "bytes", which serializers write without their length
-	defaults int             // the most that they weigh in one record
+	defaults int             // the maximum weight of the defaults in one record
 	outline  func() (*outline, error)
 }
 
-// Parse is that of schema.Language.
+// Parse implements schema.Language.
 func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
 	compact, _, err := jsontext.Read(withoutComments(text))
 	if err != nil {
@@ -60,7 +60,7 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 // laxNames is for the sources of a graph, which has checked their names.
 var laxNames = avro.WithLaxNames(func(string) error { return nil })
 
-// compile returns the last of some sources.
+// compile compiles sources, and returns the last.
 func compile(sources []schema.Source, options ...avro.SchemaOpt) (compiled *avro.Schema, err error) {
 	var named avro.SchemaCache
 	for i, s := range sources {
@@ -78,13 +78,13 @@ func inSource(sources []schema.Source, i int, err error) error {
 	return fmt.Errorf("in the reference %q: %w", sources[i].Name, err)
 }
 
-// Sources returns the references and then the schema, without what readers have to ignore in them. The result is read-only.
+// Sources returns the references and then the schema, without the attributes that readers must ignore. The result is read-only.
 func (s *Schema) Sources() []schema.Source { return s.sources }
 
-// Text is that of schema.Parsed.
+// Text implements schema.Parsed.
 func (s *Schema) Text() string { return s.text }
 
-// Misreads is that of schema.Parsed. It tells the first difference.
+// Misreads implements schema.Parsed. It reports the first incompatibility.
 func (s *Schema) Misreads(writer schema.Parsed) []string {
 	err := avro.CheckCompatibility(writer.(*Schema).Compiled, s.Compiled)
 	if isOfDecimals(err) {
@@ -102,7 +102,7 @@ func (s *Schema) Misreads(writer schema.Parsed) []string {
 	return []string{err.Error()}
 }
 
-// Identity is that of schema.Language. Unlike Avro's canonical form it keeps defaults, documentation and logical types.
+// Identity implements schema.Language. Unlike Avro's canonical form it keeps defaults, documentation and logical types.
 func (Language) Identity(text string) string {
 	_, tree, err := jsontext.Read(withoutComments(text))
 	if err != nil {
@@ -111,7 +111,7 @@ func (Language) Identity(text string) string {
 	return jsontext.Sorted(normal(tree, ""))
 }
 
-// normal writes a type that stands in a namespace with full names, and {"type":"int"} as "int". It changes t.
+// normal rewrites a type in a namespace with full names, and {"type":"int"} as "int". It modifies t.
 func normal(t any, namespace string) any {
 	switch t := t.(type) {
 	case string:

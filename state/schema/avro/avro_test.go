@@ -43,8 +43,8 @@ func TestIdentity(t *testing.T) {
 	}
 }
 
-// Goal: records that double with each line are refused at once, by their fields or by their defaults. Method: sixty of them; five are
-// the control, and so is a record that may hold itself.
+// Goal: records that double with each line are rejected at once, by their fields or by their defaults. Method: sixty of them;
+// five are the control, and so is a record that may hold itself.
 func TestExpansion(t *testing.T) {
 	for _, twice := range []string{`'t%[1]d'`, `{'type':'array','items':'t%[1]d'},'default':[{}]`, `['t%[1]d','null'],'default':{}`} {
 		for levels, refused := range map[int]bool{5: false, 60: true} {
@@ -67,7 +67,7 @@ func TestSyntax(t *testing.T) {
 	}
 }
 
-// FuzzParse. Goal: any text is refused, or stored as the same schema. Method: its identity.
+// FuzzParse. Goal: any text is rejected, or stored as the same schema. Method: its identity.
 func FuzzParse(f *testing.F) {
 	f.Add(record(`{'name':'a','type':{'type':'map','values':{'type':'array','items':['null','User']}},'default':{}}`))
 	for _, c := range cases(f, "accepted") {

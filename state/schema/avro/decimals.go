@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxPrecision is that of the library.
+	// maxPrecision is the library's limit.
 	maxPrecision = 1 << 16
 	// connectDecimal is the connect.name of a decimal that a converter of Kafka Connect has written.
 	connectDecimal = "org.apache.kafka.connect.data.Decimal"
@@ -29,7 +29,7 @@ func wholeOf(tree any) (int, bool) {
 	return n, err == nil
 }
 
-// sizeOf is that of a fixed, which some write as text.
+// sizeOf returns the size of a fixed, which some writers give as text.
 func sizeOf(t map[string]any) (int, bool) {
 	if text, ok := t["size"].(string); ok {
 		return wholeOf(json.Number(text))
@@ -37,7 +37,7 @@ func sizeOf(t map[string]any) (int, bool) {
 	return wholeOf(t["size"])
 }
 
-// decimalOf is false for a type that is none, or an invalid one.
+// decimalOf returns false for a type that is not a valid decimal.
 func decimalOf(t map[string]any) (d decimal, ok bool) {
 	d.precision, ok = wholeOf(t["precision"])
 	if scale, has := t["scale"]; has && ok {
@@ -49,7 +49,8 @@ func decimalOf(t map[string]any) (d decimal, ok bool) {
 	return d, ok && t["logicalType"] == "decimal" && 0 < d.precision && d.precision <= maxPrecision && 0 <= d.scale && d.scale <= d.precision
 }
 
-// dropInvalidDecimal leaves the underlying type, as the specification says of invalid logical types. The library does so with all others.
+// dropInvalidDecimal leaves the underlying type, as the specification requires for invalid logical types. The library does so for
+// all other logical types.
 func dropInvalidDecimal(t map[string]any) {
 	if _, valid := decimalOf(t); !valid && t["logicalType"] == "decimal" {
 		delete(t, "logicalType")
@@ -61,8 +62,9 @@ func isOfDecimals(err error) bool {
 	return ok && strings.HasPrefix(e.ReaderType, "decimal(") && strings.HasPrefix(e.WriterType, "decimal(")
 }
 
-// checkWidened compares s with a writer whose decimals may be narrower. A reader that ignores the scale of the writer gets wrong values,
-// and those of Java and Python do. So the scale may grow only in the schemas of Connect, whose converters read with that of the writer.
+// checkWidened compares s with a writer whose decimals may be narrower. A reader that ignores the writer's scale gets wrong
+// values, and the Java and Python readers do. So the scale may grow only in Connect's schemas, whose converters read with the
+// writer's scale.
 func (s *Schema) checkWidened(writer *Schema) error {
 	p, err := pair(s, writer)
 	if err != nil {
@@ -88,8 +90,8 @@ func (s *Schema) checkWidened(writer *Schema) error {
 	return avro.CheckCompatibility(widened, s.Compiled)
 }
 
-// Resolve returns what decodes the payloads of a writer into values of s. With otherDecimals those values have the precision and the
-// scale of the writer; encoding them with s changes that, or fails.
+// Resolve returns the decoder of a writer's payloads to values of s. If otherDecimals is set, those values have the writer's
+// precision and scale; encoding them with s converts them, or fails.
 func (s *Schema) Resolve(writer *Schema) (resolved *avro.Schema, otherDecimals bool, err error) {
 	if resolved, err = avro.Resolve(writer.Compiled, s.Compiled); !isOfDecimals(err) {
 		return resolved, false, err
@@ -185,7 +187,7 @@ func (p *pairing) fields(r, w *node) {
 	}
 }
 
-// branchFor prefers the full name. It is nil where no branch has the kind and a name of w.
+// branchFor prefers a match of the full name. It returns nil if no branch has the kind and a name of w.
 func branchFor(union, w *node) (found *node) {
 	for _, branch := range union.parts {
 		aliases := textsIn(branch.tree["aliases"])
@@ -200,7 +202,8 @@ func branchFor(union, w *node) (found *node) {
 	return found
 }
 
-// checkDefaults refuses a default that would be read with the scale of the writer, since its field shares a named type with another.
+// checkDefaults rejects a default that would be read with the scale of the writer, since its field shares a named type with
+// another.
 func (p *pairing) checkDefaults() error {
 	reached := map[*node]bool{}
 	for todo := p.defaulted; len(todo) > 0; todo = todo[1:] {

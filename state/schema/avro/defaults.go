@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// dropInvalidDefaults leaves a field without a default where that is not of its type. Confluent's registry does not check defaults,
-// and no reader can use such a one.
+// dropInvalidDefaults removes a field's default if it does not match the field's type. Confluent's registry does not check
+// defaults, and no reader can use such a default.
 func (g *graph) dropInvalidDefaults() {
 	for _, record := range g.records {
 		for i, f := range record.fields {
@@ -25,7 +25,7 @@ func (g *graph) dropInvalidDefaults() {
 	}
 }
 
-// fitted returns a default as the library takes it, and whether it is of a type. It does not change value.
+// fitted returns a default in the library's form, and whether it matches a type. It does not modify value.
 func (g *graph) fitted(n *node, value any) (any, bool) {
 	if g.steps++; g.depth > maxDepth {
 		g.steps += maxSteps
@@ -99,7 +99,7 @@ func fittedScalar(n *node, value any) (any, bool) {
 		return json.Number(exact.RatString()), err == nil
 	case "float", "double":
 		f, err := strconv.ParseFloat(text+string(number), map[string]int{"float": 32, "double": 64}[n.kind])
-		if isNumber { // the library refuses a whole number that a float would round
+		if isNumber { // the library rejects an integer that a float would round
 			value = json.Number(strconv.FormatFloat(f, 'e', -1, 64))
 		}
 		return value, err == nil

@@ -1,3 +1,3 @@
-// Package avro is the schema.Language of Apache Avro. One schema reads another's data by the rules of resolution in its
-// specification, but that a decimal may become wider. What Confluent's registry accepts beyond the specification is accepted too.
+// Package avro is the schema.Language of Apache Avro. Compatibility follows the specification's rules of schema resolution,
+// except that a decimal may become wider. The package also accepts what Confluent's registry accepts beyond the specification.
 package avro

@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema/jsontext"
 )
 
-// The bounds of an expansion. Records that each hold the one before twice double with every line of a schema.
+// The bounds of an expansion. If each record contains the previous one twice, the expansion doubles with every line of a schema.
 const (
 	maxSteps = 2_000_000
 	maxDepth = 2000
@@ -14,7 +14,8 @@ const (
 
 var errExpands = errors.New("its records or their defaults hold each other millions of times, or without an end")
 
-// expansion walks what a parser and a reader would: each record with the records in it, and each default with those that it leaves out.
+// expansion walks what a parser and a reader would: each record with its nested records, and each default with the defaults of
+// the fields that it omits.
 type expansion struct {
 	records      map[string][]map[string]any // the fields, by full name
 	open         map[string]bool             // the records that are being walked without a default
@@ -22,8 +23,8 @@ type expansion struct {
 	weight       int // of the defaults that were walked
 }
 
-// bounded refuses texts that expand beyond all use. What else is wrong with them is left to the parser. defaults is the most
-// that they weigh in one record.
+// bounded rejects texts that expand excessively, and leaves other errors to the parser. defaults is the maximum weight of the
+// defaults in one record.
 func bounded(texts []string) (defaults int, _ error) {
 	e := expansion{records: map[string][]map[string]any{}, open: map[string]bool{}}
 	for _, text := range texts {

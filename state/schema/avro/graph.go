@@ -11,8 +11,9 @@ import (
 	"github.com/millstream-io/millstream/state/schema/jsontext"
 )
 
-// graph is a schema with its references and with its names resolved. The library refuses much that the specification tells readers to
-// ignore, or that Confluent's registry takes, so that is removed from the trees. What else is wrong is left to the library.
+// graph is a schema with its references, and with its names resolved. The library rejects much that the specification tells
+// readers to ignore, or that Confluent's registry accepts, so that is removed from the trees. Other errors are left to the
+// library.
 type graph struct {
 	given   []schema.Source
 	trees   []any
@@ -24,7 +25,7 @@ type graph struct {
 	steps, depth int // of checking defaults
 }
 
-// node is a type. Nodes may hold themselves.
+// node is a type. Nodes may be recursive.
 type node struct {
 	kind    string // a primitive, record, enum, fixed, array, map or union; empty for a name that nothing defines
 	name    string // in full
@@ -54,7 +55,7 @@ func graphOf(sources []schema.Source) (*graph, error) {
 	return g, nil
 }
 
-// sources has the trees as they are now.
+// sources returns the current trees as texts.
 func (g *graph) sources() []schema.Source {
 	all := slices.Clone(g.given)
 	for i, tree := range g.trees {
@@ -63,7 +64,7 @@ func (g *graph) sources() []schema.Source {
 	return all
 }
 
-// node also returns what stands for tree from now on.
+// node also returns the replacement for tree.
 func (g *graph) node(tree any, namespace string) (*node, any) {
 	switch t := tree.(type) {
 	case string:
@@ -100,7 +101,7 @@ func (g *graph) declare(name string) *node {
 	return g.named[name]
 }
 
-// ownAttributes belong to one kind. In another they are metadata, which the library refuses.
+// ownAttributes lists the attributes that belong to one kind. On another kind they are metadata, which the library rejects.
 var ownAttributes = map[string]string{"fields": "record", "symbols": "enum", "items": "array", "values": "map", "size": "fixed"}
 
 func (g *graph) object(t map[string]any, namespace string) (*node, any) {
@@ -180,7 +181,7 @@ func sameLayout(a, b *node) bool {
 
 func shortName(name string) string { return name[strings.LastIndex(name, ".")+1:] }
 
-// checkName has the rule of Java's parser: letters of any script, and no rule for namespaces.
+// checkName applies the rule of Java's parser: letters of any script, and no restriction on namespaces.
 func (g *graph) checkName(what, name string) {
 	valid := name != ""
 	for i, r := range name {
@@ -245,7 +246,7 @@ func textsIn(tree any) (texts []string) {
 	return texts
 }
 
-// withoutComments has blanks in place of those that Java's parser allows, so lines and columns stay.
+// withoutComments replaces the comments that Java's parser allows by spaces, so that lines and columns are unchanged.
 func withoutComments(text string) string {
 	if !strings.Contains(text, "/") {
 		return text

@@ -32,8 +32,8 @@ func parse(t testing.TB, text string, referenced ...schema.Source) *Schema {
 	return s.(*Schema)
 }
 
-// Goal: what the specification or Java's parser accepts is accepted, is stored as the same schema and reads itself; what both refuse is
-// refused. Method: two tables.
+// Goal: what the specification or Java's parser accepts is accepted, is stored as the same schema and reads itself; what both
+// reject is rejected. Method: two tables.
 func TestAccepted(t *testing.T) {
 	for _, c := range cases(t, "accepted") {
 		s, err := Language{}.Parse(c[1], nil)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/avro"
 )
 
-// AppendPayload is that of schema.Transcoder. The value of a union may name its branch, as Avro's JSON does, or not.
+// AppendPayload implements schema.Transcoder. The value of a union may name its branch, as in Avro's JSON, but need not.
 func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 	if s.defaults > 0 && bytes.Count(text, []byte("{")) > maxWeight/s.defaults {
 		return dst, errHeavy
@@ -30,7 +30,7 @@ func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 	return b, nil
 }
 
-// PayloadJSON is that of schema.Transcoder. It writes Avro's JSON: the value of a union names its branch.
+// PayloadJSON implements schema.Transcoder. It writes Avro's JSON: the value of a union names its branch.
 func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 	if s.bare {
 		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)

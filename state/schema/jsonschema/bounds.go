@@ -24,7 +24,7 @@ func (c *comparison) bounds(r *js.Schema, w written, k kind) *difference {
 	return nil
 }
 
-// promised is nil where one of the writer's schemas has a keyword that is as narrow as the reader's.
+// promised returns nil if one of the writer's schemas has a keyword that is at least as strict as the reader's.
 func promised(r *js.Schema, keyword string, has bool, w written, narrow func(s *js.Schema) bool) *difference {
 	if !has || slices.ContainsFunc(w, narrow) {
 		return nil
@@ -53,7 +53,7 @@ func numbers(r *js.Schema, w written, k kind) *difference {
 	if k == integer {
 		w = append(slices.Clip(w), &js.Schema{MultipleOf: big.NewRat(1, 1)})
 	}
-	// side is 1 for a bound from below, -1 for one from above.
+	// side is 1 for a lower bound, and -1 for an upper bound.
 	bound := func(keyword string, limit *big.Rat, exclusive bool, side int) *difference {
 		return promised(r, keyword, limit != nil, w, func(s *js.Schema) bool {
 			closed, open := s.Minimum, s.ExclusiveMinimum
@@ -74,7 +74,7 @@ func numbers(r *js.Schema, w written, k kind) *difference {
 		}))
 }
 
-// asSchema takes a keyword that may be a boolean or a schema. It is nil for what accepts all.
+// asSchema converts a keyword that may be a boolean or a schema. It returns nil for one that accepts everything.
 func asSchema(v any) *js.Schema {
 	if v == false {
 		return nothing
@@ -128,7 +128,7 @@ func (c *comparison) arrays(r *js.Schema, w written) *difference {
 		promised(r, "uniqueItems", r.UniqueItems, w, func(s *js.Schema) bool { return s.UniqueItems }))
 }
 
-// nothing accepts no value. It stands in no text, so a difference with it has no place yet.
+// nothing is the schema that accepts no value. It is not part of any text, so an incompatibility with it has no path yet.
 var nothing = func() *js.Schema {
 	c := js.NewCompiler()
 	_ = c.AddResource(nowhere, false) // the first

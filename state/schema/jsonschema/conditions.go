@@ -8,8 +8,8 @@ import (
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// conditionals are keywords that are not reasoned about: the writer must have the same. Each picks what belongs together, and
-// nil where a schema has none of it.
+// conditionals lists the keywords that are not analyzed: the writer must have identical ones. Each entry selects a group of
+// related keywords, and returns nil if a schema has none of them.
 var conditionals = []struct {
 	keyword string
 	pick    func(s *js.Schema) any
@@ -49,7 +49,7 @@ func (c *comparison) conditions(r *js.Schema, w written) *difference {
 var annotations = map[string]bool{"Location": true, "ID": true, "Anchor": true, "Title": true, "Description": true, "Default": true,
 	"Comment": true, "ReadOnly": true, "WriteOnly": true, "Examples": true, "Deprecated": true}
 
-// isSame is identical for two schemas. It remembers, since each choice of a writer asks again.
+// isSame is identical for two schemas, with a cache, since each choice of a writer repeats the comparison.
 func (c *comparison) isSame(a, b *js.Schema) bool {
 	same, ok := c.same[[2]*js.Schema{a, b}]
 	if !ok {
@@ -81,7 +81,7 @@ func (c *comparison) identical(a, b any) bool {
 	return true
 }
 
-// sameAtTop compares two values of one type, and hands their parts to later.
+// sameAtTop compares two values of one type, and passes their parts to later.
 func sameAtTop(x, y any, later func(x, y any)) bool {
 	a, b := reflect.ValueOf(x), reflect.ValueOf(y)
 	if x == nil || a.IsZero() || b.IsZero() {

@@ -1,6 +1,6 @@
-// Package jsonschema is the schema.Language of JSON Schema; a text that names no draft is of draft 7.
+// Package jsonschema is the schema.Language of JSON Schema. A text that names no draft is draft 7.
 //
-// A schema reads another's data if it accepts every value that the other does. That cannot always be decided, so what cannot be
-// shown counts as a difference: another pattern, another condition. One thing is taken on trust, as other registries do: that
-// no value fits two branches of a oneOf.
+// A schema can read another's data if it accepts every value that the other accepts. That is not always decidable, so anything
+// that cannot be proved, such as a different pattern or condition, counts as incompatible. Like other registries, the package
+// assumes that no value matches two branches of a oneOf.
 package jsonschema

@@ -7,14 +7,14 @@ import (
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// The library cannot be stopped while it validates, so that is paid for before. A step is 100 of these units:
-// two texts are compared in one.
+// The library cannot be interrupted while it validates, so the cost is charged in advance. A step is 100 of these units;
+// comparing two texts costs one.
 const (
 	unitsOfStep = 100
 	endless     = (maxSteps + 1) * unitsOfStep
 )
 
-// validates asks the library, unless the comparison is spent by that.
+// validates calls the library, unless that would exhaust the comparison's budget.
 func (c *comparison) validates(s *js.Schema, v any) bool {
 	parts, depth := measure(v)
 	if c.steps <= maxSteps {
@@ -48,7 +48,7 @@ func (c *comparison) effort(s *js.Schema, depth int) int {
 	if n, ok := c.efforts[validation{s, depth}]; ok {
 		return n
 	}
-	c.efforts[validation{s, depth}] = endless // for who comes back here without having gone down
+	c.efforts[validation{s, depth}] = endless // for a recursion that returns here without descending into the value
 	n := unitsOfStep
 	for i := 0; s.Enum != nil && i < len(s.Enum.Values); i++ {
 		if _, isText := s.Enum.Values[i].(string); isText {

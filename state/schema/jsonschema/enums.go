@@ -10,20 +10,21 @@ import (
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// index has the listed values of a schema in sets. The library searches a list for each value, so two enums would cost their product.
+// index holds a schema's listed values in sets. The library searches a list for each value, so comparing two enums would take
+// quadratic time.
 type index struct {
 	enum         map[string]bool // nil: it has none
 	anyOf, oneOf branches
 	rest         *js.Schema // the other keywords
 }
 
-// branches are those of a choice, by the values that they list.
+// branches holds the branches of a choice, by the values that they list.
 type branches struct {
 	listing map[string][]*js.Schema
 	others  []*js.Schema
 }
 
-// allows validates a value, unless the comparison is spent by that.
+// allows validates a value, unless that would exhaust the comparison's budget.
 func (c *comparison) allows(s *js.Schema, v any) bool { return c.allowsKeyed(s, v, keyOf(v)) }
 
 func (c *comparison) allowsKeyed(s *js.Schema, v any, key string) bool {

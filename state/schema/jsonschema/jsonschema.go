@@ -15,16 +15,16 @@ import (
 // Language reads JSON Schemas as *Schema.
 type Language struct{}
 
-// Schema is a valid one.
+// Schema is a valid JSON Schema.
 type Schema struct {
 	Compiled *js.Schema
 	text     string
 }
 
-// base is where a schema without an $id lies, for the names in its references.
+// base is the base URI of a schema without an $id, for resolving its references.
 const base = "registry:///"
 
-// Parse is that of schema.Language.
+// Parse implements schema.Language.
 func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
 	compact, tree, err := jsontext.Read(text)
 	if err != nil {
@@ -32,7 +32,7 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	}
 	parts := countParts(tree)
 	for _, s := range referenced {
-		_, tree, _ := jsontext.Read(s.Text) // the loader tells what is wrong with it
+		_, tree, _ := jsontext.Read(s.Text) // the loader reports its errors
 		parts += countParts(tree)
 	}
 	if parts > maxParts {
@@ -54,10 +54,10 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	return &Schema{compiled, compact}, nil
 }
 
-// references stands in for files and addresses.
+// references is a loader that replaces access to files and URLs.
 type references []schema.Source
 
-// Load finds the reference with the longest name in which an address ends.
+// Load finds the reference with the longest name that is a suffix of a URL.
 func (all references) Load(address string) (any, error) {
 	var best *schema.Source
 	if plain, err := url.PathUnescape(address); err == nil {
@@ -76,7 +76,7 @@ func (all references) Load(address string) (any, error) {
 	return tree, err
 }
 
-// Identity is that of schema.Language.
+// Identity implements schema.Language.
 func (Language) Identity(text string) string {
 	_, tree, err := jsontext.Read(text)
 	if err != nil {
@@ -85,5 +85,5 @@ func (Language) Identity(text string) string {
 	return jsontext.Sorted(tree)
 }
 
-// Text is that of schema.Parsed.
+// Text implements schema.Parsed.
 func (s *Schema) Text() string { return s.text }

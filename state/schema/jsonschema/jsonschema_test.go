@@ -75,7 +75,7 @@ func TestReferences(t *testing.T) {
 	}
 }
 
-// Goal: choices that multiply end in an answer. Method: 2^60 ways through a writer.
+// Goal: choices that multiply end in a response. Method: 2^60 ways through a writer.
 func TestBounded(t *testing.T) {
 	writer := parse(t, `{'allOf':[{}`+strings.Repeat(`,{'anyOf':[{'minimum':1},{'minimum':2}]}`, 60)+`]}`)
 	if got := parse(t, `{'minimum':0}`).Misreads(writer); len(got) != 1 || !strings.Contains(got[0], "too many") {
@@ -97,8 +97,8 @@ func TestPatternsAreBounded(t *testing.T) {
 	}
 }
 
-// Goal: neither validation nor compiling goes on without an end, and a long list of texts is still compared. Method: a reader that holds
-// its last part 2^60 times; 20,000 choices; 3,000 texts.
+// Goal: neither validation nor compiling continues without an end, and a long list of texts is still compared. Method: a reader
+// that holds its last part 2^60 times; 20,000 choices; 3,000 texts.
 func TestEffort(t *testing.T) {
 	parts, texts := `'0':{}`, `'x'`
 	for i := range 60 {
@@ -181,8 +181,8 @@ func (g grower) schema(depth int) map[string]any {
 	return s
 }
 
-// Goal: where no difference is told, there is none. Method: random schemas, each beside itself and a changed one, and a search
-// among random values by the validator. The control: that search finds a value for many of the pairs with a difference.
+// Goal: where no difference is reported, there is none. Method: random schemas, each beside itself and a changed one, and a
+// search among random values by the validator. The control: that search finds a value for many of the pairs with a difference.
 func TestNoDifferenceIsHidden(t *testing.T) {
 	var agreed, shown int
 	for seed := range uint64(3000) {
@@ -217,7 +217,7 @@ func TestNoDifferenceIsHidden(t *testing.T) {
 	}
 }
 
-// FuzzMisreads. Goal: any two texts are refused or compared. Method: they are.
+// FuzzMisreads. Goal: any two texts are rejected or compared. Method: they are.
 func FuzzMisreads(f *testing.F) {
 	for _, c := range widenings {
 		f.Add(strings.ReplaceAll(c[0], "'", `"`), strings.ReplaceAll(c[1], "'", `"`))

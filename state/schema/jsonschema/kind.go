@@ -8,7 +8,7 @@ import (
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// kind is a type of JSON Schema, but that number is only what is no integer.
+// kind is a JSON Schema type, except that number excludes the integers.
 type kind string
 
 const (
@@ -48,7 +48,7 @@ func kindOf(v any) kind {
 	return null
 }
 
-// kinds are those that may have been written.
+// kinds returns the kinds that may have been written.
 func (w written) kinds() []kind {
 	return slices.DeleteFunc([]kind{object, array, text, integer, number, boolean, null}, func(k kind) bool {
 		return slices.ContainsFunc(w, func(s *js.Schema) bool { return !k.fits(s) })

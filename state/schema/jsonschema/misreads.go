@@ -11,13 +11,13 @@ import (
 	"github.com/millstream-io/millstream/state/schema/jsontext"
 )
 
-// The bounds of a comparison: choices in each other multiply.
+// The bounds of a comparison. Nested choices multiply.
 const (
 	maxSteps = 1_000_000
 	maxDepth = 2000
 )
 
-// Misreads is that of schema.Parsed. It tells the first difference, with its path in the reader.
+// Misreads implements schema.Parsed. It reports the first incompatibility, with its path in the reader.
 func (s *Schema) Misreads(writer schema.Parsed) []string {
 	c := newComparison()
 	d := c.reads(s.Compiled, written{writer.(*Schema).Compiled})
@@ -36,7 +36,7 @@ func differs(reader *js.Schema, keyword, format string, args ...any) *difference
 	return &difference{strings.TrimSuffix(reader.Location+"/"+keyword, "/"), fmt.Sprintf(format, args...)}
 }
 
-// written is what is known of a value: it is valid by each of these.
+// written holds the schemas that a written value is known to satisfy.
 type written []*js.Schema
 
 type question struct {
@@ -44,8 +44,8 @@ type question struct {
 	of     string
 }
 
-// comparison takes a question that it meets again on its way as answered with yes: so recursive schemas come to an end. What was
-// concluded from a yes is forgotten when that proves wrong.
+// comparison assumes that a pair that it meets again during its own check is compatible, so that recursive schemas terminate.
+// Conclusions from such an assumption are discarded if it proves wrong.
 type comparison struct {
 	known        map[question]*difference
 	efforts      map[validation]int
@@ -72,7 +72,7 @@ func (c *comparison) spend() bool {
 	return c.steps <= maxSteps
 }
 
-// reads returns nil if r accepts all that is written. A nil r accepts all.
+// reads returns nil if r accepts everything that may have been written. A nil r accepts everything.
 func (c *comparison) reads(r *js.Schema, w written) *difference {
 	if r == nil {
 		return nil
@@ -105,7 +105,8 @@ func (c *comparison) reads(r *js.Schema, w written) *difference {
 	return d
 }
 
-// eachChoice asks for each way through the anyOf and oneOf of a writer, with all that holds on it, until there is a difference.
+// eachChoice checks each path through the writer's anyOf and oneOf, with all schemas that hold on that path, until it finds an
+// incompatibility.
 func (c *comparison) eachChoice(w written, open [][]*js.Schema, more written, ask func(written) *difference) *difference {
 	w, open, more = slices.Clip(w), slices.Clip(open), slices.Clip(more)
 	for ; len(more) > 0; more = more[1:] {
@@ -188,7 +189,7 @@ func (c *comparison) takesValues(r *js.Schema, w written, values []any) *differe
 	return nil
 }
 
-// someTakes tells the difference with the branch that comes nearest: the one that fails furthest down.
+// someTakes reports the incompatibility of the closest branch: the one that fails deepest.
 func (c *comparison) someTakes(branches []*js.Schema, w written, k kind) (nearest *difference) {
 	for _, branch := range branches {
 		d := c.takes(branch, w, k)

@@ -66,7 +66,8 @@ func patternIn(s *js.Schema, like js.Regexp) *js.Schema {
 	return nil
 }
 
-// schemasOf returns those that surely hold for a property, and those that may: a foreign pattern cannot be asked.
+// schemasOf returns the schemas that certainly apply to a property, and those that may, since an unsupported pattern cannot be
+// evaluated.
 func (c *comparison) schemasOf(s *js.Schema, name string) (surely, maybe written) {
 	if declared := s.Properties[name]; declared != nil {
 		surely = written{declared}
@@ -110,13 +111,13 @@ func (c *comparison) property(r *js.Schema, w written, name string) *difference 
 	return nil
 }
 
-// others compares the properties that nobody names: those that match a pattern of r or, with nil, those that match none.
+// others compares the properties that no schema names: those that match a pattern of r or, with nil, those that match none.
 func (c *comparison) others(r *js.Schema, pattern js.Regexp, reader *js.Schema, w written) *difference {
 	if len(w) == 0 {
 		return c.reads(reader, nil)
 	}
 	var d *difference
-	for _, s := range w { // one that says enough will do
+	for _, s := range w { // one sufficient schema is enough
 		if same := patternIn(s, pattern); same != nil {
 			d = c.reads(reader, written{same})
 		} else {

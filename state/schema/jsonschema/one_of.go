@@ -7,7 +7,7 @@ import (
 	js "github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// oneTakes is for the oneOf of a reader, which refuses a value that two of its branches accept.
+// oneTakes is for the oneOf of a reader, which rejects a value that two of its branches accept.
 func (c *comparison) oneTakes(r *js.Schema, w written, k kind) *difference {
 	var possible []*js.Schema
 	for _, branch := range r.OneOf {
@@ -21,7 +21,7 @@ func (c *comparison) oneTakes(r *js.Schema, w written, k kind) *difference {
 	if d := c.someTakes(possible, w, k); d != nil || len(possible) == 1 {
 		return d
 	}
-	return differs(r, "oneOf", "%s may have been written that fits both branch %d and branch %d, and oneOf refuses that; "+
+	return differs(r, "oneOf", "%s may have been written that fits both branch %d and branch %d, and oneOf rejects that; "+
 		"use anyOf, or tell the branches apart by their type or by a required property",
 		k, slices.Index(r.OneOf, possible[0]), slices.Index(r.OneOf, possible[1]))
 }
@@ -46,7 +46,7 @@ func (c *comparison) ruledOut(branch *js.Schema, w written) bool {
 	return false
 }
 
-// maxPropertyDepth is how far down a property is looked for that tells two objects apart.
+// maxPropertyDepth bounds the search for a property that distinguishes two objects.
 const maxPropertyDepth = 3
 
 // disjoint reports whether it can be shown that r accepts no value of a kind that was written.

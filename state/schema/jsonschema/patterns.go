@@ -10,10 +10,10 @@ import (
 	"github.com/millstream-io/millstream/proto/pattern"
 )
 
-// patterns compiles those of one schema, each once and all within one budget.
+// patterns compiles the patterns of one schema, each once and all within one budget.
 type patterns struct {
 	budget pattern.Budget
-	known  map[string]js.Regexp // nil once the schema is compiled: what comes then is a value of the format regex, from any goroutine
+	known  map[string]js.Regexp // nil once the schema is compiled; later calls are for values of the format regex, from any goroutine
 }
 
 func (p *patterns) compile(text string) (js.Regexp, error) {
@@ -28,7 +28,7 @@ func (p *patterns) compile(text string) (js.Regexp, error) {
 	return compiled, err
 }
 
-// foreignPattern looks around or back, which Go's expressions do not. It is taken to match all.
+// foreignPattern is a pattern with lookaround or backreferences, which Go does not support. It is assumed to match everything.
 type foreignPattern string
 
 func (p foreignPattern) String() string          { return string(p) }

@@ -8,11 +8,11 @@ import (
 	"github.com/millstream-io/millstream/state/schema/jsontext"
 )
 
-// maxValidationSteps bounds the validation of one value. The estimate that is held against it has each part of the value meet all
-// of the schema, so it is far above what is done.
+// maxValidationSteps bounds the validation of one value. The estimate assumes that each part of the value meets the whole schema,
+// so it far exceeds the actual work.
 const maxValidationSteps = 100 * maxSteps
 
-// AppendPayload is that of schema.Transcoder. It validates the value.
+// AppendPayload implements schema.Transcoder. It validates the value.
 func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 	compact, tree, err := jsontext.Read(string(text))
 	if err != nil {
@@ -30,7 +30,7 @@ func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 	return append(dst, compact...), nil
 }
 
-// PayloadJSON is that of schema.Transcoder. It does not validate.
+// PayloadJSON implements schema.Transcoder. It does not validate.
 func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 	if !json.Valid(payload) {
 		return nil, errors.New("it is no JSON")

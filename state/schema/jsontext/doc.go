@@ -1,2 +1,2 @@
-// Package jsontext reads the schemas that are written in JSON, as editors save them and with errors that name the line.
+// Package jsontext parses schemas that are written in JSON, as editors save them, with errors that name the line.
 package jsontext

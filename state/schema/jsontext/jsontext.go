@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 )
 
-// MaxNesting bounds objects and arrays in each other.
+// MaxNesting bounds the nesting of objects and arrays.
 const MaxNesting = 300
 
-// Read returns a text without its blanks, and its value with numbers as json.Number.
+// Read returns a text without white space, and its value with numbers as json.Number.
 func Read(text string) (compact string, tree any, err error) {
 	text = strings.TrimPrefix(text, "\ufeff")
 	if !utf8.ValidString(text) {
@@ -39,7 +39,7 @@ func bounded(tree any, levels int) error {
 		return fmt.Errorf("it is more than %d levels deep; refer to its parts", MaxNesting)
 	}
 	switch tree := tree.(type) {
-	case json.Number: // exact arithmetic takes as long as a number is large
+	case json.Number: // the time of exact arithmetic grows with the size of a number
 		_, exponent, _ := strings.Cut(strings.ToLower(string(tree)), "e")
 		if len(tree) > 400 || len(strings.TrimLeft(exponent, "+-0")) > 3 {
 			return fmt.Errorf("the number %.40s has more than 400 digits, or more than 3 in its exponent", tree)
@@ -60,7 +60,7 @@ func bounded(tree any, levels int) error {
 	return nil
 }
 
-// Sorted writes a value of Read with the names of its objects in order.
+// Sorted formats a value from Read with the names of its objects sorted.
 func Sorted(tree any) string {
 	b, _ := json.Marshal(tree) // it was read from JSON
 	return string(b)

@@ -1,2 +1,2 @@
-// Package languages names all languages of schemas at once. It is apart so that a program links only those that it wants.
+// Package languages lists all schema languages. It is separate so that a program can link only the languages that it needs.
 package languages

@@ -20,8 +20,8 @@ func transcoder(t *testing.T, of schema.Type, text string) schema.Transcoder {
 	return parsed.(schema.Transcoder)
 }
 
-// Goal: JSON becomes the payload that each language's specification gives, and comes back; what does not fit is refused. Method: a
-// table with payloads that were worked out from the specifications.
+// Goal: JSON becomes the payload that each language's specification gives, and comes back; what does not fit is rejected. Method:
+// a table with payloads that were worked out from the specifications.
 func TestPayloadsAndJSON(t *testing.T) {
 	const (
 		user    = `{"type":"record","name":"U","fields":[{"name":"n","type":"string"},{"name":"a","type":["null","int","long"]}]}`
@@ -29,7 +29,7 @@ func TestPayloadsAndJSON(t *testing.T) {
 	)
 	for _, c := range []struct {
 		of                          schema.Type
-		schema, text, payload, back string // no text: only read; no payload: refused; no back: cannot be read
+		schema, text, payload, back string // no text: only read; no payload: rejected; no back: cannot be read
 	}{
 		{schema.Avro, user, `{"n":"x","a":{"long":1}}`, "\x02x\x04\x02", `{"n":"x","a":{"long":1}}`},
 		{schema.Avro, user, `{"n":"x","a":1}`, "\x02x\x02\x02", `{"n":"x","a":{"int":1}}`},
@@ -64,7 +64,7 @@ func TestPayloadsAndJSON(t *testing.T) {
 	}
 }
 
-// Goal: a schema whose validation doubles with each definition costs no time. Method: 60 of them; the value is refused.
+// Goal: a schema whose validation doubles with each definition costs no time. Method: 60 of them; the value is rejected.
 func TestValidationIsBounded(t *testing.T) {
 	var definitions []string
 	for i := range 60 {
@@ -76,8 +76,8 @@ func TestValidationIsBounded(t *testing.T) {
 	}
 }
 
-// Goal: a small value that its schema blows up is refused, and a large plain one is not. Method: lists of items that take next to
-// no bytes, with long names or defaults.
+// Goal: a small value that its schema blows up is rejected, and a large plain one is not. Method: lists of items that take next
+// to no bytes, with long names or defaults.
 func TestTranscodingIsBounded(t *testing.T) {
 	long := strings.Repeat("n", 10_000)
 	list := func(items string) string { return `{"type":"array","items":` + items + `}` }

@@ -2,7 +2,8 @@ package protobuf
 
 import "strings"
 
-// known has the files that clients import without a reference, beside those of google/protobuf. Only their shape on the wire is here.
+// known holds the files that clients import without a reference, besides those of google/protobuf. They have only what the wire
+// format needs.
 var known = map[string]string{
 	"confluent/type/decimal.proto": `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
 	"confluent/meta.proto": `import "google/protobuf/descriptor.proto";

@@ -14,7 +14,7 @@ type (
 	field   = protoreflect.FieldDescriptor
 )
 
-// each goes through one of the lists of a descriptor.
+// each iterates over one of the lists of a descriptor.
 func each[T any](list interface {
 	Len() int
 	Get(int) T
@@ -25,7 +25,7 @@ func each[T any](list interface {
 	}
 }
 
-// indexed has one of those lists by a key: their own ByName and ByNumber go through all of it.
+// indexed builds a map from such a list, whose own ByName and ByNumber take linear time.
 func indexed[K comparable, T any](list iter.Seq[T], key func(T) K) map[K]T {
 	index := map[K]T{}
 	for d := range list {
@@ -34,7 +34,7 @@ func indexed[K comparable, T any](list iter.Seq[T], key func(T) K) map[K]T {
 	return index
 }
 
-// Misreads is that of schema.Parsed.
+// Misreads implements schema.Parsed.
 func (s *Schema) Misreads(writer schema.Parsed) []string {
 	w := writer.(*Schema).File
 	if s.File.Package() != w.Package() {
@@ -68,7 +68,7 @@ func (c *comparison) declared(readers, writers protoreflect.MessageDescriptors) 
 	named := indexed(each(readers), message.Name)
 	for w := range each(writers) {
 		switch r := named[w.Name()]; {
-		case w.IsMapEntry(): // is called after its field
+		case w.IsMapEntry(): // is named after its field
 		case r == nil:
 			c.tell(w, "the reader has no such message")
 		default:
@@ -125,7 +125,7 @@ func (c *comparison) oneof(reader protoreflect.OneofDescriptor, written map[prot
 	}
 }
 
-// alike gives the kinds that read each other the first of them.
+// alike maps each kind to the first of the kinds that can read each other.
 var alike = map[protoreflect.Kind]protoreflect.Kind{
 	protoreflect.Int64Kind: protoreflect.Int32Kind, protoreflect.Uint32Kind: protoreflect.Int32Kind,
 	protoreflect.Uint64Kind: protoreflect.Int32Kind, protoreflect.BoolKind: protoreflect.Int32Kind,

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Params are those of Confluent's option of a field, a message or a file: field_meta and its like.
+// Params returns the params of Confluent's option on a field, a message or a file, such as field_meta.
 func Params(d protoreflect.Descriptor) map[string]string {
 	const meta, params = 1088, 2
 	options, _ := proto.Marshal(d.Options()) // without them there are none
@@ -21,7 +21,7 @@ func Params(d protoreflect.Descriptor) map[string]string {
 	return found
 }
 
-// payloads are the bytes that messages have under a number.
+// payloads returns the bytes that messages have under a field number.
 func payloads(messages [][]byte, wanted protowire.Number) (found [][]byte) {
 	for _, b := range messages {
 		for len(b) > 0 {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// AppendPayload is that of schema.Transcoder. The value is of the first message of the file, in Protobuf's JSON.
+// AppendPayload implements schema.Transcoder. The value is of the first message of the file, in Protobuf's JSON.
 func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 	if s.File.Messages().Len() == 0 {
 		return dst, errors.New("the schema has no message")
@@ -23,7 +23,7 @@ func (s *Schema) AppendPayload(dst, text []byte) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(dst, 0), m) // an empty path names the first message
 }
 
-// PayloadJSON is that of schema.Transcoder. Fields that have their default are written too.
+// PayloadJSON implements schema.Transcoder. It also writes fields that have their default value.
 func (s *Schema) PayloadJSON(payload []byte) ([]byte, error) {
 	d, payload := s.message(payload)
 	if d == nil {
@@ -46,7 +46,8 @@ const (
 	fieldWeight = 8
 )
 
-// weight is about what JSON has beside the bytes of a payload. Its methods add to it, and report whether it is within its bound.
+// weight estimates the bytes that the JSON has in addition to those of a payload. Its methods add to it, and report whether it is
+// within its bound.
 type weight int
 
 func (w *weight) message(m protoreflect.Message) bool {
@@ -84,7 +85,7 @@ func (w *weight) value(f protoreflect.FieldDescriptor, v protoreflect.Value) boo
 	return *w <= maxWeight
 }
 
-// message follows the path of indexes with which a payload begins. It returns nil where that leads nowhere.
+// message follows the message indexes at the start of a payload. It returns nil if they are invalid.
 func (s *Schema) message(payload []byte) (d protoreflect.MessageDescriptor, rest []byte) {
 	steps, n := binary.Varint(payload)
 	among := s.File.Messages()

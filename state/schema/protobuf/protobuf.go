@@ -23,16 +23,16 @@ import (
 // Language reads Protobuf schemas as *Schema.
 type Language struct{}
 
-// Schema is a valid one.
+// Schema is a valid Protobuf schema.
 type Schema struct {
 	File linker.File
 	text string
 }
 
-// ownName is the name of the file that is read; errors have it.
+// ownName is the name of the file being parsed, which errors show.
 const ownName = "(schema)"
 
-// Parse is that of schema.Language.
+// Parse implements schema.Language.
 func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, error) {
 	text = strings.TrimPrefix(text, "\ufeff")
 	if sent := serialized(text); sent != nil {
@@ -51,8 +51,8 @@ func (Language) Parse(text string, referenced []schema.Source) (schema.Parsed, e
 	return &Schema{file, text}, nil
 }
 
-// textOf returns the text of a descriptor. The compiler checks texts only: it trusts a descriptor to be whole, and what it makes
-// of one that is not panics when asked for the part that is missing.
+// textOf returns the text of a descriptor. The compiler validates only texts. It assumes that a descriptor is complete, and its
+// result panics when a missing part is accessed.
 func textOf(sent *descriptorpb.FileDescriptorProto, referenced []schema.Source) (text string, err error) {
 	defer func() {
 		if recover() != nil {
@@ -66,7 +66,7 @@ func textOf(sent *descriptorpb.FileDescriptorProto, referenced []schema.Source) 
 	return write(file)
 }
 
-// serialized returns nil where text is no descriptor in base64. No text of a file is: it has a space or a semicolon.
+// serialized returns nil if text is not a descriptor in base64. The text of a file never is, since it has a space or a semicolon.
 func serialized(text string) *descriptorpb.FileDescriptorProto {
 	var file descriptorpb.FileDescriptorProto
 	b, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
@@ -74,7 +74,7 @@ func serialized(text string) *descriptorpb.FileDescriptorProto {
 		return nil
 	}
 	file.Name, file.SourceCodeInfo = new(ownName), nil
-	// Generated code of Python leaves the usual names for JSON out, and the compiler would take them for empty ones.
+	// Python's generated code omits the default JSON names, and the compiler would treat them as empty.
 	_ = walk.DescriptorProtos(&file, func(_ protoreflect.FullName, d proto.Message) error {
 		if field, ok := d.(*descriptorpb.FieldDescriptorProto); ok && field.JsonName == nil {
 			field.JsonName = new(camelCase(field.GetName()))
@@ -110,7 +110,7 @@ func compile(own protocompile.SearchResult, referenced []schema.Source) (linker.
 	return files[0], nil
 }
 
-// maxNesting bounds brackets in each other.
+// maxNesting bounds the nesting of brackets.
 const maxNesting = 200
 
 func bounded(text string) error {
@@ -144,7 +144,7 @@ func bounded(text string) error {
 	return nil
 }
 
-// Identity is that of schema.Language. Comments and blanks do not count.
+// Identity implements schema.Language. Comments and white space are ignored.
 func (Language) Identity(text string) string {
 	if bounded(text) != nil {
 		return text
@@ -165,7 +165,7 @@ func (Language) Identity(text string) string {
 	return string(b)
 }
 
-// Text is that of schema.Parsed.
+// Text implements schema.Parsed.
 func (s *Schema) Text() string { return s.text }
 
 // Serialized returns the FileDescriptorProto in base64.

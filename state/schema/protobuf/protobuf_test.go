@@ -113,7 +113,7 @@ func TestNoJSONNames(t *testing.T) {
 	}
 }
 
-// Goal: a descriptor that is not whole is refused. Method: an extension that extends nothing.
+// Goal: a descriptor that is not whole is rejected. Method: an extension that extends nothing.
 func TestDescriptorNotWhole(t *testing.T) {
 	sent, _ := parse(t, files[1]).Serialized()
 	file := serialized(sent)
@@ -133,7 +133,7 @@ func TestIdentity(t *testing.T) {
 	}
 }
 
-// FuzzParse. Goal: any text is refused or stored as one that is read again. Method: it is.
+// FuzzParse. Goal: any text is rejected or stored as one that is read again. Method: it is.
 func FuzzParse(f *testing.F) {
 	for _, text := range files {
 		sent, _ := parse(f, text).Serialized()

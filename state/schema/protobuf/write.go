@@ -166,7 +166,7 @@ func (w *writer) optionLines(d protoreflect.Descriptor) {
 	}
 }
 
-// options are read once more, now that the extensions are known which the file imports.
+// options parses the options again, now that the extensions that the file imports are known.
 func (w *writer) options(d protoreflect.Descriptor) []string {
 	b, err := proto.Marshal(d.Options())
 	if len(b) == 0 || err != nil {
@@ -178,7 +178,7 @@ func (w *writer) options(d protoreflect.Descriptor) []string {
 	return w.settings(options, "(.%s)", " = ")
 }
 
-// settings returns a line for each value of a message, in an order that is always the same.
+// settings returns a line for each value of a message, in a deterministic order.
 func (w *writer) settings(m protoreflect.Message, extension, is string) (lines []string) {
 	var fields []field
 	for f := range m.Range {

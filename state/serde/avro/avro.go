@@ -17,9 +17,9 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// Of returns the serde of a struct, or a pointer to one, with the schema that its fields give. A pointer is a field that may be
-// null, and a tag such as `avro:"currency,default=EUR"` lets a new field read old records. A T that has no schema is told at the
-// first record, as serde.ErrUnusable.
+// Of returns the serde of a struct, or a pointer to one, with a schema derived from its fields. A pointer field is nullable, and
+// a tag such as `avro:"currency,default=EUR"` lets a new field read old records. If no schema can be derived from T, the first
+// record fails with serde.ErrUnusable.
 func Of[T any](r registered.Registry) serde.Serde[T] {
 	own, err := avro.SchemaFor[T]()
 	if err != nil {
@@ -28,7 +28,8 @@ func Of[T any](r registered.Registry) serde.Serde[T] {
 	return WithSchema[T](r, own.String())
 }
 
-// WithSchema is Of with the text of a schema, which refers to no other. T may be any type that fits it, map[string]any too.
+// WithSchema is like Of, with the text of a schema that has no references. T may be any type that fits the schema, including
+// map[string]any.
 func WithSchema[T any](r registered.Registry, text string) serde.Serde[T] {
 	parsed, err := language.Language{}.Parse(text, nil)
 	if err != nil {
@@ -56,7 +57,7 @@ type layout struct {
 	*avro.Schema
 	bare bool // the schema is "bytes", which other serializers write without their length
 
-	otherDecimals bool // their precision or scale is not that of the own schema
+	otherDecimals bool // their precision or scale differs from the serde's own schema
 }
 
 func isBytes(s *avro.Schema) bool { return string(s.Canonical()) == `"bytes"` }
@@ -71,7 +72,7 @@ func (c *codec[T]) resolve(s schema.Schema, find func(schema.Reference) (schema.
 	return layout{resolved, isBytes(writer.Compiled), otherDecimals}, err
 }
 
-// rescaled writes a payload again with the own schema, so that also a decimal that T keeps as bytes has the right scale.
+// rescaled encodes a payload again with the serde's own schema, so that a decimal that T holds as bytes also has the right scale.
 func (c *codec[T]) rescaled(written layout, b []byte) ([]byte, error) {
 	var v any
 	if rest, err := written.Decode(b, &v, avro.TaggedUnions()); err != nil || len(rest) > 0 {
@@ -132,7 +133,7 @@ func (c *codec[T]) Decode(b []byte, _ serde.Info) (v T, err error) {
 	return v, nil
 }
 
-// misfit says where, and leaves out the library's words: they may quote the value.
+// misfit names the field, and omits the library's message, which may quote the value.
 func misfit[T any](verb string, err error) error {
 	why := "it does not fit its schema"
 	if e, ok := errors.AsType[*avro.SemanticError](err); ok {

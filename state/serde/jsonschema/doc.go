@@ -1,5 +1,5 @@
-// Package jsonschema has the serde for JSON with a JSON Schema in a registry. Without a registry there is serde.JSON.
+// Package jsonschema has the serde for JSON with a JSON Schema in a registry. Without a registry, use serde.JSON.
 //
-// The invariants are those of package registered. It must not write what its schema does not allow, nor put a part of a value into
-// an error.
+// The invariants are those of package registered. The serde must not write a value that its schema rejects, and an error must not
+// contain any part of a value.
 package jsonschema

@@ -17,8 +17,8 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// Of returns a serde that writes T as encoding/json does, if the text of a schema allows that. The schema refers to no other; one that
-// is not valid is told at the first record, as serde.ErrUnusable. What is read is not checked against it.
+// Of returns a serde that writes T as encoding/json does, and validates it against the text of a schema. The schema has no
+// references; if it is invalid, the first record fails with serde.ErrUnusable. Records that are read are not validated.
 func Of[T any](r registered.Registry, text string) serde.Serde[T] {
 	c := &codec[T]{payload: serde.JSON[T]()}
 	parsed, err := language.Language{}.Parse(text, nil)
@@ -64,7 +64,7 @@ func (c *codec[T]) Append(dst []byte, info serde.Info, v T) ([]byte, error) {
 	return b, nil
 }
 
-// validate names the rule that is broken, and leaves out the library's words: they quote the value.
+// validate names the violated rule, and omits the library's message, which quotes the value.
 func (c *codec[T]) validate(text []byte) error {
 	tree, err := js.UnmarshalJSON(bytes.NewReader(text))
 	if err == nil {

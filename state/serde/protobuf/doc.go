@@ -1,5 +1,5 @@
-// Package protobuf has the serde for generated messages of Protobuf with a schema registry. It registers the file of the message, and
-// each file that it imports under that file's path. Without a registry there is serde.Proto.
+// Package protobuf has the serde for generated Protobuf messages with a schema registry. It registers the message's file, and
+// each imported file under that file's path. Without a registry, use serde.Proto.
 //
-// The invariants are those of package registered. It must not link the parser of .proto files.
+// The invariants are those of package registered. The package must not link the parser of .proto files.
 package protobuf

@@ -17,8 +17,8 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// Of returns the serde of a generated message; T is the pointer type, as in Of[*pb.Order]. It takes every record for a T, whichever
-// message of its file the writer has named.
+// Of returns the serde of a generated message; T is the pointer type, as in Of[*pb.Order]. It decodes every record as a T,
+// whichever message of its file the writer has named.
 func Of[T proto.Message](r registered.Registry) serde.Serde[T] {
 	var none T
 	message := none.ProtoReflect().Descriptor()
@@ -37,7 +37,7 @@ type codec[T any] struct {
 	reader  registered.Reader[struct{}]
 }
 
-// pathOf says where a message stands in its file: how many indexes follow, and those. The first of the file is a single 0.
+// pathOf returns the message indexes of a message in its file: their count, then the indexes. The first message is a single 0.
 func pathOf(message protoreflect.Descriptor) []byte {
 	var indexes []int64
 	for d := message; d.Parent() != nil; d = d.Parent() {
@@ -53,7 +53,7 @@ func pathOf(message protoreflect.Descriptor) []byte {
 	return path
 }
 
-// register has a file registered behind those that it imports. Every registry knows those of Protobuf itself.
+// register registers a file after the files that it imports. Every registry knows Protobuf's own files.
 func register(ctx context.Context, r registered.Registry, subject string, file protoreflect.FileDescriptor, done map[string]schema.Number) (
 	schema.Version, error,
 ) {

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde/avro"
 )
 
-// Goal: a decimal of another precision or scale is read with its value, or refused where the reader cannot hold it. Method: two
+// Goal: a decimal of another precision or scale is read with its value, or rejected where the reader cannot hold it. Method: two
 // versions read each other, as a number and as bytes.
 func TestOtherDecimals(t *testing.T) {
 	type priced struct {

@@ -1,13 +1,13 @@
-// Package registered is what the serdes with a schema registry share: avro, protobuf and jsonschema beside it. Their bytes are those
-// of Confluent's serializers.
+// Package registered is the common part of the serdes with a schema registry: the sibling packages avro, protobuf and jsonschema.
+// They use the wire format of Confluent's serializers:
 //
-//	0, the id of the schema in four bytes, the payload
+//	0, the schema ID in four bytes, the payload
 //
 // Invariants:
-//   - A serde asks its registry once for each subject that it writes, and once for each id that it reads. That call blocks; all later
-//     ones take no lock.
-//   - An error says whether the record is at fault: if not, it has serde.ErrUnavailable or serde.ErrUnusable in its chain.
-//   - A refusal is not remembered: an id that is unknown now may be given in a moment.
+//   - A serde calls its registry once for each subject that it writes, and once for each ID that it reads. That call blocks;
+//     later records take no lock.
+//   - An error shows whether the record is at fault. If it is not, the error wraps serde.ErrUnavailable or serde.ErrUnusable.
+//   - A registry's error is not cached, since an ID that is unknown now may be assigned in a moment.
 //
-// It must not know a language of schemas, nor how a registry is reached.
+// The package must not depend on a schema language, or on how a registry is reached.
 package registered

@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/state/schema"
 )
 
-// InMemory makes a registry that stores nothing, for the tests of a topology. It decides as that of a member does.
+// InMemory returns a registry that persists nothing, for testing a topology. It behaves like a node's registry.
 func InMemory(languages map[schema.Type]schema.Language) Registry {
 	return &memory{core: schema.New(languages)}
 }

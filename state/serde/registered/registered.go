@@ -17,19 +17,20 @@ import (
 	"github.com/millstream-io/millstream/state/serde"
 )
 
-// Registry is what a serde asks. *schemas.Client is one, and InMemory makes one. A refusal is a *schema.Error.
+// Registry is the schema registry client that a serde uses. *schemas.Client implements it, and InMemory returns one. A rejected
+// request returns a *schema.Error.
 type Registry interface {
 	Register(ctx context.Context, subject string, s schema.Schema) (schema.Version, error)
 	Schema(ctx context.Context, id schema.ID) (schema.Schema, error)
 	Version(ctx context.Context, subject string, n schema.Number, w schema.Which) (schema.Version, error)
 }
 
-// patience bounds what a serde asks for one record.
+// patience is the timeout of the registry calls for one record.
 const patience = 15 * time.Second
 
 const headerBytes = 5
 
-// Subject is that of the keys or the values of a topic.
+// Subject returns the subject for the keys or the values of a topic.
 func Subject(info serde.Info) string {
 	if info.IsKey {
 		return info.Topic + "-key"
@@ -37,7 +38,7 @@ func Subject(info serde.Info) string {
 	return info.Topic + "-value"
 }
 
-// memo remembers answers. Its zero value is empty.
+// memo caches responses. Its zero value is empty.
 type memo[K comparable, V any] struct {
 	known  atomic.Pointer[map[K]V]
 	adding sync.Mutex
@@ -70,7 +71,7 @@ func (m *memo[K, V]) learn(k K, ask func(context.Context) (V, error)) (V, error)
 	return v, err
 }
 
-// blamed says of an error of a registry whether it may pass.
+// blamed marks a registry's error as retriable or permanent.
 func blamed(err error) error {
 	switch status := schema.CodeOf(err).Status(); {
 	case errors.Is(err, serde.ErrUnusable):
@@ -81,7 +82,7 @@ func blamed(err error) error {
 	return Unusable(err)
 }
 
-// Unusable marks the error of a serde that was made wrongly; nil stays nil.
+// Unusable marks the error of a misconfigured serde as serde.ErrUnusable. nil stays nil.
 func Unusable(err error) error {
 	if err == nil {
 		return nil
@@ -89,15 +90,15 @@ func Unusable(err error) error {
 	return fmt.Errorf("%w: %w", serde.ErrUnusable, err)
 }
 
-// Writer begins the bytes of one schema. It is safe for concurrent use, and must not be copied.
+// Writer writes the header for one schema. It is safe for concurrent use, and must not be copied.
 type Writer struct {
-	// Register has the schema registered under a subject.
+	// Register registers the schema under a subject.
 	Register func(ctx context.Context, subject string) (schema.Version, error)
 
 	ids memo[serde.Info, schema.ID]
 }
 
-// AppendHeader appends what stands before the payload.
+// AppendHeader appends the magic byte and the schema ID, which precede the payload.
 func (w *Writer) AppendHeader(dst []byte, info serde.Info) (_ []byte, err error) {
 	id, ok := w.ids.get(info)
 	if !ok {
@@ -112,17 +113,18 @@ func (w *Writer) AppendHeader(dst []byte, info serde.Info) (_ []byte, err error)
 	return binary.BigEndian.AppendUint32(append(dst, 0), uint32(id)), nil
 }
 
-// Reader finds out how bytes were written. It is safe for concurrent use, and must not be copied.
+// Reader finds the schema that a record was written with. It is safe for concurrent use, and must not be copied.
 type Reader[D any] struct {
 	Registry Registry
 	Type     schema.Type // "": any
-	// Prepare makes what decodes the payloads of a schema; nil where nothing is needed. Its own errors are the record's.
+	// Prepare builds the decoder for the payloads of a schema. It may be nil if none is needed. Its own errors count as errors of
+	// the record.
 	Prepare func(s schema.Schema, find func(schema.Reference) (schema.Schema, error)) (D, error)
 
 	decoders memo[schema.ID, D]
 }
 
-// Open returns what Prepare has made for the schema of b, and the payload, which is a part of b.
+// Open returns the result of Prepare for the schema of b, and the payload, which aliases b.
 func (r *Reader[D]) Open(b []byte) (d D, payload []byte, err error) {
 	if len(b) < headerBytes || b[0] != 0 {
 		return d, nil, fault.New(fault.InvalidRecord, "%d bytes do not begin with a zero and the id of a schema", len(b)).
@@ -159,7 +161,7 @@ func (r *Reader[D]) prepare(ctx context.Context, id schema.ID) (d D, err error) 
 	return d, err
 }
 
-// IsNil reports whether v is a nil pointer, map, slice or interface: what a serde writes as null.
+// IsNil reports whether v is a nil pointer, map, slice or interface, which a serde writes as null.
 func IsNil[T any](v T) bool {
 	switch reflect.TypeFor[T]().Kind() {
 	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Interface:

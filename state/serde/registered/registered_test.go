@@ -23,7 +23,7 @@ import (
 	"github.com/millstream-io/millstream/state/serde/registered"
 )
 
-// watched counts the questions to a registry, and can refuse them.
+// watched counts the requests to a registry, and can reject them.
 type watched struct {
 	registered.Registry
 	asked int
@@ -55,7 +55,7 @@ const orderJSON = `{"type":"object","properties":{"id":{"type":"integer","minimu
 
 var orders = serde.Info{Topic: "orders"}
 
-// written wants v to be some bytes, and those to be read as v, a hundred times with two questions.
+// written wants v to be some bytes, and those to be read as v, a hundred times with two requests.
 func written[T any](t *testing.T, of func(registered.Registry) serde.Serde[T], v T, want string) {
 	t.Helper()
 	r := watch()

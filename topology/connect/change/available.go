@@ -7,10 +7,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// unavailableInJSON is what becomes of the mark as bytes in JSON without a schema.
+// unavailableInJSON is Unavailable as it appears in JSON without a schema when its field is bytes.
 var unavailableInJSON = base64.StdEncoding.EncodeToString([]byte(Unavailable))
 
-// Available is a row without its members that are Unavailable, and whether it had any. A sink leaves those as they are.
+// Available returns a row without the members whose value is Unavailable, and reports whether there were any. A sink leaves those
+// columns unchanged.
 func Available(row data.Value) (rest data.Value, partial bool) {
 	o, _ := row.Tree.(data.Object)
 	if !slices.ContainsFunc(o, func(m data.Member) bool { return unavailable(m.Value) }) {

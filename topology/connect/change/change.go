@@ -2,25 +2,26 @@ package change
 
 import "github.com/millstream-io/millstream/topology/connect/data"
 
-// What has happened to a row.
+// The operations of a change event.
 const (
-	OpRead     = "r" // a snapshot has found it
+	OpRead     = "r" // read by a snapshot
 	OpCreate   = "c"
 	OpUpdate   = "u"
 	OpDelete   = "d"
-	OpTruncate = "t" // all rows of the table are gone
+	OpTruncate = "t" // all rows of the table were deleted
 )
 
-// Unavailable stands, as text or as bytes, for a long value that an update has not changed and that the database did not send.
+// Unavailable is the placeholder, as text or bytes, for a large value that an update did not change and the database did not
+// send.
 const Unavailable = "__debezium_unavailable_value"
 
-// Change is an envelope taken apart. A side that it does not have is null.
+// Change holds the parts of an envelope. A row that the envelope lacks is null.
 type Change struct {
 	Op                    string
 	Before, After, Source data.Value
 }
 
-// Of takes an envelope apart, with or without a schema. It is false for every other value, also for a row with a column "op".
+// Of splits an envelope, with or without a schema. It returns false for any other value, including a row with a column "op".
 func Of(v data.Value) (c Change, ok bool) {
 	op, _ := v.Field("op")
 	c.Op, _ = op.Tree.(string)
@@ -46,8 +47,8 @@ func isObject(v data.Value) bool {
 	return ok
 }
 
-// Row is the row that an envelope, a plain row or a tombstone stands for. Of a deletion it is what is known of the row before, which
-// may be null. Of a truncation it is null, and not deleted.
+// Row returns the row that an envelope, a plain row or a tombstone represents. For a delete it is the known part of the previous
+// row, which may be null. For a truncation it is null, and deleted is false.
 func Row(v data.Value) (row data.Value, deleted bool) {
 	c, ok := Of(v)
 	switch {

@@ -1,8 +1,8 @@
-// Package change is Debezium's envelope of a changed row: sources of databases build it, and sinks take it apart.
+// Package change implements Debezium's envelope for change data capture (CDC). Database sources build it, and sinks read it.
 //
 //	{"before": ROW, "after": ROW, "source": {…}, "op": "u", "ts_ms": 1700000000000}
 //
-// Invariant: the same Event gives the same records in the same order, so their numbers can be part of a position.
+// Invariant: the same Event yields the same records in the same order, so their indexes can be part of a source offset.
 //
-// It must not know any database.
+// The package must not depend on any database.
 package change

@@ -6,30 +6,30 @@ import (
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// HeaderExact is on a change that has values which the types of its fields cannot hold. It is the JSON of Exact. It has no text of a
-// user, so it reveals nothing that a transform has masked.
+// HeaderExact is set on a change event with values that the types of its fields cannot hold. Its value is the JSON of Exact. It
+// contains no user data, so it reveals nothing that a transform has masked.
 const HeaderExact = "ms-exact"
 
-// What a Note says about JSON that is written as itself, where the JSON value null is not told from SQL's NULL, nor a string from text.
+// Notes for embedded JSON, in which JSON's null looks like SQL's NULL, and a JSON string looks like text.
 const (
 	JSONNull   = "json:null"
 	JSONString = "json:string"
 )
 
-// Exact has the notes of a change, by column.
+// Exact holds the notes of a change event, by column.
 type Exact struct {
 	Before map[string]Note `json:"before,omitempty"`
 	After  map[string]Note `json:"after,omitempty"`
 }
 
-// Note says what a field stands for.
+// Note describes the value that a field really has.
 type Note struct {
 	Text     string         `json:"text,omitempty"`     // NaN, a zero date, Unavailable, JSONNull or JSONString
-	Bounds   [][2]int       `json:"bounds,omitempty"`   // of an array that has several dimensions, or does not begin at 1
-	Elements map[int]string `json:"elements,omitempty"` // Text, by the place among all elements of an array
+	Bounds   [][2]int       `json:"bounds,omitempty"`   // of an array that has several dimensions, or does not start at 1
+	Elements map[int]string `json:"elements,omitempty"` // like Text, by index in the flattened array
 }
 
-// Header is false where there is no note.
+// Header returns the header for e, or false if e has no notes.
 func (e Exact) Header() (record.Header, bool) {
 	if len(e.Before)+len(e.After) == 0 {
 		return record.Header{}, false

@@ -9,33 +9,33 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Shape says what a table's records look like.
+// Shape describes the records of a table.
 type Shape struct {
 	Topic   string
 	Columns []data.Field
-	Key     []int        // places in Columns; none: records have no key
+	Key     []int        // indexes into Columns; if empty, records have no key
 	Source  *data.Schema // of Event.Source
 
-	Unwrap       bool // the row alone instead of the envelope, and a tombstone alone for a deletion
-	NoTombstones bool // none behind the envelope of a deletion
+	Unwrap       bool // write the row instead of the envelope, and only a tombstone for a delete
+	NoTombstones bool // write no tombstone after a delete event
 }
 
-// Table makes the records of one table, for as long as its columns stay the same.
+// Table builds the records of one table. It is valid until the table's columns change.
 type Table struct {
 	shape              Shape
 	key, row, envelope *data.Schema
 }
 
-// Event is what has happened to one row. Rows have a member for each column, and nil is no row.
+// Event is a change of one row. A row has a member for each column; nil means no row.
 type Event struct {
 	Op            string
 	Before, After data.Object
 	Source        data.Object
-	Time          time.Time // when the database did it: the time of the record
+	Time          time.Time // when the database made the change: the record's timestamp
 	Seen          time.Time // when the connector read it: ts_ms
 }
 
-// NewTable makes the schemas, under Debezium's names.
+// NewTable builds the table's schemas, with Debezium's names.
 func NewTable(s Shape) *Table {
 	name := schemaName(s.Topic)
 	t := &Table{shape: s, row: &data.Schema{Type: data.TypeStruct, Optional: true, Name: name + ".Value", Fields: s.Columns}}
@@ -58,7 +58,7 @@ func NewTable(s Shape) *Table {
 	return t
 }
 
-// schemaName is the topic with only what Avro and Protobuf allow in a name.
+// schemaName reduces a topic name to the characters that Avro and Protobuf allow in a name.
 func schemaName(topic string) string {
 	parts := strings.Split(topic, ".")
 	for i, part := range parts {
@@ -71,7 +71,7 @@ func schemaName(topic string) string {
 	return strings.Join(parts, ".")
 }
 
-// Topic joins names with dots, and puts _ for every character that the name of a topic cannot have.
+// Topic joins names with dots, and replaces each character that is invalid in a topic name by _.
 func Topic(names ...string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '-' {
@@ -81,7 +81,7 @@ func Topic(names ...string) string {
 	}, strings.Join(names, "."))
 }
 
-// Key is the key of a row; null where the table has none.
+// Key returns the key of a row, or null if the table has no key.
 func (t *Table) Key(row data.Object) data.Value {
 	if t.key == nil || row == nil {
 		return data.Value{}
@@ -93,7 +93,7 @@ func (t *Table) Key(row data.Object) data.Value {
 	return data.Value{Schema: t.key, Tree: key}
 }
 
-// Moves reports whether an event gives a row another key.
+// Moves reports whether an event changes the key of its row.
 func (t *Table) Moves(e Event) bool {
 	if e.Before == nil || e.After == nil {
 		return false
@@ -106,8 +106,9 @@ func (t *Table) Moves(e Event) bool {
 	return false
 }
 
-// Append adds the records of an event, three at most and without a position. A deletion is followed by a tombstone, and an update
-// that changes the key is a deletion and a creation. Unwrapped, what has no key cannot be told to be gone, and gives no record.
+// Append appends the records of an event: at most three, without a source offset. A delete is followed by a tombstone, and an
+// update that changes the key becomes a delete and a create. With Unwrap, a delete without a key cannot be expressed and yields
+// no record.
 func (t *Table) Append(dst []connect.Record, e Event) []connect.Record {
 	if t.Moves(e) {
 		gone, made := e, e

@@ -12,7 +12,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Batch is records of partition 0 of a topic from an offset on, a second apart, each written as "key=value" or "key" for a tombstone.
+// Batch returns records of partition 0 of a topic, starting at an offset, with timestamps one second apart. Each pair is
+// "key=value", or "key" for a tombstone.
 func Batch(topic string, from record.Offset, pairs ...string) []connect.Record {
 	records := make([]connect.Record, len(pairs))
 	for i, pair := range pairs {
@@ -29,7 +30,7 @@ func Batch(topic string, from record.Offset, pairs ...string) []connect.Record {
 	return records
 }
 
-// Pairs fails the test unless the keys and values of records are these, written as for Batch.
+// Pairs fails the test unless the records have the wanted keys and values, written as for Batch.
 func Pairs(t testing.TB, records []connect.Record, want ...string) {
 	t.Helper()
 	var got []string
@@ -48,13 +49,13 @@ func Pairs(t testing.TB, records []connect.Record, want ...string) {
 	}
 }
 
-// Writing is a life of a sink.
+// Writing drives one attempt of a sink task.
 type Writing struct {
 	connect.Sink
 	t testing.TB
 }
 
-// Write opens a sink. It is closed with the test.
+// Write opens a sink, which is closed when the test ends.
 func Write(t testing.TB, p connect.Plugin, task connect.Task) Writing {
 	t.Helper()
 	w := Writing{p.Sink(task), t}
@@ -65,7 +66,7 @@ func Write(t testing.TB, p connect.Plugin, task connect.Task) Writing {
 	return w
 }
 
-// Put writes records, and fails the test unless all are taken but those with these indexes.
+// Put writes records, and fails the test unless the sink rejects exactly those with the given indexes.
 func (w Writing) Put(records []connect.Record, refused ...int) {
 	w.t.Helper()
 	err := w.Write(w.t.Context(), records)
@@ -79,8 +80,8 @@ func (w Writing) Put(records []connect.Record, refused ...int) {
 	}
 }
 
-// Blames fails the test unless the first problem that validating and checking find is of this key; "" for none. No problem may show a
-// secret.
+// Blames validates and checks settings, and fails the test unless the first problem names key. Pass "" to expect no problem. It
+// also fails if a problem reveals a secret.
 func Blames(t testing.TB, p connect.Plugin, c connect.Config, key string) {
 	t.Helper()
 	c, problems := connect.Settle(p.Keys, c)

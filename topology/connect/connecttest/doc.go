@@ -1,6 +1,7 @@
-// Package connecttest tries a plugin without a member: it makes the Task that a member would, and drives a source or a sink.
+// Package connecttest tests a connector plugin without a node. It builds the Task that a node would provide, and drives a source
+// or a sink.
 //
-// Its tasks reach loopback addresses and a temporary folder, and nothing else.
+// Its tasks can reach only loopback addresses and a temporary directory.
 //
-// It must not know any plugin.
+// The package must not depend on any plugin.
 package connecttest

@@ -19,7 +19,8 @@ import (
 // patience bounds the wait for records.
 const patience = time.Minute
 
-// Task is the only task of a connector "test", with an empty folder of its own and without Cluster. Wrong settings fail the test.
+// Task returns the only task of a connector named "test". It has an empty directory of its own and no Cluster. Invalid settings
+// fail the test.
 func Task(t testing.TB, p connect.Plugin, c connect.Config) connect.Task {
 	t.Helper()
 	for key := range c {
@@ -59,11 +60,11 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
-// Reading is a life of a source.
+// Reading drives one attempt of a source task.
 type Reading struct {
 	connect.Source
 
-	// Positions are those behind all that Next has returned.
+	// Positions are the source offsets after all records that Next has returned.
 	Positions map[string]connect.Position
 
 	t       testing.TB
@@ -72,7 +73,7 @@ type Reading struct {
 	closed  bool
 }
 
-// Read opens a source behind positions, which may be nil. It is closed with the test at the latest.
+// Read opens a source after the source offsets in from, which may be nil. The source is closed when the test ends, if not before.
 func Read(t testing.TB, p connect.Plugin, task connect.Task, from map[string]connect.Position) *Reading {
 	t.Helper()
 	r := &Reading{Source: p.Source(task), Positions: map[string]connect.Position{}, t: t, moved: map[string]connect.Position{}}
@@ -84,7 +85,7 @@ func Read(t testing.TB, p connect.Plugin, task connect.Task, from map[string]con
 	return r
 }
 
-// Next waits for n records, or for the end of the source. It fails the test where a position goes back.
+// Next waits for n records, or for the end of the source. It fails the test if a source offset decreases.
 func (r *Reading) Next(n int) []connect.Record {
 	r.t.Helper()
 	var got []connect.Record
@@ -114,14 +115,14 @@ func (r *Reading) move(next connect.Record) {
 		return
 	}
 	if last, ok := r.Positions[p.Where]; ok && (p.At.Compare(last.At) < 0 || p.At == last.At && next.Topic != "") {
-		r.t.Fatalf("position %v of %s follows %v", p.At, p.Where, last.At)
+		r.t.Fatalf("source offset %v of %s follows %v", p.At, p.Where, last.At)
 	}
 	if r.Positions[p.Where], r.moved[p.Where] = p, p; p.Gone {
 		delete(r.Positions, p.Where)
 	}
 }
 
-// Ack acknowledges all that Next has returned.
+// Ack acknowledges all records that Next has returned.
 func (r *Reading) Ack() {
 	r.t.Helper()
 	if err := r.Acked(r.t.Context(), slices.Collect(maps.Values(r.moved))); err != nil {
@@ -130,7 +131,7 @@ func (r *Reading) Ack() {
 	clear(r.moved)
 }
 
-// Close closes the source, once.
+// Close closes the source. Later calls do nothing.
 func (r *Reading) Close() error {
 	if r.closed {
 		return nil

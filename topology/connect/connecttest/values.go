@@ -17,7 +17,7 @@ var awkward = []string{
 	"id", "", "a b", "a_b", "aB", "1st", "string", "größe", "a.b", `q"\`, "line\nbreak\x01", "😀", "value", "message", "a/b~", "id_is_null",
 }
 
-// RandomSchema makes a schema of any type, at most depth deep. Only scalars have defaults.
+// RandomSchema returns a schema of any type, nested at most depth levels. Only scalars have defaults.
 func RandomSchema(r *rand.Rand, depth int) *data.Schema {
 	s := &data.Schema{Type: data.Type(1 + r.IntN(int(data.TypeBytes)))}
 	switch n := r.IntN(8); {
@@ -51,7 +51,8 @@ func RandomSchema(r *rand.Rand, depth int) *data.Schema {
 	return s
 }
 
-// RandomTree makes a value of a schema. Floats are finite, and the keys of a map differ, are not null, and are sorted if they are text.
+// RandomTree returns a value of a schema. Floats are finite. The keys of a map are distinct and not null, and sorted if they are
+// text.
 func RandomTree(r *rand.Rand, s *data.Schema) any {
 	if s.Optional && r.IntN(4) == 0 {
 		return nil

@@ -11,14 +11,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Decoder is the half of a connect.Converter that reads.
+// Decoder is the decoding half of a connect.Converter.
 type Decoder func(topic string, b []byte) (data.Value, error)
 
-// Auto is the format that looks at the bytes. registered makes what reads those that begin with the id of a
-// schema; with nil they are refused.
+// Auto returns the format that detects the encoding from the bytes. registered creates the decoder for bytes that start with a
+// schema ID; if it is nil, such bytes are rejected.
 func Auto(registered func(isKey bool) Decoder) connect.Format {
 	return connect.Format{
-		Name: "auto", Doc: "Reads what the bytes look like: a schema of the registry, an envelope, JSON, text or bytes.",
+		Name: "auto", Doc: "Detects the encoding: a registry schema, an envelope, JSON, text or bytes.",
 		New: func(_ connect.Config, isKey bool) (connect.Converter, []connect.Problem) {
 			a := &auto{plain: plain{isKey}, envelopes: envelope{isKey: isKey}}
 			if registered != nil {
@@ -35,7 +35,7 @@ type auto struct {
 	registered Decoder
 }
 
-// Append leaves text and bytes as they are, so a key that was read is written as it came, and goes to the same partition.
+// Append writes text and bytes unchanged, so that a key that was read keeps its bytes and its partition.
 func (a *auto) Append(dst []byte, topic string, v data.Value) ([]byte, error) {
 	switch v.Tree.(type) {
 	case string, []byte:
@@ -67,8 +67,8 @@ func (a *auto) Decode(topic string, b []byte) (data.Value, error) {
 	return data.Bytes(slices.Clone(b)), nil
 }
 
-// surelyJSON takes a number or a boolean only where it is written again as it was: 1e3 may be somebody's id. The text null is no
-// tombstone.
+// surelyJSON accepts a number or a boolean only if it would be written back unchanged, since 1e3 may be an ID. The text null is
+// not a tombstone.
 func surelyJSON(b []byte) (tree any, ok bool) {
 	rest := bytes.TrimLeft(bytes.TrimPrefix(b, []byte("\ufeff")), " \t\r\n")
 	if len(rest) == 0 || !bytes.ContainsAny(rest[:1], `{["-0123456789tf`) {
@@ -86,17 +86,18 @@ func surelyJSON(b []byte) (tree any, ok bool) {
 	return d, ok && d.String() == string(b)
 }
 
-// isText lets the control characters pass that terminals know.
+// isText reports whether b is text. It allows the control characters that terminals use.
 func isText(b []byte) bool {
 	return utf8.Valid(b) && !slices.ContainsFunc(b, func(c byte) bool { return c < '\a' })
 }
 
-// HasSchemaID reports whether b begins as the serializers of a registry write. No schema has the id 0, with which small longs begin.
+// HasSchemaID reports whether b starts with the header of a schema registry's serializers. Small longs also start with zeros, but
+// no schema has the ID 0.
 func HasSchemaID(b []byte) bool {
 	return len(b) >= 5 && b[0] == 0 && int32(binary.BigEndian.Uint32(b[1:])) > 0
 }
 
-// Setting is the name of the setting that chooses a converter.
+// Setting returns the name of the setting that selects the key or value converter.
 func Setting(isKey bool) string {
 	if isKey {
 		return "key.converter"
@@ -104,7 +105,7 @@ func Setting(isKey bool) string {
 	return "value.converter"
 }
 
-// Advice says what bytes look like, and which setting reads them.
+// Advice describes what b looks like, and which setting would decode it.
 func Advice(b []byte, isKey bool) string {
 	setting, first := Setting(isKey), b[:min(len(b), 12)]
 	tree, err := data.ParseJSON(b)

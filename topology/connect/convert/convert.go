@@ -11,10 +11,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// BuiltIn returns the formats of this package, in a slice that is the caller's.
+// BuiltIn returns the formats of this package. The caller owns the slice.
 func BuiltIn() []connect.Format {
 	return []connect.Format{
-		jsonFormat("json", "Values as JSON that people can read.", "false"),
+		jsonFormat("json", "Values as human-readable JSON.", "false"),
 		jsonFormat("org.apache.kafka.connect.json.JsonConverter", "json with Kafka's defaults: in an envelope with the schema.", "true",
 			"JsonConverter"),
 		simple("string", "storage.StringConverter", "Text as it is, and other values as JSON.", func(bool) connect.Converter { return text{} }),
@@ -29,7 +29,7 @@ func BuiltIn() []connect.Format {
 	}
 }
 
-// simple is a format without settings. class is the name below Kafka Connect's package.
+// simple returns a format without settings. class is its name relative to Kafka Connect's package.
 func simple(name, class, doc string, of func(isKey bool) connect.Converter) connect.Format {
 	return connect.Format{
 		Name: name, Aliases: []string{"org.apache.kafka.connect." + class, class[strings.IndexByte(class, '.')+1:]}, Doc: doc,
@@ -60,7 +60,7 @@ func (raw) Decode(_ string, b []byte) (data.Value, error) {
 	return data.Bytes(append([]byte{}, b...)), nil
 }
 
-// number is as Kafka's serializers write one: big-endian, in size bytes.
+// number encodes like Kafka's numeric serializers: big-endian, in size bytes.
 type number struct {
 	name   string
 	schema *data.Schema
@@ -77,7 +77,7 @@ func numberFormat(name, class string, t data.Type, size int) connect.Format {
 func (n number) Append(dst []byte, _ string, v data.Value) ([]byte, error) {
 	bits, err := n.bits(v.Tree)
 	if err != nil {
-		return dst, fmt.Errorf("%s does not fit %s=%s: take json, or change it with a transform", typed.Kind(v.Tree), Setting(n.isKey), n.name)
+		return dst, fmt.Errorf("%s does not fit %s=%s: use json, or change it with a transform", typed.Kind(v.Tree), Setting(n.isKey), n.name)
 	}
 	var all [8]byte
 	binary.BigEndian.PutUint64(all[:], bits)

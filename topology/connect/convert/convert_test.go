@@ -133,7 +133,7 @@ func TestAuto(t *testing.T) {
 	}
 }
 
-// Goal: what a converter cannot read is told with the setting or the field to look at. Method: a table of wrong pairs.
+// Goal: what a converter cannot read is reported with the setting or the field to look at. Method: a table of wrong pairs.
 func TestErrorsHelp(t *testing.T) {
 	const begin = `{"schema":{"type":"struct","fields":[{"field":"a","type":"struct","fields":[{"field":"b","type":"int8"}]}]},"payload":`
 	bomb := `{"schema":{"type":"array","items":{"type":"string","default":"` + strings.Repeat("x", 1<<16) + `"}},"payload":[` +
@@ -158,7 +158,8 @@ func TestErrorsHelp(t *testing.T) {
 	}
 }
 
-// Goal: the simple converters have the bytes of Kafka's serializers, and refuse what does not fit. Method: a table, there and back.
+// Goal: the simple converters have the bytes of Kafka's serializers, and reject what does not fit. Method: a table, there and
+// back.
 func TestSimple(t *testing.T) {
 	for _, c := range []struct {
 		name         string

@@ -1,9 +1,10 @@
-// Package convert has the converters that need no registry: json, string, bytes, those of numbers, and auto, which looks at the bytes.
+// Package convert has the converters that need no schema registry: json, string, bytes, the numeric converters, and auto, which
+// detects the encoding.
 //
 // Invariants:
-//   - Under the names of Kafka's classes they write what those write, and read it.
-//   - An error says which setting fits. It may show the first bytes of a record, since it goes where the record goes.
-//   - What a converter remembers of schemas is bounded.
+//   - Under the names of Kafka's classes, the converters read and write the same bytes as those classes.
+//   - An error names the setting that would work. It may quote the first bytes of a record, since it is stored with the record.
+//   - A converter's schema cache is bounded.
 //
-// It must not know a registry.
+// The package must not depend on a schema registry.
 package convert

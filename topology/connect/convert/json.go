@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// The memory of schemas is emptied when it has this many, or this many bytes of their texts.
+	// The schema cache is cleared when it reaches this many schemas, or this many bytes of schema text.
 	maxSchemas, maxSchemaBytes = 1000, 8 << 20
-	// maxRecent is how many beginnings of envelopes a record is compared with before its schema is read.
+	// maxRecent is the number of recent envelope prefixes that a record is compared with before its schema is parsed.
 	maxRecent = 8
 
 	beforeSchema, beforePayload = `{"schema":`, `,"payload":`
 )
 
-// jsonFormat has kafkas as the default of the settings in which Kafka's defaults surprise people.
+// jsonFormat returns a JSON format. kafkas is the default of the settings whose defaults in Kafka surprise users.
 func jsonFormat(name, doc, kafkas string, aliases ...string) connect.Format {
 	return connect.Format{
 		Name: name, Aliases: aliases, Doc: doc,
@@ -57,8 +57,8 @@ type envelope struct {
 	payload typed.Payload
 	isKey   bool
 
-	written memory[*data.Schema, []byte] // what stands before the payload
-	read    memory[string, *data.Schema] // by the same: equal schemas have one address, which the caches of others need
+	written memory[*data.Schema, []byte] // the prefix before the payload
+	read    memory[string, *data.Schema] // by that prefix; equal schemas share one address, which downstream caches need
 	recent  []beginning
 }
 
@@ -67,7 +67,7 @@ type beginning struct {
 	schema *data.Schema
 }
 
-// memory is a bounded map. Its zero value is empty.
+// memory is a bounded cache. Its zero value is empty.
 type memory[K comparable, V any] struct {
 	known map[K]V
 	bytes int
@@ -114,7 +114,7 @@ func (e *envelope) Decode(topic string, b []byte) (data.Value, error) {
 	return e.open(v.Tree.(data.Object), len(b))
 }
 
-// likeRecent reads only the payload of an envelope that begins as another did. Most of an envelope is its schema.
+// likeRecent parses only the payload of an envelope that has the same prefix as a recent one. Most of an envelope is its schema.
 func (e *envelope) likeRecent(b []byte) (data.Value, bool) {
 	for _, r := range e.recent {
 		if rest, ok := bytes.CutPrefix(b, r.text); ok && bytes.HasSuffix(rest, []byte("}")) {
@@ -147,7 +147,8 @@ func (e *envelope) open(o data.Object, size int) (v data.Value, err error) {
 	budget := typed.BudgetOf(size)
 	begin := append(data.AppendJSON([]byte(beforeSchema), data.Value{Tree: described}), beforePayload...)
 	if v.Schema = e.read.known[string(begin)]; v.Schema == nil {
-		// It is parsed again by itself: names that are parts of the record's text would keep all of that in memory.
+		// The schema is parsed again on its own, because names that are substrings of the record would keep the whole record in
+		// memory.
 		if described, err = data.ParseJSON(begin[len(beforeSchema) : len(begin)-len(beforePayload)]); err == nil {
 			v.Schema, err = typed.ReadSchema(described, &budget)
 		}

@@ -13,9 +13,9 @@ import (
 	"github.com/millstream-io/millstream/proto/jsonscan"
 )
 
-// AppendJSON writes v on one line, for people and other systems: a decimal as a number, every date and time as ISO text, bytes in
-// base64, NaN and the infinities as strings, a value of NameJSON as the JSON itself, a Map as an object. A float that is whole ends in
-// ".0", so that it is read as a float again.
+// AppendJSON appends v as one line of JSON for people and external systems. A decimal is a number, dates and times are ISO text,
+// bytes are base64, NaN and the infinities are strings, a value of NameJSON is embedded, and a Map is an object. A float without
+// a fraction ends in ".0", so that it is parsed as a float again.
 func AppendJSON(dst []byte, v Value) []byte {
 	if layout := timeLayout(v); layout != "" {
 		return append(appendTime(append(dst, '"'), v, layout), '"')
@@ -68,7 +68,7 @@ func AppendJSON(dst []byte, v Value) []byte {
 	return append(dst, "null"...)
 }
 
-// AppendText writes strings and bytes as they are, dates and times without quotes, and all else as AppendJSON does.
+// AppendText appends strings and bytes unchanged, dates and times without quotes, and everything else like AppendJSON.
 func AppendText(dst []byte, v Value) []byte {
 	if layout := timeLayout(v); layout != "" {
 		return appendTime(dst, v, layout)
@@ -84,10 +84,10 @@ func AppendText(dst []byte, v Value) []byte {
 	return AppendJSON(dst, v)
 }
 
-// AppendQuoted writes a string of JSON. Bytes that are no UTF-8 become U+FFFD.
+// AppendQuoted appends s as a JSON string. Bytes that are not valid UTF-8 become U+FFFD.
 func AppendQuoted(dst []byte, s string) []byte { return jsonscan.Connect.AppendQuoted(dst, s) }
 
-// Member is the value of the member at a place of v's Object, with its schema.
+// Member returns member i of v's Object, with its schema.
 func (v Value) Member(i int) Value {
 	member := Value{Tree: v.Tree.(Object)[i].Value}
 	if v.Schema != nil && i < len(v.Schema.Fields) {
@@ -96,7 +96,7 @@ func (v Value) Member(i int) Value {
 	return member
 }
 
-// Element gives its schema to an element of v's array, or to a value of v's Map.
+// Element pairs an element of v's array, or a value of v's Map, with its schema.
 func (v Value) Element(tree any) Value {
 	if v.Schema == nil {
 		return Value{Tree: tree}
@@ -104,7 +104,7 @@ func (v Value) Element(tree any) Value {
 	return Value{v.Schema.Element, tree}
 }
 
-// keyText is a key of v's Map as a name.
+// keyText converts a key of v's Map to a member name.
 func (v Value) keyText(tree any) string {
 	switch tree := tree.(type) {
 	case string:
@@ -144,7 +144,7 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 
 const clockLayout = "15:04:05.999999999"
 
-// timeLayout is empty for what is no date or time, or is text already.
+// timeLayout returns "" if v is not a date or time, or is text already.
 func timeLayout(v Value) string {
 	_, isTime := v.Tree.(time.Time)
 	layout := ""
@@ -174,7 +174,7 @@ func appendTime(dst []byte, v Value, layout string) []byte {
 	if layout != clockLayout {
 		return t.AppendFormat(dst, layout)
 	}
-	// A time of a database may be 24:00:00, or a span such as -838:59:59.
+	// A database's time may be 24:00:00, or a duration such as -838:59:59.
 	if t.Unix() < 0 {
 		dst, t = append(dst, '-'), time.Unix(-t.Unix(), -int64(t.Nanosecond())).UTC()
 	}

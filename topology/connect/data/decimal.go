@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// maxDigits is above what databases keep, and bounds the work that an exponent asks for.
+// maxDigits exceeds the precision of databases, and bounds the work that an exponent causes.
 const maxDigits = 200_000
 
-// ParseDecimal reads digits with a sign, a point and an exponent, each if it is there. The scale is as written, and not negative.
+// ParseDecimal parses digits with an optional sign, decimal point and exponent. The scale is as written, but never negative.
 func ParseDecimal(s string) (d Decimal, ok bool) {
 	exponent := 0
 	if i := strings.IndexAny(s, "eE"); i >= 0 {
@@ -33,7 +33,7 @@ func ParseDecimal(s string) (d Decimal, ok bool) {
 	return d, true
 }
 
-// Rescaled is the same number with another scale; false where digits would be lost.
+// Rescaled returns the same number with another scale, or false if digits would be lost.
 func (d Decimal) Rescaled(scale int) (Decimal, bool) {
 	by := scale - d.Scale
 	if by == 0 || max(by, -by) > maxDigits {
@@ -50,7 +50,7 @@ func (d Decimal) Rescaled(scale int) (Decimal, bool) {
 	return Decimal{quotient, scale}, true
 }
 
-// String has all digits, and no exponent.
+// String returns all digits, without an exponent.
 func (d Decimal) String() string {
 	digits, negative := strings.CutPrefix(d.Unscaled.String(), "-")
 	switch {

@@ -1,8 +1,8 @@
-// Package data is what connectors, transforms and converters hand to each other: values as trees, with a schema beside them where
-// there is one. Types and logical names are those of Kafka Connect and Debezium.
+// Package data is the data model that connectors, single message transforms (SMTs) and converters share: values are trees with an
+// optional schema. Types and logical names are those of Kafka Connect and Debezium.
 //
-// Invariants: a Schema and a tree never change once they are handed on, so records may share them, and the address of a Schema may
-// be the key of a cache. Who wants another makes a copy.
+// Invariant: a Schema or a tree is immutable once it has been passed on. So records may share them, and the address of a Schema
+// may be a cache key. To change one, make a copy.
 //
-// It must not know a format of bytes other than JSON, nor do I/O.
+// The package must not do I/O, or depend on an encoding other than JSON.
 package data

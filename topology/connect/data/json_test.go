@@ -49,7 +49,8 @@ func TestParseJSON(t *testing.T) {
 	}
 }
 
-// Goal: what is no JSON, or would cost without bound, is refused without being shown. Method: a table; the deepest that is taken.
+// Goal: what is no JSON, or would cost without bound, is rejected without being shown. Method: a table; the deepest that is
+// taken.
 func TestParseJSONRefuses(t *testing.T) {
 	deep := strings.Repeat("[", data.MaxDepth) + strings.Repeat("]", data.MaxDepth)
 	if _, err := data.ParseJSON([]byte(deep)); err != nil {
@@ -131,7 +132,7 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-// Goal: Go's values become trees and come back, and what cannot is refused. Method: a map of many types; a function; a cycle.
+// Goal: Go's values become trees and come back, and what cannot is rejected. Method: a map of many types; a function; a cycle.
 func TestGo(t *testing.T) {
 	tree, err := data.FromGo(map[string]any{
 		"b": []int{1}, "a": uint64(math.MaxUint64), "c": map[int]bool{7: true}, "d": json.Number("1.5"), "e": nil,

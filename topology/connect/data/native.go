@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// ToGo is v for libraries: an Object and a Map as a map[string]any, an array as a new []any. Scalars stay as they are in the tree.
+// ToGo converts v to plain Go values for libraries: an Object or a Map becomes a map[string]any, and an array a new []any.
+// Scalars are unchanged.
 func ToGo(v Value) any {
 	switch tree := v.Tree.(type) {
 	case Object:
@@ -36,8 +37,8 @@ func ToGo(v Value) any {
 	return v.Tree
 }
 
-// FromGo makes a tree without a schema of Go's numbers, strings, slices and maps. The members of a map are sorted by name. What is a
-// tree already stays as it is, and is shared.
+// FromGo converts Go numbers, strings, slices and maps to a tree without a schema. The members of a map are sorted by name. Parts
+// that are trees already are shared, not copied.
 func FromGo(x any) (any, error) { return fromGo(x, 0) }
 
 func fromGo(x any, depth int) (any, error) {
@@ -96,5 +97,5 @@ func fromMap(r reflect.Value, depth int) (any, error) {
 	return Unique(members), nil
 }
 
-// MarshalJSON lets encoding/json write what ToGo has made.
+// MarshalJSON lets encoding/json write the results of ToGo.
 func (d Decimal) MarshalJSON() ([]byte, error) { return []byte(d.String()), nil }

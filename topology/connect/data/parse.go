@@ -72,7 +72,7 @@ func parseObject(p *jsonscan.Scanner, depth int) Object {
 	return Unique(members)
 }
 
-// Unique makes a new Object of members. Of those with the same name the last counts, in the place of the first.
+// Unique returns a new Object without duplicate names. A repeated name keeps its first position and its last value.
 func Unique(members []Member) Object {
 	o := make(Object, 0, len(members))
 	var places map[string]int // for few names a search is faster
@@ -126,7 +126,7 @@ func parseNumber(p *jsonscan.Scanner, text string) any {
 	return d
 }
 
-// sameDigits reports whether f is written with the digits of a mantissa, but for zeros at both ends.
+// sameDigits reports whether the shortest form of f has the digits of mantissa, ignoring leading and trailing zeros.
 func sameDigits(mantissa string, f float64) bool {
 	var room [32]byte
 	shortest, _, _ := strings.Cut(string(strconv.AppendFloat(room[:0], f, 'e', -1, 64)), "e")

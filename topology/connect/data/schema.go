@@ -2,7 +2,7 @@ package data
 
 import "strconv"
 
-// Type is the kind of a value. The comments name its Go type in a tree; nil is null for all of them.
+// Type is the type of a value. The comment of each constant names its Go type in a tree. For every type, nil is null.
 type Type uint8
 
 // The types of Kafka Connect.
@@ -25,7 +25,7 @@ var typeNames = [...]string{
 	"", "int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string", "bytes", "array", "map", "struct",
 }
 
-// String is the name that the settings of transforms have for it.
+// String returns the name of the type in the settings of transforms.
 func (t Type) String() string {
 	if t == 0 || int(t) >= len(typeNames) {
 		return "type " + strconv.Itoa(int(t))
@@ -41,7 +41,8 @@ const (
 	NameTimestamp = "org.apache.kafka.connect.data.Timestamp" // TypeInt64
 )
 
-// Logical names of Debezium, for what those of Kafka cannot hold. Their values are the plain ones of their type.
+// Logical names of Debezium, for values that Kafka's logical types cannot hold. In a tree they have the plain Go type of their
+// Type.
 const (
 	NameDays           = "io.debezium.time.Date"           // TypeInt32: days since 1970
 	NameMicroTime      = "io.debezium.time.MicroTime"      // TypeInt64: microseconds since midnight
@@ -75,13 +76,13 @@ type Schema struct {
 	Element    *Schema // of an array, and the values of a map
 }
 
-// Field is a part of a struct.
+// Field is a named field of a struct.
 type Field struct {
 	Name   string
 	Schema *Schema
 }
 
-// Index is the place of a field; -1 where there is none.
+// Index returns the index of a field, or -1 if there is none.
 func (s *Schema) Index(name string) int {
 	for i, f := range s.Fields {
 		if f.Name == name {
@@ -91,7 +92,7 @@ func (s *Schema) Index(name string) int {
 	return -1
 }
 
-// DecimalSchema describes decimals with a number of digits behind the point.
+// DecimalSchema returns the schema of decimals with scale digits after the point.
 func DecimalSchema(scale int, optional bool) *Schema {
 	return &Schema{
 		Type: TypeBytes, Optional: optional, Name: NameDecimal, Version: 1, Parameters: map[string]string{ParameterScale: strconv.Itoa(scale)},

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// MaxDepth bounds how deeply values and schemas are nested. Whoever makes a tree of foreign bytes refuses deeper ones.
+// MaxDepth bounds the nesting of values and schemas. Code that decodes untrusted bytes rejects deeper trees.
 const MaxDepth = 128
 
 // Value is the key or the value of a record. The zero Value is null.
 //
-// Without a Schema the tree is as JSON has it: nil, bool, int64, float64, string, []any and Object, and a Decimal for a number that
-// neither int64 nor float64 holds. Sources and transforms may put every other type of a tree there too.
+// Without a Schema, the tree has the types of JSON: nil, bool, int64, float64, string, []any and Object, and Decimal for a number
+// that fits neither int64 nor float64. Sources and transforms may also use any other tree type without a Schema.
 type Value struct {
 	Schema *Schema
 	Tree   any
@@ -20,13 +20,13 @@ type Value struct {
 // Object is a struct, or an object without a schema. Names are unique, and their order is kept.
 type Object []Member
 
-// Member is a part of an Object.
+// Member is a name and a value in an Object.
 type Member struct {
 	Name  string
 	Value any
 }
 
-// Get finds a member.
+// Get returns the value of the member with a name.
 func (o Object) Get(name string) (value any, ok bool) {
 	for _, m := range o {
 		if m.Name == name {
@@ -39,7 +39,7 @@ func (o Object) Get(name string) (value any, ok bool) {
 // Map is a value of TypeMap.
 type Map []Entry
 
-// Entry is a part of a Map.
+// Entry is a key and a value in a Map.
 type Entry struct{ Key, Value any }
 
 // Decimal is Unscaled / 10^Scale. Unscaled is not nil.
@@ -53,10 +53,10 @@ var (
 	bytesSchema = &Schema{Type: TypeBytes, Optional: true}
 )
 
-// Text is the value of a string.
+// Text returns a Value of the optional type string.
 func Text(s string) Value { return Value{textSchema, s} }
 
-// Bytes is the value of bytes; nil is null.
+// Bytes returns a Value of the optional type bytes. nil is null.
 func Bytes(b []byte) Value {
 	if b == nil {
 		return Value{Schema: bytesSchema}
@@ -64,7 +64,7 @@ func Bytes(b []byte) Value {
 	return Value{bytesSchema, b}
 }
 
-// Field is a member of a struct or an object, with its schema.
+// Field returns a member of a struct or an object, with its schema.
 func (v Value) Field(name string) (field Value, ok bool) {
 	o, _ := v.Tree.(Object)
 	if field.Tree, ok = o.Get(name); ok && v.Schema != nil {
@@ -75,7 +75,7 @@ func (v Value) Field(name string) (field Value, ok bool) {
 	return field, ok
 }
 
-// Time is the point in time, in UTC, that a value of any logical name for dates and times stands for. A time of day is on 1970-01-01.
+// Time returns the instant, in UTC, of a value of any logical date or time type. A time of day is on 1970-01-01.
 func (v Value) Time() (t time.Time, ok bool) {
 	var name string
 	if v.Schema != nil {

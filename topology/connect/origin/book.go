@@ -13,31 +13,31 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Row is a record of the topic of positions. A nil Value deletes its key.
+// Row is a record of the source offsets topic. A nil Value is a tombstone.
 type Row struct{ Key, Value []byte }
 
-// Life is one life of a task, as its batches name it.
+// Life is a task attempt, identified by the producer ID and epoch in its batches.
 type Life struct {
 	Producer record.ProducerID
 	Epoch    record.ProducerEpoch
 }
 
-// Span is the part of a topic in which records of one life may lie that no position has passed.
+// Span is the range of a topic that may hold records of one task attempt that no committed source offset covers yet.
 type Span struct {
 	ID       string          `json:"id"`           // of the topic
-	Metadata uint64          `json:"metadata"`     // a version of the metadata that has the topic
-	From     []record.Offset `json:"from"`         // for each partition that the life has spread records over
-	To       []record.Offset `json:"to,omitempty"` // nil: to the end, since the life may still write
+	Metadata uint64          `json:"metadata"`     // a metadata version that has the topic
+	From     []record.Offset `json:"from"`         // for each partition that the task attempt has spread records over
+	To       []record.Offset `json:"to,omitempty"` // nil means the log end, since the task attempt may still write
 }
 
-// The kinds of rows, with which their keys begin.
+// The kinds of rows. Each key starts with its kind.
 const (
 	kindPosition = "position"
 	kindSpan     = "span"
 	kindAhead    = "ahead"
 )
 
-// of names a topic or a Where of one life.
+// of identifies a topic or a source partition (Where) of one task attempt.
 type of struct {
 	Life
 	name string
@@ -54,12 +54,12 @@ func (o of) key(kind string) []byte {
 func parseOf(key string) (of, error) {
 	parts := strings.SplitN(key, "/", 3)
 	if len(parts) < 3 {
-		return of{}, errors.New("its key names no life")
+		return of{}, errors.New("its key names no task attempt")
 	}
 	producer, err1 := strconv.ParseUint(parts[0], 10, 63)
 	epoch, err2 := strconv.ParseUint(parts[1], 10, 15)
 	if err1 != nil || err2 != nil {
-		return of{}, errors.New("its key names no life")
+		return of{}, errors.New("its key names no task attempt")
 	}
 	return of{Life{record.ProducerID(producer), record.ProducerEpoch(epoch)}, parts[2]}, nil
 }
@@ -69,7 +69,7 @@ type storedPosition struct {
 	Note string       `json:"note,omitempty"`
 }
 
-// PositionRow stores a position, or forgets one that is Gone.
+// PositionRow returns the row that stores a source offset, or deletes it if it is Gone.
 func PositionRow(p connect.Position) Row {
 	row := Row{Key: []byte(kindPosition + "/" + p.Where)}
 	if !p.Gone {
@@ -83,20 +83,20 @@ func spanRow(o of, s Span) Row {
 	return Row{o.key(kindSpan), value}
 }
 
-// Book is what the rows say.
+// Book is the state that the rows of the source offsets topic add up to.
 type Book struct {
 	Positions map[string]connect.Position
 
 	spans map[of]Span
-	ahead map[of]bool // the Wheres for which the closed spans of a life count
+	ahead map[of]bool // the source partitions for which the closed spans of a task attempt count
 }
 
-// NewBook has no rows.
+// NewBook returns an empty Book.
 func NewBook() *Book {
 	return &Book{Positions: map[string]connect.Position{}, spans: map[of]Span{}, ahead: map[of]bool{}}
 }
 
-// Apply takes the next row, and keeps none of its bytes. Kinds that a later release may write are passed over.
+// Apply applies the next row, and retains none of its bytes. It skips unknown kinds, which a later release may write.
 func (b *Book) Apply(row Row) error {
 	kind, rest, _ := strings.Cut(string(row.Key), "/")
 	switch kind {
@@ -125,7 +125,7 @@ func (b *Book) applyPosition(where string, value []byte) error {
 	}
 	var p storedPosition
 	if json.Unmarshal(value, &p) != nil || where == "" {
-		return errors.New("it is no position")
+		return errors.New("it is not a source offset")
 	}
 	b.Positions[where] = connect.Position{Where: where, At: p.At, Note: p.Note}
 	return nil

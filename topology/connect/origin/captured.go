@@ -8,30 +8,30 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// The Wheres of change capture.
+// The source partitions (Where) of change data capture.
 const (
 	WhereLog    = "log"
 	TablePrefix = "table/"
 )
 
-// HeaderSnapshot is on the records of a snapshot, as "AT.RANK". AT is its place in the database's log. RANK is 0 for a truncation, and
-// else the place of the table in the snapshot, from 1.
+// HeaderSnapshot is set on the records of a snapshot, as "AT.RANK". AT is the snapshot's position in the database's log. RANK is
+// 0 for a truncation, and otherwise the table's number in the snapshot, from 1.
 const HeaderSnapshot = "ms-snapshot"
 
-// Sequence is the place of a captured change among all of its source, whatever their topics and partitions.
+// Sequence orders a change event among all events of its source, across topics and partitions.
 type Sequence struct {
-	Source   []byte       // the connector's name; part of a header
-	At       connect.Mark // zero: not known, as in a snapshot of release 0.2.0
+	Source   []byte       // the connector's name; aliases a header
+	At       connect.Mark // zero if unknown, as in a snapshot by release 0.2.0
 	Snapshot bool
 }
 
-// SnapshotHeader makes a HeaderSnapshot.
+// SnapshotHeader returns a HeaderSnapshot.
 func SnapshotHeader(at uint64, rank int) record.Header {
 	value := strconv.AppendUint(nil, at, 10)
 	return record.Header{Key: HeaderSnapshot, Value: strconv.AppendInt(append(value, '.'), int64(rank), 10)}
 }
 
-// Captured reports whether change capture has written a record, by its headers.
+// Captured reports whether a record's headers show that change data capture wrote it.
 func Captured(headers []record.Header) (s Sequence, ok bool) {
 	var stamp, snapshot []byte
 	for _, h := range headers {
@@ -44,7 +44,7 @@ func Captured(headers []record.Header) (s Sequence, ok bool) {
 	}
 	s.Source, stamp, _ = bytes.Cut(stamp, []byte(":"))
 	where, numbers, _ := bytes.Cut(stamp, []byte("@"))
-	at := parseMark(numbers) // a file may have one of these names too, but its marks have two numbers
+	at := parseMark(numbers) // a file may have one of these names too, but its offsets have two numbers
 	switch table := bytes.HasPrefix(where, []byte(TablePrefix)) && at[2] != 0; {
 	case snapshot != nil && len(s.Source) > 0 && (table || len(where) == 0):
 		at = parseMark(snapshot)
@@ -59,7 +59,7 @@ func Captured(headers []record.Header) (s Sequence, ok bool) {
 	return s, true
 }
 
-// parseMark is zero for what is no mark.
+// parseMark returns zero for invalid text.
 func parseMark(text []byte) (m connect.Mark) {
 	i := 0
 	for _, c := range text {

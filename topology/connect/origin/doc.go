@@ -1,13 +1,16 @@
-// Package origin decides how a source writes each change once, without transactions. It owns the header that says where a record is from,
-// and the rows of the topic of positions.
+// Package origin makes a source exactly-once without transactions. It owns the header that holds a record's source offset, and
+// the rows of the source offsets topic.
 //
-//	rows → Book → Recovery (what former lives have written behind their rows) → Written: leave it out
-//	                                                                          → Ledger → rows
+//	rows → Book → Recovery (what earlier attempts wrote after their rows) → Written: skip duplicates
+//	                                                                      → Ledger → rows
 //
 // Invariants:
-//   - Each record that a life has written behind the position of its Where lies in a span that a row has.
-//   - That holds after any first part of a list of rows, so a list may be written in several batches.
-//   - A span of a former life stays until the positions have passed all that is in it, whichever task reads which Where by then.
+//   - Every record that a task attempt has written after the committed offset of its source partition (Where) lies in a span that
+//     is stored in a row.
+//   - This holds after any prefix of a list of rows, so a list may be written in several batches.
+//   - A span of an earlier attempt is kept until the committed offsets have passed all its records, whichever task reads each
+//     source partition by then.
 //
-// It does no I/O, reads no clock, and must not know a member. docs/design/connect-positions.md has the stored forms.
+// The package does no I/O, reads no clock, and must not depend on a node. docs/design/connect-positions.md describes the stored
+// formats.
 package origin

@@ -8,10 +8,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Header is the key of the header "connector:where@mark". A record without a position has the connector's name alone.
+// Header is the key of the header "connector:where@mark". For a record without a source offset, the value is only the connector's
+// name.
 const Header = "ms-origin"
 
-// Stamper makes values of Header. It keeps what records of one Where share.
+// Stamper builds values of Header. It caches the prefix that the records of a source partition share.
 type Stamper struct {
 	Connector string
 
@@ -20,7 +21,7 @@ type Stamper struct {
 	front int
 }
 
-// Stamp is the value for a record at p. It is valid until the next call.
+// Stamp returns the value for a record at p. The result is valid until the next call.
 func (s *Stamper) Stamp(p *connect.Position) []byte {
 	if s.value == nil || p.Where != s.where {
 		s.where, s.value = p.Where, append(s.value[:0], s.Connector...)
@@ -42,7 +43,7 @@ func (s *Stamper) Stamp(p *connect.Position) []byte {
 	return s.value
 }
 
-// appendEscaped leaves one line of text, in which no @ stands.
+// appendEscaped escapes where so that it is one line without an @.
 func appendEscaped(dst []byte, where string) []byte {
 	const digits = "0123456789ABCDEF"
 	text := utf8.ValidString(where)
@@ -56,7 +57,7 @@ func appendEscaped(dst []byte, where string) []byte {
 	return dst
 }
 
-// Parse reads the position in a value of Header; false where it has none.
+// Parse returns the source offset in a value of Header, or false if it has none.
 func Parse(value []byte) (p connect.Position, ok bool) {
 	_, rest, _ := bytes.Cut(value, []byte(":"))
 	escaped, mark, _ := bytes.Cut(rest, []byte("@"))

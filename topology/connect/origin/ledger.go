@@ -8,12 +8,12 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Moves is how far some records have brought their Wheres. The zero value is empty.
+// Moves holds the source offsets that some records have reached, by source partition. The zero value is empty.
 type Moves struct {
 	at, gone map[string]connect.Position
 }
 
-// Add takes the newest position of a Where that has not Ended here.
+// Add records the newest offset of a source partition that has not Ended in m.
 func (m *Moves) Add(p connect.Position) {
 	if m.at == nil {
 		m.at, m.gone = map[string]connect.Position{}, map[string]connect.Position{}
@@ -25,33 +25,35 @@ func (m *Moves) Add(p connect.Position) {
 	}
 }
 
-// Ended reports whether a Where is gone. A new sequence of that name has to wait for a row: its marks could be taken for the old one's.
+// Ended reports whether a source partition is gone. A new partition of that name must wait until a row is written, because its
+// offsets could be mistaken for the old one's.
 func (m *Moves) Ended(where string) bool {
 	_, ok := m.gone[where]
 	return ok
 }
 
-// Len counts positions.
+// Len returns the number of source offsets.
 func (m *Moves) Len() int { return len(m.at) + len(m.gone) }
 
-// Ledger says which rows one life has to write. It is told of records when they are durable, and asked for rows when none is under way.
+// Ledger decides which rows a task attempt has to write. The caller reports records once they are durable, and requests rows when
+// no record is in flight.
 type Ledger struct {
 	self  Life
 	moves Moves
-	saved map[string]connect.Position // by this life
+	saved map[string]connect.Position // by this task attempt
 	spans map[string]*own
 
-	behind map[string][]debt // by Where
+	behind map[string][]debt // by source partition
 	former map[Life]*former
 }
 
-// own is a span of this life.
+// own is a span of this task attempt.
 type own struct {
 	Span
 	changed, used, dropped bool
 }
 
-// debt says that the spans of a former life are needed until a Where has come to a mark.
+// debt records that the spans of an earlier task attempt are needed until a source partition reaches an offset.
 type debt struct {
 	life  Life
 	until connect.Mark
@@ -68,23 +70,24 @@ func newLedger(self Life) *Ledger {
 	}
 }
 
-// Knows reports whether records may go to a topic that has this id and so many partitions. If not: Begin, and write the Rows.
+// Knows reports whether records may be written to a topic with this ID and partition count. If not, call Begin and write the
+// Rows.
 func (l *Ledger) Knows(topic, id string, partitions int) bool {
 	s := l.spans[topic]
 	return s != nil && !s.dropped && s.ID == id && len(s.From) == partitions
 }
 
-// Begin says where the partitions of a topic end now, or ended some time ago.
+// Begin starts a span at the current, or earlier, end offsets of a topic's partitions.
 func (l *Ledger) Begin(topic string, s Span) { l.spans[topic] = &own{Span: s, changed: true} }
 
-// Wrote says that a batch is durable in a topic that it Knows, and where that ends.
+// Wrote records that a batch is durable in a topic that the Ledger Knows, and the batch's end offset.
 func (l *Ledger) Wrote(topic string, p record.Partition, end record.Offset) {
 	s := l.spans[topic]
 	s.From[p], s.changed, s.used = max(s.From[p], end), true, true
 }
 
-// Rest drops the spans of topics that got nothing since they began or since the last call, and names the others, ascending. To Begin those
-// anew keeps what others write there out of the next recovery.
+// Rest drops the spans of topics that were idle since their Begin or the last call, and returns the other topics, sorted. Calling
+// Begin for those again keeps the records of other producers out of the next recovery.
 func (l *Ledger) Rest() (inUse []string) {
 	for _, topic := range slices.Sorted(maps.Keys(l.spans)) {
 		if s := l.spans[topic]; s.used {
@@ -96,14 +99,14 @@ func (l *Ledger) Rest() (inUse []string) {
 	return inUse
 }
 
-// Close drops all spans: the life writes no more records.
+// Close drops all spans. The task attempt writes no more records.
 func (l *Ledger) Close() {
 	for _, s := range l.spans {
 		s.dropped = true
 	}
 }
 
-// Clashes reports whether the Rows have to be written before the records of m: one is of a Where that has Ended.
+// Clashes reports whether the Rows must be written before the records of m, because one of their source partitions has Ended.
 func (l *Ledger) Clashes(m *Moves) bool {
 	for where := range l.moves.gone {
 		if _, ok := m.at[where]; ok {
@@ -113,7 +116,7 @@ func (l *Ledger) Clashes(m *Moves) bool {
 	return false
 }
 
-// Move says that all records of m are durable, or need not be written.
+// Move records that all records of m are durable, or need not be written.
 func (l *Ledger) Move(m *Moves) {
 	for _, p := range m.at {
 		l.moves.Add(p)
@@ -123,7 +126,8 @@ func (l *Ledger) Move(m *Moves) {
 	}
 }
 
-// Rows returns what has changed, and what the source may hear once that is durable. A life that cannot write them has to end.
+// Rows returns the changed rows, and the offsets to acknowledge to the source once the rows are durable. A task attempt that
+// cannot write them must end.
 func (l *Ledger) Rows() (rows []Row, acked []connect.Position) {
 	var passed []Row
 	for _, where := range slices.Sorted(maps.Keys(l.moves.at)) {
@@ -135,7 +139,7 @@ func (l *Ledger) Rows() (rows []Row, acked []connect.Position) {
 			acked, passed = append(acked, p), l.pass(passed, p)
 		}
 	}
-	// Spans move only behind the positions, and a position goes only behind the spans.
+	// Spans are moved only after the source offsets are written, and a source offset is deleted only after the spans.
 	for _, topic := range slices.Sorted(maps.Keys(l.spans)) {
 		switch s, o := l.spans[topic], (of{l.self, topic}); {
 		case s.dropped:
@@ -154,7 +158,7 @@ func (l *Ledger) Rows() (rows []Row, acked []connect.Position) {
 	return append(rows, passed...), acked
 }
 
-// pass appends the rows that delete what of former lives is not needed at p any more.
+// pass appends the rows that delete the state of earlier task attempts that is not needed any more at p.
 func (l *Ledger) pass(rows []Row, p connect.Position) []Row {
 	var left []debt
 	for _, d := range l.behind[p.Where] {

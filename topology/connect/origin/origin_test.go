@@ -35,8 +35,8 @@ func wantRows(t *testing.T, rows []origin.Row, want ...string) {
 	}
 }
 
-// Goal: a header is one line of text that gives its position back, and no bytes make a reader panic. Method: seeded Wheres of awkward
-// bytes; each header, and each row, is also read with a byte changed and its end cut.
+// Goal: a header is one line of text that gives its source offset back, and no bytes make a reader panic. Method: seeded Wheres
+// of awkward bytes; each header, and each row, is also read with a byte changed and its end cut.
 func TestHeadersAndRowsGiveTheirPositionsBack(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	pieces := []string{"a", "@", "%", "%41", ":", "/", ".", "\n", "\x00", "é", "\xff", " "}
@@ -72,7 +72,7 @@ func TestHeadersAndRowsGiveTheirPositionsBack(t *testing.T) {
 	}
 }
 
-// Goal: a row that cannot be is refused, and one of an unknown kind is not. Method: a table.
+// Goal: a row that cannot be is rejected, and one of an unknown kind is not. Method: a table.
 func TestBadRowsAreRefused(t *testing.T) {
 	for _, row := range [][2]string{
 		{"position/a", `{"at":[-1]}`}, {"position/", `{}`}, {"position/a", ``}, {"span/1/t", `{"from":[1]}`}, {"ahead/1/99999/a", `{}`},
@@ -115,8 +115,9 @@ func TestLedgerWritesWhatHasChanged(t *testing.T) {
 	wantRows(t, rows(), `span/7/2/t `)
 }
 
-// Goal: a position from outside wins over what is in the topic, and the other Wheres keep theirs; records that retention has taken are
-// not written again. Method: a crashed life's span whose first batch is missing is recovered from outside, and then by a life.
+// Goal: a source offset from outside wins over what is in the topic, and the other Wheres keep theirs; records that retention has
+// taken are not written again. Method: a crashed task attempt's span whose first batch is missing is recovered from outside, and
+// then by a task attempt.
 func TestOverrideWinsOverTheReadBack(t *testing.T) {
 	crashed, book := origin.Life{Producer: 7, Epoch: 1}, origin.NewBook()
 	apply := func(rows ...origin.Row) {

@@ -8,8 +8,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Recovery finds what lives that are over have written behind the positions. For each of Trails whose topic is still the same, the caller
-// fences the life, sets To where it is nil, and shows the batches between From and To.
+// Recovery finds the records that finished task attempts wrote after the committed source offsets. For each of Trails whose topic
+// still has the same ID, the caller fences the attempt, sets To if it is nil, and passes the batches between From and To to See.
 type Recovery struct {
 	Trails []*Trail
 
@@ -17,14 +17,14 @@ type Recovery struct {
 	over func(Life) bool
 }
 
-// Trail is a span of a life that is over.
+// Trail is a span of a finished task attempt.
 type Trail struct {
 	Life  Life
 	Topic string
 	Span
 	Compacted bool // the caller sets it
 
-	closed bool // an earlier recovery has said which Wheres count
+	closed bool // an earlier recovery has recorded which source partitions count
 	seen   []record.Offset
 	found  []found
 }
@@ -35,7 +35,7 @@ type found struct {
 	partition record.Partition
 }
 
-// Recover begins with the rows as they are once the lives that are over can write no more of them.
+// Recover starts a recovery. The Book must hold the rows as they are once the finished task attempts can write no more.
 func (b *Book) Recover(over func(Life) bool) *Recovery {
 	r := &Recovery{book: b, over: over}
 	for _, o := range slices.SortedFunc(maps.Keys(b.spans), of.compare) {
@@ -46,7 +46,7 @@ func (b *Book) Recover(over func(Life) bool) *Recovery {
 	return r
 }
 
-// See takes a batch of a partition of a trail, and keeps none of its bytes. Error: fault.CorruptRecord.
+// See scans a batch from a partition of a trail, and retains none of its bytes. Error: fault.CorruptRecord.
 func (r *Recovery) See(t *Trail, p record.Partition, b record.Batch) error {
 	if b.BaseOffset() < t.From[p] || b.BaseOffset() >= t.To[p] {
 		return nil
@@ -55,7 +55,7 @@ func (r *Recovery) See(t *Trail, p record.Partition, b record.Batch) error {
 	if (Life{b.ProducerID(), b.ProducerEpoch()}) != t.Life || b.Control() || b.Count() == 0 {
 		return nil
 	}
-	var where string // shared by the records that follow each other
+	var where string // shared by consecutive records
 	for rec, err := range b.Records(0) {
 		if err != nil {
 			return err
@@ -82,7 +82,8 @@ func (r *Recovery) counts(t *Trail, p connect.Position) bool {
 	return !ok || p.At.Compare(stored.At) > 0
 }
 
-// Override returns the rows that set positions from outside. What is in the topics of those Wheres is written again.
+// Override returns the rows that set source offsets by a user's request. The records of those source partitions are written again
+// even if the topics have them.
 func (r *Recovery) Override(to []connect.Position) []Row {
 	named := map[string]bool{}
 	for _, p := range to {
@@ -98,7 +99,7 @@ func (r *Recovery) Override(to []connect.Position) []Row {
 	return rows
 }
 
-// Finish returns what a life begins with. It writes the rows first.
+// Finish returns the initial state of a task attempt, which must write the rows first.
 func (r *Recovery) Finish(self Life) (*Written, *Ledger, []Row) {
 	highest := r.highest()
 	l := newLedger(self)
@@ -117,7 +118,7 @@ func (r *Recovery) Finish(self Life) (*Written, *Ledger, []Row) {
 	return newWritten(r.Trails), l, r.close(highest)
 }
 
-// highest is how far each life has come with each Where.
+// highest returns the highest offset that each task attempt reached in each source partition.
 func (r *Recovery) highest() map[of]connect.Mark {
 	highest := map[of]connect.Mark{}
 	for _, t := range r.Trails {
@@ -134,7 +135,8 @@ func raise[K comparable](marks map[K]connect.Mark, k K, to connect.Mark) {
 	}
 }
 
-// close gives each span an end, so that it does not grow with what others write, and deletes what nobody needs any more.
+// close gives each span an end, so that it does not grow as other producers write, and deletes the rows that are no longer
+// needed.
 func (r *Recovery) close(highest map[of]connect.Mark) (rows []Row) {
 	for _, o := range slices.SortedFunc(maps.Keys(highest), of.compare) {
 		if !r.book.ahead[o] {

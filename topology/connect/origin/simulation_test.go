@@ -20,9 +20,10 @@ const (
 	seeds    = 400
 )
 
-// Goal: each record is written once, whatever crashes and overlaps. Method: from a seed, lives of up to three tasks take turns between
-// any two things that they write. Tasks are placed anew and split anew while their former lives go on, partitions are added, and the
-// topic of every other seed is compacted. A last life reads to the end, and then only positions may be left of the rows.
+// Goal: each record is written once, whatever crashes and overlaps. Method: from a seed, task attempts of up to three tasks take
+// turns between any two things that they write. Tasks are placed anew and split anew while their earlier task attempts continue,
+// partitions are added, and the topic of every other seed is compacted. A last task attempt reads to the end, and then only
+// source offsets may be left of the rows.
 func TestEachRecordIsWrittenOnce(t *testing.T) {
 	leftOut := 0
 	for seed := range uint64(seeds) {
@@ -178,7 +179,7 @@ func (p *log) compact() {
 	}
 }
 
-// life does what the runner does. Its steps report whether it goes on.
+// life does what the runner does. Its steps report whether it continues.
 type life struct {
 	*world
 	self    origin.Life

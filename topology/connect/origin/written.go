@@ -8,13 +8,13 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Written is what former lives have written behind the positions.
+// Written holds the records that earlier task attempts wrote after the committed source offsets.
 type Written struct {
-	marks map[string][]connect.Mark // by Where, ascending
+	marks map[string][]connect.Mark // by source partition, ascending
 
-	// Where records may have been removed, the highest mark in a partition stands for all before it.
+	// If records may have been removed, the highest source offset in a topic partition covers all lower ones.
 	tops   map[top]connect.Mark
-	spread map[string][]int // by topic: over how many partitions records were spread
+	spread map[string][]int // by topic: the partition counts that records were spread over
 }
 
 type top struct {
@@ -43,7 +43,7 @@ func newWritten(trails []*Trail) *Written {
 	return w
 }
 
-// Positions lists it, for connect.Resume.
+// Positions returns the source offsets of the records, for connect.Resume.
 func (w *Written) Positions() (all []connect.Position) {
 	for _, where := range slices.Sorted(maps.Keys(w.marks)) {
 		for _, at := range w.marks[where] {
@@ -53,7 +53,7 @@ func (w *Written) Positions() (all []connect.Position) {
 	return all
 }
 
-// Empty reports whether nothing is left to leave out. The nil Written is empty.
+// Empty reports whether no duplicate remains to be skipped. A nil Written is empty.
 func (w *Written) Empty() bool { return w == nil || len(w.marks) == 0 }
 
 // Has reports whether the record at p was found, in whatever topic.
@@ -62,8 +62,8 @@ func (w *Written) Has(p *connect.Position) bool {
 	return found
 }
 
-// Covers reports whether the record at p was in a topic until compaction or retention took it. To write it again would put it behind
-// newer ones of its key. among tells the record's partition for a number of partitions.
+// Covers reports whether the record at p was in a topic until compaction or retention removed it. Writing it again would put it
+// after newer records of its key. among returns the record's partition for a partition count.
 func (w *Written) Covers(p *connect.Position, topic string, among func(n int) record.Partition) bool {
 	if w.marks[p.Where] == nil {
 		return false
@@ -76,7 +76,7 @@ func (w *Written) Covers(p *connect.Position, topic string, among func(n int) re
 	return false
 }
 
-// Pass says that the source has come to p, and forgets a Where of which nothing lies behind that.
+// Pass records that the source has reached p, and forgets the source partition if no written record follows p.
 func (w *Written) Pass(p *connect.Position) {
 	if marks := w.marks[p.Where]; marks != nil && (p.Gone || p.At.Compare(marks[len(marks)-1]) >= 0) {
 		delete(w.marks, p.Where)

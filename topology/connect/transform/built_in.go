@@ -10,8 +10,8 @@ import (
 
 const kafkaPackage = "org.apache.kafka.connect.transforms."
 
-// BuiltIn is all transforms of this package. One that works on a key or a value is there twice, as NAME$Value, which NAME stands
-// for too, and as NAME$Key.
+// BuiltIn returns all transforms of this package. A transform that works on a key or a value is listed twice: as NAME$Value, with
+// the alias NAME, and as NAME$Key.
 func BuiltIn() []connect.Transform {
 	var all []connect.Transform
 	for _, s := range []sided{
@@ -32,7 +32,7 @@ func BuiltIn() []connect.Transform {
 	return all
 }
 
-// trimming takes the spaces off the ends of settings, as Kafka does.
+// trimming trims the spaces around the values of settings, as Kafka does.
 func trimming(t connect.Transform) connect.Transform {
 	build := t.New
 	t.New = func(c connect.Config) (connect.Step, []connect.Problem) {
@@ -54,7 +54,7 @@ type sided struct {
 	new       func(connect.Config) (edit, []connect.Problem)
 }
 
-// edit makes another key or value of one that is not null.
+// edit returns the replacement for a key or value that is not null.
 type edit func(v data.Value, r *connect.Record) (data.Value, error)
 
 func (s sided) both() []connect.Transform {
@@ -85,7 +85,7 @@ func (s sided) on(side string, of func(*connect.Record) *data.Value) connect.Tra
 }
 
 var filter = connect.Transform{
-	Name: "Filter", Doc: "Drops the records that its predicate holds for.",
+	Name: "Filter", Doc: "Drops the records that match its predicate.",
 	New: func(connect.Config) (connect.Step, []connect.Problem) {
 		return func(*connect.Record) (bool, error) { return false, nil }, nil
 	},

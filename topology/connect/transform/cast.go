@@ -17,9 +17,9 @@ import (
 const castTypes = "int8, int16, int32, int64, float32, float64, boolean or string"
 
 var cast = sided{
-	name: "Cast", doc: "Gives fields, or the whole key or value, another type.", new: newCast,
+	name: "Cast", doc: "Casts fields, or the whole key or value, to another type.", new: newCast,
 	keys: []connect.Key{
-		{Name: "spec", Type: connect.List, Required: true, Doc: "FIELD:TYPE, or a type alone for the whole; " + castTypes},
+		{Name: "spec", Type: connect.List, Required: true, Doc: "FIELD:TYPE, or only a type for the whole key or value; " + castTypes},
 		defaultsKey, syntaxKey,
 	},
 }
@@ -51,7 +51,7 @@ func newCast(c connect.Config) (edit, []connect.Problem) {
 	return rewriting(fields, defaultsOf(c), func(i int, v data.Value) (data.Value, error) { return casts[i](v) }), problems
 }
 
-// ScalarType finds a type that CastTo takes by its name.
+// ScalarType looks up, by name, a type that CastTo accepts.
 func ScalarType(name string) (data.Type, bool) {
 	for t := data.TypeInt8; t <= data.TypeString; t++ {
 		if strings.EqualFold(strings.TrimSpace(name), t.String()) {
@@ -78,8 +78,8 @@ func casting(to data.Type, whole bool) func(data.Value) (data.Value, error) {
 	}
 }
 
-// CastTo is the tree of v in a type that ScalarType names, by Java's rules: a number that is too large for a whole type loses its
-// upper bits. Null stays null.
+// CastTo converts the tree of v to a type from ScalarType by Java's rules: a number that is too large for an integer type loses
+// its upper bits. Null stays null.
 func CastTo(v data.Value, to data.Type) (any, error) {
 	switch tree := v.Tree.(type) {
 	case nil:
@@ -125,7 +125,7 @@ func decimal(d data.Decimal) number {
 	digits, _, _ := strings.Cut(text, ".")
 	integer, _ := new(big.Int).SetString(digits, 10)
 	n := whole(int64(integer.And(integer, new(big.Int).SetUint64(math.MaxUint64)).Uint64()))
-	n.double, _ = strconv.ParseFloat(text, 64) // too large is infinite
+	n.double, _ = strconv.ParseFloat(text, 64) // overflow gives infinity
 	float, _ := strconv.ParseFloat(text, 32)
 	n.float = float32(float)
 	return n

@@ -11,7 +11,8 @@ import (
 // maxAliases bounds the transforms of a chain, and its predicates.
 const maxAliases = 256
 
-// Chain is the transforms of a connector, in their order. It is used by one goroutine at a time. A nil Chain is empty.
+// Chain is the ordered list of a connector's single message transforms (SMTs). It is used by one goroutine at a time. A nil Chain
+// is empty.
 type Chain struct{ links []link }
 
 type link struct {
@@ -21,8 +22,8 @@ type link struct {
 	negate bool
 }
 
-// NewChain reads the settings transforms, transforms.*, predicates and predicates.*. kinds is what transforms.ALIAS.type may name,
-// such as BuiltIn. Problems have full keys, and come without a Chain.
+// NewChain reads the settings transforms, transforms.*, predicates and predicates.*. kinds lists the types that
+// transforms.ALIAS.type may name, such as BuiltIn. Problems have fully qualified keys; if there are any, the Chain is nil.
 func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Problem) {
 	tests, problems := newTests(c)
 	names, more := aliases(c, "transforms")
@@ -41,7 +42,7 @@ func NewChain(c connect.Config, kinds []connect.Transform) (*Chain, []connect.Pr
 	return chain, nil
 }
 
-// Apply runs the transforms on a record, and says whether it goes on. After an error, which names the alias, r is as it came.
+// Apply runs the transforms on a record, and reports whether to keep it. After an error, which names the alias, r is unchanged.
 func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	if c == nil || len(c.links) == 0 {
 		return true, nil
@@ -62,7 +63,8 @@ func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
 	return true, nil
 }
 
-// Keys describes the settings below transforms.ALIAS and predicates.ALIAS that c's aliases take, by their full names.
+// Keys describes the settings that the aliases in c accept below transforms.ALIAS and predicates.ALIAS, with fully qualified
+// names.
 func Keys(c connect.Config, kinds []connect.Transform) []connect.Key {
 	var all []connect.Key
 	add := func(prefix string, keys []connect.Key) {
@@ -71,7 +73,7 @@ func Keys(c connect.Config, kinds []connect.Transform) []connect.Key {
 			all = append(all, k)
 		}
 	}
-	names, _ := aliases(c, "transforms") // NewChain tells of what is wrong
+	names, _ := aliases(c, "transforms") // NewChain reports the problems
 	for _, alias := range names {
 		prefix := "transforms." + alias + "."
 		add(prefix, linkKeys)
@@ -91,9 +93,9 @@ func Keys(c connect.Config, kinds []connect.Transform) []connect.Key {
 }
 
 var linkKeys = []connect.Key{
-	{Name: "type", Required: true, Doc: "the kind of transform, such as MaskField"},
-	{Name: "predicate", Doc: "the alias of a predicate: only records that it holds for are transformed"},
-	{Name: "negate", Type: connect.Bool, Default: "false", Doc: "transform the records that the predicate does not hold for"},
+	{Name: "type", Required: true, Doc: "the type of the single message transform (SMT), such as MaskField"},
+	{Name: "predicate", Doc: "the alias of a predicate: only records that match it are transformed"},
+	{Name: "negate", Type: connect.Bool, Default: "false", Doc: "transform the records that do not match the predicate"},
 }
 
 func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test) (l link, problems []connect.Problem) {
@@ -107,7 +109,7 @@ func newLink(c connect.Config, kinds []connect.Transform, tests map[string]test)
 	case predicate != "" && !known:
 		problems = append(problems, connect.Problemf("predicate", "names none of the aliases in the setting predicates")...)
 	case predicate == "" && l.negate:
-		problems = append(problems, connect.Problemf("negate", "turns a predicate round, and there is none: set predicate beside it")...)
+		problems = append(problems, connect.Problemf("negate", "negates a predicate, but there is none: set predicate beside it")...)
 	}
 	kind, ok := find(kinds, c["type"])
 	if !ok {

@@ -32,7 +32,7 @@ func applied(chain *transform.Chain, v data.Value) string {
 	return string(data.AppendJSON(nil, r.Value))
 }
 
-// Goal: wrong settings are told by their full keys, with what to try. Method: a table.
+// Goal: wrong settings are reported by their full keys, with what to try. Method: a table.
 func TestProblems(t *testing.T) {
 	for line, want := range map[string]string{
 		"Mask":                              "transforms.t0.type: names no transform of this program, which has ByLogicalTableRouter, Cast",
@@ -185,8 +185,9 @@ func fits(v data.Value) bool {
 	return true
 }
 
-// Goal: whatever the settings, a chain is refused or runs; what it makes fits its schema, the schema is made once, and the record that
-// went in stays. Method: seeded chains of three, of every kind, with settings drawn from odd words, on the records of TestAsKafka.
+// Goal: whatever the settings, a chain is rejected or runs; what it makes fits its schema, the schema is made once, and the
+// record that went in stays. Method: seeded chains of three, of every kind, with settings drawn from odd words, on the records of
+// TestAsKafka.
 func TestAnyChain(t *testing.T) {
 	if fits(data.Value{Schema: &data.Schema{Type: data.TypeStruct}, Tree: data.Object{{Name: "a"}}}) {
 		t.Fatal("a member without a field fits")

@@ -196,7 +196,7 @@ func TestExpansionIsBounded(t *testing.T) {
 	}
 }
 
-// meaning is a tree as Go's values, without null members, and with every whole number that a float64 holds as one.
+// meaning is a tree as Go's values, without null members, and with every integer that a float64 holds as one.
 func meaning(tree any) any {
 	switch tree := tree.(type) {
 	case data.Object:
@@ -370,7 +370,7 @@ func TestUnwrapDocument(t *testing.T) {
 	})
 }
 
-// Goal: what is accepted and does less than in Debezium is told. Method: one chain with each such setting, and one with none.
+// Goal: what is accepted and does less than in Debezium is reported. Method: one chain with each such setting, and one with none.
 func TestNotes(t *testing.T) {
 	line := "io.debezium.transforms.openlineage.OpenLineage || EventRouter ; tracing.operation.name=x || UnwrapFromEnvelope"
 	var keys []string

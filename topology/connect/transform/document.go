@@ -16,15 +16,16 @@ import (
 
 var unwrapDocument = connect.Transform{
 	Name: "ExtractNewDocumentState", Aliases: []string{"io.debezium.connector.mongodb.transforms.ExtractNewDocumentState"},
-	Doc: "Replaces the envelope of a change in MongoDB by its document, with plain values.", New: newUnwrapDocument,
+	Doc: "Replaces the envelope of a MongoDB change event by its document, with plain values.", New: newUnwrapDocument,
 	Keys: append(slices.Clone(unwrap.Keys),
 		connect.Key{Name: "array.encoding", Default: "array", Choices: []string{"array", "document"}, Doc: "document: fields _0, _1 and so on"},
-		connect.Key{Name: "flatten.struct", Type: connect.Bool, Default: "false", Doc: "the fields of inner documents come to the top"},
-		connect.Key{Name: "flatten.struct.delimiter", Default: "_", Doc: "what stands between the parts of their names"},
+		connect.Key{Name: "flatten.struct", Type: connect.Bool, Default: "false", Doc: "move the fields of nested documents to the top level"},
+		connect.Key{Name: "flatten.struct.delimiter", Default: "_", Doc: "the delimiter between the parts of their names"},
 	),
 }
 
-// documents makes envelopes of MongoDB look like those of a table. Debezium has documents as text, and mongodb-source as objects.
+// documents makes MongoDB's change events look like those of a table. Debezium writes documents as text, and mongodb-source as
+// objects.
 type documents struct {
 	indexed   bool   // arrays become objects
 	delimiter string // "": not flattened
@@ -101,7 +102,7 @@ func (d *documents) flat(o data.Object) (data.Object, error) {
 	return flat, nil
 }
 
-// key is {"id": …} for Debezium's key, whose id is JSON as text, and for that of mongodb-source. Other keys stay.
+// key returns {"id": …} for Debezium's key, whose id is JSON text, and for the key of mongodb-source. Other keys are unchanged.
 func (d *documents) key(key data.Value) (_ data.Value, err error) {
 	o, _ := key.Tree.(data.Object)
 	if len(o) != 1 || o[0].Name != "id" && o[0].Name != "_id" {
@@ -117,7 +118,7 @@ func (d *documents) key(key data.Value) (_ data.Value, err error) {
 	return data.Value{Tree: o}, err
 }
 
-// plain is a copy of a tree with the values that its objects of Extended JSON stand for.
+// plain copies a tree, and replaces its Extended JSON objects by the values that they represent.
 func (d *documents) plain(tree any) any {
 	switch tree := tree.(type) {
 	case []any:

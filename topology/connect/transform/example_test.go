@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/transform"
 )
 
-// The transforms of a connector are tried without a member, a topic or the other side.
+// The transforms of a connector are tried without a node, a topic or the external system.
 func Example() {
 	chain, problems := transform.NewChain(connect.Config{
 		"transforms":                   "hide,drop,route",

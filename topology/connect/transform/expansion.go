@@ -13,9 +13,9 @@ const (
 	nullsKey   = "table.json.payload.null.behavior"
 	emptiesKey = "table.json.payload.empty.array.behavior"
 
-	// maxOutlineBytes bounds the descriptions of all schemas that an expansion keeps, and so of each.
+	// maxOutlineBytes bounds the total size of the schemas that an expansion caches, and so the size of each.
 	maxOutlineBytes = 4 << 20
-	// maxPadding bounds the nulls that the objects of arrays get for the members that only other elements have.
+	// maxPadding bounds the nulls that are added to the objects of an array for members that only other elements have.
 	maxPadding = 1 << 20
 )
 
@@ -24,7 +24,7 @@ var jsonText = &data.Schema{Type: data.TypeString, Optional: true, Name: data.Na
 // expansion turns JSON text into a tree, with a schema if the text had one.
 type expansion struct {
 	nulls, empties bool                    // members that are null, or empty arrays, are kept
-	schemas        map[string]*data.Schema // by outline: payloads of one form share a schema, which the caches of converters need
+	schemas        map[string]*data.Schema // by outline: payloads of one shape share a schema, which the converters' caches need
 	bytes          int
 }
 
@@ -32,7 +32,8 @@ func newExpansion(c connect.Config) *expansion {
 	return &expansion{nulls: c[nullsKey] != "ignore", empties: c[emptiesKey] != "ignore", schemas: map[string]*data.Schema{}}
 }
 
-// expand leaves what is no JSON object or array as it is. JSON that no schema describes stays text, and is marked as JSON.
+// expand leaves anything but a JSON object or array unchanged. JSON that no schema can describe stays text, and is marked as
+// JSON.
 func (e *expansion) expand(v data.Value) data.Value {
 	text, isText := v.Tree.(string)
 	if !isText {
@@ -62,7 +63,7 @@ func (e *expansion) expand(v data.Value) data.Value {
 	return data.Value{Schema: jsonText, Tree: text}
 }
 
-// prune is a copy of a tree without the members that the settings drop.
+// prune copies a tree without the members that the settings drop.
 func (e *expansion) prune(tree any) any {
 	switch tree := tree.(type) {
 	case []any:
@@ -84,7 +85,7 @@ func (e *expansion) prune(tree any) any {
 	return tree
 }
 
-// schemaOf is nil where the schema would be too large.
+// schemaOf is nil if the schema would be too large.
 func (e *expansion) schemaOf(o *outline) *data.Schema {
 	key := o.appendKey(nil)
 	if s, known := e.schemas[string(key)]; known {
@@ -103,18 +104,18 @@ func (e *expansion) schemaOf(o *outline) *data.Schema {
 	return s
 }
 
-// outline is the type that all values in one place of a tree have in common.
+// outline is the common type of all values at one path of a tree.
 type outline struct {
 	kind    data.Type // 0: no value but null; TypeBytes: a decimal
 	null    bool
-	inexact bool // one of the numbers is whole, and no float64 holds it
+	inexact bool // one of the numbers is an integer that no float64 holds
 	scale   int
 	element *outline
-	names   []string // of the members, in the order in which they were met
+	names   []string // of the members, in order of first appearance
 	members map[string]*outline
 }
 
-// add widens o so that it describes a tree too; false where no type does.
+// add widens o to describe a tree too. It returns false if no type can.
 func (o *outline) add(tree any) bool {
 	switch tree := tree.(type) {
 	case bool:
@@ -175,7 +176,7 @@ func (o *outline) widen(kind data.Type) bool {
 	return o.kind != data.TypeFloat64 || !o.inexact
 }
 
-// fit gives a tree that was added the types and the members of o. It changes arrays in place, and gives up once room is negative.
+// fit gives an added tree the types and the members of o. It modifies arrays in place, and stops once room is negative.
 func (o *outline) fit(tree any, room *int) any {
 	switch tree := tree.(type) {
 	case int64:
@@ -256,7 +257,7 @@ func (o *outline) schema(path string) *data.Schema {
 			if member.kind == data.TypeStruct || member.kind == data.TypeArray {
 				below = path + "." + name
 			}
-			// The copy lets go of the text of the payload, which the name is a part of.
+			// The name is a substring of the payload; the copy lets the payload be freed.
 			s.Fields = append(s.Fields, data.Field{Name: strings.Clone(name), Schema: member.schema(below)})
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 const debeziumPackage = "io.debezium.transforms."
 
-// openLineage leaves records as they are, as Debezium's does. That one also tells a lineage service of their schemas.
+// openLineage leaves records unchanged, like Debezium's transform, which also reports their schemas to a lineage service.
 var openLineage = connect.Transform{
 	Name: "OpenLineage", Aliases: []string{debeziumPackage + "openlineage.OpenLineage"},
 	Doc: "Changes no record, and sends no lineage events: it is accepted so that Debezium's files work.",
@@ -19,14 +19,14 @@ var openLineage = connect.Transform{
 	},
 }
 
-// instead says what to write in the place of other products' transforms, by their classes.
+// instead maps the classes of other products' transforms to advice on what to use here.
 var instead = map[string]string{
 	debeziumPackage + "Filter":                      "use Expr with filter",
 	debeziumPackage + "ContentBasedRouter":          "use Expr with topic",
 	debeziumPackage + "HeaderToValue":               "use Expr with set.FIELD, whose expression sees headers",
 	debeziumPackage + "TimezoneConverter":           "times are in UTC; TimestampConverter writes them as text",
-	debeziumPackage + "SchemaChangeEventFilter":     "remove it, for no source writes records of schema changes",
-	debeziumPackage + "tracing.ActivateTracingSpan": "remove it, for no spans are recorded",
+	debeziumPackage + "SchemaChangeEventFilter":     "remove it, since no source writes records of schema changes",
+	debeziumPackage + "tracing.ActivateTracingSpan": "remove it, since no spans are recorded",
 	debeziumPackage + "partitions.PartitionRouting": "the key chooses the partition, so make the key with ValueToKey",
 
 	"io.debezium.connector.mongodb.transforms.UnwrapFromMongoDbEnvelope": "use ExtractNewDocumentState",
@@ -40,9 +40,9 @@ var instead = map[string]string{
 	"io.confluent.connect.transforms.ExtractTopic$Key":   "use Expr with topic",
 }
 
-// Notes tells what is accepted among the settings of transforms, and does less than or something else than in Debezium. Keys are full.
+// Notes returns notes on accepted transform settings that do less than in Debezium, or something else. Keys are fully qualified.
 func Notes(c connect.Config) (notes []connect.Problem) {
-	names, _ := aliases(c, "transforms") // NewChain tells of what is wrong
+	names, _ := aliases(c, "transforms") // NewChain reports the problems
 	for _, alias := range names {
 		prefix := "transforms." + alias + "."
 		notes = append(notes, below(prefix, notesOf(c.Below(prefix)))...)

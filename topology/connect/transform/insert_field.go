@@ -13,10 +13,10 @@ import (
 var insertField = sided{
 	name: "InsertField", doc: "Adds fields with the record's topic, partition, offset or time, or with a fixed text.", new: newInsertField,
 	keys: []connect.Key{
-		{Name: "topic.field", Doc: "the field for the topic; with ! behind it, this and the others are not optional"},
+		{Name: "topic.field", Doc: "the field for the topic; a trailing ! makes this or any of the other fields required"},
 		{Name: "partition.field", Doc: "the field for the partition"},
 		{Name: "offset.field", Doc: "the field for the offset, in a sink"},
-		{Name: "timestamp.field", Doc: "the field for the time"},
+		{Name: "timestamp.field", Doc: "the field for the timestamp"},
 		{Name: "static.field", Doc: "the field for static.value"},
 		{Name: "static.value", Doc: "a fixed text"},
 		defaultsKey, syntaxKey,
@@ -27,7 +27,7 @@ var insertField = sided{
 type insertion struct {
 	key    string
 	schema data.Schema
-	of     func(r *connect.Record) any // nil: the record has none
+	of     func(r *connect.Record) any // returns nil if the record has no such value
 	field  *Field
 }
 

@@ -13,7 +13,7 @@ import (
 
 var quotes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
-// appendJava writes a value as Kafka Connect does in a header and in a cast to string. inner says that it is a part of another.
+// appendJava formats a value as Kafka Connect does in a header and in a cast to string. inner is true for a nested value.
 func appendJava(dst []byte, v data.Value, inner bool) []byte {
 	switch tree := v.Tree.(type) {
 	case string:
@@ -80,7 +80,7 @@ func appendJavaFloat(dst []byte, f float64, bits int) []byte {
 	return dst
 }
 
-// appendJavaDecimal has an exponent where BigDecimal.toString has one.
+// appendJavaDecimal writes an exponent when BigDecimal.toString does.
 func appendJavaDecimal(dst []byte, d data.Decimal) []byte {
 	digits := len(strings.TrimPrefix(d.Unscaled.String(), "-"))
 	exponent := digits - 1 - d.Scale
@@ -90,7 +90,8 @@ func appendJavaDecimal(dst []byte, d data.Decimal) []byte {
 	return fmt.Appendf(dst, "%sE%+d", data.Decimal{Unscaled: d.Unscaled, Scale: digits - 1}, exponent)
 }
 
-// appendJavaTime goes by the value, not by its schema, as Kafka does. But there all before 1970 is a time of day, and its date lost.
+// appendJavaTime chooses the format by the value, not by its schema, as Kafka does. Unlike Kafka, it keeps the date of a time
+// before 1970.
 func appendJavaTime(dst []byte, t time.Time) []byte {
 	switch ms := t.UnixMilli(); {
 	case ms >= 0 && ms < dayMs:

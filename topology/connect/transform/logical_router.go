@@ -19,17 +19,17 @@ var (
 func logicalRouter(name, keyField string) connect.Transform {
 	return connect.Transform{
 		Name: name, Aliases: []string{debeziumPackage + name},
-		Doc: "Sends the changes of several tables to one topic, and keeps their keys apart.", New: newLogicalRouter,
+		Doc: "Routes the change events of several tables to one topic, and keeps their keys distinct.", New: newLogicalRouter,
 		Keys: []connect.Key{
 			{Name: "topic.regex", Required: true, Doc: "a regular expression for the whole name of a topic"},
 			{Name: "topic.replacement", Required: true, Doc: "the new name, with $1 or ${name} for groups"},
-			{Name: "key.enforce.uniqueness", Type: connect.Bool, Default: "true", Doc: "the key gets a field with the former topic"},
+			{Name: "key.enforce.uniqueness", Type: connect.Bool, Default: "true", Doc: "add a field with the original topic to the key"},
 			{Name: "key.field.name", Default: keyField, Doc: "the name of that field"},
-			{Name: "key.field.regex", Doc: "a regular expression for the whole former topic"},
-			{Name: "key.field.replacement", Doc: "what the field has where that matches"},
+			{Name: "key.field.regex", Doc: "a regular expression for the whole original topic"},
+			{Name: "key.field.replacement", Doc: "the value of the field if that expression matches"},
 			{
 				Name: "schema.name.adjustment.mode", Default: "none", Choices: []string{"none", "avro", "avro_unicode"},
-				Doc: "what becomes of characters in the names of schemas that Avro does not take",
+				Doc: "how to replace characters that Avro does not allow in schema names",
 			},
 			{Name: "logical.table.cache.size", Type: connect.Int, Doc: "changes nothing"},
 			{Name: "logical.destination.cache.size", Type: connect.Int, Doc: "changes nothing"},
@@ -37,13 +37,13 @@ func logicalRouter(name, keyField string) connect.Transform {
 	}
 }
 
-// schemaIn is a schema on its way to a topic.
+// schemaIn is a schema with its destination topic.
 type schemaIn struct {
 	schema *data.Schema
 	topic  string
 }
 
-// destination is what the records of one topic get. Without a match they stay as they are.
+// destination is the routing of one topic's records. If the topic does not match, they are unchanged.
 type destination struct {
 	topic, identifier string
 	matched           bool
@@ -126,7 +126,7 @@ func (l *logicalRouting) key(key data.Value, d destination) (_ data.Value, err e
 	case index(o, l.keyField) >= 0:
 		return key, fmt.Errorf("the key has a field %q already: set another key.field.name", l.keyField)
 	case len(d.identifier) > maxTopic:
-		return key, fmt.Errorf("the field of the key would be longer than %d bytes: see to key.field.replacement", maxTopic)
+		return key, fmt.Errorf("the field of the key would be longer than %d bytes: check key.field.replacement", maxTopic)
 	default:
 		key.Tree = append(slices.Clip(o), data.Member{Name: l.keyField, Value: d.identifier})
 	}
@@ -141,11 +141,11 @@ func (l *logicalRouting) key(key data.Value, d destination) (_ data.Value, err e
 	return key, err
 }
 
-// envelope gives the schemas of all tables of a topic the same names, so that a registry takes them for one.
+// envelope gives the schemas of all tables of a topic the same names, so that a registry treats them as one schema.
 func (l *logicalRouting) envelope(s *data.Schema, topic string) *data.Schema {
 	out := l.named(s, topic+".Envelope")
 	out.Fields = slices.Clone(s.Fields)
-	rows := map[*data.Schema]*data.Schema{} // before and after go on sharing a schema
+	rows := map[*data.Schema]*data.Schema{} // before and after still share a schema
 	for i, f := range s.Fields {
 		if f.Name == "before" || f.Name == "after" {
 			if rows[f.Schema] == nil {
@@ -165,7 +165,8 @@ func (l *logicalRouting) named(s *data.Schema, name string) *data.Schema {
 	return &out
 }
 
-// avroName replaces what Avro does not take in a full name by an underscore, or with escapes by _u and its code in UTF-16.
+// avroName replaces each character that Avro does not allow in a full name by an underscore or, with escapes, by _u and its
+// UTF-16 code.
 func avroName(name string, escapes bool) string {
 	var out []byte
 	first := true // of a part between dots

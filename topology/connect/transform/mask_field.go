@@ -14,12 +14,12 @@ var maskField = sided{
 	name: "MaskField", doc: "Replaces fields by the empty value of their type, or by a fixed one.", new: newMaskField,
 	keys: []connect.Key{
 		{Name: "fields", Type: connect.List, Required: true, Doc: "the fields to mask"},
-		{Name: "replacement", Doc: "what strings and numbers become"},
+		{Name: "replacement", Doc: "the replacement for strings and numbers"},
 		defaultsKey, syntaxKey,
 	},
 }
 
-// mask is what takes the place of a value.
+// mask is the replacement of a value.
 type mask struct {
 	text     string
 	isNumber bool
@@ -92,7 +92,7 @@ func (m *mask) overNumber(v data.Value) (any, error) {
 		if d, ok := m.decimal.Rescaled(tree.Scale); ok {
 			return d, nil
 		}
-		return nil, errors.New("the replacement has more digits behind the point than its schema")
+		return nil, errors.New("the replacement has more digits after the point than its schema")
 	}
 	return m.number.double, nil
 }

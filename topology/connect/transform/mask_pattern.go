@@ -24,24 +24,24 @@ const (
 var errTooManyFindings = errors.New("the patterns match too often, or the masks would add more than 16 MiB: make the patterns narrower")
 
 var maskPattern = sided{
-	name: "MaskPattern", doc: "Masks IP addresses, e-mail addresses, card numbers or a pattern of one's own in text.", new: newMaskPattern,
+	name: "MaskPattern", doc: "Masks IP addresses, e-mail addresses, card numbers or a custom pattern in text.", new: newMaskPattern,
 	keys: []connect.Key{
-		{Name: "patterns", Type: connect.List, Doc: "of ip, email and card; without this and regex, all three"},
+		{Name: "patterns", Type: connect.List, Doc: "any of ip, email and card; all three if neither this nor regex is set"},
 		{Name: "regex", Doc: "a regular expression for what else to mask"},
-		{Name: "replacement", Default: "XXX", Doc: "what a match of regex becomes, with $1 or ${name} for groups"},
-		{Name: "hash.key", Type: connect.Secret, Doc: "with it, each match becomes its keyed hash, so that equal ones stay equal"},
-		{Name: "fields", Type: connect.List, Doc: "the fields to look in, with all below them; without it, everywhere"},
+		{Name: "replacement", Default: "XXX", Doc: "the replacement for a match of regex, with $1 or ${name} for groups"},
+		{Name: "hash.key", Type: connect.Secret, Doc: "if set, each match is replaced by its keyed hash, so equal matches stay equal"},
+		{Name: "fields", Type: connect.List, Doc: "the fields to search, including nested fields; all fields if not set"},
 		syntaxKey,
 	},
 }
 
-// finding is a piece of a text, and what hides it.
+// finding is a range of a text, with its mask.
 type finding struct {
 	from, to int
 	mask     string
 }
 
-// finder adds what it finds in a text. It may stop once there are more than maxFindings.
+// finder appends its matches in a text. It may stop once there are more than maxFindings.
 type finder func(found []finding, s string) []finding
 
 type masking struct {
@@ -60,7 +60,7 @@ func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
 	for _, name := range slices.Compact(names) {
 		finders, ok := personal[strings.ToLower(name)]
 		if !ok {
-			return nil, connect.Problemf("patterns", "takes ip, email and card; a pattern of one's own goes into regex")
+			return nil, connect.Problemf("patterns", "takes ip, email and card; a custom pattern goes into regex")
 		}
 		m.finders = append(m.finders, finders...)
 	}
@@ -101,7 +101,7 @@ func (m *masking) addRegex(c connect.Config) []connect.Problem {
 			}
 		}
 		if len(all) > most || room < 0 {
-			m.room = -1 // some stayed as they were, so the record must not go on
+			m.room = -1 // some matches are not masked, so the record must fail
 		}
 		return found
 	})
@@ -119,7 +119,7 @@ func (m *masking) fields(v data.Value, fields []*Field) (data.Value, error) {
 	return v, err
 }
 
-// tree masks all strings, and bytes that are text. Names and the keys of maps stay.
+// tree masks all strings, and bytes that are text. Field names and map keys are unchanged.
 func (m *masking) tree(v data.Value) (_ any, err error) {
 	switch tree := v.Tree.(type) {
 	case string:
@@ -153,7 +153,8 @@ func (m *masking) tree(v data.Value) (_ any, err error) {
 	return v.Tree, nil
 }
 
-// text looks for all patterns in s as it came, so that none is found in the mask of another. Findings that overlap are hidden as one.
+// text matches all patterns against the original s, so that none matches in another's mask. Overlapping matches are masked as
+// one.
 func (m *masking) text(s string) (string, error) {
 	var found []finding
 	for _, find := range m.finders {

@@ -20,7 +20,7 @@ func newExtractField(c connect.Config) (edit, []connect.Problem) {
 	return func(v data.Value, _ *connect.Record) (data.Value, error) { return d.pick(v, fields[0]) }, problems
 }
 
-// pick is null for a field that an object lacks, and an error for one that a schema lacks.
+// pick returns null for a field that an object lacks, and an error for a field that a schema lacks.
 func (d defaults) pick(v data.Value, f *Field) (data.Value, error) {
 	if _, err := object(v); err != nil {
 		return v, err
@@ -40,7 +40,7 @@ func (d defaults) pick(v data.Value, f *Field) (data.Value, error) {
 }
 
 var hoistField = sided{
-	name: "HoistField", doc: "Makes the key or the value the only field of a struct.", new: newHoistField,
+	name: "HoistField", doc: "Wraps the key or the value in a struct with one field.", new: newHoistField,
 	keys: []connect.Key{{Name: "field", Required: true, Doc: "the name of the field"}, syntaxKey},
 }
 
@@ -69,11 +69,11 @@ func newHoistField(c connect.Config) (edit, []connect.Problem) {
 }
 
 var flatten = sided{
-	name: "Flatten", doc: "Brings the fields of nested structs to the top, with their paths as names.", new: newFlatten,
-	keys: []connect.Key{{Name: "delimiter", Default: ".", Doc: "what stands between the steps of a name"}},
+	name: "Flatten", doc: "Moves the fields of nested structs to the top level, with their paths as names.", new: newFlatten,
+	keys: []connect.Key{{Name: "delimiter", Default: ".", Doc: "the delimiter between the parts of a name"}},
 }
 
-// maxFlatNames bounds the bytes of the names of one flat value: each repeats those above it.
+// maxFlatNames bounds the total bytes of the names in a flattened value. Each name repeats those of its parents.
 const maxFlatNames = 16 << 20
 
 var errFlatNames = errors.New("the names of the flat fields would have more than 16 MiB: drop what is not needed with ReplaceField before")
@@ -119,7 +119,7 @@ func newFlatten(c connect.Config) (edit, []connect.Problem) {
 	}, nil
 }
 
-// below is what the names below a field begin with. Kafka leaves an empty name at the top out.
+// below returns the prefix of the names below a field. Kafka omits an empty name at the top level.
 func (f *flattening) below(name string) string {
 	if name == "" {
 		return ""
@@ -215,7 +215,7 @@ func newValueToKey(c connect.Config) (connect.Step, []connect.Problem) {
 	}, problems
 }
 
-// keySchema is for fields that v has. One below an optional struct is optional.
+// keySchema returns the schema of a key made of fields of v. A field below an optional struct is optional.
 func keySchema(v data.Value, fields []*Field) *data.Schema {
 	key := &data.Schema{Type: data.TypeStruct}
 	for _, f := range fields {
@@ -225,7 +225,7 @@ func keySchema(v data.Value, fields []*Field) *data.Schema {
 	return key
 }
 
-// schemaAt is the schema at a path that s has, optional where a struct on the way is.
+// schemaAt returns the schema at an existing path of s. It is optional if a struct on the path is.
 func schemaAt(s *data.Schema, path []string) *data.Schema {
 	s = s.Fields[s.Index(path[0])].Schema
 	if len(path) == 1 {

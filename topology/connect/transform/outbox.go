@@ -32,27 +32,27 @@ var eventRouter = connect.Transform{
 		{Name: "table.field.event.id", Default: "id", Doc: "the column that becomes the header id"},
 		{Name: "table.field.event.key", Doc: "the column that becomes the key; aggregateid unless set"},
 		{Name: "table.field.event.payload", Default: "payload", Doc: "the column that becomes the value"},
-		{Name: "table.field.event.payload.id", Doc: "the column that becomes the key where table.field.event.key gives none"},
-		{Name: eventTimeKey, Doc: "the column with the time of the record; ts_ms of the envelope unless set"},
+		{Name: "table.field.event.payload.id", Doc: "the column that becomes the key where table.field.event.key is null"},
+		{Name: eventTimeKey, Doc: "the column with the timestamp of the record; ts_ms of the envelope unless set"},
 		{Name: versionKey, Doc: "the column with the version of the schema of a value with additional fields"},
 		{Name: placementKey, Type: connect.List, Doc: "more columns, as COLUMN:header, COLUMN:envelope or COLUMN:partition, with :NAME"},
-		{Name: "table.field.additional.missing", Default: "error", Choices: []string{"error", "ignore"}, Doc: "if such a column is missing"},
+		{Name: "table.field.additional.missing", Default: "error", Choices: []string{"error", "ignore"}, Doc: "fail if such a column is missing"},
 		{Name: "table.fields.additional.error.on.missing", Type: connect.Bool, Default: "true", Doc: "false leaves out a missing column"},
 		{Name: "table.expand.json.payload", Type: connect.Bool, Default: "false", Doc: "a payload of JSON text becomes a struct or an array"},
-		{Name: nullsKey, Default: "ignore", Choices: []string{"ignore", "optional_bytes"}, Doc: "null members of it are dropped, or kept"},
-		{Name: emptiesKey, Default: "ignore", Choices: []string{"ignore", "optional_string"}, Doc: "empty arrays in it are dropped, or kept"},
+		{Name: nullsKey, Default: "ignore", Choices: []string{"ignore", "optional_bytes"}, Doc: "drop or keep the payload's null members"},
+		{Name: emptiesKey, Default: "ignore", Choices: []string{"ignore", "optional_string"}, Doc: "drop or keep the payload's empty arrays"},
 		{Name: "route.by.field", Default: "aggregatetype", Doc: "the column that names the topic"},
 		{Name: "route.topic.regex", Default: "(?<routedByValue>.*)", Doc: "a regular expression for the whole value of that column"},
 		{Name: "route.topic.replacement", Default: "outbox.event.${routedByValue}", Doc: "the topic, with $1 or ${name} for groups"},
 		{Name: "route.tombstone.on.empty.payload", Type: connect.Bool, Default: "false", Doc: "a null or blank payload gives a null value"},
 		{Name: updatesKey, Choices: updateBehaviors, Doc: "warn and error drop an update, fatal stops the task; unset, it is an error"},
 		{Name: "debezium.op.invalid.behavior", Choices: updateBehaviors, Doc: "the older name of " + updatesKey},
-		{Name: "table.field.event.type", Doc: "changes nothing, as in Debezium"},
-		{Name: "tracing.", Prefix: true, Doc: "changes nothing: no spans are recorded"},
+		{Name: "table.field.event.type", Doc: "has no effect, as in Debezium"},
+		{Name: "tracing.", Prefix: true, Doc: "has no effect: no spans are recorded"},
 	},
 }
 
-// placed is a column that goes into the event beside its payload.
+// placed is a column that is added to the event besides its payload.
 type placed struct{ column, place, name string }
 
 // eventSchema is all that the schema of a value with additional fields depends on.
@@ -125,7 +125,7 @@ func (o *outbox) step(r *connect.Record) (keep bool, err error) {
 	switch {
 	case !ok:
 		return r.Value.Tree != nil, nil
-	case c.Op == change.OpDelete || c.Op == change.OpTruncate: // the table is cleaned up: its events have been routed
+	case c.Op == change.OpDelete || c.Op == change.OpTruncate: // the outbox is being cleaned up; its events were routed already
 		return false, nil
 	case c.Op == change.OpUpdate:
 		return false, o.updated()
@@ -134,10 +134,10 @@ func (o *outbox) step(r *connect.Record) (keep bool, err error) {
 	return err == nil, err
 }
 
-// stopping is the error of a record that stops the task whatever errors.tolerance says.
+// stopping is a record's error that stops the task regardless of errors.tolerance.
 type stopping struct{ error }
 
-// Unwrap has the mark by which a task tells an error that is not only the record's.
+// Unwrap returns the sentinel by which a task recognizes an error that is not limited to one record.
 func (stopping) Unwrap() error { return serde.ErrUnusable }
 
 func (o *outbox) updated() error {
@@ -157,14 +157,14 @@ type columns struct {
 	err error
 }
 
-// get is null for the name "".
+// get returns null for the name "".
 func (c *columns) get(name, setting string) data.Value {
 	if name == "" {
 		return data.Value{}
 	}
 	v, ok := c.row.Field(name)
 	if !ok && c.err == nil {
-		c.err = fmt.Errorf("the row has no column %q: see to %s, or give the transform a predicate for the outbox table", name, setting)
+		c.err = fmt.Errorf("the row has no column %q: check %s, or give the transform a predicate for the outbox table", name, setting)
 	}
 	return v
 }
@@ -214,9 +214,9 @@ func (o *outbox) place(r *connect.Record, row data.Value) (fields []namedValue, 
 			r.Headers = append(r.Headers, headerOf(p.name, v))
 		case p.place == "envelope":
 			fields = append(fields, namedValue{p.name, v})
-		case v.Tree == nil || r.Place.Topic != "": // in a sink, the place is where the record was read
+		case v.Tree == nil || r.Place.Topic != "": // in a sink, Place is where the record was read
 		case !whole:
-			return nil, fmt.Errorf("the column %q has no number of a partition: see to %s", p.column, placementKey)
+			return nil, fmt.Errorf("the column %q has no number of a partition: check %s", p.column, placementKey)
 		default:
 			r.Place.Number, r.Pinned = record.Partition(n), true
 		}
@@ -249,7 +249,7 @@ func (o *outbox) value(payload data.Value, fields []namedValue, key eventSchema,
 	}
 	n, whole := smallNumber(version.Tree)
 	if !whole && version.Tree != nil {
-		return v, fmt.Errorf("the column %q has no number of a version: see to %s", o.version, versionKey)
+		return v, fmt.Errorf("the column %q has no number of a version: check %s", o.version, versionKey)
 	}
 	key.payload, key.version = payload.Schema, n
 	v.Schema, err = o.schemas.get(key, func() (*data.Schema, error) { return key.with(fields), nil })
@@ -278,7 +278,7 @@ func isBlank(tree any) bool {
 	return tree == nil
 }
 
-// smallNumber reads a whole number from 0 to the largest int32.
+// smallNumber reads an integer from 0 to the largest int32.
 func smallNumber(tree any) (int, bool) {
 	n := int64(-1)
 	switch tree := tree.(type) {
@@ -297,7 +297,8 @@ func smallNumber(tree any) (int, bool) {
 	return int(n), true
 }
 
-// eventTime is the time in a column, or where that is null the one of r's envelope. A number without a logical name has no known unit.
+// eventTime returns the time in a column or, if that is null, the time of r's envelope. A number without a logical name has no
+// known unit.
 func eventTime(r *connect.Record, column data.Value) (time.Time, error) {
 	var name string
 	if column.Schema != nil {

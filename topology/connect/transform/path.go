@@ -15,15 +15,16 @@ var syntaxKey = connect.Key{
 	Doc: "v1: a name with dots is a field of that name, or else a path; v2: it is always a path",
 }
 
-// Field is a field that a setting names, at the top of a value or deeper. It is used by one goroutine at a time.
+// Field is a top-level or nested field that a setting names. It is used by one goroutine at a time.
 type Field struct {
 	name    string
 	path    []string
-	literal []string // the name as a path of one step, where that comes first
+	literal []string // the name as a path of one step, if that has priority
 	schemas cache[[2]*data.Schema]
 }
 
-// NewField takes a name with dots for the field of that name, and for a path in values that have none.
+// NewField returns the field with a name. A name with dots means the field of exactly that name, or a path in values that have no
+// such field.
 func NewField(name string) *Field {
 	f := &Field{name: name, path: []string{name}, schemas: cache[[2]*data.Schema]{}}
 	if path, err := parsePath(name); err == nil && len(path) > 1 {
@@ -32,7 +33,7 @@ func NewField(name string) *Field {
 	return f
 }
 
-// fieldsOf reads names that stand in the setting key.
+// fieldsOf parses field names from the setting key.
 func fieldsOf(c connect.Config, key string, names ...string) ([]*Field, []connect.Problem) {
 	fields := make([]*Field, len(names))
 	for i, name := range names {
@@ -93,7 +94,7 @@ func quotedStep(s string) (step, rest string, more bool, err error) {
 	}
 }
 
-// in is the path that f means in v.
+// in returns the path that f refers to in v.
 func (f *Field) in(v data.Value) []string {
 	if o, _ := v.Tree.(data.Object); f.literal != nil && index(o, f.name) >= 0 {
 		return f.literal
@@ -101,7 +102,7 @@ func (f *Field) in(v data.Value) []string {
 	return f.path
 }
 
-// Get finds the field. With a schema it is there, and null, also below a struct that is null.
+// Get returns the field. With a schema, a field below a null struct exists and is null.
 func (f *Field) Get(v data.Value) (field data.Value, ok bool) { return defaults(false).at(v, f.in(v)) }
 
 func (d defaults) at(v data.Value, path []string) (field data.Value, ok bool) {
@@ -120,11 +121,11 @@ func (d defaults) at(v data.Value, path []string) (field data.Value, ok bool) {
 
 // missing is the error for a field that a schema lacks.
 func (f *Field) missing() error {
-	return fmt.Errorf("the schema has no field %q: see to its spelling, or give the transform a predicate", f.name)
+	return fmt.Errorf("the schema has no field %q: check its spelling, or give the transform a predicate", f.name)
 }
 
-// Set is v with the field replaced or added. to has a schema where v has one. A path whose struct or object is not there is taken for
-// a plain name, and below one that is null nothing is set.
+// Set returns v with the field replaced or added. to must have a schema if v has one. If the path's parent struct or object does
+// not exist, the path is used as a plain name. If the parent is null, nothing is set.
 func (f *Field) Set(v, to data.Value) (data.Value, error) {
 	v, err := defaults(false).own(v)
 	if err != nil {
@@ -133,7 +134,7 @@ func (f *Field) Set(v, to data.Value) (data.Value, error) {
 	return f.put(v, f.place(v), to)
 }
 
-// place is where f is added to v; nil where there is no such place.
+// place returns the path at which f is added to v, or nil if there is none.
 func (f *Field) place(v data.Value) []string {
 	path := f.in(v)
 	parent, ok := defaults(false).at(v, path[:len(path)-1])
@@ -146,7 +147,7 @@ func (f *Field) place(v data.Value) []string {
 	return f.literal
 }
 
-// put is Set for a v whose Object is the caller's own.
+// put is Set for a v whose Object the caller owns.
 func (f *Field) put(v data.Value, path []string, to data.Value) (_ data.Value, err error) {
 	if path == nil {
 		return v, fmt.Errorf("there is no struct or object to put %q into", f.name)
@@ -158,7 +159,7 @@ func (f *Field) put(v data.Value, path []string, to data.Value) (_ data.Value, e
 	return v, err
 }
 
-// withMember changes o, and copies what lies deeper.
+// withMember modifies o, and copies nested objects.
 func withMember(o data.Object, path []string, tree any) data.Object {
 	i := index(o, path[0])
 	switch {
@@ -174,7 +175,7 @@ func withMember(o data.Object, path []string, tree any) data.Object {
 	return o
 }
 
-// withField is s itself where nothing changes. A struct that changes loses its default, which would not fit it.
+// withField returns s itself if nothing changes. A struct that changes loses its default, which would no longer fit.
 func withField(s *data.Schema, path []string, leaf *data.Schema) *data.Schema {
 	i := s.Index(path[0])
 	if len(path) > 1 {
@@ -196,7 +197,7 @@ func withField(s *data.Schema, path []string, leaf *data.Schema) *data.Schema {
 	return &out
 }
 
-// rewriting is the edit that gives each of some fields the value that to makes of it; i is its place among them.
+// rewriting returns the edit that replaces each of fields by the result of to. i is the index in fields.
 func rewriting(fields []*Field, d defaults, to func(i int, field data.Value) (data.Value, error)) edit {
 	return func(v data.Value, _ *connect.Record) (data.Value, error) {
 		v, err := d.own(v)

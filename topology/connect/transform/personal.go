@@ -9,13 +9,13 @@ import (
 	"unicode/utf8"
 )
 
-// personal has the patterns that MaskPattern knows by name. Each walks a text once.
+// personal maps the names of MaskPattern's built-in patterns to their finders. Each finder scans a text once.
 var personal = map[string][]finder{"ip": {findIPv4, findIPv6}, "email": {findEmails}, "card": {findCards}}
 
 func isDigit(c byte) bool  { return c-'0' <= 9 }
 func isLetter(c byte) bool { return c|0x20-'a' < 26 }
 
-// runs has the longest pieces of s whose bytes are all of a kind.
+// runs yields the maximal ranges of s whose bytes all satisfy is.
 func runs(s string, is func(byte) bool) iter.Seq2[int, int] {
 	return func(yield func(from, to int) bool) {
 		for to := 0; to < len(s); to++ {
@@ -30,7 +30,7 @@ func runs(s string, is func(byte) bool) iter.Seq2[int, int] {
 	}
 }
 
-// findIPv4 hides the last of four numbers.
+// findIPv4 masks the last of four numbers.
 func findIPv4(found []finding, s string) []finding {
 	var starts [4]int
 	n, end := 0, 0 // n numbers with dots between them end at end
@@ -52,13 +52,13 @@ func findIPv4(found []finding, s string) []finding {
 	return found
 }
 
-// findIPv6 leaves the first 48 bits, which name a network.
+// findIPv6 keeps the first 48 bits, which identify a network.
 func findIPv6(found []finding, s string) []finding {
 	for from, to := range runs(s, func(c byte) bool { return isDigit(c) || c|0x20-'a' < 6 || c == ':' }) {
 		if strings.Count(s[from:to], ":") < 2 || to < len(s) && isLetter(s[to]) && s[to-1] != ':' {
 			continue
 		}
-		if from > 0 && isLetter(s[from-1]) || s[from] == ':' && s[from+1] != ':' { // "source:" stands before it
+		if from > 0 && isLetter(s[from-1]) || s[from] == ':' && s[from+1] != ':' { // it follows a label such as "source:"
 			from += strings.IndexByte(s[from:to], ':') + 1
 		}
 		if to+1 < len(s) && s[to] == '.' && isDigit(s[to+1]) && strings.HasPrefix(s[from:to], "::") { // it ends in an IPv4 address
@@ -78,7 +78,7 @@ func findIPv6(found []finding, s string) []finding {
 	return found
 }
 
-// parseIPv6 asks for a digit, so that names such as Face::add are no addresses.
+// parseIPv6 requires a digit, so that names such as Face::add are not addresses.
 func parseIPv6(s string) (netip.Addr, bool) {
 	if len(s) > 39 || !strings.ContainsAny(s, "0123456789") {
 		return netip.Addr{}, false
@@ -87,7 +87,7 @@ func parseIPv6(s string) (netip.Addr, bool) {
 	return address, err == nil
 }
 
-// findEmails hides what stands before the @.
+// findEmails masks the part before the @.
 func findEmails(found []finding, s string) []finding {
 	ofDomain := func(c rune) bool {
 		return unicode.IsLetter(c) || unicode.IsDigit(c) || unicode.IsMark(c) || c == '.' || c == '-'
@@ -108,8 +108,8 @@ func findEmails(found []finding, s string) []finding {
 	return found
 }
 
-// findCards hides all but the last four of 13 to 19 digits that begin with 2 to 6 and pass Luhn's test. Single spaces or hyphens may
-// stand between them, and other numbers around them.
+// findCards masks all but the last four of 13 to 19 digits that start with 2 to 6 and pass the Luhn check. Single spaces or
+// hyphens may separate the digits, and other numbers may surround them.
 func findCards(found []finding, s string) []finding {
 	for from := range runs(s, isDigit) {
 		if s[from] < '2' || s[from] > '6' {
@@ -120,7 +120,7 @@ func findCards(found []finding, s string) []finding {
 			continue
 		}
 		if last := len(found) - 1; last >= 0 && found[last].from < from && to <= found[last].to {
-			continue // a part of the card before
+			continue // part of the previous card number
 		}
 		mask := []byte(s[from:to])
 		for i, digits := len(mask)-1, 0; i >= 0; i-- {
@@ -137,9 +137,9 @@ func findCards(found []finding, s string) []finding {
 	return found
 }
 
-// cardEnd is the end of the longest card number that begins at from; 0 where none does.
+// cardEnd returns the end of the longest card number that starts at from, or 0 if there is none.
 func cardEnd(s string, from int) (end int) {
-	var sums [2]int // Luhn's sum where the last digit is at an even place, and at an odd one
+	var sums [2]int // the Luhn sums for a last digit at an even and at an odd index
 	for i, n := from, 0; n < 19 && i < len(s) && isDigit(s[i]); n++ {
 		digit := int(s[i] - '0')
 		sums[n%2] += digit

@@ -9,14 +9,15 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/expr"
 )
 
-// javaOnly is what RE2 lacks, by how it begins outside a class.
+// javaOnly lists the constructs that RE2 lacks, by their prefix outside a character class.
 var javaOnly = []struct{ begins, name string }{
 	{"(?=", "look-ahead"}, {"(?!", "look-ahead"}, {"(?<=", "look-behind"}, {"(?<!", "look-behind"}, {"(?>", "atomic group"},
 	{"*+", "possessive quantifier"}, {"++", "possessive quantifier"}, {"?+", "possessive quantifier"},
 	{"(?U", "flag U"}, {"(?x", "flag x"}, {`\k`, "back reference"},
 }
 
-// compileRegex reads a regular expression that was written for Java. What RE2 lacks, or would take for something else, is refused.
+// compileRegex compiles a regular expression written for Java. It rejects constructs that RE2 lacks or would interpret
+// differently.
 func compileRegex(pattern string) (*regexp.Regexp, error) {
 	if name := javaFeature(pattern); name != "" {
 		return nil, fmt.Errorf("has Java's %s, which RE2 lacks: write it without, or use a predicate with negate", name)
@@ -55,13 +56,13 @@ func javaFeature(s string) string {
 	return ""
 }
 
-// compileWhole makes a test of whether all of a text matches.
+// compileWhole returns a function that reports whether an entire text matches.
 func compileWhole(pattern string) (func(string) bool, error) {
 	re, err := compileRegex(pattern)
 	if err != nil {
 		return nil, err
 	}
-	re.Longest() // if all of it matches, no match is further left or longer
+	re.Longest() // a match of the entire text is the leftmost and longest
 	return func(s string) bool {
 		at := re.FindStringIndex(s)
 		return at != nil && at[0] == 0 && at[1] == len(s)

@@ -13,14 +13,14 @@ var replaceField = sided{
 	keys: []connect.Key{
 		{Name: "exclude", Type: connect.List, Doc: "fields to drop"},
 		{Name: "include", Type: connect.List, Doc: "the only fields to keep"},
-		{Name: "renames", Type: connect.List, Doc: "OLD:NEW; a field deeper down stays where it is"},
-		{Name: "blacklist", Type: connect.List, Doc: "the older name of exclude"},
-		{Name: "whitelist", Type: connect.List, Doc: "the older name of include"},
+		{Name: "renames", Type: connect.List, Doc: "OLD:NEW; a nested field stays in its parent"},
+		{Name: "blacklist", Type: connect.List, Doc: "deprecated name of exclude"},
+		{Name: "whitelist", Type: connect.List, Doc: "deprecated name of include"},
 		defaultsKey, syntaxKey,
 	},
 }
 
-// rule says what becomes of a field.
+// rule is the action for a field.
 type rule struct {
 	field *Field
 	mark  func(*shape)
@@ -53,17 +53,17 @@ func newReplaceField(c connect.Config) (edit, []connect.Problem) {
 	return reshaping(rules, defaultsOf(c)), problems
 }
 
-// shape is the rules for a field and for those below it.
+// shape holds the rules for a field and its nested fields.
 type shape struct {
 	drop, keep bool
-	keepsBelow bool // a field below is named to be kept
+	keepsBelow bool // a nested field is included
 	name       string
 	below      map[string]*shape
 }
 
 var noRules = &shape{}
 
-// shapeIn has the rules as they are meant in v.
+// shapeIn resolves the paths of the rules against v.
 func shapeIn(v data.Value, rules []rule) *shape {
 	top := &shape{}
 	for _, r := range rules {
@@ -89,7 +89,7 @@ func (s *shape) add(path []string, mark func(*shape)) {
 	s.keepsBelow = s.keepsBelow || next.keep || next.keepsBelow
 }
 
-// of decides on a field of s: nil where it goes, or else its rules and its name. all says that s is kept as a whole.
+// of returns the rules and the new name of a field of s, or nil if the field is dropped. all means that s is kept entirely.
 func (s *shape) of(name string, hasFields, all bool) (*shape, string) {
 	field := s.below[name]
 	if field == nil {

@@ -8,10 +8,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxTopic bounds a name that a transform makes. In a sink it may be longer than that of a topic.
+// maxTopic bounds a name that a transform builds. In a sink it may be longer than a valid topic name.
 const maxTopic = 4096
 
-// Route gives a record another topic. An empty name, which would have a source's record left out without a word, is an error.
+// Route sets the topic of a record. An empty name is an error, since it would silently drop a source's record.
 func Route(r *connect.Record, topic string) error {
 	if topic == "" || len(topic) > maxTopic {
 		return fmt.Errorf("the name of the topic would be empty, or longer than %d bytes", maxTopic)
@@ -28,7 +28,7 @@ var regexRouter = connect.Transform{
 	},
 }
 
-// renamer gives the new name for one that a regular expression matches as a whole, and else the name as it is.
+// renamer returns the new name if a regular expression matches the entire name, and otherwise the name itself.
 type renamer func(name string) (_ string, matched bool)
 
 func newRenamer(c connect.Config, regexKey, replacementKey string) (renamer, []connect.Problem) {
@@ -69,7 +69,7 @@ func newRegexRouter(c connect.Config) (connect.Step, []connect.Problem) {
 }
 
 var timestampRouter = connect.Transform{
-	Name: "TimestampRouter", Doc: "Puts the record's time into the name of its topic.", New: newTimestampRouter,
+	Name: "TimestampRouter", Doc: "Adds the record's timestamp to the name of its topic.", New: newTimestampRouter,
 	Keys: []connect.Key{
 		{Name: "topic.format", Default: "${topic}-${timestamp}", Doc: "the new name"},
 		{Name: "timestamp.format", Default: "yyyyMMdd", Doc: "a pattern of Java's SimpleDateFormat, in UTC"},

@@ -10,10 +10,10 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// keptSchemas bounds a cache. It is above the tables that one task reads in turn.
+// keptSchemas bounds a cache. It exceeds the number of tables that one task reads in turn.
 const keptSchemas = 1024
 
-// cache has what was made of schemas, by their addresses. Its keys keep them alive, so an address is never that of another.
+// cache holds derived schemas by the address of their input. Its keys keep the inputs alive, so an address is never reused.
 type cache[K comparable] map[K]made
 
 type made struct {
@@ -33,7 +33,7 @@ func (c cache[K]) get(key K, build func() (*data.Schema, error)) (*data.Schema, 
 	return m.schema, m.err
 }
 
-// derived is build with a cache. Where there is no schema, there is none afterwards.
+// derived wraps build with a cache. A nil schema stays nil.
 func derived(build func(*data.Schema) (*data.Schema, error)) func(*data.Schema) (*data.Schema, error) {
 	known := cache[*data.Schema]{}
 	return func(s *data.Schema) (*data.Schema, error) {
@@ -44,21 +44,21 @@ func derived(build func(*data.Schema) (*data.Schema, error)) func(*data.Schema) 
 	}
 }
 
-// required is s as most of Kafka's transforms hand a struct on: not optional, and without a default.
+// required returns s as most of Kafka's transforms output a struct: not optional, and without a default.
 func required(s *data.Schema) (*data.Schema, error) {
 	out := *s
 	out.Optional, out.Default = false, nil
 	return &out, nil
 }
 
-// optional is s for a value that may be null.
+// optional returns s for a value that may be null.
 func optional(s *data.Schema) (*data.Schema, error) {
 	out := *s
 	out.Optional = true
 	return &out, nil
 }
 
-// distinct refuses a struct that has a name twice.
+// distinct rejects a struct that has a name twice.
 func distinct(s *data.Schema) (*data.Schema, error) {
 	seen := make(map[string]bool, len(s.Fields))
 	for _, f := range s.Fields {
@@ -70,18 +70,18 @@ func distinct(s *data.Schema) (*data.Schema, error) {
 	return s, nil
 }
 
-// isLogical reports whether the name of a schema says how its values are to be read.
+// isLogical reports whether a schema name is that of a logical type.
 func isLogical(name string) bool {
 	return isKafkas(name) || strings.HasPrefix(name, "io.debezium.time.") || strings.HasPrefix(name, "io.debezium.data.")
 }
 
-// isKafkas reports whether the name of a schema gives its values another type in a tree.
+// isKafkas reports whether a schema name is one of Kafka's logical types, whose values have their own Go type in a tree.
 func isKafkas(name string) bool {
 	return name == data.NameDecimal || name == data.NameDate || name == data.NameTime || name == data.NameTimestamp
 }
 
 var defaultsKey = connect.Key{
-	Name: "replace.null.with.default", Type: connect.Bool, Default: "true", Doc: "a null field that has a default gets it",
+	Name: "replace.null.with.default", Type: connect.Bool, Default: "true", Doc: "replace a null field by its default, if it has one",
 }
 
 // defaults says whether null fields get the defaults of their schemas.
@@ -96,7 +96,7 @@ func (d defaults) fill(v data.Value) data.Value {
 	return v
 }
 
-// own gives v an Object that may be changed, with room for a few more members.
+// own gives v a copy of its Object that may be modified, with capacity for a few more members.
 func (d defaults) own(v data.Value) (data.Value, error) {
 	o, err := object(v)
 	if err != nil {
@@ -114,7 +114,7 @@ func (d defaults) own(v data.Value) (data.Value, error) {
 func object(v data.Value) (data.Object, error) {
 	o, ok := v.Tree.(data.Object)
 	if !ok {
-		return nil, fmt.Errorf("it works on the fields of a struct or an object, and got %s: see to the converter, or put HoistField before",
+		return nil, fmt.Errorf("it works on the fields of a struct or an object, and got %s: check the converter, or put HoistField before",
 			kindOf(v.Tree))
 	}
 	return o, nil
@@ -124,7 +124,7 @@ func index(o data.Object, name string) int {
 	return slices.IndexFunc(o, func(m data.Member) bool { return m.Name == name })
 }
 
-// kindOf is for errors, which do not show the value itself.
+// kindOf describes a tree's type for errors, which must not reveal the value.
 func kindOf(tree any) string {
 	switch tree.(type) {
 	case nil:

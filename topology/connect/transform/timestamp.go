@@ -12,7 +12,7 @@ import (
 )
 
 var timestampConverter = sided{
-	name: "TimestampConverter", doc: "Converts a time between text, a number and the types for dates and times.", new: newTimestampConverter,
+	name: "TimestampConverter", doc: "Converts a timestamp between text, a number and the date and time types.", new: newTimestampConverter,
 	keys: []connect.Key{
 		{Name: "target.type", Required: true, Choices: []string{"string", "unix", "date", "time", "timestamp"}, Doc: "what it becomes"},
 		{Name: "field", Doc: "the field; without one, the whole key or value"},
@@ -37,7 +37,7 @@ var precisions = map[string]time.Duration{
 	"seconds": time.Second, "milliseconds": time.Millisecond, "microseconds": time.Microsecond, "nanoseconds": time.Nanosecond,
 }
 
-var errYears = errors.New("the time is not of the years 1 to 9999: see to unix.precision")
+var errYears = errors.New("the time is not of the years 1 to 9999: check unix.precision")
 
 // maxFormat bounds a pattern for dates.
 const maxFormat = 256

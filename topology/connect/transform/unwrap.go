@@ -16,7 +16,7 @@ import (
 const (
 	deletesKey = "delete.tombstone.handling.mode"
 
-	// Of older versions of Debezium.
+	// Settings of older versions of Debezium.
 	oldDeletesKey    = "delete.handling.mode"
 	oldTombstonesKey = "drop.tombstones"
 	oldUnwrap        = "UnwrapFromEnvelope"
@@ -29,7 +29,7 @@ var errTruncation = errors.New("the table was truncated, which no single row can
 var unwrap = connect.Transform{
 	Name:    "Unwrap",
 	Aliases: []string{"ExtractNewRecordState", debeziumPackage + "ExtractNewRecordState", oldUnwrap, debeziumPackage + oldUnwrap},
-	Doc:     "Replaces the envelope of a change by its row.", New: newUnwrap,
+	Doc:     "Replaces the envelope of a change event by its row.", New: newUnwrap,
 	Keys: []connect.Key{
 		{
 			Name:    deletesKey, // no Default, which would hide the older settings
@@ -37,11 +37,11 @@ var unwrap = connect.Transform{
 			Doc:     "a deletion becomes a null value (the default), is dropped, or is the row before with the field __deleted",
 		},
 		{Name: "add.fields", Type: connect.List, Doc: "parts of the envelope to add to the row: op, table, source.ts_ms, lsn:NAME"},
-		{Name: "add.fields.prefix", Default: "__", Doc: "what their names begin with"},
+		{Name: "add.fields.prefix", Default: "__", Doc: "the prefix of their names"},
 		{Name: "add.headers", Type: connect.List, Doc: "parts of the envelope to add as headers"},
-		{Name: "add.headers.prefix", Default: "__", Doc: "what their names begin with"},
+		{Name: "add.headers.prefix", Default: "__", Doc: "the prefix of their names"},
 		{Name: "route.by.field", Doc: "a field of the row that names the topic"},
-		{Name: "drop.truncations", Type: connect.Bool, Default: "false", Doc: "a truncation is dropped, and is no error"},
+		{Name: "drop.truncations", Type: connect.Bool, Default: "false", Doc: "drop a truncation instead of failing"},
 		defaultsKey,
 		{Name: oldDeletesKey, Choices: []string{"none", "drop", "rewrite"}, Doc: "older: a deletion is a null value, dropped, or rewritten"},
 		{Name: oldTombstonesKey, Type: connect.Bool, Doc: "older: tombstones are dropped"},
@@ -50,7 +50,7 @@ var unwrap = connect.Transform{
 	},
 }
 
-// part is something of an envelope that goes along with the row.
+// part is a part of an envelope that is added to the row or its headers.
 type part struct {
 	path []string
 	to   *Field
@@ -58,9 +58,9 @@ type part struct {
 
 type unwrapping struct {
 	deletions       string // none, drop or rewrite
-	tombstones      bool   // they pass
+	tombstones      bool   // keep tombstones
 	dropTruncations bool
-	operation       bool // it becomes a header
+	operation       bool // add the operation as a header
 	fields, headers []part
 	route           *Field
 	deleted         *Field
@@ -70,7 +70,7 @@ type unwrapping struct {
 
 func newUnwrap(c connect.Config) (connect.Step, []connect.Problem) {
 	if key := "drop.fields.header.name"; c[key] != "" {
-		return nil, connect.Problemf(key, "is not built: drop fields with ReplaceField")
+		return nil, connect.Problemf(key, "is not supported: drop fields with ReplaceField")
 	}
 	u := &unwrapping{
 		fields: partsOf(c, "add.fields"), headers: partsOf(c, "add.headers"), deleted: plainField("__deleted"),
@@ -178,7 +178,7 @@ func (u *unwrapping) markOperation(r *connect.Record, op string) {
 	}
 }
 
-// extend adds to a row what the settings ask for.
+// extend adds the configured fields to a row.
 func (u *unwrapping) extend(row, envelope data.Value, rewrite, deleted bool) (data.Value, error) {
 	row, err := (u.defaults && defaults(rewrite)).own(row) // as Debezium does
 	if err == nil {
@@ -191,7 +191,7 @@ func (u *unwrapping) extend(row, envelope data.Value, rewrite, deleted bool) (da
 		p := u.fields[i]
 		v, ok := u.defaults.at(envelope, p.path)
 		if !ok && row.Schema != nil {
-			return row, fmt.Errorf("the envelope has no field %q: see to add.fields", strings.Join(p.path, "."))
+			return row, fmt.Errorf("the envelope has no field %q: check add.fields", strings.Join(p.path, "."))
 		}
 		if v.Schema, err = u.optional(v.Schema); err == nil {
 			row, err = p.to.put(row, p.to.path, v)

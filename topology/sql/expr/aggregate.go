@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// IsAggregate reports whether name, whatever its case, is that of an aggregate.
+// IsAggregate reports whether name, in any case, is an aggregate function.
 func IsAggregate(name string) bool {
 	f := builtinNamed(name)
 	return f != nil && f.aggregate != nil
@@ -51,17 +51,17 @@ func BindAggregate(e *syntax.Call, s Scope) (Aggregate, error) {
 	return Aggregate{Type: a.typ, Width: a.width, Add: add, Remove: taking(a.remove), Result: a.result}, nil
 }
 
-// accumulator is an aggregate of values.
+// accumulator is an aggregate over values.
 type accumulator struct {
 	typ         row.Type
 	width       int
-	nulls       bool // it is given NULL too
+	nulls       bool // it also receives NULL
 	add, remove func(state row.Row, v row.Value)
 	addFrom     func(state, in row.Row, v row.Value) // in place of add, for one that needs the row too
 	result      func(state row.Row) row.Value
 }
 
-// accumulator gives also what is accumulated.
+// accumulator also returns the expression that is accumulated.
 func (b *binder) accumulator(e *syntax.Call) (a accumulator, x Compiled) {
 	if !IsAggregate(e.Name.Text) {
 		return a, b.refuse(e, "%s is no aggregate", clipped(e.Name.Text))
@@ -88,7 +88,7 @@ func (b *binder) accumulator(e *syntax.Call) (a accumulator, x Compiled) {
 
 func increase(n *row.Value, by int64) { *n = row.FromInt(n.Int() + by) }
 
-// counting has the state: the count.
+// counting is COUNT. Its state is the count.
 func counting(*call) accumulator {
 	return accumulator{
 		typ: typeBigInt, width: 1,
@@ -115,8 +115,8 @@ func keeping(side int) func(*call) accumulator {
 	}
 }
 
-// summing is SUM or AVG. Its state is the count of values, then their sum, which is wider than the result: one that is too large for a
-// while is right again when rows are taken back.
+// summing is SUM or AVG. Its state is the count of values and their sum. The sum is wider than the result, so that a temporary
+// overflow disappears when rows are retracted.
 func summing(average bool) func(*call) accumulator {
 	return func(c *call) accumulator {
 		var a accumulator
@@ -152,12 +152,13 @@ func summing(average bool) func(*call) accumulator {
 	}
 }
 
-// finiteOnly makes the first argument a DOUBLE that fails for NaN and the infinities: one of them would spoil its group for good.
+// finiteOnly converts the first argument to a DOUBLE that fails for NaN and the infinities, which would corrupt their group
+// permanently.
 func (c *call) finiteOnly() {
 	c.args[0] = c.apply(typeDouble, c.widen(c.args[0], typeDouble), func(v row.Value) row.Value { return c.fail.double(v.Float()) })
 }
 
-// wholeSum has 128 bits: the low ones as an int64, and what that lacks in units of 2^64.
+// wholeSum is a 128-bit sum: the low bits as an int64, and the remainder in units of 2^64.
 func wholeSum(average bool, fail failure) accumulator {
 	if average {
 		return accumulator{typ: typeDouble, width: 3, result: func(state row.Row) row.Value {
@@ -178,7 +179,8 @@ func changeWholeSum(sum row.Row, v row.Value, sign int64) {
 	sum[0] = row.FromInt(int64(low))
 }
 
-// doubleSum has the sum and what rounding has taken from it (Neumaier), so that a large value that comes and goes leaves the small ones.
+// doubleSum holds the sum and its rounding error (Neumaier summation), so that adding and retracting a large value preserves the
+// small ones.
 func doubleSum(average bool, fail failure) accumulator {
 	return accumulator{typ: typeDouble, width: 3, result: func(state row.Row) row.Value {
 		sum := state[1].Float() + state[2].Float()
@@ -198,7 +200,7 @@ func changeDoubleSum(sum row.Row, v row.Value, sign int64) {
 	sum[0], sum[1] = row.FromFloat(total), row.FromFloat(sum[1].Float()+(large-total+little))
 }
 
-// decimalSum has the digits of the sum without a point: as a number while an int64 holds them, or else as text.
+// decimalSum holds the unscaled sum: as a number while it fits an int64, and otherwise as text.
 func decimalSum(of row.Type, average bool, fail failure) accumulator {
 	t := decimalOf(row.MaxPrecision, of.Scale)
 	if average {
@@ -230,7 +232,7 @@ func changeDecimalSum(sum row.Row, v row.Value, sign int64) {
 	}
 }
 
-// deviation has Welford's state: the count, the mean, and the sum of the squared distances from it.
+// deviation holds Welford's state: the count, the mean, and the sum of squared distances from the mean.
 func deviation(c *call) accumulator {
 	c.finiteOnly()
 	return accumulator{
@@ -239,7 +241,7 @@ func deviation(c *call) accumulator {
 			increase(&state[0], 1)
 			distance := v.Float() - state[1].Float()
 			mean := state[1].Float() + distance/float64(state[0].Int())
-			// The conversion keeps processors that can multiply and add in one step from rounding otherwise.
+			// The conversion prevents a fused multiply-add, which would round differently on some CPUs.
 			state[1], state[2] = row.FromFloat(mean), row.FromFloat(state[2].Float()+float64(distance*(v.Float()-mean)))
 		},
 		result: func(state row.Row) row.Value {

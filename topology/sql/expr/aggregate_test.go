@@ -18,7 +18,8 @@ func (b *bench) over(t *testing.T, call string, x row.Type) (Aggregate, error) {
 	return BindAggregate(parsed(t, call).(*syntax.Call), b.Scope)
 }
 
-// aggregated runs "call OF values", with " LESS values" behind it for those that are taken back. Each state is stored and read again.
+// aggregated runs "call OF values", with " LESS values" after it for those that are taken back. Each state is stored and read
+// again.
 func (b *bench) aggregated(t *testing.T, written string, tell func(Aggregate, row.Row) string) string {
 	call, rest, _ := strings.Cut(written, " OF ")
 	added, removed, less := strings.Cut(rest, " LESS ")
@@ -46,7 +47,7 @@ func (b *bench) aggregated(t *testing.T, written string, tell func(Aggregate, ro
 	return tell(a, state)
 }
 
-// Goal: each aggregate means what the manual says, passes over NULL, and takes rows back if it can. Method: a table.
+// Goal: each aggregate means what the manual says, skips NULL, and takes rows back if it can. Method: a table.
 func TestAggregates(t *testing.T) {
 	b := newBench(t)
 	table(t, `
@@ -102,7 +103,7 @@ func TestAggregates(t *testing.T) {
 	})
 }
 
-// Goal: states that are stored keep their bytes. Method: golden bytes. If this fails, mend the code, not the table.
+// Goal: states that are stored keep their bytes. Method: golden bytes. If this fails, fix the code, not the table.
 func TestStoredStates(t *testing.T) {
 	b := newBench(t)
 	table(t, `

@@ -57,7 +57,7 @@ func negate(t row.Type, fail failure) step {
 	return func(v row.Value) row.Value { return fail.whole(t.Kind, -v.Int(), v.Int() != math.MinInt64) }
 }
 
-// whole is n as an INT or BIGINT, if it has been computed without overflow and fits.
+// whole returns n as an INT or BIGINT, if it was computed without overflow and fits.
 func (fail failure) whole(k row.Kind, n int64, ok bool) row.Value {
 	if !ok || n != int64(int32(n)) && k == row.Int {
 		return fail(whyOverflow)
@@ -110,7 +110,7 @@ func multiply(a, b int64) (int64, bool) {
 // floorMod is never negative.
 func floorMod(n, by int64) int64 { return (n%by + by) % by }
 
-// double is f, if that is a number.
+// double returns f, or fails if f is not finite.
 func (fail failure) double(f float64) row.Value {
 	if !finite(f) {
 		return fail("the result is no finite number")
@@ -164,7 +164,7 @@ func (b *binder) timeArithmetic(e *syntax.Binary, x, y operand) Compiled {
 	}
 	fail := b.failure(e)
 	onMs := wholeOperation(e.Op, row.BigInt, fail)
-	// An INT beside a DATE is days in some dialects, so it is not taken for milliseconds.
+	// Some dialects treat an INT added to a DATE as days, so it is not accepted as milliseconds.
 	isSpan := y.Type.Kind == row.BigInt || y.Type.Kind == row.Unknown || y.Type.Kind == row.Int && x.Type.Kind == row.Timestamp
 	switch {
 	case e.Op == "-" && x.Type.Kind == row.Date && y.Type.Kind == row.Date:
@@ -181,7 +181,7 @@ func (b *binder) timeArithmetic(e *syntax.Binary, x, y operand) Compiled {
 // isInstant reports whether a type can stand for milliseconds since 1970.
 func isInstant(t row.Type) bool { return isDay(t) || isWhole(t) || t.Kind == row.Unknown }
 
-// instant makes milliseconds of x.
+// instant converts x to milliseconds.
 func (b *binder) instant(x operand) operand {
 	if x.Type.Kind == row.Date {
 		return b.widen(x, typeTimestamp)

@@ -10,16 +10,16 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// MaxResultBytes is how large a text, ARRAY, MAP or STRUCT may be that an expression builds. A larger one is a failure.
+// MaxResultBytes bounds a text, ARRAY, MAP or STRUCT that an expression builds. A larger result is a failure.
 const MaxResultBytes = 4 << 20
 
-// maxFoldedBytes keeps a short statement from holding much memory: a larger result is computed for each row.
+// maxFoldedBytes keeps a short statement from holding much memory. A larger constant is not folded, but computed for each row.
 const maxFoldedBytes = 16 << 10
 
-// maxErrors is more than anybody reads. The rest of an expression is not looked at.
+// maxErrors bounds the reported errors. The rest of the expression is not checked.
 const maxErrors = 100
 
-// What Scope.Failed is told by more than one kind of expression.
+// Reasons for Scope.Failed that several kinds of expression share.
 const (
 	whyOverflow = "the number is too large for its type"
 	whyZero     = "division by zero"
@@ -38,8 +38,8 @@ var (
 	typeTimestamp = row.Of(row.Timestamp)
 )
 
-// Bind compiles an expression. Its error joins all that is wrong, each a *syntax.Error. An aggregate that s.Resolve does not answer
-// for is wrong.
+// Bind compiles an expression. Its error joins all problems, each a *syntax.Error. An aggregate that s.Resolve does not resolve
+// is an error.
 func Bind(e syntax.Expr, s Scope) (Compiled, error) {
 	b := &binder{scope: s}
 	c := b.bind(e).Compiled
@@ -55,7 +55,7 @@ type binder struct {
 	scope           Scope
 	errs            []error
 	readsRow        bool
-	folding, failed bool // a failure while a constant is folded is noted, not told
+	folding, failed bool // a failure during constant folding is recorded, not reported
 }
 
 // operand is a bound expression with its source, for errors.
@@ -64,7 +64,7 @@ type operand struct {
 	e syntax.Expr
 }
 
-// bad reports that an error has been told of c, so that what is built on it tells no other.
+// bad reports whether an error was already reported for c, so that enclosing expressions report no other.
 func (c Compiled) bad() bool { return c.Eval == nil }
 
 func anyBad(operands ...operand) bool {
@@ -162,7 +162,7 @@ func (b *binder) refuse(at syntax.Expr, format string, args ...any) Compiled {
 	return Compiled{}
 }
 
-// failure tells that an expression has failed for a row, and gives the NULL that it then is.
+// failure reports that an expression has failed for a row, and returns its result, NULL.
 type failure func(why string) row.Value
 
 func (b *binder) failure(at syntax.Expr) failure {
@@ -177,7 +177,7 @@ func (b *binder) failure(at syntax.Expr) failure {
 	}
 }
 
-// bounded is text that an expression has built.
+// bounded returns text that an expression has built, or fails if it is too large.
 func (fail failure) bounded(s string) row.Value {
 	if len(s) > MaxResultBytes {
 		return fail(whyLarge)
@@ -189,7 +189,8 @@ func constant(t row.Type, v row.Value) Compiled {
 	return Compiled{Type: t, Constant: true, Eval: func(row.Row) row.Value { return v }}
 }
 
-// fold makes the expression that eval computes of operands. One that fails stays as it is, so that it is counted for each row.
+// fold builds the expression that eval computes from operands, and folds constants. A constant that fails is not folded, so that
+// the failure is counted for each row.
 func (b *binder) fold(t row.Type, eval func(row.Row) row.Value, operands ...operand) Compiled {
 	c := Compiled{Type: t, Eval: eval}
 	for _, o := range operands {
@@ -207,10 +208,10 @@ func (b *binder) fold(t row.Type, eval func(row.Row) row.Value, operands ...oper
 	return constant(t, v)
 }
 
-// step makes one value of another that is not NULL.
+// step converts a value that is not NULL.
 type step func(row.Value) row.Value
 
-// on takes NULL too. The nil step changes nothing.
+// on also accepts NULL. A nil step changes nothing.
 func (s step) on(v row.Value) row.Value {
 	if s == nil || !v.Set {
 		return v
@@ -218,7 +219,7 @@ func (s step) on(v row.Value) row.Value {
 	return s(v)
 }
 
-// apply is s of x, and NULL of NULL.
+// apply applies s to x. NULL stays NULL.
 func (b *binder) apply(t row.Type, x operand, s step) operand {
 	if s == nil {
 		x.Type = t
@@ -228,7 +229,7 @@ func (b *binder) apply(t row.Type, x operand, s step) operand {
 	return operand{b.fold(t, func(r row.Row) row.Value { return s.on(eval(r)) }, x), x.e}
 }
 
-// pair is f of x and y, and NULL if one of them is.
+// pair applies f to x and y. The result is NULL if either is.
 func (b *binder) pair(t row.Type, x, y operand, f func(u, v row.Value) row.Value) Compiled {
 	left, right := x.Eval, y.Eval
 	if y.Constant && right(nil).Set {
@@ -248,10 +249,10 @@ func (b *binder) pair(t row.Type, x, y operand, f func(u, v row.Value) row.Value
 	}, x, y)
 }
 
-// shown is an expression as an error quotes it.
+// shown formats an expression for an error message.
 func shown(e syntax.Expr) string { return clipped(syntax.Text(e, nil)) }
 
-// clipped keeps a user's text short, and from steering a terminal.
+// clipped shortens a user's text, and removes terminal control characters.
 func clipped(s string) string {
 	short := fmt.Sprintf("%.60s", s)
 	if len(short) < len(s) {

@@ -5,16 +5,17 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// MaxRowBytes is how many bytes all expressions together may build of one row.
+// MaxRowBytes bounds the total bytes that all expressions may build from one row.
 const MaxRowBytes = 32 << 20
 
-// WhyOverBudget is what Scope.Failed is told of an expression beyond MaxRowBytes.
+// WhyOverBudget is the reason that Scope.Failed gets for an expression that exceeds MaxRowBytes.
 const WhyOverBudget = "the expressions build more than 32 MiB of one row"
 
-// meterText marks the value behind a row that counts what is built. No other value is NULL and has a text.
+// meterText marks the extra value after a row that counts the bytes built. No other value is NULL and has a text.
 const meterText = "\x00meter"
 
-// Metered returns a copy of r whose evaluations share MaxRowBytes. They count in the copy, so it is for one goroutine.
+// Metered returns a copy of r whose evaluations share MaxRowBytes. The count is in the copy, so it is not safe for concurrent
+// use.
 func Metered(r row.Row) row.Row {
 	return append(append(make(row.Row, 0, len(r)+1), r...), row.Value{Text: meterText})
 }
@@ -32,7 +33,7 @@ func meterOf(r row.Row) *row.Value {
 	return nil
 }
 
-// metered lets an expression count its results, if these can be large.
+// metered makes an expression count its results, if they can be large.
 func (b *binder) metered(e syntax.Expr, c Compiled) Compiled {
 	if c.bad() || c.Constant || c.Type.Kind != row.Varchar && c.Type.Kind != row.Bytes && !c.Type.Nested() {
 		return c

@@ -7,7 +7,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// Origin reads where the record of a row was in its topic, and its event time. Each is a whole number.
+// Origin reads the partition, offset and event time of a row's record. Each is an integer.
 type Origin struct{ Partition, Offset, Time Compiled }
 
 // placed is a value with the origin of its record.
@@ -16,16 +16,16 @@ type placed struct {
 	value                 row.Value
 }
 
-// byOrigin is LATEST_BY_OFFSET or EARLIEST_BY_OFFSET for rows that a repartition topic has mixed. Within a partition the offset decides,
-// and between partitions the time, so the result does not depend on the order of arrival. Its state is one value: for each partition the
-// n last, or first, as partition, offset, time and value, packed and in the order of partitions and offsets.
+// byOrigin is LATEST_BY_OFFSET or EARLIEST_BY_OFFSET for rows that a repartition topic has interleaved. Within a partition the
+// offset decides, and between partitions the time, so the result does not depend on the order of arrival. Its state is one packed
+// value with the last, or first, n entries of each partition: partition, offset, time and value, ordered by partition and offset.
 type byOrigin struct {
 	origin Origin
 	latest bool
 	n      int
 }
 
-// placedValues is how many packed values stand for one.
+// placedValues is the number of packed values in one entry.
 const placedValues = 4
 
 func unpackPlaced(packed string) (all []placed) {
@@ -59,7 +59,7 @@ func (o byOrigin) add(state, in row.Row, v row.Value) {
 		all = slices.Delete(all, last, last+1)
 	}
 	packed := packPlaced(all)
-	if len(packed) > MaxCollectedBytes && len(all) > o.n { // what is not in the result now goes, so that the state stays small
+	if len(packed) > MaxCollectedBytes && len(all) > o.n { // drop entries outside the current result, to keep the state small
 		all = o.choose(all)
 		slices.SortStableFunc(all, func(a, b placed) int {
 			return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.offset, b.offset))
@@ -69,7 +69,8 @@ func (o byOrigin) add(state, in row.Row, v row.Value) {
 	state[0] = row.FromText(string(packed))
 }
 
-// choose merges the partitions by time, from their ends for the latest. It returns n values at most, oldest first, and may change all.
+// choose merges the partitions by time, from their ends for the latest. It returns at most n values, oldest first, and may modify
+// all.
 func (o byOrigin) choose(all []placed) (chosen []placed) {
 	if !o.latest {
 		slices.Reverse(all)

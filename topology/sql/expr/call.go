@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// class is the types that a parameter takes. NULL fits each.
+// class is the set of types that a parameter accepts. NULL fits every class.
 type class struct {
 	name  string
 	takes func(row.Type) bool
@@ -36,25 +36,25 @@ var (
 	units    = &class{name: "a unit of time, such as DAYS", takes: ofKinds(row.Varchar), word: true}
 )
 
-// builtin is a function or an aggregate that comes with SQL.
+// builtin is a built-in function or aggregate.
 type builtin struct {
-	names    string // with blanks between its spellings
-	forms    string // what stands behind the name in each signature, with "; " between them
+	names    string // its spellings, separated by spaces
+	forms    string // the text after the name in each signature, separated by "; "
 	about    string
 	takes    []*class
 	optional int  // how many of the last parameters may be left out
 	repeats  bool // the last parameter may be given many times
 
-	// One of these is set. They are called with arguments that fit takes.
+	// Exactly one of these is set. They are called with arguments that match takes.
 	scalar    func(*call) Compiled
 	aggregate func(*call) accumulator
 }
 
-// call is a call while it is bound.
+// call is a function call during binding.
 type call struct {
 	*binder
 	e    *syntax.Call
-	name string // in capitals
+	name string // in upper case
 	args []operand
 	day  bool // an argument was a DATE before it became milliseconds
 	fail failure
@@ -95,7 +95,7 @@ func (b *binder) unknown(e *syntax.Call) Compiled {
 	return b.refuse(e, "there is no function %s%s", clipped(e.Name.Text), hint)
 }
 
-// arguments binds those of a call, and checks them against what f takes.
+// arguments binds the arguments of a call, and checks them against the parameters of f.
 func (b *binder) arguments(e *syntax.Call, f *builtin) (c *call, ok bool) {
 	c = &call{binder: b, e: e, name: strings.ToUpper(e.Name.Text), fail: b.failure(e)}
 	if n := len(e.Args); n < len(f.takes)-f.optional || n > len(f.takes) && !f.repeats {
@@ -128,10 +128,10 @@ func counted(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// values is the arguments of a call for one row. It is an array so that it stays on the stack. One that is left out is NULL.
+// values holds the arguments of a call for one row. It is an array so that it stays on the stack. An omitted argument is NULL.
 type values [4]row.Value
 
-// strict is f of the arguments, and NULL if one of them is.
+// strict applies f to the arguments. The result is NULL if any argument is.
 func (c *call) strict(t row.Type, f func(values) row.Value) Compiled {
 	args := c.args
 	return c.fold(t, func(r row.Row) row.Value {
@@ -145,15 +145,15 @@ func (c *call) strict(t row.Type, f func(values) row.Value) Compiled {
 	}, args...)
 }
 
-// Bounds of what is kept of patterns and zones that come from rows.
+// The bounds of the caches for patterns and zones that come from rows.
 const (
 	maxPatternBytes = 8 << 10
 	keptPatterns    = 32
 	keptZones       = 1024
 )
 
-// prepared compiles the text of an argument. A constant is compiled now, and refused if it is wrong. Texts of rows are compiled as they
-// come, and at most kept of them are kept. get reports false for one that is wrong, and has told of that failure.
+// prepared compiles the text of an argument. A constant is compiled now, and rejected if it is invalid. Texts from rows are
+// compiled as they arrive, and at most kept of them are cached. For an invalid text, get reports the failure and returns false.
 func prepared[T any](b *binder, x operand, what string, kept int64, compile func(string) (T, error)) (get func(string) (T, bool), ok bool) {
 	bounded := func(text string) (t T, err error) {
 		if len(text) > maxPatternBytes {
@@ -175,7 +175,7 @@ func prepared[T any](b *binder, x operand, what string, kept int64, compile func
 		if t, ok := known.Load(text); ok {
 			return t.(T), true
 		}
-		text = strings.Clone(text) // it is a part of a whole record
+		text = strings.Clone(text) // it is a substring of a whole record
 		t, err := bounded(text)
 		if err != nil {
 			fail(why)

@@ -13,7 +13,7 @@ import (
 type strictness int
 
 const (
-	widening  strictness = iota // by itself
+	widening  strictness = iota // implicit
 	assigning                   // into a column of INSERT VALUES
 	casting                     // by CAST
 )
@@ -29,7 +29,7 @@ func (b *binder) cast(e *syntax.Cast) Compiled {
 		return Compiled{}
 	}
 	if _, literal := e.X.(*syntax.Literal); literal && x.Type.Kind == row.Varchar && x.Constant && isMoment(e.Type) {
-		v, ok := b.parseMoment(x, e.Type) // TIMESTAMP '…' is how a constant is written, so a slip in it is one of the statement
+		v, ok := b.parseMoment(x, e.Type) // TIMESTAMP '…' is the syntax of a constant, so a mistake in it is an error of the statement
 		if !ok {
 			return Compiled{}
 		}
@@ -55,7 +55,7 @@ func (b *binder) parseMoment(x operand, t row.Type) (row.Value, bool) {
 	return v, err == nil
 }
 
-// step is nil where a value stays as it is.
+// step returns nil if a value needs no conversion.
 func (c converter) step(from, to row.Type) (s step, ok bool) {
 	switch {
 	case from.Kind == row.Unknown || from.Equal(to):
@@ -86,7 +86,7 @@ func (c converter) step(from, to row.Type) (s step, ok bool) {
 	return c.explicit(from, to)
 }
 
-// explicit is what only CAST does.
+// explicit returns the conversions that only CAST performs.
 func (c converter) explicit(from, to row.Type) (s step, ok bool) {
 	switch {
 	case to.Kind == row.Varchar:
@@ -131,7 +131,7 @@ func widens(from, to row.Type) bool {
 	return to.Kind == row.Double || from.Kind == row.Int && to.Kind == row.BigInt
 }
 
-// numberStep cuts a fraction off for a whole number, and rounds for a DECIMAL.
+// numberStep truncates a fraction for an integer type, and rounds for a DECIMAL.
 func numberStep(from, to row.Type, fail failure) step {
 	switch {
 	case to.Kind == row.Double && from.Kind == row.Decimal:

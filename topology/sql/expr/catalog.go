@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Description tells of a function, for SHOW FUNCTIONS and DESCRIBE FUNCTION.
+// Description describes a function, for SHOW FUNCTIONS and DESCRIBE FUNCTION.
 type Description struct {
 	Name        string
 	Aggregate   bool
@@ -13,7 +13,7 @@ type Description struct {
 	Description string
 }
 
-// List describes the built-in functions, under each of their names, and those of own that are sound. It is sorted by name.
+// List describes the built-in functions, under each of their names, and the valid functions in own. The result is sorted by name.
 func List(own []Function) []Description {
 	all := slices.Concat(functions, aggregates)
 	for i := range own {
@@ -38,7 +38,7 @@ func (f *builtin) signatures(name string) (all []string) {
 	return all
 }
 
-// builtinNamed is nil if there is none.
+// builtinNamed returns nil for an unknown name.
 func builtinNamed(name string) *builtin { return builtins[strings.ToUpper(name)] }
 
 var builtins = func() map[string]*builtin {
@@ -201,7 +201,7 @@ var functions = []*builtin{
 		takes: []*class{units, wholes, instants}, scalar: dateAdd},
 }
 
-// notYet is the functions of ksqlDB that are missing. They are refused by name, and not taken for slips of the pen.
+// notYet lists the functions of ksqlDB that are not implemented. They are rejected by name, rather than treated as typos.
 var notYet = strings.Fields(`
 	EXPLODE CUBE_EXPLODE TRANSFORM FILTER REDUCE TOPKDISTINCT CORRELATION STDDEV_SAMPLE
 	ACOS ASIN ATAN ATAN2 CBRT COS COSH COT DEGREES EXP GEO_DISTANCE LN LOG PI POWER RADIANS RANDOM SIGN SIN SINH SQRT TAN TANH TRUNC

@@ -4,7 +4,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// What one aggregate of one group collects at most. The state is written to a changelog, where it has to fit a record.
+// The limits on what one aggregate of one group collects. The state is written to a changelog, where it must fit into a record.
 const (
 	MaxCollected      = 10_000
 	MaxCollectedBytes = 256 << 10
@@ -12,7 +12,7 @@ const (
 
 const whyFull = "the aggregate holds 10,000 values or 256 KiB already"
 
-// collection is the state of what collects: how many values it has, and they themselves, packed.
+// collection is the state of a collecting aggregate: the number of values, and the packed values.
 type collection row.Row
 
 // collecting makes an aggregate whose result is its collection.
@@ -24,11 +24,11 @@ func collecting(t row.Type, add func(collection, row.Value)) accumulator {
 	}
 }
 
-// splice puts values in the place of the bytes [from, to), which makes it hold more of them. It fails if that is beyond the limits.
+// splice replaces the bytes [from, to) by values, and raises the count by more. It fails if that exceeds the limits.
 func (c collection) splice(from, to int, more int64, fail failure, values ...row.Value) {
 	var room [64]byte
 	old, packed := c[1].Text, row.AppendPacked(room[:0], values...)
-	// A count of HISTOGRAM may grow by a byte when the collection is full: only what is new is turned away.
+	// A count of HISTOGRAM may grow by a byte when the collection is full, since only new values are rejected.
 	if c[0].Int()+more > MaxCollected || more > 0 && len(old)-(to-from)+len(packed) > MaxCollectedBytes {
 		fail(whyFull)
 		return
@@ -39,7 +39,7 @@ func (c collection) splice(from, to int, more int64, fail failure, values ...row
 
 func (c collection) end() int { return len(c[1].Text) }
 
-// search gives the bytes of the first value that is wanted, or twice the end.
+// search returns the byte range of the first wanted value, or an empty range at the end.
 func (c collection) search(wanted func(row.Value) bool) (from, to int) {
 	for packed := c[1].Text; ; {
 		v, rest, ok := row.Next(packed)
@@ -53,12 +53,12 @@ func (c collection) search(wanted func(row.Value) bool) (from, to int) {
 	}
 }
 
-// nth gives the bytes of a value, counted from 0.
+// nth returns the byte range of a value, counted from 0.
 func (c collection) nth(n int64) (from, to int) {
 	return c.search(func(row.Value) bool { n--; return n < 0 })
 }
 
-// push puts v at a place, and drops the value of a number if that makes more than most. It does both or nothing.
+// push inserts v and, if there are then more than most values, drops the value with a given index. It does both or nothing.
 func (c collection) push(at int, v row.Value, most, dropped int64, fail failure) {
 	if c[0].Int() < most {
 		c.splice(at, at, 1, fail, v)

@@ -13,9 +13,10 @@ import (
 // ordering compares two values that are not NULL: -1, 0 or 1.
 type ordering func(u, v row.Value) int
 
-// match is how a value x is compared with an operand y. x stays apart, since IN, BETWEEN and CASE evaluate it once for several.
+// match is the comparison of a value x with an operand y. x is separate, since IN, BETWEEN and CASE evaluate it once for several
+// operands.
 type match struct {
-	left  step // makes x ready for order
+	left  step // converts x for order
 	y     operand
 	order ordering
 }
@@ -29,7 +30,7 @@ func (m *match) with(v row.Value, r row.Row) (order int, known bool) {
 	return m.order(u, w), true
 }
 
-// holds says of each operator whether it is true of less, equal and greater.
+// holds gives each operator's result for less, equal and greater.
 var holds = map[string][3]bool{
 	"=": {false, true, false}, "<>": {true, false, true}, "IS DISTINCT FROM": {true, false, true},
 	"<": {true, false, false}, "<=": {true, true, false}, ">": {false, false, true}, ">=": {false, true, true},
@@ -86,7 +87,7 @@ func (b *binder) match(at syntax.Expr, x, y operand, ordered bool) (m match, ok 
 
 func isTextConstant(o operand) bool { return o.Constant && o.Type.Kind == row.Varchar }
 
-// timeType is the type of x, but TIMESTAMP for the columns that are a time in a BIGINT.
+// timeType returns the type of x, but TIMESTAMP for the columns that hold a time in a BIGINT.
 func timeType(x operand) row.Type {
 	if c, ok := x.e.(*syntax.ColumnRef); ok && x.Type.Kind == row.BigInt &&
 		slices.ContainsFunc([]string{"ROWTIME", "WINDOWSTART", "WINDOWEND"}, c.Name.Matches) {
@@ -110,7 +111,7 @@ func comparisonHint(x, y operand) string {
 
 func orderWhole(u, v row.Value) int { return cmp.Compare(u.Int(), v.Int()) }
 
-// orderOf gives what is nested an order that only tells equal from unequal.
+// orderOf gives nested types an ordering that only distinguishes equal from unequal.
 func orderOf(t row.Type) ordering {
 	switch {
 	case t.Kind == row.Double:
@@ -123,7 +124,7 @@ func orderOf(t row.Type) ordering {
 	return orderWhole
 }
 
-// orderWholeAndDecimal compares a whole number with a value of decimal, without making a DECIMAL of the former.
+// orderWholeAndDecimal compares an integer with a value of decimal, without making a DECIMAL of the former.
 func orderWholeAndDecimal(decimal operand) ordering {
 	if decimal.Constant {
 		t := thresholdOf(decimal.Eval(nil).Text)
@@ -132,7 +133,7 @@ func orderWholeAndDecimal(decimal operand) ordering {
 	return func(u, v row.Value) int { return thresholdOf(v.Text).order(u.Int()) }
 }
 
-// canonical makes values of t that compare as equal ==. It is nil where they are already.
+// canonical returns the step that makes equal values of t identical under ==, or nil if they already are.
 func canonical(t row.Type) step {
 	if t.Kind != row.Double {
 		return nil
@@ -217,7 +218,7 @@ func (b *binder) in(e *syntax.In) Compiled {
 	}, append(list, x)...)
 }
 
-// key is the one value of type t that equals y, or NULL if none does. It reports false if that is not known before the row is.
+// key returns the one value of type t that equals y, or NULL if none does. It returns false if that depends on the row.
 func (m *match) key(t row.Type) (row.Value, bool) {
 	if !m.y.Constant || m.left != nil || !m.y.Eval(nil).Set {
 		return null, false

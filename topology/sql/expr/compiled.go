@@ -9,47 +9,47 @@ import (
 type Compiled struct {
 	Type     row.Type
 	Eval     func(row.Row) row.Value
-	Constant bool // Eval does not look at the row, which may be nil
+	Constant bool // Eval ignores the row, which may be nil
 
 	origin *origin // set by Bind
 }
 
-// origin is what a Compiled was made of.
+// origin is the source of a Compiled.
 type origin struct {
 	e       syntax.Expr
 	scope   Scope
-	rowless bool // it names no column, though it may not be Constant: it fails, asks the clock, or calls a function of the program
+	rowless bool // it refers to no column, but may not be Constant: it may fail, read the clock, or call a user-defined function
 }
 
-// Column is the value in one slot of a row.
+// Column returns the expression that reads one slot of a row.
 func Column(slot int, t row.Type) Compiled {
 	return Compiled{Type: t, Eval: func(r row.Row) row.Value { return r[slot] }}
 }
 
-// Scope is what the names in an expression mean.
+// Scope resolves the names in an expression.
 type Scope struct {
-	// Resolve is asked about every node, from the outside in, before it is bound. Where it answers ok, or an error, the node is done
-	// with. It has to answer for every *syntax.ColumnRef. nil: there are no columns.
+	// Resolve is called for every node, top-down, before the node is bound. If it returns ok or an error, the node is not bound
+	// further. It must resolve every *syntax.ColumnRef. nil means that there are no columns.
 	Resolve func(e syntax.Expr) (c Compiled, ok bool, err error)
 
-	// Failed is told of an expression that fails for a row, and so is NULL. why is a constant without the row's data. It is called by
-	// many goroutines. nil: nobody counts.
+	// Failed is called when an expression fails for a row, and so is NULL. why is a constant without row data. It is called
+	// concurrently. It may be nil.
 	Failed func(at syntax.Pos, why string)
 
-	// Functions are those of the program, beside the built-in ones.
+	// Functions are the user-defined functions.
 	Functions []Function
-	// Builds is told of each expression that counts against the budget of a Metered row. It may be nil.
+	// Builds is called for each expression that counts against the budget of a Metered row. It may be nil.
 	Builds func()
-	// Origin is asked by an aggregate that depends on the order of rows. nil: they come in the order of their partition.
+	// Origin is used by aggregates that depend on the order of rows. nil means that rows arrive in partition order.
 	Origin func() Origin
 }
 
-// Aggregate is a call of an aggregate that is ready to run. Its state is Width values, all NULL at first, which are stored: their
-// meaning never changes. Its functions are safe for concurrent use on different states.
+// Aggregate is a compiled call of an aggregate. Its state is Width values, initially NULL. The state is stored, so its meaning
+// never changes. Its functions are safe for concurrent use on different states.
 type Aggregate struct {
 	Type   row.Type
 	Width  int
 	Add    func(state, in row.Row)
-	Remove func(state, in row.Row) // nil: it cannot take a row back
+	Remove func(state, in row.Row) // nil if it cannot retract a row
 	Result func(state row.Row) row.Value
 }

@@ -25,7 +25,7 @@ var tens = func() (t [smallDigits + 1]int64) {
 	return t
 }()
 
-// decimalOf gives up digits before the point if there are too many.
+// decimalOf drops digits before the point if there are too many.
 func decimalOf(whole, scale int) row.Type {
 	return row.Type{Kind: row.Decimal, Precision: min(max(whole+scale, 1), row.MaxPrecision), Scale: scale}
 }
@@ -56,7 +56,7 @@ func decimalResult(op string, x, y row.Type) row.Type {
 	return decimalOf(max(xWhole, yWhole)+1, scale)
 }
 
-// decimalOperation takes whole numbers as they are. It computes in an int64 where that is exact.
+// decimalOperation accepts integers without conversion. It computes in an int64 if that is exact.
 func decimalOperation(op string, x, y, t row.Type, fail failure) operation {
 	exact := exactOperation(op, x.Scale, y.Scale, t.Scale)
 	slow := func(u, v row.Value) row.Value {
@@ -112,7 +112,7 @@ func (fail failure) decimal(n *big.Int, t row.Type) row.Value {
 	return v
 }
 
-// unscaled is the digits of a DECIMAL or a whole number; only the former has text.
+// unscaled returns the digits of a DECIMAL or an integer; only a DECIMAL has text.
 func unscaled(v row.Value) *big.Int {
 	if n, ok := small(v, 0); ok {
 		return big.NewInt(n)
@@ -120,7 +120,7 @@ func unscaled(v row.Value) *big.Int {
 	return v.Unscaled()
 }
 
-// small is unscaled times 10^up, if an int64 holds that.
+// small returns unscaled times 10^up, if that fits an int64.
 func small(v row.Value, up int) (int64, bool) {
 	digits, negative := strings.CutPrefix(v.Text, "-")
 	if len(digits) > smallDigits || up > smallDigits {
@@ -191,7 +191,8 @@ func negateDecimal(v row.Value) row.Value {
 	return row.FromText("-" + v.Text)
 }
 
-// threshold is a DECIMAL as whole numbers see it: the nearest of them towards zero, and on which side of that it lies.
+// threshold is a DECIMAL prepared for comparison with integers: the nearest integer towards zero, and on which side of it the
+// DECIMAL is.
 type threshold struct {
 	whole int64
 	side  int

@@ -9,7 +9,8 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// MaxExactDistinct is up to how many values COUNT_DISTINCT counts. More are estimated, with a standard error of 1.2%.
+// MaxExactDistinct is the number of values up to which COUNT_DISTINCT is exact. Larger counts are estimated, with a standard
+// error of 1.2%.
 const MaxExactDistinct = 1024
 
 const (
@@ -19,8 +20,8 @@ const (
 	maxRank      = 64 - registerBits + 1
 )
 
-// countDistinct has the state: the result, and 8 KiB at most. Up to MaxExactDistinct those are the hashes of the values, sorted and big
-// endian. Above it they are the registers of a HyperLogLog, a byte each. Neither depends on the order of the rows.
+// countDistinct keeps the result and at most 8 KiB of state. Up to MaxExactDistinct values, the state is their hashes, sorted and
+// big-endian. Above that it is the registers of a HyperLogLog, one byte each. Neither depends on the order of the rows.
 func countDistinct(c *call) accumulator {
 	same := canonical(c.args[0].Type)
 	a := counting(c)
@@ -85,7 +86,7 @@ func setSketch(state row.Row, sketch []byte) {
 	state[0], state[1] = row.FromInt(int64(min(max(estimate, MaxExactDistinct+1), 1<<62))), row.FromText(string(sketch))
 }
 
-// stableHash is FNV-1a of the text, and the number, each stirred as SplitMix64 does. It is stored, and never changes.
+// stableHash combines FNV-1a of the text with the number, each mixed as in SplitMix64. It is stored, so it never changes.
 func stableHash(v row.Value) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(v.Text) {

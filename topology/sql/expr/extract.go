@@ -75,7 +75,7 @@ func parsePath(path string) (names []string, err error) {
 	return names, nil
 }
 
-// jsonPart is valid JSON from a field or an element of the value that s begins with onwards, or "".
+// jsonPart returns valid JSON s from a field or an element of its first value onwards, or "".
 func jsonPart(s, name string) string {
 	const between = " \t\r\n,:"
 	object, index := s[0] == '{', -1
@@ -99,7 +99,7 @@ func jsonPart(s, name string) string {
 	return ""
 }
 
-// jsonEnd is the length of the valid value that s begins with.
+// jsonEnd returns the length of the valid value at the start of s.
 func jsonEnd(s string) int {
 	depth := 0
 	for i := 0; i < len(s); i++ {
@@ -126,7 +126,7 @@ func jsonEnd(s string) int {
 	return len(s)
 }
 
-// jsonText is a string without its quotes and escapes, and any other value as it is written.
+// jsonText returns a string without its quotes and escapes, and any other value unchanged.
 func jsonText(value string) string {
 	if value[0] != '"' {
 		return value

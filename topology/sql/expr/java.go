@@ -11,8 +11,9 @@ import (
 // Regexp compiles a regular expression of bounded size, as REGEXP_REPLACE does.
 func Regexp(pattern string) (*regexp.Regexp, error) { return compileRegexp(pattern) }
 
-// Replacer reads a replacement with $1, ${name} and \$ as Java does; false where it names a group that re lacks. The function adds to
-// dst what stands for a match in s, whose places re has found. It stops once dst is longer than limit.
+// Replacer parses a replacement with $1, ${name} and \$ as Java does. It returns false if the replacement names a group that re
+// lacks. The function appends the replacement for a match in s, given the indexes that re has found. It stops once dst is longer
+// than limit.
 func Replacer(re *regexp.Regexp, replacement string) (func(dst []byte, s string, places []int, limit int) []byte, bool) {
 	by, ok := parseReplacement(re, replacement)
 	return func(dst []byte, s string, places []int, limit int) []byte {
@@ -26,11 +27,11 @@ func Replacer(re *regexp.Regexp, replacement string) (func(dst []byte, s string,
 	}, ok
 }
 
-// DateFormat is a pattern of Java's older SimpleDateFormat, in UTC. Unlike there, S is a fraction of a second, the calendar is
-// Gregorian throughout, and no number rolls over into the next. It is safe for concurrent use.
+// DateFormat is a pattern of Java's older SimpleDateFormat, in UTC. Unlike in Java, S is a fraction of a second, the calendar is
+// always Gregorian, and no field rolls over into the next. It is safe for concurrent use.
 type DateFormat struct {
 	writing, reading timePattern
-	// Unreadable says why times that are read by it would be wrong; nil where they are not.
+	// Unreadable is the reason why the pattern would parse times wrongly, or nil.
 	Unreadable error
 }
 
@@ -48,7 +49,7 @@ func NewDateFormat(pattern string) (*DateFormat, error) {
 			return nil, errors.New("u, x and V are not taken in it, and [ and ] belong in quotes; write as in yyyy-MM-dd'T'HH:mm:ss.SSSXXX")
 		case piece.letter == 'Z':
 			f.writing[i].width = 1
-		case i+1 < len(p) && p[i+1].letter != 0: // only its width tells where it ends
+		case i+1 < len(p) && p[i+1].letter != 0: // only its width shows where it ends
 		case piece.letter == 'S':
 			f.reading[i].width = 9
 		case piece.letter != 'y' && piece.width == 2:
@@ -58,7 +59,7 @@ func NewDateFormat(pattern string) (*DateFormat, error) {
 	return f, nil
 }
 
-// Append writes a time; false where it is not of the years 1 to 9999.
+// Append formats a time. It returns false outside the years 1 to 9999.
 func (f *DateFormat) Append(dst []byte, t time.Time) ([]byte, bool) {
 	if t = t.UTC(); t.Year() < 1 || t.Year() > 9999 {
 		return dst, false
@@ -66,7 +67,7 @@ func (f *DateFormat) Append(dst []byte, t time.Time) ([]byte, bool) {
 	return f.writing.format(dst, t), true
 }
 
-// Parse reads a time at the beginning of s, to the millisecond. As in Java, what follows it is not looked at.
+// Parse parses a time at the start of s, to the millisecond. As in Java, the rest of s is ignored.
 func (f *DateFormat) Parse(s string) (t time.Time, ok bool) {
 	r := reading{rest: s}
 	if _, ok := r.section(f.reading); !ok || r.rest != "" && isDigit(r.rest[0]) {

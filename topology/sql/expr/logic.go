@@ -5,7 +5,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// condition reports whether x is true, false or NULL, and tells the error if not.
+// condition reports whether x is a BOOLEAN or NULL, and records an error if not.
 func (b *binder) condition(what string, x operand) bool {
 	if x.bad() {
 		return false

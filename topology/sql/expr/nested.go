@@ -32,7 +32,7 @@ func countParts(packed string) (n int64) {
 	return n
 }
 
-// partAt counts from 0. It is NULL where there is none.
+// partAt returns the part with an index from 0, or NULL if there is none.
 func partAt(packed string, at int64) row.Value {
 	for i, v := range parts(packed) {
 		if int64(i) == at {

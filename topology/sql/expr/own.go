@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// Function is a function of the program that statements can call. Func makes one.
+// Function is a user-defined function (UDF) that statements can call. Func creates one.
 type Function struct {
 	name   string
 	f      reflect.Value
@@ -20,11 +20,12 @@ type Function struct {
 	err    error // what is wrong with it
 }
 
-// Func makes a Go function one of SQL. Its parameters and its result are bool, int32, int64, int, float64, string, []byte or time.Time,
-// or pointers to them; an error may follow the result. NULL is a nil pointer; for any other parameter it makes the result NULL without a
-// call. An error or a panic is a failure: the result is NULL. f is called for each row, by many goroutines, and must not wait.
+// Func makes a Go function callable from SQL. Its parameters and its result are bool, int32, int64, int, float64, string, []byte
+// or time.Time, or pointers to them; an error may follow the result. NULL is a nil pointer. For any other parameter, NULL makes
+// the result NULL without a call. An error or a panic is a failure, and the result is NULL. f is called for each row,
+// concurrently, and must not block.
 //
-// What is wrong with name or f is told by Check.
+// Check reports problems with name or f.
 func Func(name string, f any) Function {
 	own := Function{name: name, f: reflect.ValueOf(f)}
 	if err := own.inspect(); err != nil {
@@ -33,7 +34,7 @@ func Func(name string, f any) Function {
 	return own
 }
 
-// Check reports all that is wrong with the functions of a program.
+// Check reports all problems with a program's user-defined functions.
 func Check(own []Function) error {
 	var errs []error
 	seen := map[string]bool{}
@@ -81,7 +82,7 @@ func (f *Function) inspect() (err error) {
 	return nil
 }
 
-// builtin describes f as if it were one.
+// builtin describes f like a built-in function.
 func (f *Function) builtin() *builtin {
 	described := &builtin{names: f.name, about: "A function of this program."}
 	var names []string
@@ -99,7 +100,7 @@ func (f *Function) builtin() *builtin {
 	return described
 }
 
-// callOwn is never folded: the function may answer otherwise the next time.
+// callOwn is never folded, since the function may return something else the next time.
 func (b *binder) callOwn(e *syntax.Call, f *Function) Compiled {
 	if f.err != nil {
 		return b.refuse(e, "%v", f.err)
@@ -129,7 +130,7 @@ func (b *binder) callOwn(e *syntax.Call, f *Function) Compiled {
 	}}
 }
 
-// run does not pass on the text of an error or a panic, which may show the row.
+// run hides the text of an error or a panic, which may reveal the row.
 func (f *Function) run(in []reflect.Value) (out reflect.Value, why string) {
 	defer func() {
 		if recover() != nil {
@@ -143,7 +144,7 @@ func (f *Function) run(in []reflect.Value) (out reflect.Value, why string) {
 	return results[0], ""
 }
 
-// goType is a type of Go and what it is in SQL.
+// goType is a Go type with its SQL type.
 type goType struct {
 	sql     row.Type
 	plain   reflect.Type // without the pointer

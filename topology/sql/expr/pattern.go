@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	maxRegexpSteps  = 10_000  // of the program of a regular expression: matching costs that for each character
-	maxRegexpGroups = 100     // each step under way has its own copy of them
+	maxRegexpSteps  = 10_000  // instructions of a compiled regular expression; matching costs that many for each character
+	maxRegexpGroups = 100     // each active step has its own copy of them
 	maxRegexpPlaces = 1 << 20 // matches times groups that a replacement holds at once
 )
 
@@ -43,7 +43,7 @@ func (b *binder) like(e *syntax.Like) Compiled {
 	})
 }
 
-// compileLike looks for the pieces between the % by themselves, unless a _ or any case needs a regular expression.
+// compileLike searches for the pieces between the % directly, unless a _ or case-insensitivity needs a regular expression.
 func compileLike(pattern, escape string, anyCase bool) (func(string) bool, error) {
 	var pieces []string
 	var piece, expression strings.Builder
@@ -105,7 +105,7 @@ func compileRegexp(text string) (*regexp.Regexp, error) {
 	return regexp.Compile(text)
 }
 
-// withRegexp is a function to a text whose argument at is a regular expression.
+// withRegexp builds a function that returns text, and whose argument at is a regular expression.
 func (c *call) withRegexp(at int, f func(*regexp.Regexp, values) row.Value) Compiled {
 	get, ok := prepared(c.binder, c.args[at], "regular expression", keptPatterns, compileRegexp)
 	if !ok {
@@ -169,13 +169,13 @@ func regexpReplace(c *call) Compiled {
 	})
 }
 
-// replacement is a text and the group behind it, or -1.
+// replacement is a text and the group after it, or -1.
 type replacement struct {
 	text  string
 	group int
 }
 
-// parseReplacement reads $1, ${name} and \$ as Java does: a number goes on as long as there is such a group.
+// parseReplacement parses $1, ${name} and \$ as Java does: a number continues as long as there is such a group.
 func parseReplacement(re *regexp.Regexp, s string) (all []replacement, ok bool) {
 	for {
 		i := strings.IndexAny(s, `$\`)

@@ -50,7 +50,7 @@ func toWhole(up bool) func(*call) Compiled {
 	}
 }
 
-// round takes halves upwards, as ksqlDB does: -1.5 becomes -1.
+// round rounds halves upwards, as ksqlDB does: -1.5 becomes -1.
 func round(c *call) Compiled {
 	x := c.args[0]
 	switch {
@@ -91,7 +91,7 @@ func roundDecimal(c *call) Compiled {
 	})
 }
 
-// roundAt sets n, of a scale, to the nearest number that has only zeros behind so many places.
+// roundAt rounds n, which has a scale, to a number of decimal places.
 func roundAt(n *big.Int, scale int, places int64) *big.Int {
 	if places >= int64(scale) {
 		return n
@@ -101,7 +101,7 @@ func roundAt(n *big.Int, scale int, places int64) *big.Int {
 	return n.Mul(n.Div(n, unit), unit)
 }
 
-// roundDouble rounds the digits that f is shown with, so that 1.005 goes up though its bits lie a little below. It works on them as text.
+// roundDouble rounds the shortest decimal form of f, as text. So 1.005 rounds up, although its binary value is slightly lower.
 func roundDouble(f float64, places int64) float64 {
 	if !finite(f) || places > farPlaces {
 		return f

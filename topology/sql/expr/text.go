@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// concat is || and CONCAT: of BYTES if all parts are, or else of their texts. It passes over NULL.
+// concat is || and CONCAT: of BYTES if all parts are, or else of their texts. It skips NULL.
 func (b *binder) concat(e syntax.Expr, all ...operand) Compiled {
 	t, fail := row.Type{}, b.failure(e)
 	for _, x := range all {
@@ -130,8 +130,8 @@ func instr(c *call) Compiled {
 	})
 }
 
-// find is the offset of an occurrence of part, or -1. It looks forwards from a character, or backwards from one that is counted from the
-// end. Occurrences do not overlap.
+// find returns the offset of an occurrence of part, or -1. It searches forwards from a character, or backwards from one that is
+// counted from the end. Occurrences do not overlap.
 func find(s, part string, from, occurrence int64) int {
 	if from == 0 || occurrence < 1 || from > max(characters(s), 1) {
 		return -1
@@ -202,7 +202,7 @@ func masking(c *call, count operand, given []operand, right, keep bool) Compiled
 		if n.Int() < 0 {
 			return c.fail("the number of characters is negative")
 		}
-		marks := [4]rune{'X', 'x', 'n', '-'} // for capitals, small letters, digits and others; -1 leaves them
+		marks := [4]rune{'X', 'x', 'n', '-'} // for upper case, lower case, digits and others; -1 leaves them unchanged
 		for i := range given {
 			if mark := given[i].Eval(r).Text; mark == "" {
 				marks[i] = -1

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// withPattern is a function of a value, a pattern of times and a zone that may be left out.
+// withPattern builds a function of a value, a time pattern and an optional zone.
 func (c *call) withPattern(t row.Type, compile func(string) (timePattern, error), f func(row.Value, timePattern, *time.Location) row.Value,
 ) Compiled {
 	pattern, patternOK := prepared(c.binder, c.args[1], "pattern of times", keptPatterns, compile)
@@ -62,7 +62,7 @@ func unixTimestamp(c *call) Compiled {
 	return c.apply(typeBigInt, c.args[0], nil).Compiled
 }
 
-// timeUnit is so many milliseconds, or so many months.
+// timeUnit is a number of milliseconds, or a number of months.
 type timeUnit struct{ ms, months int64 }
 
 var timeUnits = map[string]timeUnit{

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TimeParser reads times by a pattern of Java's DateTimeFormatter, as PARSE_TIMESTAMP and TIMESTAMP_FORMAT do. A time without a zone is
-// in UTC. The function is safe for concurrent use. The error says what is wrong with the pattern.
+// TimeParser returns a parser for a pattern of Java's DateTimeFormatter, as PARSE_TIMESTAMP and TIMESTAMP_FORMAT use. A time
+// without a zone is in UTC. The function is safe for concurrent use. The error says what is wrong with the pattern.
 func TimeParser(pattern string) (func(string) (ms int64, ok bool), error) {
 	p, err := readingPattern(pattern)
 	if err != nil {
@@ -21,7 +21,8 @@ func TimeParser(pattern string) (func(string) (ms int64, ok bool), error) {
 // timePattern is a pattern in its pieces.
 type timePattern []timePiece
 
-// timePiece is a letter that stands width times. With the letter 0 it is text; '[' opens what may be missing, and ']' closes it.
+// timePiece is a letter that is repeated width times. With the letter 0 it is literal text; '[' opens an optional section, and
+// ']' closes it.
 type timePiece struct {
 	letter byte
 	width  int
@@ -82,7 +83,7 @@ func quotedText(s string) (text string, n int) {
 	return "", 0
 }
 
-// readingPattern also refuses what would read times wrongly without a word.
+// readingPattern also rejects patterns that would silently parse times wrongly.
 func readingPattern(s string) (timePattern, error) {
 	p, err := compileTimePattern(s)
 	has := map[byte]bool{}
@@ -127,7 +128,7 @@ func (p timePiece) layoutAt(t time.Time) string {
 	return p.layout()
 }
 
-// layout is how package time writes a piece that is no number.
+// layout returns the layout of package time for a piece that is not a number.
 func (p timePiece) layout() string {
 	switch p.letter {
 	case 'M', 'L':

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// reading is a time while it is read off rest.
+// reading is a time that is being parsed from rest.
 type reading struct {
 	rest                       string
 	year, month, day, yearDay  int
@@ -17,7 +17,7 @@ type reading struct {
 	zone                       *time.Location
 }
 
-// parse reads s, which is in zone unless it names its own. What the pattern lacks is that of 1970-01-01 00:00.
+// parse parses s, which is in zone unless it names its own. Fields that the pattern lacks default to 1970-01-01 00:00.
 func (p timePattern) parse(s string, zone *time.Location) (ms int64, ok bool) {
 	r := reading{rest: s, year: 1970, month: 1, day: 1, zone: zone}
 	if _, ok := r.section(p); !ok || r.rest != "" {
@@ -39,7 +39,7 @@ func (p timePattern) parse(s string, zone *time.Location) (ms int64, ok bool) {
 	return ms, ms >= firstMs && ms < endMs
 }
 
-// section reads by p up to a ']', and gives what stands behind that.
+// section parses by p up to a ']', and returns the rest of the pattern.
 func (r *reading) section(p timePattern) (behind timePattern, ok bool) {
 	for ok = true; len(p) > 0; {
 		piece := p[0]
@@ -173,13 +173,13 @@ func isOfZoneName(c rune) bool {
 
 var errNoZone = errors.New(`write one such as UTC, +01:00 or Europe/Berlin; where the machine has no time zones, import _ "time/tzdata"`)
 
-// zones keeps the zones that have been read from files. There are some hundreds.
+// zones caches the zones that were loaded from files. There are a few hundred.
 var zones = struct {
 	sync.Mutex
 	named map[string]*time.Location
 }{named: map[string]*time.Location{}}
 
-// loadZone refuses the zone of the machine: members have to agree.
+// loadZone rejects the machine's local zone, since all nodes must agree.
 func loadZone(name string) (*time.Location, error) {
 	r := reading{rest: name}
 	if (r.take("UTC") || r.take("GMT")) && r.rest == "" {
@@ -197,7 +197,7 @@ func loadZone(name string) (*time.Location, error) {
 	if zone != nil {
 		return zone, nil
 	}
-	name = strings.Clone(name) // it may be a part of a whole record
+	name = strings.Clone(name) // it may be a substring of a whole record
 	zone, err := time.LoadLocation(name)
 	if err != nil {
 		return nil, errNoZone

@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/syntax"
 )
 
-// Common is the type that both a and b widen to.
+// Common returns the type that both a and b widen to.
 func Common(a, b row.Type) (row.Type, bool) {
 	switch {
 	case a.Kind == row.Unknown:
@@ -30,20 +30,20 @@ func Common(a, b row.Type) (row.Type, bool) {
 	return a, true
 }
 
-// Widen converts c where that needs no CAST. Only a DECIMAL of 38 digits can be too narrow for a value that is widened to it, which
-// then fails.
+// Widen converts c if that needs no CAST. Only a DECIMAL of 38 digits can be too narrow for a widened value, which then fails.
 func Widen(c Compiled, to row.Type) (Compiled, bool) {
 	b, x := unbind(c)
 	s, ok := converter{how: widening, fail: b.failure(x.e)}.step(c.Type, to)
 	if !ok {
 		return Compiled{}, false
 	}
-	x.origin = nil // it tells of the old type
+	x.origin = nil // it describes the old type
 	return b.apply(to, x, s).Compiled, true
 }
 
-// Assign computes an expression without columns for a column of INSERT VALUES. Beside what widens, it takes a number that another type
-// of number holds exactly, text or milliseconds for a time, and base64 for BYTES. Its error is a *syntax.Error, also if c fails.
+// Assign computes an expression without columns for a column of INSERT VALUES. Besides widening, it accepts a number that another
+// numeric type holds exactly, text or milliseconds for a time, and base64 for BYTES. Its error is a *syntax.Error, also if c
+// fails.
 func Assign(c Compiled, to row.Type) (row.Value, error) {
 	b, x := unbind(c)
 	var failed error
@@ -56,7 +56,7 @@ func Assign(c Compiled, to row.Type) (row.Value, error) {
 		if c.origin == nil || !c.origin.rowless {
 			return null, syntax.Errorf(x.e.Position(), "a constant has to stand here, not a column")
 		}
-		x = b.bind(x.e) // once more, to hear of failures
+		x = b.bind(x.e) // once more, to catch failures
 	}
 	v := x.Eval(nil)
 	if failed != nil {
@@ -73,7 +73,7 @@ func Assign(c Compiled, to row.Type) (row.Value, error) {
 	return v, failed
 }
 
-// unbind gives what c was bound with, or a binder that tells nobody.
+// unbind returns the binder that c was bound with, or one that reports nothing.
 func unbind(c Compiled) (*binder, operand) {
 	if c.origin == nil {
 		return &binder{}, operand{c, syntax.Pos{Line: 1, Column: 1}}
@@ -103,7 +103,7 @@ func (b *binder) unify(what string, all []operand) (t row.Type, ok bool) {
 	return t, true
 }
 
-// castHint is the end of an error, if a CAST would help.
+// castHint returns the end of an error message, if a CAST would help.
 func castHint(what string, from, to row.Type) string {
 	if _, ok := (converter{how: casting}).step(from, to); !ok {
 		return ""

@@ -6,12 +6,12 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// BuiltIn returns JSON, DELIMITED, KAFKA and NONE, in a map that is the caller's.
+// BuiltIn returns JSON, DELIMITED, KAFKA and NONE. The caller owns the map.
 func BuiltIn() Formats {
 	return Formats{"JSON": jsonFormat{}, "DELIMITED": delimited{}, "KAFKA": kafka{}, "NONE": none{}}
 }
 
-// none is for keys that nobody reads.
+// none is the format for keys that are not read.
 type none struct{}
 
 var errHasColumns = errors.New("the format NONE carries no columns; leave them out, or use KAFKA or JSON")

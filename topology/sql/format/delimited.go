@@ -46,7 +46,7 @@ func (d delimited) Reader(s Spec, slots []int) (Reader, error) {
 			return err
 		}
 		l := line{rest: strings.TrimRight(text, "\r\n"), delimiter: delimiter}
-		var misread error // told last: with too few or too many fields it would mislead
+		var misread error // reported last: with too few or too many fields it would mislead
 		n, filled := 0, 0
 		for ; !l.done; n++ {
 			field, quoted, err := l.next()
@@ -79,7 +79,7 @@ func fromField(t *row.Type, field string) (row.Value, error) {
 	return v, err
 }
 
-// maybeSerial knows the years 2000 to 2099 of a spreadsheet, which as days since 1970 would begin in 2070.
+// maybeSerial recognizes a spreadsheet's serial dates for the years 2000 to 2099, which as days since 1970 would start in 2070.
 func maybeSerial(days int64) bool { return 36526 <= days && days <= 73050 }
 
 func otherDelimiter(text, own string) string {
@@ -91,7 +91,7 @@ func otherDelimiter(text, own string) string {
 	return ""
 }
 
-// line is fields while they are taken off rest.
+// line splits fields off rest.
 type line struct {
 	rest, delimiter string
 	done            bool
@@ -128,7 +128,7 @@ func (l *line) next() (field string, quoted bool, err error) {
 	return "", true, errBehindQuote
 }
 
-// pastBlanks lets blanks stand around quotes.
+// pastBlanks allows spaces around quotes.
 func (l *line) pastBlanks(s string) string {
 	if l.delimiter == " " {
 		return s
@@ -161,7 +161,7 @@ func (d delimited) Writer(s Spec) (Writer, error) {
 	}, nil
 }
 
-// appendField writes dates and times as numbers, as ksqlDB does, but for those that a reader would take for something else.
+// appendField writes dates and times as numbers, as ksqlDB does, except those that a reader would misinterpret.
 func appendField(dst []byte, t row.Type, v row.Value) []byte {
 	switch n := v.Int(); {
 	case t.Kind == row.Varchar:

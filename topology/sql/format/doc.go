@@ -1,11 +1,12 @@
-// Package format turns the keys and values of records into rows, and back: JSON, DELIMITED, KAFKA and NONE. Formats with a schema
-// registry have the same interface and live beside the registry's client.
+// Package format converts between the keys and values of records and rows, in the formats JSON, DELIMITED, KAFKA and NONE. The
+// formats with a schema registry implement the same interface, in package schemaformat.
 //
 // Invariants:
-//   - A value is read right or refused with its column and the cause. Only a DECIMAL is rounded, and a time to milliseconds.
-//   - An error shows no bytes of the record: it is logged, and stands in a header of the dead letter.
-//   - A row has one encoding, so that what is written can be a key.
-//   - A reader copies a record once. The texts of its row are parts of that copy.
+//   - A value is either read exactly or rejected with its column and the cause. Only a DECIMAL is rounded, and a time to
+//     milliseconds.
+//   - An error reveals no bytes of the record, since it is logged and stored in a header of the dead letter.
+//   - A row has exactly one encoding, so that the bytes can be a key.
+//   - A reader copies a record once. The texts of its row are substrings of that copy.
 //
-// It must not know statements or topologies, and asks nobody.
+// The package must not depend on statements or topologies, and makes no remote calls.
 package format

@@ -15,7 +15,8 @@ var (
 	errUTF16     = errors.New("it begins as UTF-16 but does not go on so; have it written as UTF-8")
 )
 
-// textOf copies a record as UTF-8 without a byte order mark. UTF-16 is known by its mark, or by the zeros of its first characters.
+// textOf copies a record as UTF-8 without a byte order mark. It detects UTF-16 by its mark, or by the zeros in its first
+// characters.
 func textOf(b []byte) (string, error) {
 	if len(b) >= 2 && (b[0] == 0 || b[1] == 0 || b[0] >= 0xfe) {
 		switch {

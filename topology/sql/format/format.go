@@ -6,25 +6,27 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// Spec is what the keys or the values of a topic hold.
+// Spec describes the keys or the values of a topic.
 type Spec struct {
 	Topic     string
 	IsKey     bool
 	Columns   []row.Column
-	Unwrapped bool // the one column stands alone, not as the field of an object
+	Unwrapped bool // the single column is the whole value, not a field of an object
 	Delimiter rune // of DELIMITED; 0: a comma
 }
 
-// Reader decodes a key or a value, which is not null, into dst, whose values are NULL before. b stays the caller's. It is safe for
-// concurrent use. Its error names the column and the cause, but shows no bytes; see serde.ErrUnavailable for that of a registry.
+// Reader decodes a key or a value that is not null into dst, whose values must be NULL. It does not retain b, and is safe for
+// concurrent use. Its error names the column and the cause, but reveals no bytes. For a registry's errors see
+// serde.ErrUnavailable.
 type Reader func(b []byte, dst row.Row) error
 
 // Writer appends the encoding of a row that has the columns of its Spec. It is safe for concurrent use.
 type Writer func(dst []byte, r row.Row) ([]byte, error)
 
-// Format is a way to write rows as bytes. Its methods ask nobody. Their errors say which columns it cannot carry.
+// Format is an encoding of rows as bytes. Its methods make no remote calls. Their errors name the columns that the format cannot
+// carry.
 type Format interface {
-	// Reader reads column i into dst[slots[i]], and passes over it where that is -1.
+	// Reader reads column i into dst[slots[i]], or skips it if the slot is -1.
 	Reader(s Spec, slots []int) (Reader, error)
 	// Writer writes all columns.
 	Writer(s Spec) (Writer, error)
@@ -33,16 +35,16 @@ type Format interface {
 // Registered is a Format whose schemas are in a registry. These methods block.
 type Registered interface {
 	Format
-	// Register registers the schema that Writer writes, or with checkOnly only finds out whether that would be refused.
+	// Register registers the schema that Writer writes. With checkOnly it only checks whether the registry would accept it.
 	Register(ctx context.Context, s Spec, checkOnly bool) error
-	// Lookup makes a Spec of the newest schema of a topic's keys or values. ok is false where it has none of this format.
+	// Lookup builds a Spec from the latest schema of a topic's keys or values. ok is false if there is no schema of this format.
 	Lookup(ctx context.Context, topic string, isKey bool) (s Spec, ok bool, err error)
 }
 
-// Formats is formats by their names, in capitals.
+// Formats maps upper-case names to formats.
 type Formats map[string]Format
 
-// AllSlots is the slots of a Reader that reads n columns into a row of just those.
+// AllSlots returns the slots of a Reader that reads n columns into a row of only those columns.
 func AllSlots(n int) []int {
 	slots := make([]int, n)
 	for i := range slots {

@@ -44,7 +44,7 @@ func write(t testing.TB, name string, s format.Spec, r row.Row) []byte {
 	return b[1:]
 }
 
-// reads wants each record to give the values of want, with "|" between them, or an error with the words behind a "!".
+// reads wants each record to give the values of want, with "|" between them, or an error with the words after a "!".
 func reads(t *testing.T, name string, s format.Spec, want string, records ...string) {
 	t.Helper()
 	for _, record := range records {
@@ -77,7 +77,7 @@ func inUTF16(text string, bigEndian bool) string {
 	return string(b)
 }
 
-// Goal: CSV is read as people have it, or refused with the cause. Method: spellings of one line, and broken ones.
+// Goal: CSV is read as people have it, or rejected with the cause. Method: spellings of one line, and broken ones.
 func TestDelimited(t *testing.T) {
 	s := spec(t, "id BIGINT, name VARCHAR, day DATE")
 	reads(t, "DELIMITED", s, "1|ä|2024-01-02", "1,ä,2024-01-02", "\ufeff1,ä,19724\r\n", `"1", "ä" ,02.01.2024,,`,

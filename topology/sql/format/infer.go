@@ -14,13 +14,14 @@ import (
 // The bounds of what is inferred.
 const (
 	maxColumns     = 1000 // with the fields of all structs
-	maxFields      = 200  // an object with more names has data in them, and is a MAP
-	maxInferLevels = 12   // what lies deeper is VARCHAR, as its JSON
+	maxFields      = 200  // an object with more names has data in its names, and is a MAP
+	maxInferLevels = 12   // deeper values are VARCHAR, as their JSON
 )
 
-// Infer finds the columns of JSON objects, in the order in which they first appear. Whole numbers are BIGINT, or DECIMAL if they are
-// too large for it, other numbers DOUBLE, objects STRUCT and arrays ARRAY. What is of two kinds, or always null, is VARCHAR. Names that
-// differ only in case are one column, unless one object has both. Nil values do not count; more than half of the others must be objects.
+// Infer infers the columns of JSON objects, in order of first appearance. Integers are BIGINT, or DECIMAL if they are too large;
+// other numbers are DOUBLE, objects STRUCT and arrays ARRAY. A field with mixed types, or that is always null, is VARCHAR. Names
+// that differ only in case are one column, unless one object has both. Nil values are ignored; more than half of the others must
+// be objects.
 func Infer(values [][]byte) ([]row.Column, error) {
 	var all guess
 	var objects, others int
@@ -68,7 +69,7 @@ func objectOf(b []byte) (string, error) {
 	return raw, nil
 }
 
-// guess is what was seen in one place of the records.
+// guess is the type seen so far at one path of the records.
 type guess struct {
 	name    string
 	kind    row.Kind

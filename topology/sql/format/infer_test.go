@@ -17,7 +17,7 @@ func wide(n int) string {
 	return "{" + strings.Join(fields, ",") + "}"
 }
 
-// Goal: columns are found as the manual says, and what gives none is refused with the cause. Method: records, a line each.
+// Goal: columns are found as the manual says, and what gives none is rejected with the cause. Method: records, a line each.
 func TestInfer(t *testing.T) {
 	for _, c := range [][2]string{
 		{`{"b":1,"a":1,"n":null}` + "\n" + `{"c":true,"a":1.0,"b":2}`, "b BIGINT, a DOUBLE, n VARCHAR, c BOOLEAN"},

@@ -97,8 +97,8 @@ func (jsonFormat) Writer(s Spec) (Writer, error) {
 	}, nil
 }
 
-// object reads the fields of an object in two steps. The first leaves the text of each in its slot, so that a name which is spelled
-// exactly wins over one in another case wherever it stands, and only the winner is converted.
+// object reads the fields of an object in two passes. The first stores the text of each field in its slot, so that an exact name
+// wins over a name in another case regardless of order. The second converts only the winners.
 type object struct {
 	buckets [128][]*field // by bucketOf their names
 	wanted  []*field
@@ -179,7 +179,7 @@ func (o *object) clear(dst row.Row) {
 	}
 }
 
-// shape is a type with what reads its parts.
+// shape is a type with the readers of its parts.
 type shape struct {
 	t       row.Type
 	element *shape
@@ -197,7 +197,7 @@ func newShape(t row.Type) shape {
 	return s
 }
 
-// convert makes a value of JSON that was checked.
+// convert converts validated JSON to a value.
 func (s *shape) convert(raw string) (row.Value, error) {
 	first, kind := raw[0], s.t.Kind
 	switch {
@@ -225,7 +225,7 @@ func (s *shape) convert(raw string) (row.Value, error) {
 
 var errText = errors.New("it is text")
 
-// fromText reads a value that a record has as text. Where that is empty, only VARCHAR and BYTES have a value.
+// fromText converts a value that a record has as text. Empty text is NULL, except for VARCHAR and BYTES.
 func fromText(t *row.Type, text string) (row.Value, error) {
 	switch {
 	case t.Kind == row.Varchar:

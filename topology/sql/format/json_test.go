@@ -36,7 +36,7 @@ func TestJSONAsPeopleHaveIt(t *testing.T) {
 	reads(t, "JSON", lone, "!column k (BIGINT): it is not JSON", "secret")
 }
 
-// Goal: what is not read right is refused with its column and the cause, and without its bytes. Method: examples.
+// Goal: what is not read right is rejected with its column and the cause, and without its bytes. Method: examples.
 func TestJSONRefusals(t *testing.T) {
 	s := spec(t, "id BIGINT, at TIMESTAMP, s STRUCT<l ARRAY<INT>>, m MAP<VARCHAR, INT>")
 	for record, words := range map[string]string{
@@ -132,8 +132,8 @@ func randomJSON(r *rand.Rand, depth int) string {
 	return "[" + strings.Join(parts, ", ") + "]"
 }
 
-// Goal: the scanner takes exactly what encoding/json takes, also in what it passes over, and reads the same. Method: seeded
-// documents, most with a byte changed or gone; as a control, a reader that does not look at the end.
+// Goal: the scanner takes exactly what encoding/json takes, also in what it skips, and reads the same. Method: seeded documents,
+// most with a byte changed or gone; as a control, a reader that does not look at the end.
 func TestJSONAgainstTheLibrary(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	read, passOver := mapReader(t), reader(t, "JSON", spec(t, "z INT"), []int{-1})

@@ -8,10 +8,10 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// kafka is one value as the serializers of Kafka write it: numbers in big-endian bytes, and text as it is.
+// kafka is one value as Kafka's serializers write it: numbers in big-endian bytes, and text unchanged.
 type kafka struct{}
 
-// widthOf is the bytes that a value has; 0 where it is text.
+// widthOf returns the size of a value in bytes, or 0 for text.
 func widthOf(k row.Kind) int {
 	switch k {
 	case row.Boolean:

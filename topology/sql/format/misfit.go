@@ -7,21 +7,21 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// MaxNestedBytes bounds one ARRAY, MAP or STRUCT as a row holds it. A few bytes of a record can stand for many NULLs.
+// MaxNestedBytes bounds the in-memory size of one ARRAY, MAP or STRUCT. A few bytes of a record can expand to many NULLs.
 const MaxNestedBytes = 64 << 20
 
-// ErrTooLarge is the cause where a value passes MaxNestedBytes.
+// ErrTooLarge is the cause of the error for a value that exceeds MaxNestedBytes.
 var ErrTooLarge = errors.New("it would take more than 64 MiB of memory")
 
-// misfit is a value that is not of its type.
+// misfit is the error of a value that does not match its type.
 type misfit struct {
 	path  string
 	kind  string
 	cause error
 }
 
-// Misfit says where a cause lies. step is the name of a column, or what leads into it, as "->zip" or "[2]"; t is the type there. Given
-// its own error again, it puts the step before the others.
+// Misfit wraps cause with its location. step is a column name or a step into a column, such as "->zip" or "[2]", and t is the
+// type there. If cause is already from Misfit, step is prepended to its path.
 func Misfit(step string, t row.Type, cause error) error {
 	if inner, ok := cause.(*misfit); ok {
 		return &misfit{step + inner.path, inner.kind, inner.cause}
@@ -36,10 +36,10 @@ func (m *misfit) Error() string { return fmt.Sprintf("column %s (%s): %v", m.pat
 
 func (m *misfit) Unwrap() error { return m.cause }
 
-// Lone reports whether the one column of s stands alone. Unwrapped means nothing for several.
+// Lone reports whether the single column of s is the whole value. Unwrapped has no effect with several columns.
 func (s Spec) Lone() bool { return s.Unwrapped && len(s.Columns) == 1 }
 
-// Canonical is v as a key holds it: the two zeros of a DOUBLE are one key.
+// Canonical returns v as a key holds it: the two zeros of a DOUBLE are one key.
 func (s Spec) Canonical(column int, v row.Value) row.Value {
 	if v.Num == 1<<63 && s.IsKey && s.Columns[column].Type.Kind == row.Double {
 		v.Num = 0

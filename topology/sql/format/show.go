@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 )
 
-// Show writes a key or a value of any format on one line that a terminal can take. Text stands as it is, with escapes for what does
-// not print; what is mostly not text is hexadecimal. The id of a schema is named. Nil is "null".
+// Show formats a key or a value of any format on one line that is safe for a terminal. Text is unchanged, except for escapes of
+// unprintable characters; mostly binary data is hexadecimal. A schema ID is named. Nil is "null".
 func Show(b []byte) string {
 	if b == nil {
 		return "null"

@@ -1,12 +1,12 @@
-// Package row is what SQL computes with: types, values, and rows of them.
+// Package row defines the data model of SQL: types, values and rows.
 //
-// A Value does not carry its type: that is known when a query is compiled. Nothing is boxed, and what is nested stays packed until
-// something reads into it.
+// A Value does not carry its type, which is known when a query is compiled. Nothing is boxed, and nested values stay packed until
+// they are accessed.
 //
 // Invariants:
 //   - NULL is the zero Value, whatever the type.
-//   - Two values of one type are the same if and only if they are ==. Only DOUBLE has two zeros.
+//   - Two values of one type are equal if and only if they are ==, except for the two zeros of DOUBLE.
 //   - The packed form is stored in changelogs and repartition topics. It never changes.
 //
-// It must not know statements, formats of topics, or topologies.
+// The package must not depend on statements, topic formats or topologies.
 package row

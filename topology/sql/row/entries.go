@@ -11,7 +11,7 @@ type Entry struct {
 	Value Value
 }
 
-// PackMap makes a MAP. Of entries with one key the last counts. It sorts entries.
+// PackMap builds a MAP. Of entries with the same key, the last wins. It sorts entries.
 func PackMap(entries []Entry) Value {
 	slices.SortStableFunc(entries, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
 	var room [128]byte

@@ -7,8 +7,8 @@ import (
 	"github.com/millstream-io/millstream/proto/jsonscan"
 )
 
-// AppendJSON appends a value as doors show it: dates and times as ISO text, BYTES as base64, a DECIMAL as a number. The result is
-// always valid JSON: NaN and the infinities are strings.
+// AppendJSON appends a value as the APIs return it: dates and times as ISO text, BYTES as base64, a DECIMAL as a number. The
+// result is always valid JSON: NaN and the infinities are strings.
 func AppendJSON(dst []byte, t Type, v Value) []byte { return appendJSON(dst, &t, v, false) }
 
 // AppendRecordJSON is AppendJSON for a record of a topic, where a DATE is days and a TIME or TIMESTAMP milliseconds, as in ksqlDB.
@@ -77,5 +77,5 @@ func appendFields(dst []byte, fields []Column, packed string, inRecord bool) []b
 	return append(dst, '}')
 }
 
-// AppendQuoted appends s as a string of JSON. A byte that is no part of UTF-8 becomes U+FFFD.
+// AppendQuoted appends s as a JSON string. Each byte that is not valid UTF-8 becomes U+FFFD.
 func AppendQuoted(dst []byte, s string) []byte { return jsonscan.SQL.AppendQuoted(dst, s) }

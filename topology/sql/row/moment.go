@@ -36,8 +36,8 @@ func appendMoment(dst []byte, k Kind, n int64) []byte {
 	return time.UnixMilli(n).UTC().AppendFormat(dst, "15:04:05.000")
 }
 
-// ParseCount reads a DATE, TIME or TIMESTAMP that is written as a number: days since 1970, or milliseconds since midnight or 1970.
-// Its error is as that of ParseText.
+// ParseCount parses a DATE, TIME or TIMESTAMP that is written as a number: days since 1970, or milliseconds since midnight or
+// 1970. Its errors are like those of ParseText.
 func ParseCount(k Kind, s string) (Value, error) {
 	from, to, refusal := int64(firstDay*dayMs), int64((lastDay+1)*dayMs), errNoMs
 	switch k {
@@ -53,7 +53,7 @@ func ParseCount(k Kind, s string) (Value, error) {
 	return FromInt(n), nil
 }
 
-// parseMoment reads dates and times as people and programs write them, and refuses what could mean two things.
+// parseMoment parses the common formats of dates and times, and rejects ambiguous text.
 func parseMoment(k Kind, s string) (Value, error) {
 	if _, err := parseNumeral(s); err == nil && (k == Time || !isCompactDate(s)) {
 		return ParseCount(k, s)
@@ -68,9 +68,9 @@ func parseMoment(k Kind, s string) (Value, error) {
 	return FromInt(t.UnixMilli()), nil
 }
 
-// ParseTime is the one parser of dates and times, for SQL's formats and for sinks. It reads text as a DATE, TIME or TIMESTAMP, with
-// nanoseconds, and gives it in UTC. A DATE is the day as it is written, whatever the zone; a TIME lies on 1970-01-01. It never guesses
-// between day and month. Its error is as that of ParseText.
+// ParseTime is the parser of dates and times that SQL's formats and the sinks share. It parses text as a DATE, TIME or TIMESTAMP
+// with nanoseconds, and returns it in UTC. A DATE is the day as written, regardless of the zone; a TIME is on 1970-01-01. It
+// never guesses between day and month. Its errors are like those of ParseText.
 func ParseTime(k Kind, s string) (time.Time, error) {
 	m := moment{rest: s}
 	if k == Time {
@@ -92,13 +92,13 @@ func ParseTime(k Kind, s string) (time.Time, error) {
 	return midnight.Add(time.Duration(m.ms-m.offsetMs)*time.Millisecond + m.remainder), nil
 }
 
-// isCompactDate knows 20240131 and 20240131101500, which nobody means as a count.
+// isCompactDate recognizes 20240131 and 20240131101500, which are never meant as counts.
 func isCompactDate(s string) bool {
 	digits, rest := cutDigits(s)
 	return rest == "" && (len(digits) == 8 || len(digits) == 14) && (s[:2] == "19" || s[:2] == "20")
 }
 
-// moment is a date, a time and a zone while they are read off rest.
+// moment is a date, a time and a zone that are being parsed from rest.
 type moment struct {
 	rest             string
 	year, month, day int
@@ -135,7 +135,7 @@ func (m *moment) whole() error {
 	return nil
 }
 
-// date leaves the year at -1 if it stands behind the time.
+// date leaves the year at -1 if it stands after the time.
 func (m *moment) date() error {
 	if digits, _ := cutDigits(m.rest); len(digits) >= 8 {
 		m.year, _ = m.number(4)
@@ -227,7 +227,7 @@ func (m *moment) clock() bool {
 	return width == 2 && hour < 24 && minute < 60 && second <= 60
 }
 
-// zone takes Z, UTC, +01, +0100, +01:00 and GMT+1, and behind an offset the name that some languages add.
+// zone consumes Z, UTC, +01, +0100, +01:00 or GMT+1, and the zone name that some languages add after an offset.
 func (m *moment) zone() error {
 	m.skip(" ")
 	word := m.word()
@@ -264,7 +264,7 @@ func (m *moment) number(most int) (n, width int) {
 	return n, width
 }
 
-// word is the letters that come next. It does not take them.
+// word returns the next letters without consuming them.
 func (m *moment) word() string {
 	i := 0
 	for i < len(m.rest) && m.rest[i]|0x20-'a' < 26 {

@@ -22,14 +22,14 @@ var (
 // FromUnscaled makes the DECIMAL n / 10^t.Scale. It reports false if n has more digits than t.Precision.
 func FromUnscaled(n *big.Int, t Type) (Value, bool) {
 	if n.BitLen() > 4*t.Precision {
-		return Value{}, false // before it costs anything to write out
+		return Value{}, false // before formatting it becomes expensive
 	}
 	digits, negative := strings.CutPrefix(n.String(), "-")
 	v, err := numeral{negative: negative, whole: digits, point: len(digits) - t.Scale}.decimal(t)
 	return v, err == nil
 }
 
-// Unscaled is the digits of a DECIMAL without its point. The caller owns the result.
+// Unscaled returns the digits of a DECIMAL without its point. The caller owns the result.
 func (v Value) Unscaled() *big.Int {
 	n, ok := new(big.Int).SetString(strings.Replace(v.Text, ".", "", 1), 10)
 	if !ok {
@@ -38,14 +38,14 @@ func (v Value) Unscaled() *big.Int {
 	return n
 }
 
-// numeral is a number as it was written. Its digits are those of whole and then of fraction, and point of them stand before the point.
+// numeral is a number as it was written. Its digits are whole followed by fraction, and point of them precede the decimal point.
 type numeral struct {
 	negative        bool
 	whole, fraction string
 	point           int
 }
 
-// farExponent is beyond the digits of any record, so that larger exponents need not be told apart.
+// farExponent exceeds the digits of any record, so larger exponents need not be distinguished.
 const farExponent = 1 << 30
 
 func parseNumeral(text string) (n numeral, err error) {
@@ -92,7 +92,7 @@ func cutDigits(s string) (digits, rest string) {
 
 func (n numeral) count() int { return len(n.whole) + len(n.fraction) }
 
-// digit is '0' before the first digit and behind the last.
+// digit is '0' before the first digit and after the last.
 func (n numeral) digit(i int) byte {
 	switch {
 	case i < 0 || i >= n.count():
@@ -103,7 +103,7 @@ func (n numeral) digit(i int) byte {
 	return n.fraction[i-len(n.whole)]
 }
 
-// significant is the index of the first digit at or behind from that is not 0.
+// significant is the index of the first digit at or after from that is not 0.
 func (n numeral) significant(from int) (i int, ok bool) {
 	for i = max(from, 0); i < n.count(); i++ {
 		if n.digit(i) != '0' {

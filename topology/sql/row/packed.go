@@ -5,17 +5,18 @@ import (
 	"errors"
 )
 
-// A packed value is a byte of these marks, then Num as a zigzag varint if it is not 0, then Text behind its length if it is not empty.
+// A packed value is a byte of these flags, then Num as a zigzag varint if it is not 0, then the length and bytes of Text if it is
+// not empty.
 const (
 	markSet = 1 << iota
 	markNum
 	markText
 )
 
-// ErrDamaged says that bytes are not packed values.
+// ErrDamaged means that bytes are not packed values.
 var ErrDamaged = errors.New("the bytes are no packed row")
 
-// AppendPacked appends values, one behind the other. What is packed can be joined: the result holds the values of both.
+// AppendPacked appends values in packed form. Packed forms can be concatenated: the result holds the values of both.
 func AppendPacked(dst []byte, values ...Value) []byte {
 	for _, v := range values {
 		at := len(dst)
@@ -36,13 +37,14 @@ func AppendPacked(dst []byte, values ...Value) []byte {
 	return dst
 }
 
-// Pack makes an ARRAY, MAP or STRUCT of its parts.
+// Pack builds an ARRAY, MAP or STRUCT from its parts.
 func Pack(parts ...Value) Value {
 	var room [128]byte
 	return FromText(string(AppendPacked(room[:0], parts...)))
 }
 
-// Next takes the first value off packed text; its Text is a part of that. ok is false at the end, and where the text is damaged.
+// Next splits the first value off packed text; its Text is a substring of that text. ok is false at the end, and if the text is
+// corrupt.
 func Next(packed string) (v Value, rest string, ok bool) {
 	if packed == "" {
 		return Value{}, "", false
@@ -80,9 +82,9 @@ func Unpack(dst Row, packed string) (Row, error) {
 	return dst, nil
 }
 
-// Parts is the elements of an ARRAY, the fields of a STRUCT, or the keys and values of a MAP in turn. NULL has none.
+// Parts returns the elements of an ARRAY, the fields of a STRUCT, or the alternating keys and values of a MAP. NULL has none.
 func (v Value) Parts() Row {
-	parts, _ := Unpack(nil, v.Text) // checksums have guarded what was stored
+	parts, _ := Unpack(nil, v.Text) // checksums protect the stored bytes
 	return parts
 }
 

@@ -15,8 +15,8 @@ var (
 	errNoScalar  = errors.New("an ARRAY, MAP or STRUCT is not read from text")
 )
 
-// AppendText appends a value as CAST AS VARCHAR gives it and a prompt shows it: dates and times as ISO 8601 in UTC, BYTES as base64,
-// what is nested as JSON, and NULL as that word. ParseText reads back every scalar.
+// AppendText appends a value as CAST AS VARCHAR and the SQL prompt format it: dates and times as ISO 8601 in UTC, BYTES as
+// base64, nested values as JSON, and NULL as that word. ParseText parses every scalar back.
 func AppendText(dst []byte, t Type, v Value) []byte {
 	if !v.Set {
 		return append(dst, "NULL"...)
@@ -38,9 +38,9 @@ func AppendText(dst []byte, t Type, v Value) []byte {
 	return append(dst, v.Text...)
 }
 
-// ParseText reads a scalar, as CAST from VARCHAR does. Blanks around anything but a VARCHAR do not count. A whole number may be
-// written 1.0 or 1e3, but a fraction is never cut off; a DECIMAL is rounded to its scale, halves away from zero. The error is a clause
-// that says why, such as "it is no number", and does not show s.
+// ParseText parses a scalar, as CAST from VARCHAR does. Spaces around anything but a VARCHAR are ignored. An integer may be
+// written 1.0 or 1e3, but a fraction is never truncated. A DECIMAL is rounded to its scale, halves away from zero. The error is a
+// clause with the reason, such as "it is no number", and does not reveal s.
 func ParseText(t Type, s string) (Value, error) {
 	if t.Kind == Varchar {
 		return FromText(s), nil
@@ -83,7 +83,7 @@ func Compare(t Type, a, b Value) int {
 	return cmp.Compare(a.Int(), b.Int())
 }
 
-// appendDouble writes the fewest digits that read back as f, and always shows that it is no whole-number type.
+// appendDouble writes the fewest digits that parse back to f, in a form that never looks like an integer.
 func appendDouble(dst []byte, f float64) []byte {
 	switch size := math.Abs(f); {
 	case math.IsNaN(f):

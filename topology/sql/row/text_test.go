@@ -16,7 +16,7 @@ func decimal(precision, scale int) row.Type {
 	return row.Type{Kind: row.Decimal, Precision: precision, Scale: scale}
 }
 
-// reads wants each text to be shown as want, or to be refused with words that follow a "!".
+// reads wants each text to be shown as want, or to be rejected with words that follow a "!".
 func reads(t *testing.T, as row.Type, want string, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
@@ -31,7 +31,7 @@ func reads(t *testing.T, as row.Type, want string, texts ...string) {
 	}
 }
 
-// Goal: numbers, booleans and bytes are read right or refused with the cause. Method: spellings, and the edges of each type.
+// Goal: numbers, booleans and bytes are read right or rejected with the cause. Method: spellings, and the edges of each type.
 func TestParseScalars(t *testing.T) {
 	whole, double := row.Of(row.BigInt), row.Of(row.Double)
 	reads(t, whole, "1000", "1000", " +1000\r\n", "1000.0", "1e3", "1E+3", "0.01e5", "10000e-1", "0001000", "1000.")
@@ -59,7 +59,8 @@ func TestParseScalars(t *testing.T) {
 	reads(t, row.ArrayOf(whole), "!not read from text", "[]")
 }
 
-// Goal: dates and times are read as people write them, and what could mean two things is refused. Method: spellings of one instant.
+// Goal: dates and times are read as people write them, and what could mean two things is rejected. Method: spellings of one
+// instant.
 func TestParseMoments(t *testing.T) {
 	stamp, date, clock := row.Of(row.Timestamp), row.Of(row.Date), row.Of(row.Time)
 	reads(t, stamp, "2024-01-02T15:04:05.000", "1704207845000", "2024-01-02T15:04:05Z", "2024-01-02t15:04:05z", "2024-01-02 15:04:05",
@@ -130,7 +131,8 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// Goal: nested values are shown as valid JSON, with times as text for doors and as numbers in records. Method: one value of all kinds.
+// Goal: nested values are shown as valid JSON, with times as text for the APIs and as numbers in records. Method: one value of
+// all kinds.
 func TestJSON(t *testing.T) {
 	as := row.Type{Kind: row.Struct, Fields: []row.Column{
 		{Name: `a"`, Type: row.ArrayOf(row.Of(row.Double))}, {Name: "m", Type: row.MapOf(row.Of(row.Date))},

@@ -16,7 +16,7 @@ const (
 	Int       Kind = "INT"       // Num, as an int64 that fits 32 bits
 	BigInt    Kind = "BIGINT"    // Num, as an int64
 	Double    Kind = "DOUBLE"    // Num, the bits of a float64
-	Decimal   Kind = "DECIMAL"   // Text, as "-0.50": exactly Scale digits behind the point, no "+", no "-0"
+	Decimal   Kind = "DECIMAL"   // Text, as "-0.50": exactly Scale digits after the point, no "+", no "-0"
 	Varchar   Kind = "VARCHAR"   // Text
 	Bytes     Kind = "BYTES"     // Text
 	Date      Kind = "DATE"      // Num, days since 1970
@@ -27,10 +27,10 @@ const (
 	Struct    Kind = "STRUCT"    // Text, the packed fields in their order
 )
 
-// MaxPrecision is how many digits a DECIMAL has at most.
+// MaxPrecision is the maximum number of digits of a DECIMAL.
 const MaxPrecision = 38
 
-// Type is the type of a column or an expression. It never changes.
+// Type is the type of a column or an expression. It is immutable.
 type Type struct {
 	Kind      Kind     `json:"kind"`
 	Precision int      `json:"precision,omitempty"` // of a Decimal
@@ -45,16 +45,16 @@ type Column struct {
 	Type Type   `json:"type"`
 }
 
-// Of is the type of a kind that has no parameters.
+// Of returns the type of a kind that has no parameters.
 func Of(k Kind) Type { return Type{Kind: k} }
 
-// ArrayOf is ARRAY<element>.
+// ArrayOf returns ARRAY<element>.
 func ArrayOf(element Type) Type { return Type{Kind: Array, Element: &element} }
 
-// MapOf is MAP<VARCHAR, value>.
+// MapOf returns MAP<VARCHAR, value>.
 func MapOf(value Type) Type { return Type{Kind: Map, Element: &value} }
 
-// Equal reports whether two types are the same. Names of fields match whatever their case.
+// Equal reports whether two types are the same. Names of fields match case-insensitively.
 func (t Type) Equal(u Type) bool {
 	if t.Kind != u.Kind || t.Precision != u.Precision || t.Scale != u.Scale || t.Element != nil && !t.Element.Equal(*u.Element) {
 		return false
@@ -65,7 +65,7 @@ func (t Type) Equal(u Type) bool {
 // Nested reports whether values of the type hold other values.
 func (t Type) Nested() bool { return t.Kind == Array || t.Kind == Map || t.Kind == Struct }
 
-// String writes the type as a statement would.
+// String returns the type in SQL syntax.
 func (t Type) String() string {
 	switch t.Kind {
 	case Unknown:

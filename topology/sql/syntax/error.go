@@ -5,21 +5,21 @@ import (
 	"strings"
 )
 
-// Error is what is wrong at one place of a statement.
+// Error is an error at a position in a statement.
 type Error struct {
 	Pos     Pos
 	Message string
 }
 
-// Errorf makes an *Error.
+// Errorf returns an *Error at a position.
 func Errorf(at Pos, format string, args ...any) error {
 	return &Error{at, fmt.Sprintf(format, args...)}
 }
 
-// Error is "line:column: message".
+// Error returns "line:column: message".
 func (e *Error) Error() string { return fmt.Sprintf("%d:%d: %s", e.Pos.Line, e.Pos.Column, e.Message) }
 
-// Errors lists the *Error in err, which may be joined of several.
+// Errors lists each *Error in err, which may join several.
 func Errors(err error) []*Error {
 	switch e := err.(type) {
 	case *Error:
@@ -39,7 +39,7 @@ func Errors(err error) []*Error {
 // shownWidth is how many characters of a line are shown on each side of a mark.
 const shownWidth = 80
 
-// Marked tells of every *Error in err with its line of text and a mark under the place. Other errors are told as they are.
+// Marked formats every *Error in err with its line of text and a caret under the position. Other errors are formatted unchanged.
 func Marked(text string, err error) string {
 	found := Errors(err)
 	if len(found) == 0 {
@@ -59,7 +59,7 @@ func Marked(text string, err error) string {
 	return strings.Join(told, "\n")
 }
 
-// printable keeps a user's text from steering a terminal, and gives a tab the width of the other characters.
+// printable removes terminal control characters from a user's text, and gives a tab the width of one character.
 func printable(r rune) rune {
 	if r < ' ' || r >= 0x7f && r < 0xa0 {
 		return ' '

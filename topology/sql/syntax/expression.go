@@ -2,16 +2,16 @@ package syntax
 
 import "github.com/millstream-io/millstream/topology/sql/row"
 
-// Expr is an expression: a pointer to a type of this file. Parentheses leave no trace.
+// Expr is an expression: a pointer to one of this package's expression types. Parentheses are not represented.
 type Expr interface {
-	// Position is where an error of the expression is marked: at its operator, or else where it begins.
+	// Position is where an error in the expression is marked: at its operator, or else at its start.
 	Position() Pos
 }
 
 // Position implements Expr for the types that embed a Pos.
 func (p Pos) Position() Pos { return p }
 
-// Literal is a constant. A whole number is INT or, if it needs that, BIGINT or DECIMAL; one with a point is DECIMAL, one with an
+// Literal is a constant. A integer is INT or, if it needs that, BIGINT or DECIMAL; one with a point is DECIMAL, one with an
 // exponent DOUBLE. NULL has the kind row.Unknown. INTERVAL '5 minutes' is a BIGINT of milliseconds.
 type Literal struct {
 	Pos
@@ -66,10 +66,10 @@ type Like struct {
 	AnyCase    bool
 }
 
-// Case is CASE, with an Operand that each When is compared with or without one.
+// Case is CASE, with or without an Operand that each When is compared with.
 type Case struct {
 	Pos
-	Operand Expr // may be nil, as Else
+	Operand Expr // may be nil, like Else
 	Whens   []When
 	Else    Expr
 }
@@ -77,7 +77,7 @@ type Case struct {
 // When is one branch of a Case.
 type When struct{ If, Then Expr }
 
-// Cast is CAST(x AS t), x::t, and TIMESTAMP 'text' with its sisters.
+// Cast is CAST(x AS t), x::t, or a typed literal such as TIMESTAMP 'text'.
 type Cast struct {
 	Pos
 	X    Expr

@@ -16,20 +16,20 @@ const (
 	stringToken
 	numberToken
 	signToken
-	badToken // it is an error only once the parser comes to it: a bare topic may begin with what is no token
+	badToken // an error only once the parser reaches it, since an unquoted topic name may start with an invalid token
 )
 
 type token struct {
 	kind tokenKind
 	text string // without quotes; of a badToken, what is wrong
-	key  string // a word in capitals, or a sign; else ""
+	key  string // a word in upper case, or a sign; else ""
 	pos  Pos
-	end  int // the offset behind it
+	end  int // the offset after it
 }
 
 const byteOrderMark = "\ufeff"
 
-// lexer cuts text into tokens. A copy of it looks ahead.
+// lexer splits text into tokens. A copy of it looks ahead.
 type lexer struct {
 	text string
 	at   Pos
@@ -80,14 +80,14 @@ func blank(s string) int {
 	return span(s, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' })
 }
 
-// span is the length of the beginning of s whose characters are all in.
+// span returns the length of the prefix of s whose characters all satisfy in.
 func span(s string, in func(rune) bool) int { return len(s) - len(strings.TrimLeftFunc(s, in)) }
 
 func isDigit(r rune) bool    { return '0' <= r && r <= '9' }
 func beginsWord(r rune) bool { return r == '_' || unicode.IsLetter(r) }
 func inWord(r rune) bool     { return beginsWord(r) || unicode.IsDigit(r) || unicode.IsMark(r) }
 
-// capitals leaves all but ASCII alone, so that no other letter becomes one of a keyword.
+// capitals converts only ASCII to upper case, so that no other letter becomes part of a keyword.
 func capitals(s string) string { return shift(s, 'a', 'A') }
 
 // shift replaces the 26 letters that begin at from by those that begin at to.
@@ -100,7 +100,7 @@ func shift(s string, from, to rune) string {
 	}, s)
 }
 
-// scan reads the token that s begins with, and tells its length.
+// scan reads the token at the start of s, and returns its length.
 func scan(s string) (kind tokenKind, text string, n int) {
 	r, size := utf8.DecodeRuneInString(s)
 	switch {
@@ -134,7 +134,7 @@ func scan(s string) (kind tokenKind, text string, n int) {
 	return badToken, strange(r), size
 }
 
-// strange tells of a character that begins no token.
+// strange returns the error message for a character that starts no token.
 func strange(r rune) string {
 	switch r {
 	case '‘', '’', '‚', '´':
@@ -166,7 +166,7 @@ func scanNumber(s string) (kind tokenKind, text string, n int) {
 		}
 	}
 	if more := span(s[n:], inWord); more > 0 {
-		return badToken, fmt.Sprintf("%s is neither a number nor a name; put a space behind the number, or backquotes around the name",
+		return badToken, fmt.Sprintf("%s is neither a number nor a name; put a space after the number, or backquotes around the name",
 			shown(s[:n+more])), n + more
 	}
 	return numberToken, s[:n], n
@@ -194,7 +194,8 @@ func scanQuoted(s string) (kind tokenKind, text string, n int) {
 	return kind, strings.ReplaceAll(s[1:n-1], quote+quote, quote), n
 }
 
-// Complete reports whether text ends with a semicolon that is outside of strings, quoted names and comments. A prompt reads on until then.
+// Complete reports whether text ends with a semicolon outside strings, quoted names and comments. A prompt keeps reading until it
+// does.
 func Complete(text string) bool {
 	l, last := newLexer(text), ""
 	for t := l.next(); t.kind != endToken; t = l.next() {

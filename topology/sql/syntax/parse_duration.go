@@ -13,7 +13,7 @@ var unitNames = strings.Fields("MILLISECONDS SECONDS MINUTES HOURS DAYS WEEKS")
 // units has the milliseconds of each unit, in the singular.
 var units = map[string]int64{"MILLISECOND": 1, "SECOND": 1000, "MINUTE": 60_000, "HOUR": 3_600_000, "DAY": 86_400_000, "WEEK": 604_800_000}
 
-// shortUnits are understood where a unit has to stand.
+// shortUnits are accepted where a unit is required.
 var shortUnits = map[string]string{
 	"MS": "MILLISECOND", "S": "SECOND", "SEC": "SECOND", "SECS": "SECOND", "MIN": "MINUTE", "MINS": "MINUTE", "H": "HOUR", "D": "DAY",
 }
@@ -34,7 +34,7 @@ func (p *parser) duration() time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// interval takes 5 MINUTES, '5' MINUTES or '1 hour 5 minutes', and tells the milliseconds.
+// interval consumes 5 MINUTES, '5' MINUTES or '1 hour 5 minutes', and returns the milliseconds.
 func (p *parser) interval() int64 {
 	t := p.tok
 	if t.kind != numberToken && t.kind != stringToken {
@@ -87,7 +87,7 @@ func (p *parser) milliseconds(at Pos, amount string, unitAt Pos, unit string) in
 	default:
 		p.fail(unitAt, "there is no unit %s; write %s", shown(unit), oneOf(unitNames))
 	}
-	// Neither a long number nor an exponent gets to big.Rat, which would compute them to the last digit.
+	// Long numbers and exponents must not reach big.Rat, which would compute every digit.
 	const mostDigits = 40
 	if len(amount) > mostDigits {
 		p.tooLong(at)

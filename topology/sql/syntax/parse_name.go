@@ -2,7 +2,7 @@ package syntax
 
 import "strings"
 
-// anyName takes a name where nothing else can stand, so that it may be a reserved word.
+// anyName consumes a name where nothing else is possible, so it may be a reserved word.
 func (p *parser) anyName(what string) Name {
 	if p.tok.kind != wordToken && p.tok.kind != quotedToken {
 		p.unexpected(what)
@@ -56,17 +56,17 @@ func (p *parser) looseName(what string) Name {
 	return p.name(what)
 }
 
-// alias takes AS and a name, or a bare name if bare is set. A misspelt keyword looks like the latter until something behind it does
-// not fit; keywords are those that could stand here.
+// alias consumes AS and a name, or a bare name if bare is set. A misspelt keyword looks like a bare name until the following text
+// does not fit; keywords lists those that are possible here.
 func (p *parser) alias(bare bool, keywords []string) Name {
 	if p.accept("AS") {
 		if t := p.tok; t.kind == stringToken && t.text != "" {
-			p.fail(t.pos, "single quotes make a string, and a name belongs behind AS; write %s", shown(QuoteName(t.text)))
+			p.fail(t.pos, "single quotes make a string, and a name belongs after AS; write %s", shown(QuoteName(t.text)))
 		}
 		if t, next := p.tok, p.peek(); t.key == "FROM" && next.key != "FROM" && next.key != "," {
-			p.unexpected("a name behind AS")
+			p.unexpected("a name after AS")
 		}
-		return p.anyName("a name behind AS")
+		return p.anyName("a name after AS")
 	}
 	if p.tok.kind != quotedToken && (p.tok.kind != wordToken || reserved[p.tok.key] || !bare) {
 		return Name{}

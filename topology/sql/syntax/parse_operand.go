@@ -8,7 +8,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// operand takes what needs no operator. After an error it is NULL.
+// operand consumes an expression without operators. After an error it returns NULL.
 func (p *parser) operand() Expr {
 	switch t := p.tok; {
 	case t.kind == numberToken && isUnit(p.peek().key):
@@ -37,7 +37,7 @@ func (p *parser) parenthesized() Expr {
 	open := p.advance()
 	e := p.inner()
 	if p.tok.key == "," {
-		// What follows tells a lambda and a list from a parenthesis that was never closed.
+		// The following tokens distinguish a lambda and a list from an unclosed parenthesis.
 		ahead, t := p.lexer, p.tok
 		for t.key == "," || t.kind != signToken && t.kind != endToken && !reserved[t.key] {
 			t = ahead.next()
@@ -52,7 +52,8 @@ func (p *parser) parenthesized() Expr {
 	return e
 }
 
-// keywordOperand takes an operand that begins with a keyword; nil if the word is a name here. Most are keywords only by what follows.
+// keywordOperand consumes an operand that starts with a keyword, or returns nil if the word is a name here. Most of these words
+// are keywords only because of what follows.
 func (p *parser) keywordOperand() Expr {
 	t, next := p.tok, p.peek()
 	switch kind := kinds[t.key]; {
@@ -193,7 +194,7 @@ func (p *parser) number(at Pos, sign string) Expr {
 	whole, fraction, _ := strings.Cut(strings.TrimLeft(text, "0"), ".")
 	t := row.Type{Kind: row.Decimal, Precision: max(1, len(whole)+len(fraction)), Scale: len(fraction)}
 	if t.Precision > row.MaxPrecision {
-		p.fail(at, "this number has %d digits, and a DECIMAL at most %d; with e0 behind it, it is a DOUBLE", t.Precision, row.MaxPrecision)
+		p.fail(at, "this number has %d digits, and a DECIMAL at most %d; with e0 after it, it is a DOUBLE", t.Precision, row.MaxPrecision)
 	}
 	if whole == "" {
 		if whole = "0"; strings.Trim(fraction, "0") == "" {

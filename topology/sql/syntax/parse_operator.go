@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// level is how tightly an operator binds. The order is PostgreSQL's.
+// level is the precedence of an operator. The order is PostgreSQL's.
 type level int
 
 const (
@@ -25,7 +25,7 @@ const (
 
 const distinctFrom = "IS DISTINCT FROM"
 
-// levels has the operators that stand behind an operand. NOT is there for NOT IN and its like.
+// levels maps the operators that follow an operand to their precedence. NOT is included for NOT IN and similar forms.
 var levels = map[string]level{
 	"OR": orLevel, "AND": andLevel, "IS": isLevel, distinctFrom: isLevel,
 	"=": compareLevel, "<>": compareLevel, "!=": compareLevel, "<": compareLevel, "<=": compareLevel, ">": compareLevel, ">=": compareLevel,
@@ -43,7 +43,7 @@ func (p *parser) expression() Expr {
 	if p.err != nil {
 		return e
 	}
-	// A chain is read by a loop, so only the finished tree tells how deep it is.
+	// A chain is parsed by a loop, so only the finished tree shows its depth.
 	if deeperThan(MaxDepth, e) {
 		p.tooDeep(e.Position())
 	}
@@ -56,7 +56,7 @@ func (p *parser) tooDeep(at Pos) {
 	p.fail(at, "this expression has more than %d operators in a row or inside each other; for many values write IN (…)", MaxDepth)
 }
 
-// operation takes an operand and the operators behind it that bind at least as tightly as least.
+// operation takes an operand and the operators after it that bind at least as tightly as least.
 func (p *parser) operation(least level) Expr {
 	if p.nesting++; p.nesting > maxNesting {
 		p.tooDeep(p.tok.pos)
@@ -97,7 +97,7 @@ func (p *parser) prefixed() Expr {
 	return p.operand()
 }
 
-// operator takes what follows op, which stands behind x.
+// operator consumes the rest of an operation, after x and op.
 func (p *parser) operator(x Expr, op token) Expr {
 	switch op.key {
 	case "[":

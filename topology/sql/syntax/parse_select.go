@@ -7,12 +7,12 @@ import (
 )
 
 var (
-	// behindItem and behindRelation are the keywords that an alias in that place may be a misspelling of.
+	// behindItem and behindRelation list the keywords that an alias after an item or a relation may be a misspelling of.
 	behindItem     = strings.Fields("FROM AND LIKE BETWEEN FILTER")
 	behindRelation = strings.Fields("WHERE WINDOW GROUP PARTITION HAVING EMIT LIMIT JOIN INNER LEFT FULL WITHIN")
 	joinKinds      = strings.Fields("LEFT FULL INNER RIGHT OUTER CROSS")
 
-	// noAlias are the words that are not reserved, but behind a stream or a table go on with the query.
+	// noAlias lists the words that are not reserved, but continue the query after a stream or a table.
 	noAlias = setOf("WINDOW GROUP PARTITION EMIT LIMIT INNER LEFT FULL RIGHT OUTER CROSS NATURAL WITHIN USING UNION INTERSECT EXCEPT OFFSET")
 )
 
@@ -128,7 +128,7 @@ func (p *parser) join() (j Join, ok bool) {
 	return j, true
 }
 
-// within takes WITHIN, which may stand before ON or behind it.
+// within takes WITHIN, which may stand before ON or after it.
 func (p *parser) within(j *Join) {
 	if j.Within != nil || !p.accept("WITHIN") {
 		return
@@ -143,7 +143,7 @@ func (p *parser) within(j *Join) {
 	}
 }
 
-// clause takes one of the clauses behind FROM and its joins, if one comes. Their order is free.
+// clause consumes one of the clauses after FROM and its joins, if there is one. They may be in any order.
 func (p *parser) clause(s *Select) bool {
 	switch t := p.tok; {
 	case p.accept("WHERE"):
@@ -212,7 +212,7 @@ func (p *parser) window(at Pos) *Window {
 	case size == nil:
 		p.fail(at, "the window has no size; write SIZE 5 MINUTES or the like")
 	case hopping && advance == nil:
-		p.fail(at, "a HOPPING window says how far it hops; write ADVANCE BY 1 MINUTE or the like behind its size")
+		p.fail(at, "a HOPPING window says how far it hops; write ADVANCE BY 1 MINUTE or the like after its size")
 	case !hopping && advance != nil:
 		p.fail(at, "a window with ADVANCE BY does not tumble; write WINDOW HOPPING")
 	case hopping && *advance > *size:

@@ -8,7 +8,7 @@ import (
 // verbs begin statements.
 var verbs = strings.Fields("SELECT CREATE INSERT DROP SHOW LIST DESCRIBE EXPLAIN PRINT TERMINATE PAUSE RESUME SET UNSET")
 
-// laterVerbs begin statements of other dialects; with each stands what to do instead.
+// laterVerbs maps the statements of other dialects to advice on what to do instead.
 var laterVerbs = map[string]string{
 	"ALTER":    "write CREATE OR REPLACE",
 	"UPDATE":   "INSERT INTO a table replaces the row of its key",
@@ -112,7 +112,7 @@ func (p *parser) create(from Pos) *Create {
 
 func (p *parser) columnDefinition(c *Create) {
 	if p.tok.key == "PRIMARY" && p.peek().key == "KEY" {
-		p.refuse("PRIMARY KEY with a list of columns", "write PRIMARY KEY behind the type of each")
+		p.refuse("PRIMARY KEY with a list of columns", "write PRIMARY KEY after the type of each")
 	}
 	d := ColumnDefinition{Name: p.anyName("the name of a column"), Type: p.dataType()}
 	if d.Key = p.accept("PRIMARY"); d.Key {

@@ -6,7 +6,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// maxTypeDepth is how many types lie inside each other at most.
+// maxTypeDepth bounds the nesting of types.
 const maxTypeDepth = 100
 
 var (
@@ -20,7 +20,7 @@ var (
 		"TIME": row.Time, "TIMESTAMP": row.Timestamp, "TIMESTAMPTZ": row.Timestamp, "ARRAY": row.Array, "MAP": row.Map, "STRUCT": row.Struct,
 	}
 
-	// foreignKinds are the types of other dialects, with what comes nearest.
+	// foreignKinds maps the types of other dialects to the closest type here.
 	foreignKinds = map[string]row.Kind{
 		"FLOAT": row.Double, "FLOAT4": row.Double, "REAL": row.Double, "LONG": row.BigInt, "SMALLINT": row.Int, "TINYINT": row.Int,
 		"INT2": row.Int, "CHAR": row.Varchar, "CHARACTER": row.Varchar, "UUID": row.Varchar, "JSON": row.Varchar, "JSONB": row.Varchar,
@@ -33,7 +33,7 @@ func (p *parser) dataType() row.Type {
 	return t
 }
 
-// typeWithin takes a type of at most room levels, and tells how many it has.
+// typeWithin consumes a type of at most room levels, and returns how many it has.
 func (p *parser) typeWithin(room int) (t row.Type, depth int) {
 	at := p.tok.pos
 	if room > 0 {
@@ -48,7 +48,7 @@ func (p *parser) typeWithin(room int) (t row.Type, depth int) {
 	return t, depth
 }
 
-// namedType tells how many levels lie inside the type.
+// namedType also returns the number of levels inside the type.
 func (p *parser) namedType(room int) (t row.Type, inside int) {
 	name := p.tok
 	if t.Kind = kinds[name.key]; t.Kind == row.Unknown {
@@ -90,15 +90,15 @@ func (p *parser) namedType(room int) (t row.Type, inside int) {
 
 func (p *parser) digits(name token) (precision, scale int) {
 	if p.tok.key != "(" {
-		p.fail(name.pos, "%s says how many digits it has, and how many of them behind the point; write %[1]s(18, 2) or the like", name.text)
+		p.fail(name.pos, "%s says how many digits it has, and how many of them after the point; write %[1]s(18, 2) or the like", name.text)
 	}
 	open := p.advance()
 	all, behind := p.wholeNumber("the number of digits"), int64(0)
 	if p.accept(",") {
-		behind = p.wholeNumber("the number of digits behind the point")
+		behind = p.wholeNumber("the number of digits after the point")
 	}
 	if all < 1 || all > row.MaxPrecision || behind > all {
-		p.fail(name.pos, "a %s has 1 to %d digits, and at most all of them behind the point", name.text, row.MaxPrecision)
+		p.fail(name.pos, "a %s has 1 to %d digits, and at most all of them after the point", name.text, row.MaxPrecision)
 	}
 	p.close(open)
 	return int(all), int(behind)

@@ -8,16 +8,17 @@ import (
 )
 
 const (
-	// MaxText is how many bytes Parse and ParseExpr take.
+	// MaxText is the maximum size, in bytes, of the text for Parse and ParseExpr.
 	MaxText = 4 << 20
 
-	// MaxDepth is how deep the tree of an expression is at most. Each operator of a chain such as a OR b OR c is one level.
+	// MaxDepth is the maximum depth of an expression tree. Each operator of a chain such as a OR b OR c is one level.
 	MaxDepth = 2000
 )
 
 const notThereYet = " is not there yet"
 
-// Parse reads statements that end with semicolons; the last one may be missing. The error is an *Error, the first of the text.
+// Parse parses statements that end with semicolons; the last semicolon is optional. The error is an *Error, the first in the
+// text.
 func Parse(text string) ([]Statement, error) {
 	p := newParser(text)
 	var all []Statement
@@ -53,7 +54,7 @@ func ParseExpr(text string) (Expr, error) {
 	return e, nil
 }
 
-// parser keeps its first error and from then on sees only the end of the text, so its steps need not ask whether the last one failed.
+// parser keeps its first error and from then on sees only the end of the text, so its steps need not check for errors.
 type parser struct {
 	lexer     lexer
 	tok, last token
@@ -61,8 +62,8 @@ type parser struct {
 	nesting   int
 
 	tried    []string // the keywords that tok was compared with: what it may be a misspelling of
-	misspelt *Error   // what to say instead if last, which was taken for an alias, has something behind it that does not fit
-	unitEnd  int      // the offset behind the newest duration in an expression that was written without INTERVAL
+	misspelt *Error   // the error to report instead if last, which was parsed as an alias, is followed by text that does not fit
+	unitEnd  int      // the offset after the newest duration in an expression that was written without INTERVAL
 }
 
 func newParser(text string) *parser {
@@ -96,7 +97,7 @@ func (p *parser) advance() token {
 	return p.last
 }
 
-// peek is the token behind the current one.
+// peek is the token after the current one.
 func (p *parser) peek() token {
 	if p.err != nil {
 		return token{}
@@ -127,7 +128,7 @@ func (p *parser) acceptBoth(first, second string) bool {
 	return p.tok.key == first && p.peek().key == second && p.accept(first) && p.accept(second)
 }
 
-// expect takes one of the keys, and tells which.
+// expect consumes one of the keys, and returns it.
 func (p *parser) expect(keys ...string) string {
 	for _, key := range keys {
 		if p.accept(key) {
@@ -166,7 +167,7 @@ func (p *parser) close(open token) {
 	}
 }
 
-// resume takes the n bytes at from in place of the current token.
+// resume replaces the current token by the n bytes at from.
 func (p *parser) resume(from Pos, n int) {
 	p.lexer.at, p.tok.end = from, from.Offset+n
 	p.lexer.skip(n)
@@ -194,7 +195,7 @@ func (p *parser) fail(at Pos, format string, args ...any) {
 	p.tok = token{}
 }
 
-// refuse says that what begins at the current token is known, but not built. instead may be empty.
+// refuse reports that the construct at the current token is known but not supported. instead may be empty.
 func (p *parser) refuse(what, instead string) {
 	if instead != "" {
 		instead = "; " + instead
@@ -215,7 +216,7 @@ func (p *parser) unexpected(wanted string) {
 		p.refuse("a lambda", "")
 	case t.kind == endToken:
 		at := newLexer(p.lexer.text)
-		at.skip(p.last.end) // the mark belongs behind the last word, not on an empty line below it
+		at.skip(p.last.end) // the mark belongs after the last word, not on an empty line below it
 		p.fail(at.at, "expected %s, but the text ends", wanted)
 	case t.kind == signToken:
 		p.fail(t.pos, "expected %s, found '%s'", wanted, t.text)
@@ -226,7 +227,7 @@ func (p *parser) unexpected(wanted string) {
 	}
 }
 
-// written is the text from a place to the last token that was taken.
+// written returns the text from a position to the last consumed token.
 func (p *parser) written(from Pos) Written {
 	if p.err != nil {
 		return Written{}

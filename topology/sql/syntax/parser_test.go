@@ -195,7 +195,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// Goal: a prompt knows when a statement is whole. Method: semicolons in and behind everything that may hide one.
+// Goal: a prompt knows when a statement is whole. Method: semicolons in and after everything that may hide one.
 func TestComplete(t *testing.T) {
 	for text, want := range map[string]bool{
 		"": false, "a": false, "a;": true, "a; -- b\n": true, "a; b": false, "';": false, "';'": false, "`;": false, "a -- ;": false,

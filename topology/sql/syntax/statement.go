@@ -7,28 +7,28 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// Pos is a place in the text that was parsed. Line and Column count from 1, the latter in characters.
+// Pos is a position in the parsed text. Line and Column count from 1; Column counts characters.
 type Pos struct{ Offset, Line, Column int }
 
-// Name is the name of something, as it was written but without quotes. The zero Name is none.
+// Name is an identifier as it was written, without quotes. The zero Name means no name.
 type Name struct {
 	Text   string
 	Quoted bool
 	Pos    Pos
 }
 
-// Matches reports whether n means what is called name: exactly if it was quoted, else whatever the case.
+// Matches reports whether n refers to name: exactly if n was quoted, and otherwise case-insensitively.
 func (n Name) Matches(name string) bool {
 	return n.Text == name || !n.Quoted && strings.EqualFold(n.Text, name)
 }
 
-// Statement is one statement: a pointer to a type of this file.
+// Statement is one statement: a pointer to one of this package's statement types.
 type Statement interface {
-	// Span tells where it stands.
+	// Span returns its position and text.
 	Span() Written
 }
 
-// Written is where a statement stands, and its text, from its first word to its last, without the semicolon.
+// Written is the position of a statement and its text, from its first word to its last, without the semicolon.
 type Written struct {
 	Pos  Pos
 	Text string
@@ -70,7 +70,7 @@ type Insert struct {
 	Select  *Select
 }
 
-// Emit is what the clause EMIT says.
+// Emit is the form of the EMIT clause.
 type Emit uint8
 
 // The forms of EMIT.
@@ -87,7 +87,7 @@ type Select struct {
 	From        Relation
 	Joins       []Join
 	Window      *Window
-	Where       Expr // nil: none, as PartitionBy and Having
+	Where       Expr // nil: none; likewise PartitionBy and Having
 	PartitionBy Expr
 	GroupBy     []Expr
 	Having      Expr
@@ -97,7 +97,7 @@ type Select struct {
 	LimitPos    Pos
 }
 
-// Item is one entry of SELECT: an expression, or a star where that is nil.
+// Item is one entry of SELECT: an expression, or a star if the expression is nil.
 type Item struct {
 	Pos   Pos
 	Expr  Expr
@@ -108,7 +108,7 @@ type Item struct {
 // Relation is a stream or a table that a query reads.
 type Relation struct{ Name, Alias Name }
 
-// JoinKind says which rows without a partner a join keeps.
+// JoinKind selects which unmatched rows a join keeps.
 type JoinKind uint8
 
 // The kinds of joins.
@@ -127,7 +127,7 @@ type Join struct {
 	On            Expr
 }
 
-// Window is the clause WINDOW. Advance is 0 where windows tumble.
+// Window is the WINDOW clause. Advance is 0 for tumbling windows.
 type Window struct {
 	Pos              Pos
 	Size, Advance    time.Duration
@@ -141,7 +141,7 @@ type Drop struct {
 	Name                         Name
 }
 
-// Control is TERMINATE, PAUSE or RESUME, which Verb spells so.
+// Control is TERMINATE, PAUSE or RESUME. Verb holds that keyword.
 type Control struct {
 	Written
 	Verb  string

@@ -7,9 +7,9 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// Text writes e in one spelling, which parses back to the same tree: keywords and the names of functions in capitals, parentheses
-// where they are needed. column writes each column; with it, fields that were not quoted are in small letters, so that two
-// expressions that mean the same have the same text. If it is nil, columns and fields are as they were written.
+// Text formats e canonically, so that it parses back to the same tree: keywords and function names in upper case, and parentheses
+// only where needed. column formats each column. With it, unquoted fields are in lower case, so that equivalent expressions have
+// the same text. If column is nil, columns and fields keep their spelling.
 func Text(e Expr, column func(*ColumnRef) string) string {
 	w := writer{column: column}
 	w.expr(e)
@@ -214,7 +214,7 @@ func (w *writer) construct(e *Construct) {
 	w.put(")")
 }
 
-// literalText writes a constant so that it gets its type again.
+// literalText formats a constant so that it parses back with the same type.
 func literalText(e *Literal) string {
 	v := e.Value
 	if !v.Set {

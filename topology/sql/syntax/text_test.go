@@ -120,8 +120,8 @@ func TestQuotingParsesBack(t *testing.T) {
 	}
 }
 
-// FuzzParse. Goal: any text is parsed or refused at a place in it, and what is parsed can be written. Method: the texts of the other
-// tests, changed at random.
+// FuzzParse. Goal: any text is parsed or rejected at a place in it, and what is parsed can be written. Method: the texts of the
+// other tests, changed at random.
 func FuzzParse(f *testing.F) {
 	for _, texts := range []map[string]string{trees, refusals, canonical} {
 		for text := range texts {

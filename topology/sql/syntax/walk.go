@@ -1,14 +1,14 @@
 package syntax
 
-// Walk visits e and what is inside it, from the outside in and from left to right. Where visit returns false, it does not go into the
-// children of that node. e may be nil.
+// Walk visits e and its descendants in pre-order, from left to right. If visit returns false, the children of that node are
+// skipped. e may be nil.
 func Walk(e Expr, visit func(Expr) bool) {
 	if e != nil && visit(e) {
 		children(e, func(child Expr) { Walk(child, visit) })
 	}
 }
 
-// deeperThan goes no further down than most, so it is safe on any tree.
+// deeperThan descends at most most levels, so it is safe on any tree.
 func deeperThan(most int, e Expr) (deeper bool) {
 	if most == 0 {
 		return true

@@ -16,10 +16,10 @@ func setOf(words string) map[string]bool {
 	return set
 }
 
-// reserved words are no bare names in an expression. Behind AS, a dot or an arrow, and in a list of columns, they are.
+// reserved words cannot be unquoted names in an expression. They can after AS, a dot or an arrow, and in a list of columns.
 var reserved = setOf("AND AS BETWEEN CASE DISTINCT ELSE FALSE FROM HAVING IN IS JOIN LIKE NOT NULL ON OR SELECT THEN TRUE WHEN WHERE")
 
-// QuoteName writes a name bare where that parses back to the same name, else in backquotes.
+// QuoteName returns a name unquoted if that parses back to the same name, and otherwise in backquotes.
 func QuoteName(name string) string {
 	kind, _, n := scan(name)
 	// TERMINATE all and array[1] would mean something else.
@@ -31,10 +31,11 @@ func QuoteName(name string) string {
 
 func backquoted(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
-// QuoteString writes s as a string of SQL.
+// QuoteString returns s as an SQL string literal.
 func QuoteString(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// DidYouMean is "; did you mean x?" with the known word that is close to what was written, whatever the case, or "" if none is.
+// DidYouMean returns "; did you mean x?" with the known word that is close to the written one, ignoring case, or "" if there is
+// none.
 func DidYouMean(written string, known []string) string {
 	if meant := closest(written, known); meant != "" {
 		return "; did you mean " + strings.Map(printable, meant) + "?"
@@ -55,7 +56,7 @@ func closest(written string, known []string) string {
 	return known[slices.Index(small, meant)]
 }
 
-// shown is a piece of a user's text as an error repeats it: short, and on one line.
+// shown formats a user's text for an error message: short, and on one line.
 func shown(s string) string {
 	short := fmt.Sprintf("%.*s", shownWidth, s)
 	if len(short) < len(s) {

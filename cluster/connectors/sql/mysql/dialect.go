@@ -17,11 +17,11 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Dialect takes URLs that begin with mysql: or mariadb:.
+// Dialect returns the dialect of MySQL and MariaDB, for URLs that start with mysql: or mariadb:.
 func Dialect() sql.Dialect {
 	return sql.Dialect{
 		Schemes: []string{"mysql", "mariadb"}, Port: "3306", Open: open,
-		Quote: "`", Fold: true, NameBytes: 256, // 64 letters: the server counts them
+		Quote: "`", Fold: true, NameBytes: 256, // 64 characters, which the server checks
 		Tables: `SELECT table_schema, table_name FROM information_schema.tables
 			WHERE table_schema = DATABASE() AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 2`,
 		Key: `SELECT column_name FROM information_schema.statistics
@@ -31,7 +31,7 @@ func Dialect() sql.Dialect {
 		Now: "UTC_TIMESTAMP(6)", Instant: "{}", Begin: "BEGIN", Values: " VALUES ",
 		Excluded: "VALUES({})", Conflict: " ON DUPLICATE KEY UPDATE ",
 		TableOptions: " ENGINE = InnoDB DEFAULT CHARSET = utf8mb4 COMMENT = '" + sql.OwnTable + "'",
-		// MariaDB's JSON is text with a check, which is named as its column.
+		// MariaDB's JSON is text with a check constraint that is named like its column.
 		Declared: named + `SELECT c.column_name, c.column_type, IF(c.data_type LIKE '%char', c.character_maximum_length, NULL),
 			c.datetime_precision, IF(c.data_type = 'longtext' AND EXISTS (SELECT 1 FROM information_schema.check_constraints k
 				WHERE k.constraint_schema = t.s /*M! AND k.table_name = t.n */
@@ -49,7 +49,7 @@ func Dialect() sql.Dialect {
 	}
 }
 
-// named makes t of the two parameters.
+// named defines the table t from the two parameters.
 const named = "WITH t AS (SELECT COALESCE(NULLIF(?, ''), DATABASE()) AS s, ? AS n) "
 
 // same compares text by its bytes, whatever its collation.
@@ -101,10 +101,10 @@ func (c *conn) prepare(ctx context.Context, writing bool) error {
 	if err := c.Conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version); err != nil {
 		return err
 	}
-	// An answer waits for as long as the topics do.
+	// A result set may stay open for as long as backpressure from the topics lasts.
 	statements := []string{"SET NAMES utf8mb4", "SET time_zone = '+00:00', autocommit = 1, net_write_timeout = 3600"}
 	if writing {
-		// Without locks on gaps, tasks that write different rows do not wait for each other.
+		// Without gap locks, tasks that write different rows do not wait for each other.
 		statements = append(statements, "SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'",
 			"SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
 	} else {
@@ -129,7 +129,7 @@ var types = map[sql.Kind]string{
 	sql.Zoned: "DATETIME(6)", sql.JSON: "JSON", sql.UUID: "CHAR(36)", sql.Any: "DOUBLE",
 }
 
-// keyLetters is what a key of InnoDB holds, with room for some numbers.
+// keyLetters is the number of characters that fit into an InnoDB key, with space left for some numbers.
 const keyLetters = 750
 
 func (c *conn) Type(column sql.Column, keys int) string {
@@ -181,17 +181,17 @@ const (
 	foreign     = "text cannot be compared with its column, whose character set or collation is another"
 )
 
-// refusals say in own words what the server says with the value in it, by its number and else by the class of its SQLSTATE.
+// refusals replace the server's messages, which reveal values. They are looked up by error number, and then by SQLSTATE class.
 var (
 	refusals = map[uint16]string{
 		1048: "a column may not be null", 1062: "another row has the same unique value", 1264: "a number is out of range",
-		1364: "a column without a default has no value", 1406: "a value is too long for its column", 1644: "a trigger has refused the row",
+		1364: "a column without a default has no value", 1406: "a value is too long for its column", 1644: "a trigger has rejected the row",
 		1265: misfit, 1366: misfit, 1411: misfit, 3819: broken, 1059: badName, 1103: badName, 1166: badName, 1300: badName, 1060: badName,
 		1451: "another row refers to it by a foreign key", 1452: "the row breaks a foreign key",
 		1071: tooLarge, 1117: tooLarge, 1118: tooLarge, 1267: foreign, 1270: foreign, 1271: foreign, 3988: foreign,
 	}
 	refusedClasses = map[string]string{"22": misfit, "23": broken}
-	// culprit is anchored at the end or the beginning of a message, where no value stands.
+	// culprit matches the column or key in a message. It is anchored at the start or the end, where no value can be.
 	culprit = regexp.MustCompile("(?: for (?:column|key) ['`][^']+['`](?: at row \\d+)?$|^(?:Column|Field) '[^']+')")
 )
 

@@ -1,4 +1,4 @@
-// Package mysql is MySQL and MariaDB for sql-source and sql-sink.
+// Package mysql is the MySQL and MariaDB dialect of sql-source and sql-sink.
 //
-// It must not let a server ask for a file of the member, nor a session cut a value to fit in silence.
+// The package must not let a server request a file from the node, or let a session silently truncate a value.
 package mysql

@@ -22,16 +22,17 @@ const (
 	closeLimit   = 2 * time.Second
 )
 
-// neutral has a value for all that the library would take from the environment, or look for in a file.
+// neutral sets everything that the library would otherwise take from the environment or a file.
 const neutral = "host=host port=5432 user=user password=password dbname=database sslmode=disable sslcertmode=allow sslrootcert='' " +
 	"sslcert='' sslkey='' sslnegotiation=postgres connect_timeout=0 target_session_attrs=any min_protocol_version=3.0 " +
 	"max_protocol_version=3.0 channel_binding=prefer require_auth=''"
 
-// settings make the text of values the same on every server. They last for one transaction: behind a pooler the session is shared with
-// others.
+// settings make the text of values the same on every server. They last for one transaction, because a connection pooler shares
+// the session with other clients.
 const settings = "SET LOCAL intervalstyle = iso_8601; SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = hex"
 
-// writingSettings end the transaction of a node that is frozen or cut off, and check what can wait when all rows of a batch are there.
+// writingSettings time out the transaction of a frozen or disconnected node, and defer constraints until all rows of a batch are
+// written.
 const writingSettings = "SET LOCAL idle_in_transaction_session_timeout = '1min'; SET CONSTRAINTS ALL DEFERRED"
 
 // begin is the statement for which Exec runs conn.begin.
@@ -40,13 +41,13 @@ const begin = "BEGIN"
 type conn struct {
 	pg       *pgconn.PgConn
 	begin    string            // begins a transaction with its settings
-	elements map[uint32]uint32 // the type of the elements of each type of arrays
+	elements map[uint32]uint32 // the element type of each array type
 }
 
 func open(ctx context.Context, t connect.Task, a sql.Address, writing bool) (sql.Conn, error) {
 	config, err := pgconn.ParseConfig(neutral)
 	if err != nil {
-		return nil, errors.New("the member's environment has a PGSERVICE that cannot be read: start the member without it")
+		return nil, errors.New("the node's environment has a PGSERVICE that cannot be read: start the node without it")
 	}
 	host, port, _ := net.SplitHostPort(a.Server)
 	number, _ := strconv.ParseUint(port, 10, 16)
@@ -87,7 +88,7 @@ func (c *conn) prepare(ctx context.Context) error {
 	return err
 }
 
-// run leaves the types of arguments to the server, which takes those of the columns that they meet.
+// run lets the server infer the types of the arguments from their columns.
 func (c *conn) run(ctx context.Context, statement string, args []any) *pgconn.ResultReader {
 	texts := make([][]byte, len(args))
 	for i, arg := range args {
@@ -106,7 +107,7 @@ func (c *conn) run(ctx context.Context, statement string, args []any) *pgconn.Re
 	return c.pg.ExecParams(ctx, statement, texts, nil, nil, nil)
 }
 
-// enter begins a transaction unless there is one. leave ends what enter has begun, and rolls back after an error.
+// enter begins a transaction unless one is open. leave ends the transaction that enter began, and rolls back after an error.
 func (c *conn) enter(ctx context.Context) (leave func() error, err error) {
 	if c.pg.TxStatus() != 'I' {
 		return func() error { return nil }, nil
@@ -184,6 +185,6 @@ func (r *rows) Next() (row []any, err error) {
 }
 
 func (r *rows) Close() {
-	_, _ = r.result.Close() // Next has told of its error
+	_, _ = r.result.Close() // Next has reported its error
 	_ = r.leave()           // nothing was written, and the next statement learns of a broken connection
 }

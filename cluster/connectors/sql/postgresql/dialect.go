@@ -11,7 +11,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Dialect takes URLs that begin with postgres: or postgresql:.
+// Dialect returns the dialect of PostgreSQL, for URLs that start with postgres: or postgresql:.
 func Dialect() sql.Dialect {
 	return sql.Dialect{
 		Schemes: []string{"postgres", "postgresql"}, Port: "5432", Open: open,
@@ -48,7 +48,7 @@ func same(column, typeName string, c sql.Column) (before, after string) {
 	return column + as + " IS NOT DISTINCT FROM CAST(", " AS " + typeName + ")" + as
 }
 
-// kinds has the types that are built in, by their number.
+// kinds maps the OIDs of the built-in types to kinds.
 var kinds = map[uint32]sql.Kind{
 	16: sql.Bool, 17: sql.Bytes, 20: sql.Int64, 21: sql.Int16, 23: sql.Int32, 26: sql.Int64, 114: sql.JSON, 700: sql.Float32,
 	701: sql.Float64, 1082: sql.Date, 1083: sql.Time, 1114: sql.Timestamp, 1184: sql.Zoned, 1700: sql.Decimal, 2950: sql.UUID, 3802: sql.JSON,
@@ -83,13 +83,13 @@ func (c *conn) column(f pgconn.FieldDescription) sql.Column {
 	return column
 }
 
-// refusals say in own words what the server says with the value in it. A class stands for those of its codes that are not here.
+// refusals replace the server's messages, which reveal values. The entry of a class covers its codes that are not listed.
 var refusals = map[string]string{
 	"21": "two rows have the same key", "22": "a value does not fit its column", "22001": "a value is too long for its column",
 	"22003": "a number is out of range", "22007": "a date or time cannot be read", "22008": "a date or time is out of range",
 	"22012": "a number is divided by zero", "22021": "text is no UTF-8, or has a zero byte", "23": "the row breaks a constraint",
 	"23502": "a column may not be null", "23503": "the row breaks a foreign key", "23505": "another row has the same unique value",
-	"44": "the row is outside the view", "54": "the row, its key or its table is too large", "P0001": "a trigger has refused the row",
+	"44": "the row is outside the view", "54": "the row, its key or its table is too large", "P0001": "a trigger has rejected the row",
 	"42701": "a column has a name that is taken",
 }
 

@@ -1,4 +1,5 @@
-// Package postgresql is PostgreSQL for sql-source and sql-sink. Values travel as text, so every type can be read and written.
+// Package postgresql is the PostgreSQL dialect of sql-source and sql-sink. Values are sent as text, so every type can be read and
+// written.
 //
-// It must not let the environment or a file of the member decide anything about a connection.
+// The package must not let the node's environment or files affect a connection.
 package postgresql

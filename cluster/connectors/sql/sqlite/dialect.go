@@ -18,14 +18,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// rowBytes bounds a value and a row, also one that a query computes: SQLite works in the member's memory.
+// rowBytes bounds a value and a row, including those that a query computes, since SQLite runs in the node's memory.
 const rowBytes = 64 << 20
 
-// Dialect takes sqlite:FILE.
+// Dialect returns the dialect of SQLite, for URLs of the form sqlite:FILE.
 func Dialect() sql.Dialect {
 	return sql.Dialect{
 		Schemes: []string{"sqlite", "sqlite3"}, Open: open,
-		Quote: "`", Fold: true, NameBytes: 1024, // in double quotes, a name that is no column would be text
+		Quote: "`", Fold: true, NameBytes: 1024, // in double quotes, an unknown column name would be a string
 		Tables:    `SELECT '', name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY 2`,
 		Key:       `SELECT name FROM pragma_table_info(?2, NULLIF(?1, '')) WHERE pk > 0 ORDER BY pk`,
 		Generated: `SELECT name FROM pragma_table_xinfo(?2, NULLIF(?1, '')) WHERE hidden > 1`,
@@ -43,7 +43,7 @@ type conn struct{ *sql.Standard }
 func open(ctx context.Context, t connect.Task, a sql.Address, writing bool) (sql.Conn, error) {
 	root, err := t.Files()
 	if err != nil {
-		return nil, errors.New(err.Error()) // not to be taken for a database that is missing
+		return nil, errors.New(err.Error()) // must not be mistaken for a missing database
 	}
 	defer func() { _ = root.Close() }()
 	path, exists, err := resolve(root, a.File, writing)
@@ -72,8 +72,8 @@ func open(ctx context.Context, t connect.Task, a sql.Address, writing bool) (sql
 	return c, nil
 }
 
-// resolve finds the path of a file below root, without links. It does not open the file: closing it would drop the locks that other
-// connections of this process hold on it.
+// resolve returns the path of a file below root, with links resolved. It does not open the file, since closing it would drop the
+// locks that other connections of this process hold on it.
 func resolve(root *os.Root, name string, create bool) (path string, exists bool, err error) {
 	known, rest := name, ""
 	if _, err := root.Lstat(name); errors.Is(err, fs.ErrNotExist) && create {
@@ -97,10 +97,10 @@ func resolve(root *os.Root, name string, create bool) (path string, exists bool,
 	return filepath.Join(path, rest), rest == "", nil
 }
 
-// lookingPragmas change nothing.
+// lookingPragmas lists the read-only pragmas.
 var lookingPragmas = map[string]bool{"table_info": true, "table_xinfo": true, "quick_check": true}
 
-// confine refuses what reaches other files: ATTACH, which VACUUM INTO asks for too, and other pragmas.
+// confine rejects statements that reach other files: ATTACH, which VACUUM INTO also uses, and all other pragmas.
 func (c conn) confine() error {
 	if _, err := driver.Limit(c.Conn, lib.SQLITE_LIMIT_LENGTH, rowBytes); err != nil {
 		return err
@@ -133,7 +133,7 @@ func (conn) Type(c sql.Column, _ int) string {
 	return types[c.Kind]
 }
 
-// kinds are looked for in the declared type in this order, as SQLite does it for the first ones.
+// kinds are matched against the declared type in this order; the first ones follow SQLite's affinity rules.
 var kinds = []struct {
 	part string
 	kind sql.Kind
@@ -152,7 +152,7 @@ func column(t *standard.ColumnType) sql.Column {
 	return sql.Column{Name: t.Name(), Kind: sql.Any}
 }
 
-// explain keeps SQLite's words, which name columns and show no values.
+// explain keeps SQLite's messages, which name columns and reveal no values.
 func explain(err error) error {
 	e, ok := errors.AsType[*driver.Error](err)
 	if !ok {

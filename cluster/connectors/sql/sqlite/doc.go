@@ -1,4 +1,4 @@
-// Package sqlite is SQLite for sql-source and sql-sink, without cgo.
+// Package sqlite is the SQLite dialect of sql-source and sql-sink. It needs no cgo.
 //
-// It must not open a database outside the folder of connectors, whether a URL, a link or a statement names it.
+// The package must not open a database outside the connectors' directory, whether a URL, a link or a statement names it.
 package sqlite

@@ -6,20 +6,20 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Budget counts the values that may still be made of a record. A field that is left out, a default and the name of a field take none
-// of its bytes, so their end alone does not bound what it stands for.
+// Budget counts the values that may still be decoded from a record. Omitted fields, defaults and field names take no bytes in the
+// record, so its size alone does not bound the decoded value.
 type Budget int
 
 // valueBytes is how much text counts as one value.
 const valueBytes = 32
 
-// BudgetOf is that of a record of some bytes.
+// BudgetOf returns the budget of a record of size bytes.
 func BudgetOf(size int) Budget { return Budget(200_000 + 4*size) }
 
-// ErrTooMany is the error of a Budget that is spent.
+// ErrTooMany is returned when a Budget is exhausted.
 var ErrTooMany = errors.New("it stands for far more values than it has bytes")
 
-// Spend takes n values.
+// Spend charges n values.
 func (b *Budget) Spend(n int) error {
 	if n < 0 || Budget(n) > *b {
 		return ErrTooMany
@@ -28,7 +28,7 @@ func (b *Budget) Spend(n int) error {
 	return nil
 }
 
-// Struct takes what the fields of one struct cost.
+// Struct charges the fields of one struct.
 func (b *Budget) Struct(s *data.Schema) error {
 	n := len(s.Fields)
 	for _, f := range s.Fields {
@@ -37,7 +37,7 @@ func (b *Budget) Struct(s *data.Schema) error {
 	return b.Spend(n)
 }
 
-// Leaf takes what a tree costs that was not in the bytes: a default, the name of an enum, the zeros of a decimal.
+// Leaf charges a tree that was not in the record's bytes: a default, an enum symbol, or the zeros of a decimal.
 func (b *Budget) Leaf(tree any) error {
 	switch tree := tree.(type) {
 	case string:

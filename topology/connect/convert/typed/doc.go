@@ -1,9 +1,9 @@
-// Package typed is what converters with a schema share: the scalars of a tree as a schema wants them, and schemas and values in the
-// JSON of Kafka's JsonConverter.
+// Package typed holds what the converters with a schema share: conversion of scalars to the type of a schema, and the JSON of
+// Kafka's JsonConverter for schemas and values.
 //
 // Invariants:
-//   - A tree that does not fit its schema is an error that names the field, never a panic and never another value.
+//   - A tree that does not fit its schema yields an error that names the field, never a panic or a different value.
 //   - No error shows a value.
 //
-// It must not know a registry, nor the settings of a converter.
+// The package must not depend on a schema registry or on a converter's settings.
 package typed

@@ -11,7 +11,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Payload is a way to write values with a schema as JSON. Dates and times are the numbers of Whole. The zero Payload is Kafka's.
+// Payload holds the options for writing values with a schema as JSON. Dates and times are the numbers that Whole returns. The
+// zero Payload behaves like Kafka's JsonConverter.
 type Payload struct {
 	Numeric  bool // a decimal is a number, and not base64; both are read
 	Defaults bool // null stands for the default of its schema
@@ -22,7 +23,7 @@ type Payload struct {
 
 var errNotFinite = errors.New("JSON Schema has no NaN and no infinity")
 
-// Append writes a tree as s has it.
+// Append appends a tree with the types of s.
 func (p Payload) Append(dst []byte, s *data.Schema, tree any) ([]byte, error) {
 	if tree == nil && (p.Defaults || !s.Optional) {
 		tree = s.Default
@@ -60,7 +61,7 @@ func (p Payload) Append(dst []byte, s *data.Schema, tree any) ([]byte, error) {
 	return p.appendNested(dst, s, tree)
 }
 
-// closed ends a list that began at from, and has a comma behind each part.
+// closed closes a list that starts at from and has a comma after each element.
 func closed(dst []byte, from int, bracket byte) []byte {
 	if len(dst) > from+1 {
 		dst = dst[:len(dst)-1]
@@ -153,7 +154,7 @@ func appendFloat(dst []byte, f float64, t data.Type) []byte {
 
 var notFinite = map[string]float64{"NaN": math.NaN(), "Infinity": math.Inf(1), "-Infinity": math.Inf(-1)}
 
-// Read gives the types of s to a tree of data.ParseJSON. It uses that tree up.
+// Read converts a tree from data.ParseJSON to the types of s. It modifies that tree.
 func (p Payload) Read(s *data.Schema, tree any, budget *Budget) (any, error) {
 	if tree == nil {
 		switch {
@@ -228,7 +229,7 @@ func (p Payload) readNested(s *data.Schema, tree any, budget *Budget) (_ any, er
 	return o, nil
 }
 
-// inOrder has one member for each field, and says whether o has others.
+// inOrder returns one member for each field, and reports whether o has other members.
 func inOrder(s *data.Schema, o data.Object) (_ data.Object, others bool) {
 	same := len(o) == len(s.Fields)
 	for i := 0; same && i < len(o); i++ {

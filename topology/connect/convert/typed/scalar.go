@@ -13,13 +13,13 @@ import (
 
 const (
 	daySeconds = 24 * 60 * 60
-	// maxScale is above that of every database. A larger one would make a few bytes stand for very many digits.
+	// maxScale exceeds the scale of every database. A larger scale would let a few bytes expand to very many digits.
 	maxScale = 20_000
 	// maxDecimalBytes holds 200,000 digits.
 	maxDecimalBytes = 84_000
 )
 
-// Misfit is the error of a tree that is not what its schema says.
+// Misfit returns the error for a tree that does not match its schema.
 func Misfit(s *data.Schema, tree any) error {
 	want := s.Type.String()
 	if s.Name == data.NameDecimal {
@@ -28,7 +28,7 @@ func Misfit(s *data.Schema, tree any) error {
 	return fmt.Errorf("%s does not fit the schema, which has %s", Kind(tree), want)
 }
 
-// Kind says what a tree is, for an error.
+// Kind describes the type of a tree, for an error message.
 func Kind(tree any) string {
 	switch tree.(type) {
 	case nil:
@@ -57,7 +57,7 @@ type fieldError struct {
 func (e *fieldError) Error() string { return fmt.Sprintf("the field %.200q: %v", e.path, e.err) }
 func (e *fieldError) Unwrap() error { return e.err }
 
-// In says that err has happened in a field. The names of fields in each other become one path.
+// In wraps err with the name of a field. Nested field names are joined to one path.
 func In(field string, err error) error {
 	if inner, ok := errors.AsType[*fieldError](err); ok {
 		return &fieldError{field + "." + inner.path, inner.err}
@@ -65,7 +65,7 @@ func In(field string, err error) error {
 	return &fieldError{field, err}
 }
 
-// Member is the value of the field at a place of a struct; nil where o lacks it.
+// Member returns the value of field i of a struct, or nil if o lacks it.
 func Member(s *data.Schema, o data.Object, i int) any {
 	if i < len(o) && o[i].Name == s.Fields[i].Name {
 		return o[i].Value
@@ -74,7 +74,7 @@ func Member(s *data.Schema, o data.Object, i int) any {
 	return value
 }
 
-// IsWhole reports whether t is one of the four types of whole numbers.
+// IsWhole reports whether t is one of the four integer types.
 func IsWhole(t data.Type) bool { return data.TypeInt8 <= t && t <= data.TypeInt64 }
 
 func holds(t data.Type, n int64) bool {
@@ -99,7 +99,7 @@ func integer(tree any) (int64, bool) {
 	return 0, false
 }
 
-// Whole is the number that stands for a tree where s has a type of whole numbers: days or milliseconds for Kafka's dates and times.
+// Whole converts a tree to the integer type of s. Kafka's dates become days, and its times milliseconds.
 func Whole(s *data.Schema, tree any) (int64, error) {
 	n, ok := integer(tree)
 	switch tree := tree.(type) {
@@ -116,7 +116,7 @@ func Whole(s *data.Schema, tree any) (int64, error) {
 	return n, nil
 }
 
-// FromWhole is the way back of Whole.
+// FromWhole is the inverse of Whole.
 func FromWhole(s *data.Schema, n int64) (any, error) {
 	switch {
 	case !holds(s.Type, n):
@@ -135,7 +135,7 @@ func FromWhole(s *data.Schema, n int64) (any, error) {
 	return n, nil
 }
 
-// Float is the nearest float to any number, where s has a type of floats.
+// Float converts any number to the nearest value of the float type of s.
 func Float(s *data.Schema, tree any) (float64, error) {
 	n, ok := integer(tree)
 	f := float64(n)
@@ -158,7 +158,7 @@ func Float(s *data.Schema, tree any) (float64, error) {
 	return f, nil
 }
 
-// Text is a string. Where s is of data.NameJSON, every other tree is its JSON.
+// Text returns a string. If s has the name data.NameJSON, any other tree is converted to its JSON.
 func Text(s *data.Schema, tree any) (string, error) {
 	if text, ok := tree.(string); ok {
 		return text, nil
@@ -172,7 +172,7 @@ func Text(s *data.Schema, tree any) (string, error) {
 // IsDecimal reports whether the values of s are decimals.
 func IsDecimal(s *data.Schema) bool { return s.Type == data.TypeBytes && s.Name == data.NameDecimal }
 
-// Scale is that of a schema of decimals.
+// Scale returns the scale of a decimal schema.
 func Scale(s *data.Schema) (int, error) {
 	scale, err := strconv.Atoi(s.Parameters[data.ParameterScale])
 	if err != nil || scale > maxScale || scale < -maxScale {
@@ -181,7 +181,7 @@ func Scale(s *data.Schema) (int, error) {
 	return scale, nil
 }
 
-// Decimal is any number with the scale of s. It is never rounded.
+// Decimal converts any number to the scale of s. It fails rather than round.
 func Decimal(s *data.Schema, tree any) (data.Decimal, error) {
 	scale, err := Scale(s)
 	if err != nil {
@@ -202,7 +202,7 @@ func Decimal(s *data.Schema, tree any) (data.Decimal, error) {
 	return d, nil
 }
 
-// Bytes are those of a tree where s has that type. Those of a decimal are its digits in two's complement, as few as will do.
+// Bytes returns the bytes of a tree of type bytes. For a decimal they are the shortest two's complement of the unscaled value.
 func Bytes(s *data.Schema, tree any) ([]byte, error) {
 	if !IsDecimal(s) {
 		if b, ok := tree.([]byte); ok {
@@ -225,7 +225,7 @@ func Bytes(s *data.Schema, tree any) ([]byte, error) {
 	return b, nil
 }
 
-// FromBytes is the way back of Bytes. The tree does not share b.
+// FromBytes is the inverse of Bytes. The tree does not share b.
 func FromBytes(s *data.Schema, b []byte) (any, error) {
 	if !IsDecimal(s) {
 		return append([]byte{}, b...), nil
@@ -237,7 +237,7 @@ func FromBytes(s *data.Schema, b []byte) (any, error) {
 	return Scaled(b, scale)
 }
 
-// Scaled is the decimal of digits in two's complement.
+// Scaled returns the decimal whose unscaled value is the two's complement b.
 func Scaled(b []byte, scale int) (data.Decimal, error) {
 	if len(b) > maxDecimalBytes || scale > maxScale || scale < -maxScale {
 		return data.Decimal{}, fmt.Errorf("a decimal has more than %d bytes, or a scale beyond %d", maxDecimalBytes, maxScale)
@@ -256,7 +256,7 @@ var logicalTypes = map[string]data.Type{
 	data.NameUUID: data.TypeString,
 }
 
-// CheckName refuses a logical name that does not go with its type: whoever sees the name counts on the type.
+// CheckName rejects a logical name that does not match the schema's type, since code that sees the name relies on the type.
 func CheckName(s *data.Schema) (err error) {
 	if t, logical := logicalTypes[s.Name]; logical && t != s.Type {
 		return fmt.Errorf("%s needs the type %s", s.Name, t)

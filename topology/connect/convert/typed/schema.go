@@ -16,14 +16,14 @@ var typeNames = []string{
 	data.TypeArray: "array", data.TypeMap: "map", data.TypeStruct: "struct",
 }
 
-// Get is a member of an object; the zero value where it is missing or of another type.
+// Get returns a member of an object, or the zero value if the member is missing or has another type.
 func Get[T any](o data.Object, name string) T {
 	tree, _ := o.Get(name)
 	value, _ := tree.(T)
 	return value
 }
 
-// Parameters are those of s with the scale first, as Kafka has them, and the others by name.
+// Parameters returns the parameters of s: the scale first, as in Kafka, and the others sorted by name.
 func Parameters(s *data.Schema) (o data.Object) {
 	for _, name := range slices.Sorted(maps.Keys(s.Parameters)) {
 		at := len(o)
@@ -35,7 +35,7 @@ func Parameters(s *data.Schema) (o data.Object) {
 	return o
 }
 
-// FromParameters is the way back of Parameters.
+// FromParameters is the inverse of Parameters.
 func FromParameters(o data.Object) map[string]string {
 	if len(o) == 0 {
 		return nil
@@ -103,7 +103,7 @@ func (p Payload) appendParts(dst []byte, s *data.Schema) (_ []byte, err error) {
 	return dst, nil
 }
 
-// ReadSchema is the way back of AppendSchema, from a tree of data.ParseJSON. It uses that tree up.
+// ReadSchema is the inverse of AppendSchema. It takes a tree from data.ParseJSON, and modifies it.
 func ReadSchema(tree any, budget *Budget) (_ *data.Schema, err error) {
 	o, _ := tree.(data.Object)
 	t := slices.Index(typeNames, Get[string](o, "type"))

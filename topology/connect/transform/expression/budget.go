@@ -13,17 +13,17 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// The library bounds ranges and literals, but neither text that doubles, nor loops over a record, nor lists that hold one list twice.
-// So each operand and result is paid for by its size.
+// The library bounds ranges and literals, but not text that doubles, loops over a record, or lists that hold the same list twice.
+// So each operand and result is charged by its size.
 const (
 	fullBudget = 64 << 20 // for all expressions of a transform on one record
-	valueCost  = 32       // of any value, beside the bytes of a text
+	valueCost  = 32       // of any value, in addition to the bytes of a text
 	spendName  = "$spend"
 )
 
 var errBudget = errors.New("it takes too much time or memory for this record: loop less, or over less")
 
-// budget is what is left for a record.
+// budget is the remaining cost that a record may incur.
 type budget struct{ left int }
 
 func (b *budget) pay(n int) error {
@@ -55,7 +55,7 @@ func (b *budget) weigh(x any, depth int) error {
 	return err
 }
 
-// prepaid are functions whose result can be much larger than what they are given, with the most that it costs.
+// prepaid lists the functions whose result can be much larger than their arguments, with their maximum cost.
 var prepaid = map[string]func(args []any) int{
 	"replace": func(args []any) int { return (strings.Count(text(args, 0), text(args, 1)) + 1) * len(text(args, 2)) },
 	"split":   func(args []any) int { return strings.Count(text(args, 0), text(args, 1)) * valueCost },
@@ -68,7 +68,7 @@ var prepaid = map[string]func(args []any) int{
 	"splitAfter": func(args []any) int { return strings.Count(text(args, 0), text(args, 1)) * valueCost },
 	"fromJSON":   func(args []any) int { return len(text(args, 0)) * 8 },
 	"trim":       func(args []any) int { return len(text(args, 0)) * len(text(args, 1)) / 16 },
-	"uniq": func(args []any) int { // it compares each with each
+	"uniq": func(args []any) int { // it compares all pairs
 		if list := reflect.ValueOf(args[0]); list.Kind() == reflect.Slice {
 			return list.Len() * list.Len() * 4
 		}
@@ -83,7 +83,7 @@ func text(args []any, i int) (s string) {
 	return s
 }
 
-// functions are those that metering calls.
+// functions returns the functions that metering inserts calls to.
 func (b *budget) functions() []expr.Option {
 	options := []expr.Option{expr.Function(spendName, func(args ...any) (any, error) {
 		if len(args) > 1 {
@@ -103,14 +103,14 @@ func (b *budget) functions() []expr.Option {
 	return options
 }
 
-// metering rewrites an expression so that it pays, and notes the names in it.
+// metering rewrites an expression so that it charges the budget, and collects the names in it.
 type metering struct {
 	names map[string]bool
-	steps func(pattern string) int // that a pattern may take for a byte; nil: its length
+	steps func(pattern string) int // the steps that a pattern may take for each byte; nil means its length
 	err   error
 }
 
-// Visit is called for each node after those below it.
+// Visit is called for each node after its children.
 func (m *metering) Visit(node *ast.Node) {
 	switch n := (*node).(type) {
 	case *ast.IdentifierNode:
@@ -166,10 +166,10 @@ func payAll(nodes []ast.Node) {
 	}
 }
 
-// payText has only the bytes of a text paid for, some times over. A list costs as little as a number then.
+// payText charges only the bytes of a text, multiplied by times. A list then costs as little as a number.
 func payText(node *ast.Node, times int) { pay(node, &ast.IntegerNode{Value: times}) }
 
-// pay has all of a node's value paid for.
+// pay charges the full size of a node's value.
 func pay(node *ast.Node, more ...ast.Node) {
 	ast.Patch(node, &ast.CallNode{Callee: &ast.IdentifierNode{Value: spendName}, Arguments: append([]ast.Node{*node}, more...)})
 }

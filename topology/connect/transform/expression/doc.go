@@ -1,8 +1,9 @@
-// Package expression is the transform Expr, which filters, computes fields and chooses topics by expressions of expr-lang, and
-// the filter of a search in a topic. It is a package of its own so that only a program that names it links that library.
+// Package expression implements the single message transform (SMT) Expr, which filters records, computes fields and chooses
+// topics with expr-lang expressions, and the filter for searching a topic. It is a separate package so that only programs that
+// use it link that library.
 //
-// Invariants: an expression is a pure function of its record; its length, and its time and memory for one record, are bounded; no error
-// shows a record's data.
+// Invariants: an expression is a pure function of its record. Its length, and its time and memory for one record, are bounded. No
+// error reveals a record's data.
 //
-// It must not offer an expression a clock, or anything beyond the record.
+// The package must not give an expression access to a clock, or to anything but the record.
 package expression

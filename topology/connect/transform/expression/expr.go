@@ -16,15 +16,15 @@ import (
 // maxFields bounds the fields that one transform computes.
 const maxFields = 256
 
-// Expr describes the transform.
+// Expr returns the transform, for worker.Config.Transforms.
 func Expr() connect.Transform {
 	return connect.Transform{
 		Name: "Expr", Doc: "Filters records, computes fields and chooses the topic by expressions.", New: newStep,
 		Keys: []connect.Key{
-			{Name: "filter", Doc: "only records that it is true for go on"},
-			{Name: "set.", Prefix: true, Doc: "set.FIELD: what a field of the value becomes"},
-			{Name: "cast.", Prefix: true, Doc: "cast.FIELD: the type of what set.FIELD gives, as in Cast"},
-			{Name: "topic", Doc: "the name of the topic; nil leaves it"},
+			{Name: "filter", Doc: "keep only the records for which this is true"},
+			{Name: "set.", Prefix: true, Doc: "set.FIELD: the new value of a field of the record's value"},
+			{Name: "cast.", Prefix: true, Doc: "cast.FIELD: the type of the result of set.FIELD, as in Cast"},
+			{Name: "topic", Doc: "the name of the topic; nil leaves it unchanged"},
 		},
 	}
 }
@@ -39,7 +39,7 @@ type step struct {
 type computed struct {
 	*program
 	field *transform.Field
-	cast  data.Type // 0: that of the result
+	cast  data.Type // 0 keeps the type of the result
 }
 
 func newStep(c connect.Config) (connect.Step, []connect.Problem) {
@@ -77,7 +77,7 @@ func newStep(c connect.Config) (connect.Step, []connect.Problem) {
 	return s.apply, problems
 }
 
-// apply has all expressions see the record as it came. Those that name a null value are left out.
+// apply evaluates all expressions on the original record. If the value is null, it skips the expressions that refer to it.
 func (s *step) apply(r *connect.Record) (keep bool, err error) {
 	s.machine.load(r)
 	due := func(p *program) bool { return p != nil && (r.Value.Tree != nil || !p.namesValue) }
@@ -131,7 +131,7 @@ func (s *step) set(v data.Value, c computed) (data.Value, error) {
 	return v, nil
 }
 
-// Computed fields are optional. These schemas are shared, so that what is made of them is made once.
+// Computed fields are optional. These schemas are shared, so that schemas derived from them are built once.
 var (
 	timestampSchema = &data.Schema{Type: data.TypeInt64, Optional: true, Name: data.NameTimestamp, Version: 1}
 	scalarSchemas   = func() (all [data.TypeString + 1]*data.Schema) {
@@ -142,7 +142,7 @@ var (
 	}()
 )
 
-// valueOf makes a field for a value of what the expression gave.
+// valueOf converts the result of the expression to a field of the value in.
 func (c computed) valueOf(result any, in data.Value) (v data.Value, err error) {
 	if v.Tree, err = data.FromGo(result); err != nil {
 		return v, err

@@ -51,7 +51,7 @@ func parsed(t *testing.T, text string) data.Value {
 	return data.Value{Tree: tree}
 }
 
-// Goal: expressions filter, compute and route; faults are told by setting and place, and without data. Method: a table.
+// Goal: expressions filter, compute and route; faults are reported by setting and place, and without data. Method: a table.
 func TestExpressions(t *testing.T) {
 	const order = `{"n":3,"who":{"name":"secret"},"items":[{"p":1.5},{"p":2}]}`
 	for _, c := range [][3]string{

@@ -12,7 +12,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// Whoever may read a topic may filter it, so a filter lives on what its records bring in: a search costs a bounded multiple of reading.
+// Anyone who may read a topic may filter it, so a filter's budget grows only with the records that it reads. A search then costs
+// a bounded multiple of reading.
 const (
 	mostSaved    = 16 << 20
 	recordIncome = 16 << 10
@@ -21,16 +22,16 @@ const (
 	mostSteps    = 10_000  // of all patterns
 )
 
-// Filter compiles an expression that says whether a record is wanted. match is for one goroutine, and takes records whose key and
-// value are bytes: the key is seen as text, the value as JSON where it is that, else as text. Errors of both have the code
-// fault.InvalidRequest where the search cannot go on; any other error of match is about that record alone.
+// Filter compiles an expression that selects records. match must be used by one goroutine, and takes records whose key and value
+// are bytes. The expression sees the key as text, and the value as JSON if it parses, else as text. An error of Filter or match
+// has the code fault.InvalidRequest if the search cannot continue; any other error of match applies to that record only.
 func Filter(source string) (match func(*connect.Record) (bool, error), err error) {
 	refuse := func(format string, args ...any) error {
 		return fault.New(fault.InvalidRequest, format, args...).WithHint(`write one like value.amount > 100 && key startsWith "eu-"`)
 	}
 	var all patterns
 	if len(source) <= maxLength {
-		if tree, err := parser.Parse(source); err == nil { // else compile says why
+		if tree, err := parser.Parse(source); err == nil { // otherwise compile reports the error
 			ast.Walk(&tree.Node, &all)
 		}
 	}
@@ -72,7 +73,7 @@ func Filter(source string) (match func(*connect.Record) (bool, error), err error
 	}, nil
 }
 
-// patterns sums the steps of those in an expression.
+// patterns sums the steps of the regular expressions in an expression.
 type patterns struct{ steps int }
 
 // Visit implements ast.Visitor.

@@ -37,7 +37,7 @@ type scope struct {
 type machine struct {
 	vm    vm.VM
 	scope scope
-	named map[string]bool          // by any expression: only that is made of a record
+	named map[string]bool          // names that any expression uses; only those are built from a record
 	steps func(pattern string) int // for metering
 	budget
 }
@@ -48,7 +48,7 @@ type program struct {
 	namesValue bool
 }
 
-// absent are functions that read the clock or the machine's zone, or make much of little.
+// absent lists the disabled functions: they read the clock or the local time zone, or have large results.
 var absent = []string{"now", "timezone", "repeat"}
 
 func (m *machine) compile(key, source string) (*program, error) {
@@ -83,7 +83,7 @@ func (m *machine) compile(key, source string) (*program, error) {
 
 func place(e *file.Error) string { return fmt.Sprintf("line %d, column %d", e.Line, e.Column+1) }
 
-// load makes a record the one that expressions see.
+// load sets the record that expressions see.
 func (m *machine) load(r *connect.Record) {
 	m.scope = scope{Topic: r.Topic, Partition: -1, Offset: -1, Time: r.Time.UTC()}
 	m.left = fullBudget
@@ -104,7 +104,7 @@ func (m *machine) load(r *connect.Record) {
 	}
 }
 
-// plain has one type for whole numbers, one for fractions, one for times, and text for bytes.
+// plain normalizes a value to one integer type, one float type and one time type, and bytes to text.
 func plain(v data.Value) any {
 	if t, ok := v.Time(); ok {
 		return t
@@ -121,7 +121,7 @@ func plain(v data.Value) any {
 	case float32:
 		return float64(tree)
 	case data.Decimal:
-		f, _ := strconv.ParseFloat(tree.String(), 64) // too large is infinite
+		f, _ := strconv.ParseFloat(tree.String(), 64) // overflow gives infinity
 		return f
 	case []byte:
 		return string(tree)
@@ -147,7 +147,7 @@ func plain(v data.Value) any {
 	return v.Tree
 }
 
-// run keeps the library's errors to itself, since they quote values.
+// run hides the library's errors, since they quote values.
 func (m *machine) run(p *program) (any, error) {
 	result, err := m.vm.Run(p.code, &m.scope)
 	if err == nil {
