@@ -59,7 +59,7 @@ func Settle(keys []Key, c Config) (Config, []Problem) {
 		if k.Choices != nil || k.Type == Bool {
 			v = strings.ToLower(v)
 		}
-		if why := k.refusal(v); why != "" {
+		if why := k.invalidReason(v); why != "" {
 			problems = append(problems, Problem{k.Name, why})
 		}
 		if settled[k.Name] = v; v == "" {
@@ -69,8 +69,8 @@ func Settle(keys []Key, c Config) (Config, []Problem) {
 	return settled, problems
 }
 
-// refusal describes why v is invalid. It does not quote v, which may come from a secret.
-func (k Key) refusal(v string) string {
+// invalidReason describes why v is invalid. It does not quote v, which may come from a secret.
+func (k Key) invalidReason(v string) string {
 	switch {
 	case v == "" && k.Required:
 		return "is needed: " + k.Doc

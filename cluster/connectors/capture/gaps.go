@@ -37,8 +37,8 @@ func (g Gap) Plus(other Gap) Gap {
 	return g
 }
 
-// standing records whether a topic is in sync with its table. It is stored as the Note of a source offset.
-type standing struct {
+// syncState records whether a topic is in sync with its table. It is stored as the Note of a source offset.
+type syncState struct {
 	Gap
 	Facts   Facts  `json:"facts,omitempty"`
 	Stale   bool   `json:"stale,omitempty"`   // the table was read again without a truncation, so the topic may have deleted rows
@@ -48,30 +48,30 @@ type standing struct {
 	version uint64
 }
 
-// standingWhere returns the source partition of a table's sync state. It looks like a table without a schema, which release 0.2.0
+// syncStateWhere returns the source partition of a table's sync state. It looks like a table without a schema, which release 0.2.0
 // skips.
-func (n Name) standingWhere() string {
+func (n Name) syncStateWhere() string {
 	return Name{Table: strings.TrimPrefix(n.where(), tablePrefix)}.where()
 }
 
-// readStanding loads the sync state of the named table from its source offset.
-func (ps progresses) readStanding(name string, at connect.Position) bool {
+// readSyncState loads the sync state of the named table from its source offset.
+func (ps progresses) readSyncState(name string, at connect.Position) bool {
 	n, pass, ok := parseWhere(tablePrefix + name)
 	if !ok || pass > 0 {
 		return false
 	}
-	st := &ps.of(n).standing
+	st := &ps.of(n).syncState
 	st.version = at.At[0]
 	return json.Unmarshal([]byte(at.Note), st) == nil
 }
 
 // save stores the sync state of a table, ahead of everything that is queued later.
 func (s *source) save(ctx context.Context, n Name) error {
-	st := &s.tables.of(n).standing
+	st := &s.tables.of(n).syncState
 	st.version++
 	note, _ := json.Marshal(st) // no field can fail to marshal
 	s.publishWarning(n)
-	return s.queue.move(ctx, connect.Position{Where: n.standingWhere(), At: connect.Mark{st.version}, Note: string(note)})
+	return s.queue.move(ctx, connect.Position{Where: n.syncStateWhere(), At: connect.Mark{st.version}, Note: string(note)})
 }
 
 func (s *source) addGap(ctx context.Context, n Name, g Gap) error {
@@ -92,7 +92,7 @@ func (c *Catalog) equal(other *Catalog) bool {
 	return maps.EqualFunc(c.Tables, other.Tables, maps.Equal)
 }
 
-// inspect reads the catalog; judge compares the result once the log has caught up. A read may miss a transaction that commits
+// inspect reads the catalog; compareCatalog compares the result once the log has caught up. A read may miss a transaction that commits
 // during it and before its At, so a result counts only when the next read agrees.
 func (s *source) inspect(ctx context.Context) error {
 	if s.catalog != nil {
@@ -131,7 +131,7 @@ func (s *source) freeze(ctx context.Context, names []Name) (View, *Catalog, erro
 	}
 }
 
-func (s *source) judge(ctx context.Context) error {
+func (s *source) compareCatalog(ctx context.Context) error {
 	catalog := s.catalog
 	s.catalog = nil
 	for _, n := range Sorted(s.tables) {
@@ -230,7 +230,7 @@ func (l *Log) Note(ctx context.Context, n Name, key string) error {
 		return nil
 	}
 	if c := l.s.catalog; c != nil && l.view == nil && l.at.At[0] >= c.At { // the catalog predates this transaction
-		if err := l.s.judge(ctx); err != nil {
+		if err := l.s.compareCatalog(ctx); err != nil {
 			return err
 		}
 	}
@@ -254,5 +254,5 @@ func (l *Log) Tables(yield func(Name, Facts) bool) {
 // Look schedules a read of the catalog after the current transaction, unless the catalog was read well after that transaction's
 // time.
 func (l *Log) Look(committed time.Time) {
-	l.curious = l.curious || l.looked.Sub(committed) < time.Minute
+	l.hasNewTable = l.hasNewTable || l.looked.Sub(committed) < time.Minute
 }

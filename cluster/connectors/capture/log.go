@@ -20,9 +20,9 @@ type Log struct {
 	view View // the view at which reading stops, or nil
 	at   connect.Position
 
-	looked  time.Time     // last check for new tables
-	unknown map[Name]bool // tables that appeared in the log and were not read
-	curious bool          // one of those is new
+	looked      time.Time     // last check for new tables
+	unknown     map[Name]bool // tables that appeared in the log and were not read
+	hasNewTable bool          // one of those is new
 }
 
 // follow reads the log up to a view or, without a view, until a table needs a snapshot.
@@ -59,7 +59,7 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 	}
 	if p := s.tables[t.Name]; (p == nil || !p.done && !p.Again) && s.settings.Snapshots() {
 		if !l.unknown[t.Name] {
-			l.unknown[t.Name], l.curious = true, true
+			l.unknown[t.Name], l.hasNewTable = true, true
 		}
 		if p == nil || !p.covers() {
 			return nil
@@ -160,7 +160,7 @@ func (l *Log) Passed(ctx context.Context, p Point) (err error) {
 	if l.view != nil {
 		return nil
 	}
-	due := l.curious || s.task.Now().Sub(l.looked) >= s.settings.Duration("table.poll.interval.ms")
+	due := l.hasNewTable || s.task.Now().Sub(l.looked) >= s.settings.Duration("table.poll.interval.ms")
 	if due {
 		if s.ids, err = s.db.Tables(ctx); err != nil {
 			return err
@@ -168,10 +168,10 @@ func (l *Log) Passed(ctx context.Context, p Point) (err error) {
 		if err := s.inspect(ctx); err != nil {
 			return err
 		}
-		l.looked, l.curious = s.task.Now(), false
+		l.looked, l.hasNewTable = s.task.Now(), false
 	}
 	if s.catalog != nil && p.At >= s.catalog.At {
-		if err := s.judge(ctx); err != nil {
+		if err := s.compareCatalog(ctx); err != nil {
 			return err
 		}
 	}

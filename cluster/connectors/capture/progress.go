@@ -34,7 +34,7 @@ func hashOf(key Row) hash {
 
 // progress is how much of one table is in its topic.
 type progress struct {
-	standing
+	syncState
 
 	done bool
 	id   string // of a completed table, as Database.Tables returned it
@@ -114,7 +114,7 @@ func readProgress(from connect.Resume) (progresses, error) {
 		}
 		n, pass, known := parseWhere(where)
 		layout, cursor, legible := parseCursor(at.Note)
-		if known && n.Space == "" && ps.readStanding(n.Table, at) {
+		if known && n.Space == "" && ps.readSyncState(n.Table, at) {
 			continue
 		}
 		if !known || !legible || n.Space == "" {

@@ -97,7 +97,7 @@ func (s *source) tidy(ctx context.Context) error {
 				p.passes[n.where()] = true
 			}
 			if s.warnings.Set(n.String(), ""); p.version > 0 {
-				p.passes[n.standingWhere()] = true
+				p.passes[n.syncStateWhere()] = true
 			}
 		} else if !p.done {
 			continue

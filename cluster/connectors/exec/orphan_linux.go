@@ -2,4 +2,4 @@ package exec
 
 import "syscall"
 
-func endWithMember(a *syscall.SysProcAttr) { a.Pdeathsig = syscall.SIGKILL }
+func endWithNode(a *syscall.SysProcAttr) { a.Pdeathsig = syscall.SIGKILL }

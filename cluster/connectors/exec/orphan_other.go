@@ -4,5 +4,5 @@ package exec
 
 import "syscall"
 
-// endWithMember does nothing on this platform. The program sees the end of its input.
-func endWithMember(*syscall.SysProcAttr) {}
+// endWithNode does nothing on this platform. The program sees the end of its input.
+func endWithNode(*syscall.SysProcAttr) {}

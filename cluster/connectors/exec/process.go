@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	maxLineBytes = 16 << 20
-	grace        = 2 * time.Second // for a program to exit after its input ends
-	logsASecond  = 100
-	lastWords    = 5 // lines of its standard error that an error shows
+	maxLineBytes    = 16 << 20
+	grace           = 2 * time.Second // for a program to exit after its input ends
+	logsASecond     = 100
+	lastStderrLines = 5 // lines of its standard error that an error shows
 )
 
 // process is one run of a program.
@@ -38,7 +38,7 @@ type process struct {
 	stopping, exited chan struct{}
 	work             sync.WaitGroup
 	exit, unread     error
-	said             []string
+	stderrTail       []string
 }
 
 func start(t connect.Task, env ...string) (_ *process, err error) {
@@ -132,7 +132,7 @@ func (p *process) log(t connect.Task, from io.Reader) {
 			return
 		}
 		line := strings.ToValidUTF8(string(part), "?")
-		p.said = append(p.said[max(0, len(p.said)+1-lastWords):], line)
+		p.stderrTail = append(p.stderrTail[max(0, len(p.stderrTail)+1-lastStderrLines):], line)
 		if now := t.Now(); now.Sub(second) > time.Second {
 			second, logged = now, 0
 		}
@@ -165,8 +165,8 @@ func (p *process) stop(after time.Duration) error {
 
 // failure returns the error of a program that was stopped.
 func (p *process) failure(why error) error {
-	if len(p.said) == 0 {
+	if len(p.stderrTail) == 0 {
 		return fmt.Errorf("the program %s: %w", p.name, why)
 	}
-	return fmt.Errorf("the program %s: %w; its last output:\n%s", p.name, why, strings.Join(p.said, "\n"))
+	return fmt.Errorf("the program %s: %w; its last output:\n%s", p.name, why, strings.Join(p.stderrTail, "\n"))
 }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	strikes  = 3 // crashes at one record before it is suspected
-	suspects = 3 // in a row: then the program is at fault, not the records
+	maxCrashes  = 3 // crashes at one record before it is suspected
+	maxSuspects = 3 // in a row: then the program is at fault, not the records
 )
 
 type sink struct {
@@ -30,8 +30,8 @@ func (s *sink) Open(context.Context, []connect.Partition) (err error) {
 
 // outcome is the result of the records of one Write.
 type outcome struct {
-	answers []connect.Record
-	refused connect.Refused
+	responses []connect.Record
+	refused   connect.Refused
 }
 
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
@@ -55,16 +55,16 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		}
 		s.crashes++
 		s.task.Logger.Warn("a program has failed, and is restarted", "error", err)
-		if crashes++; crashes == strikes {
+		if crashes++; crashes == maxCrashes {
 			suspected, next, crashes = append(suspected, connect.Refusal{Index: next, Err: err}), next+1, 0
-			if len(suspected) > suspects || next == len(records) && !s.works(ctx, records[:suspected[0].Index]) {
+			if len(suspected) > maxSuspects || next == len(records) && !s.works(ctx, records[:suspected[0].Index]) {
 				return err
 			}
 		}
 	}
 	o.refused = append(o.refused, suspected...)
-	if len(o.answers) > 0 {
-		if err := s.task.Cluster.Emit(ctx, o.answers); err != nil {
+	if len(o.responses) > 0 {
+		if err := s.task.Cluster.Emit(ctx, o.responses); err != nil {
 			return fmt.Errorf("writing the program's responses: %w", err)
 		}
 	}
@@ -88,7 +88,7 @@ func (s *sink) works(ctx context.Context, answered []connect.Record) bool {
 // exchange sends the program the records from an index on, and returns how many it has responded to. After an error the program
 // has ended.
 func (s *sink) exchange(ctx context.Context, records []connect.Record, from int, o *outcome) (answered int, err error) {
-	p, patience := s.process, s.task.Config.Duration("timeout.ms")
+	p, timeout := s.process, s.task.Config.Duration("timeout.ms")
 	var text []byte
 	for i := from; i < len(records); i++ {
 		text = appendRecord(text, &records[i])
@@ -111,8 +111,8 @@ func (s *sink) exchange(ctx context.Context, records []connect.Record, from int,
 					answered++
 				}
 			}
-		case <-time.After(patience):
-			err = fmt.Errorf("it has not answered for %s: print one line for each that it gets, and flush it", patience)
+		case <-time.After(timeout):
+			err = fmt.Errorf("it has not answered for %s: print one line for each that it gets, and flush it", timeout)
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
@@ -151,7 +151,7 @@ func (s *sink) take(line []byte, in *connect.Record, index int, o *outcome) erro
 			p.Key = in.Key
 		}
 		p.Time = cmp.Or(p.Time, in.Time)
-		o.answers = append(o.answers, p.Record)
+		o.responses = append(o.responses, p.Record)
 	}
 	return nil
 }

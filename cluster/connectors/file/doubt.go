@@ -16,9 +16,9 @@ type doubt struct {
 	first bool
 }
 
-// doubtOf requires evidence for each row that is skipped: the header must not look like the data in its columns, and the rows
+// headerDoubt requires evidence for each row that is skipped: the header must not look like the data in its columns, and the rows
 // above it must be a title.
-func doubtOf(rows []topRow, at int) *doubt {
+func headerDoubt(rows []topRow, at int) *doubt {
 	header, below := rows[at], rows[at+1:]
 	names := header.cells[:extent(header.cells)]
 	column := likeData(names, below)

@@ -68,7 +68,7 @@ func headingOf(c connect.Config, text string, newline byte, last bool) (h headin
 		return h, false
 	case at < 0 && names == nil:
 		at = headerOf(rows)
-		h.doubt = doubtOf(rows, at)
+		h.doubt = headerDoubt(rows, at)
 	}
 	h.ample = len(rows)+found.broken >= topRows
 	if at >= 0 {

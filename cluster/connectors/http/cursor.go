@@ -57,7 +57,7 @@ var (
 )
 
 // nextLink returns "" if there is no next link.
-func nextLink(a web.Answer) string {
+func nextLink(a web.Response) string {
 	for _, found := range link.FindAllStringSubmatch(strings.Join(a.Header.Values("Link"), ","), -1) {
 		if relNext.MatchString(found[2]) {
 			return found[1]

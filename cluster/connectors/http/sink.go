@@ -243,7 +243,7 @@ var (
 
 // send retries a request itself, unlike other sinks. A new task attempt would send the whole batch again, and would never finish
 // it against a rate limit.
-func (s *sink) send(ctx context.Context, items []item) (web.Answer, error) {
+func (s *sink) send(ctx context.Context, items []item) (web.Response, error) {
 	c := s.task.Config
 	header := nethttp.Header{"Idempotency-Key": {idempotencyKey(items)}}
 	var body []byte

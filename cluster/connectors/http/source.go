@@ -68,7 +68,7 @@ func checkSource(ctx context.Context, t connect.Task) []connect.Problem {
 	err := p.open()
 	defer p.client.Close()
 	if err == nil {
-		_, _, err = p.ask(ctx)
+		_, _, err = p.fetch(ctx)
 	}
 	if err != nil {
 		return connect.Problemf("url", "%v", err)
@@ -107,7 +107,7 @@ func (p *poller) open() error {
 // run returns when ctx ends, or after a page with an error.
 func (p *poller) run(ctx context.Context, pages chan<- page) {
 	for {
-		got, delay, err := p.ask(ctx)
+		got, delay, err := p.fetch(ctx)
 		got.err = err
 		if err != nil && backoff.Sleep(ctx, delay) != nil {
 			return
@@ -125,8 +125,8 @@ func (p *poller) run(ctx context.Context, pages chan<- page) {
 	}
 }
 
-// ask requests the page at the cursor. If the server rejects the request, it also returns the delay that the server asks for.
-func (p *poller) ask(ctx context.Context) (_ page, pause time.Duration, err error) {
+// fetch requests the page at the cursor. If the server rejects the request, it also returns the delay that the server asks for.
+func (p *poller) fetch(ctx context.Context) (_ page, pause time.Duration, err error) {
 	c, at := p.task.Config, p.base.String()
 	switch mode := c["cursor.mode"]; {
 	case p.cursor == "" || mode == noCursor:
@@ -158,7 +158,7 @@ func (p *poller) ask(ctx context.Context) (_ page, pause time.Duration, err erro
 	return p.advance(all, cmp.Or(next, p.cursor)), 0, nil
 }
 
-func parseAnswer(c connect.Config, a web.Answer) (whole any, all []document, err error) {
+func parseAnswer(c connect.Config, a web.Response) (whole any, all []document, err error) {
 	body, err := inUTF8(a.Body, a.Header.Get("Content-Type"))
 	switch {
 	case err != nil || len(bytes.TrimSpace(body)) == 0:
@@ -174,7 +174,7 @@ func parseAnswer(c connect.Config, a web.Answer) (whole any, all []document, err
 }
 
 // nextCursor returns "" if the response has no cursor.
-func (p *poller) nextCursor(asked string, a web.Answer, whole any, all []document) (string, error) {
+func (p *poller) nextCursor(asked string, a web.Response, whole any, all []document) (string, error) {
 	switch pointer := p.task.Config["cursor.pointer"]; p.task.Config["cursor.mode"] {
 	case fromAnswer:
 		return textAt(whole, pointer), nil

@@ -182,7 +182,7 @@ func TestRetryAfter(t *testing.T) {
 		"3": 3 * time.Second, "9999999999999": maxRetryAfter, "-1": 0, "soon": 0, "Thu, 01 Jan 2026 00:00:05 GMT": 5 * time.Second,
 		"Wed, 01 Jan 2025 00:00:00 GMT": 0, "Fri, 01 Jan 2027 00:00:00 GMT": maxRetryAfter,
 	} {
-		if got := retryAfter(web.Answer{Header: nethttp.Header{"Retry-After": {text}}}, now); got != want {
+		if got := retryAfter(web.Response{Header: nethttp.Header{"Retry-After": {text}}}, now); got != want {
 			t.Errorf("%s: %v, want %v", text, got, want)
 		}
 	}

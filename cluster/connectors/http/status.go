@@ -28,7 +28,7 @@ func address(text string) (*url.URL, []connect.Problem) {
 }
 
 // statusError returns the error for an unsuccessful response.
-func statusError(a web.Answer) error {
+func statusError(a web.Response) error {
 	advice := ""
 	switch a.Status {
 	case nethttp.StatusUnauthorized, nethttp.StatusForbidden:
@@ -40,7 +40,7 @@ func statusError(a web.Answer) error {
 }
 
 // retryAfter returns the bounded delay in a response's Retry-After header, or 0 if there is none.
-func retryAfter(a web.Answer, now time.Time) time.Duration {
+func retryAfter(a web.Response, now time.Time) time.Duration {
 	text := a.Header.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(text, 10, 64); err == nil {
 		return time.Duration(min(seconds, uint64(maxRetryAfter/time.Second))) * time.Second

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-var behindHost = regexp.MustCompile(`^[^/]*//[^/?#]*[/?]`)
+var afterHost = regexp.MustCompile(`^[^/]*//[^/?#]*[/?]`)
 
 // template is a URL with placeholders.
 type template struct {
@@ -26,7 +26,7 @@ func parseTemplate(text string) (t template, problems []connect.Problem) {
 	switch before, _, found := strings.Cut(text, "${"); {
 	case err != nil:
 		return t, connect.Problemf("url", "%v", err)
-	case found && !behindHost.MatchString(before):
+	case found && !afterHost.MatchString(before):
 		return t, connect.Problemf("url", "has a placeholder before its path: a record may not choose the host")
 	case strings.Contains(t.Sample(), "#"):
 		return t, connect.Problemf("url", "takes no #, since what follows it is not sent: write %%23")

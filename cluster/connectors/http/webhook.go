@@ -70,7 +70,7 @@ func validateWebhook(c connect.Config) []connect.Problem {
 
 func receive(t connect.Task, r connect.Request) ([]connect.Record, error) {
 	c, header := t.Config, nethttp.Header(r.Headers)
-	if !letIn(c, header.Get(authHeader(c)), r.Body) {
+	if !authenticate(c, header.Get(authHeader(c)), r.Body) {
 		return nil, connect.ErrNotLetIn
 	}
 	body, err := unpacked(r.Body, header.Get("Content-Encoding"))
@@ -101,8 +101,8 @@ func receive(t connect.Task, r connect.Request) ([]connect.Record, error) {
 	return records, nil
 }
 
-// letIn authenticates a request. It compares in constant time.
-func letIn(c connect.Config, shown string, body []byte) bool {
+// authenticate authenticates a request. It compares in constant time.
+func authenticate(c connect.Config, shown string, body []byte) bool {
 	secret := strings.TrimSpace(c["secret"]) // a secret from a file ends in a newline
 	if secret == "" {
 		return false

@@ -37,7 +37,7 @@ func keys(own ...connect.Key) []connect.Key {
 			Doc: "whether to use TLS, and password authentication",
 		},
 		{Name: "sasl.mechanism", Default: "plain", Choices: []string{"plain", "scram-sha-256", "scram-sha-512"}, Doc: "how to log in"},
-	}, messages.LoginKeys())
+	}, messages.AuthKeys())
 }
 
 func server(c connect.Config, address string) (messages.Server, []connect.Problem) {
@@ -98,7 +98,7 @@ func (c *connection) open(ctx context.Context, t connect.Task, more ...kgo.Opt) 
 		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
 	}
 	if c.client, err = kgo.NewClient(options...); err == nil {
-		err = c.greet(ctx)
+		err = c.handshake(ctx)
 	}
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
@@ -111,8 +111,8 @@ func (c *connection) open(ctx context.Context, t connect.Task, more ...kgo.Opt) 
 	return nil
 }
 
-func (c *connection) greet(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, messages.Patience)
+func (c *connection) handshake(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, messages.Timeout)
 	defer cancel()
 	ask := kmsg.NewPtrMetadataRequest()
 	ask.Topics = []kmsg.MetadataRequestTopic{} // none; nil would be all

@@ -64,14 +64,14 @@ func (s *source) describe(ctx context.Context, topics []string) (kadm.ResourceCo
 
 // warn sets a warning until the next metadata refresh, and logs it if it is new.
 func (s *source) warn(what, name string, err error) {
-	if s.stood[what+name] == "" {
+	if s.previousWarnings[what+name] == "" {
 		s.task.Logger.Warn(what, "identity", name, "err", err)
 	}
 	advice := "it is tried again"
 	if _, denied := errors.AsType[*kadm.AuthError](err); denied || errors.Is(err, kerr.TopicAuthorizationFailed) {
 		advice = "grant the user an ACL for it"
 	}
-	s.standing[what+name] = strings.TrimPrefix(fmt.Sprintf("%s: %s: %s (%v)", name, what, advice, err), ": ")
+	s.warnings[what+name] = strings.TrimPrefix(fmt.Sprintf("%s: %s: %s (%v)", name, what, advice, err), ": ")
 }
 
 // warnOfUnlisted warns about mirrored topics that a pattern no longer finds. A listing of all topics omits those that are denied.
@@ -108,7 +108,7 @@ func (s *source) retryDenied() {
 }
 
 func (s *source) Warnings() []string {
-	warnings := slices.AppendSeq(s.losses.Warnings(s.task.Now()), maps.Values(s.standing))
+	warnings := slices.AppendSeq(s.losses.Warnings(s.task.Now()), maps.Values(s.warnings))
 	for name := range s.denied {
 		warnings = append(warnings, name+": the other cluster denies reading the topic, so it is not mirrored: grant the user an ACL for it")
 	}

@@ -53,15 +53,15 @@ type sink struct {
 	known    map[string]bool    // topics whose partitions the client knows
 	denied   map[string]*denial // by their names in the other cluster
 	returned int64
-	queueing answerGate
+	queueing responseGate
 }
 
-// answerGate keeps the client from handling responses while it is locked. Manual flushing is not enough for that, since the
+// responseGate keeps the client from handling responses while it is locked. Manual flushing is not enough for that, since the
 // client's sender may still be awake from the previous flush.
-type answerGate struct{ sync.Mutex }
+type responseGate struct{ sync.Mutex }
 
 // OnBrokerRead is called after a response is read and before it is handled.
-func (g *answerGate) OnBrokerRead(kgo.BrokerMetadata, int16, int, time.Duration, time.Duration, error) {
+func (g *responseGate) OnBrokerRead(kgo.BrokerMetadata, int16, int, time.Duration, time.Duration, error) {
 	g.Lock()
 	defer g.Unlock()
 }
@@ -155,7 +155,7 @@ func (s *sink) send(ctx context.Context, records []connect.Record, indexes []int
 // queued later would overtake those. produce has its own timeout, because the client's counts from a record's timestamp and would
 // fail every old record.
 func (s *sink) produce(ctx context.Context, batch []*kgo.Record) ([]error, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, 2*messages.Patience, errors.New("it has not taken the records within a minute"))
+	ctx, cancel := context.WithTimeoutCause(ctx, 2*messages.Timeout, errors.New("it has not taken the records within a minute"))
 	defer cancel()
 	defer context.AfterFunc(ctx, s.end)() // the client waits for a request in flight regardless of the context
 	failures := make([]error, len(batch))

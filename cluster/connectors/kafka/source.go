@@ -90,11 +90,11 @@ type source struct {
 
 	topics     map[string]*topic     // the topics of which this task has a partition, by their names in the other cluster
 	partitions map[string]*partition // by source partition
-	surveyed   time.Time
+	refreshed  time.Time
 
-	standing, stood map[string]string    // warnings of the last metadata refresh and of the one before, by subject
-	denied          map[string]time.Time // topics whose fetch was denied, and since when they are retried; zero: they are paused
-	losses          messages.Losses
+	warnings, previousWarnings map[string]string    // warnings of the last metadata refresh and of the one before, by subject
+	denied                     map[string]time.Time // topics whose fetch was denied, and since when they are retried; zero: they are paused
+	losses                     messages.Losses
 
 	fetched          []*kgo.Record
 	missed, returned int64
@@ -134,12 +134,12 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	}
 	s.admin, s.from, s.logs = kadm.NewClient(s.client), from, messages.NewLogs(from)
 	s.via = record.Header{Key: viaHeader, Value: []byte(s.clusterID)}
-	return s.survey(ctx)
+	return s.refresh(ctx)
 }
 
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
-	if s.task.Now().Sub(s.surveyed) >= s.task.Config.Duration("refresh.interval.ms") {
-		if err := s.survey(ctx); err != nil {
+	if s.task.Now().Sub(s.refreshed) >= s.task.Config.Duration("refresh.interval.ms") {
+		if err := s.refresh(ctx); err != nil {
 			return nil, err
 		}
 		if notes := s.notes(); notes != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// Patience is the timeout for one response of the external system.
-const Patience = 30 * time.Second
+// Timeout is the timeout for one response of the external system.
+const Timeout = 30 * time.Second
 
 // Scheme is a URL scheme of a server.
 type Scheme struct {
@@ -71,7 +71,7 @@ func NewServer(c connect.Config, address string, secure bool) (Server, []connect
 
 // Dial connects through the task, and performs the TLS handshake if TLS is configured.
 func (s Server) Dial(ctx context.Context, t connect.Task) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	conn, err := t.Dial(ctx, "tcp", s.Address)
 	if err != nil || s.TLS == nil {
@@ -91,8 +91,8 @@ func Interrupt(ctx context.Context, conn net.Conn) func() {
 	return func() { stop() }
 }
 
-// LoginKeys returns the settings for password authentication and TLS.
-func LoginKeys() []connect.Key {
+// AuthKeys returns the settings for password authentication and TLS.
+func AuthKeys() []connect.Key {
 	return append([]connect.Key{
 		{Name: "username", Doc: "the user to authenticate as"},
 		{Name: "password", Type: connect.Secret, Doc: "the password of username"},

@@ -90,11 +90,11 @@ func (d dialer) DialContext(ctx context.Context, _, address string) (net.Conn, e
 	return d(ctx, "tcp", address)
 }
 
-// silence discards the driver's log, which the environment could enable and which reveals documents.
-type silence struct{}
+// discardLog discards the driver's log, which the environment could enable and which reveals documents.
+type discardLog struct{}
 
-func (silence) Info(int, string, ...any)    {}
-func (silence) Error(error, string, ...any) {}
+func (discardLog) Info(int, string, ...any)    {}
+func (discardLog) Error(error, string, ...any) {}
 
 // connection is the client of one task attempt.
 type connection struct {
@@ -112,7 +112,7 @@ func (c *connection) open(ctx context.Context, t connect.Task) error {
 		return errors.New("the name in connection.uri has no SRV record that can be used, or an option has a wrong value")
 	}
 	// OCSP would fetch the URLs in a certificate, bypassing Dial.
-	o.SetDialer(dialer(t.Dial)).SetDisableOCSPEndpointCheck(true).SetLoggerOptions(options.Logger().SetSink(silence{}))
+	o.SetDialer(dialer(t.Dial)).SetDisableOCSPEndpointCheck(true).SetLoggerOptions(options.Logger().SetSink(discardLog{}))
 	o.SetWriteConcern(writeconcern.Majority()).SetServerMonitoringMode(options.ServerMonitoringModePoll).SetMaxPoolSize(2)
 	if secure, _ := t.Config.TLS(); secure.RootCAs != nil || secure.Certificates != nil {
 		secure.InsecureSkipVerify = o.TLSConfig != nil && o.TLSConfig.InsecureSkipVerify

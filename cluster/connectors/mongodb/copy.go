@@ -26,13 +26,13 @@ func (s *source) collections(ctx context.Context) ([]string, error) {
 // list finds the collections that the initial copy has not covered yet.
 func (s *source) list(ctx context.Context) error {
 	names, err := s.collections(ctx)
-	s.waiting = slices.DeleteFunc(names, func(name string) bool { return name < s.at.Collection || !takes(s.books.Named, name) })
+	s.waiting = slices.DeleteFunc(names, func(name string) bool { return name < s.at.Collection || !takes(s.collectionState.Named, name) })
 	return err
 }
 
-// beginAgain begins or resumes the first of books.Again.
+// beginAgain begins or resumes the first of collectionState.Again.
 func (s *source) beginAgain(ctx context.Context) ([]connect.Record, error) {
-	next := &s.books.Again[0]
+	next := &s.collectionState.Again[0]
 	if !next.Truncate {
 		names, err := s.collections(ctx)
 		if slices.Contains(names, next.Collection) {
@@ -52,16 +52,16 @@ func (s *source) beginAgain(ctx context.Context) ([]connect.Record, error) {
 		s.markStale(next.Collection, hasLeftOver)
 		return nil, nil
 	}
-	if s.books.Stale[next.Collection] == hasLeftOver {
-		delete(s.books.Stale, next.Collection)
+	if s.collectionState.Stale[next.Collection] == hasLeftOver {
+		delete(s.collectionState.Stale, next.Collection)
 	}
-	return s.add(nil, happening{op: change.OpTruncate, collection: next.Collection, time: s.task.Now()}, s.at), nil
+	return s.add(nil, changeEvent{op: change.OpTruncate, collection: next.Collection, time: s.task.Now()}, s.at), nil
 }
 
 func (s *source) endAgain() {
-	name := s.books.Again[0].Collection
-	if s.cancelCopy(name); s.books.Stale[name] != hasLeftOver {
-		delete(s.books.Stale, name)
+	name := s.collectionState.Again[0].Collection
+	if s.cancelCopy(name); s.collectionState.Stale[name] != hasLeftOver {
+		delete(s.collectionState.Stale, name)
 	}
 }
 
@@ -71,7 +71,7 @@ func (s *source) copy(ctx context.Context) (records []connect.Record, err error)
 		return s.beginAgain(ctx)
 	}
 	if len(s.waiting) == 0 {
-		s.at, s.untold = progress{Token: s.at.Token}, true
+		s.at, s.offsetPending = progress{Token: s.at.Token}, true
 		return nil, nil
 	}
 	if s.cursor == nil {
@@ -101,7 +101,7 @@ func (s *source) copy(ctx context.Context) (records []connect.Record, err error)
 		if to.Last, err = bson.Marshal(bson.M{"_id": s.cursor.Current.Lookup("_id")}); err != nil {
 			return nil, err
 		} else if !bytes.Equal(to.Last, s.at.Last) {
-			records = s.add(records, happening{change.OpRead, to.Collection, to.Last, s.cursor.Current, s.task.Now()}, to)
+			records = s.add(records, changeEvent{change.OpRead, to.Collection, to.Last, s.cursor.Current, s.task.Now()}, to)
 		}
 	}
 	return records, nil

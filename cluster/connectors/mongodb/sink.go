@@ -100,8 +100,8 @@ const (
 	badIndex = "an index cannot take it"
 )
 
-// refusals maps the error codes that concern a document to texts of our own, since the server's messages reveal its values.
-var refusals = map[int]string{
+// documentErrors maps the error codes that concern a document to texts of our own, since the server's messages reveal its values.
+var documentErrors = map[int]string{
 	2: misfit, 9: misfit, 14: misfit, 22: misfit, 52: misfit, 55: misfit, 56: misfit, 57: misfit, 53: badID, 54: badID,
 	15: tooLarge, 10334: tooLarge, 17419: tooLarge, 17420: tooLarge, 171: badIndex, 16746: badIndex, 16755: badIndex, 16766: badIndex,
 	17280: badIndex, 17261: badIndex, 17262: badIndex, 61: "it has no shard key", 66: "it would change a field that never changes",
@@ -119,7 +119,7 @@ func (s *sink) send(ctx context.Context, b *bulk) (refused connect.Refused, err 
 			return refused, err
 		}
 		first := e.WriteErrors[0]
-		switch why := refusals[first.Code]; {
+		switch why := documentErrors[first.Code]; {
 		case e.WriteConcernError != nil:
 			return nil, e.WriteConcernError
 		case why == "" || first.Index < 0 || first.Index >= len(b.models)-from:

@@ -74,7 +74,7 @@ func topicOf(c connect.Config, collection string) string {
 // note is the Note of a source offset.
 type note struct {
 	progress
-	Books books `json:"books"`
+	Books collectionState `json:"books"`
 }
 
 // progress is how far the copy and the stream have got.
@@ -86,20 +86,20 @@ type progress struct {
 }
 
 type source struct {
-	task   connect.Task
-	db     connection
-	at     progress
-	count  uint64
-	books  books
-	noted  []byte // books as JSON; nil after a change
-	losses messages.Losses
+	task            connect.Task
+	db              connection
+	at              progress
+	count           uint64
+	collectionState collectionState
+	noted           []byte // collectionState as JSON; nil after a change
+	losses          messages.Losses
 
-	untold  bool      // at has advanced without a record
-	told    time.Time // when a source offset was last returned
-	unsafe  bool      // the first source offset is not durable yet
-	stream  *mongo.ChangeStream
-	cursor  *mongo.Cursor
-	waiting []string // the collections that are still to be copied, the first by cursor
+	offsetPending bool      // at has advanced without a record
+	told          time.Time // when a source offset was last returned
+	unsafe        bool      // the first source offset is not durable yet
+	stream        *mongo.ChangeStream
+	cursor        *mongo.Cursor
+	waiting       []string // the collections that are still to be copied, the first by cursor
 }
 
 func (s *source) Open(ctx context.Context, from connect.Resume) error {
@@ -118,7 +118,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 		n.Last != nil && bson.Raw(n.Last).Validate() != nil {
 		return connect.Fatal(errors.New("the source offset does not belong to mongodb-source: delete the connector's offsets to start over"))
 	} else {
-		s.count, s.at, s.books = p.At[0], n.progress, n.Books
+		s.count, s.at, s.collectionState = p.At[0], n.progress, n.Books
 	}
 	if err := s.compareNames(ctx); err != nil {
 		return err
@@ -133,11 +133,11 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 	ctx, cancel := context.WithTimeout(ctx, s.db.timeout)
 	defer cancel()
 	switch {
-	case s.untold:
+	case s.offsetPending:
 		return []connect.Record{{Position: s.position()}}, nil
 	case s.unsafe:
 		return nil, backoff.Sleep(ctx, idleWait/10)
-	case s.at.Copying || len(s.books.Again) > 0:
+	case s.at.Copying || len(s.collectionState.Again) > 0:
 		if records, err = s.copy(ctx); err != nil {
 			return nil, fmt.Errorf("copy the collection %q: %w", s.at.Collection, err)
 		}
@@ -153,22 +153,22 @@ func (s *source) Acked(_ context.Context, up []connect.Position) error {
 
 func (s *source) position() connect.Position {
 	if s.noted == nil {
-		s.noted, _ = json.Marshal(s.books) // no field can fail to marshal
+		s.noted, _ = json.Marshal(s.collectionState) // no field can fail to marshal
 	}
 	at, _ := json.Marshal(s.at)
-	s.count, s.untold, s.told = s.count+1, false, s.task.Now()
+	s.count, s.offsetPending, s.told = s.count+1, false, s.task.Now()
 	return connect.Position{Where: s.db.Name(), At: connect.Mark{s.count}, Note: string(at[:len(at)-1]) + `,"books":` + string(s.noted) + "}"}
 }
 
-// happening is a change of one document or, for a truncation, of all.
-type happening struct {
+// changeEvent is a change of one document or, for a truncation, of all.
+type changeEvent struct {
 	op, collection string
 	key, document  bson.Raw
 	time           time.Time
 }
 
 // add appends the records of a change. Only the last record has the source offset after it, to.
-func (s *source) add(records []connect.Record, h happening, to progress) []connect.Record {
+func (s *source) add(records []connect.Record, h changeEvent, to progress) []connect.Record {
 	form := s.task.Config["output.json"]
 	r := connect.Record{Topic: topicOf(s.task.Config, h.collection), Time: h.time}
 	var before, after any

@@ -36,7 +36,7 @@ func isSystem(collection string) bool { return strings.HasPrefix(collection, "sy
 
 func (s *source) watch(ctx context.Context) (err error) {
 	o := options.ChangeStream().SetFullDocument(options.UpdateLookup).SetMaxAwaitTime(idleWait)
-	if at, ok := timeOf(s.at.Token); ok && bytes.Equal(s.at.Token, s.books.ByTime) {
+	if at, ok := timeOf(s.at.Token); ok && bytes.Equal(s.at.Token, s.collectionState.ByTime) {
 		o.SetStartAtOperationTime(&at)
 	} else if s.at.Token != nil {
 		o.SetStartAfter(bson.Raw(s.at.Token)) // unlike resumeAfter, also after the end of a stream
@@ -86,7 +86,7 @@ func (s *source) begin(ctx context.Context) error {
 	if s.at.Token = bytes.Clone(s.stream.ResumeToken()); s.at.Token == nil {
 		return explain(cmp.Or(s.stream.Err(), errors.New("the server does not tell the place of the stream")))
 	}
-	s.at.Copying, s.untold, s.unsafe = s.task.Config["startup.mode"] != "latest", true, !s.task.Preview
+	s.at.Copying, s.offsetPending, s.unsafe = s.task.Config["startup.mode"] != "latest", true, !s.task.Preview
 	s.endStream(ctx) // the server would time it out during a long copy
 	return nil
 }
@@ -111,10 +111,10 @@ func (s *source) follow(ctx context.Context) (records []connect.Record, err erro
 	}
 	if token := s.stream.ResumeToken(); token != nil && !bytes.Equal(token, s.at.Token) {
 		s.at.Token = bytes.Clone(token)
-		s.untold = s.untold || s.task.Now().Sub(s.told) >= heartbeat
+		s.offsetPending = s.offsetPending || s.task.Now().Sub(s.told) >= heartbeat
 	}
-	if s.books.ByTime != nil && !bytes.Equal(s.books.ByTime, s.at.Token) {
-		s.books.ByTime = nil
+	if s.collectionState.ByTime != nil && !bytes.Equal(s.collectionState.ByTime, s.at.Token) {
+		s.collectionState.ByTime = nil
 		s.changed()
 	}
 	if s.stream.ID() == 0 && s.stream.RemainingBatchLength() == 0 { // its collection or database was dropped, and may come again
@@ -125,7 +125,7 @@ func (s *source) follow(ctx context.Context) (records []connect.Record, err erro
 
 func (s *source) event(records []connect.Record, e bson.Raw) []connect.Record {
 	kind, _ := e.Lookup("operationType").StringValueOK()
-	h := happening{op: operations[kind]}
+	h := changeEvent{op: operations[kind]}
 	h.collection, _ = e.Lookup("ns", "coll").StringValueOK()
 	h.document, _ = e.Lookup("fullDocument").DocumentOK()
 	switch {

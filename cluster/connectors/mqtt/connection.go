@@ -26,7 +26,7 @@ func keys(own ...connect.Key) []connect.Key {
 		{Name: "url", Required: true, Doc: "the broker: mqtt://host:1883, or mqtts://host:8883 with TLS"},
 		{Name: "client.id", Doc: "the client ID, to which the task's number is added; millstream-NAME if not set"},
 	}, own...)
-	return append(all, messages.LoginKeys()...)
+	return append(all, messages.AuthKeys()...)
 }
 
 func server(c connect.Config) (messages.Server, []connect.Problem) {
@@ -44,15 +44,15 @@ func clientName(t connect.Task) string {
 
 func clientID(t connect.Task, n int) string { return fmt.Sprintf("%s-%d", clientName(t), n) }
 
-// passingID returns a client ID for a check or preview, which must not take over a task's session.
-func passingID(t connect.Task) string { return clientName(t) + "-" + rand.Text()[:8] }
+// temporaryID returns a client ID for a check or preview, which must not take over a task's session.
+func temporaryID(t connect.Task) string { return clientName(t) + "-" + rand.Text()[:8] }
 
 // connection is a connection to a broker.
 type connection struct {
 	client  *paho.Client
 	socket  *socket
 	session *state.State
-	welcome *paho.Connack
+	connack *paho.Connack
 }
 
 // dial connects with the packet hello. Other goroutines call receive and lost. The error is a connect.Problem.
@@ -67,7 +67,7 @@ func dial(ctx context.Context, t connect.Task, hello paho.Connect, receive func(
 	}
 	c := &connection{socket: &socket{Conn: conn, in: bufio.NewReader(conn), out: bufio.NewWriter(conn)}, session: state.NewInMemory()}
 	c.client = paho.NewClient(paho.ClientConfig{
-		Conn: c.socket, Session: unacknowledged{c.session}, AuthHandler: noExchange{}, PacketTimeout: messages.Patience,
+		Conn: c.socket, Session: unacknowledged{c.session}, AuthHandler: noExchange{}, PacketTimeout: messages.Timeout,
 		OnPublishReceived: []func(paho.PublishReceived) (bool, error){func(p paho.PublishReceived) (bool, error) {
 			receive(p.Packet)
 			return true, nil
@@ -79,25 +79,25 @@ func dial(ctx context.Context, t connect.Task, hello paho.Connect, receive func(
 	})
 	hello.KeepAlive, hello.Username, hello.Password = 30, t.Config["username"], []byte(t.Config["password"])
 	hello.UsernameFlag, hello.PasswordFlag = hello.Username != "", len(hello.Password) > 0
-	if c.welcome, err = c.client.Connect(ctx, &hello); err == nil {
+	if c.connack, err = c.client.Connect(ctx, &hello); err == nil {
 		return c, nil
 	}
 	_ = c.session.Close()
-	if c.welcome == nil {
+	if c.connack == nil {
 		return nil, connect.Problem{Key: "url", Message: fmt.Sprintf("%s does not answer as a broker of MQTT 5 does: %v", s.Address, err)}
 	}
 	key := "url"
-	switch c.welcome.ReasonCode {
+	switch c.connack.ReasonCode {
 	case packets.ConnackBadUsernameOrPassword, packets.ConnackNotAuthorized:
 		key = "password"
 	case packets.ConnackInvalidClientID:
 		key = "client.id"
 	}
-	return nil, connect.Problem{Key: key, Message: "the broker refuses: " + (&packets.Connack{ReasonCode: c.welcome.ReasonCode}).Reason()}
+	return nil, connect.Problem{Key: key, Message: "the broker refuses: " + (&packets.Connack{ReasonCode: c.connack.ReasonCode}).Reason()}
 }
 
-// visit connects without reading, and leaves no session.
-func visit(ctx context.Context, t connect.Task, id string) (*connection, error) {
+// connectOnce connects without reading, and leaves no session.
+func connectOnce(ctx context.Context, t connect.Task, id string) (*connection, error) {
 	return dial(ctx, t, paho.Connect{ClientID: id}, func(*paho.Publish) {}, func(error) {})
 }
 
@@ -115,7 +115,7 @@ func (c *connection) close() {
 }
 
 func check(ctx context.Context, t connect.Task) []connect.Problem {
-	c, err := visit(ctx, t, passingID(t))
+	c, err := connectOnce(ctx, t, temporaryID(t))
 	if problem, ok := errors.AsType[connect.Problem](err); ok {
 		return []connect.Problem{problem}
 	}
@@ -124,7 +124,7 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 }
 
 func (c *connection) lacksQoS() []connect.Problem {
-	if p := c.welcome.Properties; p != nil && p.MaximumQoS != nil && *p.MaximumQoS == 0 {
+	if p := c.connack.Properties; p != nil && p.MaximumQoS != nil && *p.MaximumQoS == 0 {
 		return connect.Problemf("url", "the broker has no QoS 1, without which messages get lost")
 	}
 	return nil
@@ -157,7 +157,7 @@ func (s *socket) Write(p []byte) (int, error) { return s.out.Write(p) }
 
 func (s *socket) Lock() {
 	s.mu.Lock()
-	_ = s.SetWriteDeadline(time.Now().Add(messages.Patience)) // if it is closed, the write fails
+	_ = s.SetWriteDeadline(time.Now().Add(messages.Timeout)) // if it is closed, the write fails
 }
 
 func (s *socket) Unlock() {

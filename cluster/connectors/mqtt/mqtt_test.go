@@ -138,7 +138,7 @@ func TestTasksComeAndGo(t *testing.T) {
 // Method: retained messages with QoS 0, which no window holds back, for the first of two filters.
 func TestManyRetained(t *testing.T) {
 	_, task := ends(t, "x")
-	c, err := visit(t.Context(), task, passingID(task))
+	c, err := connectOnce(t.Context(), task, temporaryID(task))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -48,14 +48,14 @@ func template(c connect.Config) (messages.Template, error) {
 
 type sink struct {
 	*connection
-	task  connect.Task
-	topic messages.Template
-	life  context.Context // ends with the connection, whose error is its cause
-	end   context.CancelCauseFunc
+	task    connect.Task
+	topic   messages.Template
+	connCtx context.Context // ends with the connection, whose error is its cause
+	end     context.CancelCauseFunc
 }
 
 func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
-	s.life, s.end = context.WithCancelCause(ctx)
+	s.connCtx, s.end = context.WithCancelCause(ctx)
 	if s.topic, err = template(s.task.Config); err != nil {
 		return connect.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
 	if problems := s.lacksQoS(); problems != nil {
 		return problems[0]
 	}
-	if p := s.welcome.Properties; p != nil && !p.RetainAvailable && s.task.Config.Bool("retain") {
+	if p := s.connack.Properties; p != nil && !p.RetainAvailable && s.task.Config.Bool("retain") {
 		return connect.Problem{Key: "retain", Message: "the broker retains no messages"}
 	}
 	return nil
@@ -76,7 +76,7 @@ func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
 // allows as many messages in flight as the broker accepts.
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	defer messages.Interrupt(ctx, s.socket)()
-	silence := time.AfterFunc(messages.Patience, func() { s.end(errors.New("the broker does not acknowledge")) })
+	silence := time.AfterFunc(messages.Timeout, func() { s.end(errors.New("the broker does not acknowledge")) })
 	defer silence.Stop()
 	var refused connect.Refused
 	answers := make([]<-chan packets.ControlPacket, len(records))
@@ -86,13 +86,13 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 			refused = append(refused, connect.Refusal{Index: i, Err: err})
 			continue
 		}
-		if answers[i], err = s.session.AddToSession(s.life, p); err == nil {
+		if answers[i], err = s.session.AddToSession(s.connCtx, p); err == nil {
 			_, err = p.WriteTo(s.socket)
 		}
 		if err != nil {
-			return fmt.Errorf("publish: %w", cmp.Or(context.Cause(s.life), err))
+			return fmt.Errorf("publish: %w", cmp.Or(context.Cause(s.connCtx), err))
 		}
-		silence.Reset(messages.Patience)
+		silence.Reset(messages.Timeout)
 	}
 	for i, answer := range answers {
 		if answer == nil {
@@ -102,12 +102,12 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		select {
 		case p := <-answer:
 			ack, _ = p.Content.(*packets.Puback)
-		case <-s.life.Done():
+		case <-s.connCtx.Done():
 		}
-		silence.Reset(messages.Patience)
+		silence.Reset(messages.Timeout)
 		switch {
 		case ack == nil:
-			return fmt.Errorf("publish: %w", cmp.Or(context.Cause(s.life), paho.ErrConnectionLost))
+			return fmt.Errorf("publish: %w", cmp.Or(context.Cause(s.connCtx), paho.ErrConnectionLost))
 		case ack.ReasonCode == packets.DisconnectPacketTooLarge: // mosquitto's response to a payload above its limit
 			refused = append(refused, connect.Refusal{Index: i, Err: errors.New("the message is larger than the broker takes")})
 		case ack.ReasonCode == packets.PubackTopicNameInvalid || ack.ReasonCode == packets.PubackPayloadFormatInvalid:
@@ -140,7 +140,7 @@ func (s *sink) packet(r *connect.Record) (*packets.Publish, error) {
 		p.Properties.User, size = append(p.Properties.User, u), size+5+len(u.Key)+len(u.Value)
 	}
 	limit := maxPacketBytes
-	if w := s.welcome.Properties; w != nil && w.MaximumPacketSize != nil {
+	if w := s.connack.Properties; w != nil && w.MaximumPacketSize != nil {
 		limit = int(min(*w.MaximumPacketSize, maxPacketBytes))
 	}
 	if size > limit {

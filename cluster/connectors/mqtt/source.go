@@ -78,11 +78,11 @@ func validateSource(c connect.Config) []connect.Problem {
 // forget ends sessions until the broker has no more, since there may have been more tasks earlier.
 func forget(ctx context.Context, t connect.Task) error {
 	for n := range maxSessions {
-		c, err := visit(ctx, t, clientID(t, n))
+		c, err := connectOnce(ctx, t, clientID(t, n))
 		if err != nil {
 			return err
 		}
-		if c.close(); !c.welcome.SessionPresent && n >= t.Count {
+		if c.close(); !c.connack.SessionPresent && n >= t.Count {
 			break
 		}
 	}
@@ -155,7 +155,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	}
 	filters := s.task.Config.List("mqtt.topics")
 	if s.task.Preview {
-		return s.join(ctx, paho.Connect{ClientID: passingID(s.task), CleanStart: true}, connect.Position{}, filters, "")
+		return s.join(ctx, paho.Connect{ClientID: temporaryID(s.task), CleanStart: true}, connect.Position{}, filters, "")
 	}
 	if count > 1 {
 		for i := range filters {
@@ -191,7 +191,7 @@ func (s *source) join(ctx context.Context, hello paho.Connect, at connect.Positi
 		return err
 	}
 	s.sessions[at.Where] = one
-	if before != "" && !one.welcome.SessionPresent {
+	if before != "" && !one.connack.SessionPresent {
 		s.lost++
 		s.task.Logger.Warn("the broker has not kept the session: messages since its end are lost", "session", hello.ClientID)
 		s.losses.Add(s.task.Now(), at.Where, fmt.Sprintf("the broker has not kept the session %q, so messages since its end are lost: "+

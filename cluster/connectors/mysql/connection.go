@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	answerLimit    = 2 * time.Minute // for everything but scans, which have no timeout
+	queryTimeout   = 2 * time.Minute // for everything but scans, which have no timeout
 	maxPacketBytes = 1<<30 + 1<<20   // the server's own limit, and a header
-	maxAnswerBytes = 256 << 20
+	maxResultBytes = 256 << 20
 )
 
 // session makes the format of values independent of the server's defaults, and tolerates backpressure from the topics for a day.
@@ -52,14 +52,14 @@ func (d *database) connect(ctx context.Context) (*connection, error) {
 func (d *database) connectWith(ctx context.Context, secure *tls.Config) (c *connection, err error) {
 	s := d.task.Config
 	address := net.JoinHostPort(s["database.hostname"], s["database.port"])
-	dialing, cancel := context.WithTimeout(ctx, answerLimit)
+	dialing, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	c = &connection{}
 	if c.raw, err = d.task.Dial(dialing, "tcp", address); err != nil {
 		return nil, err
 	}
 	c.unwatch = context.AfterFunc(ctx, func() { _ = c.raw.Close() })
-	c.within(answerLimit)
+	c.within(queryTimeout)
 	c.Conn, err = client.ConnectWithDialer(ctx, "tcp", address, s["database.user"], s["database.password"], "",
 		func(context.Context, string, string) (net.Conn, error) { return c.raw, nil },
 		func(c *client.Conn) error { c.SetTLSConfig(secure); return nil })
@@ -130,25 +130,25 @@ func present(b []byte) []byte {
 	return b
 }
 
-// answer is a result set as text; null is "".
-type answer [][]string
+// resultSet is a result set as text; null is "".
+type resultSet [][]string
 
-func (a answer) text(row, column int) string {
+func (a resultSet) text(row, column int) string {
 	if row >= len(a) || column >= len(a[row]) {
 		return ""
 	}
 	return a[row][column]
 }
 
-func (a answer) number(row, column int) int {
+func (a resultSet) number(row, column int) int {
 	n, _ := strconv.Atoi(a.text(row, column)) // null counts as 0
 	return n
 }
 
 // ask runs statements one after the other, and returns the rows of the last.
-func (c *connection) ask(statements ...string) (rows answer, err error) {
+func (c *connection) ask(statements ...string) (rows resultSet, err error) {
 	for _, sql := range statements {
-		c.within(answerLimit)
+		c.within(queryTimeout)
 		size := 0
 		rows = nil
 		err = c.each(sql, func(row capture.Row) error {
@@ -156,8 +156,8 @@ func (c *connection) ask(statements ...string) (rows answer, err error) {
 			for i, v := range row {
 				texts[i], size = string(v), size+16+len(v)
 			}
-			if rows, size = append(rows, texts), size+24; size > maxAnswerBytes {
-				return fmt.Errorf("a result set has more than %d bytes", maxAnswerBytes)
+			if rows, size = append(rows, texts), size+24; size > maxResultBytes {
+				return fmt.Errorf("a result set has more than %d bytes", maxResultBytes)
 			}
 			return nil
 		})
@@ -170,7 +170,7 @@ func (c *connection) ask(statements ...string) (rows answer, err error) {
 
 // event reads the next event of a binlog dump. A live server sends at least heartbeats.
 func (c *connection) event() ([]byte, error) {
-	c.within(answerLimit)
+	c.within(queryTimeout)
 	packet, err := c.ReadPacket()
 	switch {
 	case err != nil:

@@ -75,7 +75,7 @@ func (d *database) Connect(ctx context.Context, from *capture.Point) (err error)
 	if from == nil {
 		return nil
 	}
-	at, err := parsePlace(*from)
+	at, err := parseLogPosition(*from)
 	if err != nil {
 		return connect.Fatal(fmt.Errorf("the offset of the log does not belong to this connector: %w", err))
 	}
@@ -117,13 +117,13 @@ func (d *database) learnServer() error {
 }
 
 // end returns the log position after the last transaction.
-func (d *database) end(c *connection) (*place, error) {
+func (d *database) end(c *connection) (*logPosition, error) {
 	if d.kind == byDomains {
 		a, err := c.ask("SELECT @@gtid_binlog_pos")
 		if err != nil {
 			return nil, err
 		}
-		return parsePlace(capture.Point{Note: byDomains + " " + a.text(0, 0)})
+		return parseLogPosition(capture.Point{Note: byDomains + " " + a.text(0, 0)})
 	}
 	a, err := c.ask("SHOW BINARY LOG STATUS")
 	if code(err) == protocol.ER_PARSE_ERROR { // before 8.2
@@ -133,9 +133,9 @@ func (d *database) end(c *connection) (*place, error) {
 		return nil, err
 	}
 	if d.kind == bySet {
-		return parsePlace(capture.Point{Note: bySet + " " + a.text(0, 4)})
+		return parseLogPosition(capture.Point{Note: bySet + " " + a.text(0, 4)})
 	}
-	return parsePlace(capture.Point{At: uint64(a.number(0, 1)), Note: byFile + " " + d.variables["server_uuid"] + " " + a.text(0, 0)})
+	return parseLogPosition(capture.Point{At: uint64(a.number(0, 1)), Note: byFile + " " + d.variables["server_uuid"] + " " + a.text(0, 0)})
 }
 
 // Start returns the end of the log. The server's retention of the log does not depend on readers.
@@ -147,8 +147,8 @@ func (d *database) Start(context.Context) (capture.Point, error) {
 	return end.point(), nil
 }
 
-// survey returns the tables that the settings select, whether each can be captured, and if not, why.
-func (d *database) survey() (all map[capture.Name]bool, problems []connect.Problem, err error) {
+// selectTables returns the tables that the settings select, whether each can be captured, and if not, why.
+func (d *database) selectTables() (all map[capture.Name]bool, problems []connect.Problem, err error) {
 	a, err := d.control.ask("SELECT table_schema, table_name, table_type, engine FROM information_schema.tables WHERE table_type IN " +
 		"('BASE TABLE', 'SYSTEM VERSIONED') AND table_schema NOT IN ('" + strings.Join(ownDatabases, "', '") + "') ORDER BY 1, 2")
 	all = map[capture.Name]bool{}
@@ -172,7 +172,7 @@ func (d *database) survey() (all map[capture.Name]bool, problems []connect.Probl
 
 // Tables has nothing to publish, since the log includes all tables.
 func (d *database) Tables(context.Context) (map[capture.Name]string, error) {
-	all, problems, err := d.survey()
+	all, problems, err := d.selectTables()
 	if err == nil {
 		d.keys, err = d.foreignKeys()
 	}

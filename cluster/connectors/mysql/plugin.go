@@ -76,7 +76,7 @@ func (d *database) check(ctx context.Context) ([]connect.Problem, error) {
 	if err := d.Connect(ctx, nil); err != nil {
 		return nil, err
 	}
-	all, problems, err := d.survey()
+	all, problems, err := d.selectTables()
 	if err != nil {
 		return nil, err
 	}

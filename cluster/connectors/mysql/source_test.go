@@ -267,7 +267,7 @@ func TestPlacesAndStatements(t *testing.T) {
 		"mariadb ": 0, "mariadb 0-1-5,2-7-10": 15, "gtids ": 0, "gtids " + server + ":1-5:8": 6,
 		"file " + server + " a.b.000003": 3<<offsetBits | 4,
 	} {
-		if p, err := parsePlace(capture.Point{At: at, Note: note}); err != nil || p.point() != (capture.Point{At: at, Note: note}) {
+		if p, err := parseLogPosition(capture.Point{At: at, Note: note}); err != nil || p.point() != (capture.Point{At: at, Note: note}) {
 			t.Errorf("%q is read as %v: %v", note, p, err)
 		}
 	}

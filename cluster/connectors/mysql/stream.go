@@ -31,7 +31,7 @@ type stream struct {
 	tables   map[capture.Name]*table
 	checksum int // bytes at the end of each event
 
-	next   *place        // after the current transaction
+	next   *logPosition  // after the current transaction
 	point  capture.Point // before it
 	file   string
 	gtid   any  // of the transaction, for origin
@@ -44,7 +44,7 @@ type stream struct {
 
 // Follow reads the log as a replica does, event by event.
 func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.Log) error {
-	at, err := parsePlace(from)
+	at, err := parseLogPosition(from)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (v *view) freeze() error {
 	} else if a.text(0, 0) != "0" {
 		return errors.New("the server does not report the log position of a snapshot")
 	}
-	at, err := parsePlace(capture.Point{Note: byDomains + " " + a.text(0, 1)})
+	at, err := parseLogPosition(capture.Point{Note: byDomains + " " + a.text(0, 1)})
 	if err == nil {
 		v.point = at.point()
 	}

@@ -26,7 +26,7 @@ func keys(own ...connect.Key) []connect.Key {
 		connect.Key{Name: "token", Type: connect.Secret, Doc: "an authentication token"},
 		connect.Key{Name: "credentials", Type: connect.Secret, Doc: "the text of a .creds file to authenticate with"},
 	)
-	return append(all, messages.LoginKeys()...)
+	return append(all, messages.AuthKeys()...)
 }
 
 func servers(c connect.Config) ([]messages.Server, []connect.Problem) {
@@ -104,7 +104,7 @@ func options(t connect.Task, s messages.Server, socket net.Conn, failed func(err
 	all := []natsgo.Option{
 		natsgo.Name(fmt.Sprintf("millstream-%s-%d", t.Connector, t.Number)), natsgo.SetCustomDialer(dialed{socket}),
 		natsgo.SkipHostLookup(), natsgo.IgnoreDiscoveredServers(), natsgo.NoReconnect(),
-		natsgo.Timeout(messages.Patience), natsgo.PingInterval(messages.Patience), natsgo.FlusherTimeout(messages.Patience),
+		natsgo.Timeout(messages.Timeout), natsgo.PingInterval(messages.Timeout), natsgo.FlusherTimeout(messages.Timeout),
 		natsgo.UserInfo(t.Config["username"], t.Config["password"]), natsgo.Token(t.Config["token"]),
 		natsgo.ClosedHandler(func(c *natsgo.Conn) {
 			failed(fmt.Errorf("the connection to %s is lost: %w", s.Address, cmp.Or(c.LastError(), net.ErrClosed)))
@@ -126,7 +126,7 @@ func options(t connect.Task, s messages.Server, socket net.Conn, failed func(err
 
 // flush returns when the server has processed everything that was sent, without an error.
 func (c *connection) flush(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, messages.Patience)
+	ctx, cancel := context.WithTimeout(ctx, messages.Timeout)
 	defer cancel()
 	if err := c.client.FlushWithContext(ctx); err != nil {
 		return err

@@ -42,7 +42,7 @@ func Sink() connect.Plugin {
 			if _, err := template(c); err != nil {
 				problems = append(problems, connect.Problem{Key: "subject", Message: err.Error()})
 			}
-			if obeyed(c["key.header"]) {
+			if isControlHeader(c["key.header"]) {
 				problems = append(problems, connect.Problem{Key: "key.header", Message: "must not begin with Nats-: those are the server's"})
 			}
 			return problems
@@ -66,7 +66,7 @@ func checkJetStream(ctx context.Context, c *connection, config connect.Config) e
 	if !config.Bool("jetstream") {
 		return nil
 	}
-	js, err := jetstream.New(c.client, jetstream.WithDefaultTimeout(messages.Patience))
+	js, err := jetstream.New(c.client, jetstream.WithDefaultTimeout(messages.Timeout))
 	if err == nil {
 		_, err = js.AccountInfo(ctx)
 	}
@@ -77,15 +77,15 @@ func checkJetStream(ctx context.Context, c *connection, config connect.Config) e
 	return nil
 }
 
-// obeyed reports whether the server acts on a header, such as Nats-Rollup, which empties a stream.
-func obeyed(header string) bool { return strings.HasPrefix(strings.ToLower(header), "nats-") }
+// isControlHeader reports whether the server acts on a header, such as Nats-Rollup, which empties a stream.
+func isControlHeader(header string) bool { return strings.HasPrefix(strings.ToLower(header), "nats-") }
 
 type sink struct {
 	connection
 	task    connect.Task
 	subject messages.Template
 	js      jetstream.JetStream // nil for core NATS
-	life    context.Context     // ends with the connection, whose error is its cause
+	connCtx context.Context     // ends with the connection, whose error is its cause
 	end     context.CancelCauseFunc
 
 	readings map[connect.Partition]string
@@ -103,17 +103,17 @@ func (s *sink) id(r *connect.Record) string {
 }
 
 func (s *sink) Open(ctx context.Context, _ []connect.Partition) (err error) {
-	s.life, s.end = context.WithCancelCause(ctx)
+	s.connCtx, s.end = context.WithCancelCause(ctx)
 	if s.subject, err = template(s.task.Config); err != nil {
 		return connect.Fatal(err)
 	}
 	if err = s.open(ctx, s.task, s.end); err == nil && s.task.Config.Bool("jetstream") {
-		s.js, err = jetstream.New(s.client, jetstream.WithPublishAsyncTimeout(messages.Patience))
+		s.js, err = jetstream.New(s.client, jetstream.WithPublishAsyncTimeout(messages.Timeout))
 	}
 	return err
 }
 
-type underWay struct {
+type inFlight struct {
 	index  int
 	answer jetstream.PubAckFuture
 }
@@ -121,7 +121,7 @@ type underWay struct {
 func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	defer messages.Interrupt(ctx, s.socket)()
 	var refused connect.Refused
-	var window []underWay
+	var window []inFlight
 	size := 0
 	for i := range records {
 		m, err := s.message(&records[i])
@@ -141,7 +141,7 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 		case err != nil:
 			return fmt.Errorf("publish: %w", err)
 		case answer != nil:
-			window, size = append(window, underWay{i, answer}), size+len(m.Data)
+			window, size = append(window, inFlight{i, answer}), size+len(m.Data)
 		}
 		if len(window) >= windowMessages || size >= windowBytes {
 			if err := s.await(window, &refused); err != nil {
@@ -161,12 +161,12 @@ func (s *sink) Write(ctx context.Context, records []connect.Record) error {
 	return messages.Refusals(refused)
 }
 
-func (s *sink) await(window []underWay, refused *connect.Refused) error {
+func (s *sink) await(window []inFlight, refused *connect.Refused) error {
 	for _, m := range window {
 		select {
 		case <-m.answer.Ok():
-		case <-s.life.Done():
-			return fmt.Errorf("publish: %w", context.Cause(s.life))
+		case <-s.connCtx.Done():
+			return fmt.Errorf("publish: %w", context.Cause(s.connCtx))
 		case err := <-m.answer.Err():
 			api, ok := errors.AsType[*jetstream.APIError](err)
 			switch {
@@ -192,7 +192,7 @@ func (s *sink) message(r *connect.Record) (*natsgo.Msg, error) {
 	}
 	m := &natsgo.Msg{Subject: subject, Data: messages.Bytes(r.Value), Header: natsgo.Header{jetstream.MsgIDHeader: {s.id(r)}}}
 	for _, h := range r.Headers {
-		if h.Key != "" && !obeyed(h.Key) {
+		if h.Key != "" && !isControlHeader(h.Key) {
 			m.Header.Add(headerName(h.Key), headerValue(h.Value))
 		}
 	}

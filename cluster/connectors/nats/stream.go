@@ -27,7 +27,7 @@ type streamSource struct {
 	consumer jetstream.Consumer
 
 	start       messages.Start
-	heard       time.Time
+	lastHeard   time.Time
 	read, sent  uint64 // messages read so far, and sent by the server as of the last check
 	lag, missed int64
 	expected    uint64 // the next sequence; 0 before the first message
@@ -42,7 +42,7 @@ type stored struct {
 
 // findStream's error is a connect.Problem.
 func findStream(ctx context.Context, c *connection, name string) (jetstream.Stream, error) {
-	js, err := jetstream.New(c.client, jetstream.WithDefaultTimeout(messages.Patience))
+	js, err := jetstream.New(c.client, jetstream.WithDefaultTimeout(messages.Timeout))
 	var stream jetstream.Stream
 	if err == nil {
 		stream, err = js.Stream(ctx, name)
@@ -122,7 +122,7 @@ func (s *streamSource) consume(ctx context.Context, created time.Time) (err erro
 	if s.consumer, err = s.stream.CreateConsumer(ctx, config); err != nil {
 		return err
 	}
-	s.heard, s.lag = s.task.Now(), int64(s.consumer.CachedInfo().NumPending)
+	s.lastHeard, s.lag = s.task.Now(), int64(s.consumer.CachedInfo().NumPending)
 	if info, err := s.stream.Info(ctx); err != nil {
 		return err
 	} else if !info.Created.Equal(created) {
@@ -137,9 +137,9 @@ func (s *streamSource) Read(ctx context.Context) ([]connect.Record, error) {
 	}
 	records, err := s.inbox.Read(ctx, s.record)
 	if now := s.task.Now(); len(records) > 0 {
-		s.heard = now
-	} else if err == nil && now.Sub(s.heard) > quietLimit {
-		s.heard = now
+		s.lastHeard = now
+	} else if err == nil && now.Sub(s.lastHeard) > quietLimit {
+		s.lastHeard = now
 		info, err := s.consumer.Info(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("read stream %s: %w", s.task.Config["stream"], err)

@@ -98,10 +98,10 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 // recent orders by timestamp the records of an ID that come from several partitions, as after partitions were added.
 type recent struct {
 	seed       maphash.Seed
-	young, old map[uint64]sighting
+	young, old map[uint64]lastRecord
 }
 
-type sighting struct {
+type lastRecord struct {
 	partition uint64
 	timeMs    int64
 }
@@ -109,9 +109,9 @@ type sighting struct {
 // outdated reports whether another partition has had a later record for the same document. If not, it remembers this one.
 func (r *recent) outdated(t target, in *connect.Record) bool {
 	if r.young == nil {
-		r.seed, r.young = maphash.MakeSeed(), map[uint64]sighting{}
+		r.seed, r.young = maphash.MakeSeed(), map[uint64]lastRecord{}
 	}
-	key, now := maphash.Comparable(r.seed, t), sighting{maphash.Comparable(r.seed, in.Place.Partition), in.Time.UnixMilli()}
+	key, now := maphash.Comparable(r.seed, t), lastRecord{maphash.Comparable(r.seed, in.Place.Partition), in.Time.UnixMilli()}
 	last, ok := r.young[key]
 	if !ok {
 		last, ok = r.old[key]
@@ -120,7 +120,7 @@ func (r *recent) outdated(t target, in *connect.Record) bool {
 		return true
 	}
 	if r.young[key] = now; len(r.young) >= maxRecent {
-		r.young, r.old = map[uint64]sighting{}, r.young
+		r.young, r.old = map[uint64]lastRecord{}, r.young
 	}
 	return false
 }

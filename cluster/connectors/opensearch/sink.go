@@ -124,7 +124,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	}
 	for i := range all {
 		u := all[(s.task.Number+i)%len(all)]
-		if err = s.greet(ctx, u); err == nil {
+		if err = s.ping(ctx, u); err == nil {
 			s.server = strings.TrimSuffix(u.JoinPath("_bulk").String(), "/_bulk")
 			break
 		}
@@ -132,7 +132,7 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) (err error) 
 	return err
 }
 
-func (s *sink) greet(ctx context.Context, u *url.URL) error {
+func (s *sink) ping(ctx context.Context, u *url.URL) error {
 	a, err := s.client.Do(ctx, http.MethodGet, u.String(), nil, nil)
 	var said struct{ Version struct{ Number string } }
 	switch {

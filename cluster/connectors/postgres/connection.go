@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	answerLimit     = 2 * time.Minute // for everything but scans and slot creation, which have no timeout
+	queryTimeout    = 2 * time.Minute // for everything but scans and slot creation, which have no timeout
 	closeLimit      = time.Second
 	maxMessageBytes = 512 << 20
-	maxAnswerBytes  = maxMessageBytes
+	maxResultBytes  = maxMessageBytes
 )
 
 // blank sets everything that pgconn would otherwise take from PG* variables or files. pgconn has no other way to build a
@@ -55,13 +55,13 @@ func (d *database) connect(ctx context.Context, replication bool) (*pgconn.PgCon
 			c.Fallbacks = []*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port}}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	return pgconn.ConnectConfig(ctx, c)
 }
 
-// hangUp closes a connection, and waits for the cancellation of a running statement.
-func hangUp(conn *pgconn.PgConn) {
+// disconnect closes a connection, and waits for the cancellation of a running statement.
+func disconnect(conn *pgconn.PgConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()
 	_ = conn.Close(ctx) // nothing is written that could be lost
@@ -71,27 +71,27 @@ func hangUp(conn *pgconn.PgConn) {
 	}
 }
 
-// answer is a result set as text.
-type answer []capture.Row
+// resultSet is a result set as text.
+type resultSet []capture.Row
 
 // text returns "" for null and for a missing cell.
-func (a answer) text(row, column int) string {
+func (a resultSet) text(row, column int) string {
 	if row >= len(a) || column >= len(a[row]) {
 		return ""
 	}
 	return string(a[row][column])
 }
 
-func (a answer) yes(row, column int) bool { return a.text(row, column) == "t" }
+func (a resultSet) yes(row, column int) bool { return a.text(row, column) == "t" }
 
-func (a answer) number(row, column int) int64 {
+func (a resultSet) number(row, column int) int64 {
 	n, _ := strconv.ParseInt(a.text(row, column), 10, 64) // null counts as 0
 	return n
 }
 
 // ask runs one statement.
-func ask(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+func ask(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string) (resultSet, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var values [][]byte
 	for _, arg := range args {
@@ -101,7 +101,7 @@ func ask(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string) (
 }
 
 // command runs statements by the simple protocol, the only one of a replication connection, and returns the rows of the last.
-func command(ctx context.Context, conn *pgconn.PgConn, sql string) (rows answer, err error) {
+func command(ctx context.Context, conn *pgconn.PgConn, sql string) (rows resultSet, err error) {
 	results := conn.Exec(ctx, sql)
 	for results.NextResult() {
 		if rows, err = gather(results.ResultReader()); err != nil {
@@ -111,7 +111,7 @@ func command(ctx context.Context, conn *pgconn.PgConn, sql string) (rows answer,
 	return rows, results.Close()
 }
 
-func gather(r *pgconn.ResultReader) (rows answer, err error) {
+func gather(r *pgconn.ResultReader) (rows resultSet, err error) {
 	for size := 0; r.NextRow(); {
 		row := make(capture.Row, len(r.Values()))
 		for i, v := range r.Values() {
@@ -119,8 +119,8 @@ func gather(r *pgconn.ResultReader) (rows answer, err error) {
 				row[i] = append([]byte{}, v...)
 			}
 		}
-		if size += 24; size > maxAnswerBytes {
-			return nil, fmt.Errorf("a result set has more than %d bytes", maxAnswerBytes)
+		if size += 24; size > maxResultBytes {
+			return nil, fmt.Errorf("a result set has more than %d bytes", maxResultBytes)
 		}
 		rows = append(rows, row)
 	}
@@ -129,7 +129,7 @@ func gather(r *pgconn.ResultReader) (rows answer, err error) {
 }
 
 // query runs a statement on the connection that all goroutines share.
-func (d *database) query(ctx context.Context, sql string, args ...string) (answer, error) {
+func (d *database) query(ctx context.Context, sql string, args ...string) (resultSet, error) {
 	d.asking.Lock()
 	defer d.asking.Unlock()
 	return ask(ctx, d.control, sql, args...)

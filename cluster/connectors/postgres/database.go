@@ -79,8 +79,8 @@ func (d *database) identify(ctx context.Context) (end uint64, err error) {
 	} else if err != nil {
 		return 0, err
 	}
-	defer hangUp(conn)
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer disconnect(conn)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	a, err := command(ctx, conn, "IDENTIFY_SYSTEM")
 	if err != nil {
@@ -159,7 +159,7 @@ func (d *database) Start(ctx context.Context) (capture.Point, error) {
 	if err != nil {
 		return capture.Point{}, err
 	}
-	defer hangUp(conn)
+	defer disconnect(conn)
 	point, _, err := d.makeSlot(ctx, conn, quote(d.slot)+" LOGICAL pgoutput NOEXPORT_SNAPSHOT")
 	return point, err
 }
@@ -216,6 +216,6 @@ func (d *database) Warnings() []string {
 func (d *database) Close() {
 	d.measuring.Wait()
 	if d.control != nil {
-		hangUp(d.control)
+		disconnect(d.control)
 	}
 }

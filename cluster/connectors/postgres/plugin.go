@@ -122,7 +122,7 @@ func (d *database) check(ctx context.Context) (problems []connect.Problem, err e
 	if err := d.open(ctx); err != nil {
 		return nil, err
 	}
-	found, err := d.survey(ctx)
+	found, err := d.selectTables(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -55,8 +55,8 @@ func (d *database) findPublication(ctx context.Context) (exists, own bool, err e
 	return len(a) > 0, a.text(0, 0) == d.signature(), err
 }
 
-// survey reads the catalog, and changes nothing.
-func (d *database) survey(ctx context.Context) (f findings, err error) {
+// selectTables reads the catalog, and changes nothing.
+func (d *database) selectTables(ctx context.Context) (f findings, err error) {
 	var own bool
 	if f.exists, own, err = d.findPublication(ctx); err != nil {
 		return f, err
@@ -105,7 +105,7 @@ func (d *database) survey(ctx context.Context) (f findings, err error) {
 }
 
 // unreadable returns why a snapshot of the table in a row of allTables would fail, or "" if it would not.
-func (d *database) unreadable(n capture.Name, a answer, row int) string {
+func (d *database) unreadable(n capture.Name, a resultSet, row int) string {
 	var denied []string
 	_ = json.Unmarshal([]byte(a.text(row, 7)), &denied) // null: none
 	denied = slices.DeleteFunc(denied, func(column string) bool { return !d.settings.TakesColumn(n, column) })
@@ -155,7 +155,7 @@ func (d *database) mayPublish(ctx context.Context) error {
 
 // Tables keeps the connector's own publication in line with the settings. A table that cannot be captured stops no other.
 func (d *database) Tables(ctx context.Context) (map[capture.Name]string, error) {
-	f, err := d.survey(ctx)
+	f, err := d.selectTables(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func (d *database) Tables(ctx context.Context) (map[capture.Name]string, error) 
 	if err := d.publish(ctx, f); err != nil {
 		return nil, fmt.Errorf("publication %q: %w", d.publication, err)
 	}
-	f, err = d.survey(ctx)
+	f, err = d.selectTables(ctx)
 	// A table that was created just now waits for the next call, since no view may have a table before the log does.
 	maps.DeleteFunc(f.ids, func(n capture.Name, _ string) bool { return slices.Contains(f.add, "ONLY "+qualified(n)) })
 	return f.ids, err
@@ -195,7 +195,7 @@ func (d *database) publish(ctx context.Context, f findings) error {
 	if len(f.add) > 0 {
 		sql = append(sql, "ALTER "+publication+" ADD TABLE "+strings.Join(f.add, ", "))
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	d.asking.Lock()
 	defer d.asking.Unlock()

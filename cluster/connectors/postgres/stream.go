@@ -25,20 +25,20 @@ var errBroken = errors.New("the server has sent a message that is not of pgoutpu
 
 func buffered(r io.Reader) io.Reader { return bufio.NewReaderSize(r, 64<<10) }
 
-// impatient is a connection with deadlines on its reads and writes.
-type impatient struct{ net.Conn }
+// deadlineConn is a connection with deadlines on its reads and writes.
+type deadlineConn struct{ net.Conn }
 
-func (c impatient) Read(b []byte) (int, error) {
-	if err := c.SetReadDeadline(time.Now().Add(answerLimit)); err != nil {
+func (c deadlineConn) Read(b []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(queryTimeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(b)
 }
 
-func (c impatient) send(m pgproto3.FrontendMessage) error {
+func (c deadlineConn) send(m pgproto3.FrontendMessage) error {
 	b, err := m.Encode(nil)
 	if err == nil {
-		err = c.SetWriteDeadline(time.Now().Add(answerLimit))
+		err = c.SetWriteDeadline(time.Now().Add(queryTimeout))
 	}
 	if err == nil {
 		_, err = c.Write(b)
@@ -72,15 +72,15 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 		// From here on one goroutine reads and one writes, which pgconn does not allow.
 		taken, err := conn.Hijack()
 		if err != nil {
-			hangUp(conn)
+			disconnect(conn)
 			return err
 		}
 		s := &stream{d: d, log: to, tables: map[uint32]*table{}, renamed: map[uint32]capture.Name{}}
-		return s.read(ctx, impatient{taken.Conn}, from.At)
+		return s.read(ctx, deadlineConn{taken.Conn}, from.At)
 	})
 }
 
-func (s *stream) read(ctx context.Context, conn impatient, from uint64) error {
+func (s *stream) read(ctx context.Context, conn deadlineConn, from uint64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
@@ -116,7 +116,7 @@ func (s *stream) read(ctx context.Context, conn impatient, from uint64) error {
 }
 
 // sendStatuses keeps running while backpressure blocks the reader. Otherwise the server would close the connection.
-func (d *database) sendStatuses(ctx context.Context, conn impatient) {
+func (d *database) sendStatuses(ctx context.Context, conn deadlineConn) {
 	tick := time.NewTicker(min(statusEvery, d.task.Config.Duration("table.poll.interval.ms")))
 	defer tick.Stop()
 	for wantsReply := true; ; {
@@ -204,7 +204,7 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 		t.KeyOnly = !r.full
 	}
 	if err == nil && r.full {
-		var key answer
+		var key resultSet
 		key, err = s.d.query(ctx, keyColumns, formatOID(r.oid))
 		t.takeKey(key)
 	}

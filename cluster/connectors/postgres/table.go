@@ -55,7 +55,7 @@ func (d *database) describe(ctx context.Context, r relation) (*table, error) {
 }
 
 // takeKey sets the key from a result of keyColumns, or to none if one of the columns is not published.
-func (t *table) takeKey(names answer) {
+func (t *table) takeKey(names resultSet) {
 	t.Order = nil
 	for i := range names {
 		t.Order = append(t.Order, slices.IndexFunc(t.Columns, func(c capture.Column) bool { return c.Name == names.text(i, 0) }))

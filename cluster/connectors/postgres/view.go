@@ -64,7 +64,7 @@ func (v *view) freeze(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer hangUp(exporter)
+	defer disconnect(exporter)
 	var snapshot string
 	words := fmt.Sprintf("millstream_snapshot_%d TEMPORARY LOGICAL pgoutput EXPORT_SNAPSHOT", exporter.PID())
 	if v.point, snapshot, err = v.d.makeSlot(ctx, exporter, words); err == nil {
@@ -82,7 +82,7 @@ func (v *view) Origin(t *capture.Table) []any {
 }
 
 // Close ends the transaction.
-func (v *view) Close() { hangUp(v.conn) }
+func (v *view) Close() { disconnect(v.conn) }
 
 // Table reads the catalog.
 func (v *view) Table(ctx context.Context, name capture.Name) (*capture.Table, error) {

@@ -18,7 +18,7 @@ func keys(own ...connect.Key) []connect.Key {
 		{Name: "url", Required: true, Doc: "the server: redis://host:6379, or rediss://host:6379 with TLS"},
 		{Name: "database", Type: connect.Int, Default: "0", Doc: "the number of the database"},
 	}, own...)
-	return append(all, messages.LoginKeys()...)
+	return append(all, messages.AuthKeys()...)
 }
 
 func server(c connect.Config) (messages.Server, []connect.Problem) {
@@ -28,7 +28,7 @@ func server(c connect.Config) (messages.Server, []connect.Problem) {
 
 // connection is an authenticated connection. The zero value can be closed.
 type connection struct {
-	socket *guarded
+	socket *boundedConn
 	client redigo.Conn
 }
 
@@ -49,8 +49,8 @@ func (c *connection) open(ctx context.Context, t connect.Task) error {
 	if err != nil {
 		return connect.Problem{Key: "url", Message: err.Error()}
 	}
-	c.socket = &guarded{Conn: conn}
-	c.client = redigo.NewConn(c.socket, messages.Patience, messages.Patience)
+	c.socket = &boundedConn{Conn: conn}
+	c.client = redigo.NewConn(c.socket, messages.Timeout, messages.Timeout)
 	if user, password := t.Config["username"], t.Config["password"]; user != "" || password != "" {
 		login := cmd("AUTH", password)
 		if user != "" {

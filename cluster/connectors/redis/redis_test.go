@@ -219,7 +219,7 @@ func TestGuard(t *testing.T) {
 		return text
 	}
 	for range 500 {
-		var g guarded
+		var g boundedConn
 		text := reply(5) + reply(5)
 		for piece := range slices.Chunk([]byte(text), 1+random.IntN(9)) {
 			if !g.scan(piece) {
@@ -228,7 +228,7 @@ func TestGuard(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"*99999999999\r\n", "$999999999\r\n", strings.Repeat("*1\r\n", 99), strings.Repeat("+", 1<<17)} {
-		if new(guarded).scan([]byte(text)) {
+		if new(boundedConn).scan([]byte(text)) {
 			t.Errorf("%.20q passes", text)
 		}
 	}

@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	maxNameBytes   = 1024
-	maxAnswerBytes = 32 << 20         // of every response but an object
-	callLimit      = 15 * time.Minute // of a whole listing or upload; a stalled connection fails sooner
+	maxNameBytes     = 1024
+	maxResponseBytes = 32 << 20         // of every response but an object
+	callLimit        = 15 * time.Minute // of a whole listing or upload; a stalled connection fails sooner
 )
 
 func keys(own ...connect.Key) []connect.Key {
@@ -90,13 +90,13 @@ func (b *bucket) open(t connect.Task) error {
 		endpoint, s.TLS.ServerName = strings.TrimSuffix(s.Address, ":443"), "" // the bucket may be a part of the host's name
 	}
 	b.name, b.transport = c["s3.bucket.name"], &http.Transport{
-		TLSClientConfig: s.TLS, DisableCompression: true, IdleConnTimeout: messages.Patience, MaxResponseHeaderBytes: 1 << 20,
+		TLSClientConfig: s.TLS, DisableCompression: true, IdleConnTimeout: messages.Timeout, MaxResponseHeaderBytes: 1 << 20,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			conn, err := messages.Server{Address: address}.Dial(ctx, t)
 			if err != nil {
 				return nil, err
 			}
-			return lively{conn}, nil
+			return idleTimeoutConn{conn}, nil
 		},
 	}
 	client, err := minio.New(endpoint, &minio.Options{
@@ -164,16 +164,16 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 	return []connect.Problem{{Key: cmp.Or(key, "store.url"), Message: err.Error()}}
 }
 
-// lively is a connection that fails after a minute without traffic in either direction.
-type lively struct{ net.Conn }
+// idleTimeoutConn is a connection that fails after a minute without traffic in either direction.
+type idleTimeoutConn struct{ net.Conn }
 
-func (c lively) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(2 * messages.Patience)) // if it is closed, the call fails
+func (c idleTimeoutConn) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(2 * messages.Timeout)) // if it is closed, the call fails
 	return c.Conn.Read(p)
 }
 
-func (c lively) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(2 * messages.Patience))
+func (c idleTimeoutConn) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(2 * messages.Timeout))
 	return c.Conn.Write(p)
 }
 
@@ -183,7 +183,7 @@ type bounded struct{ *http.Transport }
 func (b bounded) RoundTrip(r *http.Request) (*http.Response, error) {
 	answer, err := b.Transport.RoundTrip(r)
 	if err == nil && (r.Method != http.MethodGet || r.URL.RawQuery != "" || answer.StatusCode != http.StatusOK) {
-		answer.Body = http.MaxBytesReader(nil, answer.Body, maxAnswerBytes)
+		answer.Body = http.MaxBytesReader(nil, answer.Body, maxResponseBytes)
 	}
 	return answer, err
 }

@@ -24,8 +24,8 @@ func (u unreadable) Error() string { return string(u) }
 // errLongLine is the error of a line above maxLineBytes. The next call continues after it.
 var errLongLine = errors.New("the line is too long")
 
-// packings lists the magic bytes of formats that have no lines.
-var packings = []struct {
+// binaryFormats lists the magic bytes of formats that have no lines.
+var binaryFormats = []struct {
 	at          int
 	magic, what string
 }{
@@ -92,7 +92,7 @@ func (o *object) begin() (err error) {
 	if err != nil && err != io.EOF && len(first) < 4 { // otherwise the error recurs after the preceding lines
 		return err
 	}
-	for _, p := range packings {
+	for _, p := range binaryFormats {
 		if bytes.HasPrefix(first[min(p.at, len(first)):], []byte(p.magic)) {
 			return unreadable("the object is " + p.what + ", and is left out: unpack it, or save it as text in UTF-8")
 		}

@@ -60,7 +60,7 @@ func Source() connect.Plugin {
 			}
 			return []string{c["topic"]}
 		},
-		Source: func(t connect.Task) connect.Source { return &source{task: t, standing: map[string]standing{}} },
+		Source: func(t connect.Task) connect.Source { return &source{task: t, blocked: map[string]blocked{}} },
 	}
 }
 
@@ -81,10 +81,10 @@ type source struct {
 	planned []planned
 	object  *object // of planned[0]
 
-	standing map[string]standing // by source partition
-	round    uint64              // counts listings; one that maxPlanned has cut continues in the same round
-	cut      bool
-	losses   messages.Losses
+	blocked map[string]blocked // by source partition
+	round   uint64             // counts listings; one that maxPlanned has cut continues in the same round
+	cut     bool
+	losses  messages.Losses
 }
 
 // planned is an object that has lines after source offset.
@@ -112,7 +112,7 @@ func (s *source) owns(where string) bool {
 }
 
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
-	for len(s.planned) > 0 && s.stands(s.planned[0].position.Where) {
+	for len(s.planned) > 0 && s.isBlocked(s.planned[0].position.Where) {
 		s.planned = s.planned[1:]
 	}
 	if len(s.planned) > 0 {
@@ -147,7 +147,7 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		if delete(unseen, where); !s.owns(where) || o.Size == 0 || strings.HasSuffix(o.Key, "/") || !s.pattern.MatchString(o.Key) {
 			continue
 		}
-		if s.standing[where].name == o.Key {
+		if s.blocked[where].name == o.Key {
 			stillThere[where] = true
 		}
 		at := connect.Mark{uint64(first)}
@@ -158,7 +158,7 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		} else if ok && last[0] == at[0] {
 			at[1] = last[1]
 		}
-		if at[1] < whole && !s.passOver(where, o.Key, o.ETag) {
+		if at[1] < whole && !s.skipBlocked(where, o.Key, o.ETag) {
 			s.planned = append(s.planned, planned{o.Key, o.ETag, o.Size, connect.Position{Where: where, At: at}})
 		}
 		if s.cut = len(s.planned) >= limit; s.cut {
@@ -166,7 +166,7 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		}
 	}
 	s.listed, s.cut = s.task.Now(), false
-	s.forgetStanding(stillThere)
+	s.forgetBlocked(stillThere)
 	s.warnOfShort(short)
 	var gone []connect.Record
 	for where, at := range unseen {
@@ -223,14 +223,14 @@ func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
 			p.position.At[1] = whole
 			s.object.close()
 			s.object, s.planned = nil, s.planned[1:]
-			delete(s.standing, p.position.Where)
+			delete(s.blocked, p.position.Where)
 			return append(records, connect.Record{Position: p.position}), nil
 		case errors.Is(err, errLongLine) && s.object.line > p.position.At[1]:
-			s.stand(fmt.Sprintf("has more than 32 MiB in line %d, and is read up to that: replace it", s.object.line), true)
+			s.block(fmt.Sprintf("has more than 32 MiB in line %d, and is read up to that: replace it", s.object.line), true)
 			return records, nil
 		case errors.Is(err, errLongLine): // release 0.2.0 has made a dead letter of it
 		case err != nil && refusal(s.object.broken) != "":
-			s.stand(refusal(s.object.broken), false)
+			s.block(refusal(s.object.broken), false)
 			return records, nil
 		case err != nil && !bad:
 			return nil, fmt.Errorf("read %q: %w", p.name, err)
@@ -239,7 +239,7 @@ func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
 			records = append(records, s.record(p, line, err))
 		}
 	}
-	delete(s.standing, p.position.Where)
+	delete(s.blocked, p.position.Where)
 	return records, nil
 }
 
@@ -269,7 +269,7 @@ func (s *source) Figures() map[string]int64 {
 	for _, p := range s.planned {
 		size += p.size
 	}
-	return map[string]int64{"lag_bytes": size, "waiting_objects": int64(len(s.planned)), "unreadable_objects": int64(len(s.standing))}
+	return map[string]int64{"lag_bytes": size, "waiting_objects": int64(len(s.planned)), "unreadable_objects": int64(len(s.blocked))}
 }
 
 func (s *source) Close() error {

@@ -79,11 +79,11 @@ func validateSink(c connect.Config) []connect.Problem {
 
 // sink takes every batch through the same steps: records → edits by table → tables that fit → rows → one transaction.
 type sink struct {
-	dialects []Dialect
-	task     connect.Task
-	db       session
-	book     book
-	tables   map[tableName]*table
+	dialects    []Dialect
+	task        connect.Task
+	db          session
+	offsetStore offsetStore
+	tables      map[tableName]*table
 
 	keyFields []string        // pk.fields
 	only      map[string]bool // fields.whitelist
@@ -103,7 +103,7 @@ func (s *sink) warn(subject, format string, args ...any) {
 // Warnings implements connect.Warner.
 func (s *sink) Warnings() []string { return slices.Sorted(maps.Values(s.warnings)) }
 
-func (s *sink) Readings(names map[connect.Partition]string) { s.book.readings = names }
+func (s *sink) Readings(names map[connect.Partition]string) { s.offsetStore.readings = names }
 
 func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	s.tables, s.only, s.keyFields = map[tableName]*table{}, map[string]bool{}, s.task.Config.List("pk.fields")
@@ -117,8 +117,8 @@ func (s *sink) Open(ctx context.Context, parts []connect.Partition) error {
 	for i, name := range s.keyFields {
 		s.keyFields[i] = s.name(name)
 	}
-	s.book.db, s.book.name = &s.db, parseTableName(s.task.Config["offsets.table"])
-	return s.db.bounded(ctx, func() error { return s.book.open(s.task.Connector, parts) })
+	s.offsetStore.db, s.offsetStore.name = &s.db, parseTableName(s.task.Config["offsets.table"])
+	return s.db.bounded(ctx, func() error { return s.offsetStore.open(s.task.Connector, parts) })
 }
 
 // name converts the name of a table or a column for the database.
@@ -157,12 +157,12 @@ func (s *sink) write(records []connect.Record, again bool) error {
 		}
 	}
 	edits := s.unwritten(targets)
-	err = s.book.write(records, func() error { return s.apply(edits) })
+	err = s.offsetStore.write(records, func() error { return s.apply(edits) })
 	if !errors.Is(err, ErrConstraint) || !slices.ContainsFunc(edits, func(e *edit) bool { return e.isChange }) {
 		return err
 	}
 	if len(edits) > 1 {
-		err = s.book.write(records, func() error { return s.applyPatiently(edits) })
+		err = s.offsetStore.write(records, func() error { return s.applyDeferring(edits) })
 	}
 	// A constraint that is checked at the commit names no row.
 	if errors.Is(err, ErrConstraint) && len(records) == 1 && edits[0].verb != truncate {

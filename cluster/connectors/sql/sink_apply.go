@@ -72,7 +72,7 @@ func (s *sink) unwritten(targets []*target) (edits []*edit) {
 			list = &linked
 		}
 		for i := range to.edits {
-			if e := &to.edits[i]; e.verb != leave && !s.book.has(e.record.Place) {
+			if e := &to.edits[i]; e.verb != leave && !s.offsetStore.has(e.record.Place) {
 				*list = append(*list, e)
 			}
 		}

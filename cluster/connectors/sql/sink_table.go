@@ -43,7 +43,7 @@ func (s *sink) look(n tableName) (*table, error) {
 	for _, c := range columns {
 		t.columns[s.db.folded(c.Name)] = declared{Column: c, digits: -1}
 	}
-	if err := s.lookCloser(n, t); err != nil {
+	if err := s.describeDetails(n, t); err != nil {
 		return nil, fmt.Errorf("inspect the table %q: %w", n, err)
 	}
 	if len(s.tables) >= maxTables {
@@ -53,8 +53,8 @@ func (s *sink) look(n tableName) (*table, error) {
 	return t, nil
 }
 
-// lookCloser adds the results of Dialect.Declared and Dialect.Traits.
-func (s *sink) lookCloser(n tableName, t *table) error {
+// describeDetails adds the results of Dialect.Declared and Dialect.Traits.
+func (s *sink) describeDetails(n tableName, t *table) error {
 	if s.db.Declared != "" {
 		_, rows, err := s.db.all(s.db.Declared, n.schema, n.name)
 		if err != nil {
@@ -94,7 +94,7 @@ func (s *sink) lookCloser(n tableName, t *table) error {
 func (s *sink) prepare(to *target) (err error) {
 	t := s.tables[to.name]
 	if t == nil {
-		if strings.EqualFold(to.name.name, s.book.name.name) {
+		if strings.EqualFold(to.name.name, s.offsetStore.name.name) {
 			return unfit("it is the table of offsets: set table.name.format or offsets.table")
 		} else if err := s.checkName(to.name.name); err != nil {
 			return err

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	maxAnswerBytes = 64 << 20
-	maxHeaderBytes = 1 << 20
-	maxRedirects   = 5
-	idleEach       = 64 // idle connections per host
+	maxResponseBytes = 64 << 20
+	maxHeaderBytes   = 1 << 20
+	maxRedirects     = 5
+	idleEach         = 64 // idle connections per host
 )
 
 // Client makes the requests of one task. It may be used concurrently.
@@ -28,15 +28,15 @@ type Client struct {
 	timeout time.Duration
 }
 
-// Answer is a complete HTTP response, with any status.
-type Answer struct {
+// Response is a complete HTTP response, with any status.
+type Response struct {
 	Status int
 	Header http.Header
 	Body   []byte // owned by the caller
 }
 
 // OK reports whether the status is 2xx.
-func (a Answer) OK() bool { return a.Status/100 == 2 }
+func (a Response) OK() bool { return a.Status/100 == 2 }
 
 // New reads the settings of Keys. It does no I/O.
 func New(t connect.Task) (*Client, []connect.Problem) {
@@ -56,10 +56,10 @@ func New(t connect.Task) (*Client, []connect.Problem) {
 
 // Do sends a request, and blocks until the whole response has arrived. Headers from the settings replace those in header, which
 // may be nil. A failure status is not an error.
-func (c *Client) Do(ctx context.Context, method, address string, header http.Header, body []byte) (Answer, error) {
+func (c *Client) Do(ctx context.Context, method, address string, header http.Header, body []byte) (Response, error) {
 	u, err := ParseURL(address)
 	if err != nil {
-		return Answer{}, fmt.Errorf("the address of a request %w", err)
+		return Response{}, fmt.Errorf("the address of a request %w", err)
 	}
 	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -73,14 +73,14 @@ func (c *Client) Do(ctx context.Context, method, address string, header http.Hea
 	if ctx.Err() == nil && limited.Err() != nil {
 		err = fmt.Errorf("no complete response within %v, which is the setting timeout", c.timeout)
 	}
-	return Answer{}, fmt.Errorf("%s %s: %w", method, Origin(u), err)
+	return Response{}, fmt.Errorf("%s %s: %w", method, Origin(u), err)
 }
 
-func (c *Client) exchange(ctx context.Context, method string, u *url.URL, header http.Header, body []byte) (Answer, error) {
+func (c *Client) exchange(ctx context.Context, method string, u *url.URL, header http.Header, body []byte) (Response, error) {
 	// After an early response the transport may still read the body while the caller reuses it.
 	r, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(bytes.Clone(body)))
 	if err != nil {
-		return Answer{}, err
+		return Response{}, err
 	}
 	for _, h := range []http.Header{header, c.header} {
 		for name, values := range h {
@@ -92,17 +92,17 @@ func (c *Client) exchange(ctx context.Context, method string, u *url.URL, header
 	}
 	response, err := c.client.Do(r)
 	if err != nil {
-		return Answer{}, err
+		return Response{}, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	got, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes+1))
+	got, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
 	if err != nil {
-		return Answer{}, fmt.Errorf("read the response: %w", err)
+		return Response{}, fmt.Errorf("read the response: %w", err)
 	}
-	if len(got) > maxAnswerBytes {
-		return Answer{}, fmt.Errorf("the response has more than %d MiB: ask for less at a time", maxAnswerBytes>>20)
+	if len(got) > maxResponseBytes {
+		return Response{}, fmt.Errorf("the response has more than %d MiB: ask for less at a time", maxResponseBytes>>20)
 	}
-	return Answer{Status: response.StatusCode, Header: response.Header, Body: got}, nil
+	return Response{Status: response.StatusCode, Header: response.Header, Body: got}, nil
 }
 
 // Close closes the idle connections. It does nothing for a nil Client.

@@ -58,7 +58,7 @@ func (f withRegistry) Reader(s format.Spec, slots []int) (format.Reader, error) 
 		if err != nil {
 			return nil, err
 		}
-		return orRefusing(l.reader(s, slots)), nil
+		return orFailing(l.reader(s, slots)), nil
 	}
 	return func(b []byte, dst row.Row) error {
 		read, payload, err := written.Open(b)
@@ -69,9 +69,9 @@ func (f withRegistry) Reader(s format.Spec, slots []int) (format.Reader, error) 
 	}, nil
 }
 
-// orRefusing turns an error into a reader that returns it, so that the error is cached and the next record needs no registry
+// orFailing turns an error into a reader that returns it, so that the error is cached and the next record needs no registry
 // call.
-func orRefusing(read format.Reader, err error) format.Reader {
+func orFailing(read format.Reader, err error) format.Reader {
 	if err != nil {
 		return func([]byte, row.Row) error { return err }
 	}

@@ -27,7 +27,7 @@ func (l *protobufLayout) reader(s format.Spec, slots []int) (format.Reader, erro
 		}
 		read, ok := readers.Load(n)
 		if !ok {
-			read, _ = readers.LoadOrStore(n, orRefusing(messageReader(n, s, slots)))
+			read, _ = readers.LoadOrStore(n, orFailing(messageReader(n, s, slots)))
 		}
 		return read.(format.Reader)(payload, dst)
 	}, nil

@@ -21,7 +21,7 @@ func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value
 	return func(payload []byte) (data.Value, error) {
 		if top.base == "bytes" { // Confluent's serializers write top-level bytes without their length
 			tree, err := typed.FromBytes(top.schema, payload)
-			return handedOn(top.schema, finite, tree, err)
+			return decodedValue(top.schema, finite, tree, err)
 		}
 		wire, err := compile()
 		if err != nil {
@@ -31,7 +31,7 @@ func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value
 		v, rest, err := wire.decode(payload, d.budget, reused)
 		defer clear(reused)
 		if err != nil {
-			return handedOn(nil, false, nil, err)
+			return decodedValue(nil, false, nil, err)
 		}
 		n := top
 		if n.places != nil { // a topic with several event types has a union of their records
@@ -43,7 +43,7 @@ func newAvroDecoder(top *avroNode, finite bool) func(payload []byte) (data.Value
 		if len(rest) > 0 {
 			err = cmp.Or(err, errLeftOver)
 		}
-		return handedOn(n.schema, finite, tree, err)
+		return decodedValue(n.schema, finite, tree, err)
 	}
 }
 

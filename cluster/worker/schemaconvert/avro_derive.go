@@ -20,17 +20,17 @@ var avroLogicalTypes = map[string]string{
 	data.NameMicroTime: "time-micros", data.NameMilliTimestamp: "local-timestamp-millis", data.NameMicroTimestamp: "local-timestamp-micros",
 }
 
-// usualPrecision is the precision that Confluent's converter writes for a decimal without one.
-const usualPrecision = 64
+// defaultPrecision is the precision that Confluent's converter writes for a decimal without one.
+const defaultPrecision = 64
 
-func usualPrecisionAt(scale int) int { return usualPrecision + scale/usualPrecision*scale }
+func defaultPrecisionAt(scale int) int { return defaultPrecision + scale/defaultPrecision*scale }
 
 // precisionOf returns the precision of s, or the default and false if s has none.
 func precisionOf(s *data.Schema, scale int) (int, bool) {
 	if precision, err := strconv.Atoi(s.Parameters[data.ParameterPrecision]); err == nil && precision >= max(1, scale) {
 		return precision, true
 	}
-	return usualPrecisionAt(scale), false
+	return defaultPrecisionAt(scale), false
 }
 
 // avroText is the state of deriving an Avro schema.

@@ -82,7 +82,7 @@ func (l language) widerDecimal(earlier, s *data.Schema) *data.Schema {
 	has, hasOne := precisionOf(s, is)
 	precision := max(had-was, has-is) + scale
 	wider.Parameters[data.ParameterPrecision] = strconv.Itoa(precision)
-	if (!hadOne || !hasOne) && (l.kind != schema.Avro || precision == usualPrecisionAt(scale)) { // only Avro needs one
+	if (!hadOne || !hasOne) && (l.kind != schema.Avro || precision == defaultPrecisionAt(scale)) { // only Avro needs one
 		delete(wider.Parameters, data.ParameterPrecision)
 	}
 	return &wider

@@ -62,7 +62,7 @@ func All(r registered.Registry) []connect.Format {
 			Name: l.name, Aliases: []string{"io.confluent.connect." + l.class, l.class[strings.IndexByte(l.class, '.')+1:]},
 			Doc: l.doc + " with its schema in the registry of the cluster.",
 			New: func(c connect.Config, isKey bool) (connect.Converter, []connect.Problem) {
-				if problems := notBuilt(c); problems != nil {
+				if problems := unsupportedSettings(c); problems != nil {
 					return nil, problems
 				}
 				return converter{&writer{language: l, registry: r, isKey: isKey}, newReader(r, l.kind, isKey)}, nil
@@ -72,9 +72,9 @@ func All(r registered.Registry) []connect.Format {
 	return append(all, convert.Auto(func(isKey bool) convert.Decoder { return newReader(r, "", isKey).Decode }))
 }
 
-// notBuilt rejects the unsupported settings of Confluent's converters, with which users would get something else than they ask
+// unsupportedSettings rejects the unsupported settings of Confluent's converters, with which users would get something else than they ask
 // for.
-func notBuilt(c connect.Config) (problems []connect.Problem) {
+func unsupportedSettings(c connect.Config) (problems []connect.Problem) {
 	const strategy = "io.confluent.kafka.serializers.subject.TopicNameStrategy"
 	for _, s := range []struct{ key, usual, why string }{
 		{"schema.registry.url", "", "schemas are in the registry of this cluster"},
@@ -113,20 +113,20 @@ func newReader(registry registered.Registry, kind schema.Type, isKey bool) *read
 				err = fmt.Errorf("its schema is %s, not %s: set %s=%s", s.Type, kind, convert.Setting(isKey), known.name)
 			}
 		}
-		if err == nil || isRegistrys(err) || schema.CodeOf(err).Status() == http.StatusNotFound {
+		if err == nil || isRegistryError(err) || schema.CodeOf(err).Status() == http.StatusNotFound {
 			return l, err
 		}
-		return refusing(err), nil
+		return failingLayout(err), nil
 	}
 	return r
 }
 
-// refusing returns a layout that fails with err, so that the error is cached and the next record needs no registry call.
-func refusing(err error) layout {
+// failingLayout returns a layout that fails with err, so that the error is cached and the next record needs no registry call.
+func failingLayout(err error) layout {
 	return layout{decode: func([]byte) (data.Value, error) { return data.Value{}, err }}
 }
 
-func isRegistrys(err error) bool {
+func isRegistryError(err error) bool {
 	return errors.Is(err, serde.ErrUnavailable) || errors.Is(err, serde.ErrUnusable)
 }
 
@@ -136,7 +136,7 @@ func (r *reader) Decode(_ string, b []byte) (data.Value, error) {
 	}
 	l, payload, err := r.layouts.Open(b)
 	switch {
-	case isRegistrys(err):
+	case isRegistryError(err):
 		return data.Value{}, err
 	case err != nil:
 		return data.Value{}, fmt.Errorf("%w; import that schema, or if these bytes only begin like an id set %s=bytes, long or the like",
@@ -196,8 +196,8 @@ func withoutSchema(v data.Value) any {
 	return v.Tree
 }
 
-// handedOn returns a freshly decoded value, with its schema if that is finite.
-func handedOn(s *data.Schema, finite bool, tree any, err error) (data.Value, error) {
+// decodedValue returns a freshly decoded value, with its schema if that is finite.
+func decodedValue(s *data.Schema, finite bool, tree any, err error) (data.Value, error) {
 	switch v := (data.Value{Schema: s, Tree: tree}); {
 	case err != nil:
 		return data.Value{}, fmt.Errorf("it was not written with the schema that it names: %w", err)

@@ -135,7 +135,7 @@ func parseJSON(s schema.Schema, find finder) (layout, error) {
 	return layout{root, func(payload []byte) (data.Value, error) {
 		tree, err := data.ParseJSON(payload)
 		if err != nil || root == nil {
-			return handedOn(nil, true, tree, err)
+			return decodedValue(nil, true, tree, err)
 		}
 		if tree, err = jsonPayload.Read(root, tree, new(typed.BudgetOf(len(payload)))); err == nil {
 			return data.Value{Schema: root, Tree: tree}, nil

@@ -43,7 +43,7 @@ func (r *protobufReader) message(s *data.Schema, m protoreflect.Message, depth i
 		}
 		tree, err := data.ParseJSON(text) // the library varies its spaces
 		return textOf(tree), err
-	case isGooglesWrapper(d) || r.own && isOwnWrapper(d):
+	case isWellKnownWrapper(d) || r.own && isOwnWrapper(d):
 		return r.field(s, m, d.Fields().Get(0), depth)
 	case s.Type != data.TypeStruct || len(s.Fields) > d.Fields().Len():
 		return nil, errOtherMessage

@@ -45,17 +45,17 @@ func parseProtobuf(s schema.Schema, find finder) (layout, error) {
 func (f protobufFile) decode(payload []byte) (data.Value, error) {
 	d, payload := f.named(payload)
 	if d == nil {
-		return handedOn(nil, false, nil, errNoMessage)
+		return decodedValue(nil, false, nil, errNoMessage)
 	}
 	m := dynamicpb.NewMessage(d)
 	options := proto.UnmarshalOptions{AllowPartial: true, DiscardUnknown: true, RecursionLimit: data.MaxDepth}
 	if options.Unmarshal(payload, m) != nil {
-		return handedOn(nil, false, nil, errDamaged)
+		return decodedValue(nil, false, nil, errDamaged)
 	}
 	top := f.top(d)
 	r := protobufReader{own: top.own, budget: typed.BudgetOf(len(payload))}
 	tree, err := r.message(top.schema, m, 0)
-	return handedOn(top.schema, top.finite, tree, err)
+	return decodedValue(top.schema, top.finite, tree, err)
 }
 
 // named reads the message indexes: their count, then the indexes. A single 0 is the first message.
@@ -104,7 +104,7 @@ type protobufSchemas struct {
 	anyScale bool // a decimal does not declare its scale, so no schema describes it
 }
 
-func isGooglesWrapper(d protoreflect.MessageDescriptor) bool {
+func isWellKnownWrapper(d protoreflect.MessageDescriptor) bool {
 	return d.ParentFile().Path() == "google/protobuf/wrappers.proto" && d.Fields().Len() == 1 && d.Fields().Get(0).Message() == nil
 }
 
@@ -130,7 +130,7 @@ func (p *protobufSchemas) message(d protoreflect.MessageDescriptor, declared pro
 		return s
 	case isJSON(d):
 		return anyJSON
-	case isGooglesWrapper(d):
+	case isWellKnownWrapper(d):
 		return p.single(d.Fields().Get(0), declared)
 	case p.structs[name] != nil:
 		return p.structs[name]

@@ -39,7 +39,7 @@ func differs(reader *js.Schema, keyword, format string, args ...any) *difference
 // written holds the schemas that a written value is known to satisfy.
 type written []*js.Schema
 
-type question struct {
+type comparedPair struct {
 	reader *js.Schema
 	of     string
 }
@@ -47,18 +47,18 @@ type question struct {
 // comparison assumes that a pair that it meets again during its own check is compatible, so that recursive schemas terminate.
 // Conclusions from such an assumption are discarded if it proves wrong.
 type comparison struct {
-	known        map[question]*difference
+	known        map[comparedPair]*difference
 	efforts      map[validation]int
 	same         map[[2]*js.Schema]bool
 	twins        map[[2]*js.Schema]*js.Schema
 	indexes      map[*js.Schema]*index
-	assumed      []question
+	assumed      []comparedPair
 	steps, depth int
 }
 
 func newComparison() *comparison {
 	return &comparison{
-		known: map[question]*difference{}, efforts: map[validation]int{}, same: map[[2]*js.Schema]bool{},
+		known: map[comparedPair]*difference{}, efforts: map[validation]int{}, same: map[[2]*js.Schema]bool{},
 		twins: map[[2]*js.Schema]*js.Schema{}, indexes: map[*js.Schema]*index{},
 	}
 }
@@ -77,7 +77,7 @@ func (c *comparison) reads(r *js.Schema, w written) *difference {
 	if r == nil {
 		return nil
 	}
-	q := question{reader: r}
+	q := comparedPair{reader: r}
 	for _, s := range w {
 		q.of += fmt.Sprintf("%p", s)
 	}

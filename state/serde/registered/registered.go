@@ -25,8 +25,8 @@ type Registry interface {
 	Version(ctx context.Context, subject string, n schema.Number, w schema.Which) (schema.Version, error)
 }
 
-// patience is the timeout of the registry calls for one record.
-const patience = 15 * time.Second
+// registryTimeout is the timeout of the registry calls for one record.
+const registryTimeout = 15 * time.Second
 
 const headerBytes = 5
 
@@ -52,7 +52,7 @@ func (m *memo[K, V]) get(k K) (v V, ok bool) {
 }
 
 func (m *memo[K, V]) learn(k K, ask func(context.Context) (V, error)) (V, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), registryTimeout)
 	defer cancel()
 	m.adding.Lock()
 	defer m.adding.Unlock()
@@ -71,8 +71,8 @@ func (m *memo[K, V]) learn(k K, ask func(context.Context) (V, error)) (V, error)
 	return v, err
 }
 
-// blamed marks a registry's error as retriable or permanent.
-func blamed(err error) error {
+// classify marks a registry's error as retriable or permanent.
+func classify(err error) error {
 	switch status := schema.CodeOf(err).Status(); {
 	case errors.Is(err, serde.ErrUnusable):
 		return err
@@ -107,7 +107,7 @@ func (w *Writer) AppendHeader(dst []byte, info serde.Info) (_ []byte, err error)
 			return v.ID, err
 		})
 		if err != nil {
-			return dst, blamed(err)
+			return dst, classify(err)
 		}
 	}
 	return binary.BigEndian.AppendUint32(append(dst, 0), uint32(id)), nil
@@ -143,7 +143,7 @@ func (r *Reader[D]) prepare(ctx context.Context, id schema.ID) (d D, err error) 
 		if err == nil || schema.CodeOf(err).Status() == http.StatusNotFound {
 			return err
 		}
-		return blamed(err)
+		return classify(err)
 	}
 	s, err := r.Registry.Schema(ctx, id)
 	switch err = asked(err); {

@@ -16,8 +16,8 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// patience bounds the wait for records.
-const patience = time.Minute
+// readTimeout bounds the wait for records.
+const readTimeout = time.Minute
 
 // Task returns the only task of a connector named "test". It has an empty directory of its own and no Cluster. Invalid settings
 // fail the test.
@@ -89,7 +89,7 @@ func Read(t testing.TB, p connect.Plugin, task connect.Task, from map[string]con
 func (r *Reading) Next(n int) []connect.Record {
 	r.t.Helper()
 	var got []connect.Record
-	for deadline := time.Now().Add(patience); len(got) < n; {
+	for deadline := time.Now().Add(readTimeout); len(got) < n; {
 		if len(r.waiting) == 0 {
 			var err error
 			if r.waiting, err = r.Read(r.t.Context()); errors.Is(err, io.EOF) {

@@ -131,7 +131,7 @@ func newSetSchemaMetadata(c connect.Config) (edit, []connect.Problem) {
 	schema := derived(func(s *data.Schema) (*data.Schema, error) {
 		out := *s
 		if name != "" && name != s.Name {
-			if out.Name = name; isKafkas(name) || isKafkas(s.Name) {
+			if out.Name = name; isKafkaLogical(name) || isKafkaLogical(s.Name) {
 				return nil, errors.New("the name of a decimal, a date or a time is its type: change it with Cast or TimestampConverter")
 			}
 		}

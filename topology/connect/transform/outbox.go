@@ -134,11 +134,11 @@ func (o *outbox) step(r *connect.Record) (keep bool, err error) {
 	return err == nil, err
 }
 
-// stopping is a record's error that stops the task regardless of errors.tolerance.
-type stopping struct{ error }
+// fatalError is a record's error that stops the task regardless of errors.tolerance.
+type fatalError struct{ error }
 
 // Unwrap returns the sentinel by which a task recognizes an error that is not limited to one record.
-func (stopping) Unwrap() error { return serde.ErrUnusable }
+func (fatalError) Unwrap() error { return serde.ErrUnusable }
 
 func (o *outbox) updated() error {
 	const what = "a row of the outbox table was updated, and only inserts are events: set " + updatesKey + "=warn to drop updates"
@@ -146,7 +146,7 @@ func (o *outbox) updated() error {
 	case "":
 		return errors.New(what)
 	case "fatal":
-		return stopping{errors.New(what)}
+		return fatalError{errors.New(what)}
 	}
 	return nil
 }

@@ -72,11 +72,11 @@ func distinct(s *data.Schema) (*data.Schema, error) {
 
 // isLogical reports whether a schema name is that of a logical type.
 func isLogical(name string) bool {
-	return isKafkas(name) || strings.HasPrefix(name, "io.debezium.time.") || strings.HasPrefix(name, "io.debezium.data.")
+	return isKafkaLogical(name) || strings.HasPrefix(name, "io.debezium.time.") || strings.HasPrefix(name, "io.debezium.data.")
 }
 
-// isKafkas reports whether a schema name is one of Kafka's logical types, whose values have their own Go type in a tree.
-func isKafkas(name string) bool {
+// isKafkaLogical reports whether a schema name is one of Kafka's logical types, whose values have their own Go type in a tree.
+func isKafkaLogical(name string) bool {
 	return name == data.NameDecimal || name == data.NameDate || name == data.NameTime || name == data.NameTimestamp
 }
 

@@ -16,10 +16,10 @@ import (
 type delimited struct{}
 
 var (
-	errOpenQuote   = errors.New("its quote is not closed")
-	errBehindQuote = errors.New("more follows its closing quote; a quote inside quotes is written twice")
-	errLines       = errors.New("it has a line break outside quotes; a record holds one line")
-	errSerial      = errors.New("the number may be days since 1970, or since 1900 as spreadsheets count; write 2024-01-31")
+	errOpenQuote  = errors.New("its quote is not closed")
+	errAfterQuote = errors.New("more follows its closing quote; a quote inside quotes is written twice")
+	errLines      = errors.New("it has a line break outside quotes; a record holds one line")
+	errSerial     = errors.New("the number may be days since 1970, or since 1900 as spreadsheets count; write 2024-01-31")
 )
 
 func (delimited) delimiter(s Spec) (string, error) {
@@ -125,7 +125,7 @@ func (l *line) next() (field string, quoted bool, err error) {
 	case rest[0] == '\r' || rest[0] == '\n':
 		return "", true, errLines
 	}
-	return "", true, errBehindQuote
+	return "", true, errAfterQuote
 }
 
 // pastBlanks allows spaces around quotes.

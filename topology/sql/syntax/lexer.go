@@ -131,11 +131,11 @@ func scan(s string) (kind tokenKind, text string, n int) {
 	if strings.ContainsRune("()[],;.+-*/%=<>", r) {
 		return signToken, s[:1], 1
 	}
-	return badToken, strange(r), size
+	return badToken, unexpectedCharacter(r), size
 }
 
-// strange returns the error message for a character that starts no token.
-func strange(r rune) string {
+// unexpectedCharacter returns the error message for a character that starts no token.
+func unexpectedCharacter(r rune) string {
 	switch r {
 	case '‘', '’', '‚', '´':
 		return fmt.Sprintf("%c is a curly quote, as word processors make them; write ' around a string", r)

@@ -7,10 +7,10 @@ import (
 )
 
 var (
-	// behindItem and behindRelation list the keywords that an alias after an item or a relation may be a misspelling of.
-	behindItem     = strings.Fields("FROM AND LIKE BETWEEN FILTER")
-	behindRelation = strings.Fields("WHERE WINDOW GROUP PARTITION HAVING EMIT LIMIT JOIN INNER LEFT FULL WITHIN")
-	joinKinds      = strings.Fields("LEFT FULL INNER RIGHT OUTER CROSS")
+	// afterItem and afterRelation list the keywords that an alias after an item or a relation may be a misspelling of.
+	afterItem     = strings.Fields("FROM AND LIKE BETWEEN FILTER")
+	afterRelation = strings.Fields("WHERE WINDOW GROUP PARTITION HAVING EMIT LIMIT JOIN INNER LEFT FULL WITHIN")
+	joinKinds     = strings.Fields("LEFT FULL INNER RIGHT OUTER CROSS")
 
 	// noAlias lists the words that are not reserved, but continue the query after a stream or a table.
 	noAlias = setOf("WINDOW GROUP PARTITION EMIT LIMIT INNER LEFT FULL RIGHT OUTER CROSS NATURAL WITHIN USING UNION INTERSECT EXCEPT OFFSET")
@@ -70,7 +70,7 @@ func (p *parser) item() Item {
 	if unit := p.last; unit.end == p.unitEnd && (p.tok.key == "," || p.tok.key == "FROM") {
 		p.fail(unit.pos, "%s may be a unit or the name of the column; write INTERVAL before the number, or AS %[1]s", unit.text)
 	}
-	it.Alias = p.alias(true, behindItem)
+	it.Alias = p.alias(true, afterItem)
 	return it
 }
 
@@ -81,7 +81,7 @@ func (p *parser) relation() Relation {
 	r := Relation{Name: p.sourceName()}
 	ordered := p.tok.key == "ORDER" && p.peek().key == "BY"
 	bare := p.tok.key != "AS"
-	r.Alias = p.alias(!noAlias[p.tok.key] && !ordered && (!slices.Contains(verbs, p.tok.key) || p.peek().ends()), behindRelation)
+	r.Alias = p.alias(!noAlias[p.tok.key] && !ordered && (!slices.Contains(verbs, p.tok.key) || p.peek().ends()), afterRelation)
 	// LEFTT JOIN would parse, as an inner join.
 	if meant := closest(r.Alias.Text, joinKinds); meant != "" && bare && !r.Alias.Quoted && p.tok.key == "JOIN" {
 		p.fail(r.Alias.Pos, "there is no keyword %s; did you mean %s? If it is an alias, write AS before it", r.Alias.Text, meant)

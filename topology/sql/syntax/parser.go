@@ -75,7 +75,7 @@ func newParser(text string) *parser {
 		p.fail(p.lexer.at, "the text is UTF-16; save it as UTF-8")
 	case strings.Index(text, "\x00") == 1 && beginsWord(rune(text[0])): // UTF-16 without its mark: the first letter is no keyword
 		p.lexer.skip(1)
-		p.fail(p.lexer.at, "%s", strange(0))
+		p.fail(p.lexer.at, "%s", unexpectedCharacter(0))
 	case !utf8.ValidString(text):
 		at := 0
 		for r, n := utf8.DecodeRuneInString(text); r != utf8.RuneError || n > 1; r, n = utf8.DecodeRuneInString(text[at:]) {

@@ -183,16 +183,16 @@ const (
 
 // refusals replace the server's messages, which reveal values. They are looked up by error number, and then by SQLSTATE class.
 var (
-	refusals = map[uint16]string{
+	rowErrors = map[uint16]string{
 		1048: "a column may not be null", 1062: "another row has the same unique value", 1264: "a number is out of range",
 		1364: "a column without a default has no value", 1406: "a value is too long for its column", 1644: "a trigger has rejected the row",
 		1265: misfit, 1366: misfit, 1411: misfit, 3819: broken, 1059: badName, 1103: badName, 1166: badName, 1300: badName, 1060: badName,
 		1451: "another row refers to it by a foreign key", 1452: "the row breaks a foreign key",
 		1071: tooLarge, 1117: tooLarge, 1118: tooLarge, 1267: foreign, 1270: foreign, 1271: foreign, 3988: foreign,
 	}
-	refusedClasses = map[string]string{"22": misfit, "23": broken}
-	// culprit matches the column or key in a message. It is anchored at the start or the end, where no value can be.
-	culprit = regexp.MustCompile("(?: for (?:column|key) ['`][^']+['`](?: at row \\d+)?$|^(?:Column|Field) '[^']+')")
+	rowErrorClasses = map[string]string{"22": misfit, "23": broken}
+	// errorSubject matches the column or key in a message. It is anchored at the start or the end, where no value can be.
+	errorSubject = regexp.MustCompile("(?: for (?:column|key) ['`][^']+['`](?: at row \\d+)?$|^(?:Column|Field) '[^']+')")
 )
 
 func explain(err error) error {
@@ -200,9 +200,9 @@ func explain(err error) error {
 	if !ok {
 		return err
 	}
-	if why := cmp.Or(refusals[e.Number], refusedClasses[string(e.SQLState[:2])]); why != "" {
+	if why := cmp.Or(rowErrors[e.Number], rowErrorClasses[string(e.SQLState[:2])]); why != "" {
 		refusal := fmt.Errorf("%s (%s)", why, strings.TrimSpace(
-			fmt.Sprintf("error %d %s", e.Number, strings.TrimSpace(culprit.FindString(e.Message)))))
+			fmt.Sprintf("error %d %s", e.Number, strings.TrimSpace(errorSubject.FindString(e.Message)))))
 		if slices.Contains([]uint16{1062, 1216, 1217, 1451, 1452}, e.Number) { // unique indexes and foreign keys
 			return sql.Constraint(refusal)
 		}

@@ -83,8 +83,8 @@ func (c *conn) column(f pgconn.FieldDescription) sql.Column {
 	return column
 }
 
-// refusals replace the server's messages, which reveal values. The entry of a class covers its codes that are not listed.
-var refusals = map[string]string{
+// rowErrors replace the server's messages, which reveal values. The entry of a class covers its codes that are not listed.
+var rowErrors = map[string]string{
 	"21": "two rows have the same key", "22": "a value does not fit its column", "22001": "a value is too long for its column",
 	"22003": "a number is out of range", "22007": "a date or time cannot be read", "22008": "a date or time is out of range",
 	"22012": "a number is divided by zero", "22021": "text is no UTF-8, or has a zero byte", "23": "the row breaks a constraint",
@@ -98,9 +98,9 @@ func explain(err error) error {
 	if !ok || len(e.Code) != 5 {
 		return err
 	}
-	why, refused := refusals[e.Code]
+	why, refused := rowErrors[e.Code]
 	if !refused {
-		why, refused = refusals[e.Code[:2]]
+		why, refused = rowErrors[e.Code[:2]]
 	}
 	refusal := fmt.Errorf("%s (%s)", why, strings.TrimSpace("SQLSTATE "+e.Code+" "+e.ColumnName+e.ConstraintName))
 	switch {

@@ -97,8 +97,8 @@ func resolve(root *os.Root, name string, create bool) (path string, exists bool,
 	return filepath.Join(path, rest), rest == "", nil
 }
 
-// lookingPragmas lists the read-only pragmas.
-var lookingPragmas = map[string]bool{"table_info": true, "table_xinfo": true, "quick_check": true}
+// readOnlyPragmas lists the read-only pragmas.
+var readOnlyPragmas = map[string]bool{"table_info": true, "table_xinfo": true, "quick_check": true}
 
 // confine rejects statements that reach other files: ATTACH, which VACUUM INTO also uses, and all other pragmas.
 func (c conn) confine() error {
@@ -111,7 +111,7 @@ func (c conn) confine() error {
 			return errors.New("the driver of SQLite cannot be confined")
 		}
 		return r.RegisterAuthorizer(func(action driver.AuthorizerActionCode, name, _, _, _ string) driver.AuthorizerReturnCode {
-			if action == driver.AuthAttach || action == driver.AuthPragma && !lookingPragmas[name] {
+			if action == driver.AuthAttach || action == driver.AuthPragma && !readOnlyPragmas[name] {
 				return driver.AuthorizerDeny
 			}
 			return driver.AuthorizerOK

@@ -30,7 +30,7 @@ type item struct {
 }
 
 // items parses the response to a request with the given number of actions.
-func items(a web.Answer, count int) ([]item, error) {
+func items(a web.Response, count int) ([]item, error) {
 	if a.Status == http.StatusRequestEntityTooLarge {
 		return nil, connect.Unfit(errors.New("the server takes no request of this size: check its http.max_content_length"))
 	}
@@ -51,7 +51,7 @@ func items(a web.Answer, count int) ([]item, error) {
 	return all, nil
 }
 
-func failure(a web.Answer) connect.Problem {
+func failure(a web.Response) connect.Problem {
 	var answer struct{ Error cause }
 	_ = json.Unmarshal(a.Body, &answer) // a proxy responds in another format
 	p := connect.Problem{Key: "connection.url", Message: fmt.Sprintf("the server answers with status %d", a.Status)}

@@ -19,9 +19,9 @@ type chain struct {
 	err   error
 }
 
-// patient applies edits one at a time, and retries those that a constraint rejects after the others. The source's order does not
+// deferredEdits applies edits one at a time, and retries those that a constraint rejects after the others. The source's order does not
 // always work: the source may have deferred its constraints, or checked them at the end of a statement.
-type patient struct {
+type deferredEdits struct {
 	*sink
 	chains     []*chain
 	byRow      map[rowName]*chain
@@ -33,9 +33,9 @@ type rowName struct {
 	key   string
 }
 
-// applyPatiently returns a connect.Early if some edits are still rejected, so that the transaction is rolled back.
-func (s *sink) applyPatiently(edits []*edit) error {
-	p := patient{sink: s, byRow: map[rowName]*chain{}, truncation: map[*target]*chain{}}
+// applyDeferring returns a connect.Early if some edits are still rejected, so that the transaction is rolled back.
+func (s *sink) applyDeferring(edits []*edit) error {
+	p := deferredEdits{sink: s, byRow: map[rowName]*chain{}, truncation: map[*target]*chain{}}
 	for _, e := range edits {
 		if err := p.offer(e); err != nil {
 			return err
@@ -64,7 +64,7 @@ func (s *sink) applyPatiently(edits []*edit) error {
 	return early
 }
 
-func (p *patient) offer(e *edit) error {
+func (p *deferredEdits) offer(e *edit) error {
 	if c := p.truncation[e.target]; c != nil && len(c.edits) > 0 {
 		if _, err := p.retry(); err != nil || len(c.edits) > 0 {
 			c.edits = append(c.edits, e)
@@ -101,7 +101,7 @@ func (p *patient) offer(e *edit) error {
 }
 
 // retry passes over the chains in alternating directions, since rows often depend on the next row or on the previous one.
-func (p *patient) retry() (progress bool, err error) {
+func (p *deferredEdits) retry() (progress bool, err error) {
 	slices.Reverse(p.chains)
 	for _, c := range p.chains {
 		left := len(c.edits)
@@ -115,7 +115,7 @@ func (p *patient) retry() (progress bool, err error) {
 }
 
 // try removes the edits that succeed from a chain. It returns any error other than a constraint violation.
-func (p *patient) try(c *chain) error {
+func (p *deferredEdits) try(c *chain) error {
 	for ; len(c.edits) > 0; c.edits = c.edits[1:] {
 		if _, err := p.db.conn.Exec(p.db.life, "SAVEPOINT edit"); err != nil {
 			return err

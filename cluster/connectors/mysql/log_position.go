@@ -24,8 +24,8 @@ const (
 // offsetBits of a Point are the offset in a file, and the others are the file's number.
 const offsetBits = 36
 
-// place is a log position between two transactions.
-type place struct {
+// logPosition is a log position between two transactions.
+type logPosition struct {
 	kind         string
 	domains      map[uint32]protocol.MariadbGTID
 	set          *protocol.MysqlGTIDSet
@@ -33,9 +33,9 @@ type place struct {
 	offset       uint64
 }
 
-func parsePlace(point capture.Point) (*place, error) {
+func parseLogPosition(point capture.Point) (*logPosition, error) {
 	kind, text, _ := strings.Cut(point.Note, " ")
-	p := &place{kind: kind, domains: map[uint32]protocol.MariadbGTID{}}
+	p := &logPosition{kind: kind, domains: map[uint32]protocol.MariadbGTID{}}
 	switch kind {
 	case byDomains:
 		for one := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' }) {
@@ -60,7 +60,7 @@ func parsePlace(point capture.Point) (*place, error) {
 }
 
 // String returns the server's notation.
-func (p *place) String() string {
+func (p *logPosition) String() string {
 	switch p.kind {
 	case bySet:
 		return p.set.String()
@@ -75,7 +75,7 @@ func (p *place) String() string {
 	return strings.Join(gtids, ",")
 }
 
-func (p *place) point() capture.Point {
+func (p *logPosition) point() capture.Point {
 	point := capture.Point{Note: p.kind + " " + p.String()}
 	switch p.kind {
 	case byDomains:
@@ -98,7 +98,7 @@ func (p *place) point() capture.Point {
 }
 
 // reaches reports whether a log that ends here can contain another position.
-func (p *place) reaches(o *place) bool {
+func (p *logPosition) reaches(o *logPosition) bool {
 	for domain, gtid := range o.domains {
 		if p.domains[domain].SequenceNumber < gtid.SequenceNumber {
 			return false
@@ -108,7 +108,7 @@ func (p *place) reaches(o *place) bool {
 }
 
 // dump requests the log after a position.
-func (d *database) dump(ctx context.Context, from *place, replica uint32) (*connection, error) {
+func (d *database) dump(ctx context.Context, from *logPosition, replica uint32) (*connection, error) {
 	c, err := d.connect(ctx)
 	if err != nil {
 		return nil, err

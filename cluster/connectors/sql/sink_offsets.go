@@ -18,11 +18,11 @@ const offsetsTable = "millstream_offsets"
 var errTakenOver = errors.New("another task has taken over a partition: a newer one of this connector, " +
 	"or that of another cluster's connector with the same name, which needs an offsets.table of its own")
 
-// book is the offsets table, with one row for each partition of each connector.
+// offsetStore is the offsets table, with one row for each partition of each connector.
 //
 // Invariant: only the task attempt whose name is in a row changes that row. Taking over a row waits for the previous attempt's
 // transaction, so the offset that an attempt reads at its start stays valid while its writes succeed.
-type book struct {
+type offsetStore struct {
 	db       *session
 	name     tableName
 	readings map[connect.Partition]string
@@ -32,7 +32,7 @@ type book struct {
 	next map[connect.Partition]record.Offset
 }
 
-func (b *book) open(connector string, parts []connect.Partition) error {
+func (b *offsetStore) open(connector string, parts []connect.Partition) error {
 	b.life, b.ids, b.next = rand.Text(), map[connect.Partition]string{}, map[connect.Partition]record.Offset{}
 	byID := map[string]connect.Partition{}
 	var ids []string
@@ -55,7 +55,7 @@ func (b *book) open(connector string, parts []connect.Partition) error {
 }
 
 // create first checks for the table, so that a user who may not create tables can use one that was created by hand.
-func (b *book) create() error {
+func (b *offsetStore) create() error {
 	_, _, err := b.db.describe(b.name)
 	if !errors.Is(err, ErrNoTable) {
 		return err
@@ -72,7 +72,7 @@ func (b *book) create() error {
 }
 
 // take writes this task attempt's name into the rows, and resets offsets that were stored under another identifier from Readings.
-func (b *book) take(connector string, ids []string, byID map[string]connect.Partition) error {
+func (b *offsetStore) take(connector string, ids []string, byID map[string]connect.Partition) error {
 	table, fresh := b.db.table(b.name), func(column string) string { return fill(b.db.Excluded, column) }
 	st := b.db.statement("INSERT INTO ", table, " (id, connector, topic, topic_partition, reading, life, next_offset) VALUES ")
 	for i, id := range ids {
@@ -106,10 +106,10 @@ func (b *book) take(connector string, ids []string, byID map[string]connect.Part
 func literals(ids []string) string { return "('" + strings.Join(ids, "', '") + "')" }
 
 // has reports whether a record is written already.
-func (b *book) has(at connect.Place) bool { return at.Offset < b.next[at.Partition] }
+func (b *offsetStore) has(at connect.Place) bool { return at.Offset < b.next[at.Partition] }
 
 // write runs the writes of rows in the transaction that moves the offsets past the records.
-func (b *book) write(records []connect.Record, rows func() error) error {
+func (b *offsetStore) write(records []connect.Record, rows func() error) error {
 	next := map[connect.Partition]record.Offset{}
 	for _, r := range records {
 		if !b.has(r.Place) {

@@ -25,13 +25,13 @@ var copied = map[string]bool{
 	"min.compaction.lag.ms": false, "max.compaction.lag.ms": false, "min.cleanable.dirty.ratio": false,
 }
 
-// survey refreshes the metadata of the other cluster. A recreated topic ends the task attempt, and the next attempt starts from
+// refresh refreshes the metadata of the other cluster. A recreated topic ends the task attempt, and the next attempt starts from
 // the new state.
-func (s *source) survey(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 4*messages.Patience)
+func (s *source) refresh(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*messages.Timeout)
 	defer cancel()
-	defer func() { s.surveyed = s.task.Now() }()
-	s.standing, s.stood = map[string]string{}, s.standing
+	defer func() { s.refreshed = s.task.Now() }()
+	s.warnings, s.previousWarnings = map[string]string{}, s.warnings
 	s.retryDenied()
 	found, err := listTopics(ctx, s.admin, s.chosen.listed)
 	if err != nil {
@@ -44,7 +44,7 @@ func (s *source) survey(ctx context.Context) error {
 			return fmt.Errorf("topic %s has been recreated in the other cluster, and will be read from its beginning", name)
 		}
 	}
-	if s.surveyed.IsZero() {
+	if s.refreshed.IsZero() {
 		s.warnOfUnlisted(found)
 	}
 	maps.DeleteFunc(found, func(name string, d kadm.TopicDetail) bool {

@@ -16,8 +16,8 @@ const (
 
 var errEndless = errors.New("the reply is larger than 512 MiB or nested without end: if this is Redis, try a smaller batch.size")
 
-// guarded validates replies before the client reads them, since the client trusts every length and any depth of nesting.
-type guarded struct {
+// boundedConn validates replies before the client reads them, since the client trusts every length and any depth of nesting.
+type boundedConn struct {
 	net.Conn
 	total int    // bytes that the replies have declared
 	line  []byte // the start of the current line
@@ -25,7 +25,7 @@ type guarded struct {
 	open  []int  // for each array that is not complete, the elements that have not begun
 }
 
-func (g *guarded) Read(p []byte) (int, error) {
+func (g *boundedConn) Read(p []byte) (int, error) {
 	n, err := g.Conn.Read(p)
 	if !g.scan(p[:n]) {
 		return 0, errEndless
@@ -33,7 +33,7 @@ func (g *guarded) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (g *guarded) scan(b []byte) bool {
+func (g *boundedConn) scan(b []byte) bool {
 	for len(b) > 0 {
 		if g.skip > 0 {
 			n := min(g.skip, len(b))
@@ -50,7 +50,7 @@ func (g *guarded) scan(b []byte) bool {
 }
 
 // element handles the line that starts an element.
-func (g *guarded) element() bool {
+func (g *boundedConn) element() bool {
 	line := g.line
 	g.line, g.total = g.line[:0], g.total+len(line)
 	if len(g.open) > 0 {

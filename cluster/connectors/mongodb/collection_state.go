@@ -38,8 +38,8 @@ var staleness = map[string]string{
 // databases.
 var temporary = regexp.MustCompile(`^(tmp\.agg_out\.[0-9a-f-]+$|tmp\w{5}\.(convertToCapped\.|renameCollection$))`)
 
-// books is the state of whole collections that a source offset stores. Release 0.2.0 ignores it.
-type books struct {
+// collectionState is the state of whole collections that a source offset stores. Release 0.2.0 ignores it.
+type collectionState struct {
 	Named   string            `json:"named,omitempty"`   // the setting collection, or everything
 	Stale   map[string]string `json:"stale,omitempty"`   // why a topic differs from its collection
 	Handled map[string]uint64 `json:"handled,omitempty"` // the last snapshot request for each
@@ -59,17 +59,17 @@ func takes(named, collection string) bool {
 		(named == everything || slices.Contains(strings.Split(named, ","), collection))
 }
 
-// changed makes the next source offset include the books.
-func (s *source) changed() { s.untold, s.noted = true, nil }
+// changed makes the next source offset include the collection state.
+func (s *source) changed() { s.offsetPending, s.noted = true, nil }
 
 func (s *source) markStale(collection, why string) {
-	if s.books.Stale == nil {
-		s.books.Stale = map[string]string{}
+	if s.collectionState.Stale == nil {
+		s.collectionState.Stale = map[string]string{}
 	}
-	if _, known := s.books.Stale[collection]; !known && len(s.books.Stale) >= maxStale {
+	if _, known := s.collectionState.Stale[collection]; !known && len(s.collectionState.Stale) >= maxStale {
 		collection = everything
 	}
-	s.books.Stale[collection] = why
+	s.collectionState.Stale[collection] = why
 	s.changed()
 }
 
@@ -78,7 +78,7 @@ func (s *source) markStale(collection, why string) {
 func (s *source) notice(kind string, e bson.Raw) {
 	for side, why := range map[string]string{"ns": map[string]string{"drop": wasDropped, "rename": wasRenamed}[kind], "to": wasReplaced} {
 		database, _ := e.Lookup(side, "db").StringValueOK()
-		if collection, _ := e.Lookup(side, "coll").StringValueOK(); database == s.db.Name() && takes(s.books.Named, collection) {
+		if collection, _ := e.Lookup(side, "coll").StringValueOK(); database == s.db.Name() && takes(s.collectionState.Named, collection) {
 			s.task.Logger.Warn("collection has changed without events for its documents", "topic", topicOf(s.task.Config, collection), "kind", why)
 			s.markStale(collection, why)
 		}
@@ -87,31 +87,31 @@ func (s *source) notice(kind string, e bson.Raw) {
 
 // compareNames schedules a copy of the collections that were added to the settings, and records those that were removed.
 func (s *source) compareNames(ctx context.Context) error {
-	before, now := s.books.Named, everything
+	before, now := s.collectionState.Named, everything
 	if names := s.task.Config.List("collection"); names != nil {
 		now = strings.Join(slices.Sorted(slices.Values(names)), ",")
 	}
 	if before == now {
 		return nil
 	}
-	s.books.Named = now
+	s.collectionState.Named = now
 	if s.changed(); before == "" {
 		return nil
 	}
 	if before == everything || slices.ContainsFunc(strings.Split(before, ","), func(name string) bool { return !takes(now, name) }) {
-		s.books.ByTime = s.at.Token
+		s.collectionState.ByTime = s.at.Token
 	}
 	all, err := s.collections(ctx)
 	for _, name := range all {
 		switch was, is := takes(before, name), takes(now, name); {
-		case s.books.Stale[name] != "":
+		case s.collectionState.Stale[name] != "":
 		case was && !is:
 			s.markStale(name, wasUnnamed)
 		case is && !was && s.task.Config["startup.mode"] != "latest":
 			s.copyAgain(name, false)
 		}
 	}
-	for _, r := range slices.Clone(s.books.Again) {
+	for _, r := range slices.Clone(s.collectionState.Again) {
 		if !takes(now, r.Collection) {
 			s.cancelCopy(r.Collection)
 		}
@@ -123,20 +123,20 @@ func (s *source) compareNames(ctx context.Context) error {
 func (s *source) takeRequests(answered bool) {
 	for _, key := range slices.Sorted(maps.Keys(s.task.Snapshots)) {
 		request := s.task.Snapshots[key]
-		if s.books.Handled[key] == request.ID {
+		if s.collectionState.Handled[key] == request.ID {
 			continue
 		}
-		if s.books.Handled == nil {
-			s.books.Handled = map[string]uint64{}
+		if s.collectionState.Handled == nil {
+			s.collectionState.Handled = map[string]uint64{}
 		}
-		s.books.Handled[key] = request.ID
+		s.collectionState.Handled[key] = request.ID
 		s.changed()
 		switch name, ours := strings.CutPrefix(key, s.db.Name()+"."); {
 		case answered:
 		case ours && request.Dismiss:
-			delete(s.books.Stale, name)
-		case ours && checkCollection(name) == nil && takes(s.books.Named, name):
-			s.copyAgain(name, request.Truncate || s.books.Stale[name] != "")
+			delete(s.collectionState.Stale, name)
+		case ours && checkCollection(name) == nil && takes(s.collectionState.Named, name):
+			s.copyAgain(name, request.Truncate || s.collectionState.Stale[name] != "")
 		default:
 			s.losses.Add(s.task.Now(), key, fmt.Sprintf("no snapshot is made of %q: name a collection of this connector as %s.COLLECTION",
 				key, s.db.Name()))
@@ -145,14 +145,14 @@ func (s *source) takeRequests(answered bool) {
 }
 
 func (s *source) copyAgain(collection string, truncate bool) {
-	truncate = truncate || slices.Contains(s.books.Again, recopy{collection, true})
+	truncate = truncate || slices.Contains(s.collectionState.Again, recopy{collection, true})
 	s.cancelCopy(collection)
-	s.books.Again = append(s.books.Again, recopy{collection, truncate})
+	s.collectionState.Again = append(s.collectionState.Again, recopy{collection, truncate})
 }
 
 // cancelCopy discards a repeated copy and its progress.
 func (s *source) cancelCopy(collection string) {
-	s.books.Again = slices.DeleteFunc(s.books.Again, func(r recopy) bool { return r.Collection == collection })
+	s.collectionState.Again = slices.DeleteFunc(s.collectionState.Again, func(r recopy) bool { return r.Collection == collection })
 	if !s.at.Copying && s.at.Collection == collection {
 		s.at = progress{Token: s.at.Token}
 	}
@@ -162,14 +162,14 @@ func (s *source) cancelCopy(collection string) {
 // Warnings implements connect.Warner.
 func (s *source) Warnings() []string {
 	warnings := s.losses.Warnings(s.task.Now())
-	for _, collection := range slices.Sorted(maps.Keys(s.books.Stale)) {
-		name, why := s.task.Config["database"]+"."+collection, s.books.Stale[collection]
+	for _, collection := range slices.Sorted(maps.Keys(s.collectionState.Stale)) {
+		name, why := s.task.Config["database"]+"."+collection, s.collectionState.Stale[collection]
 		command := "millstream connect snapshot " + s.task.Connector + " "
 		switch {
 		case collection == everything:
 			warnings = append(warnings, fmt.Sprintf("more than %d collections have changed without events, and the log names them: "+
 				"make a snapshot of each, and run `%s'%s' --dismiss`", maxStale, command, name))
-		case !takes(s.books.Named, collection):
+		case !takes(s.collectionState.Named, collection):
 		case why == hasLeftOver:
 			warnings = append(warnings, fmt.Sprintf("collection %s is copied again, but its topic takes no truncation, being compacted or "+
 				"without envelopes, and keeps the documents that are gone: remove them downstream, and run `%s%s --dismiss`", name, command, name))

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// standing is an object that cannot be read. It blocks its own source partition, and no other.
-type standing struct {
+// blocked is an object that cannot be read. It blocks its own source partition, and no other.
+type blocked struct {
 	name, etag string
 	warning    string
 	lasting    bool   // this version is not retried
@@ -26,39 +26,39 @@ func refusal(err error) string {
 	return ""
 }
 
-// stand sets the first planned object aside until the next listing.
-func (s *source) stand(why string, lasting bool) {
+// block sets the first planned object aside until the next listing.
+func (s *source) block(why string, lasting bool) {
 	p, waiting := s.planned[0], ""
 	if p.position.Where != p.name {
 		waiting = "; the later objects of its folder wait for it"
 	}
 	warning := fmt.Sprintf("object %q %s, or leave it out with objects.regex%s", p.name, why, waiting)
-	if s.standing[p.position.Where].warning != warning {
+	if s.blocked[p.position.Where].warning != warning {
 		s.task.Logger.Warn("an object cannot be read", "identity", p.name, "err", why)
 	}
-	s.standing[p.position.Where] = standing{p.name, p.etag, warning, lasting, s.round}
+	s.blocked[p.position.Where] = blocked{p.name, p.etag, warning, lasting, s.round}
 	s.object.close()
 	s.object, s.planned = nil, s.planned[1:]
 }
 
-// stands reports whether a source partition is blocked for the rest of this listing.
-func (s *source) stands(where string) bool {
-	st, ok := s.standing[where]
+// isBlocked reports whether a source partition is blocked for the rest of this listing.
+func (s *source) isBlocked(where string) bool {
+	st, ok := s.blocked[where]
 	return ok && st.round == s.round
 }
 
-// passOver is like stands, for an object that a listing has reached.
-func (s *source) passOver(where, name, etag string) bool {
-	if st, ok := s.standing[where]; ok && st.lasting && st.name == name && st.etag == etag {
+// skipBlocked is like isBlocked, for an object that a listing has reached.
+func (s *source) skipBlocked(where, name, etag string) bool {
+	if st, ok := s.blocked[where]; ok && st.lasting && st.name == name && st.etag == etag {
 		st.round = s.round
-		s.standing[where] = st
+		s.blocked[where] = st
 	}
-	return s.stands(where)
+	return s.isBlocked(where)
 }
 
-// forgetStanding drops the blocked objects that were missing from a complete listing.
-func (s *source) forgetStanding(listed map[string]bool) {
-	maps.DeleteFunc(s.standing, func(where string, st standing) bool {
+// forgetBlocked drops the blocked objects that were missing from a complete listing.
+func (s *source) forgetBlocked(listed map[string]bool) {
+	maps.DeleteFunc(s.blocked, func(where string, st blocked) bool {
 		if !listed[where] {
 			s.losses.Add(s.task.Now(), st.name, fmt.Sprintf("object %q was deleted before it was read to its end: "+
 				"the topic lacks its lines", st.name))
@@ -69,7 +69,7 @@ func (s *source) forgetStanding(listed map[string]bool) {
 
 func (s *source) Warnings() []string {
 	warnings := s.losses.Warnings(s.task.Now())
-	for _, st := range s.standing {
+	for _, st := range s.blocked {
 		warnings = append(warnings, st.warning)
 	}
 	for where, is := range s.short {
