@@ -117,7 +117,7 @@ func TestPollsWithoutCursor(t *testing.T) {
 // Goal: a response that is of no use is reported, by Check and by Read, without its body. Method: a table of responses.
 func TestUselessAnswers(t *testing.T) {
 	for _, tt := range []struct{ body, mode, want string }{
-		{"", "link", "401 Unauthorized: look at"}, {"<html>hush", "link", "is not JSON"}, {`{"hush":1}`, "link", "nothing at records.pointer"},
+		{"", "link", "401 Unauthorized: check"}, {"<html>hush", "link", "is not JSON"}, {`{"hush":1}`, "link", "nothing at records.pointer"},
 		{`{"items":[{"hush":1}]}`, "record", "none of its records"},
 		{`{"items":[],"next":"http://elsewhere.test/hush"}`, "link", "another origin"},
 		{`{"items":[],"next":"` + strings.Repeat("hush", 9000) + `"}`, "answer", "its cursor has more"},

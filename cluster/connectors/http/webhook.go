@@ -198,7 +198,7 @@ func posted(c connect.Config, body []byte, contentType string) (_ []document, er
 	if _, notALine := data.ParseJSON(first); notALine == nil && c["format"] == "auto" && c["records.pointer"] == "" {
 		return documentLines(body)
 	}
-	return nil, fmt.Errorf("it is no JSON: %w", err)
+	return nil, fmt.Errorf("it is not JSON: %w", err)
 }
 
 // form converts a form to one object. A repeated field becomes an array.

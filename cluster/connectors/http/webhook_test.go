@@ -56,7 +56,7 @@ func TestWebhookBodies(t *testing.T) {
 		{form, "id=a+b&x=1&x=%C3%A9\n", `a b={"id":"a b","x":["1","é"]}`}, {"text/plain", "[a]\nb", `"[a]\nb"`}, {"", "a", `"a"`},
 		{json, "\xff\xfe[\x001\x00]\x00", "1"}, {"text/plain; charset=iso-8859-1", "\xe9", `"é"`}, {"image/png", "\xff", `"/w=="`},
 		{"text/plain", "\xff\xfe\x00\x00a\x00\x00\x00", `"a"`},
-		{json, `{"id":`, "!is not JSON"}, {json, "{}\n{", "!line 2 is no JSON"}, {json, "\"\xe9\"", "!not text in UTF-8"},
+		{json, `{"id":`, "!is not JSON"}, {json, "{}\n{", "!line 2 is not JSON"}, {json, "\"\xe9\"", "!not text in UTF-8"},
 		{form, "a=%E9", "!not in UTF-8"}, {form, "100%", "!is no form"}, {"multipart/form-data; boundary=x", "--x", "!multipart"},
 		{json, "[" + strings.Repeat("0,", maxPosted) + "0]", "!more than 100000 records"}, {json, strings.Repeat("[", 1<<20), "!is not JSON"},
 	} {

@@ -121,7 +121,7 @@ func TestEventRouter(t *testing.T) {
 		{"EventRouter ; table.field.event.key=nothing", insert, `outbox.event.Order null "p" @5 id=e1`},
 		{"EventRouter ; table.field.event.key=nothing ; table.field.event.payload.id=n", insert, `outbox.event.Order 2 "p" @5 id=e1`},
 		{"EventRouter ; table.field.event.payload.id=n", insert, `outbox.event.Order 2 "p" @5 id=e1`},
-		{"EventRouter ; table.field.event.key=k", insert, `!no column "k": see to table.field.event.key`},
+		{"EventRouter ; table.field.event.key=k", insert, `!no column "k": check table.field.event.key`},
 		{"EventRouter ; table.field.event.timestamp=at", insert, event + `"p" @9000 id=e1`},
 		{"EventRouter ; table.field.event.timestamp=nothing", insert, event + `"p" @5 id=e1`},
 		{"EventRouter ; table.field.event.timestamp=n", insert, "!is no timestamp"},

@@ -201,7 +201,7 @@ var functions = []*builtin{
 		takes: []*class{units, wholes, instants}, scalar: dateAdd},
 }
 
-// notYet lists the functions of ksqlDB that are not implemented. They are rejected by name, rather than treated as typos.
+// notYet lists the functions of ksqlDB that this dialect lacks. They are rejected by name, rather than treated as typos.
 var notYet = strings.Fields(`
 	EXPLODE CUBE_EXPLODE TRANSFORM FILTER REDUCE TOPKDISTINCT CORRELATION STDDEV_SAMPLE
 	ACOS ASIN ATAN ATAN2 CBRT COS COSH COT DEGREES EXP GEO_DISTANCE LN LOG PI POWER RADIANS RANDOM SIGN SIN SINH SQRT TAN TANH TRUNC
