@@ -111,7 +111,8 @@ func (g *gathering) gather(refs []Reference) error {
 		if err != nil {
 			return err
 		}
-		if g.bytes += len(v.Text); len(g.seen) > MaxReferenced || g.bytes > MaxReferencedBytes {
+		g.bytes += len(v.Text)
+		if len(g.seen) > MaxReferenced || g.bytes > MaxReferencedBytes {
 			return tooManyReferenced()
 		}
 		if err := g.gather(v.References); err != nil {

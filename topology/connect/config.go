@@ -62,7 +62,8 @@ func Settle(keys []Key, c Config) (Config, []Problem) {
 		if why := k.invalidReason(v); why != "" {
 			problems = append(problems, Problem{k.Name, why})
 		}
-		if settled[k.Name] = v; v == "" {
+		settled[k.Name] = v
+		if v == "" {
 			delete(settled, k.Name)
 		}
 	}

@@ -160,7 +160,8 @@ func (q *query) readItems() error {
 			break
 		}
 	}
-	if q.shown = len(q.items); q.shown > maxColumns {
+	q.shown = len(q.items)
+	if q.shown > maxColumns {
 		return syntax.Errorf(q.Pos, "the result has more than %d columns", maxColumns)
 	}
 	for i := range q.items {

@@ -101,7 +101,8 @@ type tally struct {
 }
 
 func (t *tally) add(r row.Row, err error) {
-	if t.all++; err != nil {
+	t.all++
+	if err != nil {
 		t.failed, t.err = t.failed+1, err
 	} else if !slices.ContainsFunc(r, func(v row.Value) bool { return v.Set }) {
 		t.empty++

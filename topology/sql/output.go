@@ -116,7 +116,8 @@ func (o *output) create(q *query, c *syntax.Create) error {
 	o.sink, o.table = w.Source, c.Table
 	o.sink.Partitions = cmp.Or(o.sink.Partitions, first.Partitions)
 	sameFormat := w.KeyFormat == "" || w.KeyFormat == first.KeyFormat || len(o.keyItems) == 0
-	if o.keepsKey = q.plain() && w.KeyFormat != noFormat && sameFormat; o.keepsKey {
+	o.keepsKey = q.plain() && w.KeyFormat != noFormat && sameFormat
+	if o.keepsKey {
 		o.sink.KeyFormat, o.sink.WrappedKey = cmp.Or(w.KeyFormat, first.KeyFormat), first.WrappedKey
 	}
 	if w.KeyFormat == noFormat && !c.Table || o.keepsKey && !o.showsKey(q) {
@@ -136,8 +137,10 @@ func (o *output) create(q *query, c *syntax.Create) error {
 	if o.sink.KeyFormat == "" && fitsKafka(o.sink.KeySpec().Columns) {
 		o.sink.KeyFormat = kafkaFormat
 	}
-	if o.sink.KeyFormat = cmp.Or(o.sink.KeyFormat, jsonFormat); c.Table && o.windowed {
-		if o.sink.WindowMs = first.WindowMs; q.Window != nil {
+	o.sink.KeyFormat = cmp.Or(o.sink.KeyFormat, jsonFormat)
+	if c.Table && o.windowed {
+		o.sink.WindowMs = first.WindowMs
+		if q.Window != nil {
 			o.sink.WindowMs = q.Window.Size.Milliseconds()
 		}
 	}

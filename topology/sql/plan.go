@@ -113,7 +113,8 @@ func Compile(st syntax.Statement, env Env, o Options) (*Plan, error) {
 	for _, in := range q.from.inputs() {
 		plan.Sources = append(plan.Sources, in.Source)
 	}
-	if plan.kept = p.kept; plan.kept != nil {
+	plan.kept = p.kept
+	if plan.kept != nil {
 		plan.kept.keyItems = out.keyItems
 	}
 	return plan, nil

@@ -35,7 +35,8 @@ func NewRecordReader(s Source, formats format.Formats) (r *RecordReader, err err
 	}
 	if s.WindowMs > 0 {
 		start := Column{Column: row.Column{Name: windowStart, Type: row.Of(row.BigInt)}}
-		if r.start = find(s.columnNames(), syntax.Name{Text: windowStart}); r.start < 0 || s.Columns[r.start].Type.Kind != row.BigInt {
+		r.start = find(s.columnNames(), syntax.Name{Text: windowStart})
+		if r.start < 0 || s.Columns[r.start].Type.Kind != row.BigInt {
 			if r.start >= 0 {
 				start.Name += "_MS"
 			}

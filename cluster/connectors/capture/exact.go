@@ -45,7 +45,8 @@ func resolve(parsed any, s *data.Schema, plain bool) (tree any, note change.Note
 		note.Bounds = v.Bounds
 		for i, element := range v.Elements {
 			var own change.Note
-			if v.Elements[i], own = resolve(element, s.Element, plain); own.Text != "" {
+			v.Elements[i], own = resolve(element, s.Element, plain)
+			if own.Text != "" {
 				if note.Elements == nil {
 					note.Elements = map[int]string{}
 				}

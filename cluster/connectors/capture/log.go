@@ -54,7 +54,8 @@ func (l *Log) Skip(changes int) { l.at.At[1] += uint64(changes) }
 // Change takes the next change of the transaction. It does not retain the rows, and blocks while the queue is full.
 func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 	s := l.s
-	if l.at.At[1]++; l.at.At[0] < s.at.At[0] || slices.Contains(s.settings.skipped, e.Op) {
+	l.at.At[1]++
+	if l.at.At[0] < s.at.At[0] || slices.Contains(s.settings.skipped, e.Op) {
 		return nil
 	}
 	if p := s.tables[t.Name]; (p == nil || !p.done && !p.Again) && s.settings.Snapshots() {
@@ -76,7 +77,8 @@ func (l *Log) Change(ctx context.Context, t *Table, e Event) error {
 	}
 	fresh := s.records[:0]
 	for i, r := range s.records {
-		if l.at.At[2] = uint64(i+1) << recordShift; l.at.At.Compare(s.at.At) > 0 {
+		l.at.At[2] = uint64(i+1) << recordShift
+		if l.at.At.Compare(s.at.At) > 0 {
 			r.Position, s.at = l.at, l.at
 			fresh = append(fresh, r)
 		}

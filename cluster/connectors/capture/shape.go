@@ -49,7 +49,8 @@ func readMasks(c connect.Config, patterns func(key string) *regexp.Regexp) (mask
 			continue
 		}
 		m, err := maskOf(key)
-		if m.key, m.columns = key, patterns(key); err != nil {
+		m.key, m.columns = key, patterns(key)
+		if err != nil {
 			problems = append(problems, connect.Problem{Key: key, Message: err.Error()})
 		} else if m.columns != nil && strings.HasPrefix(key, "column.mask.") {
 			masks = slices.Insert(masks, 0, m)
@@ -106,7 +107,8 @@ func (s *Settings) shaped(table Name, c Column) Column {
 		if !m.columns.MatchString(table.String() + "." + c.Name) {
 			continue
 		}
-		if c.masked = true; c.Schema.Type != data.TypeString {
+		c.masked = true
+		if c.Schema.Type != data.TypeString {
 			if !strings.HasPrefix(m.key, "column.mask.") {
 				break
 			}

@@ -187,7 +187,8 @@ func (p *progress) covers() bool { return p.done || p.Again || p.cursor != nil |
 
 // restart makes a table be read from its first row.
 func (p *progress) restart(n Name) {
-	if p.cursor, p.written, p.begun = nil, map[hash]bool{}, false; p.done {
+	p.cursor, p.written, p.begun = nil, map[hash]bool{}, false
+	if p.done {
 		p.done, p.passes[n.where()] = false, true
 	}
 }
@@ -260,7 +261,8 @@ func (s *source) scan(ctx context.Context, view View, p *progress, rank int) err
 		e.After = row
 		s.records = t.appendRecords(s.records[:0], s.settings, e, s.task.Now())
 		r := &s.records[0]
-		if r.Position = at; r.Headers == nil {
+		r.Position = at
+		if r.Headers == nil {
 			r.Headers = headers
 		} else {
 			r.Headers = append(r.Headers, headers...)

@@ -50,7 +50,8 @@ func (s *source) Open(ctx context.Context, from connect.Resume) (err error) {
 		from = connect.Resume{}
 	}
 	var point *Point
-	if s.at = from.Positions[whereLog]; s.at.Where != "" {
+	s.at = from.Positions[whereLog]
+	if s.at.Where != "" {
 		point = &Point{s.at.At[0], s.at.Note}
 	} else if len(from.Positions) > 0 {
 		return Lost("the offsets have none for %q", whereLog)

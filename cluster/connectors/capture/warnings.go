@@ -21,7 +21,8 @@ func (w *warnings) Set(subject, text string) {
 	if w.bySubject == nil {
 		w.bySubject = map[string]string{}
 	}
-	if w.bySubject[subject] = text; text == "" {
+	w.bySubject[subject] = text
+	if text == "" {
 		delete(w.bySubject, subject)
 	}
 }

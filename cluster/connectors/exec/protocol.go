@@ -100,7 +100,8 @@ func (p *printed) take(m data.Member) error {
 		headers, object := m.Value.(data.Object)
 		ok, want = object, "an object"
 		for _, h := range headers {
-			if p.Headers = append(p.Headers, record.Header{Key: h.Name}); h.Value != nil {
+			p.Headers = append(p.Headers, record.Header{Key: h.Name})
+			if h.Value != nil {
 				p.Headers[len(p.Headers)-1].Value = data.AppendText([]byte{}, data.Value{Tree: h.Value})
 			}
 		}

@@ -78,7 +78,8 @@ func (s *source) add(records []connect.Record, line []byte) []connect.Record {
 		return append(records, connect.Record{Topic: topic, Value: data.Bytes(line), Bad: err})
 	}
 	for _, p := range all {
-		if p.Topic = cmp.Or(p.Topic, topic); !p.isRecord {
+		p.Topic = cmp.Or(p.Topic, topic)
+		if !p.isRecord {
 			p.Record = connect.Record{}
 		}
 		if p.position != "" {

@@ -229,7 +229,8 @@ func (t *table) value(row string) (data.Value, error) {
 	}
 	o := make(data.Object, len(fields))
 	for i, f := range fields {
-		if o[i].Name = f.Name; i < len(cells) && cells[i] != "" {
+		o[i].Name = f.Name
+		if i < len(cells) && cells[i] != "" {
 			o[i].Value = cells[i]
 		}
 	}

@@ -111,7 +111,8 @@ func (s *source) turn(c *cursor, records []connect.Record) ([]connect.Record, er
 	if !c.missing.IsZero() {
 		c.others = nil
 	}
-	if c.seen, c.missing = info, (time.Time{}); c.announced || same && c.idle {
+	c.seen, c.missing = info, (time.Time{})
+	if c.announced || same && c.idle {
 		return records, nil
 	}
 	c.idle = false
@@ -258,7 +259,8 @@ func (s *source) readRotated(c *cursor, closed bool, records []connect.Record) (
 			return more, err
 		}
 	}
-	if c.rotated = ""; c.probes.end == 0 {
+	c.rotated = ""
+	if c.probes.end == 0 {
 		return records, nil
 	}
 	for _, info := range s.siblings(c) {
@@ -287,7 +289,8 @@ func (s *source) readIfSame(c *cursor, name string, final bool, records []connec
 	if v, err := s.compare(c, name, f, info); v != agrees || err != nil {
 		return records, v == undecided, err
 	}
-	if c.inode = inodeOf(info); !summed {
+	c.inode = inodeOf(info)
+	if !summed {
 		records = append(records, connect.Record{Position: c.position()})
 	}
 	end := ending{closed: final || s.task.Preview || s.age(info) >= s.task.Config.Duration("last.line.after.ms")}

@@ -50,7 +50,8 @@ func headingOf(c connect.Config, text string, newline byte, last bool) (h headin
 	)
 	for i := range len(delimiters) {
 		t := dialectOf(c, newline)
-		if t.delimiter = delimiters[i : i+1]; t.delimiter == "\t" && c["csv.quote"] == "" {
+		t.delimiter = delimiters[i : i+1]
+		if t.delimiter == "\t" && c["csv.quote"] == "" {
 			t.chooseQuoting(text, last)
 		}
 		first := t.top(text, last)
@@ -76,7 +77,8 @@ func headingOf(c connect.Config, text string, newline byte, last bool) (h headin
 		if rows = rows[at+1:]; len(rows) == 0 && all {
 			header.end = found.end
 		}
-		if h.skip, h.table.spaced = h.skip+header.end, spaced(header.cells); names == nil {
+		h.skip, h.table.spaced = h.skip+header.end, spaced(header.cells)
+		if names == nil {
 			names = header.cells
 		}
 	}
@@ -115,7 +117,8 @@ func (t *table) chooseQuoting(text string, last bool) {
 		}
 		probe.width = max(probe.width, len(cells))
 	}
-	if t.lenient = !needed && !stray; !needed && stray {
+	t.lenient = !needed && !stray
+	if !needed && stray {
 		t.quote = ""
 	}
 }
@@ -126,7 +129,8 @@ func (t table) top(text string, last bool) (found top) {
 		if taken == 0 {
 			break
 		}
-		if found.end += taken; begins(row, t.comment) {
+		found.end += taken
+		if begins(row, t.comment) {
 			continue
 		}
 		cells, err := t.cells(row)

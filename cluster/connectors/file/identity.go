@@ -110,7 +110,8 @@ func (s *source) compare(c *cursor, name string, f *os.File, info fs.FileInfo) (
 	same := c.known != nil && os.SameFile(c.known, info)
 	if c.check == nil || c.check.name != name || c.check.background && !same {
 		large := same && c.summed && c.probes.end > smallBytes
-		if c.check = nil; c.certain(info) {
+		c.check = nil
+		if c.certain(info) {
 			return agrees, nil
 		} else if large && s.task.Now().Before(c.due) {
 			c.known, c.stale = info, true
@@ -134,12 +135,14 @@ func (s *source) checkOn(c *cursor, f *os.File, info fs.FileInfo, same bool) (_ 
 		c.check = nil
 		return undecided, unlessGone(err)
 	}
-	if k.at = to; k.at < k.end && k.background {
+	k.at = to
+	if k.at < k.end && k.background {
 		return agrees, nil
 	} else if k.at < k.end {
 		return undecided, nil
 	}
-	if c.check = nil; !c.summed {
+	c.check = nil
+	if !c.summed {
 		c.sum, c.summed = k.sum, true
 	} else if k.sum != k.want {
 		if c.others == nil {

@@ -190,7 +190,8 @@ func (o *output) roll() error {
 		return err
 	}
 	full := o.file
-	if o.broken = o.root.Rename(o.name, to); o.broken == nil {
+	o.broken = o.root.Rename(o.name, to)
+	if o.broken == nil {
 		o.broken = o.open()
 	}
 	if o.broken != nil {

@@ -25,7 +25,8 @@ func (s *source) readOn(c *cursor, f *os.File, info fs.FileInfo, end ending, rec
 	if s.task.Now().Before(c.retry) && size >= c.retrySize {
 		return records, nil
 	}
-	if c.held, c.retry = "", (time.Time{}); c.at >= size && !c.refused {
+	c.held, c.retry = "", (time.Time{})
+	if c.at >= size && !c.refused {
 		return records, nil
 	}
 	moved := *c
@@ -78,7 +79,8 @@ func (s *source) findLayout(c *cursor, f *os.File, size int64, end ending) error
 	}
 	if c.head > 0 && c.head <= int64(len(head)) {
 		then := ending{quiet: true, closed: c.headClosed}
-		if c.layout = layoutOf(s.task.Config, head[:c.head], then, c.head == headBytes); c.layout != nil {
+		c.layout = layoutOf(s.task.Config, head[:c.head], then, c.head == headBytes)
+		if c.layout != nil {
 			return nil
 		}
 	}
@@ -200,7 +202,8 @@ func (s *source) rows(c *cursor, raw []byte, at int64, end ending, records []con
 			s.holdLong(c, at)
 			break
 		}
-		if at, text, c.open = at+width, text[taken:], 0; open && text == "" {
+		at, text, c.open = at+width, text[taken:], 0
+		if open && text == "" {
 			c.open = width
 		}
 		switch {
@@ -219,7 +222,8 @@ func (s *source) rows(c *cursor, raw []byte, at int64, end ending, records []con
 func (c *cursor) writtenWithin(from, to int64) int64 {
 	for len(c.written) > 0 && c.written[0] < to {
 		at := c.written[0]
-		if c.written = c.written[1:]; at > max(from, c.at) && !c.layout.spread {
+		c.written = c.written[1:]
+		if at > max(from, c.at) && !c.layout.spread {
 			return at
 		}
 	}
@@ -262,7 +266,8 @@ func (s *source) restOfRow(c *cursor, raw []byte, from int64, end ending, record
 		return records, from
 	}
 	at, harmless := from+l.encoding.width(text[:taken]), "\r\n"
-	if c.open = 0; text[taken-1] != l.newline[0] {
+	c.open = 0
+	if text[taken-1] != l.newline[0] {
 		c.open = at - from
 	}
 	if l.format == "json" {

@@ -152,7 +152,8 @@ func (s *sink) add(name string, records []connect.Record) error {
 		if !at.take(r, reading) {
 			continue
 		}
-		if s.line = append(s.line[:0], "null"...); r.Value.Tree != nil {
+		s.line = append(s.line[:0], "null"...)
+		if r.Value.Tree != nil {
 			s.line = write(s.line[:0], r.Value)
 		}
 		s.line = append(s.line, '\n')

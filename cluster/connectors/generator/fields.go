@@ -47,14 +47,16 @@ func shapeOf(c connect.Config) (s shape, _ []connect.Problem) {
 		}
 		s.schema.Fields, s.makers = append(s.schema.Fields, data.Field{Name: name, Schema: schema}), append(s.makers, value)
 		sample, _ := value(draw{Rand: rand.New(rand.NewPCG(0, 0))}).(string)
-		if s.bytes += len(name) + len(sample) + 16; s.bytes > maxRecordBytes {
+		s.bytes += len(name) + len(sample) + 16
+		if s.bytes > maxRecordBytes {
 			return s, connect.Problemf("fields", "make records of more than %d bytes: take fewer, or shorter texts", maxRecordBytes)
 		}
 	}
 	if s.makers == nil {
 		return s, connect.Problemf("fields", "names no field: write NAME:KIND, such as id:sequence")
 	}
-	if s.key = s.schema.Index(c["key.field"]); s.key < 0 && c["key.field"] != "" {
+	s.key = s.schema.Index(c["key.field"])
+	if s.key < 0 && c["key.field"] != "" {
 		return s, connect.Problemf("key.field", "is none of those in the setting fields")
 	}
 	return s, nil

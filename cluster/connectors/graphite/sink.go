@@ -167,7 +167,8 @@ func awaitEnd(conn halfCloser) error {
 
 func (s *sink) Close() error {
 	conn := s.conn
-	if s.conn = nil; conn == nil {
+	s.conn = nil
+	if conn == nil {
 		return nil
 	}
 	return conn.Close()

@@ -165,7 +165,8 @@ func (s *sink) spread(records []connect.Record) (lanes []lane, refused connect.R
 			continue
 		}
 		it, err := s.item(r)
-		if it.index = i; err != nil {
+		it.index = i
+		if err != nil {
 			refused = append(refused, connect.Refusal{Index: i, Err: err})
 			continue
 		}
@@ -191,7 +192,8 @@ func (s *sink) item(r *connect.Record) (it item, err error) {
 	case c["format"] != "text":
 		it.body = data.AppendJSON(nil, r.Value)
 	default:
-		if it.body = data.AppendText(nil, r.Value); c.Int("batch.size") > 1 && bytes.IndexByte(it.body, '\n') >= 0 {
+		it.body = data.AppendText(nil, r.Value)
+		if c.Int("batch.size") > 1 && bytes.IndexByte(it.body, '\n') >= 0 {
 			return it, errors.New("it has a line end, and would be two records of a batch: try format lines")
 		}
 	}

@@ -152,7 +152,8 @@ func (s *sink) Held(ctx context.Context) (map[connect.Partition]record.Offset, e
 		if s.task.Now().Sub(d.tried) >= probeInterval {
 			s.client.PurgeTopicsFromProducing(name) // the client remembers the denial
 			failures, err := s.produce(ctx, []*kgo.Record{new(d.first)})
-			if d.tried = s.task.Now(); err != nil {
+			d.tried = s.task.Now()
+			if err != nil {
 				return nil, fmt.Errorf("write to the other cluster: %w", err)
 			} else if !errors.Is(failures[0], kerr.TopicAuthorizationFailed) {
 				return nil, fmt.Errorf("topic %s of the other cluster is no longer denied: the task restarts to write its records", name)

@@ -92,7 +92,8 @@ func (s *source) copy(ctx context.Context) (records []connect.Record, err error)
 				return nil, err
 			}
 			_ = s.cursor.Close(ctx) // it is at its end
-			if s.cursor, s.waiting = nil, s.waiting[1:]; !s.at.Copying {
+			s.cursor, s.waiting = nil, s.waiting[1:]
+			if !s.at.Copying {
 				s.endAgain()
 			}
 			break

@@ -83,7 +83,8 @@ func (s *source) begin(ctx context.Context) error {
 	if s.stream.ResumeToken() == nil { // an event arrived at once, and counts as preceding the start
 		s.stream.TryNext(ctx)
 	}
-	if s.at.Token = bytes.Clone(s.stream.ResumeToken()); s.at.Token == nil {
+	s.at.Token = bytes.Clone(s.stream.ResumeToken())
+	if s.at.Token == nil {
 		return explain(cmp.Or(s.stream.Err(), errors.New("the server does not tell the place of the stream")))
 	}
 	s.at.Copying, s.offsetPending, s.unsafe = s.task.Config["startup.mode"] != "latest", true, !s.task.Preview
@@ -140,7 +141,8 @@ func (s *source) event(records []connect.Record, e bson.Raw) []connect.Record {
 	// The key of a sharded collection has more than _id, and that of a copied document has not.
 	h.key, _ = bson.Marshal(bson.M{"_id": e.Lookup("documentKey", "_id")}) // without one, the record is Bad
 	seconds, _, _ := e.Lookup("clusterTime").TimestampOK()
-	if h.time = time.Unix(int64(seconds), 0); e.Lookup("wallTime").Type == bson.TypeDateTime {
+	h.time = time.Unix(int64(seconds), 0)
+	if e.Lookup("wallTime").Type == bson.TypeDateTime {
 		h.time = e.Lookup("wallTime").Time()
 	}
 	return s.add(records, h, progress{Token: bytes.Clone(s.stream.ResumeToken())})

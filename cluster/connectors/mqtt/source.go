@@ -228,7 +228,8 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 		r, _ := s.record(a)
 		records = append(records, r)
 	}
-	if s.first = nil; records != nil {
+	s.first = nil
+	if records != nil {
 		return records, nil
 	}
 	records, err := s.inbox.ReadWithin(ctx, s.wait(), s.record)

@@ -47,7 +47,8 @@ func parseLogPosition(point capture.Point) (*logPosition, error) {
 		}
 	case bySet:
 		set := protocol.NewMysqlGTIDSet()
-		if p.set = &set; text != "" {
+		p.set = &set
+		if text != "" {
 			return p, p.set.Update(strings.ReplaceAll(text, "\n", ""))
 		}
 	case byFile:

@@ -103,11 +103,13 @@ func nameOf(e *replication.TableMapEvent) capture.Name {
 func (s *stream) handle(ctx context.Context, event *replication.BinlogEvent, checksum int) error {
 	switch e := event.Event.(type) {
 	case *replication.FormatDescriptionEvent:
-		if s.checksum = 0; e.ChecksumAlgorithm == replication.BINLOG_CHECKSUM_ALG_CRC32 {
+		s.checksum = 0
+		if e.ChecksumAlgorithm == replication.BINLOG_CHECKSUM_ALG_CRC32 {
 			s.checksum = replication.BinlogChecksumLength
 		}
 	case *replication.RotateEvent:
-		if s.file = string(e.NextLogName); s.next.kind == byFile {
+		s.file = string(e.NextLogName)
+		if s.next.kind == byFile {
 			s.next.file, s.next.offset = s.file, e.Position
 		}
 	case *replication.HeartbeatEvent:
@@ -193,7 +195,8 @@ func (s *stream) learn(e *replication.TableMapEvent, mapped []byte) error {
 	if t, known := s.tables[n]; known && (t == nil || t.mapped == string(mapped)) {
 		return nil
 	}
-	if s.tables[n] = nil; !s.d.takes(n) {
+	s.tables[n] = nil
+	if !s.d.takes(n) {
 		return nil
 	}
 	t, err := s.d.describe(n, e)
@@ -233,7 +236,8 @@ func (s *stream) rows(ctx context.Context, h *replication.EventHeader, e *replic
 				event.Bad = errPartial
 			}
 		}
-		if event.Before, event.After = rows[0], rows[1]; op == change.OpCreate {
+		event.Before, event.After = rows[0], rows[1]
+		if op == change.OpCreate {
 			event.Before, event.After = nil, rows[0]
 		}
 		if err := s.log.Change(ctx, &t.Table, event); err != nil {

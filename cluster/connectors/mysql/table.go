@@ -121,7 +121,8 @@ func (d *database) describe(n capture.Name, e *replication.TableMapEvent) (*tabl
 			c.width = meta & 0xff
 		}
 		if j := slices.IndexFunc(now, func(o column) bool { return o.name == name }); j >= 0 {
-			if c.json, c.length = now[j].json, now[j].length; c.width > 0 && c.width == fixed[now[j].kind] {
+			c.json, c.length = now[j].json, now[j].length
+			if c.width > 0 && c.width == fixed[now[j].kind] {
 				c.kind = now[j].kind
 			}
 		} else if d.mariadb && strings.HasPrefix(name, "DB_ROW_HASH_") { // of long unique keys; these come last

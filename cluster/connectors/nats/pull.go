@@ -64,13 +64,15 @@ func (p *puller) receive(m *natsgo.Msg) error {
 		return fmt.Errorf("the server ends a pull with %s %s", status, why)
 	}
 	meta, err := m.Metadata()
-	if p.delivered++; err != nil || meta.Sequence.Consumer != p.delivered {
+	p.delivered++
+	if err != nil || meta.Sequence.Consumer != p.delivered {
 		return errors.New("a message got lost on its way, and has to be asked for again")
 	}
 	p.inbox.Put(stored{jetstream.RawStreamMsg{
 		Subject: m.Subject, Sequence: meta.Sequence.Stream, Header: m.Header, Data: m.Data, Time: meta.Timestamp,
 	}, meta.NumPending})
-	if p.left -= m.Size(); p.left <= 0 { // the server sends no status for a pull that is used up exactly
+	p.left -= m.Size()
+	if p.left <= 0 { // the server sends no status for a pull that is used up exactly
 		return p.pull()
 	}
 	return nil

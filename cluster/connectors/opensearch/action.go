@@ -87,7 +87,8 @@ func (a *actions) of(r *connect.Record) (action, error) {
 	case id == "":
 		id = r.Place.Topic + "+" + strconv.Itoa(int(r.Place.Number)) + "+" + strconv.FormatInt(int64(r.Place.Offset), 10)
 	}
-	if out.target = (target{a.index, shortened(id, maxIDBytes)}); a.method == "versioned" {
+	out.target = (target{a.index, shortened(id, maxIDBytes)})
+	if a.method == "versioned" {
 		out.version = int64(r.Place.Offset)
 	}
 	if deletes {
@@ -98,7 +99,8 @@ func (a *actions) of(r *connect.Record) (action, error) {
 	}
 	start := len(a.documents)
 	a.documents = data.AppendJSON(a.documents, document)
-	if out.document = a.documents[start:]; out.document[0] != '{' {
+	out.document = a.documents[start:]
+	if out.document[0] != '{' {
 		return action{}, errNoObject
 	}
 	return out, nil
@@ -148,7 +150,8 @@ func withoutID(document data.Value, id string) data.Value {
 	if i < 0 || idOf(document.Member(i)) != id {
 		return document
 	}
-	if document.Tree = slices.Delete(slices.Clone(o), i, i+1); document.Schema != nil && i < len(document.Schema.Fields) {
+	document.Tree = slices.Delete(slices.Clone(o), i, i+1)
+	if document.Schema != nil && i < len(document.Schema.Fields) {
 		document.Schema = &data.Schema{Type: data.TypeStruct, Fields: slices.Delete(slices.Clone(document.Schema.Fields), i, i+1)}
 	}
 	return document

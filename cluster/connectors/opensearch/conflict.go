@@ -119,7 +119,8 @@ func (r *recent) outdated(t target, in *connect.Record) bool {
 	if ok && last.partition != now.partition && last.timeMs > now.timeMs {
 		return true
 	}
-	if r.young[key] = now; len(r.young) >= maxRecent {
+	r.young[key] = now
+	if len(r.young) >= maxRecent {
 		r.young, r.old = map[uint64]lastRecord{}, r.young
 	}
 	return false

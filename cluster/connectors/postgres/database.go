@@ -121,7 +121,8 @@ func (d *database) Connect(ctx context.Context, from *capture.Point) error {
 		return err
 	}
 	slot, err := d.findSlot(ctx)
-	switch d.begun = from != nil; {
+	d.begun = from != nil
+	switch {
 	case err != nil:
 		return err
 	case d.begun && from.Note != d.system:

@@ -92,7 +92,8 @@ func (d *database) selectTables(ctx context.Context) (f findings, err error) {
 		default:
 			f.add = append(f.add, "ONLY "+qualified(n))
 		}
-		if f.names = append(f.names, n); why == "" {
+		f.names = append(f.names, n)
+		if why == "" {
 			f.ids[n] = a.text(i, 2)
 		} else {
 			f.problems = append(f.problems, connect.Problemf("table.include.list", "%q %s, or leave it out", n, why)...)

@@ -156,13 +156,15 @@ func (s *stream) handle(ctx context.Context, w *wire) error {
 	switch kind := w.byte(); kind {
 	case 'B':
 		commit := w.uint64()
-		if s.time, s.xid, s.within = w.time(), w.uint32(), true; !w.broken {
+		s.time, s.xid, s.within = w.time(), w.uint32(), true
+		if !w.broken {
 			s.origin[2] = int64(s.xid)
 			return s.log.Begin(capture.Point{At: commit, Note: s.d.system})
 		}
 	case 'C':
 		_, _, end := w.byte(), w.uint64(), w.uint64()
-		if s.within = false; !w.broken {
+		s.within = false
+		if !w.broken {
 			return s.log.Passed(ctx, capture.Point{At: end, Note: s.d.system})
 		}
 	case 'R':
@@ -196,7 +198,8 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 			s.renamed[r.oid] = n
 		}
 	}
-	if s.tables[r.oid] = nil; !s.d.settings.Takes(r.name) {
+	s.tables[r.oid] = nil
+	if !s.d.settings.Takes(r.name) {
 		return nil
 	}
 	t, err := s.d.describe(ctx, r)
@@ -227,7 +230,8 @@ func (s *stream) change(ctx context.Context, w *wire, op string) error {
 	s.origin[0], s.origin[1] = t.db, t.schema
 	e := capture.Event{Op: op, Time: s.time, Origin: s.origin[:]}
 	if op != change.OpTruncate {
-		if e.Before, e.After = w.rows(&s.room, len(t.Columns)); w.broken || (e.After == nil) != (op == change.OpDelete) {
+		e.Before, e.After = w.rows(&s.room, len(t.Columns))
+		if w.broken || (e.After == nil) != (op == change.OpDelete) {
 			return errBroken
 		}
 	}

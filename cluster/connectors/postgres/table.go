@@ -47,7 +47,8 @@ func (d *database) describe(ctx context.Context, r relation) (*table, error) {
 		}
 		c := kind.column(a.modifier)
 		c.Name = a.name
-		if t.Columns, t.types = append(t.Columns, c), append(t.types, kind); a.key {
+		t.Columns, t.types = append(t.Columns, c), append(t.types, kind)
+		if a.key {
 			t.Order = append(t.Order, i)
 		}
 	}

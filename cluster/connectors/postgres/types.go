@@ -75,7 +75,8 @@ func (t *pgType) column(modifier int64) capture.Column {
 		return capture.ArrayOf(t.element.column(modifier), parseArray)
 	}
 	c := t.scalar(modifier)
-	switch c.Digits, c.Numeric = 6, t.oid == typeNumeric; {
+	c.Digits, c.Numeric = 6, t.oid == typeNumeric
+	switch {
 	case modifier < 0:
 	case t.oid == typeTime, t.oid == typeTimestamp:
 		c.Digits = int(modifier)

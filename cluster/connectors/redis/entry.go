@@ -78,7 +78,8 @@ func (e entry) record(c connect.Config, stream string) connect.Record {
 		}
 	}
 	if valueField == "" {
-		if r.Value, r.Bad = e.object(); r.Bad != nil || c["payload.format"] != "json" {
+		r.Value, r.Bad = e.object()
+		if r.Bad != nil || c["payload.format"] != "json" {
 			r.Value = data.Bytes(data.AppendJSON(nil, r.Value))
 		}
 	}

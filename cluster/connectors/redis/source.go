@@ -233,7 +233,8 @@ func (s *source) readOld(ctx context.Context) ([]connect.Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		if found, at.cursor = entries(element(element(reply, 0), 1)), ""; len(found) > 0 {
+		found, at.cursor = entries(element(element(reply, 0), 1)), ""
+		if len(found) > 0 {
 			at.cursor = found[len(found)-1].id
 		}
 	}

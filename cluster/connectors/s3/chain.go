@@ -120,7 +120,8 @@ func (b *bucket) readEnd(ctx context.Context, c *chain, name string, from record
 			"route the two to different names, or use format in place of format.class", name, topic, c.partition.Topic))
 	}
 	if first, _ := c.firstOf(name); c.stem != "" && info.Metadata.Get(metaLast) == "" {
-		if c.last = first; from > first { // Confluent's sink wrote it, and this sink continues at the group's committed offset
+		c.last = first
+		if from > first { // Confluent's sink wrote it, and this sink continues at the group's committed offset
 			return nil
 		}
 		return fmt.Errorf("%q is not of this sink, and does not begin before offset %d: "+

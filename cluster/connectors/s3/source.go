@@ -161,7 +161,8 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		if at[1] < whole && !s.skipBlocked(where, o.Key, o.ETag) {
 			s.planned = append(s.planned, planned{o.Key, o.ETag, o.Size, connect.Position{Where: where, At: at}})
 		}
-		if s.cut = len(s.planned) >= limit; s.cut {
+		s.cut = len(s.planned) >= limit
+		if s.cut {
 			return nil, nil // the next listing follows these at once
 		}
 	}

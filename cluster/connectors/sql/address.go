@@ -160,7 +160,8 @@ func (a *Address) protect(mode string, secure *tls.Config) error {
 	case "", "prefer", "preferred":
 		a.Plain, secure.InsecureSkipVerify = true, true
 	case "require", "required":
-		if secure.InsecureSkipVerify = true; secure.RootCAs != nil {
+		secure.InsecureSkipVerify = true
+		if secure.RootCAs != nil {
 			secure.VerifyConnection = signedBy(secure.RootCAs)
 		}
 	case "verify-ca", "verify_ca":

@@ -191,7 +191,8 @@ func (s *shape) values(row []any) (key, value data.Value, err error) {
 	s.adapt(row)
 	o := make(data.Object, len(s.columns))
 	for i, c := range s.columns {
-		if o[i].Name = c.Name; row[i] == nil {
+		o[i].Name = c.Name
+		if row[i] == nil {
 			continue
 		}
 		var ok bool

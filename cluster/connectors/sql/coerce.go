@@ -36,10 +36,12 @@ var (
 func columnFor(f field) (c Column, known bool) {
 	c.Name = f.name
 	if s := f.value.Schema; s != nil {
-		if c.Array = s.Type == data.TypeArray && s.Element != nil && typeKinds[s.Element.Type] != JSON; c.Array {
+		c.Array = s.Type == data.TypeArray && s.Element != nil && typeKinds[s.Element.Type] != JSON
+		if c.Array {
 			s = s.Element
 		}
-		if c.Kind, known = namedKinds[s.Name]; !known {
+		c.Kind, known = namedKinds[s.Name]
+		if !known {
 			c.Kind = typeKinds[s.Type]
 		}
 		c.Scale, _ = strconv.Atoi(s.Parameters[data.ParameterScale])

@@ -60,7 +60,8 @@ func (s *session) close() error {
 		s.end(nil)
 	}
 	conn := s.conn
-	if s.conn = nil; conn == nil {
+	s.conn = nil
+	if conn == nil {
 		return nil
 	}
 	return conn.Close()

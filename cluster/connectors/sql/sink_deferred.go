@@ -92,7 +92,8 @@ func (p *deferredEdits) offer(e *edit) error {
 	if err := p.try(c); err != nil || len(c.edits) == 0 {
 		return err
 	}
-	if p.chains = append(p.chains, c); e.verb == truncate {
+	p.chains = append(p.chains, c)
+	if e.verb == truncate {
 		p.truncation[e.target] = c
 	} else if e.keys > 0 {
 		p.byRow[name] = c

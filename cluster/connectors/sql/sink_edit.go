@@ -128,7 +128,8 @@ func (s *sink) addEdits(t *target, r *connect.Record, index int) error {
 	}
 	e, notes := edit{record: r, index: index, target: t, op: c.Op, deleted: deleted}, exact.After
 	e.sequence, e.captured = origin.Captured(r.Headers)
-	if e.isChange = e.captured || e.op != ""; deleted {
+	e.isChange = e.captured || e.op != ""
+	if deleted {
 		notes = exact.Before
 	}
 	var ok bool
@@ -355,7 +356,8 @@ func (s *sink) gather(names []string, places [][]field) (key []field, missing st
 				f, _ = s.find(place, name)
 			}
 		}
-		if f.name = name; f.value.Tree == nil && f.note.Text == "" {
+		f.name = name
+		if f.value.Tree == nil && f.note.Text == "" {
 			return nil, name
 		}
 		key = append(key, f)

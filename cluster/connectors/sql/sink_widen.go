@@ -75,7 +75,8 @@ func (d *Dialect) loss(cell any, v data.Value, c declared) (wider Column, why er
 	text, _ := cell.(string)
 	switch c.Kind {
 	case Int16, Int32:
-		if wider.Kind = Int64; c.Kind == Int16 && int64(int16(n)) != n || int64(int32(n)) != n {
+		wider.Kind = Int64
+		if c.Kind == Int16 && int64(int16(n)) != n || int64(int32(n)) != n {
 			why = errors.New("is out of range")
 		}
 	case Decimal:
@@ -85,7 +86,8 @@ func (d *Dialect) loss(cell any, v data.Value, c declared) (wider Column, why er
 		}
 	case Float32, Float64:
 		if !floatHolds(v, c.Kind) {
-			if why, rounds, wider.Kind = errors.New("has more digits than it"), true, Decimal; floatHolds(v, Float64) {
+			why, rounds, wider.Kind = errors.New("has more digits than it"), true, Decimal
+			if floatHolds(v, Float64) {
 				wider.Kind = Float64
 			}
 		}

@@ -140,7 +140,8 @@ func (s *source) read() (records []connect.Record, err error) {
 	}
 	if done {
 		p.rows.Close()
-		if s.page = nil; p.last {
+		s.page = nil
+		if p.last {
 			p.due, p.ceiling = s.task.Now().Add(s.pause), nil
 		}
 	}

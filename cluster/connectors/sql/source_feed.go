@@ -80,7 +80,8 @@ func (s *source) orderFeed(f *feed, columns []Column) error {
 			}
 			by.kind, parts = c.Kind, append(parts, fill(s.db.Instant, "q."+s.db.quote(c.Name)))
 		}
-		if by.expression = parts[0]; len(parts) > 1 {
+		by.expression = parts[0]
+		if len(parts) > 1 {
 			by.expression = "COALESCE(" + strings.Join(parts, ", ") + ")"
 		}
 		f.order = append(f.order, by)
@@ -101,7 +102,8 @@ func (s *source) orderFeed(f *feed, columns []Column) error {
 }
 
 func (f *feed) resume(p connect.Position) error {
-	if f.count = p.At[0]; p.Note == "" || f.order == nil {
+	f.count = p.At[0]
+	if p.Note == "" || f.order == nil {
 		return nil
 	}
 	var values map[string]string
@@ -154,7 +156,8 @@ func (s *source) ask(f *feed) (*page, error) {
 	}
 	if delay := s.task.Config.Duration("incrementing.delay.interval.ms"); delay > 0 && !s.timestamp && f.ceiling == nil {
 		_, rows, err := s.db.all("SELECT MAX(" + f.order[0].expression + ") FROM " + f.from)
-		if f.due = s.task.Now().Add(delay); len(rows) == 1 {
+		f.due = s.task.Now().Add(delay)
+		if len(rows) == 1 {
 			f.ceiling = rows[0][0]
 		}
 		return nil, err

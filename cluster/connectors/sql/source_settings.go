@@ -118,7 +118,8 @@ func readSourceSettings(c connect.Config) (s sourceSettings, problems []connect.
 	refuse(s.timestamp && c.List(keyTimestamp) == nil, keyTimestamp, "is needed in this mode")
 	refuse(s.incrementing && s.query != "" && c[keyIncrementing] == "", keyIncrementing,
 		"is needed, since a query has no primary key; or set timestamp.column.name, or mode to bulk")
-	if s.pause = time.Second; c["mode"] == "bulk" {
+	s.pause = time.Second
+	if c["mode"] == "bulk" {
 		s.pause = time.Hour
 	}
 	s.pause = cmp.Or(c.Duration("poll.interval.ms"), s.pause)

@@ -160,7 +160,8 @@ func (c *cursor) branch(union *node) (i int64, ok bool) {
 // nextItem reports whether an array or a map continues. left is what remains of its block.
 func (c *cursor) nextItem(left *int64) bool {
 	if *left == 0 {
-		if *left = c.zigzag(); *left < 0 { // the size of the block follows
+		*left = c.zigzag()
+		if *left < 0 { // the size of the block follows
 			*left = -*left
 			c.zigzag()
 		}

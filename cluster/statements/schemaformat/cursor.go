@@ -40,7 +40,8 @@ func (c *cursor) fail(err error) {
 
 // step reports whether one more value may be read.
 func (c *cursor) step() bool {
-	if c.steps--; c.steps < 0 {
+	c.steps--
+	if c.steps < 0 {
 		c.fail(errCounts)
 	}
 	return c.err == nil
@@ -107,7 +108,8 @@ type collection struct {
 
 func (all *collection) add(c *cursor, key string, v row.Value) {
 	const entryBytes = 48
-	if all.size += 1 + len(v.Text); all.isMap {
+	all.size += 1 + len(v.Text)
+	if all.isMap {
 		all.entries, all.size = append(all.entries, row.Entry{Key: key, Value: v}), all.size+entryBytes
 	} else {
 		all.packed = row.AppendPacked(all.packed, v)

@@ -65,7 +65,8 @@ var (
 type budget int
 
 func (b *budget) spend() error {
-	if *b++; *b > maxNodes {
+	*b++
+	if *b > maxNodes {
 		return errTooMany
 	}
 	return nil

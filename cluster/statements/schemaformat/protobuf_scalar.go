@@ -45,7 +45,8 @@ func (n *node) whole(k protoreflect.Kind) {
 	name := k.String()
 	short, unsigned, zigzag := strings.HasSuffix(name, "32"), name[0] == 'u' || name[0] == 'f', strings.HasPrefix(name, "sint")
 	get, put := (*cursor).uvarint, binary.AppendUvarint
-	switch n.wire = protowire.VarintType; {
+	n.wire = protowire.VarintType
+	switch {
 	case zigzag:
 		get = func(c *cursor) uint64 { return uint64(c.zigzag()) }
 		put = func(dst []byte, x uint64) []byte { return binary.AppendVarint(dst, int64(x)) }

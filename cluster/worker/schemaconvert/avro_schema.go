@@ -176,7 +176,8 @@ func (n *avroNode) whole(name string) int {
 
 func (n *avroNode) describeLogical(s *data.Schema) {
 	logical, mark := typed.Get[string](n.tree, "logicalType"), typed.Get[string](n.tree, markType)
-	switch s.Name = avroLogicalNames[n.base+" "+logical]; {
+	s.Name = avroLogicalNames[n.base+" "+logical]
+	switch {
 	case n.base == "int" && mark == "int8":
 		s.Type = data.TypeInt8
 	case n.base == "int" && mark == "int16":

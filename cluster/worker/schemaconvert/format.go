@@ -159,7 +159,8 @@ var (
 
 // within reports whether s is complete, and within bounds when it is expanded. It decrements parts.
 func within(s *data.Schema, depth int, parts *int) bool {
-	if *parts--; s == nil || depth < 0 || *parts < 0 || s.Type < data.TypeInt8 || s.Type > data.TypeStruct {
+	*parts--
+	if s == nil || depth < 0 || *parts < 0 || s.Type < data.TypeInt8 || s.Type > data.TypeStruct {
 		return false
 	}
 	for _, f := range s.Fields {

@@ -156,7 +156,8 @@ type jsonTexts struct {
 // text that contains tree.
 func (j *jsonTexts) describe(document, tree any, depth int) *data.Schema {
 	o, _ := tree.(data.Object)
-	if j.parts--; j.parts < 0 || depth > maxReadDepth || o == nil {
+	j.parts--
+	if j.parts < 0 || depth > maxReadDepth || o == nil {
 		return nil
 	}
 	if ref := typed.Get[string](o, "$ref"); ref != "" {
@@ -230,7 +231,8 @@ func (j *jsonTexts) describeType(document any, o data.Object, name string, depth
 			s.Type, s.Key, s.Element = data.TypeMap, s.Element.Fields[0].Schema, s.Element.Fields[1].Schema
 		}
 	case name == "object" && (closed || len(typed.Get[data.Object](o, "properties")) > 0):
-		if s.Type = data.TypeStruct; !j.describeFields(s, document, o, depth) {
+		s.Type = data.TypeStruct
+		if !j.describeFields(s, document, o, depth) {
 			return nil
 		}
 	case name == "object":

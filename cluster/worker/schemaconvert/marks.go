@@ -91,7 +91,8 @@ func (n *names) take(name string) string {
 	if n.fold != nil {
 		key = n.fold(name)
 	}
-	if n.taken[key]++; n.taken[key] == 1 {
+	n.taken[key]++
+	if n.taken[key] == 1 {
 		return name
 	}
 	return n.take(name + "_" + strconv.Itoa(n.taken[key]))

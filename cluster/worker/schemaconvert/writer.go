@@ -131,7 +131,8 @@ func (w *writer) settle(topic string, own *data.Schema, next func(earlier *data.
 			if err != nil || id == tried {
 				return v, cmp.Or(err, refusal)
 			}
-			if t.schema, misfit = next(earlier); misfit == nil && !isWritable(t.schema) {
+			t.schema, misfit = next(earlier)
+			if misfit == nil && !isWritable(t.schema) {
 				misfit = errTooLarge
 			}
 			if misfit != nil {

@@ -144,7 +144,8 @@ func pair(reader, writer *Schema) (*pairing, error) {
 }
 
 func (p *pairing) walk(r, w *node, path string) {
-	if p.steps++; r == nil || p.steps > maxSteps || p.seen[[2]*node{r, w}] {
+	p.steps++
+	if r == nil || p.steps > maxSteps || p.seen[[2]*node{r, w}] {
 		return
 	}
 	p.seen[[2]*node{r, w}] = true

@@ -27,7 +27,8 @@ func (g *graph) dropInvalidDefaults() {
 
 // fitted returns a default in the library's form, and whether it matches a type. It does not modify value.
 func (g *graph) fitted(n *node, value any) (any, bool) {
-	if g.steps++; g.depth > maxDepth {
+	g.steps++
+	if g.depth > maxDepth {
 		g.steps += maxSteps
 	}
 	if g.steps > maxSteps {

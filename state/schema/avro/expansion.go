@@ -69,7 +69,8 @@ func (e *expansion) collect(t any) {
 
 // walk follows a default through its type; without one it follows the records that a type always holds.
 func (e *expansion) walk(t, value any, isDefault bool) {
-	if e.steps++; e.depth > maxDepth {
+	e.steps++
+	if e.depth > maxDepth {
 		e.steps += maxSteps
 	}
 	text, _ := value.(string)

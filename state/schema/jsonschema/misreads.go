@@ -66,7 +66,8 @@ func newComparison() *comparison {
 var spent = &difference{}
 
 func (c *comparison) spend() bool {
-	if c.steps++; c.depth > maxDepth {
+	c.steps++
+	if c.depth > maxDepth {
 		c.steps += maxSteps
 	}
 	return c.steps <= maxSteps

@@ -117,7 +117,8 @@ func (r *Reading) move(next connect.Record) {
 	if last, ok := r.Positions[p.Where]; ok && (p.At.Compare(last.At) < 0 || p.At == last.At && next.Topic != "") {
 		r.t.Fatalf("source offset %v of %s follows %v", p.At, p.Where, last.At)
 	}
-	if r.Positions[p.Where], r.moved[p.Where] = p, p; p.Gone {
+	r.Positions[p.Where], r.moved[p.Where] = p, p
+	if p.Gone {
 		delete(r.Positions, p.Where)
 	}
 }

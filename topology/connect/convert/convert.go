@@ -110,7 +110,8 @@ func (n number) Decode(_ string, b []byte) (v data.Value, err error) {
 	var all [8]byte
 	copy(all[:], b)
 	bits := binary.BigEndian.Uint64(all[:])
-	switch v.Schema = n.schema; n.schema.Type {
+	v.Schema = n.schema
+	switch n.schema.Type {
 	case data.TypeBoolean:
 		v.Tree = bits != 0
 	case data.TypeFloat32:

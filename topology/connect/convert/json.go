@@ -74,7 +74,8 @@ type memory[K comparable, V any] struct {
 }
 
 func (m *memory[K, V]) put(k K, v V, size int) {
-	if m.bytes += size; m.known == nil || len(m.known) >= maxSchemas || m.bytes > maxSchemaBytes {
+	m.bytes += size
+	if m.known == nil || len(m.known) >= maxSchemas || m.bytes > maxSchemaBytes {
 		m.known, m.bytes = map[K]V{}, size
 	}
 	m.known[k] = v
@@ -146,7 +147,8 @@ func (e *envelope) open(o data.Object, size int) (v data.Value, err error) {
 	}
 	budget := typed.BudgetOf(size)
 	begin := append(data.AppendJSON([]byte(beforeSchema), data.Value{Tree: described}), beforePayload...)
-	if v.Schema = e.read.known[string(begin)]; v.Schema == nil {
+	v.Schema = e.read.known[string(begin)]
+	if v.Schema == nil {
 		// The schema is parsed again on its own, because names that are substrings of the record would keep the whole record in
 		// memory.
 		if described, err = data.ParseJSON(begin[len(beforeSchema) : len(begin)-len(beforePayload)]); err == nil {

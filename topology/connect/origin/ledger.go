@@ -168,14 +168,16 @@ func (l *Ledger) pass(rows []Row, p connect.Position) []Row {
 		}
 		rows = append(rows, Row{Key: of{d.life, p.Where}.key(kindAhead)})
 		f := l.former[d.life]
-		if f.wheres--; f.wheres == 0 {
+		f.wheres--
+		if f.wheres == 0 {
 			for _, topic := range f.topics {
 				rows = append(rows, Row{Key: of{d.life, topic}.key(kindSpan)})
 			}
 			delete(l.former, d.life)
 		}
 	}
-	if l.behind[p.Where] = left; left == nil {
+	l.behind[p.Where] = left
+	if left == nil {
 		delete(l.behind, p.Where)
 	}
 	return rows

@@ -95,7 +95,8 @@ func (e *expansion) schemaOf(o *outline) *data.Schema {
 	if size > maxOutlineBytes {
 		return nil
 	}
-	if e.bytes += size; e.bytes > maxOutlineBytes || len(e.schemas) >= keptSchemas {
+	e.bytes += size
+	if e.bytes > maxOutlineBytes || len(e.schemas) >= keptSchemas {
 		clear(e.schemas)
 		e.bytes = size
 	}
@@ -191,7 +192,8 @@ func (o *outline) fit(tree any, room *int) any {
 			tree[i] = o.element.fit(tree[i], room)
 		}
 	case data.Object:
-		if *room -= len(o.names) - len(tree); *room < 0 {
+		*room -= len(o.names) - len(tree)
+		if *room < 0 {
 			return nil
 		}
 		values := make(map[string]any, len(tree))
@@ -243,7 +245,8 @@ func (o *outline) schema(path string) *data.Schema {
 	s := &data.Schema{Type: o.kind, Optional: true}
 	switch o.kind {
 	case 0:
-		if s.Type = data.TypeString; o.null {
+		s.Type = data.TypeString
+		if o.null {
 			s.Type = data.TypeBytes
 		}
 	case data.TypeBytes:

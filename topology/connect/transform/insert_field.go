@@ -60,7 +60,8 @@ func insertionsOf(c connect.Config) (all []*insertion, problems []connect.Proble
 			continue
 		}
 		name, required := strings.CutSuffix(c[in.key], "!")
-		if in.schema.Optional = !required; !required {
+		in.schema.Optional = !required
+		if !required {
 			name = strings.TrimSuffix(name, "?")
 		}
 		fields, more := fieldsOf(c, in.key, name)
@@ -131,7 +132,8 @@ func newSetSchemaMetadata(c connect.Config) (edit, []connect.Problem) {
 	schema := derived(func(s *data.Schema) (*data.Schema, error) {
 		out := *s
 		if name != "" && name != s.Name {
-			if out.Name = name; isKafkaLogical(name) || isKafkaLogical(s.Name) {
+			out.Name = name
+			if isKafkaLogical(name) || isKafkaLogical(s.Name) {
 				return nil, errors.New("the name of a decimal, a date or a time is its type: change it with Cast or TimestampConverter")
 			}
 		}

@@ -84,7 +84,8 @@ func (l *logicalRouting) destinationOf(topic string) destination {
 		return d
 	}
 	d.topic, d.matched = l.topic(topic)
-	if d.identifier = topic; l.identifier != nil {
+	d.identifier = topic
+	if l.identifier != nil {
 		d.identifier, _ = l.identifier(topic)
 	}
 	if len(l.destinations) >= keptSchemas {
@@ -159,7 +160,8 @@ func (l *logicalRouting) envelope(s *data.Schema, topic string) *data.Schema {
 
 func (l *logicalRouting) named(s *data.Schema, name string) *data.Schema {
 	out := *s
-	if out.Name = name; l.adjustment != "none" {
+	out.Name = name
+	if l.adjustment != "none" {
 		out.Name = avroName(name, l.adjustment == "avro_unicode")
 	}
 	return &out

@@ -31,7 +31,8 @@ func newMaskField(c connect.Config) (edit, []connect.Problem) {
 	fields, problems := listedFields(c, "fields")
 	m := mask{text: c["replacement"], isNumber: true, decimal: data.Decimal{Unscaled: new(big.Int)}}
 	if m.text != "" {
-		if m.decimal, m.isNumber = data.ParseDecimal(m.text); m.isNumber {
+		m.decimal, m.isNumber = data.ParseDecimal(m.text)
+		if m.isNumber {
 			m.number = decimal(m.decimal)
 		}
 	}

@@ -74,7 +74,8 @@ func newMaskPattern(c connect.Config) (edit, []connect.Problem) {
 	}
 	fields, problems := fieldsOf(c, "fields", c.List("fields")...)
 	return func(v data.Value, _ *connect.Record) (_ data.Value, err error) {
-		if m.room = maxGrowth; len(fields) == 0 {
+		m.room = maxGrowth
+		if len(fields) == 0 {
 			v.Tree, err = m.tree(v)
 			return v, err
 		}
@@ -182,7 +183,8 @@ func (m *masking) text(s string) (string, error) {
 		}
 		end = f.to
 	}
-	if m.room -= len(out) - end; m.room < 0 {
+	m.room -= len(out) - end
+	if m.room < 0 {
 		return "", errTooManyFindings
 	}
 	return string(append(out, s[end:]...)), nil

@@ -130,7 +130,8 @@ func (f *flattening) below(name string) string {
 func (f *flattening) object(o data.Object, prefix string) error {
 	for _, m := range o {
 		m.Name = prefix + m.Name
-		if f.room -= len(m.Name); f.room < 0 {
+		f.room -= len(m.Name)
+		if f.room < 0 {
 			return errFlatNames
 		}
 		if inner, ok := m.Value.(data.Object); !ok {
@@ -146,10 +147,12 @@ func (f *flattening) object(o data.Object, prefix string) error {
 func (f *flattening) schema(parent data.Value, prefix string, optional bool) error {
 	for _, field := range parent.Schema.Fields {
 		leaf, name := *field.Schema, prefix+field.Name
-		if f.room -= len(name); f.room < 0 {
+		f.room -= len(name)
+		if f.room < 0 {
 			return errFlatNames
 		}
-		if leaf.Optional = leaf.Optional || optional; leaf.Default == nil {
+		leaf.Optional = leaf.Optional || optional
+		if leaf.Default == nil {
 			inherited, _ := parent.Field(field.Name)
 			leaf.Default = inherited.Tree
 		}

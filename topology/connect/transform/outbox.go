@@ -244,7 +244,8 @@ func (o *outbox) value(payload data.Value, fields []namedValue, key eventSchema,
 	for i, f := range fields {
 		members[i] = data.Member{Name: f.name, Value: f.Tree}
 	}
-	if v.Tree = members; key.row == nil {
+	v.Tree = members
+	if key.row == nil {
 		return v, nil
 	}
 	n, whole := smallNumber(version.Tree)

@@ -54,7 +54,8 @@ func (b *binder) metered(e syntax.Expr, c Compiled) Compiled {
 		if m.Num > MaxRowBytes {
 			return null
 		}
-		if m.Num += uint64(len(v.Text)); m.Num > MaxRowBytes {
+		m.Num += uint64(len(v.Text))
+		if m.Num > MaxRowBytes {
 			return fail(WhyOverBudget)
 		}
 		return v

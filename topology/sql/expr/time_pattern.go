@@ -42,7 +42,8 @@ func compileTimePattern(s string) (p timePattern, err error) {
 		piece := timePiece{text: s[:1]}
 		switch {
 		case c == '\'':
-			if piece.text, n = quotedText(s); n == 0 {
+			piece.text, n = quotedText(s)
+			if n == 0 {
 				return nil, errors.New("a quote is not closed; two quotes stand for one")
 			}
 		case c == '[':

@@ -102,7 +102,8 @@ func (r *reading) piece(p timePiece) (ok bool) {
 
 func (r *reading) hours(p timePiece) bool {
 	hours, first := 24, 0
-	if r.halfDay = p.letter == 'h' || p.letter == 'K'; r.halfDay {
+	r.halfDay = p.letter == 'h' || p.letter == 'K'
+	if r.halfDay {
 		hours = 12
 	}
 	if p.letter == 'h' || p.letter == 'k' {
@@ -143,7 +144,8 @@ func (r *reading) take(word string) bool {
 
 // zoneOffset reads Z, +01, +0100 and +01:00, whichever the pattern has.
 func (r *reading) zoneOffset() bool {
-	if r.zone, r.offset = nil, 0; r.take("Z") {
+	r.zone, r.offset = nil, 0
+	if r.take("Z") {
 		return true
 	}
 	var hours, minutes int
@@ -154,7 +156,8 @@ func (r *reading) zoneOffset() bool {
 	if (r.take(":") || r.rest != "" && isDigit(r.rest[0])) && !r.number(&minutes, 2, 2, 0, 59) {
 		return false
 	}
-	if r.offset = hours*3600 + minutes*60; west {
+	r.offset = hours*3600 + minutes*60
+	if west {
 		r.offset = -r.offset
 	}
 	return true

@@ -102,7 +102,8 @@ func (l *line) next() (field string, quoted bool, err error) {
 	if !quoted {
 		var more bool
 		field, l.rest, more = strings.Cut(l.rest, l.delimiter)
-		if l.done = !more; strings.ContainsAny(field, "\r\n") {
+		l.done = !more
+		if strings.ContainsAny(field, "\r\n") {
 			return "", false, errLines
 		}
 		return field, false, nil
@@ -119,7 +120,8 @@ func (l *line) next() (field string, quoted bool, err error) {
 		end += 2
 	}
 	rest, more := strings.CutPrefix(l.pastBlanks(inner[end+1:]), l.delimiter)
-	switch l.rest, l.done = rest, !more; {
+	l.rest, l.done = rest, !more
+	switch {
 	case more || rest == "":
 		return strings.ReplaceAll(inner[:end], `""`, `"`), true, nil
 	case rest[0] == '\r' || rest[0] == '\n':

@@ -219,7 +219,8 @@ func (m *moment) clock() bool {
 		if hour > 12 {
 			return false
 		}
-		if hour, m.rest = hour%12, m.rest[2:]; half[0]|0x20 == 'p' {
+		hour, m.rest = hour%12, m.rest[2:]
+		if half[0]|0x20 == 'p' {
 			hour += 12
 		}
 	}
@@ -242,7 +243,8 @@ func (m *moment) zone() error {
 		if width == 0 || hours > 18 || minutes > 59 || minutesWidth == 1 || colon && minutesWidth == 0 {
 			return errZone
 		}
-		if m.offsetMs = int64(hours*60+minutes) * 60_000; west {
+		m.offsetMs = int64(hours*60+minutes) * 60_000
+		if west {
 			m.offsetMs = -m.offsetMs
 		}
 		m.skip(" ")

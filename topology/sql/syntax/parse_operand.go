@@ -108,7 +108,8 @@ func (p *parser) call(name Name) Expr {
 		p.list(func() { c.Args = append(c.Args, p.inner()) })
 	}
 	if name.Matches("SUBSTRING") && len(c.Args) == 1 && p.accept("FROM") {
-		if c.Args = append(c.Args, p.inner()); p.accept("FOR") {
+		c.Args = append(c.Args, p.inner())
+		if p.accept("FOR") {
 			c.Args = append(c.Args, p.inner())
 		}
 	}

@@ -58,7 +58,8 @@ func (p *parser) tooDeep(at Pos) {
 
 // operation takes an operand and the operators after it that bind at least as tightly as least.
 func (p *parser) operation(least level) Expr {
-	if p.nesting++; p.nesting > maxNesting {
+	p.nesting++
+	if p.nesting > maxNesting {
 		p.tooDeep(p.tok.pos)
 	}
 	x := p.prefixed()
@@ -158,7 +159,8 @@ func (p *parser) match(x Expr, op token) Expr {
 	e := &Like{Pos: op.pos, X: x, Pattern: p.operation(matchLevel + 1), AnyCase: op.key == "ILIKE"}
 	if p.accept("ESCAPE") {
 		at := p.tok.pos
-		if e.Escape = p.stringLiteral("a character"); utf8.RuneCountInString(e.Escape) > 1 {
+		e.Escape = p.stringLiteral("a character")
+		if utf8.RuneCountInString(e.Escape) > 1 {
 			p.fail(at, "ESCAPE takes one character")
 		}
 	}

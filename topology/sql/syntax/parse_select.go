@@ -155,7 +155,8 @@ func (p *parser) clause(s *Select) bool {
 		p.list(func() { s.GroupBy = append(s.GroupBy, p.expression()) })
 	case p.accept("PARTITION"):
 		p.expect("BY")
-		if s.PartitionBy = p.expression(); p.tok.key == "," {
+		s.PartitionBy = p.expression()
+		if p.tok.key == "," {
 			p.refuse("PARTITION BY of several expressions", "join them into one")
 		}
 	case p.accept("HAVING"):
@@ -201,7 +202,8 @@ func (p *parser) window(at Pos) *Window {
 		if *part != nil {
 			p.fail(t.pos, "the window has %s twice; write it once", t.key)
 		}
-		if *part = new(p.duration()); **part == 0 && (part == &size || part == &advance) {
+		*part = new(p.duration())
+		if **part == 0 && (part == &size || part == &advance) {
 			p.fail(t.pos, "%s cannot be 0; write at least 1 MILLISECOND", t.key)
 		}
 		if key := p.tok.key; key == "ADVANCE" || key == "GRACE" || key == "RETENTION" {

@@ -87,7 +87,8 @@ func (p *parser) create(from Pos) *Create {
 	if p.tok.key == "IF" && p.peek().key == "EXISTS" {
 		p.fail(at, "CREATE has no IF EXISTS; write IF NOT EXISTS")
 	}
-	if c.IfNotExists = p.acceptBoth("IF", "NOT"); c.IfNotExists {
+	c.IfNotExists = p.acceptBoth("IF", "NOT")
+	if c.IfNotExists {
 		p.expect("EXISTS")
 		if c.OrReplace {
 			p.fail(at, "OR REPLACE replaces what is there, and IF NOT EXISTS keeps it; write one of them")
@@ -115,7 +116,8 @@ func (p *parser) columnDefinition(c *Create) {
 		p.refuse("PRIMARY KEY with a list of columns", "write PRIMARY KEY after the type of each")
 	}
 	d := ColumnDefinition{Name: p.anyName("the name of a column"), Type: p.dataType()}
-	if d.Key = p.accept("PRIMARY"); d.Key {
+	d.Key = p.accept("PRIMARY")
+	if d.Key {
 		p.expect("KEY")
 	} else {
 		d.Key = p.accept("KEY")
@@ -189,7 +191,8 @@ func (p *parser) drop(from Pos) *Drop {
 		d.IfExists = p.expect("EXISTS") != ""
 	}
 	d.Name = p.sourceName()
-	if d.DeleteTopic = p.accept("DELETE"); d.DeleteTopic {
+	d.DeleteTopic = p.accept("DELETE")
+	if d.DeleteTopic {
 		p.expect("TOPIC")
 	}
 	d.Written = p.written(from)

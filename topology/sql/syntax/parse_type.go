@@ -51,7 +51,8 @@ func (p *parser) typeWithin(room int) (t row.Type, depth int) {
 // namedType also returns the number of levels inside the type.
 func (p *parser) namedType(room int) (t row.Type, inside int) {
 	name := p.tok
-	if t.Kind = kinds[name.key]; t.Kind == row.Unknown {
+	t.Kind = kinds[name.key]
+	if t.Kind == row.Unknown {
 		if near, ok := foreignKinds[name.key]; ok {
 			p.fail(name.pos, "there is no type %s; write %s", name.text, near)
 		}
@@ -114,7 +115,8 @@ func (p *parser) fields(room int) (fields []row.Column, depth int) {
 		if seen[name.Text] || !name.Quoted && seen[capitals(name.Text)] {
 			p.fail(name.Pos, "the STRUCT has the field %s twice", shown(name.Text))
 		}
-		if seen[name.Text] = true; !name.Quoted {
+		seen[name.Text] = true
+		if !name.Quoted {
 			seen[capitals(name.Text)] = true
 		}
 		t, d := p.typeWithin(room)

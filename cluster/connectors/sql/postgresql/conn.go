@@ -52,7 +52,8 @@ func open(ctx context.Context, t connect.Task, a sql.Address, writing bool) (sql
 	host, port, _ := net.SplitHostPort(a.Server)
 	number, _ := strconv.ParseUint(port, 10, 16)
 	config.Host, config.Port, config.User, config.Password, config.Database = host, uint16(number), a.User, a.Password, a.Database
-	if config.TLSConfig = a.TLS; a.Plain {
+	config.TLSConfig = a.TLS
+	if a.Plain {
 		config.Fallbacks = []*pgconn.FallbackConfig{{Host: host, Port: config.Port}}
 	}
 	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{host}, nil } // Dial has to see the name

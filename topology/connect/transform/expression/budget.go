@@ -27,7 +27,8 @@ var errBudget = errors.New("it takes too much time or memory for this record: lo
 type budget struct{ left int }
 
 func (b *budget) pay(n int) error {
-	if b.left -= n; b.left < 0 {
+	b.left -= n
+	if b.left < 0 {
 		return errBudget
 	}
 	return nil
@@ -114,7 +115,8 @@ type metering struct {
 func (m *metering) Visit(node *ast.Node) {
 	switch n := (*node).(type) {
 	case *ast.IdentifierNode:
-		if m.names[n.Value] = true; strings.HasPrefix(n.Value, "$") {
+		m.names[n.Value] = true
+		if strings.HasPrefix(n.Value, "$") {
 			m.err = errors.New("names that begin with $ are not there: use value, key, headers, topic, partition, offset and timestamp")
 		}
 	case *ast.BinaryNode:
