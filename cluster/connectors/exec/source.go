@@ -19,7 +19,7 @@ type source struct {
 	task    connect.Task
 	process *process
 	last    connect.Position // counts the program's positions, and has the newest as its note
-	acked   chan string      // the newest position that the program has not been told
+	acked   chan string      // the newest position that is not yet acknowledged to the program
 }
 
 func (s *source) Open(_ context.Context, from connect.Resume) (err error) {
@@ -78,7 +78,8 @@ func (s *source) add(records []connect.Record, line []byte) []connect.Record {
 		return append(records, connect.Record{Topic: topic, Value: data.Bytes(line), Bad: err})
 	}
 	for _, p := range all {
-		if p.Topic = cmp.Or(p.Topic, topic); !p.isRecord {
+		p.Topic = cmp.Or(p.Topic, topic)
+		if !p.isRecord {
 			p.Record = connect.Record{}
 		}
 		if p.position != "" {

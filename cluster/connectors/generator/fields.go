@@ -18,7 +18,7 @@ const (
 	maxRecordBytes = 1 << 20
 )
 
-// draw is what one record is made from.
+// draw is the input from which one record is generated.
 type draw struct {
 	*rand.Rand
 
@@ -47,14 +47,16 @@ func shapeOf(c connect.Config) (s shape, _ []connect.Problem) {
 		}
 		s.schema.Fields, s.makers = append(s.schema.Fields, data.Field{Name: name, Schema: schema}), append(s.makers, value)
 		sample, _ := value(draw{Rand: rand.New(rand.NewPCG(0, 0))}).(string)
-		if s.bytes += len(name) + len(sample) + 16; s.bytes > maxRecordBytes {
+		s.bytes += len(name) + len(sample) + 16
+		if s.bytes > maxRecordBytes {
 			return s, connect.Problemf("fields", "make records of more than %d bytes: take fewer, or shorter texts", maxRecordBytes)
 		}
 	}
 	if s.makers == nil {
 		return s, connect.Problemf("fields", "names no field: write NAME:KIND, such as id:sequence")
 	}
-	if s.key = s.schema.Index(c["key.field"]); s.key < 0 && c["key.field"] != "" {
+	s.key = s.schema.Index(c["key.field"])
+	if s.key < 0 && c["key.field"] != "" {
 		return s, connect.Problemf("key.field", "is none of those in the setting fields")
 	}
 	return s, nil
@@ -97,7 +99,7 @@ func makerOf(kind, arguments string) (*data.Schema, func(draw) any, error) {
 	return nil, nil, errors.New("the kinds are " + kindNames)
 }
 
-// numbers lie between two bounds, both included. A decimal has as many digits behind the point as they have.
+// numbers generates numbers between two inclusive bounds. A decimal has as many digits after the point as the bounds.
 func numbers(whole bool, bounds []string) (*data.Schema, func(draw) any, error) {
 	wrong := errors.New("it needs the least and the greatest number, of at most 18 digits: int 1 100, decimal 0.00 9.99")
 	if len(bounds) != 2 {

@@ -10,7 +10,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-var behindHost = regexp.MustCompile(`^[^/]*//[^/?#]*[/?]`)
+var afterHost = regexp.MustCompile(`^[^/]*//[^/?#]*[/?]`)
 
 // template is a URL with placeholders.
 type template struct {
@@ -26,7 +26,7 @@ func parseTemplate(text string) (t template, problems []connect.Problem) {
 	switch before, _, found := strings.Cut(text, "${"); {
 	case err != nil:
 		return t, connect.Problemf("url", "%v", err)
-	case found && !behindHost.MatchString(before):
+	case found && !afterHost.MatchString(before):
 		return t, connect.Problemf("url", "has a placeholder before its path: a record may not choose the host")
 	case strings.Contains(t.Sample(), "#"):
 		return t, connect.Problemf("url", "takes no #, since what follows it is not sent: write %%23")
@@ -35,7 +35,7 @@ func parseTemplate(text string) (t template, problems []connect.Problem) {
 	return t, problems
 }
 
-// fill is the URL for a record. What the record gives stays one step of the path, or one value of the query.
+// fill returns the URL for a record. Text from the record stays within one path segment or one query value.
 func (t template) fill(r *connect.Record) (string, error) {
 	return t.FillWith(r, func(before, _, text string) (string, error) {
 		switch {

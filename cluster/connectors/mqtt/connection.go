@@ -18,15 +18,15 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxText is the most bytes of a topic or a property.
+// maxText bounds the bytes of a topic or a property.
 const maxText = 65535
 
 func keys(own ...connect.Key) []connect.Key {
 	all := append([]connect.Key{
 		{Name: "url", Required: true, Doc: "the broker: mqtt://host:1883, or mqtts://host:8883 with TLS"},
-		{Name: "client.id", Doc: "the client's name, to which the number of the task is added; millstream-NAME if not set"},
+		{Name: "client.id", Doc: "the client ID, to which the task's number is added; millstream-NAME if not set"},
 	}, own...)
-	return append(all, messages.LoginKeys()...)
+	return append(all, messages.AuthKeys()...)
 }
 
 func server(c connect.Config) (messages.Server, []connect.Problem) {
@@ -44,18 +44,18 @@ func clientName(t connect.Task) string {
 
 func clientID(t connect.Task, n int) string { return fmt.Sprintf("%s-%d", clientName(t), n) }
 
-// passingID is for a look that must not take over the session of a task.
-func passingID(t connect.Task) string { return clientName(t) + "-" + rand.Text()[:8] }
+// temporaryID returns a client ID for a check or preview, which must not take over a task's session.
+func temporaryID(t connect.Task) string { return clientName(t) + "-" + rand.Text()[:8] }
 
-// connection is one to a broker.
+// connection is a connection to a broker.
 type connection struct {
 	client  *paho.Client
 	socket  *socket
 	session *state.State
-	welcome *paho.Connack
+	connack *paho.Connack
 }
 
-// dial connects as hello says. receive and lost are called by other goroutines. The error is a connect.Problem.
+// dial connects with the packet hello. Other goroutines call receive and lost. The error is a connect.Problem.
 func dial(ctx context.Context, t connect.Task, hello paho.Connect, receive func(*paho.Publish), lost func(error)) (*connection, error) {
 	s, problems := server(t.Config)
 	if problems != nil {
@@ -67,7 +67,7 @@ func dial(ctx context.Context, t connect.Task, hello paho.Connect, receive func(
 	}
 	c := &connection{socket: &socket{Conn: conn, in: bufio.NewReader(conn), out: bufio.NewWriter(conn)}, session: state.NewInMemory()}
 	c.client = paho.NewClient(paho.ClientConfig{
-		Conn: c.socket, Session: unacknowledged{c.session}, AuthHandler: noExchange{}, PacketTimeout: messages.Patience,
+		Conn: c.socket, Session: unacknowledged{c.session}, AuthHandler: noExchange{}, PacketTimeout: messages.Timeout,
 		OnPublishReceived: []func(paho.PublishReceived) (bool, error){func(p paho.PublishReceived) (bool, error) {
 			receive(p.Packet)
 			return true, nil
@@ -79,29 +79,30 @@ func dial(ctx context.Context, t connect.Task, hello paho.Connect, receive func(
 	})
 	hello.KeepAlive, hello.Username, hello.Password = 30, t.Config["username"], []byte(t.Config["password"])
 	hello.UsernameFlag, hello.PasswordFlag = hello.Username != "", len(hello.Password) > 0
-	if c.welcome, err = c.client.Connect(ctx, &hello); err == nil {
+	if c.connack, err = c.client.Connect(ctx, &hello); err == nil {
 		return c, nil
 	}
 	_ = c.session.Close()
-	if c.welcome == nil {
+	if c.connack == nil {
 		return nil, connect.Problem{Key: "url", Message: fmt.Sprintf("%s does not answer as a broker of MQTT 5 does: %v", s.Address, err)}
 	}
 	key := "url"
-	switch c.welcome.ReasonCode {
+	switch c.connack.ReasonCode {
 	case packets.ConnackBadUsernameOrPassword, packets.ConnackNotAuthorized:
 		key = "password"
 	case packets.ConnackInvalidClientID:
 		key = "client.id"
 	}
-	return nil, connect.Problem{Key: key, Message: "the broker refuses: " + (&packets.Connack{ReasonCode: c.welcome.ReasonCode}).Reason()}
+	return nil, connect.Problem{Key: key, Message: "the broker refuses: " + (&packets.Connack{ReasonCode: c.connack.ReasonCode}).Reason()}
 }
 
-// visit connects without reading, and leaves no session behind.
-func visit(ctx context.Context, t connect.Task, id string) (*connection, error) {
+// connectOnce connects without reading, and leaves no session.
+func connectOnce(ctx context.Context, t connect.Task, id string) (*connection, error) {
 	return dial(ctx, t, paho.Connect{ClientID: id}, func(*paho.Publish) {}, func(error) {})
 }
 
-// close lets the broker hang up, which has then seen all acknowledgements. It waits for the client's goroutines. c may be nil.
+// close lets the broker close the connection, so that it has seen all acknowledgements. It waits for the client's goroutines. c
+// may be nil.
 func (c *connection) close() {
 	if c == nil {
 		return
@@ -114,7 +115,7 @@ func (c *connection) close() {
 }
 
 func check(ctx context.Context, t connect.Task) []connect.Problem {
-	c, err := visit(ctx, t, passingID(t))
+	c, err := connectOnce(ctx, t, temporaryID(t))
 	if problem, ok := errors.AsType[connect.Problem](err); ok {
 		return []connect.Problem{problem}
 	}
@@ -123,19 +124,19 @@ func check(ctx context.Context, t connect.Task) []connect.Problem {
 }
 
 func (c *connection) lacksQoS() []connect.Problem {
-	if p := c.welcome.Properties; p != nil && p.MaximumQoS != nil && *p.MaximumQoS == 0 {
+	if p := c.connack.Properties; p != nil && p.MaximumQoS != nil && *p.MaximumQoS == 0 {
 		return connect.Problemf("url", "the broker has no QoS 1, without which messages get lost")
 	}
 	return nil
 }
 
-// unacknowledged is a session that does not acknowledge by itself. Paho's own way to do that by hand keeps each payload, searches all
-// open messages for each, and sends at a tick that a clean stop would miss.
+// unacknowledged is a session without automatic acknowledgements. Paho's manual mode is not used: it retains each payload,
+// searches all open messages for each acknowledgement, and sends on a timer that a clean shutdown would miss.
 type unacknowledged struct{ *state.State }
 
 func (unacknowledged) Ack(*packets.Publish) error { return nil }
 
-// noExchange stands in for the enhanced login, which Paho calls unasked when a broker begins it.
+// noExchange is a stub for enhanced authentication, which Paho calls whenever a broker starts it.
 type noExchange struct{}
 
 func (noExchange) Authenticate(*paho.Auth) *paho.Auth {
@@ -143,7 +144,7 @@ func (noExchange) Authenticate(*paho.Auth) *paho.Auth {
 }
 func (noExchange) Authenticated() {}
 
-// socket makes one write of each packet, which Paho writes in pieces between Lock and Unlock.
+// socket combines each packet into one write. Paho writes a packet in pieces between Lock and Unlock.
 type socket struct {
 	net.Conn
 	in  *bufio.Reader
@@ -156,12 +157,12 @@ func (s *socket) Write(p []byte) (int, error) { return s.out.Write(p) }
 
 func (s *socket) Lock() {
 	s.mu.Lock()
-	_ = s.SetWriteDeadline(time.Now().Add(messages.Patience)) // if it is closed, the write says so
+	_ = s.SetWriteDeadline(time.Now().Add(messages.Timeout)) // if it is closed, the write fails
 }
 
 func (s *socket) Unlock() {
 	defer s.mu.Unlock()
 	if s.out.Flush() != nil {
-		_ = s.Close() // the reader tells of it
+		_ = s.Close() // the reader reports it
 	}
 }

@@ -13,16 +13,18 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 const (
-	answerLimit     = 2 * time.Minute // for all but scans and the making of slots, which take as long as they take
+	queryTimeout    = 2 * time.Minute // for everything but scans and slot creation, which have no timeout
 	closeLimit      = time.Second
 	maxMessageBytes = 512 << 20
-	maxAnswerBytes  = maxMessageBytes
+	maxResultBytes  = maxMessageBytes
 )
 
-// blank gives pgconn, which has no other way to make a configuration, a value for all that it would take from PG* or from files.
+// blank sets everything that pgconn would otherwise take from PG* variables or files. pgconn has no other way to build a
+// configuration.
 const blank = "host=localhost port=5432 dbname=- user=- password=- passfile='' connect_timeout=0 sslmode=disable sslkey='' sslcert='' " +
 	"sslrootcert='' sslpassword='' sslcertmode=allow sslsni=1 sslnegotiation=postgres target_session_attrs=any " +
 	"min_protocol_version=3.0 max_protocol_version=3.0 channel_binding=prefer require_auth=''"
@@ -30,7 +32,7 @@ const blank = "host=localhost port=5432 dbname=- user=- password=- passfile='' c
 func (d *database) connect(ctx context.Context, replication bool) (*pgconn.PgConn, error) {
 	c, err := pgconn.ParseConfig(blank)
 	if err != nil {
-		return nil, errors.New("the client of PostgreSQL cannot start: take PGSERVICE out of the member's environment")
+		return nil, errors.New("the client of PostgreSQL cannot start: take PGSERVICE out of the node's environment")
 	}
 	s := d.task.Config
 	c.Host, c.Port, c.Database = s["database.hostname"], uint16(s.Int("database.port")), s["database.dbname"]
@@ -53,13 +55,13 @@ func (d *database) connect(ctx context.Context, replication bool) (*pgconn.PgCon
 			c.Fallbacks = []*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port}}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	return pgconn.ConnectConfig(ctx, c)
 }
 
-// hangUp also waits for the cancellation of a statement that was under way.
-func hangUp(conn *pgconn.PgConn) {
+// disconnect closes a connection, and waits for the cancellation of a running statement.
+func disconnect(conn *pgconn.PgConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()
 	_ = conn.Close(ctx) // nothing is written that could be lost
@@ -69,27 +71,27 @@ func hangUp(conn *pgconn.PgConn) {
 	}
 }
 
-// answer is rows of text.
-type answer []capture.Row
+// resultSet is a result set as text.
+type resultSet []capture.Row
 
-// text is "" for null, and for what is not there.
-func (a answer) text(row, column int) string {
+// text returns "" for null and for a missing cell.
+func (a resultSet) text(row, column int) string {
 	if row >= len(a) || column >= len(a[row]) {
 		return ""
 	}
 	return string(a[row][column])
 }
 
-func (a answer) yes(row, column int) bool { return a.text(row, column) == "t" }
+func (a resultSet) yes(row, column int) bool { return a.text(row, column) == "t" }
 
-func (a answer) number(row, column int) int64 {
+func (a resultSet) number(row, column int) int64 {
 	n, _ := strconv.ParseInt(a.text(row, column), 10, 64) // null counts as 0
 	return n
 }
 
 // ask runs one statement.
-func ask(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+func ask(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string) (resultSet, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var values [][]byte
 	for _, arg := range args {
@@ -99,7 +101,7 @@ func ask(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string) (
 }
 
 // command runs statements by the simple protocol, the only one of a replication connection, and returns the rows of the last.
-func command(ctx context.Context, conn *pgconn.PgConn, sql string) (rows answer, err error) {
+func command(ctx context.Context, conn *pgconn.PgConn, sql string) (rows resultSet, err error) {
 	results := conn.Exec(ctx, sql)
 	for results.NextResult() {
 		if rows, err = gather(results.ResultReader()); err != nil {
@@ -109,7 +111,7 @@ func command(ctx context.Context, conn *pgconn.PgConn, sql string) (rows answer,
 	return rows, results.Close()
 }
 
-func gather(r *pgconn.ResultReader) (rows answer, err error) {
+func gather(r *pgconn.ResultReader) (rows resultSet, err error) {
 	for size := 0; r.NextRow(); {
 		row := make(capture.Row, len(r.Values()))
 		for i, v := range r.Values() {
@@ -117,8 +119,8 @@ func gather(r *pgconn.ResultReader) (rows answer, err error) {
 				row[i] = append([]byte{}, v...)
 			}
 		}
-		if size += 24; size > maxAnswerBytes {
-			return nil, fmt.Errorf("an answer has more than %d bytes", maxAnswerBytes)
+		if size += 24; size > maxResultBytes {
+			return nil, fmt.Errorf("a result set has more than %d bytes", maxResultBytes)
 		}
 		rows = append(rows, row)
 	}
@@ -126,31 +128,25 @@ func gather(r *pgconn.ResultReader) (rows answer, err error) {
 	return rows, err
 }
 
-// query asks on the connection that all goroutines share.
-func (d *database) query(ctx context.Context, sql string, args ...string) (answer, error) {
+// query runs a statement on the connection that all goroutines share.
+func (d *database) query(ctx context.Context, sql string, args ...string) (resultSet, error) {
 	d.asking.Lock()
 	defer d.asking.Unlock()
 	return ask(ctx, d.control, sql, args...)
 }
 
-// whenFree tries again for some seconds while the slot is in use: the server takes a moment to see that a connection has ended.
+// whenFree retries for some seconds while the slot is in use, since the server takes a moment to notice that a connection has
+// ended.
 func whenFree(ctx context.Context, try func() error) error {
-	for wait := 5 * time.Millisecond; ; wait *= 2 {
-		if err := try(); code(err) != objectInUse || wait > 5*time.Second {
+	const retries = 10 // about five seconds in all
+	policy := backoff.Policy{Min: 5 * time.Millisecond, Max: 5 * time.Second}
+	for attempt := 0; ; attempt++ {
+		if err := try(); code(err) != objectInUse || attempt == retries {
 			return err
 		}
-		if err := pause(ctx, wait); err != nil {
+		if err := policy.Wait(ctx, attempt); err != nil {
 			return err
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

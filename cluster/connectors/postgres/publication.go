@@ -13,13 +13,14 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// keyIndex is the condition for i to be the index by whose columns the log names the rows of the table l.
+// keyIndex is the condition that i is the replica identity index of the table l.
 const keyIndex = `i.indrelid = l.oid AND i.indimmediate AND i.indisvalid
 	AND CASE l.relreplident WHEN 'i' THEN i.indisreplident WHEN 'n' THEN false ELSE i.indisprimary END
 	AND NOT EXISTS (SELECT FROM pg_attribute g WHERE g.attrelid = l.oid AND g.attnum = ANY (i.indkey) AND g.attgenerated <> '')`
 
-// allTables tells of each table: schema, name, what changes when it is made or published anew, and whether it is in the publication,
-// may be read, is the user's own, and can be published together with all its partitions; and the columns that may not be read.
+// allTables selects for each table: its schema and name; an ID that changes when it is recreated or published again; whether it
+// is in the publication, may be read, is owned by the user, and can be published with all its partitions; and the columns that
+// may not be read.
 const allTables = `WITH published AS MATERIALIZED (SELECT schemaname, tablename, nullif(to_jsonb(p)->'attnames', 'null') AS columns
 	FROM pg_publication_tables p WHERE pubname = $1)
 SELECT n.nspname, c.relname, concat_ws('.', c.oid, r.oid), p.tablename IS NOT NULL,
@@ -36,17 +37,17 @@ LEFT JOIN pg_publication_rel r ON r.prrelid = c.oid AND r.prpubid = (SELECT oid 
 WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND c.oid >= 16384 AND (NOT c.relispartition OR p.tablename IS NOT NULL)
 ORDER BY 1, 2`
 
-// findings is what the catalog has for the settings.
+// findings holds what the catalog has for the settings.
 type findings struct {
 	exists    bool
-	names     []capture.Name          // all that the settings name
+	names     []capture.Name          // all tables that the settings select
 	ids       map[capture.Name]string // those of them that are captured, or will be when they are added
 	add, drop []string
 	problems  []connect.Problem // why the others are left out
 	lacking   []connect.Problem // operations that the publication leaves out
 }
 
-// signature is the comment by which the connector knows its own publication.
+// signature returns the comment by which the connector recognizes its own publication.
 func (d *database) signature() string { return "made by Millstream for the slot " + d.slot }
 
 func (d *database) findPublication(ctx context.Context) (exists, own bool, err error) {
@@ -54,8 +55,8 @@ func (d *database) findPublication(ctx context.Context) (exists, own bool, err e
 	return len(a) > 0, a.text(0, 0) == d.signature(), err
 }
 
-// survey changes nothing.
-func (d *database) survey(ctx context.Context) (f findings, err error) {
+// selectTables reads the catalog, and changes nothing.
+func (d *database) selectTables(ctx context.Context) (f findings, err error) {
 	var own bool
 	if f.exists, own, err = d.findPublication(ctx); err != nil {
 		return f, err
@@ -91,7 +92,8 @@ func (d *database) survey(ctx context.Context) (f findings, err error) {
 		default:
 			f.add = append(f.add, "ONLY "+qualified(n))
 		}
-		if f.names = append(f.names, n); why == "" {
+		f.names = append(f.names, n)
+		if why == "" {
 			f.ids[n] = a.text(i, 2)
 		} else {
 			f.problems = append(f.problems, connect.Problemf("table.include.list", "%q %s, or leave it out", n, why)...)
@@ -103,8 +105,8 @@ func (d *database) survey(ctx context.Context) (f findings, err error) {
 	return f, err
 }
 
-// unreadable says why a snapshot of the table in a row of allTables would fail; "": it would not.
-func (d *database) unreadable(n capture.Name, a answer, row int) string {
+// unreadable returns why a snapshot of the table in a row of allTables would fail, or "" if it would not.
+func (d *database) unreadable(n capture.Name, a resultSet, row int) string {
 	var denied []string
 	_ = json.Unmarshal([]byte(a.text(row, 7)), &denied) // null: none
 	denied = slices.DeleteFunc(denied, func(column string) bool { return !d.settings.TakesColumn(n, column) })
@@ -119,7 +121,7 @@ func (d *database) unreadable(n capture.Name, a answer, row int) string {
 	return ""
 }
 
-// lacking finds the operations that the publication leaves out, and the settings do not.
+// lacking finds the operations that the publication omits although the settings include them.
 func (d *database) lacking(ctx context.Context) (problems []connect.Problem, err error) {
 	a, err := d.query(ctx, "SELECT pubinsert, pubupdate, pubdelete, pubtruncate FROM pg_publication WHERE pubname = $1", d.publication)
 	var words, ops []string
@@ -152,9 +154,9 @@ func (d *database) mayPublish(ctx context.Context) error {
 	return err
 }
 
-// Tables keeps the connector's own publication as the settings want it. A table that cannot be captured stops no other.
+// Tables keeps the connector's own publication in line with the settings. A table that cannot be captured stops no other.
 func (d *database) Tables(ctx context.Context) (map[capture.Name]string, error) {
-	f, err := d.survey(ctx)
+	f, err := d.selectTables(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -175,8 +177,8 @@ func (d *database) Tables(ctx context.Context) (map[capture.Name]string, error) 
 	if err := d.publish(ctx, f); err != nil {
 		return nil, fmt.Errorf("publication %q: %w", d.publication, err)
 	}
-	f, err = d.survey(ctx)
-	// One that was made this very moment waits for the next time: no view may have a table before the log has.
+	f, err = d.selectTables(ctx)
+	// A table that was created just now waits for the next call, since no view may have a table before the log does.
 	maps.DeleteFunc(f.ids, func(n capture.Name, _ string) bool { return slices.Contains(f.add, "ONLY "+qualified(n)) })
 	return f.ids, err
 }
@@ -194,7 +196,7 @@ func (d *database) publish(ctx context.Context, f findings) error {
 	if len(f.add) > 0 {
 		sql = append(sql, "ALTER "+publication+" ADD TABLE "+strings.Join(f.add, ", "))
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	d.asking.Lock()
 	defer d.asking.Unlock()

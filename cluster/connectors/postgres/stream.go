@@ -18,27 +18,27 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/change"
 )
 
-// statusEvery is far below wal_sender_timeout. Each such status asks for a keep-alive, so a silent server is gone.
+// statusEvery is far below wal_sender_timeout. Each status requests a keep-alive, so a silent server is dead.
 const statusEvery = 10 * time.Second
 
 var errBroken = errors.New("the server has sent a message that is not of pgoutput")
 
 func buffered(r io.Reader) io.Reader { return bufio.NewReaderSize(r, 64<<10) }
 
-// impatient is a connection whose reads and writes do not wait for ever.
-type impatient struct{ net.Conn }
+// deadlineConn is a connection with deadlines on its reads and writes.
+type deadlineConn struct{ net.Conn }
 
-func (c impatient) Read(b []byte) (int, error) {
-	if err := c.SetReadDeadline(time.Now().Add(answerLimit)); err != nil {
+func (c deadlineConn) Read(b []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(queryTimeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(b)
 }
 
-func (c impatient) send(m pgproto3.FrontendMessage) error {
+func (c deadlineConn) send(m pgproto3.FrontendMessage) error {
 	b, err := m.Encode(nil)
 	if err == nil {
-		err = c.SetWriteDeadline(time.Now().Add(answerLimit))
+		err = c.SetWriteDeadline(time.Now().Add(queryTimeout))
 	}
 	if err == nil {
 		_, err = c.Write(b)
@@ -50,19 +50,19 @@ func (c impatient) send(m pgproto3.FrontendMessage) error {
 type stream struct {
 	d      *database
 	log    *capture.Log
-	tables map[uint32]*table // nil: the settings do not name it
+	tables map[uint32]*table // nil for a table that the settings exclude
 
 	renamed map[uint32]capture.Name // captured tables that the log has under another name
-	leaf    uint32                  // the relation that was described last; a partition is, behind its table and before its first change
+	leaf    uint32                  // the last relation described; a partition comes after its table and before its first change
 
-	within bool // a transaction
+	within bool // inside a transaction
 	xid    uint32
 	time   time.Time
 	room   [2]capture.Row
 	origin [4]any
 }
 
-// Follow reads the slot. The server has put each transaction together, on its disk if need be, and sends it change by change.
+// Follow reads the slot. The server assembles each transaction, on disk if necessary, and sends it change by change.
 func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.Log) error {
 	return whenFree(ctx, func() error {
 		conn, err := d.connect(ctx, true)
@@ -72,22 +72,22 @@ func (d *database) Follow(ctx context.Context, from capture.Point, to *capture.L
 		// From here on one goroutine reads and one writes, which pgconn does not allow.
 		taken, err := conn.Hijack()
 		if err != nil {
-			hangUp(conn)
+			disconnect(conn)
 			return err
 		}
 		s := &stream{d: d, log: to, tables: map[uint32]*table{}, renamed: map[uint32]capture.Name{}}
-		return s.read(ctx, impatient{taken.Conn}, from.At)
+		return s.read(ctx, deadlineConn{taken.Conn}, from.At)
 	})
 }
 
-func (s *stream) read(ctx context.Context, conn impatient, from uint64) error {
+func (s *stream) read(ctx context.Context, conn deadlineConn, from uint64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	defer cancel()
 	helpers.Go(func() {
 		<-ctx.Done()
-		_ = conn.Close() // ends a read or a write that waits
+		_ = conn.Close() // interrupts a blocked read or write
 	})
 	err := conn.send(&pgproto3.Query{String: fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %s (proto_version '1', publication_names %s)",
 		quote(s.d.slot), formatLSN(from), capture.Quote(quote(s.d.publication), "'"))})
@@ -115,8 +115,8 @@ func (s *stream) read(ctx context.Context, conn impatient, from uint64) error {
 	return err
 }
 
-// sendStatuses goes on while the reader waits for room, or the server would end the connection.
-func (d *database) sendStatuses(ctx context.Context, conn impatient) {
+// sendStatuses keeps running while backpressure blocks the reader. Otherwise the server would close the connection.
+func (d *database) sendStatuses(ctx context.Context, conn deadlineConn) {
 	tick := time.NewTicker(min(statusEvery, d.task.Config.Duration("table.poll.interval.ms")))
 	defer tick.Stop()
 	for wantsReply := true; ; {
@@ -146,7 +146,7 @@ func (s *stream) handle(ctx context.Context, w *wire) error {
 		if s.within {
 			return nil
 		}
-		// This moves the slot while only other tables and databases are written.
+		// This advances the slot while only other tables and databases are written.
 		return s.log.Passed(ctx, capture.Point{At: at, Note: s.d.system})
 	case kind != 'w':
 		return errBroken
@@ -156,13 +156,15 @@ func (s *stream) handle(ctx context.Context, w *wire) error {
 	switch kind := w.byte(); kind {
 	case 'B':
 		commit := w.uint64()
-		if s.time, s.xid, s.within = w.time(), w.uint32(), true; !w.broken {
+		s.time, s.xid, s.within = w.time(), w.uint32(), true
+		if !w.broken {
 			s.origin[2] = int64(s.xid)
 			return s.log.Begin(capture.Point{At: commit, Note: s.d.system})
 		}
 	case 'C':
 		_, _, end := w.byte(), w.uint64(), w.uint64()
-		if s.within = false; !w.broken {
+		s.within = false
+		if !w.broken {
 			return s.log.Passed(ctx, capture.Point{At: end, Note: s.d.system})
 		}
 	case 'R':
@@ -182,7 +184,7 @@ func (s *stream) handle(ctx context.Context, w *wire) error {
 			}
 		}
 		return nil
-	case 'Y', 'O', 'M': // names of types, where a transaction is from, and messages
+	case 'Y', 'O', 'M': // type names, origins and logical messages
 		return nil
 	}
 	return errBroken
@@ -196,7 +198,8 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 			s.renamed[r.oid] = n
 		}
 	}
-	if s.tables[r.oid] = nil; !s.d.settings.Takes(r.name) {
+	s.tables[r.oid] = nil
+	if !s.d.settings.Takes(r.name) {
 		return nil
 	}
 	t, err := s.d.describe(ctx, r)
@@ -204,7 +207,7 @@ func (s *stream) learn(ctx context.Context, r relation) (err error) {
 		t.KeyOnly = !r.full
 	}
 	if err == nil && r.full {
-		var key answer
+		var key resultSet
 		key, err = s.d.query(ctx, keyColumns, formatOID(r.oid))
 		t.takeKey(key)
 	}
@@ -227,7 +230,8 @@ func (s *stream) change(ctx context.Context, w *wire, op string) error {
 	s.origin[0], s.origin[1] = t.db, t.schema
 	e := capture.Event{Op: op, Time: s.time, Origin: s.origin[:]}
 	if op != change.OpTruncate {
-		if e.Before, e.After = w.rows(&s.room, len(t.Columns)); w.broken || (e.After == nil) != (op == change.OpDelete) {
+		e.Before, e.After = w.rows(&s.room, len(t.Columns))
+		if w.broken || (e.After == nil) != (op == change.OpDelete) {
 			return errBroken
 		}
 	}
@@ -239,7 +243,7 @@ func (s *stream) change(ctx context.Context, w *wire, op string) error {
 	return s.log.Change(ctx, &t.Table, e)
 }
 
-// noteFacts keeps what the catalog may not show any more when it is asked.
+// noteFacts records facts that the catalog may no longer show when it is read.
 func (s *stream) noteFacts(ctx context.Context, oid uint32, t *table, op string) error {
 	leaf := s.leaf
 	s.leaf = 0

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/millstream-io/millstream/cluster/connectors/messages"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/pattern"
 	"github.com/millstream-io/millstream/proto/record"
 	"github.com/millstream-io/millstream/topology/connect"
@@ -21,7 +22,7 @@ import (
 )
 
 const (
-	// whole stands for the line in the position behind an object.
+	// whole is the line number in the source offset after a completely read object.
 	whole = 1 << 62
 	// maxPlanned bounds the objects that one listing plans to read.
 	maxPlanned = 50_000
@@ -29,13 +30,13 @@ const (
 	topicPlaceholder = "${topic}"
 )
 
-// Source is the plugin s3-source.
+// Source returns the plugin s3-source, which reads the objects of s3-sink, and other objects of lines.
 func Source() connect.Plugin {
 	return connect.Plugin{
 		Name: "s3-source", Doc: "Reads what s3-sink has written, and other objects of lines.", Guarantee: connect.ExactlyOnce,
 		KeyConverter: "bytes", ValueConverter: "bytes",
 		Keys: keys(
-			connect.Key{Name: "topic", Required: true, Doc: "the topic that is written; ${topic} in it stands for the one that a record names"},
+			connect.Key{Name: "topic", Required: true, Doc: "the destination topic; ${topic} in it stands for the topic that a record names"},
 			connect.Key{Name: "objects.regex", Doc: "only objects with this pattern somewhere in their names"},
 			connect.Key{
 				Name: "format", Default: "auto", Choices: []string{"auto", "records", "values"},
@@ -59,12 +60,13 @@ func Source() connect.Plugin {
 			}
 			return []string{c["topic"]}
 		},
-		Source: func(t connect.Task) connect.Source { return &source{task: t, standing: map[string]standing{}} },
+		Source: func(t connect.Task) connect.Source { return &source{task: t, blocked: map[string]blocked{}} },
 	}
 }
 
-// source has one Where for each chain of the sink, with {first offset of the object, line}, and one for each other object, with
-// {generation, line, hash of its ETag}. So an archive of any size has few positions, and other objects may come in any order.
+// source has one source partition for each chain of the sink, with {first offset of the object, line}, and one for each other
+// object, with {generation, line, hash of its ETag}. So an archive of any size has few source offsets, and other objects may
+// arrive in any order.
 type source struct {
 	bucket
 	task    connect.Task
@@ -72,20 +74,20 @@ type source struct {
 	pattern *regexp.Regexp
 
 	logs    messages.Logs
-	known   map[string]connect.Mark // the last positions that were returned or acknowledged
-	touched map[string]bool         // those of this life
-	short   map[string]bool         // chains that ended before their positions in the last listing
+	known   map[string]connect.Mark // the last source offsets that were returned or acknowledged
+	touched map[string]bool         // those of this task attempt
+	short   map[string]bool         // chains that ended before their source offsets in the last listing
 	listed  time.Time
 	planned []planned
 	object  *object // of planned[0]
 
-	standing map[string]standing // by Where
-	round    uint64              // counts listings; one that maxPlanned has cut goes on in the same round
-	cut      bool
-	losses   messages.Losses
+	blocked map[string]blocked // by source partition
+	round   uint64             // counts listings; one that maxPlanned has cut continues in the same round
+	cut     bool
+	losses  messages.Losses
 }
 
-// planned is an object that has lines behind position.
+// planned is an object that has lines after source offset.
 type planned struct {
 	name, etag string
 	size       int64
@@ -110,7 +112,7 @@ func (s *source) owns(where string) bool {
 }
 
 func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
-	for len(s.planned) > 0 && s.stands(s.planned[0].position.Where) {
+	for len(s.planned) > 0 && s.isBlocked(s.planned[0].position.Where) {
 		s.planned = s.planned[1:]
 	}
 	if len(s.planned) > 0 {
@@ -120,17 +122,13 @@ func (s *source) Read(ctx context.Context) ([]connect.Record, error) {
 	if wait <= 0 {
 		return s.plan(ctx)
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(min(wait, messages.ReadWait)):
-	}
-	return nil, ctx.Err()
+	return nil, backoff.Sleep(ctx, min(wait, messages.ReadWait))
 }
 
-// plan lists the folder. It returns records that have the positions of deleted objects forgotten.
+// plan lists the folder. It returns records that delete the source offsets of deleted objects.
 func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 	unseen, limit := maps.Clone(s.known), maxPlanned
-	short := map[string]bool{} // chains whose last object so far lies before their position
+	short := map[string]bool{} // chains whose last object so far lies before their source offset
 	if s.task.Preview {
 		limit = 100
 	}
@@ -149,7 +147,7 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		if delete(unseen, where); !s.owns(where) || o.Size == 0 || strings.HasSuffix(o.Key, "/") || !s.pattern.MatchString(o.Key) {
 			continue
 		}
-		if s.standing[where].name == o.Key {
+		if s.blocked[where].name == o.Key {
 			stillThere[where] = true
 		}
 		at := connect.Mark{uint64(first)}
@@ -160,19 +158,20 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 		} else if ok && last[0] == at[0] {
 			at[1] = last[1]
 		}
-		if at[1] < whole && !s.passOver(where, o.Key, o.ETag) {
+		if at[1] < whole && !s.skipBlocked(where, o.Key, o.ETag) {
 			s.planned = append(s.planned, planned{o.Key, o.ETag, o.Size, connect.Position{Where: where, At: at}})
 		}
-		if s.cut = len(s.planned) >= limit; s.cut {
+		s.cut = len(s.planned) >= limit
+		if s.cut {
 			return nil, nil // the next listing follows these at once
 		}
 	}
 	s.listed, s.cut = s.task.Now(), false
-	s.forgetStanding(stillThere)
+	s.forgetBlocked(stillThere)
 	s.warnOfShort(short)
 	var gone []connect.Record
 	for where, at := range unseen {
-		if !strings.HasSuffix(where, "/") { // a chain goes on behind objects that have expired
+		if !strings.HasSuffix(where, "/") { // a chain continues after objects that have expired
 			gone = append(gone, connect.Record{Position: connect.Position{Where: where, At: at, Gone: true}})
 			delete(s.known, where)
 			delete(s.touched, where)
@@ -182,7 +181,8 @@ func (s *source) plan(ctx context.Context) ([]connect.Record, error) {
 	return gone, nil
 }
 
-// warnOfShort tells of chains that may have been written again. Their marks cannot begin anew, so they are not read again unasked.
+// warnOfShort warns about chains that may have been rewritten. Their source offsets cannot restart, so they are read again only
+// on request.
 func (s *source) warnOfShort(short map[string]bool) {
 	for where, is := range short {
 		if is && !s.short[where] {
@@ -224,14 +224,14 @@ func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
 			p.position.At[1] = whole
 			s.object.close()
 			s.object, s.planned = nil, s.planned[1:]
-			delete(s.standing, p.position.Where)
+			delete(s.blocked, p.position.Where)
 			return append(records, connect.Record{Position: p.position}), nil
 		case errors.Is(err, errLongLine) && s.object.line > p.position.At[1]:
-			s.stand(fmt.Sprintf("has more than 32 MiB in line %d, and is read up to that: replace it", s.object.line), true)
+			s.block(fmt.Sprintf("has more than 32 MiB in line %d, and is read up to that: replace it", s.object.line), true)
 			return records, nil
 		case errors.Is(err, errLongLine): // release 0.2.0 has made a dead letter of it
 		case err != nil && refusal(s.object.broken) != "":
-			s.stand(refusal(s.object.broken), false)
+			s.block(refusal(s.object.broken), false)
 			return records, nil
 		case err != nil && !bad:
 			return nil, fmt.Errorf("read %q: %w", p.name, err)
@@ -240,7 +240,7 @@ func (s *source) readObject(ctx context.Context) ([]connect.Record, error) {
 			records = append(records, s.record(p, line, err))
 		}
 	}
-	delete(s.standing, p.position.Where)
+	delete(s.blocked, p.position.Where)
 	return records, nil
 }
 
@@ -270,7 +270,7 @@ func (s *source) Figures() map[string]int64 {
 	for _, p := range s.planned {
 		size += p.size
 	}
-	return map[string]int64{"lag_bytes": size, "waiting_objects": int64(len(s.planned)), "unreadable_objects": int64(len(s.standing))}
+	return map[string]int64{"lag_bytes": size, "waiting_objects": int64(len(s.planned)), "unreadable_objects": int64(len(s.blocked))}
 }
 
 func (s *source) Close() error {

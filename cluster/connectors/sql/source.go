@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
@@ -44,7 +45,7 @@ func (s *source) Open(ctx context.Context, from connect.Resume) error {
 	return s.db.bounded(ctx, s.list)
 }
 
-// list brings the feeds up to date with the tables that are this task's.
+// list updates the feeds to the tables that belong to this task.
 func (s *source) list() error {
 	names, err := s.names()
 	if err != nil {
@@ -73,7 +74,7 @@ func (s *source) list() error {
 	return nil
 }
 
-// names has one empty name for a query.
+// names returns the table names, or one empty name for a query.
 func (s *source) names() (names []tableName, err error) {
 	if s.query != "" {
 		return []tableName{{}}, nil
@@ -109,12 +110,7 @@ func (s *source) Read(ctx context.Context) (records []connect.Record, err error)
 	for _, f := range s.feeds {
 		wait = min(wait, f.due.Sub(s.task.Now()))
 	}
-	select {
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-time.After(wait):
-		return nil, nil
-	}
+	return nil, backoff.Sleep(ctx, wait)
 }
 
 func (s *source) read() (records []connect.Record, err error) {
@@ -144,7 +140,8 @@ func (s *source) read() (records []connect.Record, err error) {
 	}
 	if done {
 		p.rows.Close()
-		if s.page = nil; p.last {
+		s.page = nil
+		if p.last {
 			p.due, p.ceiling = s.task.Now().Add(s.pause), nil
 		}
 	}
@@ -167,7 +164,7 @@ func (s *source) Acked(context.Context, []connect.Position) error { return nil }
 
 func (s *source) Close() error {
 	if s.page != nil {
-		s.db.end(nil) // or the rest of the answer would be read
+		s.db.end(nil) // otherwise the rest of the result set would be read
 		s.page.rows.Close()
 		s.page = nil
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
-// maxDepth bounds what is passed over, which no column's type bounds.
+// maxDepth bounds the nesting of skipped values, which no column's type bounds.
 const maxDepth = 1000
 
 var (
@@ -20,10 +20,10 @@ var (
 	errRange   = errors.New("it is beyond what the schema's type holds")
 )
 
-// cursor takes bytes off a payload. After a fault it is empty and gives zeros.
+// cursor consumes the bytes of a payload. After an error it is empty and returns zeros.
 type cursor struct {
 	rest  string
-	steps int // that are left: in Avro a null or an empty record takes no bytes, so the end of the bytes does not end a loop
+	steps int // remaining; in Avro a null or an empty record takes no bytes, so the end of the bytes does not end a loop
 	err   error
 }
 
@@ -40,7 +40,8 @@ func (c *cursor) fail(err error) {
 
 // step reports whether one more value may be read.
 func (c *cursor) step() bool {
-	if c.steps--; c.steps < 0 {
+	c.steps--
+	if c.steps < 0 {
 		c.fail(errCounts)
 	}
 	return c.err == nil
@@ -94,7 +95,7 @@ func floorDiv(n, by int64) int64 {
 	return n / by
 }
 
-// validText is a VARCHAR as other readers of Avro and Protobuf accept it.
+// validText returns a VARCHAR as valid UTF-8, which other Avro and Protobuf readers require.
 func validText(v row.Value) string { return strings.ToValidUTF8(v.Text, "\ufffd") }
 
 // collection is an ARRAY or a MAP while it is read.
@@ -107,7 +108,8 @@ type collection struct {
 
 func (all *collection) add(c *cursor, key string, v row.Value) {
 	const entryBytes = 48
-	if all.size += 1 + len(v.Text); all.isMap {
+	all.size += 1 + len(v.Text)
+	if all.isMap {
 		all.entries, all.size = append(all.entries, row.Entry{Key: key, Value: v}), all.size+entryBytes
 	} else {
 		all.packed = row.AppendPacked(all.packed, v)

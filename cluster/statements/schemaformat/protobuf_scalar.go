@@ -40,12 +40,13 @@ func protobufScalar(k protoreflect.Kind) *node {
 	return n
 }
 
-// whole makes n a bool or one of the ten kinds of whole numbers, whose names say how they are written.
+// whole makes n a bool or one of the ten integer kinds, whose names determine their encoding.
 func (n *node) whole(k protoreflect.Kind) {
 	name := k.String()
 	short, unsigned, zigzag := strings.HasSuffix(name, "32"), name[0] == 'u' || name[0] == 'f', strings.HasPrefix(name, "sint")
 	get, put := (*cursor).uvarint, binary.AppendUvarint
-	switch n.wire = protowire.VarintType; {
+	n.wire = protowire.VarintType
+	switch {
 	case zigzag:
 		get = func(c *cursor) uint64 { return uint64(c.zigzag()) }
 		put = func(dst []byte, x uint64) []byte { return binary.AppendVarint(dst, int64(x)) }
@@ -196,7 +197,7 @@ func (c *cursor) small() (numbers [5]int64, first string) {
 	return numbers, first
 }
 
-// appendSmall writes the fields 1, 2 and so on, but for zeros.
+// appendSmall writes the fields 1, 2 and so on, and omits zeros.
 func appendSmall(dst []byte, numbers ...int64) []byte {
 	for i, x := range numbers {
 		if x != 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/topology/connect/data"
 )
 
-// ownName is the package, and the namespace, of what has none of its own.
+// ownName is the Protobuf package, and the Avro namespace, of types without their own.
 const ownName = "millstream.connect"
 
 type finder = func(schema.Reference) (schema.Schema, error)
@@ -22,36 +22,39 @@ type finder = func(schema.Reference) (schema.Schema, error)
 type language struct {
 	name, class, doc string
 	kind             schema.Type
-	// numbered says that fields are known by their places, so a schema must go on from the one before.
+	// numbered means that fields are identified by position, so a schema must extend the previous version.
 	numbered bool
 
-	derive func(s *data.Schema) (string, error)
-	write  func(dst []byte, s *data.Schema, tree any) ([]byte, error) // what follows the id
-	parse  func(s schema.Schema, find finder) (layout, error)
+	derive     func(s *data.Schema) (string, error)
+	newEncoder func(s *data.Schema, derived string) (encoder, error)
+	parse      func(s schema.Schema, find finder) (layout, error)
 }
 
-// layout is a schema of the registry that was read.
+// encoder appends the payload of a tree: the bytes that follow the schema ID.
+type encoder func(dst []byte, tree any) ([]byte, error)
+
+// layout is a parsed schema from the registry.
 type layout struct {
-	root   *data.Schema // what the next version may go on from; nil: nothing
+	root   *data.Schema // the schema that the next version may extend; nil: none
 	decode func(payload []byte) (data.Value, error)
 }
 
 var languages = []language{
 	{
 		name: "avro", class: "avro.AvroConverter", doc: "Avro", kind: schema.Avro,
-		derive: deriveAvro, write: writeAvro, parse: parseAvro,
+		derive: deriveAvro, newEncoder: newAvroEncoder, parse: parseAvro,
 	},
 	{
 		name: "protobuf", class: "protobuf.ProtobufConverter", doc: "Protobuf", kind: schema.Protobuf, numbered: true,
-		derive: deriveProtobuf, write: writeProtobuf, parse: parseProtobuf,
+		derive: deriveProtobuf, newEncoder: newProtobufEncoder, parse: parseProtobuf,
 	},
 	{
 		name: "json-schema", class: "json.JsonSchemaConverter", doc: "JSON", kind: schema.JSON,
-		derive: deriveJSON, write: writeJSON, parse: parseJSON,
+		derive: deriveJSON, newEncoder: newJSONEncoder, parse: parseJSON,
 	},
 }
 
-// All returns avro, protobuf, json-schema, and an auto that knows them. r is asked at the first record, and not before.
+// All returns the formats avro, protobuf and json-schema, and an auto that reads them. r is not called before the first record.
 func All(r registered.Registry) []connect.Format {
 	var all []connect.Format
 	for _, l := range languages {
@@ -59,7 +62,7 @@ func All(r registered.Registry) []connect.Format {
 			Name: l.name, Aliases: []string{"io.confluent.connect." + l.class, l.class[strings.IndexByte(l.class, '.')+1:]},
 			Doc: l.doc + " with its schema in the registry of the cluster.",
 			New: func(c connect.Config, isKey bool) (connect.Converter, []connect.Problem) {
-				if problems := notBuilt(c); problems != nil {
+				if problems := unsupportedSettings(c); problems != nil {
 					return nil, problems
 				}
 				return converter{&writer{language: l, registry: r, isKey: isKey}, newReader(r, l.kind, isKey)}, nil
@@ -69,8 +72,9 @@ func All(r registered.Registry) []connect.Format {
 	return append(all, convert.Auto(func(isKey bool) convert.Decoder { return newReader(r, "", isKey).Decode }))
 }
 
-// notBuilt refuses the settings of Confluent's converters with which people would get something else than they ask for.
-func notBuilt(c connect.Config) (problems []connect.Problem) {
+// unsupportedSettings rejects the unsupported settings of Confluent's converters, with which users would get something else than they ask
+// for.
+func unsupportedSettings(c connect.Config) (problems []connect.Problem) {
 	const strategy = "io.confluent.kafka.serializers.subject.TopicNameStrategy"
 	for _, s := range []struct{ key, usual, why string }{
 		{"schema.registry.url", "", "schemas are in the registry of this cluster"},
@@ -109,20 +113,20 @@ func newReader(registry registered.Registry, kind schema.Type, isKey bool) *read
 				err = fmt.Errorf("its schema is %s, not %s: set %s=%s", s.Type, kind, convert.Setting(isKey), known.name)
 			}
 		}
-		if err == nil || isRegistrys(err) || schema.CodeOf(err).Status() == http.StatusNotFound {
+		if err == nil || isRegistryError(err) || schema.CodeOf(err).Status() == http.StatusNotFound {
 			return l, err
 		}
-		return refusing(err), nil
+		return failingLayout(err), nil
 	}
 	return r
 }
 
-// refusing makes a layout of an error, so that it is remembered and the next record asks nobody.
-func refusing(err error) layout {
+// failingLayout returns a layout that fails with err, so that the error is cached and the next record needs no registry call.
+func failingLayout(err error) layout {
 	return layout{decode: func([]byte) (data.Value, error) { return data.Value{}, err }}
 }
 
-func isRegistrys(err error) bool {
+func isRegistryError(err error) bool {
 	return errors.Is(err, serde.ErrUnavailable) || errors.Is(err, serde.ErrUnusable)
 }
 
@@ -132,7 +136,7 @@ func (r *reader) Decode(_ string, b []byte) (data.Value, error) {
 	}
 	l, payload, err := r.layouts.Open(b)
 	switch {
-	case isRegistrys(err):
+	case isRegistryError(err):
 		return data.Value{}, err
 	case err != nil:
 		return data.Value{}, fmt.Errorf("%w; import that schema, or if these bytes only begin like an id set %s=bytes, long or the like",
@@ -141,17 +145,22 @@ func (r *reader) Decode(_ string, b []byte) (data.Value, error) {
 	return l.decode(payload)
 }
 
-// The bounds of a schema that is handed on with its values, and of one that is written, whose text is up to four times as deep.
+// The bounds of a schema that is passed on with its values, and of a schema that is written, whose text is up to four times as
+// deep.
 const (
 	maxReadDepth, maxReadParts   = data.MaxDepth / 2, 100_000
 	maxWriteDepth, maxWriteParts = 30, 10_000
 )
 
-var errDeep = fmt.Errorf("it is nested more than %d deep", data.MaxDepth)
+var (
+	errDeep    = fmt.Errorf("it is nested more than %d deep", data.MaxDepth)
+	errDamaged = errors.New("the bytes are not what the schema says")
+)
 
-// within reports whether s is whole, and within bounds when it is written out. It takes from parts.
+// within reports whether s is complete, and within bounds when it is expanded. It decrements parts.
 func within(s *data.Schema, depth int, parts *int) bool {
-	if *parts--; s == nil || depth < 0 || *parts < 0 || s.Type < data.TypeInt8 || s.Type > data.TypeStruct {
+	*parts--
+	if s == nil || depth < 0 || *parts < 0 || s.Type < data.TypeInt8 || s.Type > data.TypeStruct {
 		return false
 	}
 	for _, f := range s.Fields {
@@ -165,7 +174,7 @@ func within(s *data.Schema, depth int, parts *int) bool {
 
 func isFinite(s *data.Schema) bool { return within(s, maxReadDepth, new(maxReadParts)) }
 
-// withoutSchema changes a tree that was just decoded into one that says the same without its schema.
+// withoutSchema converts a freshly decoded tree, in place, to one that means the same without its schema.
 func withoutSchema(v data.Value) any {
 	switch tree := v.Tree.(type) {
 	case data.Object:
@@ -188,8 +197,8 @@ func withoutSchema(v data.Value) any {
 	return v.Tree
 }
 
-// handedOn is a value that was just decoded, with its schema if that is finite.
-func handedOn(s *data.Schema, finite bool, tree any, err error) (data.Value, error) {
+// decodedValue returns a freshly decoded value, with its schema if that is finite.
+func decodedValue(s *data.Schema, finite bool, tree any, err error) (data.Value, error) {
 	switch v := (data.Value{Schema: s, Tree: tree}); {
 	case err != nil:
 		return data.Value{}, fmt.Errorf("it was not written with the schema that it names: %w", err)

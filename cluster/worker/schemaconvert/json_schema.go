@@ -18,9 +18,13 @@ var jsonPayload = typed.Payload{Numeric: true, Strict: true}
 
 func deriveJSON(s *data.Schema) (string, error) { return textOf(jsonType(s)), nil }
 
+func newJSONEncoder(s *data.Schema, _ string) (encoder, error) {
+	return func(dst []byte, tree any) ([]byte, error) { return writeJSON(dst, s, tree) }, nil
+}
+
 func writeJSON(dst []byte, s *data.Schema, tree any) ([]byte, error) {
 	b, err := jsonPayload.Append(dst, s, tree)
-	if err == nil && bytes.Contains(b[len(dst):], []byte("\ufffd")) { // it may stand for other bytes
+	if err == nil && bytes.Contains(b[len(dst):], []byte("\ufffd")) { // it may have replaced invalid bytes
 		err = checkUTF8(tree)
 	}
 	return b, err
@@ -50,7 +54,7 @@ func checkUTF8(tree any) (err error) {
 	return err
 }
 
-// jsonType has closed objects: only then is a new property compatible.
+// jsonType builds closed objects, since only then is a new property compatible.
 func jsonType(s *data.Schema) data.Object {
 	name, o := "string", data.Object{}
 	switch {
@@ -85,7 +89,7 @@ func jsonType(s *data.Schema) data.Object {
 		head = object("type", []any{name, "null"})
 	}
 	if s.Name != "" {
-		head = with(head, "title", s.Name) // by which others know dates and decimals
+		head = with(head, "title", s.Name) // other tools recognize dates and decimals by it
 	}
 	if fallback := jsonDefault(s); fallback != nil {
 		head = with(head, "default", fallback)
@@ -93,7 +97,7 @@ func jsonType(s *data.Schema) data.Object {
 	return withMarks(append(head, o...), s)
 }
 
-// jsonDefault is that of a scalar; nil where there is none that JSON can say.
+// jsonDefault returns the default of a scalar, or nil if there is none that JSON can express.
 func jsonDefault(s *data.Schema) any {
 	if s.Default == nil || s.Type >= data.TypeArray {
 		return nil
@@ -123,7 +127,7 @@ func parseJSON(s schema.Schema, find finder) (layout, error) {
 	}
 	j := jsonTexts{parts: maxReadParts}
 	for _, source := range texts {
-		tree, _ := data.ParseJSON([]byte(source.Text)) // of one that is too deep the values come without a schema
+		tree, _ := data.ParseJSON([]byte(source.Text)) // if it is too deep, the values have no schema
 		j.all = with(j.all, source.Name, tree)
 	}
 	own := j.all[len(j.all)-1].Value
@@ -131,12 +135,12 @@ func parseJSON(s schema.Schema, find finder) (layout, error) {
 	return layout{root, func(payload []byte) (data.Value, error) {
 		tree, err := data.ParseJSON(payload)
 		if err != nil || root == nil {
-			return handedOn(nil, true, tree, err)
+			return decodedValue(nil, true, tree, err)
 		}
 		if tree, err = jsonPayload.Read(root, tree, new(typed.BudgetOf(len(payload)))); err == nil {
 			return data.Value{Schema: root, Tree: tree}, nil
 		}
-		// An open object may have more than its schema names, and nothing of that is to be lost.
+		// An open object may have more properties than its schema names, and none of them may be lost.
 		tree, err = data.ParseJSON(payload)
 		return data.Value{Tree: tree}, err
 	}}, nil
@@ -148,10 +152,12 @@ type jsonTexts struct {
 	parts int // that may still be described
 }
 
-// describe is nil for what has not one type, or holds such a thing or itself. document is the text that tree is a part of.
+// describe returns nil for a schema that does not have exactly one type, contains such a schema, or is recursive. document is the
+// text that contains tree.
 func (j *jsonTexts) describe(document, tree any, depth int) *data.Schema {
 	o, _ := tree.(data.Object)
-	if j.parts--; j.parts < 0 || depth > maxReadDepth || o == nil {
+	j.parts--
+	if j.parts < 0 || depth > maxReadDepth || o == nil {
 		return nil
 	}
 	if ref := typed.Get[string](o, "$ref"); ref != "" {
@@ -185,7 +191,7 @@ func (j *jsonTexts) describe(document, tree any, depth int) *data.Schema {
 	return s
 }
 
-// follow finds what a $ref names by the name of a reference and a pointer; nil for all else.
+// follow resolves a $ref that consists of a reference's name and a JSON pointer. It returns nil for other forms.
 func (j *jsonTexts) follow(document any, ref string) (_, tree any) {
 	address, pointer, _ := strings.Cut(ref, "#")
 	if address != "" {
@@ -225,7 +231,8 @@ func (j *jsonTexts) describeType(document any, o data.Object, name string, depth
 			s.Type, s.Key, s.Element = data.TypeMap, s.Element.Fields[0].Schema, s.Element.Fields[1].Schema
 		}
 	case name == "object" && (closed || len(typed.Get[data.Object](o, "properties")) > 0):
-		if s.Type = data.TypeStruct; !j.describeFields(s, document, o, depth) {
+		s.Type = data.TypeStruct
+		if !j.describeFields(s, document, o, depth) {
 			return nil
 		}
 	case name == "object":

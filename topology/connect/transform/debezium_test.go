@@ -121,7 +121,7 @@ func TestEventRouter(t *testing.T) {
 		{"EventRouter ; table.field.event.key=nothing", insert, `outbox.event.Order null "p" @5 id=e1`},
 		{"EventRouter ; table.field.event.key=nothing ; table.field.event.payload.id=n", insert, `outbox.event.Order 2 "p" @5 id=e1`},
 		{"EventRouter ; table.field.event.payload.id=n", insert, `outbox.event.Order 2 "p" @5 id=e1`},
-		{"EventRouter ; table.field.event.key=k", insert, `!no column "k": see to table.field.event.key`},
+		{"EventRouter ; table.field.event.key=k", insert, `!no column "k": check table.field.event.key`},
 		{"EventRouter ; table.field.event.timestamp=at", insert, event + `"p" @9000 id=e1`},
 		{"EventRouter ; table.field.event.timestamp=nothing", insert, event + `"p" @5 id=e1`},
 		{"EventRouter ; table.field.event.timestamp=n", insert, "!is no timestamp"},
@@ -196,7 +196,7 @@ func TestExpansionIsBounded(t *testing.T) {
 	}
 }
 
-// meaning is a tree as Go's values, without null members, and with every whole number that a float64 holds as one.
+// meaning is a tree as Go's values, without null members, and with every integer that a float64 holds as one.
 func meaning(tree any) any {
 	switch tree := tree.(type) {
 	case data.Object:
@@ -370,7 +370,7 @@ func TestUnwrapDocument(t *testing.T) {
 	})
 }
 
-// Goal: what is accepted and does less than in Debezium is told. Method: one chain with each such setting, and one with none.
+// Goal: what is accepted and does less than in Debezium is reported. Method: one chain with each such setting, and one with none.
 func TestNotes(t *testing.T) {
 	line := "io.debezium.transforms.openlineage.OpenLineage || EventRouter ; tracing.operation.name=x || UnwrapFromEnvelope"
 	var keys []string

@@ -13,10 +13,10 @@ import (
 var insertField = sided{
 	name: "InsertField", doc: "Adds fields with the record's topic, partition, offset or time, or with a fixed text.", new: newInsertField,
 	keys: []connect.Key{
-		{Name: "topic.field", Doc: "the field for the topic; with ! behind it, this and the others are not optional"},
+		{Name: "topic.field", Doc: "the field for the topic; a trailing ! makes this or any of the other fields required"},
 		{Name: "partition.field", Doc: "the field for the partition"},
 		{Name: "offset.field", Doc: "the field for the offset, in a sink"},
-		{Name: "timestamp.field", Doc: "the field for the time"},
+		{Name: "timestamp.field", Doc: "the field for the timestamp"},
 		{Name: "static.field", Doc: "the field for static.value"},
 		{Name: "static.value", Doc: "a fixed text"},
 		defaultsKey, syntaxKey,
@@ -27,7 +27,7 @@ var insertField = sided{
 type insertion struct {
 	key    string
 	schema data.Schema
-	of     func(r *connect.Record) any // nil: the record has none
+	of     func(r *connect.Record) any // returns nil if the record has no such value
 	field  *Field
 }
 
@@ -60,7 +60,8 @@ func insertionsOf(c connect.Config) (all []*insertion, problems []connect.Proble
 			continue
 		}
 		name, required := strings.CutSuffix(c[in.key], "!")
-		if in.schema.Optional = !required; !required {
+		in.schema.Optional = !required
+		if !required {
 			name = strings.TrimSuffix(name, "?")
 		}
 		fields, more := fieldsOf(c, in.key, name)
@@ -131,7 +132,8 @@ func newSetSchemaMetadata(c connect.Config) (edit, []connect.Problem) {
 	schema := derived(func(s *data.Schema) (*data.Schema, error) {
 		out := *s
 		if name != "" && name != s.Name {
-			if out.Name = name; isKafkas(name) || isKafkas(s.Name) {
+			out.Name = name
+			if isKafkaLogical(name) || isKafkaLogical(s.Name) {
 				return nil, errors.New("the name of a decimal, a date or a time is its type: change it with Cast or TimestampConverter")
 			}
 		}

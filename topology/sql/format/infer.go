@@ -7,19 +7,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millstream-io/millstream/proto/jsonscan"
 	"github.com/millstream-io/millstream/topology/sql/row"
 )
 
 // The bounds of what is inferred.
 const (
 	maxColumns     = 1000 // with the fields of all structs
-	maxFields      = 200  // an object with more names has data in them, and is a MAP
-	maxInferLevels = 12   // what lies deeper is VARCHAR, as its JSON
+	maxFields      = 200  // an object with more names has data in its names, and is a MAP
+	maxInferLevels = 12   // deeper values are VARCHAR, as their JSON
 )
 
-// Infer finds the columns of JSON objects, in the order in which they first appear. Whole numbers are BIGINT, or DECIMAL if they are
-// too large for it, other numbers DOUBLE, objects STRUCT and arrays ARRAY. What is of two kinds, or always null, is VARCHAR. Names that
-// differ only in case are one column, unless one object has both. Nil values do not count; more than half of the others must be objects.
+// Infer infers the columns of JSON objects, in order of first appearance. Integers are BIGINT, or DECIMAL if they are too large;
+// other numbers are DOUBLE, objects STRUCT and arrays ARRAY. A field with mixed types, or that is always null, is VARCHAR. Names
+// that differ only in case are one column, unless one object has both. Nil values are ignored; more than half of the others must
+// be objects.
 func Infer(values [][]byte) ([]row.Column, error) {
 	var all guess
 	var objects, others int
@@ -56,9 +58,9 @@ func objectOf(b []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p := scanner{text: text}
-	raw := p.value(0)
-	if err := p.end(); err != nil {
+	p := jsonscan.New(text)
+	raw := p.Value(0)
+	if err := endOf(&p); err != nil {
 		return "", err
 	}
 	if raw[0] != '{' {
@@ -67,7 +69,7 @@ func objectOf(b []byte) (string, error) {
 	return raw, nil
 }
 
-// guess is what was seen in one place of the records.
+// guess is the type seen so far at one path of the records.
 type guess struct {
 	name    string
 	kind    row.Kind
@@ -90,12 +92,12 @@ func (g *guess) see(raw string, depth int) {
 	default:
 		g.kind = kind
 	}
-	p := scanner{text: raw}
+	p := jsonscan.New(raw)
 	switch g.kind {
 	case row.Array:
 		g.element = cmp.Or(g.element, &guess{})
-		for more := p.open(']'); more; more = p.more(']') {
-			g.element.see(p.value(0), depth+1)
+		for more := p.Open(']'); more; more = p.More(']') {
+			g.element.see(p.Value(0), depth+1)
 		}
 	case row.Struct:
 		g.seeObject(raw, depth)
@@ -107,14 +109,14 @@ func (g *guess) seeObject(raw string, depth int) {
 		g.byName = map[string][]*guess{}
 	}
 	here := map[string]bool{}
-	p := scanner{text: raw}
-	for more := p.open('}'); more; more = p.more('}') {
-		here[p.name()] = true
-		p.value(0)
+	p := jsonscan.New(raw)
+	for more := p.Open('}'); more; more = p.More('}') {
+		here[p.Name()] = true
+		p.Value(0)
 	}
-	p.at = 0
-	for more := p.open('}'); more && len(g.fields) <= maxColumns; more = p.more('}') {
-		name, value := p.name(), p.value(0)
+	p = jsonscan.New(raw)
+	for more := p.Open('}'); more && len(g.fields) <= maxColumns; more = p.More('}') {
+		name, value := p.Name(), p.Value(0)
 		if name == "" { // no statement could name it
 			continue
 		}

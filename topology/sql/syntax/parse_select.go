@@ -7,12 +7,12 @@ import (
 )
 
 var (
-	// behindItem and behindRelation are the keywords that an alias in that place may be a misspelling of.
-	behindItem     = strings.Fields("FROM AND LIKE BETWEEN FILTER")
-	behindRelation = strings.Fields("WHERE WINDOW GROUP PARTITION HAVING EMIT LIMIT JOIN INNER LEFT FULL WITHIN")
-	joinKinds      = strings.Fields("LEFT FULL INNER RIGHT OUTER CROSS")
+	// afterItem and afterRelation list the keywords that an alias after an item or a relation may be a misspelling of.
+	afterItem     = strings.Fields("FROM AND LIKE BETWEEN FILTER")
+	afterRelation = strings.Fields("WHERE WINDOW GROUP PARTITION HAVING EMIT LIMIT JOIN INNER LEFT FULL WITHIN")
+	joinKinds     = strings.Fields("LEFT FULL INNER RIGHT OUTER CROSS")
 
-	// noAlias are the words that are not reserved, but behind a stream or a table go on with the query.
+	// noAlias lists the words that are not reserved, but continue the query after a stream or a table.
 	noAlias = setOf("WINDOW GROUP PARTITION EMIT LIMIT INNER LEFT FULL RIGHT OUTER CROSS NATURAL WITHIN USING UNION INTERSECT EXCEPT OFFSET")
 )
 
@@ -70,7 +70,7 @@ func (p *parser) item() Item {
 	if unit := p.last; unit.end == p.unitEnd && (p.tok.key == "," || p.tok.key == "FROM") {
 		p.fail(unit.pos, "%s may be a unit or the name of the column; write INTERVAL before the number, or AS %[1]s", unit.text)
 	}
-	it.Alias = p.alias(true, behindItem)
+	it.Alias = p.alias(true, afterItem)
 	return it
 }
 
@@ -81,7 +81,7 @@ func (p *parser) relation() Relation {
 	r := Relation{Name: p.sourceName()}
 	ordered := p.tok.key == "ORDER" && p.peek().key == "BY"
 	bare := p.tok.key != "AS"
-	r.Alias = p.alias(!noAlias[p.tok.key] && !ordered && (!slices.Contains(verbs, p.tok.key) || p.peek().ends()), behindRelation)
+	r.Alias = p.alias(!noAlias[p.tok.key] && !ordered && (!slices.Contains(verbs, p.tok.key) || p.peek().ends()), afterRelation)
 	// LEFTT JOIN would parse, as an inner join.
 	if meant := closest(r.Alias.Text, joinKinds); meant != "" && bare && !r.Alias.Quoted && p.tok.key == "JOIN" {
 		p.fail(r.Alias.Pos, "there is no keyword %s; did you mean %s? If it is an alias, write AS before it", r.Alias.Text, meant)
@@ -128,7 +128,7 @@ func (p *parser) join() (j Join, ok bool) {
 	return j, true
 }
 
-// within takes WITHIN, which may stand before ON or behind it.
+// within takes WITHIN, which may stand before ON or after it.
 func (p *parser) within(j *Join) {
 	if j.Within != nil || !p.accept("WITHIN") {
 		return
@@ -143,7 +143,7 @@ func (p *parser) within(j *Join) {
 	}
 }
 
-// clause takes one of the clauses behind FROM and its joins, if one comes. Their order is free.
+// clause consumes one of the clauses after FROM and its joins, if there is one. They may be in any order.
 func (p *parser) clause(s *Select) bool {
 	switch t := p.tok; {
 	case p.accept("WHERE"):
@@ -155,7 +155,8 @@ func (p *parser) clause(s *Select) bool {
 		p.list(func() { s.GroupBy = append(s.GroupBy, p.expression()) })
 	case p.accept("PARTITION"):
 		p.expect("BY")
-		if s.PartitionBy = p.expression(); p.tok.key == "," {
+		s.PartitionBy = p.expression()
+		if p.tok.key == "," {
 			p.refuse("PARTITION BY of several expressions", "join them into one")
 		}
 	case p.accept("HAVING"):
@@ -201,7 +202,8 @@ func (p *parser) window(at Pos) *Window {
 		if *part != nil {
 			p.fail(t.pos, "the window has %s twice; write it once", t.key)
 		}
-		if *part = new(p.duration()); **part == 0 && (part == &size || part == &advance) {
+		*part = new(p.duration())
+		if **part == 0 && (part == &size || part == &advance) {
 			p.fail(t.pos, "%s cannot be 0; write at least 1 MILLISECOND", t.key)
 		}
 		if key := p.tok.key; key == "ADVANCE" || key == "GRACE" || key == "RETENTION" {
@@ -212,7 +214,7 @@ func (p *parser) window(at Pos) *Window {
 	case size == nil:
 		p.fail(at, "the window has no size; write SIZE 5 MINUTES or the like")
 	case hopping && advance == nil:
-		p.fail(at, "a HOPPING window says how far it hops; write ADVANCE BY 1 MINUTE or the like behind its size")
+		p.fail(at, "a HOPPING window says how far it hops; write ADVANCE BY 1 MINUTE or the like after its size")
 	case !hopping && advance != nil:
 		p.fail(at, "a window with ADVANCE BY does not tumble; write WINDOW HOPPING")
 	case hopping && *advance > *size:

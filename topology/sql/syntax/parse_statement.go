@@ -8,7 +8,7 @@ import (
 // verbs begin statements.
 var verbs = strings.Fields("SELECT CREATE INSERT DROP SHOW LIST DESCRIBE EXPLAIN PRINT TERMINATE PAUSE RESUME SET UNSET")
 
-// laterVerbs begin statements of other dialects; with each stands what to do instead.
+// laterVerbs maps the statements of other dialects to advice on what to do instead.
 var laterVerbs = map[string]string{
 	"ALTER":    "write CREATE OR REPLACE",
 	"UPDATE":   "INSERT INTO a table replaces the row of its key",
@@ -87,7 +87,8 @@ func (p *parser) create(from Pos) *Create {
 	if p.tok.key == "IF" && p.peek().key == "EXISTS" {
 		p.fail(at, "CREATE has no IF EXISTS; write IF NOT EXISTS")
 	}
-	if c.IfNotExists = p.acceptBoth("IF", "NOT"); c.IfNotExists {
+	c.IfNotExists = p.acceptBoth("IF", "NOT")
+	if c.IfNotExists {
 		p.expect("EXISTS")
 		if c.OrReplace {
 			p.fail(at, "OR REPLACE replaces what is there, and IF NOT EXISTS keeps it; write one of them")
@@ -112,10 +113,11 @@ func (p *parser) create(from Pos) *Create {
 
 func (p *parser) columnDefinition(c *Create) {
 	if p.tok.key == "PRIMARY" && p.peek().key == "KEY" {
-		p.refuse("PRIMARY KEY with a list of columns", "write PRIMARY KEY behind the type of each")
+		p.refuse("PRIMARY KEY with a list of columns", "write PRIMARY KEY after the type of each")
 	}
 	d := ColumnDefinition{Name: p.anyName("the name of a column"), Type: p.dataType()}
-	if d.Key = p.accept("PRIMARY"); d.Key {
+	d.Key = p.accept("PRIMARY")
+	if d.Key {
 		p.expect("KEY")
 	} else {
 		d.Key = p.accept("KEY")
@@ -189,7 +191,8 @@ func (p *parser) drop(from Pos) *Drop {
 		d.IfExists = p.expect("EXISTS") != ""
 	}
 	d.Name = p.sourceName()
-	if d.DeleteTopic = p.accept("DELETE"); d.DeleteTopic {
+	d.DeleteTopic = p.accept("DELETE")
+	if d.DeleteTopic {
 		p.expect("TOPIC")
 	}
 	d.Written = p.written(from)

@@ -14,7 +14,7 @@ import (
 	"github.com/millstream-io/millstream/cluster/connectors/capture"
 )
 
-// The kinds of places: the first word of a Note.
+// The kinds of log positions. The kind is the first word of a Note.
 const (
 	byDomains = "mariadb" // the last GTID of each domain
 	bySet     = "gtids"   // MySQL's set of all GTIDs
@@ -24,8 +24,8 @@ const (
 // offsetBits of a Point are the offset in a file, and the others are the file's number.
 const offsetBits = 36
 
-// place lies between two transactions.
-type place struct {
+// logPosition is a log position between two transactions.
+type logPosition struct {
 	kind         string
 	domains      map[uint32]protocol.MariadbGTID
 	set          *protocol.MysqlGTIDSet
@@ -33,9 +33,9 @@ type place struct {
 	offset       uint64
 }
 
-func parsePlace(point capture.Point) (*place, error) {
+func parseLogPosition(point capture.Point) (*logPosition, error) {
 	kind, text, _ := strings.Cut(point.Note, " ")
-	p := &place{kind: kind, domains: map[uint32]protocol.MariadbGTID{}}
+	p := &logPosition{kind: kind, domains: map[uint32]protocol.MariadbGTID{}}
 	switch kind {
 	case byDomains:
 		for one := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' }) {
@@ -47,20 +47,21 @@ func parsePlace(point capture.Point) (*place, error) {
 		}
 	case bySet:
 		set := protocol.NewMysqlGTIDSet()
-		if p.set = &set; text != "" {
+		p.set = &set
+		if text != "" {
 			return p, p.set.Update(strings.ReplaceAll(text, "\n", ""))
 		}
 	case byFile:
 		p.server, p.file, _ = strings.Cut(text, " ")
 		p.offset = point.At & (1<<offsetBits - 1)
 	default:
-		return nil, fmt.Errorf("%.40q is no place in a log", point.Note)
+		return nil, fmt.Errorf("%.40q is not a log position", point.Note)
 	}
 	return p, nil
 }
 
-// String is as the server writes it.
-func (p *place) String() string {
+// String returns the server's notation.
+func (p *logPosition) String() string {
 	switch p.kind {
 	case bySet:
 		return p.set.String()
@@ -75,7 +76,7 @@ func (p *place) String() string {
 	return strings.Join(gtids, ",")
 }
 
-func (p *place) point() capture.Point {
+func (p *logPosition) point() capture.Point {
 	point := capture.Point{Note: p.kind + " " + p.String()}
 	switch p.kind {
 	case byDomains:
@@ -97,8 +98,8 @@ func (p *place) point() capture.Point {
 	return point
 }
 
-// reaches reports whether a log that ends here can have another place.
-func (p *place) reaches(o *place) bool {
+// reaches reports whether a log that ends here can contain another position.
+func (p *logPosition) reaches(o *logPosition) bool {
 	for domain, gtid := range o.domains {
 		if p.domains[domain].SequenceNumber < gtid.SequenceNumber {
 			return false
@@ -107,18 +108,18 @@ func (p *place) reaches(o *place) bool {
 	return p.server == o.server && p.point().At >= o.point().At && (p.set == nil || p.set.Contain(o.set))
 }
 
-// dump asks for the log behind a place.
-func (d *database) dump(ctx context.Context, from *place, replica uint32) (*connection, error) {
+// dump requests the log after a position.
+func (d *database) dump(ctx context.Context, from *logPosition, replica uint32) (*connection, error) {
 	c, err := d.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// Without a word about checksums the dump is refused. Events have those of their file all the same.
+	// The server rejects a dump unless the client declares checksums. Events still have the checksums of their file.
 	beat := min(d.task.Config.Duration("table.poll.interval.ms").Nanoseconds(), 1e9)
 	sql := fmt.Sprintf("SET @master_binlog_checksum = 'NONE', @source_binlog_checksum = 'NONE', @master_heartbeat_period = %d, "+
 		"@source_heartbeat_period = %[1]d", beat)
 	le := binary.LittleEndian
-	packet := []byte{0, 0, 0, 0, protocol.COM_BINLOG_DUMP} // behind room for the header
+	packet := []byte{0, 0, 0, 0, protocol.COM_BINLOG_DUMP} // after space for the header
 	if from.kind == bySet {
 		set := from.set.Encode()
 		packet[4] = protocol.COM_BINLOG_DUMP_GTID

@@ -9,18 +9,19 @@ import (
 	"github.com/millstream-io/millstream/topology/connect"
 )
 
-// maxPasses bounds how often refused edits are tried again within one batch.
+// maxPasses bounds how often rejected edits are retried within one batch.
 const maxPasses = 8
 
-// chain is edits of one row, or a truncation and all of its table behind it, of which a constraint has refused the first.
+// chain is a sequence of edits whose first was rejected by a constraint: the edits of one row, or a truncation and all later
+// edits of its table.
 type chain struct {
 	edits []*edit
 	err   error
 }
 
-// patient applies edits one at a time, and tries those that a constraint refuses again after the others. A source's order does not
-// always do: it may have deferred its constraints, or checked them at the end of a statement.
-type patient struct {
+// deferredEdits applies edits one at a time, and retries those that a constraint rejects after the others. The source's order does not
+// always work: the source may have deferred its constraints, or checked them at the end of a statement.
+type deferredEdits struct {
 	*sink
 	chains     []*chain
 	byRow      map[rowName]*chain
@@ -32,9 +33,9 @@ type rowName struct {
 	key   string
 }
 
-// applyPatiently returns a connect.Early if some edits are still refused, so that the transaction is rolled back.
-func (s *sink) applyPatiently(edits []*edit) error {
-	p := patient{sink: s, byRow: map[rowName]*chain{}, truncation: map[*target]*chain{}}
+// applyDeferring returns a connect.Early if some edits are still rejected, so that the transaction is rolled back.
+func (s *sink) applyDeferring(edits []*edit) error {
+	p := deferredEdits{sink: s, byRow: map[rowName]*chain{}, truncation: map[*target]*chain{}}
 	for _, e := range edits {
 		if err := p.offer(e); err != nil {
 			return err
@@ -63,7 +64,7 @@ func (s *sink) applyPatiently(edits []*edit) error {
 	return early
 }
 
-func (p *patient) offer(e *edit) error {
+func (p *deferredEdits) offer(e *edit) error {
 	if c := p.truncation[e.target]; c != nil && len(c.edits) > 0 {
 		if _, err := p.retry(); err != nil || len(c.edits) > 0 {
 			c.edits = append(c.edits, e)
@@ -77,7 +78,7 @@ func (p *patient) offer(e *edit) error {
 			c.edits = slices.DeleteFunc(c.edits, func(o *edit) bool { return o.target == e.target })
 		}
 	case earlier == nil || len(earlier.edits) == 0:
-	case e.verb == removeOne && !reflect.DeepEqual(e.cells, earlier.edits[0].cells): // the row that had the key before makes room
+	case e.verb == removeOne && !reflect.DeepEqual(e.cells, earlier.edits[0].cells): // the row that had the key before is deleted first
 	case e.verb == removeOne:
 		earlier.edits = nil
 		return nil
@@ -91,7 +92,8 @@ func (p *patient) offer(e *edit) error {
 	if err := p.try(c); err != nil || len(c.edits) == 0 {
 		return err
 	}
-	if p.chains = append(p.chains, c); e.verb == truncate {
+	p.chains = append(p.chains, c)
+	if e.verb == truncate {
 		p.truncation[e.target] = c
 	} else if e.keys > 0 {
 		p.byRow[name] = c
@@ -99,8 +101,8 @@ func (p *patient) offer(e *edit) error {
 	return nil
 }
 
-// retry goes through the chains, each time in the other direction: rows often wait for the next one, or for the one before.
-func (p *patient) retry() (progress bool, err error) {
+// retry passes over the chains in alternating directions, since rows often depend on the next row or on the previous one.
+func (p *deferredEdits) retry() (progress bool, err error) {
 	slices.Reverse(p.chains)
 	for _, c := range p.chains {
 		left := len(c.edits)
@@ -113,8 +115,8 @@ func (p *patient) retry() (progress bool, err error) {
 	return progress, nil
 }
 
-// try takes the edits that succeed off a chain. Its error is any but that of a constraint.
-func (p *patient) try(c *chain) error {
+// try removes the edits that succeed from a chain. It returns any error other than a constraint violation.
+func (p *deferredEdits) try(c *chain) error {
 	for ; len(c.edits) > 0; c.edits = c.edits[1:] {
 		if _, err := p.db.conn.Exec(p.db.life, "SAVEPOINT edit"); err != nil {
 			return err
@@ -124,7 +126,7 @@ func (p *patient) try(c *chain) error {
 				return c.err
 			}
 			if _, err := p.db.conn.Exec(p.db.life, "ROLLBACK TO SAVEPOINT edit"); err != nil {
-				return fmt.Errorf("undo a refused row: %w", err)
+				return fmt.Errorf("undo a rejected row: %w", err)
 			}
 		}
 		if _, err := p.db.conn.Exec(p.db.life, "RELEASE SAVEPOINT edit"); err != nil || c.err != nil {

@@ -1,14 +1,10 @@
 package schemaconvert
 
 import (
-	"encoding/binary"
-	"errors"
-	"math"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/millstream-io/millstream/topology/connect/convert/typed"
 	"github.com/millstream-io/millstream/topology/connect/data"
@@ -24,20 +20,20 @@ var avroLogicalTypes = map[string]string{
 	data.NameMicroTime: "time-micros", data.NameMilliTimestamp: "local-timestamp-millis", data.NameMicroTimestamp: "local-timestamp-micros",
 }
 
-// usualPrecision is what Confluent's converter says of a decimal that has none.
-const usualPrecision = 64
+// defaultPrecision is the precision that Confluent's converter writes for a decimal without one.
+const defaultPrecision = 64
 
-func usualPrecisionAt(scale int) int { return usualPrecision + scale/usualPrecision*scale }
+func defaultPrecisionAt(scale int) int { return defaultPrecision + scale/defaultPrecision*scale }
 
-// precisionOf is the usual one, and false, where s has none.
+// precisionOf returns the precision of s, or the default and false if s has none.
 func precisionOf(s *data.Schema, scale int) (int, bool) {
 	if precision, err := strconv.Atoi(s.Parameters[data.ParameterPrecision]); err == nil && precision >= max(1, scale) {
 		return precision, true
 	}
-	return usualPrecisionAt(scale), false
+	return defaultPrecisionAt(scale), false
 }
 
-// avroText is a schema while it is derived.
+// avroText is the state of deriving an Avro schema.
 type avroText struct {
 	records map[string]*data.Schema // by their full names
 	names   names
@@ -48,7 +44,7 @@ func deriveAvro(s *data.Schema) (string, error) {
 	return textOf(a.nullable(s, "Record")), nil
 }
 
-// nullable names a record that has no name after the way to it, which stays the same when fields are added.
+// nullable names an unnamed record after its path, which stays the same when fields are added.
 func (a *avroText) nullable(s *data.Schema, way string) any {
 	if s.Optional {
 		return []any{"null", a.required(withOptional(s, false), way)}
@@ -77,7 +73,7 @@ func (a *avroText) required(s *data.Schema, way string) any {
 	return o
 }
 
-// hasNames reports whether the keys of a map are plain text, as the maps of all three languages want them.
+// hasNames reports whether the keys of a map are plain strings, as the native maps of all three languages require.
 func hasNames(s *data.Schema) bool {
 	k := s.Key
 	return k.Type == data.TypeString && !k.Optional && k.Name == "" && k.Doc == "" && k.Version == 0 && k.Parameters == nil && k.Default == nil
@@ -105,7 +101,7 @@ func avroScalar(s *data.Schema) data.Object {
 	return o
 }
 
-// avroDefault is that of a scalar; nil where there is none that Avro can say.
+// avroDefault returns the default of a scalar, or nil if there is none that Avro can express.
 func avroDefault(s *data.Schema) any {
 	if s.Default == nil || s.Type >= data.TypeArray {
 		return nil
@@ -124,7 +120,7 @@ func avroDefault(s *data.Schema) any {
 	return string(letters)
 }
 
-// record defines each once, and names it where it comes again, as the row before and after a change does.
+// record defines each record once, and refers to it by name when it recurs, like the rows before and after a change.
 func (a *avroText) record(s *data.Schema, way string) any {
 	name := ownName + "." + way
 	if s.Name != "" {
@@ -166,109 +162,4 @@ func (a *avroText) define(s *data.Schema, name, way string) data.Object {
 	}
 	dot := strings.LastIndexByte(name, '.')
 	return object("type", "record", "name", name[dot+1:], "namespace", name[:dot], "fields", fields)
-}
-
-func writeAvro(dst []byte, s *data.Schema, tree any) ([]byte, error) {
-	if s.Type == data.TypeBytes { // alone they are written without their length
-		b, err := typed.Bytes(s, tree)
-		return append(dst, b...), err
-	}
-	return appendAvro(dst, s, tree)
-}
-
-func appendAvro(dst []byte, s *data.Schema, tree any) ([]byte, error) {
-	switch {
-	case s.Optional && tree == nil:
-		return append(dst, 0), nil
-	case s.Optional:
-		dst = append(dst, 2)
-	case tree == nil:
-		tree = s.Default
-	}
-	switch s.Type {
-	case data.TypeInt8, data.TypeInt16, data.TypeInt32, data.TypeInt64:
-		n, err := typed.Whole(s, tree)
-		return binary.AppendVarint(dst, n), err
-	case data.TypeFloat32, data.TypeFloat64:
-		return appendFloat(dst, s, tree)
-	case data.TypeString:
-		text, err := validText(s, tree)
-		return append(binary.AppendVarint(dst, int64(len(text))), text...), err
-	case data.TypeBytes:
-		b, err := typed.Bytes(s, tree)
-		return append(binary.AppendVarint(dst, int64(len(b))), b...), err
-	case data.TypeBoolean:
-		return appendBoolean(dst, s, tree)
-	}
-	return appendAvroNested(dst, s, tree)
-}
-
-func appendAvroNested(dst []byte, s *data.Schema, tree any) (_ []byte, err error) {
-	if o, ok := tree.(data.Object); ok && s.Type == data.TypeStruct {
-		for i, f := range s.Fields {
-			if dst, err = appendAvro(dst, f.Schema, typed.Member(s, o, i)); err != nil {
-				return dst, typed.In(f.Name, err)
-			}
-		}
-		return dst, nil
-	}
-	elements, entries, err := listOf(s, tree)
-	if err != nil {
-		return dst, err
-	}
-	if n := len(elements) + len(entries); n > 0 {
-		dst = binary.AppendVarint(dst, int64(n))
-	}
-	for i := 0; i < len(elements) && err == nil; i++ {
-		dst, err = appendAvro(dst, s.Element, elements[i])
-	}
-	for i := 0; i < len(entries) && err == nil; i++ {
-		if dst, err = appendAvro(dst, s.Key, entries[i].Key); err == nil {
-			dst, err = appendAvro(dst, s.Element, entries[i].Value)
-		}
-	}
-	return append(dst, 0), err
-}
-
-// listOf is the elements of an array, or the entries of a map.
-func listOf(s *data.Schema, tree any) ([]any, data.Map, error) {
-	elements, isArray := tree.([]any)
-	entries, isMap := tree.(data.Map)
-	if isArray && s.Type == data.TypeArray || isMap && s.Type == data.TypeMap {
-		return elements, entries, nil
-	}
-	return nil, nil, typed.Misfit(s, tree)
-}
-
-// Floats, booleans and text are the same in Avro and in Protobuf.
-
-func appendFloat(dst []byte, s *data.Schema, tree any) ([]byte, error) {
-	f, err := typed.Float(s, tree)
-	if s.Type == data.TypeFloat32 {
-		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(f))), err
-	}
-	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), err
-}
-
-func appendBoolean(dst []byte, s *data.Schema, tree any) ([]byte, error) {
-	switch b, ok := tree.(bool); {
-	case !ok:
-		return dst, typed.Misfit(s, tree)
-	case b:
-		return append(dst, 1), nil
-	}
-	return append(dst, 0), nil
-}
-
-var errNotUTF8 = errors.New("its text is not UTF-8, which this format needs; fix the encoding at the source, or make the field bytes")
-
-func validText(s *data.Schema, tree any) (string, error) {
-	if tree == nil {
-		return "", typed.Misfit(s, tree)
-	}
-	text, err := typed.Text(s, tree)
-	if !utf8.ValidString(text) {
-		return "", errNotUTF8
-	}
-	return text, err
 }
