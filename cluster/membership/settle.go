@@ -13,6 +13,7 @@ import (
 
 	"github.com/millstream-io/millstream/actors/link"
 	"github.com/millstream-io/millstream/cluster/membership/founding"
+	"github.com/millstream-io/millstream/proto/backoff"
 	peerv1 "github.com/millstream-io/millstream/proto/peer/v1"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -164,9 +165,7 @@ func (n *newcomer) settle(ctx context.Context) error {
 			}
 			n.tell(d.Why)
 		}
-		select {
-		case <-time.After(n.o.Pause):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, n.o.Pause) != nil {
 			return fmt.Errorf("join a cluster: %w while %s", context.Cause(ctx), n.told)
 		}
 	}

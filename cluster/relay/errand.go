@@ -4,15 +4,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
-// The pauses before something is asked again: about what it takes to elect a leader.
-const (
-	firstPause = 20 * time.Millisecond
-	mostPause  = 200 * time.Millisecond
-)
+// leaderBackoff is the delay before a forwarded request is retried. It grows to about the time that a leader election takes.
+var leaderBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 200 * time.Millisecond, Jitter: 0.2}
 
 // movable reports whether another member may answer better, or the same one soon.
 func movable(err error) bool {
@@ -42,9 +40,9 @@ func (r *Relay) heard(from record.MemberID, err error) error {
 	return err
 }
 
-// again reports whether there is time for another try after a pause.
-func (r *Relay) again(pause time.Duration, deadline time.Time) bool {
-	return !r.closed.Load() && r.o.Now().Add(pause).Before(deadline)
+// canRetry reports whether the relay is open, and a retry after delay would start before the deadline.
+func (r *Relay) canRetry(delay time.Duration, deadline time.Time) bool {
+	return !r.closed.Load() && r.o.Now().Add(delay).Before(deadline)
 }
 
 // orShort is err, or what is wrong with an answer that does not fit its question.
@@ -91,16 +89,16 @@ type errand[Q, A any] struct {
 	patient  bool // it is asked again also where a coordinator is not ready
 	done     func([]A)
 
-	out    []A
-	routes []route
-	pause  time.Duration
+	out     []A
+	routes  []route
+	retries int
 }
 
 // answers is the answer to a question with several items.
 type answers[A any] struct{ All []A }
 
 func (e *errand[Q, A]) run() {
-	e.out, e.routes, e.pause = make([]A, len(e.items)), make([]route, len(e.items)), firstPause
+	e.out, e.routes = make([]A, len(e.items)), make([]route, len(e.items))
 	all := make([]int, len(e.items))
 	for i := range all {
 		all[i] = i
@@ -157,13 +155,13 @@ func (e *errand[Q, A]) settle(which []int) {
 			again = append(again, i)
 		}
 	}
-	if len(again) == 0 || !e.r.again(e.pause, e.deadline) {
+	delay := leaderBackoff.Delay(e.retries)
+	if len(again) == 0 || !e.r.canRetry(delay, e.deadline) {
 		e.done(e.out)
 		return
 	}
-	pause := e.pause
-	e.pause = min(2*pause, mostPause)
-	time.AfterFunc(pause, func() { e.round(again) })
+	e.retries++
+	time.AfterFunc(delay, func() { e.round(again) })
 }
 
 // usualTime bounds a question without a deadline.

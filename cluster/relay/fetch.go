@@ -27,7 +27,7 @@ func (q fetch) put(p broker.Inner, answer func(any)) func() {
 // Fetch implements broker.Port. What a replica of this member has is read here, whoever leads; the leaders are asked for the
 // rest, and wait for what is not there yet, unless the reader is Near. MinBytes is meant for each of them.
 func (r *Relay) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
-	g := &fetching{r: r, f: f, done: done, pause: firstPause}
+	g := &fetching{r: r, f: f, done: done}
 	if g.begin(); len(g.far) == 0 {
 		return r.Inner.Fetch(f, done)
 	}
@@ -37,12 +37,12 @@ func (r *Relay) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func())
 
 // fetching is a Fetch for which other members are asked. One goroutine at a time works on it.
 type fetching struct {
-	r     *Relay
-	f     broker.Fetch
-	done  func(broker.Fetched)
-	pause time.Duration
-	gone  atomic.Bool // nobody waits any more
-	round atomic.Pointer[round]
+	r       *Relay
+	f       broker.Fetch
+	done    func(broker.Fetched)
+	retries int
+	gone    atomic.Bool // nobody waits any more
+	round   atomic.Pointer[round]
 
 	routes []route
 	near   []int // partitions that are led elsewhere and have a replica here
@@ -209,11 +209,11 @@ func (g *fetching) finish() {
 	for i := range g.out {
 		moved = moved || movable(g.out[i].Err)
 	}
-	if moved && sizeOf(g.out) == 0 && !g.gone.Load() && g.r.again(g.pause, g.f.Deadline) {
+	delay := leaderBackoff.Delay(g.retries)
+	if moved && sizeOf(g.out) == 0 && !g.gone.Load() && g.r.canRetry(delay, g.f.Deadline) {
 		g.free()
-		pause := g.pause
-		g.pause = min(2*pause, mostPause)
-		time.AfterFunc(pause, func() {
+		g.retries++
+		time.AfterFunc(delay, func() {
 			g.begin()
 			g.attempt()
 		})

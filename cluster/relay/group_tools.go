@@ -166,5 +166,5 @@ func (r *Relay) ListGroups(who broker.Who, deadline time.Time, done func([]broke
 	listing[broker.ListedGroup]{
 		r: r, topic: offsetsTopic, deadline: deadline, ask: listGroups{who, deadline}, done: done,
 		name: func(g broker.ListedGroup) string { return g.Name },
-	}.run(firstPause)
+	}.run(0)
 }

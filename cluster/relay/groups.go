@@ -30,11 +30,12 @@ func (r *Relay) withKeeper(who broker.Who, name string, deadline time.Time, next
 		return
 	}
 	r.Inner.Coordinator(who, name, deadline, func(c broker.Coordinated) {
-		if fault.CodeOf(c.Err) != fault.CoordinatorNotAvailable || !r.again(firstPause, deadline) {
+		delay := leaderBackoff.Delay(0)
+		if fault.CodeOf(c.Err) != fault.CoordinatorNotAvailable || !r.canRetry(delay, deadline) {
 			next() // a refusal comes again
 			return
 		}
-		time.AfterFunc(firstPause, func() { r.withKeeper(who, name, deadline, next) })
+		time.AfterFunc(delay, func() { r.withKeeper(who, name, deadline, next) })
 	})
 }
 

@@ -21,7 +21,7 @@ type listing[A any] struct {
 }
 
 // run asks all at once, and all again after a pause where one of them has not led yet, or does no more.
-func (l listing[A]) run(pause time.Duration) {
+func (l listing[A]) run(attempt int) {
 	t, err := l.r.Topic(broker.Who{}, l.topic)
 	if err != nil {
 		l.done(nil, nil)
@@ -41,8 +41,8 @@ func (l listing[A]) run(pause time.Duration) {
 			if left.Add(-1) > 0 {
 				return
 			}
-			if slices.ContainsFunc(errs, movable) && l.r.again(pause, l.deadline) {
-				time.AfterFunc(pause, func() { l.run(min(2*pause, mostPause)) })
+			if delay := leaderBackoff.Delay(attempt); slices.ContainsFunc(errs, movable) && l.r.canRetry(delay, l.deadline) {
+				time.AfterFunc(delay, func() { l.run(attempt + 1) })
 				return
 			}
 			l.done(l.merge(lists, errs))

@@ -90,21 +90,22 @@ const (
 )
 
 // askLeader asks whoever leads, and again after a pause where somebody else may answer better.
-func askLeader[A any](r *Relay, lead func() route, deadline time.Time, q question, repeats bool, pause time.Duration, done func(A, error)) {
+func askLeader[A any](r *Relay, lead func() route, deadline time.Time, q question, repeats bool, attempt int, done func(A, error)) {
 	to := lead()
 	ask(r, to, 0, deadline, q, func(a A, err error) {
 		err = r.heard(to.member, err)
-		if !movable(err) || !repeats && fault.CodeOf(err) == fault.Unreachable || !r.again(pause, deadline) {
+		delay := leaderBackoff.Delay(attempt)
+		if !movable(err) || !repeats && fault.CodeOf(err) == fault.Unreachable || !r.canRetry(delay, deadline) {
 			done(a, err)
 			return
 		}
-		time.AfterFunc(pause, func() { askLeader(r, lead, deadline, q, repeats, min(2*pause, mostPause), done) })
+		time.AfterFunc(delay, func() { askLeader(r, lead, deadline, q, repeats, attempt+1, done) })
 	})
 }
 
 func askStream[Q, A any](r *Relay, at broker.At, request Q, repeats bool, done func(A, error)) {
 	at.Deadline = r.by(at.Deadline)
-	askLeader(r, func() route { return r.leadStream(at) }, at.Deadline, ofStream[Q]{at, request}, repeats, firstPause, done)
+	askLeader(r, func() route { return r.leadStream(at) }, at.Deadline, ofStream[Q]{at, request}, repeats, 0, done)
 }
 
 // Publish implements broker.Streams. It travels by the lane of Produce, and keeps its order with that too.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/millstream-io/millstream/cluster/broker"
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/record"
 )
 
@@ -18,11 +19,8 @@ func (tellVersion) put(p broker.Inner, answer func(any)) func() {
 	return nil
 }
 
-// The pauses between two looks at the table. It comes in about the time that a message takes.
-const (
-	firstLook = time.Millisecond
-	mostLook  = 50 * time.Millisecond
-)
+// tableBackoff is the delay between two polls of the local metadata table, which usually catches up within one message delay.
+var tableBackoff = backoff.Policy{Min: time.Millisecond, Max: 50 * time.Millisecond}
 
 // CatchUp runs done when the table here is as new as that of another member is now, or, with false, when that one cannot be
 // asked, and at the deadline. It does not block.
@@ -32,14 +30,15 @@ func (r *Relay) CatchUp(with record.MemberID, deadline time.Time, done func(caug
 			done(false)
 			return
 		}
-		r.look(v.Table, deadline, firstLook, done)
+		r.look(v.Table, deadline, 0, done)
 	})
 }
 
-func (r *Relay) look(version uint64, deadline time.Time, pause time.Duration, done func(bool)) {
-	if now := r.Table().Version; now >= version || !r.again(pause, deadline) {
+func (r *Relay) look(version uint64, deadline time.Time, attempt int, done func(bool)) {
+	delay := tableBackoff.Delay(attempt)
+	if now := r.Table().Version; now >= version || !r.canRetry(delay, deadline) {
 		done(now >= version)
 		return
 	}
-	time.AfterFunc(pause, func() { r.look(version, deadline, min(2*pause, mostLook), done) })
+	time.AfterFunc(delay, func() { r.look(version, deadline, attempt+1, done) })
 }

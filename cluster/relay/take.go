@@ -51,7 +51,7 @@ func (r *Relay) Take(at broker.At, t stream.Take, done func(broker.Taken, error)
 	if at.Deadline.IsZero() {
 		at.Deadline = r.by(at.Deadline).Add(t.Wait)
 	}
-	k := &taking{r: r, at: at, request: t, until: r.o.Now().Add(t.Wait), pause: firstPause, done: done}
+	k := &taking{r: r, at: at, request: t, until: r.o.Now().Add(t.Wait), done: done}
 	k.attempt()
 	return k.abandon
 }
@@ -64,9 +64,9 @@ type taking struct {
 	until   time.Time // its wait
 	done    func(broker.Taken, error)
 
-	pause   time.Duration
-	refused time.Time // last
-	paused  time.Duration
+	retries int
+	refused time.Time     // last
+	waited  time.Duration // sum of the delays of those retries
 
 	cancel atomic.Pointer[func()] // of the newest try
 	gone   atomic.Bool
@@ -101,15 +101,15 @@ func (k *taking) answered(a broker.Taken, err error) {
 	}
 	now := k.r.o.Now()
 	if now.Sub(k.refused) > leaderless { // it has had a leader since
-		k.pause, k.paused = firstPause, 0
+		k.retries, k.waited = 0, 0
 	}
-	pause := k.pause
-	k.refused, k.pause, k.paused = now, min(2*pause, mostPause), k.paused+pause
-	if k.gone.Load() || k.paused > leaderless || !k.r.again(pause, k.at.Deadline) {
+	delay := leaderBackoff.Delay(k.retries)
+	k.refused, k.retries, k.waited = now, k.retries+1, k.waited+delay
+	if k.gone.Load() || k.waited > leaderless || !k.r.canRetry(delay, k.at.Deadline) {
 		k.done(a, err)
 		return
 	}
-	time.AfterFunc(pause, func() {
+	time.AfterFunc(delay, func() {
 		k.request.Wait = max(0, k.until.Sub(k.r.o.Now()))
 		k.attempt()
 	})

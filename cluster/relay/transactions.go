@@ -183,7 +183,7 @@ func (r *Relay) ListTransactions(who broker.Who, deadline time.Time, done func([
 	listing[broker.DescribedTransaction]{
 		r: r, topic: transactionsTopic, deadline: deadline, ask: listTransactions{who, deadline}, done: done,
 		name: func(d broker.DescribedTransaction) string { return d.ID },
-	}.run(firstPause)
+	}.run(0)
 }
 
 // abortTransaction is AbortTransaction of a broker.
