@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/millstream-io/millstream/partition/liveness"
+	"github.com/millstream-io/millstream/proto/backoff"
 )
 
 // election is the timer of a replica that does not lead. Raft's own clock stands there: it would need ten ticks a second, and
@@ -188,9 +189,10 @@ func (r *Replica) wantsCampaign() bool {
 
 func (r *Replica) campaign() {
 	e := &r.election
-	pause := 2 * r.cfg.TickInterval << min(e.tries, mostBackOff)
+	first := 2 * r.cfg.TickInterval
+	delay := backoff.Policy{Min: first, Max: first << mostBackOff}.Delay(e.tries)
 	e.tries, e.yielded = e.tries+1, false
-	e.set(r.now.Add(pause + r.jitter(pause/2)))
+	e.set(r.now.Add(delay + r.jitter(delay/2)))
 	err := r.node.Campaign()
 	must(err == nil, "campaign: %v", err)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/millstream-io/millstream/proto/backoff"
 	"github.com/millstream-io/millstream/proto/fault"
 	"github.com/millstream-io/millstream/proto/record"
 )
@@ -208,5 +209,5 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// backoff is the pause after so many failures in a row: 5 ms, then twice as long each time, up to 640 ms.
-func backoff(failures int) time.Duration { return 5 * time.Millisecond << min(failures-1, 7) }
+// retryBackoff is the delay before a failed write of a row or a marker is retried. It has no jitter, so the core stays deterministic.
+var retryBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: 640 * time.Millisecond}

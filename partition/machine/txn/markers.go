@@ -83,7 +83,7 @@ func (c *Coordinator) onMarked(in Marked) {
 		c.stop(in.Err)
 	default:
 		t.failures++
-		t.againAt, t.err = c.now.Add(backoff(t.failures)), in.Err
+		t.againAt, t.err = c.now.Add(retryBackoff.Delay(t.failures-1)), in.Err
 		m.againAt, m.failed = earliest(m.againAt, t.againAt), t
 	}
 }

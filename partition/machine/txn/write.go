@@ -70,6 +70,6 @@ func (c *Coordinator) onAppended(in Appended) {
 		c.stop(in.Err)
 	default:
 		w.failures++
-		w.againAt = c.now.Add(backoff(w.failures))
+		w.againAt = c.now.Add(retryBackoff.Delay(w.failures - 1))
 	}
 }
