@@ -134,7 +134,8 @@ func (r *Replica) noteElection(m *raftpb.Message) {
 				possible++
 			}
 		}
-		if e.rejected++; possible <= len(r.conf.Voters)/2 { // the votes are split
+		e.rejected++
+		if possible <= len(r.conf.Voters)/2 { // the votes are split
 			e.votesAt = r.now
 			e.set(r.now.Add(r.jitter(r.timeout() / 2)))
 		}

@@ -124,7 +124,8 @@ func (r *Replica) measuring() {
 func (r *Replica) planErasure(spans []state.Span) {
 	x := &r.erase
 	through, end := x.measured, x.end
-	if x.measured = 0; through == 0 || len(spans) == 0 || len(x.waiting) == 0 || x.underWay != nil || r.now.Before(x.at) {
+	x.measured = 0
+	if through == 0 || len(spans) == 0 || len(x.waiting) == 0 || x.underWay != nil || r.now.Before(x.at) {
 		return
 	}
 	for len(spans) > 1 && spans[1].First <= through && spans[1].Base <= x.waiting[0].Offset {

@@ -28,7 +28,8 @@ func (r *Replica) countInSync() {
 	if r.now.Sub(f.countedAt) >= r.timeout() { // the leader has slept through whole periods
 		f.marks = [2]uint64{f.commit, f.commit}
 	}
-	if f.commit, f.countedAt = r.commit, r.now; !r.now.Before(f.until) {
+	f.commit, f.countedAt = r.commit, r.now
+	if !r.now.Before(f.until) {
 		f.marks, f.until = [2]uint64{f.marks[1], r.commit}, r.now.Add(r.timeout())
 	}
 	var room [5]record.ReplicaID

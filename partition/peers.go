@@ -110,7 +110,8 @@ func (r *Replica) lookAt(p *peer) {
 func (r *Replica) refreshContacts() (changed bool) {
 	for _, p := range r.peers {
 		was := p.contact
-		if r.lookAt(p); p.contact == was {
+		r.lookAt(p)
+		if p.contact == was {
 			continue
 		}
 		changed = true
@@ -162,7 +163,8 @@ func (r *Replica) onPeerEnded(in PeerEnded) {
 			r.peersChanged()
 		}
 	}
-	if r.rely.over = max(r.rely.over, in.Term); in.Term == r.term && r.lead == p.id {
+	r.rely.over = max(r.rely.over, in.Term)
+	if in.Term == r.term && r.lead == p.id {
 		r.loseLeader()
 	}
 }

@@ -79,7 +79,8 @@ func (r *Replica) onPermitted() {
 // keepPermit notes that a peer answers.
 func (r *Replica) keepPermit() {
 	if p := &r.permit; p.state == permitHeld {
-		if p.until = r.afterTicks(permitTicks); p.until.After(p.most) {
+		p.until = r.afterTicks(permitTicks)
+		if p.until.After(p.most) {
 			p.until = p.most
 		}
 	}

@@ -195,14 +195,16 @@ func (r *Replica) tick() {
 		}
 	}
 	q := &r.quiet
-	if q.backOff = min(q.backOff+1, mostTickBackOff); moved || r.isUrgent() {
+	q.backOff = min(q.backOff+1, mostTickBackOff)
+	if moved || r.isUrgent() {
 		q.backOff = 0
 	}
 	r.tickAt = r.afterTicks(1 << q.backOff)
 	if at := r.stallAt(); at.After(r.now) && at.Before(r.tickAt) {
 		r.tickAt = at
 	}
-	if q.still++; r.hasWork() || r.mayRest() != restWithSigns {
+	q.still++
+	if r.hasWork() || r.mayRest() != restWithSigns {
 		q.still = 0
 	} else if q.still >= r.cfg.ElectionTicks/2 {
 		r.giveSign()
@@ -220,7 +222,8 @@ func (r *Replica) noteProgress() bool {
 		}
 		p := r.peer(id)
 		p.moved, p.match = pr.Match != p.match, pr.Match
-		if moved = moved || p.moved; p.moved || pr.Match == last {
+		moved = moved || p.moved
+		if p.moved || pr.Match == last {
 			p.movedAt = r.now
 		}
 	})
@@ -285,7 +288,8 @@ func (r *Replica) giveSign() {
 func (r *Replica) hearSign(m *raftpb.Message) (signed bool) {
 	signed = bytes.Equal(m.Context, sign)
 	if m.Type == raftpb.MsgHeartbeat {
-		if signed = signed && m.From == r.lead && m.Term == r.term && m.Commit == r.log.End().Index; signed {
+		signed = signed && m.From == r.lead && m.Term == r.term && m.Commit == r.log.End().Index
+		if signed {
 			m.Context = nil
 		}
 		return signed

@@ -83,7 +83,8 @@ func (b *Broker) DeleteRules(_ Who, f []access.Filter, deadline time.Time, done 
 func (b *Broker) selectRules(filters []access.Filter, deadline time.Time) []DeletedRules {
 	out, table, selected := make([]DeletedRules, len(filters)), b.Table().Access, 0
 	for i, f := range filters {
-		switch out[i].Err = permit.CheckFilter(f); {
+		out[i].Err = permit.CheckFilter(f)
+		switch {
 		case out[i].Err != nil:
 		case selected > maxSelectedRules:
 			out[i].Err = fault.New(fault.InvalidRequest, "the filters before this one select %d rules", selected).
@@ -173,7 +174,8 @@ func partsOf[T any](items []T, errs []error, bytesOf func(T) int, change func([]
 			if errs[i] != nil {
 				continue
 			}
-			if bytes += bytesOf(items[i]); bytes > meta.MaxAccessBytes && len(taken) > 0 {
+			bytes += bytesOf(items[i])
+			if bytes > meta.MaxAccessBytes && len(taken) > 0 {
 				break
 			}
 			taken, places = append(taken, items[i]), append(places, i)

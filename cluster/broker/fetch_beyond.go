@@ -29,7 +29,8 @@ func (r *read) confirmLeaders(doubted []int, replicas []Replica) {
 	left.Store(int64(len(doubted)))
 	for n, i := range doubted {
 		replicas[i].Ref.Ask(deadline, partition.Query{Question: partition.Leads{}, Deadline: deadline}, func(answer any, err error) {
-			if _, errs[n] = replyOf(answer, err); left.Add(-1) > 0 {
+			_, errs[n] = replyOf(answer, err)
+			if left.Add(-1) > 0 {
 				return
 			}
 			for n, i := range doubted {

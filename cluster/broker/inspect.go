@@ -121,7 +121,8 @@ func (in *inspection) look(index int32, r *record.Record) {
 }
 
 func (in *inspection) found(code fault.Code, index int32, why string) {
-	if in.count++; in.count <= mostBadRecords {
+	in.count++
+	if in.count <= mostBadRecords {
 		in.bad = append(in.bad, BadRecord{Index: index, Message: why})
 	}
 	if in.count == 1 || code == fault.InvalidTimestamp { // as with Kafka, a bad timestamp names the whole batch

@@ -207,7 +207,8 @@ func (b *Broker) ElectLeaders(_ Who, partitions []PartitionName, deadline time.T
 	errs := make([]error, len(partitions))
 	var open []int
 	for i, name := range partitions {
-		if errs[i] = b.elect(name); errs[i] == nil {
+		errs[i] = b.elect(name)
+		if errs[i] == nil {
 			open = append(open, i)
 		}
 	}

@@ -54,7 +54,8 @@ type Topics struct {
 }
 
 func (t *Topics) add(name string) {
-	if t.Total++; t.Total <= mostTroubled {
+	t.Total++
+	if t.Total <= mostTroubled {
 		t.Names = append(t.Names, name)
 	}
 }
@@ -132,7 +133,8 @@ func (b *Broker) probeAll(members []*placement.Member, p controller.Probe, deadl
 	left.Store(int64(len(members)))
 	for i, m := range members {
 		b.c.Probe(m.ID, p, deadline, func(a controller.Probed, err error) {
-			if answers[i] = (probed{a, err}); left.Add(-1) > 0 {
+			answers[i] = (probed{a, err})
+			if left.Add(-1) > 0 {
 				return
 			}
 			all := map[record.MemberID]probed{}
@@ -229,7 +231,8 @@ func (s *survey) topic(t *placement.Topic, leaderOf func(record.TopicPartition) 
 		need := max(len(voters)/2+1, min(t.Config.MinInsync, len(voters)))
 		fragile, oneRack = fragile || need == len(voters) && !is.Moving, oneRack || s.t.InOneRack(placement.MembersOf(p.Wished()))
 		s.replicas(&is, p, voters, inSync, need)
-		if s.Partitions++; s.states[is.Leader] != nil {
+		s.Partitions++
+		if s.states[is.Leader] != nil {
 			s.states[is.Leader].Leads++
 		}
 		s.Count(is)
@@ -267,7 +270,8 @@ func (s *survey) replicas(is *PartitionState, p placement.Partition, voters []pl
 	}
 	for _, m := range live {
 		if len(live) <= need || len(whole) == 1 && whole[0] == m {
-			if s.states[m].Critical++; s.states[m].Critical == 1 {
+			s.states[m].Critical++
+			if s.states[m].Critical == 1 {
 				s.states[m].FirstCritical = is.PartitionName
 			}
 		}
@@ -290,7 +294,8 @@ func (o *Overview) Count(is PartitionState) {
 		}
 	}
 	if troubled {
-		if o.InTrouble++; o.InTrouble <= mostTroubled {
+		o.InTrouble++
+		if o.InTrouble <= mostTroubled {
 			o.Troubled = append(o.Troubled, is)
 		}
 	}

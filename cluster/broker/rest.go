@@ -53,7 +53,8 @@ func (p *Resting) over() bool {
 // stir notes a place and ends the wait.
 func (r *Rest) stir(p *Resting) {
 	r.mu.Lock()
-	if r.stirred = append(r.stirred, p); r.closed.Load() {
+	r.stirred = append(r.stirred, p)
+	if r.closed.Load() {
 		r.stirred = nil
 	}
 	w := r.vigil
@@ -112,7 +113,8 @@ func (r *read) layToRest(out []FetchedPartition, views []*segment.View, replicas
 // appendBounded appends to the list of a bell, and reports whether there was room. What is over goes before the list grows.
 func appendBounded[E any](list []E, e E, over func(E) bool) ([]E, bool) {
 	if len(list) == cap(list) || len(list) >= maxListeners {
-		if list = slices.DeleteFunc(list, over); len(list) >= maxListeners {
+		list = slices.DeleteFunc(list, over)
+		if len(list) >= maxListeners {
 			return list, false
 		}
 		list = slices.Grow(list, len(list)) // so that a list that is nearly full is not searched for each reader

@@ -54,7 +54,8 @@ func (b *Broker) admitProposals(t *placement.Topic, all []stream.Proposal) (
 	for i := range all {
 		err := admitRecord(rules, &all[i].Record)
 		if err == nil {
-			if size += record.RecordSize(&all[i].Record); refused != nil {
+			size += record.RecordSize(&all[i].Record)
+			if refused != nil {
 				admitted = append(admitted, all[i])
 			}
 			continue

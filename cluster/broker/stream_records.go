@@ -94,7 +94,8 @@ func (p *picker) dense() int {
 // open takes what is wanted out of a batch. One of which nothing is wanted is not decoded.
 func (p *picker) open(b record.Batch) error {
 	p.spread = max(1, len(b)/int(b.LastOffsetDelta()+1))
-	if p.skipTo(b.BaseOffset()); len(p.want) == 0 || p.want[0] > b.LastOffset() {
+	p.skipTo(b.BaseOffset())
+	if len(p.want) == 0 || p.want[0] > b.LastOffset() {
 		return nil
 	}
 	var r record.Reader
@@ -112,7 +113,8 @@ func (p *picker) open(b record.Batch) error {
 			}
 			return r.Err()
 		}
-		if p.skipTo(rec.Offset); len(p.want) > 0 && p.want[0] == rec.Offset {
+		p.skipTo(rec.Offset)
+		if len(p.want) > 0 && p.want[0] == rec.Offset {
 			p.take(&rec)
 		}
 	}

@@ -49,7 +49,8 @@ func (b *Broker) throttle(a []AlterConfig, out []AlteredConfig, validateOnly boo
 		return
 	}
 	change, err := b.rateChange(a[at])
-	if out[at].Err = err; err != nil || change.LeaderRate == 0 && change.FollowerRate == 0 {
+	out[at].Err = err
+	if err != nil || change.LeaderRate == 0 && change.FollowerRate == 0 {
 		done()
 		return
 	}

@@ -12,7 +12,8 @@ func recordsIn(batches []byte, from record.Offset) (n int) {
 		if err != nil {
 			break
 		}
-		switch batches = rest; {
+		batches = rest
+		switch {
 		case b.Control():
 		case from > 0 && b.BaseOffset() < from:
 			n += int(max(0, min(int64(b.Count()), int64(b.LastOffset()+1-from))))

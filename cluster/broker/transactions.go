@@ -155,7 +155,8 @@ func (b *Broker) DescribeTransactions(_ Who, ids []string, deadline time.Time, d
 	}
 	for i, id := range ids {
 		b.describeTransaction(id, b.by(deadline), func(r txn.Row, err error) {
-			if out[i] = b.described(r); err != nil {
+			out[i] = b.described(r)
+			if err != nil {
 				out[i] = DescribedTransaction{Transactor: Transactor{id, record.NoProducer, -1}, StartMs: -1, Err: Coordination(err)}
 			}
 			end()

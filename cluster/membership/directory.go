@@ -150,7 +150,8 @@ func (d *Directory) Join(id Identity, others []Neighbour) error {
 	}
 	var taken string
 	err := d.change(func(f *diskv1.MemberFile) bool {
-		if taken = f.ClusterId; taken != "" {
+		taken = f.ClusterId
+		if taken != "" {
 			return false
 		}
 		f.ClusterId, f.MemberId, f.MetadataReplicaId = id.Cluster, uint64(id.Member), uint64(id.Metadata)

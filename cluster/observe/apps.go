@@ -95,7 +95,8 @@ func (s sink) watermarks(reports []app.Report) {
 			if t.Clock == nil || room == 0 {
 				continue
 			}
-			if room--; t.Clock.StreamTimeMs != 0 {
+			room--
+			if t.Clock.StreamTimeMs != 0 {
 				s.gauge(taskWatermark, float64(t.Clock.StreamTimeMs)/1000, r.Name, t.Task)
 			}
 			if h := t.Clock.HeldBy; h != nil && h.Topic != "" {

@@ -28,11 +28,13 @@ func (m *Metrics) AppRuns(app string) (stopped func()) {
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.running[app]--; r.running[app] > 0 {
+		r.running[app]--
+		if r.running[app] > 0 {
 			return
 		}
 		delete(r.running, app)
-		if r.stopped = append(r.stopped, app); len(r.stopped) > keptStopped {
+		r.stopped = append(r.stopped, app)
+		if len(r.stopped) > keptStopped {
 			m.forgetApp(r.stopped[0])
 			r.stopped = r.stopped[1:]
 		}

@@ -28,7 +28,8 @@ func (q fetch) put(p broker.Inner, answer func(any)) func() {
 // rest, and wait for what is not there yet, unless the reader is Near. MinBytes is meant for each of them.
 func (r *Relay) Fetch(f broker.Fetch, done func(broker.Fetched)) (cancel func()) {
 	g := &fetching{r: r, f: f, done: done}
-	if g.begin(); len(g.far) == 0 {
+	g.begin()
+	if len(g.far) == 0 {
 		return r.Inner.Fetch(f, done)
 	}
 	g.attempt()

@@ -73,7 +73,8 @@ func (m *manyRows) gather(ctx context.Context, shares []share, yield func([]quer
 		}
 		select {
 		case p := <-arrived:
-			if open -= len(p.answers); !yield(p.answers) {
+			open -= len(p.answers)
+			if !yield(p.answers) {
 				return
 			}
 			next(p.rest)

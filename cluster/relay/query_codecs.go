@@ -88,7 +88,8 @@ func (w *writer) got(got query.Got) {
 
 func (r *reader) got() query.Got {
 	got := query.Got{Partition: record.Partition(r.number()), Window: time.Duration(r.number())}
-	if got.Found = r.count() > 0; got.Found {
+	got.Found = r.count() > 0
+	if got.Found {
 		got.Value = r.raw(r.count())
 	}
 	return got

@@ -27,7 +27,8 @@ func (q measure) put(p broker.Inner, answer func(any)) func() {
 		out := make([]size, len(q.Wanted))
 		for i, w := range q.Wanted {
 			n, ok := has[w]
-			if out[i].Bytes = n; !ok {
+			out[i].Bytes = n
+			if !ok {
 				out[i] = size{Bytes: -1, Err: d.Err}
 			}
 		}

@@ -92,7 +92,8 @@ func rareRequest[Q any](number uint32, now func() time.Time) actors.Codec {
 func writeJSON[M any](w *writer, m M) {
 	out := json.NewEncoder(w)
 	out.SetEscapeHTML(false)
-	if w.bad = out.Encode(m); w.bad == nil {
+	w.bad = out.Encode(m)
+	if w.bad == nil {
 		w.b = w.b[:len(w.b)-1] // the end of the line
 	}
 }
@@ -190,7 +191,8 @@ func (r *reader) publish() stream.Publish {
 }
 
 func (w *writer) sequence(s *uint64) {
-	if w.flag(s != nil); s != nil {
+	w.flag(s != nil)
+	if s != nil {
 		w.number(int64(*s))
 	}
 }
@@ -246,7 +248,8 @@ func (w *writer) taken(t taken) {
 	w.text(string(t.Hold))
 	w.number(int64(t.Delivered.Next))
 	w.number(int64(t.Delivered.Sequence))
-	if w.flag(!t.Delivered.At.IsZero()); !t.Delivered.At.IsZero() {
+	w.flag(!t.Delivered.At.IsZero())
+	if !t.Delivered.At.IsZero() {
 		w.number(t.Delivered.At.UnixNano())
 	}
 	w.number(int64(t.AckWait))
@@ -265,14 +268,16 @@ var errUnpaired = errors.New("deliveries and records differ in number")
 
 func (r *reader) taken() (t taken) {
 	t.Ready, t.TooLarge, t.Hold = r.flag(), r.flag(), queue.Hold(r.text())
-	if t.Delivered = (queue.Position{Next: record.Offset(r.number()), Sequence: uint64(r.number())}); r.flag() {
+	t.Delivered = (queue.Position{Next: record.Offset(r.number()), Sequence: uint64(r.number())})
+	if r.flag() {
 		t.Delivered.At = time.Unix(0, r.number()).UTC()
 	}
 	t.AckWait, t.Version = time.Duration(r.number()), uint64(r.number())
 	t.Deliveries = list(r, func() queue.Delivery {
 		return queue.Delivery{Offset: record.Offset(r.number()), Count: int(r.number()), Sequence: uint64(r.number()), Pending: r.number()}
 	})
-	if t.Records = list(r, r.record); r.bad == nil && len(t.Records) != len(t.Deliveries) {
+	t.Records = list(r, r.record)
+	if r.bad == nil && len(t.Records) != len(t.Deliveries) {
 		r.bad = errUnpaired
 	}
 	return t

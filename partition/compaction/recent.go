@@ -57,7 +57,8 @@ func (b *Builder) put(k keyAt) bool {
 	}
 	list, known := b.keys.newest(k.hash) // until Plan, the map has places in recent instead of offsets
 	if !known {
-		if list = record.Offset(len(b.recent)); !b.keys.put(k.hash, list, beyond) {
+		list = record.Offset(len(b.recent))
+		if !b.keys.put(k.hash, list, beyond) {
 			return false
 		}
 		b.recent = append(b.recent, nil)

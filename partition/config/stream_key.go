@@ -57,7 +57,8 @@ func readStream(value string) (spelled string, err error) {
 	if err := out.Encode(&s); err != nil {
 		return "", err
 	}
-	if spelled = strings.TrimSpace(b.String()); len(spelled) > MaxStreamBytes {
+	spelled = strings.TrimSpace(b.String())
+	if len(spelled) > MaxStreamBytes {
 		return "", streamTooLong(len(spelled))
 	}
 	return spelled, nil

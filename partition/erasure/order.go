@@ -88,7 +88,8 @@ func DecodeList(b []byte) (l List, through uint64, err error) {
 	next := uint64(0)
 	for rest := b[listHeader:]; len(rest) > 0; {
 		v, n := binary.Uvarint(rest)
-		if next += v >> 1; n <= 0 || next > math.MaxInt64 {
+		next += v >> 1
+		if n <= 0 || next > math.MaxInt64 {
 			return nil, 0, fault.New(fault.CorruptRecord, "erasure %d of the list names no offset", len(l))
 		}
 		l, next, rest = append(l, Order{record.Offset(next), v&1 == 1}), next+1, rest[n:]

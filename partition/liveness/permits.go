@@ -46,7 +46,8 @@ func (p *permits) tick() {
 func (p *permits) grant() (to []record.ReplicaID) {
 	for len(p.queue) > 0 && len(p.held) < Permits {
 		id := p.queue[0]
-		if p.queue = p.queue[1:]; p.waiting[id] {
+		p.queue = p.queue[1:]
+		if p.waiting[id] {
 			delete(p.waiting, id)
 			p.held[id] = 0
 			to = append(to, id)

@@ -85,7 +85,8 @@ func (w *Transactions) coordinatorAt(h *host, id string) *coordinator {
 func (co *coordinator) alive() bool { return !co.ended && co.h.up && co.h.life == co.life }
 
 func (co *coordinator) loaded(a any, err error) {
-	if co.ended = err != nil; co.ended {
+	co.ended = err != nil
+	if co.ended {
 		return
 	}
 	w, row := co.w, a.(txn.Row)

@@ -132,7 +132,8 @@ func (c *Cluster) checkErased() {
 			if o < host.excused || copies[v] != 1 {
 				continue
 			}
-			if c.reached["erased"]++; o < h.start {
+			c.reached["erased"]++
+			if o < h.start {
 				c.reached["erased-below-start"]++
 			}
 			if disk.Damage([]byte(v)) > 0 {

@@ -80,7 +80,8 @@ func split(pieces [][]byte, at record.Offset) (batches []record.Batch) {
 		for len(rest) > 0 {
 			b, next, err := record.Next(rest)
 			must(err == nil, "a batch at or behind %d: %v", at, err)
-			if rest = next; b.LastOffset() >= at {
+			rest = next
+			if b.LastOffset() >= at {
 				batches = append(batches, b)
 			}
 		}

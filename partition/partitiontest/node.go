@@ -31,7 +31,8 @@ func (h *host) startNode() {
 // after schedules run in this process. Heartbeats never end, so they do not count as steps.
 func (n *node) after(d time.Duration, run func()) {
 	n.h.c.after(d, func() {
-		if n.h.c.steps--; n.h.up && n.h.node == n {
+		n.h.c.steps--
+		if n.h.up && n.h.node == n {
 			run()
 		}
 	})
@@ -129,7 +130,8 @@ func (c *Cluster) checkRest() {
 	c.runUntil(5*time.Second, nil)
 	messages, ticks := c.reached["message"], c.reached["tick"]
 	c.runUntil(5*time.Second, nil)
-	if messages, ticks = c.reached["message"]-messages, c.reached["tick"]-ticks; messages+ticks > 0 {
+	messages, ticks = c.reached["message"]-messages, c.reached["tick"]-ticks
+	if messages+ticks > 0 {
 		c.history.fail("P14", "%d messages and %d ticks in five idle seconds: %s", messages, ticks, c.state())
 	}
 	c.reached["rested"]++

@@ -157,7 +157,8 @@ func (v *verdict) hearNamed(list []*rule, name string) []*rule {
 // so it begins that rule's name too: what the two have in common is the next to look for.
 func (v *verdict) hearPrefixes(list []*rule, name string) {
 	for name != "" {
-		if list = v.hearNamed(list, name); len(list) == 0 {
+		list = v.hearNamed(list, name)
+		if len(list) == 0 {
 			return
 		}
 		below, n := list[len(list)-1].Name, 0

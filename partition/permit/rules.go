@@ -47,7 +47,8 @@ func wayOf(r *access.Rule) int {
 
 // address reads an IP address. All its spellings give the same, and what is none gives the zero one.
 func address(host string) netip.Addr {
-	if host, _, _ = strings.Cut(host, "%"); host == "" || host == wildcard {
+	host, _, _ = strings.Cut(host, "%")
+	if host == "" || host == wildcard {
 		return netip.Addr{}
 	}
 	if host[0] == '[' && host[len(host)-1] == ']' {
@@ -147,11 +148,13 @@ func (d *draft) changeList(rules []*rule, add bool) {
 			d.bytes -= RuleBytes(r.Rule)
 		}
 	}
-	if next = append(next, rest...); len(next) == len(*list) {
+	next = append(next, rest...)
+	if len(next) == len(*list) {
 		return
 	}
 	d.rules += len(next) - len(*list)
-	if *list = next; len(next) == 0 {
+	*list = next
+	if len(next) == 0 {
 		*list = nil
 	}
 	if g.empty() {

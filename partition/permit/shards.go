@@ -53,7 +53,8 @@ func putIn[K comparable, V any](s *shards[K, V], shared shards[K, V], at uint8, 
 	} else {
 		values[k] = v
 	}
-	if s.count += len(values); s.count == 0 {
+	s.count += len(values)
+	if s.count == 0 {
 		s.all = nil
 	} else if len(values) == 0 {
 		s.all[at] = nil

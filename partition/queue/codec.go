@@ -127,7 +127,8 @@ func (q *Queue) decodePage(r *reader, id int) {
 		if n.state == dying {
 			n.words = r.text(MaxReasonBytes)
 		}
-		if p.notes = append(p.notes, n); len(p.notes) > pageNotes || min(since, due) < 0 || max(since, due) > never/nanosPerMs {
+		p.notes = append(p.notes, n)
+		if len(p.notes) > pageNotes || min(since, due) < 0 || max(since, due) > never/nanosPerMs {
 			r.fail()
 		}
 	}

@@ -33,7 +33,8 @@ func (h *heap) push(n *note) {
 		h.sortIn(n)
 		return
 	}
-	if n.at, n.prev = inLine, h.tail; h.tail == nil {
+	n.at, n.prev = inLine, h.tail
+	if h.tail == nil {
 		h.head = n
 	} else {
 		h.tail.next = n
@@ -61,7 +62,8 @@ func (h *heap) leaveLine(n *note) {
 }
 
 func (h *heap) remove(n *note) {
-	if h.count--; n.at == inLine {
+	h.count--
+	if n.at == inLine {
 		h.leaveLine(n)
 		return
 	}

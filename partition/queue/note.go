@@ -111,7 +111,8 @@ func (q *Queue) loosen(n *note) {
 
 // stage undoes loosen.
 func (q *Queue) stage(n *note, s stage) {
-	if n.state = s; s != held && s != dying {
+	n.state = s
+	if s != held && s != dying {
 		n.words = ""
 	}
 	if h := q.heapOf(n); h != nil {

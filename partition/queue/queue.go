@@ -150,7 +150,8 @@ func (q *Queue) Reset(to *record.Offset) error {
 		least = q.cfg.StartOffset
 	}
 	if to != nil {
-		if from = *to; from < least || from == math.MaxInt64 {
+		from = *to
+		if from < least || from == math.MaxInt64 {
 			return fault.New(fault.InvalidRequest, "the queue cannot go to offset %d: it was told to start at %d", from, least).
 				WithHint("name a later offset, or make another queue")
 		}
@@ -177,7 +178,8 @@ func (q *Queue) moveTo(offset record.Offset) {
 // deliveries, without a topic for dead letters, is kept: it is out no more, but needed until it is acknowledged or
 // removed, as in JetStream. Beyond MostKept such records are done.
 func (q *Queue) SetRetaining(on bool) {
-	if q.retaining = on; !on {
+	q.retaining = on
+	if !on {
 		q.done = nil
 		for _, n := range q.kept.notes() {
 			q.erase(n)

@@ -15,7 +15,8 @@ func (q *Queue) Added(offset record.Offset) {
 	}
 	q.end = offset + 1
 	if offset >= q.cursor && q.wants(offset) {
-		if q.fresh++; q.fresh == 1 {
+		q.fresh++
+		if q.fresh == 1 {
 			q.ahead = offset
 		}
 	}

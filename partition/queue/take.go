@@ -24,7 +24,8 @@ func (q *Queue) Take(now time.Time, ask Ask) (deliveries []Delivery, tooLarge bo
 		if !ok {
 			break
 		}
-		if bytes += e.Bytes + ask.Extra; ask.Bytes > 0 && bytes > ask.Bytes && (ask.Strict || len(deliveries) > 0) {
+		bytes += e.Bytes + ask.Extra
+		if ask.Bytes > 0 && bytes > ask.Bytes && (ask.Strict || len(deliveries) > 0) {
 			return deliveries, true
 		}
 		if deliveries == nil {

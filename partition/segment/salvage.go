@@ -22,7 +22,8 @@ func (v *View) Salvage(store state.LogStore, table *producer.State, from uint64)
 			stable, from = table.Stable(stable), from+1
 		}
 		for _, e := range entries {
-			if from = e.Through() + 1; e.Type != state.EntryRecords {
+			from = e.Through() + 1
+			if e.Type != state.EntryRecords {
 				continue
 			}
 			for b, rest := first(e.Payload()); b != nil; b, rest = first(rest) {

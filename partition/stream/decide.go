@@ -70,7 +70,8 @@ func (c *Core) decide(d *draft, p *publishing) bool {
 		receipt = Receipt{Verdict: WrongLastID, LastID: c.lastID(d)}
 	}
 	if receipt.Verdict == Stored && c.discardsNew() {
-		if receipt.Verdict = c.checkLimits(d, &r); receipt.Verdict != Stored && d.records > 0 {
+		receipt.Verdict = c.checkLimits(d, &r)
+		if receipt.Verdict != Stored && d.records > 0 {
 			return false // the draft may displace records, which only the index can tell
 		}
 	}
@@ -220,7 +221,8 @@ func (c *Core) store(d *draft, p *publishing, r *proposed) {
 
 // board gives the next proposal of p its receipt. One that was decided behind records of a guarded draft holds only if they do.
 func (c *Core) board(d *draft, p *publishing, receipt Receipt, place int) {
-	if p.receipts[p.next] = receipt; place >= 0 || d.guarded && d.records > 0 {
+	p.receipts[p.next] = receipt
+	if place >= 0 || d.guarded && d.records > 0 {
 		d.riders = append(d.riders, rider{p, p.next, place})
 	} else {
 		c.conclude(p, p.next)

@@ -153,7 +153,8 @@ func (c *Core) onFetched(in Fetched) {
 		return
 	}
 	before := c.index.End()
-	if c.trouble = in.Err; in.Err == nil {
+	c.trouble = in.Err
+	if in.Err == nil {
 		c.trouble = c.add(in.Batches)
 	}
 	c.dropUnwanted()
@@ -177,7 +178,8 @@ func (c *Core) add(batches [][]byte) error {
 			if b.BaseOffset() > c.index.End() || !b.Control() && record.Offset(b.Count()) <= b.LastOffset()-b.BaseOffset() {
 				c.wholeAt = c.view.LastStable
 			}
-			if rest = behind; !b.Control() && b.Count() > 0 {
+			rest = behind
+			if !b.Control() && b.Count() > 0 {
 				if err = reader.Open(b, 0); err == nil {
 					for reader.Next(&r) {
 						c.index.Add(c.now, &r)

@@ -37,7 +37,8 @@ func (c *Core) mark() {
 		m.since = time.Time{}
 		return
 	}
-	if m.since = earlier(m.since, c.now); c.due(m.since.Add(markPatience)) {
+	m.since = earlier(m.since, c.now)
+	if c.due(m.since.Add(markPatience)) {
 		c.index.RemoveLapsed()
 		m.since = time.Time{}
 		return
@@ -57,7 +58,8 @@ func (c *Core) mark() {
 			SubjectSequence: new(sequence(e.Offset)),
 		})
 	}
-	if m.busy = true; c.index.Lapses() <= markersAtOnce {
+	m.busy = true
+	if c.index.Lapses() <= markersAtOnce {
 		m.next = c.now.Add(markEvery)
 	}
 	c.enqueue(&publishing{markers: true, view: c.view, proposals: markers}, c.now.Add(maxHold))
@@ -92,7 +94,8 @@ func (c *Core) onMarked(receipts []Receipt) {
 			failed++
 		}
 	}
-	if m.busy = false; failed == len(receipts) {
+	m.busy = false
+	if failed == len(receipts) {
 		m.again.failed(c.now)
 	} else {
 		m.again, m.since = retry{}, time.Time{}

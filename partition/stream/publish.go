@@ -196,7 +196,8 @@ func (c *Core) conclude(p *publishing, i int) {
 	default:
 		c.out.Counts.Refused++
 	}
-	if p.open--; p.open > 0 {
+	p.open--
+	if p.open > 0 {
 		return
 	}
 	c.pub.bytes -= p.bytes
@@ -236,7 +237,8 @@ func (c *Core) land(f *flight, base record.Offset) {
 		}
 		c.conclude(r.of, r.i)
 	}
-	if f.riders = nil; len(f.ids) > 0 {
+	f.riders = nil
+	if len(f.ids) > 0 {
 		c.pub.unread = append(c.pub.unread, f)
 	}
 }

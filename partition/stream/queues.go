@@ -103,7 +103,8 @@ func overlap(a, b []string) bool {
 
 func (c *Core) makeQueue(name string, cfg queue.Config, begin queue.Begin) *slot {
 	// The time of its making tells it from an earlier queue of the name, also within one Step.
-	if c.lastMade = c.lastMade.Add(time.Nanosecond); c.lastMade.Before(c.now) {
+	c.lastMade = c.lastMade.Add(time.Nanosecond)
+	if c.lastMade.Before(c.now) {
 		c.lastMade = c.now
 	}
 	return c.enter(name, queue.New(c.lastMade, cfg, c.source(cfg), begin))

@@ -26,7 +26,8 @@ func (c *Core) interested() bool { return c.rules().Retention == config.RetainIn
 func (c *Core) beginRetention() {
 	for _, name := range c.names {
 		s := c.queues[name]
-		if s.q.SetRetaining(c.retaining()); s.q.Dirty() {
+		s.q.SetRetaining(c.retaining())
+		if s.q.Dirty() {
 			c.touch(s)
 		}
 	}
@@ -75,7 +76,8 @@ func (c *Core) sweepFrom(from record.Offset) {
 func (c *Core) sweep() {
 	for n := 0; c.sweeping && n < sweepAtOnce; n++ {
 		e, ok := c.index.Next(nil, c.swept)
-		if c.sweeping, c.swept = ok, e.Offset+1; ok && !c.needed(e.Offset, e.Subject) {
+		c.sweeping, c.swept = ok, e.Offset+1
+		if ok && !c.needed(e.Offset, e.Subject) {
 			c.index.Remove(e.Offset)
 		}
 	}

@@ -125,7 +125,8 @@ func (c *Core) gatherIndex() {
 	}
 	for _, row := range c.index.Changes() {
 		c.saver.rows[string(keyIndex)+string(row.Key)] = row.Value
-		if c.saver.index[string(row.Key)] = row.Value; row.Value == nil {
+		c.saver.index[string(row.Key)] = row.Value
+		if row.Value == nil {
 			delete(c.saver.index, string(row.Key))
 		}
 	}

@@ -52,7 +52,8 @@ func (c *Core) enter(name string, q *queue.Queue) *slot {
 	c.all.add(s)
 	c.live.add(s)
 	c.weight += weightOf(name, q.Config())
-	if c.out.Counts.Queues++; q.Config().Transient {
+	c.out.Counts.Queues++
+	if q.Config().Transient {
 		c.transient++
 	}
 	c.touch(s)
@@ -72,7 +73,8 @@ func (c *Core) drop(s *slot) {
 	c.all.remove(s)
 	c.live.remove(s)
 	c.weight -= weightOf(s.name, s.q.Config())
-	if c.out.Counts.Queues--; s.q.Config().Transient {
+	c.out.Counts.Queues--
+	if s.q.Config().Transient {
 		c.transient--
 	} else {
 		c.erase(s)
@@ -91,7 +93,8 @@ func (c *Core) use(name string) (*slot, error) {
 }
 
 func (c *Core) touch(s *slot) {
-	if s.looked, s.news = c.now, 0; s.dormant {
+	s.looked, s.news = c.now, 0
+	if s.dormant {
 		s.dormant = false
 		s.q.Resync(c.now)
 		c.live.add(s)
@@ -179,7 +182,8 @@ func (c *Core) onBuried(in Buried) {
 	if in.Err != nil {
 		b.offsets = nil
 	}
-	if c.out.Counts.DeadLetters += len(b.offsets); !b.of.gone {
+	c.out.Counts.DeadLetters += len(b.offsets)
+	if !b.of.gone {
 		c.touch(b.of)
 		b.of.q.Copied(c.now, b.offsets, in.Err)
 	}

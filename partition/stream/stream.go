@@ -156,7 +156,8 @@ func (c *Core) onConfigure(s Settings) {
 	old := c.settings
 	c.settings = s
 	if c.serving {
-		if c.index.SetLimits(s.Limits); c.index.Unsaved() {
+		c.index.SetLimits(s.Limits)
+		if c.index.Unsaved() {
 			c.saver.at = c.now // until then, the next life would bring back what the old limits have removed
 		}
 	}

@@ -56,7 +56,8 @@ func (c *Core) serveTakers(s *slot) {
 			taken.Deliveries, taken.TooLarge = c.handOut(s.q, k.Take, min(k.Records, share))
 		}
 		for _, d := range taken.Deliveries {
-			if c.out.Counts.Delivered++; d.Count > 1 {
+			c.out.Counts.Delivered++
+			if d.Count > 1 {
 				c.out.Counts.Redelivered++
 			}
 		}
@@ -71,7 +72,8 @@ func (c *Core) handOut(q *queue.Queue, t Take, records int) (deliveries []queue.
 	if t.Bytes <= 0 || t.Bytes > maxTakeBytes {
 		capped := ask
 		capped.Bytes, capped.Strict = maxTakeBytes, true
-		if deliveries, _ = q.Take(c.now, capped); len(deliveries) > 0 {
+		deliveries, _ = q.Take(c.now, capped)
+		if len(deliveries) > 0 {
 			return deliveries, false
 		}
 		ask.Records = 1

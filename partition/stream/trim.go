@@ -23,7 +23,8 @@ type trimmer struct {
 func (t *trimmer) busy() bool { return t.to > 0 || t.flying > 0 }
 
 func (t *trimmer) saved(keep record.Offset, purged bool) {
-	if t.keep = keep; purged {
+	t.keep = keep
+	if purged {
 		t.to, t.at = keep, time.Time{}
 	}
 }
@@ -41,7 +42,8 @@ func (c *Core) trim() {
 	if c.saved() {
 		t.keep = c.index.Keep()
 	}
-	if t.done = max(t.done, c.view.LogStart); t.to <= t.done {
+	t.done = max(t.done, c.view.LogStart)
+	if t.to <= t.done {
 		t.to = 0
 	}
 	if t.to == 0 && t.flying == 0 && t.keep > t.done && c.ownsLog() {

@@ -166,7 +166,8 @@ func (c *class) oldEnough() bool {
 	if age < least {
 		return false
 	}
-	if c.young = 0; c.id != state.ClassCompact && age < 2*least {
+	c.young = 0
+	if c.id != state.ClassCompact && age < 2*least {
 		c.young = min(2*least, mostYoung)
 	}
 	return true

@@ -129,7 +129,8 @@ func waits(answers []Answer, wrong func(Answer) string) string {
 		}
 		last, who = why, append(who, a.Address)
 	}
-	if flush(); len(parts) == 0 {
+	flush()
+	if len(parts) == 0 {
 		return ""
 	}
 	return "waiting for " + strings.Join(parts, ", and for ")

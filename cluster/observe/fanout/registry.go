@@ -111,7 +111,8 @@ func (d *Registry) Ask(ctx context.Context, members []record.MemberID, name stri
 	q := question{Name: name, Request: request, Deadline: d.o.Now().Add(time.Until(deadline))}
 	coming := make([]chan Response, len(members))
 	for i, id := range members {
-		if coming[i] = make(chan Response, 1); id != d.self {
+		coming[i] = make(chan Response, 1)
+		if id != d.self {
 			d.send(id, q, coming[i])
 		}
 	}

@@ -80,7 +80,8 @@ func (f Figures) bounded() Figures {
 	topic := func(t app.Traffic) string { return t.Topic }
 	f.Tasks, f.Operators = tasks, first(f.Operators, maxOperators, func(o app.Operator) string { return o.Node })
 	f.Inputs, f.Outputs = first(f.Inputs, maxTopics, topic), first(f.Outputs, maxTopics, topic)
-	if f.Degraded = f.Degraded.Public(); len(f.Degraded.Reason) > maxNameBytes {
+	f.Degraded = f.Degraded.Public()
+	if len(f.Degraded.Reason) > maxNameBytes {
 		f.Degraded.Reason = ""
 	}
 	return f

@@ -145,7 +145,8 @@ func (b *Store) forget(key name) {
 
 func (b *Store) weigh(app string, more int) {
 	b.weight += more
-	if b.ofApp[app] += more; b.ofApp[app] == 0 {
+	b.ofApp[app] += more
+	if b.ofApp[app] == 0 {
 		delete(b.ofApp, app)
 	}
 }

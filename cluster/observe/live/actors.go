@@ -62,7 +62,8 @@ func ListActors(member int64, all []Actor, totals map[string]Kind, limit int) Ac
 		})
 		all = all[:limit]
 	}
-	if slices.SortFunc(all, byName); len(all) > 0 {
+	slices.SortFunc(all, byName)
+	if len(all) > 0 {
 		out.Actors = all
 	}
 	return out

@@ -88,7 +88,8 @@ func (c *Core) watch(s Sample) (telling, leaving []*rates) {
 	for _, seat := range s.Seats {
 		w := cmp.Or(c.members[seat.ID], &watched{firstMs: s.AtMs})
 		all[seat.ID] = w
-		switch w.hear(seat, s.AtMs); {
+		w.hear(seat, s.AtMs)
+		switch {
 		case w.tells():
 			telling = append(telling, &w.rates)
 		case w.part != nil && s.AtMs-w.toldMs <= handoverMs:

@@ -67,7 +67,8 @@ func (h *History) Note(nowMs int64, topics []Shape, parts []*Part) {
 	if h.groups == nil || step < h.step-1 { // the clock was set back
 		h.groups, h.rows, h.step = map[string]*course{}, 0, step
 	}
-	if h.step, h.nowMs, h.own = max(h.step, step), nowMs, nil; len(parts) > 0 {
+	h.step, h.nowMs, h.own = max(h.step, step), nowMs, nil
+	if len(parts) > 0 {
 		h.own = parts[0].Groups
 	}
 	h.logs.begin(topics)
@@ -144,7 +145,8 @@ func (r *row) put(step, lag int64) {
 	for s := max(r.seen+1, step-Steps+1); s <= step; s++ {
 		r.lags[slot(s)] = -1
 	}
-	if r.seen = step; lag >= 0 {
+	r.seen = step
+	if lag >= 0 {
 		r.lags[slot(step)] = lag
 	}
 }

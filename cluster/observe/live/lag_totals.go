@@ -16,7 +16,8 @@ func (r *row) track(nowMs, end, lag int64) {
 	if n := len(r.unread); lag <= 1 || n > 0 && r.unread[n-1].end >= end {
 		return
 	}
-	if r.unread = append(r.unread, arrival{end, nowMs}); len(r.unread) > maxArrivals {
+	r.unread = append(r.unread, arrival{end, nowMs})
+	if len(r.unread) > maxArrivals {
 		closest := 1 // the oldest and the newest stay
 		gap := func(i int) int64 { return r.unread[i+1].atMs - r.unread[i-1].atMs }
 		for i := 2; i < maxArrivals; i++ {
@@ -46,7 +47,8 @@ func (h *History) Totals() []LagTotal {
 			if r.seen != h.step {
 				continue
 			}
-			if t.Records += r.lag; len(r.unread) > 0 {
+			t.Records += r.lag
+			if len(r.unread) > 0 {
 				t.Seconds = max(t.Seconds, float64(h.nowMs-r.unread[0].atMs)/1000)
 			}
 		}

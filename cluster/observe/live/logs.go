@@ -19,7 +19,8 @@ type bounds struct {
 
 // begin starts a round with the topics that there are.
 func (l *logs) begin(shapes []Shape) {
-	if l.round++; l.topics == nil {
+	l.round++
+	if l.topics == nil {
 		l.topics = map[string]*extent{}
 	}
 	for _, s := range shapes {

@@ -80,7 +80,8 @@ func (r *rates) take(p *Part) {
 func (r *rates) takeGroups(was []GroupPart, span time.Duration) {
 	now := r.part.Uptime
 	for at, paces := range r.paces {
-		if maps.DeleteFunc(paces, func(_ int64, p pace) bool { return now-p.moved > longestCommit+commitSlack }); len(paces) == 0 {
+		maps.DeleteFunc(paces, func(_ int64, p pace) bool { return now-p.moved > longestCommit+commitSlack })
+		if len(paces) == 0 {
 			delete(r.paces, at)
 		}
 	}

@@ -81,7 +81,8 @@ func (c *Core) addApps(is *State, placed map[string]Placed, telling []*rates, gr
 		if !known {
 			a = newApp()
 		}
-		if a.Tasks = max(int64(p.Tasks), a.Running+a.Failed); p.Paused {
+		a.Tasks = max(int64(p.Tasks), a.Running+a.Failed)
+		if p.Paused {
 			a.State = appPaused
 		}
 		is.Apps[name] = a
@@ -118,7 +119,8 @@ func (c *Core) addInputs(a *App, p AppPart, r *rates, positions []Positions) {
 			a.Lag += *in.Lag
 		}
 		rate := r.of(appInput, p.Name, t.Topic)
-		if in.Rate = add(in.Rate, rate); !t.Internal {
+		in.Rate = add(in.Rate, rate)
+		if !t.Internal {
 			sum += rate
 		}
 		a.Inputs[t.Topic] = in

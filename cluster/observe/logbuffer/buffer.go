@@ -140,7 +140,8 @@ func (b *Buffer) open(o owner) *shelf {
 		if s.owner.kind != o.kind {
 			continue
 		}
-		if count++; stalest == nil || s.written < stalest.written {
+		count++
+		if stalest == nil || s.written < stalest.written {
 			stalest = s
 		}
 	}

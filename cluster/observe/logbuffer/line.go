@@ -45,7 +45,8 @@ func (l *Line) fill(message string, attrs []pair) {
 	room := MaxLineBytes - len(l.Message)
 	for _, a := range attrs {
 		key := clip(a.key, maxNameBytes)
-		if room -= len(key); room < len(ellipsis) || len(l.Attrs) == maxAttrs {
+		room -= len(key)
+		if room < len(ellipsis) || len(l.Attrs) == maxAttrs {
 			return
 		}
 		l.Attrs[key] = clip(a.value, min(room, maxValueBytes))
@@ -65,7 +66,8 @@ const ellipsis = "…"
 
 // clip makes valid text of at most n bytes, in memory of its own.
 func clip(s string, n int) string {
-	if s = strings.ToValidUTF8(s[:min(len(s), n+utf8.UTFMax)], "?"); len(s) <= n {
+	s = strings.ToValidUTF8(s[:min(len(s), n+utf8.UTFMax)], "?")
+	if len(s) <= n {
 		return strings.Clone(s)
 	}
 	return strings.ToValidUTF8(s[:n-len(ellipsis)], "") + ellipsis

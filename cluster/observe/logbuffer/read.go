@@ -76,8 +76,10 @@ func (b *Buffer) Read(q Query, now time.Time) Page {
 		}
 	}
 	slices.SortFunc(found, func(x, y *entry) int { return cmp.Compare(x.number, y.number) })
-	if found, p.Cut = fit(found, q); p.Cut && q.After != nil {
-		if p.Next.Line = after; len(found) > 0 {
+	found, p.Cut = fit(found, q)
+	if p.Cut && q.After != nil {
+		p.Next.Line = after
+		if len(found) > 0 {
 			p.Next.Line = found[len(found)-1].number
 		}
 	}
@@ -138,7 +140,8 @@ func fit(all []*entry, q Query) (some []*entry, cut bool) {
 		if q.After == nil {
 			next = all[len(all)-1-n]
 		}
-		if room -= next.bytes; room < 0 && n > 0 {
+		room -= next.bytes
+		if room < 0 && n > 0 {
 			break
 		}
 	}

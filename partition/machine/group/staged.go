@@ -52,11 +52,13 @@ func (s *stage) remove(k key, from, to int) {
 	}
 	rows := s.of(k)
 	for _, r := range rows[from:to] {
-		if delete(s.keys[r.producer], k); len(s.keys[r.producer]) == 0 {
+		delete(s.keys[r.producer], k)
+		if len(s.keys[r.producer]) == 0 {
 			delete(s.keys, r.producer)
 		}
 	}
-	if rows = slices.Delete(rows, from, to); len(rows) == 0 {
+	rows = slices.Delete(rows, from, to)
+	if len(rows) == 0 {
 		drop(s.rows, k.group, k.TopicPartition)
 		return
 	}

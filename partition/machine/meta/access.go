@@ -68,7 +68,8 @@ func (p Policy) ChangeAccess(t *placement.Table, c AccessChange) (_ Command, err
 func storedIf[T, S any](items []T, check func(T) error, store func(T) S, errs *[]error) (stored []S) {
 	for _, item := range items {
 		err := check(item)
-		if *errs = append(*errs, err); err == nil {
+		*errs = append(*errs, err)
+		if err == nil {
 			stored = append(stored, store(item))
 		}
 	}
@@ -94,7 +95,8 @@ func (m *Machine) restoreAccess(s *diskv1.MetadataSnapshot) error {
 	}
 	users, quotas := make([]*permit.User, len(c.Users)), make([]access.Quota, len(c.Quotas))
 	for i, u := range c.Users {
-		if users[i] = (&permit.User{Name: u.Name, Life: s.Access.Users[i].Life, Credentials: u.Set}); users[i].Life == 0 {
+		users[i] = (&permit.User{Name: u.Name, Life: s.Access.Users[i].Life, Credentials: u.Set})
+		if users[i].Life == 0 {
 			return damaged("user %q has no life", u.Name)
 		}
 	}

@@ -127,7 +127,8 @@ func (m *Machine) changeDefinitions(s *diskv1.ChangeDefinitions) error {
 			}
 		}
 		slices.SortFunc(all, func(a, b definition.Definition) int { return strings.Compare(a.Name, b.Name) })
-		if kinds[kind] = all; len(all) == 0 {
+		kinds[kind] = all
+		if len(all) == 0 {
 			delete(kinds, kind)
 		}
 	}

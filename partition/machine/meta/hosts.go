@@ -22,7 +22,8 @@ func CheckOffer(t *placement.Table, o placement.Offer) error {
 	}
 	tasks := 0
 	for _, s := range o.Subs {
-		if tasks += s.Tasks; s.Tasks < 0 || tasks > placement.MaxPartitions {
+		tasks += s.Tasks
+		if s.Tasks < 0 || tasks > placement.MaxPartitions {
 			return fault.New(fault.InvalidRequest, "application %s has %d tasks, not 0 to %d", o.App, tasks, placement.MaxPartitions).
 				WithHint("give its inputs fewer partitions")
 		}

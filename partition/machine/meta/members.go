@@ -34,7 +34,8 @@ func (p Policy) RegisterMember(t *placement.Table, m placement.Member) (Command,
 		}
 	}
 	c := registerReachable(m)
-	if c.stored.Version = versionOfOperations; m.Listeners == "" || Readable(t, c) != nil {
+	c.stored.Version = versionOfOperations
+	if m.Listeners == "" || Readable(t, c) != nil {
 		m.Listeners = "" // it registers them once all can read that
 		c = registerReachable(m)
 	}

@@ -47,7 +47,8 @@ func (p Policy) reassign(t *placement.Table, topic *placement.Topic, plan map[re
 	plan = maps.Clone(plan)
 	for n, members := range plan {
 		if _, is, ok := t.Partition(record.TopicPartition{Topic: topic.ID, Partition: n}); ok && members == nil {
-			if delete(plan, n); len(is.Next) > 0 {
+			delete(plan, n)
+			if len(is.Next) > 0 {
 				cancels = append(cancels, placement.Move{Topic: topic.ID, Partition: n, Cancel: true})
 			}
 		}
@@ -211,7 +212,8 @@ func (m *Machine) move(was placement.Partition, c *diskv1.PartitionMove, next *r
 		return was, placement.Cancelling()
 	}
 	is, err := m.wish(was, c, next)
-	if is.Pin = cmp.Or(placement.Pin(c.Pin), was.Pin); is.Pin == placement.Unpin {
+	is.Pin = cmp.Or(placement.Pin(c.Pin), was.Pin)
+	if is.Pin == placement.Unpin {
 		is.Pin = placement.NotPinned
 	}
 	return is, err

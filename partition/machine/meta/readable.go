@@ -24,7 +24,8 @@ func Readable(t *placement.Table, c Command) error {
 		if r := c.stored.GetRegisterMember(); record.MemberID(r.GetMemberId()) == m.ID {
 			newest = r.GetNewest() // it has another build now
 		}
-		if newest = max(newest, versionOfSeveral-1); c.stored.Version > newest && !givenUp(t, m, c) {
+		newest = max(newest, versionOfSeveral-1)
+		if c.stored.Version > newest && !givenUp(t, m, c) {
 			return fault.New(fault.UnsupportedVersion, "this needs version %d of the metadata, and member %d reads up to %d",
 				c.stored.Version, m.ID, newest).
 				WithHint("start every member with the newest build, then ask again")

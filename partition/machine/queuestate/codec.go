@@ -100,7 +100,8 @@ func decodeRecord(key, value []byte) (change, error) {
 	if err := checkVersion("a head", value, 1+headBytes); err != nil {
 		return change{}, err
 	}
-	if c.head = headOf(value[1:]); len(value) != 1+headBytes || c.head.Term < 0 || c.head.Count == 0 {
+	c.head = headOf(value[1:])
+	if len(value) != 1+headBytes || c.head.Term < 0 || c.head.Count == 0 {
 		return change{}, corrupt("a head")
 	}
 	return c, nil
@@ -139,7 +140,8 @@ func (m *Machine) Restore(snapshot []byte) error {
 				return corrupt("a snapshot")
 			}
 			key, value := int64(be.Uint16(b)), int64(be.Uint32(b[2:]))
-			if b = b[6:]; key == 0 || key+value > int64(len(b)) {
+			b = b[6:]
+			if key == 0 || key+value > int64(len(b)) {
 				return corrupt("a snapshot")
 			}
 			next.put(s, b[:key], b[key:key+value])

@@ -117,7 +117,8 @@ func (m *Machine) load(q Load) Loaded {
 	}
 	page, size := Loaded{Life: s.head.Life}, 0
 	for _, key := range s.keysBehind(string(q.After)) {
-		if page.More = size >= PageBytes; page.More {
+		page.More = size >= PageBytes
+		if page.More {
 			break
 		}
 		row := state.StateRow{Key: []byte(key), Value: s.rows[key]}
@@ -141,7 +142,8 @@ func (m *Machine) queues(after Queue) (page Listed) {
 			if !ok {
 				break
 			}
-			if page.More = size >= PageBytes; page.More {
+			page.More = size >= PageBytes
+			if page.More {
 				return page
 			}
 			queue := Queue{Stream: id, Name: name}

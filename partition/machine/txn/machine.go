@@ -159,7 +159,8 @@ func (m *Machine) count() Counted {
 		if !r.State.Open() {
 			continue
 		}
-		if c.Open++; c.Open == 1 || r.StartMs < c.OldestMs {
+		c.Open++
+		if c.Open == 1 || r.StartMs < c.OldestMs {
 			c.OldestMs = r.StartMs
 		}
 	}

@@ -43,7 +43,8 @@ func (c *Coordinator) decide(w waiter) {
 	case Add:
 		w.verdict = c.onAdd(in)
 	case End:
-		if w.verdict = c.onEnd(in); in.Await && in.Bump && w.err == nil && !w.later {
+		w.verdict = c.onEnd(in)
+		if in.Await && in.Bump && w.err == nil && !w.later {
 			w.later, w.sure = c.row.State.ending(), w.waited // markers follow only from what the log has
 		}
 	case Abort:
@@ -52,7 +53,8 @@ func (c *Coordinator) decide(w waiter) {
 	if !w.later && !w.sure && CheckID(c.row.ID) == nil {
 		c.log.want()
 	}
-	switch w.change = c.log.wanted; {
+	w.change = c.log.wanted
+	switch {
 	case w.later:
 		w.waited = true
 		c.parked = append(c.parked, w)

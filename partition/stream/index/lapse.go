@@ -49,7 +49,8 @@ func (x *Index) retire(b *block, facts *facts, f *fact) {
 	// A name that may be clipped does not tell the key for a marker.
 	if x.marking() && f.flags&isMarker == 0 && len(facts.names[f.slot]) < MaxSubjectBytes {
 		s := x.subjectIn(facts, f.slot)
-		if x.dropMarkerBefore(s, o); s.count == 1 {
+		x.dropMarkerBefore(s, o)
+		if s.count == 1 {
 			if b.lapsed == nil {
 				b.lapsed = new(bitmap)
 			}

@@ -98,7 +98,8 @@ func (c *chunk) next(at int, set bool) int {
 		if !set {
 			w = ^w
 		}
-		if w >>= at & 63; w != 0 {
+		w >>= at & 63
+		if w != 0 {
 			return at + bits.TrailingZeros64(w)
 		}
 	}

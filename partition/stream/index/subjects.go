@@ -180,7 +180,8 @@ func (t *subjects) leave(s *subject, o record.Offset, open *block) {
 			break
 		}
 	}
-	if s.count--; s.count > 0 {
+	s.count--
+	if s.count > 0 {
 		return
 	}
 	t.live--
